@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "sim/faults_parts.h"
+#include "sim/faults_internal.h"
 
 #define PURPOSE_FAULTS 902u
 #define GAP_US_MIN (10 * MS_US)

@@ -1,6 +1,6 @@
 /* Faults in the middle of transactions over groups (scenarios 18 to 23). */
 #include "base/assert.h"
-#include "sim/faults_parts.h"
+#include "sim/faults_internal.h"
 
 #define DELIVERIES_MAX 60u /* of a machine's loop: from a transaction to the crash in it */
 #define CUT_MS_MIN 50u

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "sim/faults_parts.h"
+#include "sim/faults_internal.h"
 
 #define FILL_US_MIN (500 * MS_US)
 #define FILL_US_MAX (9 * SECOND_US)

@@ -5,7 +5,7 @@
 #ifndef SIM_SIM_CONN_H
 #define SIM_SIM_CONN_H
 
-#include "sim/sim_parts.h"
+#include "sim/sim_internal.h"
 
 enum sim_chunk_kind {
     SIM_CHUNK_KNOCK,     /* asks for the connection */

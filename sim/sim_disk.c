@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/crc.h"
 #include "base/mem.h"
-#include "sim/sim_parts.h"
+#include "sim/sim_internal.h"
 #include "store/engine.h"
 
 #define ROT_TRIES 8

@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "data/row.h"
-#include "sim/sim_parts.h"
+#include "sim/sim_internal.h"
 #include "store/engine.h"
 
 #define CURRENT_TEXT "sim store\n"

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "sim/sim_parts.h"
+#include "sim/sim_internal.h"
 
 #define MILLION 1000000
 #define STARVED_BYTES 16384u /* beside a segment of the log */

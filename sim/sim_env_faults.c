@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "sim/sim_parts.h"
+#include "sim/sim_internal.h"
 
 /* Jobs one behind the other that a stop waits for: a batch in flight, one more, the last mark. */
 #define STOP_JOBS 3u

@@ -18,7 +18,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "uv_env.h"
-#include "uv_parts.h"
+#include "uv_internal.h"
 
 /* The data is nobody else's business. */
 #define DIR_MODE 0700

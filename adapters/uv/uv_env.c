@@ -11,7 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "uv_parts.h"
+#include "uv_internal.h"
 
 #define HALT_EXIT_STATUS 70 /* EX_SOFTWARE */
 #define LINE_BYTES 1024

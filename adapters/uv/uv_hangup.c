@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "uv_parts.h"
+#include "uv_internal.h"
 
 /* Told at one wake-up; the rest at the next. */
 #define HANGUPS_BATCH 64

@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "uv_parts.h"
+#include "uv_internal.h"
 
 #define BACKLOG 511
 /* New connections per wake-up, so that a storm of them cannot starve the others. */

@@ -3,7 +3,7 @@
  * the log would wait for whoever reads from a slow disk.
  */
 #include "base/assert.h"
-#include "uv_parts.h"
+#include "uv_internal.h"
 
 /*
  * Whoever is woken takes the lock first thing. So it is given back before anybody is woken: else

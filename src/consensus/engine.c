@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/engine_guards.h"
-#include "consensus/engine_parts.h"
+#include "consensus/engine_internal.h"
 
 /* Other versions have other defects, other rules of ownership, and another struct raft. */
 #if RAFT_VERSION_NUMBER != 2201

@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
-#include "consensus/engine_parts.h"
+#include "consensus/engine_internal.h"
 
 /* version, count, then per member: id (8), flags (1) */
 #define CONFIG_VERSION 1u

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/engine_parts.h"
+#include "consensus/engine_internal.h"
 
 static uint64_t block_count;
 

@@ -1,7 +1,7 @@
 /* Messages: what a correct peer can have sent, and libraft's form of them. */
 
 #include "base/assert.h"
-#include "consensus/engine_parts.h"
+#include "consensus/engine_internal.h"
 
 /* Versions of libraft's messages that its handlers look at. */
 #define RAFT_VOTE_RESULT_VERSION 2u /* > 1: has pre_vote */

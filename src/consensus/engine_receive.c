@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/engine_guards.h"
-#include "consensus/engine_parts.h"
+#include "consensus/engine_internal.h"
 
 /* Whether m, of a correct peer, means anything to this member now. */
 static bool is_wanted(const struct engine *e, const struct engine_message *m)

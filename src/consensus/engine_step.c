@@ -1,6 +1,6 @@
 /* One step of libraft, and what it brings, told to the owner in order of cause. */
 #include "base/assert.h"
-#include "consensus/engine_parts.h"
+#include "consensus/engine_internal.h"
 
 bool engine_has(const struct engine *e, unsigned flag)
 {

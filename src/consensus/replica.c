@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/members.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 /*
  * Beyond this many entries, or bytes, not applied yet, proposals gather in the shard instead: more

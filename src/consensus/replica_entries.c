@@ -1,7 +1,7 @@
 /* The entries of a group that are in memory, and their way to the engine and to apply(). */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 #define RING_MIN 64u
 

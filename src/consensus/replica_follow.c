@@ -3,7 +3,7 @@
  * replica says when it leads.
  */
 #include "base/assert.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 /* ---- following ------------------------------------------------------------------------------- */
 

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 /* ---- sent ------------------------------------------------------------------------------------ */
 

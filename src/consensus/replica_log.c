@@ -5,7 +5,7 @@
  * entry goes in pieces. An entry counts when all of it is durable.
  */
 #include "base/assert.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 uint64_t replica_log_record(struct replica *r,
                             enum log_kind kind,

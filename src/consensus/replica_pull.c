@@ -9,7 +9,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 /* So many pieces may have been asked for and not have come. */
 #define PIECES_ASKED_MAX 4u

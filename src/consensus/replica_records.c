@@ -1,7 +1,7 @@
 /* Bytes of the payloads of GROUP and INSTALL records (docs/disk-format.md). */
 #include "base/assert.h"
 #include "base/endian.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 enum {
     AT_VERSION = 0, /* and three zero bytes */

@@ -4,7 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 /* ---- the state at an index ------------------------------------------------------------------- */
 

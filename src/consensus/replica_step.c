@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 /* One append message takes entries up to this size, or a single larger one. */
 #define APPEND_BYTES_MAX (1u * MIB)

@@ -9,7 +9,7 @@
  *     any      this replica does not lead any more          NONE
  */
 #include "base/assert.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 
 static bool is_voter(const struct replica *r, uint64_t id)
 {

@@ -1,7 +1,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "log/log_parts.h"
+#include "log/log_internal.h"
 
 #define MARK_IDLE_MS 100u
 /* What may gather behind a slow sync; those who append stop long before (log_pending_bytes). */

@@ -5,7 +5,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "log/log_parts.h"
+#include "log/log_internal.h"
 
 #define ZERO_CHUNK_BYTES (256u * 1024u)
 #define FULL_RETRY_MS 250u

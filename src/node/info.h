@@ -2,7 +2,7 @@
 #ifndef NODE_INFO_H
 #define NODE_INFO_H
 
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 
 /* At the end of the start: what the process takes by then beyond data is called its own. */
 void info_start(struct node *node);

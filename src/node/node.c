@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "node/info.h"
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 
 /* ---- moving between states ------------------------------------------------------------------- */
 

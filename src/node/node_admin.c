@@ -1,5 +1,5 @@
 /* What commands may ask of the node: its settings, its clock, its end. */
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 
 #define MILLISECOND_US 1000u
 

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 #include "node/version.h"
 
 #define ANNOUNCE_AGAIN_MS 1000u

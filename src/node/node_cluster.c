@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "command/cluster.h"
 #include "data/slot.h"
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 #include "node/version.h"
 
 #define SECOND_US 1000000u

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 
 /* ---- all replicas ---------------------------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "data/slot.h"
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 

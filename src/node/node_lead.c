@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "node/leadership.h"
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 
 static enum disk_health own_health(const struct node *node)
 {

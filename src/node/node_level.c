@@ -12,7 +12,7 @@
 
 #include "base/assert.h"
 #include "node/levels.h"
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 
 void node_all_facts(const struct node *node, struct node_fact out_facts[IDENTITY_FOUNDERS_MAX])
 {

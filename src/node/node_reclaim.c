@@ -7,7 +7,7 @@
  *       └─────────────────────────────────────────────────────────────────────────────────◄┘
  */
 #include "base/assert.h"
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 
 /* Less than this part of the reserve would not bring writes back: the disk stays full. */
 #define DELETED_PART 8u

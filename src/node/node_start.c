@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "data/row.h"
-#include "node/node_parts.h"
+#include "node/node_internal.h"
 
 /* ---- the directory --------------------------------------------------------------------------- */
 

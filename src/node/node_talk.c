@@ -6,8 +6,8 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "node/node_internal.h"
 #include "node/node_members.h"
-#include "node/node_parts.h"
 
 /* ---- speaking and hearing -------------------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 #include "consensus/message.h"
 #include "data/slot.h"
 #include "protocol/resp_writer.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 
 static void on_tick(struct env_timer *timer);
 static void on_wake(struct env_timer *timer);

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 
 #define REQUESTS_BYTES_KEPT (64u * KIB)
 

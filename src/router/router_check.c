@@ -5,7 +5,7 @@
 #include "base/endian.h"
 #include "data/effects.h"
 #include "data/slot.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 #include "shard/txn_message.h"
 
 static bool is_request_good(const struct router_peer *peer,

@@ -5,7 +5,7 @@
 #include "data/slot.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 
 /* ---- cutting --------------------------------------------------------------------------------- */
 

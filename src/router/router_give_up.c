@@ -4,7 +4,7 @@
  */
 #include "base/assert.h"
 #include "protocol/resp_writer.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 
 static void leave_batch(struct router *r, struct router_task *t)
 {

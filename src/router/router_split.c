@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 
 /* ---- cutting --------------------------------------------------------------------------------- */
 

@@ -10,7 +10,7 @@
 #include "data/slot.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 
 #define NUMBER_TEXT_BYTES 24u
 #define SCAN_ARGS_MAX 5u

@@ -6,7 +6,7 @@
  * send.
  */
 #include "base/assert.h"
-#include "server/session_parts.h"
+#include "server/session_internal.h"
 
 /*
  * Between two looks at what has left. A kernel that holds some MB for a slow reader takes no more

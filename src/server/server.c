@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/admin.h"
-#include "server/session_parts.h"
+#include "server/session_internal.h"
 
 /* Sessions are not read again before memory has fallen this far below the budget (in eighths). */
 #define RESUME_EIGHTHS 7u

@@ -2,7 +2,7 @@
  * the timeout of idle ones. */
 #include "base/assert.h"
 #include "command/admin.h"
-#include "server/session_parts.h"
+#include "server/session_internal.h"
 
 #define MS_US 1000u
 #define SECOND_US 1000000u

@@ -1,7 +1,7 @@
 /* One connection: from its beginning to its end, and what its socket tells us. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "server/session_parts.h"
+#include "server/session_internal.h"
 
 /* What the socket is given at once, as it may have to be copied, and how often in one turn. */
 #define OUTPUT_PIECE_BYTES (256u * KIB)

@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "command/admin.h"
 #include "protocol/resp_writer.h"
-#include "server/session_parts.h"
+#include "server/session_internal.h"
 
 #define MS_US 1000u
 

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "command/secret.h"
-#include "server/session_parts.h"
+#include "server/session_internal.h"
 
 #define SECOND_MS 1000u
 #define LINE_BYTES_KEPT (4u * KIB)

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
-#include "server/session_parts.h"
+#include "server/session_internal.h"
 #include "server/session_txn.h"
 
 /* ---- what a connection has of it ------------------------------------------------------------- */

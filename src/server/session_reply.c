@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "command/admin.h"
 #include "protocol/resp_writer.h"
-#include "server/session_parts.h"
+#include "server/session_internal.h"
 
 #define MS_US 1000u
 #define FREE_REQUESTS_MAX 4096u

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "server/session_parts.h"
+#include "server/session_internal.h"
 
 struct session_exec {
     struct txn_request request;

@@ -9,7 +9,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "shard/shard_parts.h"
+#include "shard/shard_internal.h"
 
 struct ahead_fetch {
     struct store_fetch fetch;

@@ -4,7 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "shard/shard_parts.h"
+#include "shard/shard_internal.h"
 
 /* Large replies are counted apart, so that the others do not wait for one of them. */
 static uint64_t *bytes_under_way(struct shard *s, uint64_t bytes)

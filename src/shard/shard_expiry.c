@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "data/slot.h"
-#include "shard/shard_parts.h"
+#include "shard/shard_internal.h"
 
 /* Keys found due in one look, as one EXPIREDUE. */
 struct due {

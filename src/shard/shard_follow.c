@@ -9,7 +9,7 @@
  */
 #include "base/assert.h"
 #include "base/level.h"
-#include "shard/shard_parts.h"
+#include "shard/shard_internal.h"
 
 /* A read without an answer of the leader after this time goes to whoever leads then, */
 #define FOLLOW_ANSWER_MS 100u

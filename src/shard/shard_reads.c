@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
-#include "shard/shard_parts.h"
+#include "shard/shard_internal.h"
 
 static struct shard_request *request_of(struct list *link)
 {

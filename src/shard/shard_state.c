@@ -5,7 +5,7 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "shard/shard_parts.h"
+#include "shard/shard_internal.h"
 #include "shard/snapshots.h"
 #include "shard/state_row.h"
 

@@ -2,7 +2,7 @@
 #ifndef SHARD_SHARD_TXN_H
 #define SHARD_SHARD_TXN_H
 
-#include "shard/shard_parts.h"
+#include "shard/shard_internal.h"
 #include "shard/txn_message.h"
 
 /* A gateway's clock may be ahead of the leader's by so much (ORD-4). */

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "shard/snapshots_parts.h"
+#include "shard/snapshots_internal.h"
 
 #define SCRATCH_BYTES_MAX ((size_t)4096)
 

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "data/row.h"
-#include "shard/snapshots_parts.h"
+#include "shard/snapshots_internal.h"
 #include "shard/state_row.h"
 
 /* Timers are not finer than this, so what is due this soon leaves now. */

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "data/row.h"
-#include "shard/snapshots_parts.h"
+#include "shard/snapshots_internal.h"
 #include "shard/state_row.h"
 
 #define HEAD_RANGE_BYTES MIB

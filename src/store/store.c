@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
-#include "store/store_parts.h"
+#include "store/store_internal.h"
 
 #define BUF_MAX (SIZE_MAX / 2)
 

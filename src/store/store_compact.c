@@ -1,6 +1,6 @@
 /* Room that deleted rows still take in the engine. */
 #include "base/assert.h"
-#include "store/store_parts.h"
+#include "store/store_internal.h"
 
 static void compact_run(struct env_work *work)
 {

@@ -1,7 +1,7 @@
 /* Large values on their way into replies: a worker copies them. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "store/store_parts.h"
+#include "store/store_internal.h"
 
 struct store_copied {
     size_t at;

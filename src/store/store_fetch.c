@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "store/store_parts.h"
+#include "store/store_internal.h"
 
 /*
  * A seek reads so many rows ahead, as it may have to pass over some that the overlay has deleted.

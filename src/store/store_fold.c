@@ -1,6 +1,6 @@
 /* Folding the overlay into the engine, and making it durable. */
 #include "base/assert.h"
-#include "store/store_parts.h"
+#include "store/store_internal.h"
 
 /* Rows that move from `folding` into the cache in one turn: well below a millisecond. */
 #define RETIRE_ROWS 512u

@@ -1,7 +1,7 @@
 /* Whole ranges for snapshots of groups: read from a frozen state, written behind the overlay. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "store/store_parts.h"
+#include "store/store_internal.h"
 
 /* ---- snapshots ------------------------------------------------------------------------------- */
 

@@ -1,7 +1,7 @@
 /* The first row from a key on, over the overlay and the engine. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "store/store_parts.h"
+#include "store/store_internal.h"
 
 /*
  * Deletions that one seek passes, and no fold has taken yet, before it asks for one: behind that

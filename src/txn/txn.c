@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "txn/txn_parts.h"
+#include "txn/txn_internal.h"
 
 static void on_timer(struct env_timer *timer);
 

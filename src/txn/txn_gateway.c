@@ -10,7 +10,7 @@
 #include "data/slot.h"
 #include "data/view_overlay.h"
 #include "protocol/resp_writer.h"
-#include "txn/txn_parts.h"
+#include "txn/txn_internal.h"
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 

@@ -4,7 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "txn/txn_parts.h"
+#include "txn/txn_internal.h"
 
 static void on_mark(struct txn_exchange *e,
                     enum txn_result result,

@@ -8,7 +8,7 @@
 #include "data/slot.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "txn/txn_parts.h"
+#include "txn/txn_internal.h"
 
 /* ---- what may be in one ---------------------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
-#include "txn/txn_parts.h"
+#include "txn/txn_internal.h"
 
 #define BIT(phase) (1u << (phase))
 

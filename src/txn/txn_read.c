@@ -6,7 +6,7 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
-#include "txn/txn_parts.h"
+#include "txn/txn_internal.h"
 
 static void on_look(struct txn_exchange *e,
                     enum txn_result result,

@@ -4,7 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
-#include "txn/txn_parts.h"
+#include "txn/txn_internal.h"
 
 static void look_through(struct txn_due *due);
 

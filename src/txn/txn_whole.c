@@ -6,7 +6,7 @@
 #include "command/scan.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "txn/txn_parts.h"
+#include "txn/txn_internal.h"
 
 bool whole_is(const struct command *command)
 {

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
-#include "consensus/engine_parts.h"
+#include "consensus/engine_internal.h"
 #include "group_disk.c"
 
 void group_fail(struct group *g, const char *format, ...)

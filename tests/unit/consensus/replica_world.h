@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 #include "fake_env.h"
 #include "harness.h"
 

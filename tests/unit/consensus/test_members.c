@@ -1,6 +1,6 @@
 /* Steps from one configuration to another: each safe, and always an end. */
 #include "base/mem.h"
-#include "consensus/engine_parts.h"
+#include "consensus/engine_internal.h"
 #include "consensus/members.h"
 #include "consensus/replica.h"
 #include "harness.h"

@@ -1,5 +1,5 @@
 /* Bytes of GROUP and INSTALL records. */
-#include "consensus/replica_parts.h"
+#include "consensus/replica_internal.h"
 #include "harness.h"
 
 static const uint8_t golden[] = {

@@ -1,5 +1,5 @@
 /* Attempts: leaders that move, refusals, silence, and what a client is told at the end. */
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 #include "router_world.h"
 
 #define UNKNOWN_2                                                                                  \

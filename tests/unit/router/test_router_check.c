@@ -1,7 +1,7 @@
 /* Internal commands of a peer: only what a coordinator there could have sent gets into a shard. */
 #include "base/endian.h"
 #include "data/effects.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 #include "router_world.h"
 #include "shard/txn_message.h"
 

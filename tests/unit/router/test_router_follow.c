@@ -1,7 +1,7 @@
 /* READ-7: reads that run here although another node leads their group. Group 2 is led by node 2. */
 #include <stdio.h>
 
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 #include "router_world.h"
 
 static void world_follow(struct world *w)

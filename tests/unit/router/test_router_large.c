@@ -1,5 +1,5 @@
 /* Large commands and replies: they travel by themselves, in the memory that they came in. */
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 #include "router_world.h"
 
 #define PEER 2u

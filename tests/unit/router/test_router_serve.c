@@ -1,5 +1,5 @@
 /* Requests of other nodes that run here. */
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 #include "router_world.h"
 
 #define PEER 2u

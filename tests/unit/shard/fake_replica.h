@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "harness.h"
-#include "shard/shard_parts.h"
+#include "shard/shard_internal.h"
 
 #ifndef ENTRIES_MAX
 #define ENTRIES_MAX 4096u

@@ -12,7 +12,7 @@
 #include "fake_env.h"
 #include "fake_replica.h"
 #include "harness.h"
-#include "shard/shard_parts.h"
+#include "shard/shard_internal.h"
 #include "shard/snapshots.h"
 
 #define GROUP 3u

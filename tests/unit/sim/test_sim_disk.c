@@ -7,7 +7,7 @@
 
 #include "base/limits.h"
 #include "harness.h"
-#include "sim/sim_parts.h"
+#include "sim/sim_internal.h"
 #include "store/engine.h"
 
 #define SEEDS 200u

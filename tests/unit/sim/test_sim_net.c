@@ -7,8 +7,8 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "harness.h"
+#include "sim/sim_internal.h"
 #include "sim/sim_network.h"
-#include "sim/sim_parts.h"
 
 #define MACHINES 2u
 #define SEEDS 60u

@@ -6,7 +6,7 @@
 #include "fake_env.h"
 #include "harness.h"
 #include "store/store.h"
-#include "store/store_parts.h"
+#include "store/store_internal.h"
 
 #define KEYS_MAX 64u
 #define KEY_BYTES 15u

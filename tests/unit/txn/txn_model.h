@@ -19,7 +19,7 @@
 #include "harness.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 #include "shard/participant.h"
 #include "txn/txn.h"
 

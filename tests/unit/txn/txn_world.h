@@ -19,7 +19,7 @@
 #include "fake_env.h"
 #include "harness.h"
 #include "protocol/resp_writer.h"
-#include "router/router_parts.h"
+#include "router/router_internal.h"
 #include "txn/txn.h"
 #include "txn_describe.h"
 

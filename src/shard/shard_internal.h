@@ -1,6 +1,6 @@
 /* What a shard is made of. Inside the room shard only. */
-#ifndef SHARD_SHARD_PARTS_H
-#define SHARD_SHARD_PARTS_H
+#ifndef SHARD_SHARD_INTERNAL_H
+#define SHARD_SHARD_INTERNAL_H
 
 #include "data/view_overlay.h"
 #include "shard/participant.h"

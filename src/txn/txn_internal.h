@@ -1,6 +1,6 @@
 /* What a manager of transactions is made of. Inside the room txn only. */
-#ifndef TXN_TXN_PARTS_H
-#define TXN_TXN_PARTS_H
+#ifndef TXN_TXN_INTERNAL_H
+#define TXN_TXN_INTERNAL_H
 
 #include "base/prng.h"
 #include "router/router_cut.h"

@@ -1,6 +1,6 @@
 /* What a node is made of. Inside the room node only. */
-#ifndef NODE_NODE_PARTS_H
-#define NODE_NODE_PARTS_H
+#ifndef NODE_NODE_INTERNAL_H
+#define NODE_NODE_INTERNAL_H
 
 #include "base/level.h"
 #include "base/stat.h"

@@ -1,6 +1,6 @@
 /* What the files of the store share; nobody else includes it. */
-#ifndef STORE_STORE_PARTS_H
-#define STORE_STORE_PARTS_H
+#ifndef STORE_STORE_INTERNAL_H
+#define STORE_STORE_INTERNAL_H
 
 #include "store/store.h"
 

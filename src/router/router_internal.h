@@ -1,6 +1,6 @@
 /* What a router is made of. Inside the room router only. */
-#ifndef ROUTER_ROUTER_PARTS_H
-#define ROUTER_ROUTER_PARTS_H
+#ifndef ROUTER_ROUTER_INTERNAL_H
+#define ROUTER_ROUTER_INTERNAL_H
 
 #include "base/level.h"
 #include "command/scan.h"

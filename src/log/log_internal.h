@@ -1,6 +1,6 @@
 /* What log.c and log_files.c share. */
-#ifndef LOG_LOG_PARTS_H
-#define LOG_LOG_PARTS_H
+#ifndef LOG_LOG_INTERNAL_H
+#define LOG_LOG_INTERNAL_H
 
 #include "log/log.h"
 

@@ -1,6 +1,6 @@
 /* What faults.c and faults_disk.c know of each other. */
-#ifndef SIM_FAULTS_PARTS_H
-#define SIM_FAULTS_PARTS_H
+#ifndef SIM_FAULTS_INTERNAL_H
+#define SIM_FAULTS_INTERNAL_H
 
 #include "sim/faults.h"
 

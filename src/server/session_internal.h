@@ -1,6 +1,6 @@
 /* What the files of session share. Inside them only. */
-#ifndef SERVER_SESSION_PARTS_H
-#define SERVER_SESSION_PARTS_H
+#ifndef SERVER_SESSION_INTERNAL_H
+#define SERVER_SESSION_INTERNAL_H
 
 #include "command/latency.h"
 #include "command/slowlog.h"

@@ -1,6 +1,6 @@
 /* What the parts of the simulated env (sim_env.c, sim_net.c, sim_disk.c) know of each other. */
-#ifndef SIM_SIM_PARTS_H
-#define SIM_SIM_PARTS_H
+#ifndef SIM_SIM_INTERNAL_H
+#define SIM_SIM_INTERNAL_H
 
 #include "sim/sim_env.h"
 

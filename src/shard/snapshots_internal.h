@@ -1,6 +1,6 @@
 /* What snapshots are made of. Inside the room shard only. */
-#ifndef SHARD_SNAPSHOTS_PARTS_H
-#define SHARD_SNAPSHOTS_PARTS_H
+#ifndef SHARD_SNAPSHOTS_INTERNAL_H
+#define SHARD_SNAPSHOTS_INTERNAL_H
 
 #include "shard/snapshot_message.h"
 #include "shard/snapshot_rows.h"

@@ -1,6 +1,6 @@
 /* What a replica is made of. Inside the room consensus only. */
-#ifndef CONSENSUS_REPLICA_PARTS_H
-#define CONSENSUS_REPLICA_PARTS_H
+#ifndef CONSENSUS_REPLICA_INTERNAL_H
+#define CONSENSUS_REPLICA_INTERNAL_H
 
 #include "base/level.h"
 #include "base/limits.h"

@@ -1,7 +1,7 @@
 /* What an engine is made of, and how its words become libraft's. Inside engine*.c and tests only.
  */
-#ifndef CONSENSUS_ENGINE_PARTS_H
-#define CONSENSUS_ENGINE_PARTS_H
+#ifndef CONSENSUS_ENGINE_INTERNAL_H
+#define CONSENSUS_ENGINE_INTERNAL_H
 
 #include <raft.h>
 

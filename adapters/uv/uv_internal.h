@@ -1,6 +1,6 @@
 /* What the files of this adapter share; nobody else includes it. */
-#ifndef UV_UV_PARTS_H
-#define UV_UV_PARTS_H
+#ifndef UV_UV_INTERNAL_H
+#define UV_UV_INTERNAL_H
 
 #include <uv.h>
 
