@@ -12,7 +12,7 @@
 #include "base/limits.h"
 #include "sim/run.h"
 
-#define MARKS_MAX 1024u
+#define POINTS_MAX 1024u
 #define REPORT_BYTES_MAX (16u * MIB)
 #define SEED_SECONDS_MAX 180u
 #define SPAN_MAX 100000000u
@@ -21,7 +21,7 @@
 struct child_report {
     bool is_finished;
     struct run_result result;
-    uint64_t mark_count[MARKS_MAX];
+    uint64_t point_count[POINTS_MAX];
 };
 
 struct arguments {
@@ -161,24 +161,24 @@ static int command_run(const struct arguments *a)
 
 /* ---- suite ----------------------------------------------------------------------------------- */
 
-struct mark_walk {
+struct point_walk {
     struct child_report *shared;
     uint64_t *totals;
     unsigned at;
 };
 
-static void mark_save(void *ctx, const struct reached_mark *mark)
+static void point_save(void *ctx, const struct coverage_point *point)
 {
-    struct mark_walk *walk = ctx;
-    ensure(walk->at < MARKS_MAX);
-    walk->shared->mark_count[walk->at++] = mark->count;
+    struct point_walk *walk = ctx;
+    ensure(walk->at < POINTS_MAX);
+    walk->shared->point_count[walk->at++] = point->count;
 }
 
-static void mark_print(void *ctx, const struct reached_mark *mark)
+static void point_print(void *ctx, const struct coverage_point *point)
 {
-    struct mark_walk *walk = ctx;
+    struct point_walk *walk = ctx;
     if (walk->totals[walk->at++] == 0) {
-        (void)printf("not reached: %s\n", mark->what);
+        (void)printf("not reached: %s\n", point->what);
     }
 }
 
@@ -191,8 +191,8 @@ static _Noreturn void child_run(const struct arguments *a, struct child_report *
     buf_init(&report, REPORT_BYTES_MAX);
     run_seed(a->seed, a->plan, false, &shared->result, &report);
     buf_deinit(&report);
-    struct mark_walk walk = {.shared = shared};
-    reached_each(mark_save, &walk);
+    struct point_walk walk = {.shared = shared};
+    reached_each(point_save, &walk);
     shared->is_finished = true;
     exit(0); /* the leak check of a sanitizer may still object */
 }
@@ -475,7 +475,7 @@ static int command_suite(const struct arguments *a, bool hash_only)
         perror("mmap");
         return 1;
     }
-    static uint64_t totals[MARKS_MAX];
+    static uint64_t totals[POINTS_MAX];
     struct summary summary = {0};
     uint64_t failed = 0;
     for (uint64_t seed = a->from; seed < a->from + a->count; seed++) {
@@ -485,8 +485,8 @@ static int command_suite(const struct arguments *a, bool hash_only)
             return 1;
         }
         failed += shared->result.is_failed ? 1 : 0;
-        for (unsigned i = 0; i < MARKS_MAX; i++) {
-            totals[i] += shared->mark_count[i];
+        for (unsigned i = 0; i < POINTS_MAX; i++) {
+            totals[i] += shared->point_count[i];
         }
         if (hash_only) {
             (void)printf("%" PRIu64 " %016" PRIx64 "\n", seed, shared->result.hash);
@@ -497,8 +497,8 @@ static int command_suite(const struct arguments *a, bool hash_only)
     }
     (void)munmap(shared, sizeof *shared);
     if (!hash_only) {
-        struct mark_walk walk = {.totals = totals};
-        reached_each(mark_print, &walk);
+        struct point_walk walk = {.totals = totals};
+        reached_each(point_print, &walk);
         summary_print(&summary);
         summary_print_disks(&summary);
         summary_print_deals(&summary);

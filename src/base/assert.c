@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 /* The linker provides the bounds of the section; weak, because a program may have no mark. */
-extern struct reached_mark __start_reached_marks[] __attribute__((weak));
-extern struct reached_mark __stop_reached_marks[] __attribute__((weak));
+extern struct coverage_point __start_coverage_points[] __attribute__((weak));
+extern struct coverage_point __stop_coverage_points[] __attribute__((weak));
 
 _Noreturn void assert_fail(const char *what, const char *file, int line, const char *function)
 {
@@ -14,9 +14,9 @@ _Noreturn void assert_fail(const char *what, const char *file, int line, const c
     abort();
 }
 
-void reached_each(void (*fn)(void *ctx, const struct reached_mark *mark), void *ctx)
+void reached_each(void (*fn)(void *ctx, const struct coverage_point *point), void *ctx)
 {
-    for (struct reached_mark *m = __start_reached_marks; m < __stop_reached_marks; m++) {
+    for (struct coverage_point *m = __start_coverage_points; m < __stop_coverage_points; m++) {
         fn(ctx, m);
     }
 }

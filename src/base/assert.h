@@ -26,19 +26,19 @@ _Noreturn void assert_fail(const char *what, const char *file, int line, const c
  * reached("log: segment rotated") marks a rare state. The simulator lists the marks that no run
  * reached, so a fault schedule that stopped exercising one is noticed. Costs one increment.
  */
-struct reached_mark {
+struct coverage_point {
     const char *what;
     uint64_t count;
 };
 
 #define reached(text)                                                                              \
     do {                                                                                           \
-        static struct reached_mark mark_                                                           \
-            __attribute__((section("reached_marks"), used)) = {text, 0};                           \
-        mark_.count++;                                                                             \
+        static struct coverage_point point_                                                        \
+            __attribute__((section("coverage_points"), used)) = {text, 0};                         \
+        point_.count++;                                                                            \
     } while (0)
 
 /* Calls fn for each mark compiled into this program. */
-void reached_each(void (*fn)(void *ctx, const struct reached_mark *mark), void *ctx);
+void reached_each(void (*fn)(void *ctx, const struct coverage_point *point), void *ctx);
 
 #endif
