@@ -265,7 +265,7 @@ static enum resp_parse next_inline(struct resp_parser *p, struct bytes input, si
  */
 static enum line header_read(struct resp_parser *p,
                              struct bytes input,
-                             uint8_t *out_mark,
+                             uint8_t *out_type_byte,
                              int64_t *out_number)
 {
     size_t line_end = 0;
@@ -276,7 +276,7 @@ static enum line header_read(struct resp_parser *p,
     if (input.size - line_end < 2) {
         return LINE_MORE;
     }
-    *out_mark = input.data[p->offset];
+    *out_type_byte = input.data[p->offset];
     size_t first = p->offset + 1;
     if (first > line_end ||
         !bytes_to_i64(bytes_of(input.data + first, line_end - first), out_number)) {
@@ -289,9 +289,9 @@ static enum line header_read(struct resp_parser *p,
 
 static enum resp_parse next_count(struct resp_parser *p, struct bytes input)
 {
-    uint8_t mark = 0;
+    uint8_t type_byte = 0;
     int64_t count = 0;
-    switch (header_read(p, input, &mark, &count)) {
+    switch (header_read(p, input, &type_byte, &count)) {
     case LINE_MORE:
         return RESP_PARSE_MORE;
     case LINE_TOO_LONG:
@@ -299,7 +299,7 @@ static enum resp_parse next_count(struct resp_parser *p, struct bytes input)
     case LINE_FOUND:
         break;
     }
-    ensure(mark == '*');
+    ensure(type_byte == '*');
     if (count > (int64_t)LIMIT_ARGUMENTS) {
         return fail(p, "invalid multibulk length");
     }
@@ -311,9 +311,9 @@ static enum resp_parse next_count(struct resp_parser *p, struct bytes input)
 
 static enum resp_parse next_bulk_header(struct resp_parser *p, struct bytes input)
 {
-    uint8_t mark = 0;
+    uint8_t type_byte = 0;
     int64_t size = 0;
-    switch (header_read(p, input, &mark, &size)) {
+    switch (header_read(p, input, &type_byte, &size)) {
     case LINE_MORE:
         return RESP_PARSE_MORE;
     case LINE_TOO_LONG:
@@ -321,12 +321,12 @@ static enum resp_parse next_bulk_header(struct resp_parser *p, struct bytes inpu
     case LINE_FOUND:
         break;
     }
-    if (mark != '$') {
+    if (type_byte != '$') {
         char text[] = "expected '$', got '?'";
-        if (mark == '\r' || mark == '\n' || mark == '\0') {
-            mark = ' ';
+        if (type_byte == '\r' || type_byte == '\n' || type_byte == '\0') {
+            type_byte = ' ';
         }
-        text[sizeof(text) - 3] = (char)mark;
+        text[sizeof(text) - 3] = (char)type_byte;
         return fail(p, text);
     }
     if (size < 0 || size > (int64_t)LIMIT_VALUE_BYTES) {

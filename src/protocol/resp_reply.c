@@ -141,15 +141,16 @@ static enum status read_bool(struct bytes line, int64_t *out_integer)
     return STATUS_OK;
 }
 
-static bool type_of(uint8_t mark, enum resp_type *out_type)
+static bool type_of(uint8_t type_byte, enum resp_type *out_type)
 {
-    static const char marks[] = "+-:$*_#,(!=%~>";
-    static_assert(sizeof(marks) - 1 == RESP_TYPE_PUSH + 1, "a mark for each type, in their order");
-    const char *found = mark != '\0' ? strchr(marks, mark) : NULL;
+    static const char type_bytes[] = "+-:$*_#,(!=%~>";
+    static_assert(sizeof(type_bytes) - 1 == RESP_TYPE_PUSH + 1,
+                  "a mark for each type, in their order");
+    const char *found = type_byte != '\0' ? strchr(type_bytes, type_byte) : NULL;
     if (found == NULL) {
         return false;
     }
-    *out_type = (enum resp_type)(found - marks);
+    *out_type = (enum resp_type)(found - type_bytes);
     return true;
 }
 

@@ -33,28 +33,28 @@ static const char *integer_text(int64_t value, char digits[INTEGER_DIGITS_MAX], 
 }
 
 /* One line: mark, text, CR LF. */
-static void write_line(struct buf *out, char mark, const char *text, size_t size)
+static void write_line(struct buf *out, char type_byte, const char *text, size_t size)
 {
     uint8_t *to = buf_reserve(out, size + 3);
-    to[0] = (uint8_t)mark;
+    to[0] = (uint8_t)type_byte;
     memcpy(to + 1, text, size);
     to[size + 1] = '\r';
     to[size + 2] = '\n';
     buf_extend(out, size + 3);
 }
 
-static void write_number_line(struct buf *out, char mark, int64_t value)
+static void write_number_line(struct buf *out, char type_byte, int64_t value)
 {
     char digits[INTEGER_DIGITS_MAX];
     size_t size = 0;
     const char *text = integer_text(value, digits, &size);
-    write_line(out, mark, text, size);
+    write_line(out, type_byte, text, size);
 }
 
-static void write_count_line(struct buf *out, char mark, size_t count)
+static void write_count_line(struct buf *out, char type_byte, size_t count)
 {
     ensure(count <= INT64_MAX);
-    write_number_line(out, mark, (int64_t)count);
+    write_number_line(out, type_byte, (int64_t)count);
 }
 
 void resp_write_simple(struct buf *out, const char *text)
@@ -96,7 +96,7 @@ void resp_write_integer(struct buf *out, int64_t value)
 }
 
 /* "<mark><size>CRLF<prefix><bytes>CRLF"; size counts the prefix too. */
-static void write_framed(struct buf *out, char mark, struct bytes prefix, struct bytes bytes)
+static void write_framed(struct buf *out, char type_byte, struct bytes prefix, struct bytes bytes)
 {
     char digits[INTEGER_DIGITS_MAX];
     size_t digits_size = 0;
@@ -105,7 +105,7 @@ static void write_framed(struct buf *out, char mark, struct bytes prefix, struct
     size_t size = digits_size + prefix.size + bytes.size + 5;
 
     uint8_t *to = buf_reserve(out, size);
-    *to++ = (uint8_t)mark;
+    *to++ = (uint8_t)type_byte;
     memcpy(to, text, digits_size);
     to += digits_size;
     *to++ = '\r';
