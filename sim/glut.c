@@ -202,7 +202,7 @@ static void on_read(void *owner, struct bytes bytes)
     if (s == STATUS_OK) {
         take_reply(g, &value);
         buf_clear(&g->input, SIZE_MAX);
-    } else if (s != STATUS_NEED) {
+    } else if (s != STATUS_NOT_CACHED) {
         world_fail(g->world, "a malformed reply on full disks");
     }
 }

@@ -117,8 +117,8 @@ static void pick_state(struct plan *plan, struct prng *p)
     bool is_short = plan->kind == PLAN_GARBAGE;
     o->log_segment_bytes = prng_between(p, 8, is_short ? 10 : is_tiny ? 16 : 64) * KIB;
     o->log_segments = (uint32_t)prng_between(p, is_short ? 1 : 2, is_short ? 2 : 4);
-    o->store_fold_rows = prng_between(p, 1, 32);
-    o->store_fold_bytes = prng_between(p, 2, 64) * KIB;
+    o->store_write_back_rows = prng_between(p, 1, 32);
+    o->store_write_back_bytes = prng_between(p, 2, 64) * KIB;
     o->cache_memory = prng_between(p, 1, 256) * KIB;
     o->trailing_bytes = prng_between(p, 1, is_tiny ? 4 : 48) * KIB;
     o->payload_bytes = prng_between(p, 0, 3) * o->trailing_bytes / 2; /* 0: as the node chooses */
@@ -129,8 +129,8 @@ static void pick_state(struct plan *plan, struct prng *p)
     uint64_t least = RESERVE_SEGMENTS * o->log_segment_bytes;
     o->disk_reserve = o->disk_reserve > least ? o->disk_reserve : least;
     bool is_cold = prng_chance(p, 500);
-    unsigned need_per_mille = (unsigned)prng_between(p, 5, 300);
-    o->need_per_mille = is_cold ? need_per_mille : 0;
+    unsigned miss_per_mille = (unsigned)prng_between(p, 5, 300);
+    o->miss_per_mille = is_cold ? miss_per_mille : 0;
 }
 
 static void pick_env(struct plan *plan, struct prng *p)

@@ -453,7 +453,7 @@ static void fill_and_free(struct run *r)
 static void read_slowly(struct run *r)
 {
     const struct sim_env_options *o = &r->plan.env;
-    if (!is_running(r) || !is_cluster(r) || o->need_per_mille == 0 || o->buffer_memory > 0) {
+    if (!is_running(r) || !is_cluster(r) || o->miss_per_mille == 0 || o->buffer_memory > 0) {
         return;
     }
     slow_reads_start(&r->slow_reads, o->election_timeout_ms * MS_US / HEARTBEATS);
@@ -480,8 +480,8 @@ static void resize(struct run *r, bool is_large)
         o->log_segment_bytes = is_large ? HEAVY_SEGMENT_BYTES : r->plan.env.log_segment_bytes;
         o->log_segments = is_large ? HEAVY_SEGMENTS : r->plan.env.log_segments;
         o->disk_reserve = is_large ? HEAVY_RESERVE_BYTES : r->plan.env.disk_reserve;
-        o->store_fold_rows = is_large ? 0 : r->plan.env.store_fold_rows;
-        o->store_fold_bytes = is_large ? 0 : r->plan.env.store_fold_bytes;
+        o->store_write_back_rows = is_large ? 0 : r->plan.env.store_write_back_rows;
+        o->store_write_back_bytes = is_large ? 0 : r->plan.env.store_write_back_bytes;
         o->cache_memory = is_large ? 0 : r->plan.env.cache_memory;
         o->trailing_bytes = is_large ? 0 : r->plan.env.trailing_bytes;
         o->payload_bytes = is_large ? 0 : r->plan.env.payload_bytes;

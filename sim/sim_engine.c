@@ -43,14 +43,14 @@ static bool is_elsewhere(struct sim_engine *s)
         return false;
     }
     return s->machine->row_read_us > 0 ||
-           prng_chance(&s->machine->disk.prng, s->machine->options.need_per_mille);
+           prng_chance(&s->machine->disk.prng, s->machine->options.miss_per_mille);
 }
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
 static enum status sim_engine_get(struct store_engine *e, struct bytes key, struct blob **out_value)
 {
-    return is_elsewhere(engine_of(e)) ? STATUS_NEED
+    return is_elsewhere(engine_of(e)) ? STATUS_NOT_CACHED
                                       : inner_ops(e)->get(engine_of(e)->inner, key, out_value);
 }
 
@@ -60,7 +60,7 @@ static enum status sim_engine_seek(struct store_engine *e,
                                    struct blob **out_value)
 {
     return is_elsewhere(engine_of(e))
-               ? STATUS_NEED
+               ? STATUS_NOT_CACHED
                : inner_ops(e)->seek(engine_of(e)->inner, from, out_key, out_value);
 }
 
@@ -255,7 +255,7 @@ static void sim_engine_destroy(struct store_engine *e)
 
 #define SIM_ENGINE_OPS(needs)                                                                      \
     {                                                                                              \
-        .may_need = (needs), .get = sim_engine_get, .seek = sim_engine_seek,                       \
+        .may_miss = (needs), .get = sim_engine_get, .seek = sim_engine_seek,                       \
         .read = sim_engine_read, .read_range = sim_engine_read_range,                              \
         .read_heads = sim_engine_read_heads, .write = sim_engine_write,                            \
         .written = sim_engine_written, .sync = sim_engine_sync, .failure = sim_engine_failure,     \
@@ -264,7 +264,7 @@ static void sim_engine_destroy(struct store_engine *e)
         .compact = sim_engine_compact, .destroy = sim_engine_destroy,                              \
     }
 
-static const struct store_engine_ops ops_at_hand = SIM_ENGINE_OPS(false);
+static const struct store_engine_ops ops_cached = SIM_ENGINE_OPS(false);
 static const struct store_engine_ops ops_elsewhere = SIM_ENGINE_OPS(true);
 
 /* ---- opening: names on the disk, as RocksDB has them ----------------------------------------- */
@@ -343,10 +343,10 @@ enum status sim_engine_open(void *ctx,
         return error_set(error, s, "%s/store: cannot open", data_dir);
     }
     struct sim_engine *engine = mem_alloc_zero(sizeof *engine);
-    engine->base.ops = e->options.need_per_mille > 0 ? &ops_elsewhere : &ops_at_hand;
+    engine->base.ops = e->options.miss_per_mille > 0 ? &ops_elsewhere : &ops_cached;
     engine->inner = store_engine_mem_create(e->disk.medium);
     engine->machine = e;
-    if (e->options.need_per_mille > 0) {
+    if (e->options.miss_per_mille > 0) {
         store_engine_mem_miss(engine->inner, 0, 0); /* the dice are thrown here */
     }
     *out_engine = &engine->base;

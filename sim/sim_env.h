@@ -75,8 +75,8 @@ struct sim_delivery {
 struct sim_env_options {
     uint64_t log_segment_bytes;
     uint32_t log_segments;
-    uint64_t store_fold_rows;
-    uint64_t store_fold_bytes;
+    uint64_t store_write_back_rows;
+    uint64_t store_write_back_bytes;
     uint64_t cache_memory; /* 0: the node's default; the same below */
     uint64_t trailing_bytes;
     uint64_t payload_bytes;
@@ -84,7 +84,7 @@ struct sim_env_options {
     uint64_t snapshot_chunk_bytes;
     uint64_t disk_bytes; /* capacity; 0: as good as endless */
     uint64_t disk_reserve;
-    unsigned need_per_mille; /* rows of the store that are not at hand */
+    unsigned miss_per_mille; /* rows of the store that are not at hand */
     uint64_t buffer_memory;
     uint64_t job_delay_us_max; /* before run(), and again before done() */
     uint64_t down_us_max;      /* between a crash and the restart */

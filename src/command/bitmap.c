@@ -378,8 +378,8 @@ static bool bitop_read(struct command_call *call,
         out_sizes->total += size;
     }
     struct object old;
-    *out_stop = COMMAND_NEED;
-    return view_get(call->view, call->args[2], &old) != STATUS_NEED;
+    *out_stop = COMMAND_NOT_CACHED;
+    return view_get(call->view, call->args[2], &old) != STATUS_NOT_CACHED;
 }
 
 static uint64_t merge_word(enum bitop op, uint64_t result, uint64_t source)

@@ -146,9 +146,9 @@ struct command_keys {
 
 enum command_result {
     COMMAND_DONE,
-    COMMAND_ERROR, /* the reply is an error; nothing was changed */
-    COMMAND_NEED,  /* see data/view.h; the reply so far is discarded */
-    COMMAND_BLOCK, /* wait until one of the keys changes (no command does yet) */
+    COMMAND_ERROR,      /* the reply is an error; nothing was changed */
+    COMMAND_NOT_CACHED, /* see data/view.h; the reply so far is discarded */
+    COMMAND_BLOCK,      /* wait until one of the keys changes (no command does yet) */
 };
 
 enum command_cluster {

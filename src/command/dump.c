@@ -65,8 +65,8 @@ static enum command_result dump_run(struct command_call *call)
 {
     struct object object;
     enum status s = command_look_up(call, call->args[1], &object);
-    if (s == STATUS_NEED) {
-        return COMMAND_NEED;
+    if (s == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
     }
     if (s == STATUS_NOT_FOUND) {
         resp_write_null(call->reply, call->resp);
@@ -235,8 +235,8 @@ static enum command_result restore_run(struct command_call *call)
     }
     struct object old;
     enum status s = view_get(call->view, call->args[1], &old);
-    if (s == STATUS_NEED) {
-        return COMMAND_NEED;
+    if (s == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
     }
     if (s == STATUS_OK && !o.is_replacing) {
         return command_fail(call, "BUSYKEY Target key name already exists.");

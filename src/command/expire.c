@@ -188,8 +188,8 @@ static enum command_result expire_run(struct command_call *call)
     }
     struct object object;
     enum status s = view_get(call->view, call->args[1], &object);
-    if (s == STATUS_NEED) {
-        return COMMAND_NEED;
+    if (s == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
     }
     if (s == STATUS_NOT_FOUND || !condition_holds(&condition, expires_ms, object.expires_ms)) {
         resp_write_integer(call->reply, 0);
@@ -210,8 +210,8 @@ static enum command_result persist_run(struct command_call *call)
 {
     struct object object;
     enum status s = view_get(call->view, call->args[1], &object);
-    if (s == STATUS_NEED) {
-        return COMMAND_NEED;
+    if (s == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
     }
     bool is_expiring = s == STATUS_OK && object.expires_ms != 0;
     if (is_expiring) {
@@ -239,8 +239,8 @@ static enum command_result write_time(struct command_call *call, bool is_relativ
 {
     struct object object;
     enum status s = command_look_up(call, call->args[1], &object);
-    if (s == STATUS_NEED) {
-        return COMMAND_NEED;
+    if (s == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
     }
     if (s == STATUS_NOT_FOUND || object.expires_ms == 0) {
         resp_write_integer(call->reply, s == STATUS_OK ? TTL_NO_EXPIRY : TTL_NO_KEY);

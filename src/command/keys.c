@@ -224,7 +224,7 @@ static bool count_present(struct command_call *call, int64_t *out_present)
     for (size_t i = 1; i < call->arg_count; i++) {
         struct object object;
         enum status s = view_get(call->view, call->args[i], &object);
-        if (s == STATUS_NEED) {
+        if (s == STATUS_NOT_CACHED) {
             return false;
         }
         present += s == STATUS_OK ? 1 : 0;
@@ -237,12 +237,12 @@ static enum command_result del_run(struct command_call *call)
 {
     int64_t present = 0;
     if (!count_present(call, &present)) {
-        return COMMAND_NEED; /* before the first deletion (DATA-3) */
+        return COMMAND_NOT_CACHED; /* before the first deletion (DATA-3) */
     }
     int64_t deleted = 0;
     for (size_t i = 1; i < call->arg_count; i++) {
         enum status s = view_delete(call->view, call->args[i]);
-        ensure(s != STATUS_NEED);
+        ensure(s != STATUS_NOT_CACHED);
         deleted += s == STATUS_OK ? 1 : 0;
     }
     resp_write_integer(call->reply, deleted);
@@ -256,8 +256,8 @@ static enum command_result exists_run(struct command_call *call)
     for (size_t i = 1; i < call->arg_count; i++) {
         struct object object;
         enum status s = command_look_up(call, call->args[i], &object);
-        if (s == STATUS_NEED) {
-            return COMMAND_NEED;
+        if (s == STATUS_NOT_CACHED) {
+            return COMMAND_NOT_CACHED;
         }
         present += s == STATUS_OK ? 1 : 0;
     }
@@ -269,7 +269,7 @@ static enum command_result expire_due_run(struct command_call *call)
 {
     int64_t present = 0;
     if (!count_present(call, &present)) {
-        return COMMAND_NEED;
+        return COMMAND_NOT_CACHED;
     }
     resp_write_integer(call->reply, (int64_t)call->arg_count - 1 - present);
     return COMMAND_DONE;
@@ -290,8 +290,8 @@ static enum command_result type_run(struct command_call *call)
 {
     struct object object;
     enum status s = command_look_up(call, call->args[1], &object);
-    if (s == STATUS_NEED) {
-        return COMMAND_NEED;
+    if (s == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
     }
     resp_write_simple(call->reply, s == STATUS_OK ? type_name(object.type) : "none");
     return COMMAND_DONE;
@@ -317,7 +317,7 @@ static bool passage_read(struct command_call *call, struct passage *p)
     struct object there;
     enum status from = p->stays ? command_look_up(call, p->from_key, &p->object)
                                 : view_get(call->view, p->from_key, &p->object);
-    if (from == STATUS_NEED) {
+    if (from == STATUS_NOT_CACHED) {
         return false;
     }
     view_select(call->view, p->to_database);
@@ -325,7 +325,7 @@ static bool passage_read(struct command_call *call, struct passage *p)
     view_select(call->view, p->from_database);
     p->has_from = from == STATUS_OK;
     p->has_to = to == STATUS_OK;
-    return to != STATUS_NEED;
+    return to != STATUS_NOT_CACHED;
 }
 
 static bool passage_is_to_itself(const struct passage *p)
@@ -365,7 +365,7 @@ static enum command_result rename_run(struct command_call *call)
 {
     struct passage p;
     if (!read_renaming(call, &p)) {
-        return COMMAND_NEED;
+        return COMMAND_NOT_CACHED;
     }
     if (!p.has_from) {
         return command_fail(call, "ERR no such key");
@@ -381,7 +381,7 @@ static enum command_result renamenx_run(struct command_call *call)
 {
     struct passage p;
     if (!read_renaming(call, &p)) {
-        return COMMAND_NEED;
+        return COMMAND_NOT_CACHED;
     }
     if (!p.has_from) {
         return command_fail(call, "ERR no such key");
@@ -464,7 +464,7 @@ static enum command_result copy_run(struct command_call *call)
         return command_fail(call, error);
     }
     if (!passage_read(call, &p)) {
-        return COMMAND_NEED;
+        return COMMAND_NOT_CACHED;
     }
     bool is_copied = p.has_from && (!p.has_to || is_replacing);
     if (is_copied) {
@@ -499,7 +499,7 @@ static enum command_result move_run(struct command_call *call)
         return command_fail(call, error);
     }
     if (!passage_read(call, &p)) {
-        return COMMAND_NEED;
+        return COMMAND_NOT_CACHED;
     }
     bool is_moved = p.has_from && !p.has_to;
     if (is_moved) {

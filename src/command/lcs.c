@@ -245,13 +245,13 @@ static bool read_string(struct command_call *call,
     struct object object = {0};
     enum status s =
         is_again ? view_get(call->view, key, &object) : command_look_up(call, key, &object);
-    *out_stop = COMMAND_NEED;
+    *out_stop = COMMAND_NOT_CACHED;
     if (s == STATUS_OK && object.type != OBJECT_TYPE_STRING) {
         *out_stop = command_fail(call, "ERR The specified keys must contain string values");
         return false;
     }
     *out_value = object.value;
-    return s != STATUS_NEED;
+    return s != STATUS_NOT_CACHED;
 }
 
 static enum command_result lcs_run(struct command_call *call)

@@ -125,8 +125,8 @@ static enum command_result usage_run(struct command_call *call)
     }
     struct object object;
     enum status s = view_get(call->view, call->args[2], &object);
-    if (s == STATUS_NEED) {
-        return COMMAND_NEED;
+    if (s == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
     }
     if (s == STATUS_OK) {
         resp_write_integer(call->reply, rows_bytes(call->args[2], &object));

@@ -88,7 +88,7 @@ static bool look(struct command_call *call,
     if (s == STATUS_OK) {
         return true;
     }
-    *out_result = s == STATUS_NEED ? COMMAND_NEED : COMMAND_DONE;
+    *out_result = s == STATUS_NOT_CACHED ? COMMAND_NOT_CACHED : COMMAND_DONE;
     if (s == STATUS_NOT_FOUND) {
         resp_write_null(call->reply, call->resp);
     }

@@ -328,10 +328,10 @@ static bool collect(struct command_call *call, struct scan *s, uint64_t *out_cur
         s->options->count < SCAN_KEYS_MAX ? (uint32_t)s->options->count : SCAN_KEYS_MAX;
     enum status status =
         view_range(call->view, (uint16_t)scan_cursor_slot(begin), (uint32_t)begin, on_key, s);
-    if (status == STATUS_NEED && !s->has_passed) {
+    if (status == STATUS_NOT_CACHED && !s->has_passed) {
         return false;
     }
-    if (status == STATUS_NEED || s->is_stopped) {
+    if (status == STATUS_NOT_CACHED || s->is_stopped) {
         s->keys.size = s->keys_before;
         s->count = s->count_before;
         *out_cursor = s->place;
@@ -355,7 +355,7 @@ static enum command_result scan_run(struct command_call *call)
         buf_append_bytes(call->reply, buf_bytes(&s.keys));
     }
     buf_deinit(&s.keys);
-    return is_done ? COMMAND_DONE : COMMAND_NEED;
+    return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
 /* ---- WALK ------------------------------------------------------------------------------------ */
@@ -423,7 +423,7 @@ static enum command_result walk_run(struct command_call *call)
     }
     buf_init(&w.keys, SIZE_MAX / 2); /* LIMIT_MULTI_WALK_BYTES, and frames */
     enum status status = view_range(call->view, (uint16_t)call->view->slot_first, 0, on_walked, &w);
-    enum command_result result = status == STATUS_OK ? COMMAND_DONE : COMMAND_NEED;
+    enum command_result result = status == STATUS_OK ? COMMAND_DONE : COMMAND_NOT_CACHED;
     if (status == STATUS_TOO_LARGE || w.walked->bytes > LIMIT_MULTI_WALK_BYTES) {
         result = walk_too_long(w.walked, call->reply);
     } else if (result == COMMAND_DONE) {

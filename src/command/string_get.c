@@ -11,8 +11,8 @@ static bool take(struct command_call *call,
                  struct string *out_string,
                  enum command_result *out_stop)
 {
-    if (s == STATUS_NEED) {
-        *out_stop = COMMAND_NEED;
+    if (s == STATUS_NOT_CACHED) {
+        *out_stop = COMMAND_NOT_CACHED;
         return false;
     }
     if (s == STATUS_OK && object.type != OBJECT_TYPE_STRING) {

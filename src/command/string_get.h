@@ -22,7 +22,7 @@ struct string {
 
 /*
  * Reads a key that must be a string or absent; the value is borrowed as of view_get. False: return
- * *out_stop at once, as the row is not at hand (COMMAND_NEED), or the key has another type
+ * *out_stop at once, as the row is not at hand (COMMAND_NOT_CACHED), or the key has another type
  * (COMMAND_ERROR; WRONGTYPE has been written).
  */
 bool string_get(struct command_call *call,

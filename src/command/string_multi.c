@@ -76,7 +76,7 @@ static bool mget_size(struct command_call *call, uint64_t *out_size)
     for (size_t i = 1; i < call->arg_count; i++) {
         struct object object;
         enum status s = view_get(call->view, call->args[i], &object);
-        if (s == STATUS_NEED) {
+        if (s == STATUS_NOT_CACHED) {
             return false;
         }
         size += s == STATUS_OK && object.type == OBJECT_TYPE_STRING ? object.value.size : 0;
@@ -90,7 +90,7 @@ static enum command_result mget_run(struct command_call *call)
 {
     uint64_t size = 0;
     if (!mget_size(call, &size)) {
-        return COMMAND_NEED;
+        return COMMAND_NOT_CACHED;
     }
     if (size > LIMIT_REPLY_VALUES_BYTES) {
         resp_write_errorf(call->reply,
@@ -102,7 +102,7 @@ static enum command_result mget_run(struct command_call *call)
     for (size_t i = 1; i < call->arg_count; i++) {
         struct object object;
         enum status s = command_look_up(call, call->args[i], &object);
-        ensure(s != STATUS_NEED); /* it was at hand just now */
+        ensure(s != STATUS_NOT_CACHED); /* it was at hand just now */
         if (s == STATUS_OK && object.type == OBJECT_TYPE_STRING) {
             command_write_value(call, object.value);
         } else {
@@ -133,7 +133,7 @@ static bool read_keys(struct command_call *call, bool *out_is_any_there)
     for (size_t i = 1; i < call->arg_count; i += 2) {
         struct object object;
         enum status s = view_get(call->view, call->args[i], &object);
-        if (s == STATUS_NEED) {
+        if (s == STATUS_NOT_CACHED) {
             return false;
         }
         *out_is_any_there = *out_is_any_there || s == STATUS_OK;
@@ -157,7 +157,7 @@ static enum command_result mset_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     if (!read_keys(call, &is_any_there)) {
-        return COMMAND_NEED;
+        return COMMAND_NOT_CACHED;
     }
     put_pairs(call);
     resp_write_simple(call->reply, "OK");
@@ -171,7 +171,7 @@ static enum command_result msetnx_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     if (!read_keys(call, &is_any_there)) {
-        return COMMAND_NEED;
+        return COMMAND_NOT_CACHED;
     }
     if (!is_any_there) {
         put_pairs(call);

@@ -177,8 +177,8 @@ static bool set_read(struct command_call *call,
     struct object object = {0};
     enum status s = view_get(call->view, call->args[1], &object);
     *out_old = (struct string){.is_there = s == STATUS_OK, .object = object};
-    *out_stop = COMMAND_NEED;
-    return s != STATUS_NEED;
+    *out_stop = COMMAND_NOT_CACHED;
+    return s != STATUS_NOT_CACHED;
 }
 
 static enum command_result set_run(struct command_call *call)

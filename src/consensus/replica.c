@@ -137,7 +137,7 @@ static enum status start_engine(struct replica *r, struct error *error)
         .seed = (uint32_t)env_random(r->env),
     };
     struct replica_base base;
-    replica_state_at(r, r->index_folded, &base);
+    replica_state_at(r, r->index_written_back, &base);
     r->index_commit = base.index;
     r->index_config = base.index;
     r->index_compacted = base.index;

@@ -120,7 +120,7 @@ void replica_base(const struct replica *r, struct replica_base *out_base);
 /* What apply() lacked is at hand. */
 void replica_resume(struct replica *r);
 /* The state up to index is in the store: snapshots have it, entries leave the memory. */
-void replica_folded(struct replica *r, uint64_t index);
+void replica_written_back(struct replica *r, uint64_t index);
 /*
  * While a snapshot of the state at index travels: the entries from index on stay in memory (that
  * one for its term), or whoever gets the state would need another one at once. REPLICA_HOLD_NONE:

@@ -172,7 +172,7 @@ static enum status apply_one(struct replica *r, uint64_t index)
     if (e->kind == ENGINE_ENTRY_COMMAND) {
         r->is_waiting = true; /* ended by replica_resume, be it inside */
         enum status s = r->events->apply(r->owner, index, bytes_of(e->payload, e->size));
-        if (s == STATUS_NEED) {
+        if (s == STATUS_NOT_CACHED) {
             reached("consensus: apply waits for rows");
             return s;
         }

@@ -129,12 +129,12 @@ struct replica {
     uint64_t index_commit;
     uint64_t index_commit_noted; /* in the log */
     uint64_t index_applied;
-    uint64_t index_config;    /* CHANGE entries up to here were reported back to the engine */
-    uint64_t index_folded;    /* the store has the state up to here */
-    uint64_t index_compacted; /* the engine was told so */
-    uint64_t index_held;      /* entries from it on stay in memory, if they are not too many */
-    uint64_t index_fetched;   /* the same, while a follower fetches this one */
-    uint64_t fetched_ms;      /* when it last asked */
+    uint64_t index_config;       /* CHANGE entries up to here were reported back to the engine */
+    uint64_t index_written_back; /* the store has the state up to here */
+    uint64_t index_compacted;    /* the engine was told so */
+    uint64_t index_held;         /* entries from it on stay in memory, if they are not too many */
+    uint64_t index_fetched;      /* the same, while a follower fetches this one */
+    uint64_t fetched_ms;         /* when it last asked */
     uint64_t pending_bytes;
     bool is_waiting; /* apply() lacks rows: replica_resume */
     bool is_full;    /* the disk is */

@@ -108,7 +108,7 @@ static enum status apply_known(struct replica *r, struct error *error)
     }
     enum status s = replica_apply_up_to(r, last);
     if (s != STATUS_OK) {
-        ensure(s != STATUS_NEED); /* reading blocks here */
+        ensure(s != STATUS_NOT_CACHED); /* reading blocks here */
         return error_set(error,
                          s,
                          "group %u: entry %" PRIu64 " cannot be applied: %s",
@@ -122,7 +122,7 @@ static enum status apply_known(struct replica *r, struct error *error)
 /* The folds so far count as much as the state that was found. */
 static void drop_old(struct replica *r)
 {
-    replica_drop_trailing(r, r->index_folded);
+    replica_drop_trailing(r, r->index_written_back);
 }
 
 static enum status restore(struct replica *r, uint32_t generation, struct error *error)
@@ -427,7 +427,7 @@ enum status replica_replay_end(struct replica *r, struct error *error)
     if (s != STATUS_OK) {
         return s;
     }
-    if (p->index_restored < r->synced.index || r->entry_first > r->index_folded + 1 ||
+    if (p->index_restored < r->synced.index || r->entry_first > r->index_written_back + 1 ||
         r->entry_last < p->index_restored || r->index_commit_noted > r->entry_last) {
         return does_not_fit(r, error);
     }

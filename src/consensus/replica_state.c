@@ -22,7 +22,7 @@ void replica_state_begin(struct replica *r, const struct replica_base *base)
     r->mark_count = 0;
     *add_mark(r) = *base;
     r->index_applied = base->index;
-    r->index_folded = base->index;
+    r->index_written_back = base->index;
 }
 
 enum status replica_state_advance(struct replica *r, uint64_t index, const struct kept_entry *e)
@@ -141,7 +141,7 @@ static void drop_payloads(struct replica *r, uint64_t index, uint32_t held)
 /* The engine hears of it behind the configurations, and of nothing that it holds for open. */
 static uint64_t compact_to(const struct replica *r)
 {
-    return r->index_folded < r->index_config ? r->index_folded : r->index_config;
+    return r->index_written_back < r->index_config ? r->index_written_back : r->index_config;
 }
 
 bool replica_can_compact(const struct replica *r)
@@ -183,13 +183,13 @@ void replica_drop_trailing(struct replica *r, uint64_t index)
     }
 }
 
-void replica_folded(struct replica *r, uint64_t index)
+void replica_written_back(struct replica *r, uint64_t index)
 {
     ensure(index <= r->index_applied);
-    if (r->is_installing || index <= r->index_folded) {
+    if (r->is_installing || index <= r->index_written_back) {
         return; /* of the state before an install, or nothing new */
     }
-    r->index_folded = index;
+    r->index_written_back = index;
     if (r->engine == NULL) {
         replica_drop_trailing(r, index);
         return;

@@ -373,7 +373,7 @@ void replica_settle(struct replica *r, enum status status)
         replica_transfer_check(r);
         if (can_apply(r)) {
             status = replica_apply_up_to(r, index_ready(r));
-            status = status == STATUS_NEED ? STATUS_OK : status;
+            status = status == STATUS_NOT_CACHED ? STATUS_OK : status;
         } else if (has_configs(r)) {
             status = report_configs(r);
         } else if (replica_can_compact(r)) {

@@ -2,9 +2,9 @@
  * What a command handler sees of the keys: an interface with several bodies (design 5b.2). Handlers
  * never learn which one they run on. Today there is the local one, in shard.
  *
- * Every call may answer STATUS_NEED: the row is not at hand, or its expiry must be decided first.
- * The handler then returns COMMAND_NEED at once and is run again from its start later; nothing it
- * did so far took effect, so a handler must have read all it reads before it writes.
+ * Every call may answer STATUS_NOT_CACHED: the row is not at hand, or its expiry must be decided
+ * first. The handler then returns COMMAND_NOT_CACHED at once and is run again from its start later;
+ * nothing it did so far took effect, so a handler must have read all it reads before it writes.
  */
 #ifndef DATA_VIEW_H
 #define DATA_VIEW_H

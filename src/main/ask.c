@@ -186,7 +186,7 @@ static enum status receive(const struct call *c, struct buf *input, struct error
             buf_drop_front(input, before);
             input->size = reply.size;
         }
-        if (s != STATUS_NEED) {
+        if (s != STATUS_NOT_CACHED) {
             return s;
         }
     }

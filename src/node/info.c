@@ -182,8 +182,8 @@ static void write_store(struct node *node, struct buf *out)
 {
     const struct store_stats *stats = &node->store.stats;
     buf_printf(out, "store_disk_bytes:%" PRIu64 "\r\n", store_disk_bytes(&node->store));
-    buf_printf(out, "store_folds:%" PRIu64 "\r\n", stats->folds);
-    buf_printf(out, "store_folded_rows:%" PRIu64 "\r\n", stats->folded_rows);
+    buf_printf(out, "store_folds:%" PRIu64 "\r\n", stats->write_backs);
+    buf_printf(out, "store_folded_rows:%" PRIu64 "\r\n", stats->written_back_rows);
     buf_printf(out, "store_syncs:%" PRIu64 "\r\n", stats->syncs);
     buf_printf(out, "store_fetches:%" PRIu64 "\r\n", stats->fetches);
     buf_printf(out, "store_cache_bytes:%" PRIu64 "\r\n", node->store.cache.bytes);

@@ -33,15 +33,15 @@ struct node_options {
     const char *listen;             /* "host:port" for clients, as others are told */
     const char *const *listen_also; /* more of them, then NULL; or NULL */
     uint64_t log_segment_bytes;     /* 0: the default */
-    uint32_t log_segments;     /* more than these make the state durable, then go; 0: default */
-    uint64_t store_fold_rows;  /* rows gathered before the store takes them; 0: the default */
-    uint64_t store_fold_bytes; /* or bytes; 0: the default */
-    uint64_t cache_memory;     /* for rows and blocks of the store; 0: the default */
-    uint32_t store_files;      /* that the store's tables may keep open; 0: the default */
-    uint64_t buffer_memory;    /* for input, replies and proposals; 0: the default */
-    uint64_t trailing_bytes;   /* of a group's entries, kept for slow followers; 0: the default */
-    uint64_t payload_bytes;    /* of those, kept at all; 0: by buffer_memory and groups */
-    uint64_t snapshot_rate;    /* bytes a second; 0: the default */
+    uint32_t log_segments; /* more than these make the state durable, then go; 0: default */
+    uint64_t store_write_back_rows;  /* rows gathered before the store takes them; 0: the default */
+    uint64_t store_write_back_bytes; /* or bytes; 0: the default */
+    uint64_t cache_memory;           /* for rows and blocks of the store; 0: the default */
+    uint32_t store_files;            /* that the store's tables may keep open; 0: the default */
+    uint64_t buffer_memory;          /* for input, replies and proposals; 0: the default */
+    uint64_t trailing_bytes; /* of a group's entries, kept for slow followers; 0: the default */
+    uint64_t payload_bytes;  /* of those, kept at all; 0: by buffer_memory and groups */
+    uint64_t snapshot_rate;  /* bytes a second; 0: the default */
     uint64_t snapshot_chunk_bytes; /* 0: the default */
     uint64_t disk_reserve;         /* writes are refused when less is free; 0: the default */
     /*

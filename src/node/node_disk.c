@@ -53,17 +53,17 @@ static void tell_replicas(struct node *node)
 
 /* ---- from the store -------------------------------------------------------------------------- */
 
-void node_fold_starts(void *owner, bool is_sync)
+void node_write_back_starts(void *owner, bool is_sync)
 {
     struct node *node = owner;
     bool is_lasting = is_sync && node_store_lasts(node);
     if (node->snapshots != NULL) {
-        snapshots_fold_starts(node->snapshots, is_lasting);
+        snapshots_write_back_starts(node->snapshots, is_lasting);
     }
     for (uint32_t g = 0; g < node_groups(node); g++) {
         if (node->groups[g].shard != NULL &&
             replica_applied(node->groups[g].replica) >= ENGINE_SNAPSHOT_INDEX_MIN) {
-            shard_fold_starts(node->groups[g].shard, is_lasting);
+            shard_write_back_starts(node->groups[g].shard, is_lasting);
         } /* else the log keeps what little there is */
     }
     if (is_lasting) {
@@ -72,7 +72,7 @@ void node_fold_starts(void *owner, bool is_sync)
     }
 }
 
-void node_folded(void *owner)
+void node_written_back(void *owner)
 {
     struct node *node = owner;
     if (!node_store_lasts(node)) {
@@ -80,7 +80,7 @@ void node_folded(void *owner)
     }
     for (uint32_t g = 0; g < node_groups(node); g++) {
         if (node->groups[g].shard != NULL) {
-            shard_folded(node->groups[g].shard);
+            shard_written_back(node->groups[g].shard);
         }
     }
     node->entries_bytes = node_entries_bytes(node);
@@ -291,18 +291,18 @@ static bool is_log_long(const struct node *node)
 }
 
 /* Rows that wait for a fold. At half of it one is due in any case, so it always gets smaller. */
-static bool is_overlay_large(const struct node *node)
+static bool is_write_buffer_large(const struct node *node)
 {
     const struct store *s = &node->store;
-    uint64_t times = node->is_behind ? NODE_OVERLAY_LONG / 2 : NODE_OVERLAY_LONG;
-    return store_waiting_bytes(s) > s->options.fold_bytes * times ||
-           s->active.count + s->folding.count > s->options.fold_rows * times;
+    uint64_t times = node->is_behind ? NODE_WRITE_BUFFER_LONG / 2 : NODE_WRITE_BUFFER_LONG;
+    return store_waiting_bytes(s) > s->options.write_back_bytes * times ||
+           s->active.count + s->writing_back.count > s->options.write_back_rows * times;
 }
 
 /* With a distance between on and off, so that it does not flutter. */
 static void check_behind(struct node *node)
 {
-    bool is_behind = node_store_lasts(node) && (is_log_long(node) || is_overlay_large(node));
+    bool is_behind = node_store_lasts(node) && (is_log_long(node) || is_write_buffer_large(node));
     if (is_behind && !node->is_behind) {
         reached("node: entries wait for the disk");
     }
@@ -351,7 +351,7 @@ void node_disk_flush(struct node *node)
     uint64_t bytes = node_entries_bytes(node);
     node->entries_bytes = bytes < node->entries_bytes ? bytes : node->entries_bytes;
     if (bytes - node->entries_bytes > entries_growth(node)) {
-        store_fold_soon(&node->store);
+        store_write_back_soon(&node->store);
     }
     if (has_room_to_sync(node)) {
         log_garbage_flush(&node->garbage);

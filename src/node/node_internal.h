@@ -61,9 +61,9 @@
 #define NODE_LOG_SEGMENT_RESERVE_PART 8u
 #define NODE_LOG_SEGMENT_BYTES_SMALL ((uint64_t)MIB)
 /* A fold is due when its rows are this part of the cache, at the latest. */
-#define NODE_FOLD_PART 8u
+#define NODE_WRITE_BACK_PART 8u
 /* Rows that wait for a fold: this many times what a fold takes, then entries wait, too. */
-#define NODE_OVERLAY_LONG 4u
+#define NODE_WRITE_BUFFER_LONG 4u
 /*
  * The store is folded when the entries kept in memory have grown since the last fold by a part of
  * the buffers' memory (NODE_ENTRIES_PART) within these bounds: those that it holds may leave.
@@ -261,9 +261,9 @@ uint64_t node_disk_room(const struct node *node);
 uint64_t node_entries_bytes(const struct node *node);
 bool node_disk_is_busy(const struct node *node);
 void node_segment_starts(void *owner);
-/* store_options.fold_starts, .folded, .synced */
-void node_fold_starts(void *owner, bool is_sync);
-void node_folded(void *owner);
+/* store_options.write_back_starts, .folded, .synced */
+void node_write_back_starts(void *owner, bool is_sync);
+void node_written_back(void *owner);
 void node_synced(void *owner);
 
 /* node_talk.c: what nodes say of themselves, and what follows from it. */

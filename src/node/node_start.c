@@ -182,14 +182,14 @@ static enum status open_engine(struct node *node,
  * What waits for a fold is in memory several times: as rows, as entries, and in the engine's batch.
  * So a small cache goes with small folds, or they would need more than the cache.
  */
-static uint64_t fold_bytes(const struct node_options *o)
+static uint64_t write_back_bytes(const struct node_options *o)
 {
-    if (o->store_fold_bytes > 0) {
-        return o->store_fold_bytes;
+    if (o->store_write_back_bytes > 0) {
+        return o->store_write_back_bytes;
     }
-    uint64_t share = o->cache_memory / NODE_FOLD_PART;
-    share = share > STORE_FOLD_BYTES_MIN ? share : STORE_FOLD_BYTES_MIN;
-    return share < STORE_FOLD_BYTES_DEFAULT ? share : STORE_FOLD_BYTES_DEFAULT;
+    uint64_t share = o->cache_memory / NODE_WRITE_BACK_PART;
+    share = share > STORE_WRITE_BACK_BYTES_MIN ? share : STORE_WRITE_BACK_BYTES_MIN;
+    return share < STORE_WRITE_BACK_BYTES_DEFAULT ? share : STORE_WRITE_BACK_BYTES_DEFAULT;
 }
 
 enum status node_open_store(struct node *node, struct error *error)
@@ -201,20 +201,22 @@ enum status node_open_store(struct node *node, struct error *error)
         return node_add_hint(node, s, error);
     }
     ensure(engine != NULL);
-    bool is_on_disk = engine->ops->may_need;
-    uint64_t bytes = fold_bytes(o);
+    bool is_on_disk = engine->ops->may_miss;
+    uint64_t bytes = write_back_bytes(o);
     struct store_options options = {
-        .fold_rows = is_on_disk ? bytes / STORE_FOLD_ROW_BYTES : STORE_FOLD_ROWS_MEM,
-        .fold_bytes = bytes,
+        .write_back_rows =
+            is_on_disk ? bytes / STORE_WRITE_BACK_ROW_BYTES : STORE_WRITE_BACK_ROWS_MEM,
+        .write_back_bytes = bytes,
         .cache_bytes = is_on_disk ? o->cache_memory / 2 : 0, /* else all rows are at hand */
         .is_read = row_key_is_object,
-        .fold_starts = node_fold_starts,
-        .folded = node_folded,
+        .write_back_starts = node_write_back_starts,
+        .written_back = node_written_back,
         .synced = node_synced,
         .owner = node,
         .damage_hint = node->damage_hint,
     };
-    options.fold_rows = o->store_fold_rows > 0 ? o->store_fold_rows : options.fold_rows;
+    options.write_back_rows =
+        o->store_write_back_rows > 0 ? o->store_write_back_rows : options.write_back_rows;
     store_init(&node->store, node->env, &options, engine);
     node->is_store_open = true;
     /* The engine's own directory is new, perhaps: nobody else makes its name durable. */

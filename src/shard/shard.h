@@ -176,8 +176,8 @@ unsigned shard_level(const struct shard *s);
  * The store closes its overlay (store_options): puts the rows that say how far the group's state
  * goes, and what is kept in memory of it.
  */
-void shard_fold_starts(struct shard *s, bool is_sync);
-void shard_folded(struct shard *s);
+void shard_write_back_starts(struct shard *s, bool is_sync);
+void shard_written_back(struct shard *s);
 void shard_synced(struct shard *s);
 /*
  * At start, after replay and before store_ready: drops the rows of every other generation of the

@@ -109,7 +109,7 @@ void shard_entry_arrived(void *owner, struct bytes entry)
 {
     struct shard *s = owner;
     struct entry_reader reader;
-    if (s->ahead_commands == 0 || !store_may_need(s->store) ||
+    if (s->ahead_commands == 0 || !store_may_miss(s->store) ||
         entry_read(entry, &reader) != STATUS_OK) {
         return;
     }

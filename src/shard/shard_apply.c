@@ -109,7 +109,7 @@ static enum status run(struct shard *s,
         .lookups = &s->lookups,
     };
     enum command_result result = row->handler(&call);
-    if (result == COMMAND_NEED) {
+    if (result == COMMAND_NOT_CACHED) {
         if (s->env->is_halted) {
             return STATUS_CORRUPT; /* the store has said why */
         }
@@ -272,7 +272,7 @@ static enum status wait_for_room(struct shard *s)
         s->resume_timer.cb = on_resume;
         env_timer_start(s->env, &s->resume_timer, RESUME_MS);
     }
-    return STATUS_NEED;
+    return STATUS_NOT_CACHED;
 }
 
 enum status shard_apply(void *owner, uint64_t index, struct bytes entry)

@@ -75,7 +75,7 @@ bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
         ensure(status == STATUS_OK); /* shard_txn_check */
         size_t before = e->replies.size;
         enum command_result result = run_one(s, e, row, &c);
-        if (result == COMMAND_NEED) {
+        if (result == COMMAND_NOT_CACHED) {
             return false;
         }
         ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
@@ -111,7 +111,7 @@ static bool version_of(const struct shard *s,
     struct object object;
     view_select(&view->base, database);
     enum status status = view_get(&view->base, key, &object);
-    if (status == STATUS_NEED) {
+    if (status == STATUS_NOT_CACHED) {
         return false;
     }
     *out_version = status == STATUS_OK ? object.version : absent_version(s, view, key);
@@ -276,7 +276,7 @@ static bool add_row(struct view *view, const struct txn_key *key, struct buf *ro
     struct buf bytes;
     view_select(view, key->database);
     enum status status = view_get(view, key->key, &object);
-    if (status == STATUS_NEED) {
+    if (status == STATUS_NOT_CACHED) {
         return false;
     }
     buf_init(&bytes, SIZE_MAX / 2);
@@ -338,7 +338,7 @@ enum command_result shard_exec_read(struct shard *s,
         unreachable("no other read is the shard's own");
     }
     buf_deinit(&versions.out);
-    return is_done ? COMMAND_DONE : COMMAND_NEED;
+    return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
 enum command_result shard_run_read(struct shard *s,
@@ -368,7 +368,7 @@ enum command_result shard_run_read(struct shard *s,
     size_t reply_before = reply->size;
     enum command_result result =
         row->handler != NULL ? row->handler(&call) : shard_exec_read(s, row, call.now_ms, reply);
-    if (result == COMMAND_NEED) {
+    if (result == COMMAND_NOT_CACHED) {
         reply->size = reply_before;
     }
     return result;

@@ -32,7 +32,7 @@ static bool fits_object(struct shard *s,
     buf_clear(&s->row_key, SIZE_MAX);
     row_key_append(&s->row_key, space, key);
     enum status status = store_get(s->store, buf_bytes(&s->row_key), &row);
-    return status == STATUS_NEED ||
+    return status == STATUS_NOT_CACHED ||
            (status == STATUS_OK && object_of_row(row, &object) == STATUS_OK &&
             object.expires_ms == expires_ms);
 }
@@ -172,7 +172,7 @@ static enum status expire_database(struct shard *s, uint8_t database, struct buf
     if (due->count > 0) {
         reached("shard: keys due that nobody asked for");
         propose_due(s, database, due);
-        if (status == STATUS_NEED) {
+        if (status == STATUS_NOT_CACHED) {
             s->is_expiry_behind = true; /* maybe: the next row has to be read first */
             status = STATUS_OK;
         }
@@ -211,10 +211,10 @@ static void expire(struct shard *s, bool may_fetch)
     for (unsigned i = 0; i < LIMIT_DATABASES && may_expire(s); i++) {
         uint8_t database = (uint8_t)((s->expiry_database + i) % LIMIT_DATABASES);
         enum status status = expire_database(s, database, &from);
-        if (status == STATUS_NEED && may_fetch && !s->env->is_halted) {
+        if (status == STATUS_NOT_CACHED && may_fetch && !s->env->is_halted) {
             s->is_expiry_fetching = true;
             shard_fetch_expiry(s, buf_bytes(&from));
-        } else if (status != STATUS_OK && status != STATUS_NEED) {
+        } else if (status != STATUS_OK && status != STATUS_NOT_CACHED) {
             shard_halt_damaged(s, status);
         }
     }

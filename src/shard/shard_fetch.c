@@ -18,10 +18,10 @@ static bool is_lacking_row(struct shard *s, struct bytes row_key, enum status *o
 {
     struct blob *row = NULL;
     enum status status = store_get(s->store, row_key, &row);
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND && status != STATUS_NEED) {
+    if (status != STATUS_OK && status != STATUS_NOT_FOUND && status != STATUS_NOT_CACHED) {
         *out_damage = status;
     }
-    return status == STATUS_NEED;
+    return status == STATUS_NOT_CACHED;
 }
 
 bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum status *out_damage)
@@ -180,7 +180,7 @@ static bool probe_walk(struct shard *s,
         return false;
     }
     *inout_status = shard_walk_entry(s, index, entry, databases);
-    if (*inout_status != STATUS_NEED) {
+    if (*inout_status != STATUS_NOT_CACHED) {
         return false;
     }
     store_fetch_deinit(&s->apply_fetch);
@@ -192,12 +192,12 @@ static bool probe_walk(struct shard *s,
 enum status shard_probe_entry(struct shard *s, uint64_t index, struct bytes entry)
 {
     uint32_t walked = 0;
-    if (!store_may_need(s->store)) {
+    if (!store_may_miss(s->store)) {
         return STATUS_OK;
     }
     if (s->is_apply_fetching || s->ahead_awaited > 0) {
         reached("shard: entry behind a fetch of an older one");
-        return STATUS_NEED;
+        return STATUS_NOT_CACHED;
     }
     s->apply_fetch = (struct store_fetch){
         .done = on_apply_fetched,
@@ -218,11 +218,11 @@ enum status shard_probe_entry(struct shard *s, uint64_t index, struct bytes entr
     }
     if (status != STATUS_OK || store_fetch_count(&s->apply_fetch) == 0) {
         store_fetch_deinit(&s->apply_fetch);
-        return status == STATUS_OK && s->ahead_awaited > 0 ? STATUS_NEED : status;
+        return status == STATUS_OK && s->ahead_awaited > 0 ? STATUS_NOT_CACHED : status;
     }
     s->is_apply_fetching = true;
     store_fetch_start(s->store, &s->apply_fetch);
-    return STATUS_NEED;
+    return STATUS_NOT_CACHED;
 }
 
 /* ---- reads ----------------------------------------------------------------------------------- */

@@ -136,7 +136,7 @@ static enum follow_step run(struct shard *s, struct shard_request *r)
     }
     size_t reply_before = r->reply->size;
     const struct view_local *v = &s->read_view;
-    if (shard_run_read(s, row, &c, r->clock_ms, r->reply) != COMMAND_NEED) {
+    if (shard_run_read(s, row, &c, r->clock_ms, r->reply) != COMMAND_NOT_CACHED) {
         if (s->gaps.count == 0) {
             shard_count_read(s, r->reply->size - reply_before);
             return FOLLOW_ANSWERED;

@@ -13,7 +13,7 @@ static uint64_t row_bytes(struct shard *s)
 {
     struct blob *row = NULL;
     enum status status = store_get(s->store, buf_bytes(&s->row_key), &row);
-    if (status == STATUS_NEED) {
+    if (status == STATUS_NOT_CACHED) {
         return LIMIT_ENTRY_ROWS_BYTES / ENTRY_COLD_ROWS_MAX; /* it may be any size */
     }
     return status == STATUS_OK ? row->size : 0;

@@ -163,9 +163,9 @@ struct shard {
 
     /* Its rows. */
     uint32_t generation;
-    uint64_t saved_index; /* as the row of kind GROUP says; 0: there is none */
-    uint64_t fold_index;  /* applied when the fold under way began; 0: nothing to tell */
-    uint64_t sync_index;  /* the same of the sync */
+    uint64_t saved_index;      /* as the row of kind GROUP says; 0: there is none */
+    uint64_t write_back_index; /* applied when the fold under way began; 0: nothing to tell */
+    uint64_t sync_index;       /* the same of the sync */
 
     /* Rows that are not at hand. */
     struct store_fetch apply_fetch; /* of the next entry's keys */

@@ -97,7 +97,7 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
         return READ_IS_HELD;
     }
     size_t reply_before = r->reply->size;
-    if (shard_run_read(s, row, &c, env_wall_ms(s->env), r->reply) != COMMAND_NEED) {
+    if (shard_run_read(s, row, &c, env_wall_ms(s->env), r->reply) != COMMAND_NOT_CACHED) {
         return finish(s, r, reply_before);
     }
     if (s->read_view.is_locked && shard_hold_read(s, r, row, &c, true)) {

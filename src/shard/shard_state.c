@@ -89,7 +89,7 @@ static void put_group_row(struct shard *s, const struct replica_base *base)
     buf_deinit(&row);
 }
 
-void shard_fold_starts(struct shard *s, bool is_sync)
+void shard_write_back_starts(struct shard *s, bool is_sync)
 {
     struct replica_base base;
     if (!s->is_restored) {
@@ -103,16 +103,16 @@ void shard_fold_starts(struct shard *s, bool is_sync)
         put_group_row(s, &base);
         s->saved_index = base.index;
     }
-    s->fold_index = base.index;
+    s->write_back_index = base.index;
     if (is_sync) {
         s->sync_index = base.index;
     }
 }
 
-void shard_folded(struct shard *s)
+void shard_written_back(struct shard *s)
 {
-    if (s->fold_index > 0) {
-        replica_folded(s->replica, s->fold_index);
+    if (s->write_back_index > 0) {
+        replica_written_back(s->replica, s->write_back_index);
     }
 }
 
@@ -392,7 +392,7 @@ enum status shard_restore(void *owner,
     s->generation = generation;
     s->is_restored = true;
     s->saved_index = to.row.base.index;
-    s->fold_index = 0; /* what is on its way to the disk is about rows of before */
+    s->write_back_index = 0; /* what is on its way to the disk is about rows of before */
     s->sync_index = 0;
     s->missed_index = 0;
     *out_base = to.row.base;
@@ -413,7 +413,7 @@ void shard_drop_leftovers(struct shard *s)
     if (s->generation < UINT32_MAX) {
         drop_generations(s, s->generation + 1, UINT32_MAX);
     }
-    store_fold_soon(s->store); /* until then each read looks at what is dropped */
+    store_write_back_soon(s->store); /* until then each read looks at what is dropped */
 }
 
 /* ---- facts ----------------------------------------------------------------------------------- */
@@ -495,9 +495,9 @@ bool shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf 
     view_local_begin(v, &space, s->time_ms, 0);
     struct object object;
     enum status status = view_get(&v->base, key, &object);
-    if (status == STATUS_NEED && v->damage != STATUS_OK) {
+    if (status == STATUS_NOT_CACHED && v->damage != STATUS_OK) {
         shard_halt_damaged(s, v->damage);
-    } else if (status == STATUS_NEED && !v->is_locked) {
+    } else if (status == STATUS_NOT_CACHED && !v->is_locked) {
         shard_fetch_row(s, buf_bytes(&v->row_key));
     } else if (status == STATUS_OK) {
         buf_append_bytes(out_value, object.value);

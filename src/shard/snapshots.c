@@ -283,7 +283,7 @@ void snapshots_offer(struct snapshots *s, uint16_t group, uint64_t receiver)
 
 /* ---- syncs ----------------------------------------------------------------------------------- */
 
-void snapshots_fold_starts(struct snapshots *s, bool is_sync)
+void snapshots_write_back_starts(struct snapshots *s, bool is_sync)
 {
     if (!is_sync) {
         return;

@@ -88,7 +88,7 @@ void snapshots_offer(struct snapshots *s, uint16_t group, uint64_t replica_id);
 MUST_CHECK enum status snapshots_received(struct snapshots *s, uint32_t node, struct bytes message);
 void snapshots_disconnected(struct snapshots *s, uint32_t node);
 /* From the store, for what is being made durable. */
-void snapshots_fold_starts(struct snapshots *s, bool is_sync);
+void snapshots_write_back_starts(struct snapshots *s, bool is_sync);
 void snapshots_synced(struct snapshots *s);
 
 /* The staged state of the group, if it is exactly this one: its generation. */

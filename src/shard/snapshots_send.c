@@ -175,7 +175,7 @@ static void offer(struct sending *x)
     if (!decode_base(x)) {
         /* Nothing was folded yet: the state is in the log and in memory only. */
         reached("snapshots: nothing to send yet");
-        store_fold_soon(s->store);
+        store_write_back_soon(s->store);
         sending_end(x, false, 0);
         return;
     }

@@ -25,7 +25,7 @@ static bool is_expired(const struct object *o, uint64_t now_ms)
 static enum status damaged(struct view_local *v, enum status status)
 {
     v->damage = status;
-    return STATUS_NEED;
+    return STATUS_NOT_CACHED;
 }
 
 static enum status decode(struct view_local *v, const struct blob *row, struct object *out_object)
@@ -53,11 +53,11 @@ static enum status find(struct view_local *v, struct bytes key, struct object *o
     if (v->known_status == STATUS_OK) {
         return decode(v, v->known_row, out_object);
     }
-    if (v->known_status == STATUS_NEED && (v->flushed & 1u << v->space.database) != 0) {
+    if (v->known_status == STATUS_NOT_CACHED && (v->flushed & 1u << v->space.database) != 0) {
         reached("shard: look-up behind a flush in the same entry");
         return STATUS_NOT_FOUND;
     }
-    bool is_plain = v->known_status == STATUS_NOT_FOUND || v->known_status == STATUS_NEED;
+    bool is_plain = v->known_status == STATUS_NOT_FOUND || v->known_status == STATUS_NOT_CACHED;
     return is_plain ? v->known_status : damaged(v, v->known_status);
 }
 
@@ -189,7 +189,7 @@ static enum status meet_locked(struct view_local *v)
     }
     reached("shard: read of an expired key that is locked");
     v->is_locked = true;
-    return STATUS_NEED;
+    return STATUS_NOT_CACHED;
 }
 
 static enum status need_expiry(struct view_local *v, struct bytes key)
@@ -197,7 +197,7 @@ static enum status need_expiry(struct view_local *v, struct bytes key)
     v->is_due = true;
     buf_clear(&v->due_key, SIZE_MAX);
     buf_append_bytes(&v->due_key, key);
-    return STATUS_NEED;
+    return STATUS_NOT_CACHED;
 }
 
 static enum status local_get(struct view *view, struct bytes key, struct object *out_object)
@@ -281,8 +281,8 @@ static enum status next_row(struct view_local *v,
     enum status s =
         store_step(v->store, buf_bytes(&v->row_key), ROW_KEY_SPACE_BYTES, inout_left, &item);
     if (s != STATUS_OK) {
-        v->is_range = s == STATUS_NEED;
-        return s == STATUS_NOT_FOUND || s == STATUS_NEED ? s : damaged(v, s);
+        v->is_range = s == STATUS_NOT_CACHED;
+        return s == STATUS_NOT_FOUND || s == STATUS_NOT_CACHED ? s : damaged(v, s);
     }
     struct keyspace space;
     buf_clear(key, SIZE_MAX);
@@ -416,7 +416,7 @@ static void local_flush(struct view *view)
     if (d->expiring > 0) {
         drop_rows(v, ROW_KIND_EXPIRY);
     }
-    store_fold_soon(v->store);
+    store_write_back_soon(v->store);
     if (v->is_walking) {
         v->walked |= 1u << v->space.database; /* what comes now is of this entry */
     }

@@ -30,7 +30,7 @@ struct store_batch {
 #define STORE_HEADS_READ_BYTES (4u * MIB)
 
 struct store_engine_ops {
-    bool may_need; /* get and seek may say NEED; the store keeps a cache of rows then */
+    bool may_miss; /* get and seek may say NEED; the store keeps a cache of rows then */
     /*
      * Loop, without I/O: OK, NOT_FOUND, NEED, IO, CORRUPT. *out_value is a new reference for the
      * caller.
@@ -70,7 +70,7 @@ struct store_engine_ops {
     /* Worker. Changes nothing in the batch. */
     enum status (*write)(struct store_engine *e, const struct store_batch *batch);
     /*
-     * Loop, after each write, before anything else is done with its rows. Unless may_need, it may
+     * Loop, after each write, before anything else is done with its rows. Unless may_miss, it may
      * take rows out of the batch. NULL: nothing to do.
      */
     void (*written)(struct store_engine *e, const struct store_batch *batch);

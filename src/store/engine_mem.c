@@ -221,7 +221,7 @@ static enum status mem_read(struct store_engine *base, struct bytes key, struct 
 
 static enum status mem_get(struct store_engine *base, struct bytes key, struct blob **out_value)
 {
-    return is_missed(mem_of(base)) ? STATUS_NEED : mem_read(base, key, out_value);
+    return is_missed(mem_of(base)) ? STATUS_NOT_CACHED : mem_read(base, key, out_value);
 }
 
 static enum status mem_seek(struct store_engine *base,
@@ -232,7 +232,7 @@ static enum status mem_seek(struct store_engine *base,
     struct engine_mem *e = mem_of(base);
     struct omap_item item;
     if (is_missed(e)) {
-        return STATUS_NEED;
+        return STATUS_NOT_CACHED;
     }
     if (!omap_seek(&e->rows, from, &item)) {
         return STATUS_NOT_FOUND;
@@ -407,7 +407,7 @@ static void mem_written(struct store_engine *base, const struct store_batch *bat
     if (!list_is_empty(&e->snapshots)) {
         keep_all_older(e, batch);
     }
-    if (base->ops->may_need) {
+    if (base->ops->may_miss) {
         struct omap none;
         omap_init(&none);
         apply(&e->rows, &none, batch->rows, batch->drops);
@@ -484,7 +484,7 @@ static void mem_destroy(struct store_engine *base)
     .destroy = mem_destroy
 
 static const struct store_engine_ops mem_ops = {MEM_OPS};
-static const struct store_engine_ops mem_miss_ops = {.may_need = true, MEM_OPS};
+static const struct store_engine_ops mem_miss_ops = {.may_miss = true, MEM_OPS};
 
 struct store_engine *store_engine_mem_create(struct store_medium *medium)
 {

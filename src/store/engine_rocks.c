@@ -79,7 +79,7 @@ static bool starts_with(const char *text, const char *with)
 static enum status status_from_rocks(const char *failure)
 {
     if (starts_with(failure, "Result incomplete")) {
-        return STATUS_NEED;
+        return STATUS_NOT_CACHED;
     }
     if (strstr(failure, NO_SPACE_TEXT) != NULL) {
         return STATUS_NO_SPACE;
@@ -90,7 +90,7 @@ static enum status status_from_rocks(const char *failure)
 /* A failure that halts the node; the others end by themselves. */
 static bool is_final(enum status status)
 {
-    return status != STATUS_NEED && status != STATUS_NO_SPACE;
+    return status != STATUS_NOT_CACHED && status != STATUS_NO_SPACE;
 }
 
 /* Frees the text, and keeps it if it is the first final failure. NULL: all is well. */
@@ -165,7 +165,7 @@ static enum status rocks_get(struct store_engine *base, struct bytes key, struct
     if (value->size == 0) {
         reached("store: an empty answer without I/O");
         blob_unref(value);
-        return STATUS_NEED;
+        return STATUS_NOT_CACHED;
     }
     *out_value = value;
     return STATUS_OK;
@@ -211,7 +211,7 @@ static enum status rocks_seek(struct store_engine *base,
     (void)from;
     (void)out_key;
     (void)out_value;
-    return STATUS_NEED;
+    return STATUS_NOT_CACHED;
 }
 
 static const rocksdb_snapshot_t *snapshot_of(struct store_engine_snapshot *snapshot)
@@ -653,7 +653,7 @@ static void rocks_destroy(struct store_engine *base)
 }
 
 static const struct store_engine_ops rocks_ops = {
-    .may_need = true,
+    .may_miss = true,
     .get = rocks_get,
     .seek = rocks_seek,
     .read = rocks_read,
@@ -687,7 +687,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     e->db = rocksdb_open(e->options, options->dir, &failure);
     if (failure != NULL) {
         enum status status = status_from_rocks(failure);
-        status = status == STATUS_NEED ? STATUS_IO : status;
+        status = status == STATUS_NOT_CACHED ? STATUS_IO : status;
         (void)error_set(error, status, "open store: %s", failure);
         (void)settle(e, failure);
         rocks_destroy(&e->base);

@@ -10,7 +10,7 @@ store_lib = static_library(
         'store_compact.c',
         'store_copy.c',
         'store_fetch.c',
-        'store_fold.c',
+        'store_write_back.c',
         'store_keys.c',
         'store_range.c',
         'store_seek.c',

@@ -12,24 +12,24 @@ void store_init(struct store *s,
                 const struct store_options *options,
                 struct store_engine *engine)
 {
-    ensure(options->fold_rows > 0);
+    ensure(options->write_back_rows > 0);
     *s = (struct store){
         .env = env,
         .options = *options,
         .engine = engine,
         .seed = env_random(env),
-        .has_cache = engine->ops->may_need,
+        .has_cache = engine->ops->may_miss,
         .is_starting = true,
     };
     omap_init(&s->active);
-    omap_init(&s->folding);
-    omap_init(&s->held);
+    omap_init(&s->writing_back);
+    omap_init(&s->pinned);
     s->active.seed = s->seed;
-    s->folding.seed = s->seed;
+    s->writing_back.seed = s->seed;
     row_cache_init(&s->cache, options->cache_bytes);
     s->cache.seed = s->seed;
     buf_init(&s->drops, BUF_MAX);
-    buf_init(&s->folding_drops, BUF_MAX);
+    buf_init(&s->writing_back_drops, BUF_MAX);
     buf_init(&s->key, BUF_MAX);
     buf_init(&s->needed, BUF_MAX);
     list_init(&s->seen);
@@ -39,7 +39,7 @@ void store_init(struct store *s,
     }
     list_init(&s->writes_waiting);
     list_init(&s->snapshots);
-    store_fold_init(s);
+    store_write_back_init(s);
     store_compact_init(s);
 }
 
@@ -52,13 +52,13 @@ void store_ready(struct store *s)
 void store_deinit(struct store *s)
 {
     omap_deinit(&s->active);
-    omap_deinit(&s->folding);
-    omap_deinit(&s->held);
+    omap_deinit(&s->writing_back);
+    omap_deinit(&s->pinned);
     store_seen_destroy_all(&s->seen);
     row_cache_deinit(&s->cache);
     store_snapshots_drop(s);
     buf_deinit(&s->drops);
-    buf_deinit(&s->folding_drops);
+    buf_deinit(&s->writing_back_drops);
     buf_deinit(&s->key);
     buf_deinit(&s->needed);
     buf_deinit(&s->compact_drops);
@@ -79,7 +79,7 @@ void store_fail(struct store *s, const char *what)
 /* ---- writes ---------------------------------------------------------------------------------- */
 
 /* Rows that are only sought, such as indexes, get their place in the order at once. */
-static void overlay(struct store *s, struct bytes key, struct blob *value)
+static void write_buffer(struct store *s, struct bytes key, struct blob *value)
 {
     if (s->options.is_read == NULL || s->options.is_read(key)) {
         omap_put_later(&s->active, key, value);
@@ -93,27 +93,27 @@ void store_put(struct store *s, struct bytes key, struct blob *value)
     ensure(value != NULL);
     s->turn_bytes += value->size;
     s->active_largest = value->size > s->active_largest ? value->size : s->active_largest;
-    overlay(s, key, value);
+    write_buffer(s, key, value);
 }
 
 uint64_t store_waiting_bytes(const struct store *s)
 {
-    uint64_t bytes = s->active.bytes + s->folding.bytes;
+    uint64_t bytes = s->active.bytes + s->writing_back.bytes;
     uint64_t largest =
-        s->active_largest > s->folding_largest ? s->active_largest : s->folding_largest;
+        s->active_largest > s->writing_back_largest ? s->active_largest : s->writing_back_largest;
     return bytes > largest ? bytes - largest : 0; /* it may be gone already */
 }
 
 bool store_is_pressed(const struct store *s)
 {
-    uint64_t waiting = s->active.bytes + s->folding.bytes;
+    uint64_t waiting = s->active.bytes + s->writing_back.bytes;
     return !s->is_starting &&
-           (s->turn_bytes > STORE_TURN_BYTES_MAX || waiting > STORE_OVERLAY_BYTES_MAX);
+           (s->turn_bytes > STORE_TURN_BYTES_MAX || waiting > STORE_WRITE_BUFFER_BYTES_MAX);
 }
 
 void store_delete(struct store *s, struct bytes key)
 {
-    overlay(s, key, NULL);
+    write_buffer(s, key, NULL);
 }
 
 void store_drop(struct store *s, struct bytes from, struct bytes to)
@@ -136,7 +136,7 @@ bool store_is_dropped(const struct buf *drops, struct bytes key, struct bytes *o
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-bool store_may_need(const struct store *s)
+bool store_may_miss(const struct store *s)
 {
     return s->has_cache;
 }
@@ -155,7 +155,7 @@ static enum status get_behind(struct store *s, struct bytes key, struct blob **o
 {
     struct blob *value = NULL;
     enum status status = s->engine->ops->get(s->engine, key, &value);
-    if (status == STATUS_NEED && s->is_starting) {
+    if (status == STATUS_NOT_CACHED && s->is_starting) {
         status = s->engine->ops->read(s->engine, key, &value);
     }
     if (status == STATUS_OK || status == STATUS_NOT_FOUND) {
@@ -167,9 +167,9 @@ static enum status get_behind(struct store *s, struct bytes key, struct blob **o
         }
         return answer(value, out_value);
     }
-    if (status != STATUS_NEED && !s->is_starting) {
+    if (status != STATUS_NOT_CACHED && !s->is_starting) {
         store_fail(s, "read");
-        return STATUS_NEED;
+        return STATUS_NOT_CACHED;
     }
     return status;
 }
@@ -181,8 +181,8 @@ static bool get_overlaid(struct store *s, struct bytes key, uint64_t hash, struc
     struct bytes to;
     if (omap_get_hashed(&s->active, key, hash, &item) ||
         (s->drops.size > 0 && store_is_dropped(&s->drops, key, &to)) ||
-        omap_get_hashed(&s->folding, key, hash, &item) ||
-        (s->folding_drops.size > 0 && store_is_dropped(&s->folding_drops, key, &to))) {
+        omap_get_hashed(&s->writing_back, key, hash, &item) ||
+        (s->writing_back_drops.size > 0 && store_is_dropped(&s->writing_back_drops, key, &to))) {
         *out_value = item.value;
         return true;
     }
@@ -217,7 +217,7 @@ void store_prefetch(const struct store *s, const struct bytes *keys, unsigned co
     for (unsigned step = 0; step < 3; step++) {
         for (unsigned i = 0; i < count; i++) {
             omap_prefetch(&s->active, hashes[i], step);
-            omap_prefetch(&s->folding, hashes[i], step);
+            omap_prefetch(&s->writing_back, hashes[i], step);
             row_cache_prefetch(&s->cache, hashes[i], step);
         }
     }
@@ -227,14 +227,14 @@ void store_prefetch(const struct store *s, const struct bytes *keys, unsigned co
 
 bool store_is_busy(const struct store *s)
 {
-    bool is_fold_running = s->is_folding && !s->is_fold_waiting;
-    bool is_sync_running = s->is_syncing && !s->is_sync_waiting && !s->is_sync_fold;
-    return is_fold_running || is_sync_running || s->is_compacting || s->jobs > 0;
+    bool is_write_back_running = s->is_writing_back && !s->is_write_back_waiting;
+    bool is_sync_running = s->is_syncing && !s->is_sync_waiting && !s->is_sync_write_back;
+    return is_write_back_running || is_sync_running || s->is_compacting || s->jobs > 0;
 }
 
 uint64_t store_memory(const struct store *s)
 {
-    return omap_memory(&s->active) + omap_memory(&s->folding) + s->cache.bytes +
+    return omap_memory(&s->active) + omap_memory(&s->writing_back) + s->cache.bytes +
            s->cache.bucket_count * sizeof(void *);
 }
 

@@ -2,12 +2,12 @@
  * Ordered key-value state of a node: an engine on disk (RocksDB) or in memory, and in front of it
  * an overlay that takes all writes at once, and a cache of rows. A worker folds the overlay into
  * the engine as one atomic batch; reads see overlay, cache, then what the engine has at hand; what
- * it has not (STATUS_NEED) a worker reads first (store_fetch).
+ * it has not (STATUS_NOT_CACHED) a worker reads first (store_fetch).
  *
  * Nothing here is durable before a *sync*: the write-ahead log of the node is what makes writes
  * durable. After a crash the engine holds some prefix of its batches, at least up to the last sync
- * that completed; so every batch must be a state to restart from: store_options.fold_starts puts
- * the rows that say how far the state goes into it (applied indexes).
+ * that completed; so every batch must be a state to restart from: store_options.write_back_starts
+ * puts the rows that say how far the state goes into it (applied indexes).
  *
  * Damage (a checksum that does not fit) and I/O errors halt the node, with what to do; but for a
  * full disk: what failed so is tried again until there is space.
@@ -24,20 +24,20 @@
 #include "store/row_cache.h"
 
 /* The mem engine merges rows on the loop: this many take below a millisecond. */
-#define STORE_FOLD_ROWS_MEM 1024u
+#define STORE_WRITE_BACK_ROWS_MEM 1024u
 /*
  * The longer rows gather, the fewer reach the engine of those that are written again and again: a
  * row there costs as much as two commands. Of small rows at most one for so many bytes of a fold:
  * they take memory besides, and whoever seeks has all of them ordered at once.
  */
-#define STORE_FOLD_BYTES_DEFAULT (32u * MIB)
-#define STORE_FOLD_BYTES_MIN (1u * MIB)
-#define STORE_FOLD_ROW_BYTES 256u
+#define STORE_WRITE_BACK_BYTES_DEFAULT (32u * MIB)
+#define STORE_WRITE_BACK_BYTES_MIN (1u * MIB)
+#define STORE_WRITE_BACK_ROW_BYTES 256u
 #define STORE_CACHE_BYTES_DEFAULT (64u * MIB)
 #define STORE_PREFETCH_MAX 32u
 /* Written in one loop turn, or waiting for the engine: beyond it nothing more should be applied. */
 #define STORE_TURN_BYTES_MAX LIMIT_VALUE_BYTES
-#define STORE_OVERLAY_BYTES_MAX (4u * LIMIT_VALUE_BYTES)
+#define STORE_WRITE_BUFFER_BYTES_MAX (4u * LIMIT_VALUE_BYTES)
 
 /*
  * So many fetches for readers are read at once, or have been and wait for the loop, and so many
@@ -56,9 +56,9 @@ enum store_haste {
 };
 
 struct store_options {
-    uint64_t fold_rows;   /* the overlay is folded from this many rows on, */
-    uint64_t fold_bytes;  /* or from this many bytes */
-    uint64_t cache_bytes; /* of the row cache; 0: none */
+    uint64_t write_back_rows;  /* the overlay is folded from this many rows on, */
+    uint64_t write_back_bytes; /* or from this many bytes */
+    uint64_t cache_bytes;      /* of the row cache; 0: none */
     /* Rows that store_get is asked for: no others take the cache from them. NULL: all. */
     bool (*is_read)(struct bytes key);
     /*
@@ -66,18 +66,18 @@ struct store_options {
      * is_sync: a sync begins with this fold; synced() follows when it is durable. At most one sync
      * is under way. May be NULL.
      */
-    void (*fold_starts)(void *owner, bool is_sync);
+    void (*write_back_starts)(void *owner, bool is_sync);
     /* Loop, once the fold is in the engine: snapshots opened from here on have it. May be NULL. */
-    void (*folded)(void *owner);
-    /* Loop: everything up to the fold_starts(is_sync) before is durable. May be NULL. */
+    void (*written_back)(void *owner);
+    /* Loop: everything up to the write_back_starts(is_sync) before is durable. May be NULL. */
     void (*synced)(void *owner);
     void *owner;
     const char *damage_hint; /* ends the message of a halt: what the operator should do */
 };
 
 struct store_stats {
-    uint64_t folds;
-    uint64_t folded_rows;
+    uint64_t write_backs;
+    uint64_t written_back_rows;
     uint64_t syncs;
     uint64_t fetches; /* rows read by workers */
     uint64_t cache_hits;
@@ -90,42 +90,43 @@ struct store {
     struct env *env;
     struct store_options options;
     struct store_engine *engine;
-    uint64_t seed;            /* of the hashes of keys */
-    struct omap active;       /* takes writes */
-    struct omap folding;      /* written by the worker, then handed to the cache bit by bit */
-    uint64_t active_largest;  /* value that was put there */
-    uint64_t folding_largest; /* the same */
-    struct buf drops;         /* ranges dropped since the last fold */
-    struct buf folding_drops; /* those of `folding`, until the turn in which it is written ends */
-    struct row_cache cache;   /* empty unless has_cache */
-    struct list seen;         /* struct store_seen: rows of the engine at hand in this turn */
-    struct omap held;         /* rows that a seek returned in this turn */
-    struct buf key;           /* of one call */
-    struct buf needed;        /* where the last seek said NEED */
-    uint64_t turn_bytes;      /* put in this turn */
-    bool has_cache;           /* the engine may say NEED */
-    bool is_starting;         /* reads may block: nobody is served */
-    bool is_judging;          /* seeks count on what was read for them, not on what is at hand */
-    bool is_folding;          /* a worker writes `folding` */
-    bool is_sync_fold;        /* and a sync follows */
-    bool is_syncing;          /* from that fold to synced() */
-    bool is_fold_wanted;
+    uint64_t seed;                 /* of the hashes of keys */
+    struct omap active;            /* takes writes */
+    struct omap writing_back;      /* written by the worker, then handed to the cache bit by bit */
+    uint64_t active_largest;       /* value that was put there */
+    uint64_t writing_back_largest; /* the same */
+    struct buf drops;              /* ranges dropped since the last fold */
+    struct buf
+        writing_back_drops;  /* those of `folding`, until the turn in which it is written ends */
+    struct row_cache cache;  /* empty unless has_cache */
+    struct list seen;        /* struct store_seen: rows of the engine at hand in this turn */
+    struct omap pinned;      /* rows that a seek returned in this turn */
+    struct buf key;          /* of one call */
+    struct buf needed;       /* where the last seek said NEED */
+    uint64_t turn_bytes;     /* put in this turn */
+    bool has_cache;          /* the engine may say NEED */
+    bool is_starting;        /* reads may block: nobody is served */
+    bool is_judging;         /* seeks count on what was read for them, not on what is at hand */
+    bool is_writing_back;    /* a worker writes `folding` */
+    bool is_sync_write_back; /* and a sync follows */
+    bool is_syncing;         /* from that fold to synced() */
+    bool is_write_back_wanted;
     bool is_sync_wanted;
     uint32_t jobs;                         /* fetches, range reads and writes under way */
     struct list fetches;                   /* struct store_fetch that workers have begun */
     struct list queues[STORE_HASTE_COUNT]; /* the same, whose turn is to come */
     uint32_t running[STORE_HASTE_COUNT];   /* with a worker, or waiting for one */
     struct list snapshots;
-    struct env_work fold_work;
+    struct env_work write_back_work;
     struct env_work sync_work;
     struct env_work compact_work;
     bool is_compacting;       /* a worker has the next two */
     bool is_compact;          /* what the last one found */
     struct buf compact_drops; /* ranges */
-    enum status fold_status;
+    enum status write_back_status;
     enum status sync_status;
     /* Failed because the disk is full: tried again by store_flush from retry_us on. */
-    bool is_fold_waiting;
+    bool is_write_back_waiting;
     bool is_sync_waiting;
     struct list writes_waiting; /* struct store_write */
     uint64_t retry_us;
@@ -154,7 +155,7 @@ void store_delete(struct store *s, struct bytes key);
 bool store_is_pressed(const struct store *s);
 /*
  * OK, NOT_FOUND or NEED. The blob is borrowed until the next write or the end of the loop turn;
- * where nothing says NEED (store_may_need) only until the next write or the end of the callback.
+ * where nothing says NEED (store_may_miss) only until the next write or the end of the callback.
  * Before store_ready also IO or CORRUPT, never NEED.
  */
 MUST_CHECK enum status store_get(struct store *s, struct bytes key, struct blob **out_value);
@@ -184,7 +185,7 @@ MUST_CHECK enum status store_step(struct store *s,
                                   uint64_t *inout_left,
                                   struct omap_item *out_item);
 /* False: everything is always at hand (rows in memory), no get says NEED. */
-bool store_may_need(const struct store *s);
+bool store_may_miss(const struct store *s);
 
 /*
  * Removes all rows with from <= key < to; whoever calls this never reads or writes such keys again.
@@ -258,7 +259,7 @@ void store_copy_deinit(struct store_copy *c);
 /* Starts a fold if the overlay is large enough and none runs. Call at the end of each loop turn. */
 void store_flush(struct store *s);
 /* The next store_flush folds whatever there is. */
-void store_fold_soon(struct store *s);
+void store_write_back_soon(struct store *s);
 /* Folds what there is and makes it durable; synced() follows. Asked again meanwhile: once more. */
 void store_sync_soon(struct store *s);
 /* The same fold as store_flush on the caller's thread, before store_ready: during replay. */

@@ -94,7 +94,7 @@ static void fetch_run(struct env_work *w)
 
 /* ---- loop ------------------------------------------------------------------------------------ */
 
-void store_fetches_folded(struct store *s)
+void store_fetches_written_back(struct store *s)
 {
     list_each(link, &s->fetches) {
         struct store_fetch *f = container_of(link, struct store_fetch, link);
@@ -103,7 +103,7 @@ void store_fetches_folded(struct store *s)
         for (size_t i = 0; i < f->count && !f->is_seek; i++) {
             struct bytes key = next_key(f, &at);
             struct omap_item item;
-            if (omap_get(&s->folding, key, &item)) {
+            if (omap_get(&s->writing_back, key, &item)) {
                 reached("store: a fold overtakes a fetch");
                 omap_put(&f->newer, key, item.value != NULL ? blob_ref(item.value) : NULL);
             }
@@ -161,7 +161,7 @@ static bool keep_seen(struct store_fetch *f)
     for (size_t i = 0; i < count; i++) {
         struct omap_item item;
         uint64_t left = f->passed_max > 0 ? f->passed_max : UINT64_MAX;
-        if (store_step(s, next_key(f, &at), f->same_bytes, &left, &item) == STATUS_NEED &&
+        if (store_step(s, next_key(f, &at), f->same_bytes, &left, &item) == STATUS_NOT_CACHED &&
             !s->env->is_halted) {
             store_fetch_add(f, buf_bytes(&s->needed));
         }

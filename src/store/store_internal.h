@@ -37,7 +37,7 @@ void store_fail(struct store *s, const char *what);
 /* True if the key lies in one of the ranges; *out_to is the end of that range. */
 bool store_is_dropped(const struct buf *drops, struct bytes key, struct bytes *out_to);
 /* For each fetch under way: rows of `folding` are newer than what its worker may have read. */
-void store_fetches_folded(struct store *s);
+void store_fetches_written_back(struct store *s);
 /* Closes those whose last reader never came back. */
 void store_snapshots_drop(struct store *s);
 /* Something failed for lack of space: store_flush tries it again, after a while. */
@@ -45,7 +45,7 @@ void store_wait_for_space(struct store *s);
 /* Those that failed so begin anew. */
 void store_writes_retry(struct store *s);
 /* Set up the jobs of folding and syncing, and of compacting. */
-void store_fold_init(struct store *s);
+void store_write_back_init(struct store *s);
 void store_compact_init(struct store *s);
 
 #endif

@@ -7,7 +7,7 @@
  * Deletions that one seek passes, and no fold has taken yet, before it asks for one: behind that
  * the engine has them, and a worker passes over them instead of the loop.
  */
-#define FOLD_PASSED_MIN 1024u
+#define WRITE_BACK_PASSED_MIN 1024u
 /* Keys of deleted rows that a worker takes along. */
 #define HIDDEN_BYTES_MAX (512u * KIB)
 
@@ -69,14 +69,14 @@ static bool seek_seen(struct store *s, struct bytes from, struct bytes name, str
  * Keeps the row until the end of the turn. A row held already is the same, or is overlaid by what
  * was folded meanwhile; but where nothing says NEED, folded rows leave the overlay at once.
  */
-static void hold(struct store *s, struct bytes key, struct blob *value, struct omap_item *out_item)
+static void pin(struct store *s, struct bytes key, struct blob *value, struct omap_item *out_item)
 {
-    if (s->has_cache && omap_get(&s->held, key, out_item)) {
+    if (s->has_cache && omap_get(&s->pinned, key, out_item)) {
         blob_unref(value);
         return;
     }
-    omap_put(&s->held, key, value);
-    bool is_found = omap_get(&s->held, key, out_item);
+    omap_put(&s->pinned, key, value);
+    bool is_found = omap_get(&s->pinned, key, out_item);
     ensure(is_found);
 }
 
@@ -99,7 +99,7 @@ static enum status seek_blocking(struct store *s,
     buf_deinit(&to);
     if (status == STATUS_OK) {
         if (omap_seek(&rows, from, &item)) {
-            hold(s, item.key, blob_ref(item.value), out_item);
+            pin(s, item.key, blob_ref(item.value), out_item);
         } else {
             status = STATUS_NOT_FOUND;
         }
@@ -117,17 +117,18 @@ static void seek_engine(struct store *s, struct bytes from, struct bytes name, s
     struct buf key;
     struct blob *value = NULL;
     buf_init(&key, SIZE_MAX / 2);
-    b->status = s->is_judging ? STATUS_NEED : s->engine->ops->seek(s->engine, from, &key, &value);
+    b->status =
+        s->is_judging ? STATUS_NOT_CACHED : s->engine->ops->seek(s->engine, from, &key, &value);
     if (b->status == STATUS_OK) {
-        hold(s, buf_bytes(&key), value, &b->item);
-    } else if (b->status == STATUS_NEED && s->is_starting) {
+        pin(s, buf_bytes(&key), value, &b->item);
+    } else if (b->status == STATUS_NOT_CACHED && s->is_starting) {
         b->status = seek_blocking(s, from, name, &b->item);
-    } else if (b->status == STATUS_NEED) {
+    } else if (b->status == STATUS_NOT_CACHED) {
         buf_clear(&s->needed, SIZE_MAX);
         buf_append_bytes(&s->needed, from);
     } else if (b->status != STATUS_NOT_FOUND && !s->is_starting) {
         store_fail(s, "read");
-        b->status = STATUS_NEED;
+        b->status = STATUS_NOT_CACHED;
     }
     buf_deinit(&key);
 }
@@ -136,8 +137,9 @@ static void seek_engine(struct store *s, struct bytes from, struct bytes name, s
 static void pass_dropped(struct store *s, struct bytes name, struct behind *b)
 {
     struct bytes from;
-    while (b->status == STATUS_OK && (store_is_dropped(&s->drops, b->item.key, &from) ||
-                                      store_is_dropped(&s->folding_drops, b->item.key, &from))) {
+    while (b->status == STATUS_OK &&
+           (store_is_dropped(&s->drops, b->item.key, &from) ||
+            store_is_dropped(&s->writing_back_drops, b->item.key, &from))) {
         if (begins_with(from, name)) {
             seek_engine(s, from, name, b);
         } else {
@@ -198,22 +200,22 @@ static bool pass_before(struct before *b, struct bytes key)
 }
 
 /* Both maps, the newer one first. */
-struct overlay {
+struct write_buffer {
     struct before active;
-    struct before folding;
+    struct before writing_back;
 };
 
-static void seek_overlay(struct store *s, struct bytes from, struct overlay *o)
+static void seek_write_buffer(struct store *s, struct bytes from, struct write_buffer *o)
 {
     static const struct buf no_drops = {0};
-    *o = (struct overlay){
+    *o = (struct write_buffer){
         .active = {.rows = &s->active, .drops = &no_drops},
-        .folding = {.rows = &s->folding, .drops = &s->drops},
+        .writing_back = {.rows = &s->writing_back, .drops = &s->drops},
     };
     omap_order(&s->active, from);
-    omap_order(&s->folding, from);
+    omap_order(&s->writing_back, from);
     seek_before(&o->active, from);
-    seek_before(&o->folding, from);
+    seek_before(&o->writing_back, from);
 }
 
 static void take_first(const struct omap_item *item, bool is_there, struct omap_item *best)
@@ -224,11 +226,11 @@ static void take_first(const struct omap_item *item, bool is_there, struct omap_
 }
 
 /* No key: there is none. */
-static struct omap_item first_of(const struct overlay *o)
+static struct omap_item first_of(const struct write_buffer *o)
 {
     struct omap_item first = {0};
     take_first(&o->active.item, !o->active.is_end, &first);
-    take_first(&o->folding.item, !o->folding.is_end, &first);
+    take_first(&o->writing_back.item, !o->writing_back.is_end, &first);
     return first;
 }
 
@@ -245,13 +247,13 @@ enum status store_step(struct store *s,
                        struct omap_item *out_item)
 {
     struct bytes name = bytes_of(from.data, same_bytes);
-    struct overlay overlay;
+    struct write_buffer write_buffer;
     struct behind behind = {0};
     ensure(same_bytes <= from.size);
-    seek_overlay(s, from, &overlay);
+    seek_write_buffer(s, from, &write_buffer);
     seek_behind(s, from, name, &behind);
     for (uint64_t passed = 0; behind.status == STATUS_OK || behind.status == STATUS_NOT_FOUND;) {
-        struct omap_item first = first_of(&overlay);
+        struct omap_item first = first_of(&write_buffer);
         take_first(&behind.item, behind.status == STATUS_OK, &first);
         if (first.key.data == NULL || !begins_with(first.key, name)) {
             return STATUS_NOT_FOUND;
@@ -262,10 +264,10 @@ enum status store_step(struct store *s,
         }
         --*inout_left;
         bool is_behind = behind.status == STATUS_OK && bytes_equal(behind.item.key, first.key);
-        if (pass_before(&overlay.active, first.key) && ++passed == FOLD_PASSED_MIN) {
-            store_fold_soon(s);
+        if (pass_before(&write_buffer.active, first.key) && ++passed == WRITE_BACK_PASSED_MIN) {
+            store_write_back_soon(s);
         }
-        (void)pass_before(&overlay.folding, first.key);
+        (void)pass_before(&write_buffer.writing_back, first.key);
         if (is_behind) {
             next_behind(s, name, &behind);
         }
@@ -281,16 +283,16 @@ void store_append_hidden(struct store *s,
 {
     uint64_t left = keys_max > 0 ? keys_max : UINT64_MAX;
     struct bytes name = bytes_of(from.data, same_bytes);
-    struct overlay overlay;
-    seek_overlay(s, from, &overlay);
+    struct write_buffer write_buffer;
+    seek_write_buffer(s, from, &write_buffer);
     for (; left > 0 && keys->size < HIDDEN_BYTES_MAX; left--) {
-        struct omap_item first = first_of(&overlay);
+        struct omap_item first = first_of(&write_buffer);
         if (first.key.data == NULL || first.value != NULL || !begins_with(first.key, name)) {
             return;
         }
         store_keys_append(keys, first.key);
-        (void)pass_before(&overlay.active, first.key);
-        (void)pass_before(&overlay.folding, first.key);
+        (void)pass_before(&write_buffer.active, first.key);
+        (void)pass_before(&write_buffer.writing_back, first.key);
     }
 }
 

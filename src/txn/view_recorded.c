@@ -24,7 +24,7 @@ static enum status find(struct view_recorded *v,
 {
     struct omap_item item;
     if (!omap_get(&v->rows, name_of(v, database, key), &item)) {
-        return STATUS_NEED;
+        return STATUS_NOT_CACHED;
     }
     if (item.value == NULL) {
         return STATUS_NOT_FOUND;
@@ -95,6 +95,6 @@ uint64_t view_recorded_version(struct view_recorded *v, uint8_t database, struct
 {
     struct object object;
     enum status status = find(v, database, key, &object);
-    ensure(status != STATUS_NEED);
+    ensure(status != STATUS_NOT_CACHED);
     return status == STATUS_OK ? object.version : 0;
 }

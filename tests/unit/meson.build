@@ -92,7 +92,7 @@ unit_tests = {
         'shard_hold',
         'shard_large',
         'shard_level',
-        'shard_need',
+        'shard_not_cached',
         'shard_place',
         'shard_state',
         'shard_txn',

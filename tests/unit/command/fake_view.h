@@ -30,7 +30,7 @@ struct fake_view {
     unsigned changes;
     uint8_t resp;        /* 2, unless a test sets it */
     struct view *view;   /* of the commands: base, unless a test sets another */
-    const char *missing; /* this key is not at hand: STATUS_NEED */
+    const char *missing; /* this key is not at hand: STATUS_NOT_CACHED */
     char reply[8192];
     size_t reply_size;
     enum command_result result; /* of the last call */
@@ -55,7 +55,7 @@ static inline enum status fake_get(struct view *v, struct bytes key, struct obje
 {
     struct fake_view *f = fake_of(v);
     if (f->missing != NULL && bytes_equal_text(key, f->missing)) {
-        return STATUS_NEED;
+        return STATUS_NOT_CACHED;
     }
     const struct fake_row *row = fake_find(f, key);
     if (row == NULL) {

@@ -172,9 +172,9 @@ TEST(a_row_is_missing)
     fake_view_init(&f);
     f.missing = "k";
     (void)run(&f, "DUMP k");
-    CHECK_EQ(f.result, COMMAND_NEED);
+    CHECK_EQ(f.result, COMMAND_NOT_CACHED);
     (void)restore(&f, "k 0 PAYLOAD REPLACE", bytes_of(abc, sizeof abc));
-    CHECK_EQ(f.result, COMMAND_NEED);
+    CHECK_EQ(f.result, COMMAND_NOT_CACHED);
     CHECK_EQ(f.changes, 0u);
 }
 

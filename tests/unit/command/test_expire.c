@@ -190,7 +190,7 @@ TEST(a_row_is_missing)
         fake_view_init(&f);
         f.missing = "k";
         (void)run(&f, commands[i]);
-        CHECK_EQ(f.result, COMMAND_NEED);
+        CHECK_EQ(f.result, COMMAND_NOT_CACHED);
         CHECK_EQ(f.changes, 0u);
     }
 }

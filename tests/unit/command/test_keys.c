@@ -252,7 +252,7 @@ TEST(a_row_is_missing)
         put(&f, 0, "a", "1", 0);
         f.missing = "x";
         (void)run(&f, commands[i]);
-        CHECK_EQ(f.result, COMMAND_NEED);
+        CHECK_EQ(f.result, COMMAND_NOT_CACHED);
         CHECK_EQ(f.changes, 0u);
     }
 }

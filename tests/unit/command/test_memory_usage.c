@@ -61,7 +61,7 @@ TEST(a_row_is_missing)
     fake_view_init(&f);
     f.missing = "k";
     (void)run(&f, "MEMORY USAGE k");
-    CHECK_EQ(f.result, COMMAND_NEED);
+    CHECK_EQ(f.result, COMMAND_NOT_CACHED);
 }
 
 /* ---- of the node ----------------------------------------------------------------------------- */

@@ -83,7 +83,7 @@ TEST(absent_and_missing)
         CHECK_TEXT(run(&f, commands[i]), "_\r\n");
         f.missing = "k";
         (void)run(&f, commands[i]);
-        CHECK_EQ(f.result, COMMAND_NEED);
+        CHECK_EQ(f.result, COMMAND_NOT_CACHED);
     }
 }
 

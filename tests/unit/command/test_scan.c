@@ -52,7 +52,7 @@ static enum status range(struct view *v, uint16_t slot, uint32_t hash, view_rang
             continue;
         }
         if (i >= rows->missing) {
-            return STATUS_NEED;
+            return STATUS_NOT_CACHED;
         }
         v->is_range_long = i >= rows->far;
         if (!fn(ctx, bytes_of_text(row->key), row->is_expired ? NULL : &object)) {
@@ -213,7 +213,7 @@ TEST(keys_of_one_place_come_together)
     /* Only the first twin is at hand, so the place is not complete, and nothing is before it. */
     rows->missing = 1;
     (void)run(rows, "SCAN 0 COUNT 1");
-    CHECK_EQ(the_result, COMMAND_NEED);
+    CHECK_EQ(the_result, COMMAND_NOT_CACHED);
 }
 
 TEST(ends_where_rows_are_not_at_hand)
@@ -227,10 +227,10 @@ TEST(ends_where_rows_are_not_at_hand)
     CHECK_TEXT(run(rows, "SCAN 0 COUNT 1"), reply_of(place_of("bar"), "*1 $5 hello "));
     rows->missing = 1;
     CHECK_TEXT(run(rows, "SCAN 0"), "");
-    CHECK_EQ(the_result, COMMAND_NEED);
+    CHECK_EQ(the_result, COMMAND_NOT_CACHED);
     rows->missing = 0;
     CHECK_TEXT(run(rows, "SCAN 0"), "");
-    CHECK_EQ(the_result, COMMAND_NEED);
+    CHECK_EQ(the_result, COMMAND_NOT_CACHED);
 }
 
 /* Where many keys were deleted it may find nothing; but each call comes further than its cursor. */

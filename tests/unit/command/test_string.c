@@ -302,7 +302,7 @@ TEST(missing_rows_change_nothing)
         f.changes = 0;
         f.missing = "m";
         (void)run(&f, commands[i]);
-        CHECK_EQ(f.result, COMMAND_NEED);
+        CHECK_EQ(f.result, COMMAND_NOT_CACHED);
         CHECK_EQ(f.changes, 0u);
         CHECK_TEXT(value_of(&f, "a"), "1");
     }

@@ -107,8 +107,8 @@ TEST(what_is_missing_below_is_missing)
     below.missing = "cold";
     view_overlay_init(&v, &below.base);
     CHECK_TEXT(get(&v.base, "cold"), "(need)");
-    CHECK_EQ(view_put(&v.base, bytes_of_text("cold"), &object), STATUS_NEED);
-    CHECK_EQ(view_delete(&v.base, bytes_of_text("cold")), STATUS_NEED);
+    CHECK_EQ(view_put(&v.base, bytes_of_text("cold"), &object), STATUS_NOT_CACHED);
+    CHECK_EQ(view_delete(&v.base, bytes_of_text("cold")), STATUS_NOT_CACHED);
     CHECK_EQ(view_overlay_bytes(&v), 0u);
     view_flush(&v.base);
     CHECK_TEXT(get(&v.base, "cold"), "(none)"); /* whatever it was */

@@ -59,13 +59,13 @@ struct node {
     struct replica *replica;
     struct buf applied;
     enum status apply_status; /* what apply answers from now on */
-    unsigned need_per_mille;  /* so often it lacks rows first */
+    unsigned miss_per_mille;  /* so often it lacks rows first */
     bool is_starved;          /* until replica_resume */
     unsigned need_calls;
     uint32_t life;
     /* The store: closed, not taken; taken, gone after a power cut; there for good. */
-    struct state folding;
-    struct state folded;
+    struct state writing_back;
+    struct state written_back;
     struct state synced;
     struct state staged;        /* of another replica, complete and durable */
     uint32_t generation_newest; /* of all that were staged here */
@@ -205,10 +205,10 @@ static inline enum status on_apply(void *owner, uint64_t index, struct bytes ent
 {
     struct node *n = owner;
     CHECK(!n->is_starved);
-    if (n->replica->engine != NULL && prng_chance(&n->env.prng, n->need_per_mille)) {
+    if (n->replica->engine != NULL && prng_chance(&n->env.prng, n->miss_per_mille)) {
         n->is_starved = true;
         n->need_calls++;
-        return STATUS_NEED;
+        return STATUS_NOT_CACHED;
     }
     if (n->apply_status == STATUS_OK) {
         const struct kept_entry *e = replica_entry(n->replica, index);
@@ -280,26 +280,26 @@ static inline void state_clear(struct state *s)
 /* The store closes its overlay, takes it, and makes it durable. */
 static inline void fold_begin(struct node *n)
 {
-    state_put(&n->folding, n);
-    if (n->folding.base.index < ENGINE_SNAPSHOT_INDEX_MIN) {
-        state_clear(&n->folding); /* no place to restart from */
-        n->folding.generation = replica_generation(n->replica);
+    state_put(&n->writing_back, n);
+    if (n->writing_back.base.index < ENGINE_SNAPSHOT_INDEX_MIN) {
+        state_clear(&n->writing_back); /* no place to restart from */
+        n->writing_back.generation = replica_generation(n->replica);
     }
 }
 
 static inline void fold_end(struct node *n)
 {
-    uint64_t index = n->folding.base.index;
-    if (n->folding.generation == replica_generation(n->replica)) {
-        state_copy(&n->folded, &n->folding);
+    uint64_t index = n->writing_back.base.index;
+    if (n->writing_back.generation == replica_generation(n->replica)) {
+        state_copy(&n->written_back, &n->writing_back);
     }
-    replica_folded(n->replica, index);
+    replica_written_back(n->replica, index);
 }
 
 static inline void fold_sync(struct node *n)
 {
-    state_copy(&n->synced, &n->folded);
-    replica_synced(n->replica, n->folded.base.index);
+    state_copy(&n->synced, &n->written_back);
+    replica_synced(n->replica, n->written_back.base.index);
 }
 
 static inline void fold_all(struct node *n)
@@ -319,16 +319,16 @@ static inline enum status on_restore(void *owner,
     n->restore_calls++;
     n->is_starved = false;
     if (n->staged.base.index > 0 && n->staged.generation == generation &&
-        n->folded.generation != generation) {
-        state_copy(&n->folded, &n->staged);
+        n->written_back.generation != generation) {
+        state_copy(&n->written_back, &n->staged);
         state_copy(&n->synced, &n->staged);
-        state_copy(&n->folding, &n->staged);
+        state_copy(&n->writing_back, &n->staged);
     }
     n->applied.size = 0;
     *out_base = (struct replica_base){0};
-    if (n->folded.generation == generation) {
-        *out_base = n->folded.base;
-        buf_append_bytes(&n->applied, buf_bytes(&n->folded.text));
+    if (n->written_back.generation == generation) {
+        *out_base = n->written_back.base;
+        buf_append_bytes(&n->applied, buf_bytes(&n->written_back.text));
     }
     return STATUS_OK;
 }
@@ -353,9 +353,9 @@ static inline void on_wants_install(void *owner, uint64_t replica_id)
 /* What the leader's store holds has been brought to `to`, and is durable there. */
 static inline void stage(struct node *to, const struct node *from)
 {
-    ensure(from->folded.base.index > 0);
+    ensure(from->written_back.base.index > 0);
     ensure(!replica_is_installing(to->replica));
-    state_copy(&to->staged, &from->folded);
+    state_copy(&to->staged, &from->written_back);
     to->staged.generation = ++to->generation_newest;
 }
 
@@ -532,16 +532,16 @@ static inline void node_kill(struct node *n)
 
 static inline void node_states_init(struct node *n)
 {
-    buf_init(&n->folding.text, SIZE_MAX / 2);
-    buf_init(&n->folded.text, SIZE_MAX / 2);
+    buf_init(&n->writing_back.text, SIZE_MAX / 2);
+    buf_init(&n->written_back.text, SIZE_MAX / 2);
     buf_init(&n->synced.text, SIZE_MAX / 2);
     buf_init(&n->staged.text, SIZE_MAX / 2);
 }
 
 static inline void node_states_deinit(struct node *n)
 {
-    buf_deinit(&n->folding.text);
-    buf_deinit(&n->folded.text);
+    buf_deinit(&n->writing_back.text);
+    buf_deinit(&n->written_back.text);
     buf_deinit(&n->synced.text);
     buf_deinit(&n->staged.text);
 }
@@ -549,7 +549,7 @@ static inline void node_states_deinit(struct node *n)
 /* The store loses what it took after its last sync. While the node is down. */
 static inline void node_lose_folds(struct node *n)
 {
-    state_copy(&n->folded, &n->synced);
+    state_copy(&n->written_back, &n->synced);
 }
 
 /* What no worker has synced is gone. Before node_open. */
@@ -577,8 +577,8 @@ static inline void node_replace(struct node *n)
     fake_env_init(&n->env);
     n->env.now_us = now_us;
     n->env.prng = prng;
-    state_clear(&n->folding);
-    state_clear(&n->folded);
+    state_clear(&n->writing_back);
+    state_clear(&n->written_back);
     state_clear(&n->synced);
     state_clear(&n->staged);
     n->generation_newest = 0;

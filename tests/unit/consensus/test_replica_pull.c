@@ -511,7 +511,7 @@ TEST(an_entry_that_has_left_the_memory)
     }
     CHECK_EQ(leader->wanted, follower->replica->options.id);
     stage(follower, leader);
-    CHECK(replica_send_install(leader->replica, leader->wanted, &leader->folded.base));
+    CHECK(replica_send_install(leader->replica, leader->wanted, &leader->written_back.base));
     world_calm(w);
     CHECK_EQ(replica_applied(follower->replica), index + 100);
     world_destroy(w);
@@ -531,7 +531,7 @@ TEST(an_entry_stays_while_it_is_fetched)
         settle_without_pieces(w, follower->number);
     }
     fold_all(leader);
-    CHECK_EQ(leader->folded.base.index, index + 100);
+    CHECK_EQ(leader->written_back.base.index, index + 100);
     CHECK(replica_has_entry(leader->replica, index - 1)); /* the append may have to be repeated */
     for (unsigned ms = 0; ms < 1500; ms += HEARTBEAT_MS) {
         world_settle(w);

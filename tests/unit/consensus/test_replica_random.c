@@ -123,7 +123,8 @@ static void check_sent(struct node *from, uint32_t to, struct bytes message)
     }
     chaos->checked++;
     node_states_init(&copy);
-    state_copy(&copy.folded, prng_chance(&chaos->prng, 500) ? &from->folded : &from->synced);
+    state_copy(&copy.written_back,
+               prng_chance(&chaos->prng, 500) ? &from->written_back : &from->synced);
     state_copy(&copy.synced, &from->synced);
     state_copy(&copy.staged, &from->staged);
     fake_env_init(&copy.env);
@@ -297,7 +298,7 @@ static void free_log(struct chaos *c, struct node *n)
 static void serve_install(struct chaos *c, struct node *n, bool is_sent)
 {
     uint64_t wanted = n->wanted;
-    if (wanted == 0 || n->folded.base.index == 0) {
+    if (wanted == 0 || n->written_back.base.index == 0) {
         return;
     }
     struct node *to = &c->world->nodes[replica_node(wanted)];
@@ -350,7 +351,7 @@ static void random_state(struct chaos *c, struct node *n)
         c->is_settled = false;
         c->replaced++;
         crash(c, lost, true);
-        lost->need_per_mille = 20;
+        lost->miss_per_mille = 20;
     }
 }
 
@@ -416,7 +417,7 @@ static void heal(struct chaos *c)
         struct node *n = &c->world->nodes[i];
         c->world->is_cut[i] = false;
         c->starved += n->need_calls;
-        n->need_per_mille = 0;
+        n->miss_per_mille = 0;
         replica_set_full(n->replica, false);
         node_feed(n);
     }
@@ -472,7 +473,7 @@ static void run_seed(uint64_t seed, bool has_states)
         }
     }
     for (uint32_t i = 1; has_states && i <= 3; i++) {
-        c.world->nodes[i].need_per_mille = 20;
+        c.world->nodes[i].miss_per_mille = 20;
         c.world->nodes[i].trailing_bytes = 1;
     }
     for (unsigned step = 0; step < STEPS; step++) {

@@ -247,9 +247,9 @@ static void replay_from_group(struct replay_world *r)
 {
     struct group_record g = {.generation = 3, .replica_id = 1, .base = base_of(8, 2)};
     replay_start(r);
-    r->node->folded.generation = 3;
-    r->node->folded.base = base_of(10, 2);
-    buf_append_text(&r->node->folded.text, "9:i;10:j;");
+    r->node->written_back.generation = 3;
+    r->node->written_back.base = base_of(10, 2);
+    buf_append_text(&r->node->written_back.text, "9:i;10:j;");
     CHECK_EQ(replay_group(r, LOG_KIND_GROUP, 4, 1, &g), STATUS_OK);
     CHECK_EQ(r->node->restore_calls, 1u);
     CHECK_EQ(replica_generation(r->node->replica), 3u);
@@ -308,8 +308,8 @@ TEST(replay_waits_for_the_generation)
     struct replay_world r;
     struct group_record g = {.generation = 3, .replica_id = 1, .base = base_of(8, 2)};
     replay_start(&r);
-    r.node->folded.generation = 3;
-    r.node->folded.base = base_of(10, 2);
+    r.node->written_back.generation = 3;
+    r.node->written_back.base = base_of(10, 2);
     CHECK_EQ(replay(&r, LOG_KIND_ENTRY, 2, 9, "i"), STATUS_OK);
     CHECK_EQ(replay(&r, LOG_KIND_ENTRY, 2, 10, "j"), STATUS_OK);
     CHECK_EQ(replay(&r, LOG_KIND_ENTRY, 4, 11, "k"), STATUS_OK);
@@ -437,7 +437,7 @@ TEST(replay_of_an_install)
     CHECK_EQ(replay(&r, LOG_KIND_ENTRY, 3, 20, "x"), STATUS_OK); /* where 11 to 19 were is gone */
     CHECK_EQ(replay(&r, LOG_KIND_COMMIT, 3, 20, ""), STATUS_OK);
     CHECK_EQ(replay(&r, LOG_KIND_RELOCATED_ENTRY, 3, 11, "x"), STATUS_OK);
-    state_copy(&r.node->staged, &r.node->folded);
+    state_copy(&r.node->staged, &r.node->written_back);
     r.node->staged.generation = 5;
     r.node->staged.base = base_of(40, 4);
     CHECK_EQ(replay_group(&r, LOG_KIND_INSTALL, 4, 40, &g), STATUS_OK);
@@ -513,7 +513,7 @@ TEST(start_refuses_a_state_that_does_not_fit)
     world_destroy(r.world);
 
     replay_start(&r); /* no log, and a state */
-    r.node->folded.base = base_of(10, 2);
+    r.node->written_back.base = base_of(10, 2);
     CHECK_EQ(start_alone(&r), STATUS_CORRUPT);
     world_destroy(r.world);
 }
@@ -534,7 +534,7 @@ TEST(replay_keeps_little_of_what_is_in_the_state)
     CHECK_EQ(r.node->replica->entry_first, 9u); /* it is not in the state */
     CHECK_EQ(replay(&r, LOG_KIND_COMMIT, 2, 11, ""), STATUS_OK);
     CHECK(replica_has_entry(r.node->replica, 11));
-    replica_folded(r.node->replica, 11);
+    replica_written_back(r.node->replica, 11);
     CHECK_EQ(r.node->replica->entry_first, 12u);
     CHECK_EQ(start_alone(&r), STATUS_OK);
     CHECK_EQ(replica_applied(r.node->replica), 11u);

@@ -41,7 +41,7 @@ TEST(folded_entries_leave_the_memory)
     CHECK(!replica_has_entry(r, last - INFLIGHT_ENTRIES_MAX - 20));
     CHECK_EQ(r->entry_first, engine_log_offset(r->engine) + 1);
     uint64_t first = r->entry_first;
-    replica_folded(r, last - 3); /* an older one says nothing */
+    replica_written_back(r, last - 3); /* an older one says nothing */
     CHECK_EQ(r->entry_first, first);
     CHECK_EQ(replica_synced_index(r), 0u);
     fold_sync(leader);
@@ -136,7 +136,7 @@ TEST(apply_waits_for_rows)
 {
     struct node *leader = NULL;
     struct world *w = world_with_leader(&leader);
-    leader->need_per_mille = 1000;
+    leader->miss_per_mille = 1000;
     uint64_t first = propose(leader, "a");
     CHECK_EQ(propose(leader, "b"), first + 1);
     world_settle(w);
@@ -155,7 +155,7 @@ TEST(apply_waits_for_rows)
     CHECK_EQ(base.index, first - 1);
     node_feed(leader); /* it lacks others then */
     CHECK_EQ(leader->need_calls, 2u);
-    leader->need_per_mille = 0;
+    leader->miss_per_mille = 0;
     node_feed(leader);
     CHECK_EQ(replica_applied(leader->replica), first + 1);
     CHECK_EQ(replica_pending_count(leader->replica), 0u);
@@ -172,7 +172,7 @@ TEST(apply_waits_across_leaders)
 {
     struct node *old = NULL;
     struct world *w = world_with_leader(&old);
-    old->need_per_mille = 1000;
+    old->miss_per_mille = 1000;
     uint64_t index = propose(old, "a");
     world_settle(w);
     CHECK_EQ(old->need_calls, 1u);
@@ -194,7 +194,7 @@ TEST(apply_waits_across_leaders)
     world_calm(w);
     CHECK(old->leadership_calls > calls); /* told at once */
     CHECK_EQ(replica_applied(old->replica), index - 1);
-    old->need_per_mille = 0;
+    old->miss_per_mille = 0;
     node_feed(old);
     CHECK_BYTES(buf_bytes(&old->applied), buf_bytes(&new->applied));
     world_destroy(w);
@@ -539,7 +539,7 @@ TEST(install_while_apply_waits)
     struct node *leader = NULL;
     struct world *w = world_with_leader(&leader);
     struct node *behind = other_of(w, leader, NULL);
-    behind->need_per_mille = 1000;
+    behind->miss_per_mille = 1000;
     leader->replica->options.trailing_bytes = 1;
     CHECK(propose(leader, "a") > 0);
     world_settle(w);
@@ -560,7 +560,7 @@ TEST(install_while_apply_waits)
     CHECK_EQ(behind->need_calls, 1u);
     node_sync(behind);
     CHECK_EQ(replica_applied(behind->replica), behind->staged.base.index);
-    behind->need_per_mille = 0;
+    behind->miss_per_mille = 0;
     node_feed(behind);
     check_equal(w, behind, leader);
     world_destroy(w);

@@ -30,10 +30,10 @@ struct replica {
     uint64_t question; /* that new reads at a follower wait for; 0: it can ask nobody */
     uint64_t pending_bytes;
     bool is_transferring;
-    uint64_t apply_to; /* what world_apply wants applied */
-    bool is_held;      /* apply() said NEED: it comes again with replica_resume */
-    unsigned holds;    /* how often so far */
-    uint64_t folded;   /* as the shard said last */
+    uint64_t apply_to;     /* what world_apply wants applied */
+    bool is_held;          /* apply() said NEED: it comes again with replica_resume */
+    unsigned holds;        /* how often so far */
+    uint64_t written_back; /* as the shard said last */
     uint64_t synced;
     enum status apply_status; /* of the last apply() that failed */
 };
@@ -132,15 +132,15 @@ void replica_base(const struct replica *r, struct replica_base *out_base)
     *out_base = base_at(r->index_applied);
 }
 
-void replica_folded(struct replica *r, uint64_t index)
+void replica_written_back(struct replica *r, uint64_t index)
 {
-    CHECK(index >= r->folded && index <= r->index_applied);
-    r->folded = index;
+    CHECK(index >= r->written_back && index <= r->index_applied);
+    r->written_back = index;
 }
 
 void replica_synced(struct replica *r, uint64_t index)
 {
-    CHECK(index >= r->synced && index <= r->folded);
+    CHECK(index >= r->synced && index <= r->written_back);
     r->synced = index;
 }
 
@@ -151,8 +151,8 @@ static inline void world_go_on(struct replica *r)
     while (!r->is_held && r->index_applied < r->apply_to) {
         struct buf *entry = &r->entries[r->index_applied + 1];
         enum status s = events->apply(r->shard, r->index_applied + 1, buf_bytes(entry));
-        r->is_held = s == STATUS_NEED;
-        if (s == STATUS_NEED) {
+        r->is_held = s == STATUS_NOT_CACHED;
+        if (s == STATUS_NOT_CACHED) {
             r->holds++;
             break;
         }

@@ -189,12 +189,12 @@ static inline enum shard_space on_world_space(void *owner, uint32_t group)
 
 static inline void on_world_fold_starts(void *owner, bool is_sync)
 {
-    shard_fold_starts(((struct shard_world *)owner)->shard, is_sync);
+    shard_write_back_starts(((struct shard_world *)owner)->shard, is_sync);
 }
 
 static inline void on_world_folded(void *owner)
 {
-    shard_folded(((struct shard_world *)owner)->shard);
+    shard_written_back(((struct shard_world *)owner)->shard);
 }
 
 static inline void on_world_synced(void *owner)
@@ -206,9 +206,9 @@ static inline void on_world_synced(void *owner)
 static inline void world_open(struct shard_world *w)
 {
     struct store_options store_options = {
-        .fold_rows = 3,
-        .fold_starts = on_world_fold_starts,
-        .folded = on_world_folded,
+        .write_back_rows = 3,
+        .write_back_starts = on_world_fold_starts,
+        .written_back = on_world_folded,
         .synced = on_world_synced,
         .owner = w,
         .damage_hint = "run: dougong rebuild --data DIR",

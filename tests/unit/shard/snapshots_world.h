@@ -387,7 +387,7 @@ static inline void on_fold_starts(void *owner, bool is_sync)
     if (m->number == 1 && m->world->index_last > 0) {
         put_group_row(m, m->world->index_last);
     }
-    snapshots_fold_starts(m->snapshots, is_sync);
+    snapshots_write_back_starts(m->snapshots, is_sync);
 }
 
 static inline void on_folded(void *owner)
@@ -427,10 +427,10 @@ static inline void machine_start(struct world *w, uint32_t number)
     fake_env_init(&m->env);
     prng_init(&m->env.prng, number + 100 * w->sent);
     struct store_options options = {
-        .fold_rows = UINT64_MAX,
-        .fold_bytes = UINT64_MAX,
-        .fold_starts = on_fold_starts,
-        .folded = on_folded,
+        .write_back_rows = UINT64_MAX,
+        .write_back_bytes = UINT64_MAX,
+        .write_back_starts = on_fold_starts,
+        .written_back = on_folded,
         .synced = on_synced,
         .owner = m,
         .damage_hint = "",
@@ -677,7 +677,7 @@ static inline void world_change(struct world *w)
     m->replica.applied = w->index_last;
     put_object(m, (unsigned)(w->index_last % 7), 20, (uint8_t)w->index_last);
     put_dup(m, 1, w->index_last);
-    store_fold_soon(&m->store);
+    store_write_back_soon(&m->store);
 }
 
 /* Machines 1 and 2, synced once, and a leader with this many rows, one of them large. */

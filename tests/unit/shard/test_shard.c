@@ -588,7 +588,7 @@ TEST(leader_changes_are_passed_on)
     struct store store;
     struct stats stats = {0};
     fake_env_init(&env);
-    struct store_options store_options = {.fold_rows = 3};
+    struct store_options store_options = {.write_back_rows = 3};
     store_init(&store, &env.base, &store_options, store_engine_mem_create(NULL));
     struct shard_options options = {.group = GROUP};
     struct shard *s = shard_create(&env.base, &store, &stats, &options);

@@ -456,7 +456,7 @@ TEST(index_on_disk)
         check_command(&w, "SET b v PX 110", OK);
         check_command(&w, "SET c v PX 120", OK);
         check_command(&w, "SET later v PX 1000000", OK);
-        store_fold_soon(&w.store);
+        store_write_back_soon(&w.store);
         for (unsigned i = 0; i < 3; i++) {
             world_turn(&w);
         }
@@ -478,7 +478,7 @@ TEST(fetch_of_a_former_leader)
     world_start_missing(&w, NULL, 1000);
     w.is_expiring = true;
     check_command(&w, "SET a v PX 100", OK);
-    store_fold_soon(&w.store);
+    store_write_back_soon(&w.store);
     for (unsigned i = 0; i < 3; i++) {
         world_turn(&w);
     }
@@ -503,7 +503,7 @@ TEST(destroyed_while_the_index_is_read)
     world_start_missing(&w, NULL, 1000);
     w.is_expiring = true;
     check_command(&w, "SET a v PX 100", OK);
-    store_fold_soon(&w.store);
+    store_write_back_soon(&w.store);
     for (unsigned i = 0; i < 3; i++) {
         world_turn(&w);
     }

@@ -443,7 +443,7 @@ TEST(bodies_are_fetched)
         world_start_missing(&w, NULL, misses);
         check_command(&w, "MSET a 1 b 2 c 3 d 4", OK);
         for (unsigned i = 0; i < 3; i++) {
-            store_fold_soon(&w.store);
+            store_write_back_soon(&w.store);
             world_turn(&w);
         }
         check_exec(&w, 0, "INCR a;GET b", TXN_STATE_COMMITTED, ":2\r\n$1\r\n2\r\n");
@@ -454,7 +454,7 @@ TEST(bodies_are_fetched)
         ask_work(&w, &a, COMMAND_ID_TXNPREPARE, &k, 1);
         world_settle(&w);
         check_answer(&a, TXN_STATE_YES, ":4\r\n:3\r\n");
-        store_fold_soon(&w.store);
+        store_write_back_soon(&w.store);
         world_turn(&w);
         check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
         work_deinit(&k);

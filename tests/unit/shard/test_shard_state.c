@@ -10,9 +10,9 @@
 
 /* ---- folds ----------------------------------------------------------------------------------- */
 
-static void fold(struct shard_world *w)
+static void write_back(struct shard_world *w)
 {
-    store_fold_soon(&w->store);
+    store_write_back_soon(&w->store);
     world_turn(w);
 }
 
@@ -21,16 +21,16 @@ TEST(fold_puts_rows_of_what_changed)
 {
     struct shard_world w;
     world_start(&w);
-    fold(&w);
-    CHECK_EQ(w.store.stats.folds, 1u);
-    CHECK_EQ(w.store.stats.folded_rows, 0u);
+    write_back(&w);
+    CHECK_EQ(w.store.stats.write_backs, 1u);
+    CHECK_EQ(w.store.stats.written_back_rows, 0u);
     check_command(&w, "SET k v", OK);
-    fold(&w);
-    CHECK_EQ(w.store.stats.folded_rows, 4u); /* the key, a gateway, its request, the group */
-    CHECK_EQ(w.replica.folded, 1u);
-    fold(&w);
-    fold(&w);
-    CHECK_EQ(w.store.stats.folded_rows, 4u);
+    write_back(&w);
+    CHECK_EQ(w.store.stats.written_back_rows, 4u); /* the key, a gateway, its request, the group */
+    CHECK_EQ(w.replica.written_back, 1u);
+    write_back(&w);
+    write_back(&w);
+    CHECK_EQ(w.store.stats.written_back_rows, 4u);
     CHECK_EQ(w.replica.synced, 0u);
     world_stop(&w);
 }
@@ -49,7 +49,7 @@ TEST(fold_begins_at_once_after_deletions)
     world_apply_all(&w);
     check_reply(&a, ":6\r\n");
     uint64_t rows = w.store.active.count;
-    shard_fold_starts(w.shard, false);
+    shard_write_back_starts(w.shard, false);
     CHECK_EQ(w.store.active.count - rows, 3u); /* a gateway, its request, the group */
     world_stop(&w);
 }
@@ -68,14 +68,14 @@ TEST(folded_is_what_went_in)
     world_apply_all(&w);
     check_reply(&a, OK);
     CHECK(fake_env_run(&w.env));
-    CHECK_EQ(w.replica.folded, 1u);
+    CHECK_EQ(w.replica.written_back, 1u);
     CHECK_EQ(w.replica.synced, 0u);
     /* A fold beside the sync is not part of it. */
     store_flush(&w.store);
-    store_fold_soon(&w.store);
+    store_write_back_soon(&w.store);
     store_flush(&w.store);
     fake_env_run_all(&w.env);
-    CHECK_EQ(w.replica.folded, 2u);
+    CHECK_EQ(w.replica.written_back, 2u);
     CHECK_EQ(w.replica.synced, 1u);
     store_sync_soon(&w.store);
     for (unsigned i = 0; i < 3; i++) {
@@ -99,7 +99,7 @@ static void crash(struct shard_world *w, size_t keep)
     w->replica.is_leader = false;
     w->replica.is_held = false;
     w->replica.confirmed = 0;
-    w->replica.folded = 0;
+    w->replica.written_back = 0;
     w->replica.pending_bytes = 0;
     world_open(w);
 }
@@ -180,7 +180,7 @@ TEST(restart_keeps_flushes)
     struct replica_base base;
     world_start_missing(&w, store_medium_create(), 0);
     check_command(&w, "SET gone v PX 100000", OK);
-    fold(&w);
+    write_back(&w);
     struct keyspace space = shard_space(w.shard, 0);
     view_local_begin(&w.shard->apply_view, &space, w.shard->time_ms, 0);
     view_flush(&w.shard->apply_view.base);
@@ -226,7 +226,7 @@ TEST(restart_without_rows)
 static void random_store_event(struct shard_world *w, struct prng *p)
 {
     if (prng_chance(p, 300)) {
-        store_fold_soon(&w->store);
+        store_write_back_soon(&w->store);
     }
     if (prng_chance(p, 200)) {
         store_sync_soon(&w->store);
@@ -352,12 +352,12 @@ TEST(install_switches_the_generation)
     world_settle(&sender);
     struct request_id id = a.id;
     check_reply(&a, ":1\r\n");
-    fold(&sender);
+    write_back(&sender);
 
     world_start_missing(&w, store_medium_create(), 0);
     check_command(&w, "SET k old", OK);
     check_command(&w, "SET gone old", OK);
-    fold(&w);
+    write_back(&w);
     world_lose(&w);
     const struct replica_events *events = shard_replica_events();
     CHECK(!events->is_staged(w.shard, 2, 1, &generation));
@@ -405,7 +405,7 @@ TEST(install_during_a_fold)
     world_start(&sender);
     check_command(&sender, "INCR n", ":1\r\n");
     check_command(&sender, "INCR n", ":2\r\n");
-    fold(&sender);
+    write_back(&sender);
     world_start(&w);
     check_command(&w, "SET k old", OK);
     world_lose(&w);
@@ -415,7 +415,7 @@ TEST(install_during_a_fold)
     CHECK_EQ(restore(&w, 1, &base), STATUS_OK);
     w.replica.index_applied = base.index;
     fake_env_run_all(&w.env);
-    CHECK_EQ(w.replica.folded, 0u);
+    CHECK_EQ(w.replica.written_back, 0u);
     CHECK_EQ(w.replica.synced, 0u);
     world_stop(&w);
     world_stop(&sender);
@@ -447,7 +447,7 @@ TEST(leftovers_are_dropped)
         for (unsigned i = 0; i < 4; i++) {
             CHECK_EQ(has_generation(&w, generations[i]), i == g);
         }
-        fold(&w);
+        write_back(&w);
         struct omap_item item;
         unsigned rows = 0;
         struct buf at;
@@ -494,11 +494,11 @@ static enum status restore_with(uint8_t kind, const void *value, size_t size)
     struct replica_base base = {.index = 5};
     world_start_missing(&w, store_medium_create(), 0);
     check_command(&w, "SET k v", OK);
-    fold(&w);
+    write_back(&w);
     put_head_row(&w, kind, value, size);
-    fold(&w);
+    write_back(&w);
     world_turn(&w);
-    fold(&w);
+    write_back(&w);
     crash(&w, SIZE_MAX);
     enum status s = restore(&w, 0, &base);
     CHECK(s == STATUS_OK || base.index == 5); /* outputs are untouched */
@@ -531,13 +531,13 @@ TEST(restore_without_the_groups_row)
     struct buf key;
     world_start_missing(&w, store_medium_create(), 0);
     check_command(&w, "SET k v", OK);
-    fold(&w);
+    write_back(&w);
     buf_init(&key, 64);
     row_key_append_group(&key, GROUP, 0);
     store_delete(&w.store, buf_bytes(&key));
-    fold(&w);
+    write_back(&w);
     world_turn(&w);
-    fold(&w);
+    write_back(&w);
     crash(&w, SIZE_MAX);
     CHECK_EQ(restore(&w, 0, &base), STATUS_CORRUPT);
     buf_deinit(&key);
@@ -557,7 +557,7 @@ TEST(restore_of_objects_alone)
     buf_init(&key, 256);
     row_key_append(&key, &space, bytes_of_text("k"));
     store_put(&w.store, buf_bytes(&key), blob_create(0));
-    fold(&w);
+    write_back(&w);
     crash(&w, SIZE_MAX);
     CHECK_EQ(restore(&w, 0, &base), STATUS_CORRUPT);
     CHECK_EQ(restore(&w, 1, &base), STATUS_OK);

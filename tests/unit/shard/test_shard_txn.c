@@ -8,9 +8,9 @@
 #define CLOSE COMMAND_ID_TXNCLOSE
 #define END COMMAND_ID_TXNEND
 
-static void fold(struct shard_world *w)
+static void write_back(struct shard_world *w)
 {
-    store_fold_soon(&w->store);
+    store_write_back_soon(&w->store);
     world_turn(w);
 }
 
@@ -568,7 +568,7 @@ static void fill(struct shard_world *w)
     check_order(w, COMMIT, 2, 0, TXN_STATE_COMMITTED);
     check_prepare(w, 1, "INCR a", TXN_STATE_YES, ":1\r\n");
     check_order(w, CHECK_VOTE, 3, 0, TXN_STATE_NO_VOTE);
-    fold(w);
+    write_back(w);
 }
 
 /* MOVE-3: what is prepared, tombstones and marks come back from rows. */
@@ -588,7 +588,7 @@ TEST(restart_with_prepared)
     shard_stop(w.shard);
     shard_destroy(w.shard);
     store_deinit(&w.store);
-    w.replica.folded = w.replica.synced = 0;
+    w.replica.written_back = w.replica.synced = 0;
     world_open(&w);
     CHECK_EQ(shard_replica_events()->restore(w.shard, 0, &base, &error), STATUS_OK);
     CHECK_EQ(base.index, w.replica.index_applied);
@@ -665,7 +665,7 @@ TEST(restore_refuses_bad_rows)
     row_key_append_txn(&key, GROUP, 0, COORDINATOR, 1, 4);
     store_put(&w.store, buf_bytes(&key), blob_create(3));
     buf_deinit(&key);
-    fold(&w);
+    write_back(&w);
     w.store.is_starting = true;
     world_lose(&w);
     CHECK_EQ(shard_replica_events()->restore(w.shard, 0, &base, &error), STATUS_CORRUPT);

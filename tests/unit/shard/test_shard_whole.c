@@ -18,7 +18,7 @@ static void start(struct shard_world *w, unsigned misses)
 /* Everything moves into the engine, and out of overlay and cache. */
 static void push_out(struct shard_world *w)
 {
-    store_fold_soon(&w->store);
+    store_write_back_soon(&w->store);
     for (unsigned i = 0; i < 3; i++) {
         world_turn(w);
     }

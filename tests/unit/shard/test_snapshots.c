@@ -248,7 +248,7 @@ static void add_groups(struct world *w, uint32_t number)
         buf_deinit(&value);
         buf_deinit(&key);
     }
-    store_fold_soon(&m->store);
+    store_write_back_soon(&m->store);
     world_settle(w);
 }
 
@@ -418,7 +418,7 @@ TEST(a_state_staged_in_vain_is_sent_anew)
     w.is_install_held = false; /* the first ones are of a state that is gone */
     CHECK(world_run(&w, 1000));
     world_settle(&w);
-    store_fold_soon(&machine_of(&w, 2)->store);
+    store_write_back_soon(&machine_of(&w, 2)->store);
     world_settle(&w);
     CHECK_EQ(leftovers(&w, 2), 0u);
     world_destroy(&w);
@@ -479,7 +479,7 @@ TEST(a_newer_offer_replaces_what_is_staged)
     CHECK(generation[1] > generation[0]);
     w.is_install_held = false;
     CHECK(world_run(&w, 1000));
-    store_fold_soon(&m->store);
+    store_write_back_soon(&m->store);
     world_settle(&w);
     CHECK_EQ(leftovers(&w, 2), 0u);
     world_destroy(&w);
@@ -537,7 +537,7 @@ static void check_useless(bool is_applied)
         world_advance(&w, 2000);
     }
     CHECK(!snapshots_is_staged(m->snapshots, GROUP, index, 5, &generation));
-    store_fold_soon(&m->store);
+    store_write_back_soon(&m->store);
     world_settle(&w);
     uint64_t count = 1;
     (void)engine_digest(m, 1, &count);
@@ -691,7 +691,7 @@ TEST(a_side_that_falls_silent)
     world_advance(&w, 2000);
     CHECK_EQ(stats_of(&w, 1)->sending, 0u);
     CHECK_EQ(stats_of(&w, 2)->taking, 0u);
-    store_fold_soon(&machine_of(&w, 2)->store);
+    store_write_back_soon(&machine_of(&w, 2)->store);
     world_settle(&w);
     CHECK_EQ(leftovers(&w, 2), 0u);
     world_destroy(&w);

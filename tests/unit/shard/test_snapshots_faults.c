@@ -48,7 +48,7 @@ static void check_clean(struct world *w)
         CHECK_EQ(stats_of(w, i)->taking, 0u);
         CHECK(!snapshots_is_busy(machine_of(w, i)->snapshots));
     }
-    store_fold_soon(&machine_of(w, 2)->store);
+    store_write_back_soon(&machine_of(w, 2)->store);
     world_settle(w);
     CHECK_EQ(leftovers(w, 2), 0u);
 }
@@ -238,9 +238,9 @@ TEST(a_sync_that_began_before_the_last_rows_proves_nothing)
     }
     store_sync_soon(&m->store);
     store_flush(&m->store);
-    struct env_work *fold = take_job(m, 0);
-    fold->run(fold);
-    fold->done(fold);
+    struct env_work *write_back = take_job(m, 0);
+    write_back->run(write_back);
+    write_back->done(write_back);
     struct env_work *sync = take_job(m, 0);
     sync->run(sync);
     CHECK(world_deliver(&w));
@@ -366,7 +366,7 @@ static void check_failed(struct world *w)
     CHECK(!is_staged(w));
     CHECK_EQ(stats_of(w, 2)->taking, 0u);
     CHECK_EQ(stats_of(w, 2)->failed, 1u);
-    store_fold_soon(&machine_of(w, 2)->store);
+    store_write_back_soon(&machine_of(w, 2)->store);
     settle(w);
     CHECK_EQ(leftovers(w, 2), 0u);
     world_destroy(w);

@@ -176,7 +176,7 @@ TEST(hash_is_of_the_epoch_that_counts)
     world_start(&w);
     struct view *v = writer(&w, NOW_MS);
     put(v, "k", 5000);
-    store_fold_soon(&w.store);
+    store_write_back_soon(&w.store);
     world_turn(&w);
     view_flush(writer(&w, NOW_MS));
     uint64_t hash = shard_hash(w.shard);
@@ -197,15 +197,15 @@ TEST(nothing_is_missing_behind_a_flush)
     w.store.is_starting = true;
     put(v, "k", 5000);
     w.store.is_starting = false;
-    CHECK_EQ(get(v, "other"), STATUS_NEED);
+    CHECK_EQ(get(v, "other"), STATUS_NOT_CACHED);
     view_flush(v);
     CHECK_EQ(get(v, "k"), STATUS_NOT_FOUND);
     CHECK_EQ(get(v, "other"), STATUS_NOT_FOUND);
     put(v, "k", 6000);
     CHECK_EQ(get(v, "k"), STATUS_OK);
     view_select(v, 1);
-    CHECK_EQ(get(v, "other"), STATUS_NEED);
-    CHECK_EQ(get(writer(&w, NOW_MS), "other"), STATUS_NEED); /* in the next entry it may be */
+    CHECK_EQ(get(v, "other"), STATUS_NOT_CACHED);
+    CHECK_EQ(get(writer(&w, NOW_MS), "other"), STATUS_NOT_CACHED); /* in the next entry it may be */
     world_stop(&w);
 }
 
@@ -232,7 +232,7 @@ TEST(range_over_keys_that_end)
     CHECK_EQ(view_range(reader(&w, NOW_MS, 1999), 0, 0, count_one, &seen), STATUS_OK);
     CHECK_EQ(seen, 2u);
     struct view *r = reader(&w, NOW_MS, 2000);
-    CHECK_EQ(view_range(r, 0, 0, count_one, &seen), STATUS_NEED);
+    CHECK_EQ(view_range(r, 0, 0, count_one, &seen), STATUS_NOT_CACHED);
     CHECK(w.shard->read_view.is_due);
     CHECK(!w.shard->read_view.is_range);
     CHECK_BYTES(buf_bytes(&w.shard->read_view.due_key), bytes_of_text("k"));

@@ -20,7 +20,7 @@ static struct world world;
 static struct sim_network network;
 static struct sim_env machine;
 
-static struct env *bed_init(uint64_t seed, unsigned need_per_mille)
+static struct env *bed_init(uint64_t seed, unsigned miss_per_mille)
 {
     struct sim_network_options net = {.latency_us_max = 1000, .window_bytes = (uint64_t)64 * KIB};
     struct sim_env_options options = {
@@ -29,7 +29,7 @@ static struct env *bed_init(uint64_t seed, unsigned need_per_mille)
         .deliveries_max = 8,
         .disk_bytes = CAPACITY,
         .disk_reserve = RESERVE,
-        .need_per_mille = need_per_mille,
+        .miss_per_mille = miss_per_mille,
     };
     world_init(&world, seed, false);
     sim_network_init(&network, &world, &net);
@@ -297,15 +297,15 @@ TEST(rows_are_not_at_hand_now_and_then)
 {
     (void)bed_init(1, 500);
     struct store_engine *engine = open_engine();
-    CHECK(engine->ops->may_need);
+    CHECK(engine->ops->may_miss);
     CHECK_EQ(put(engine, 'a', 10), STATUS_OK);
     unsigned needs = 0;
     machine.place = SIM_PLACE_LOOP;
     for (unsigned i = 0; i < 100; i++) {
         struct blob *value = NULL;
         enum status s = engine->ops->get(engine, bytes_of("a", 1), &value);
-        CHECK(s == STATUS_OK || s == STATUS_NEED);
-        needs += s == STATUS_NEED ? 1 : 0;
+        CHECK(s == STATUS_OK || s == STATUS_NOT_CACHED);
+        needs += s == STATUS_NOT_CACHED ? 1 : 0;
         blob_unref(value);
     }
     CHECK(needs > 20);

@@ -61,7 +61,7 @@ static void write_batch(struct bench *b)
     if (b->engine->ops->written != NULL) {
         b->engine->ops->written(b->engine, &batch);
     }
-    CHECK(!b->engine->ops->may_need || b->rows.count == count);
+    CHECK(!b->engine->ops->may_miss || b->rows.count == count);
     omap_deinit(&b->rows);
     buf_clear(&b->drops, SIZE_MAX);
 }
@@ -79,8 +79,8 @@ static void check_read(struct bench *b, const char *key, const char *value)
 {
     struct blob *found = NULL;
     enum status s = b->engine->ops->get(b->engine, bytes_of_text(key), &found);
-    CHECK(s != STATUS_NEED || b->engine->ops->may_need);
-    if (s == STATUS_NEED) {
+    CHECK(s != STATUS_NOT_CACHED || b->engine->ops->may_miss);
+    if (s == STATUS_NOT_CACHED) {
         s = b->engine->ops->read(b->engine, bytes_of_text(key), &found);
     }
     CHECK_EQ(s, value != NULL ? STATUS_OK : STATUS_NOT_FOUND);
@@ -263,11 +263,11 @@ static void seeks_find_the_next(struct bench *b)
         struct buf key;
         struct blob *value = NULL;
         buf_init(&key, 100);
-        enum status s = STATUS_NEED;
-        for (unsigned tries = 0; tries < 100 && s == STATUS_NEED; tries++) {
+        enum status s = STATUS_NOT_CACHED;
+        for (unsigned tries = 0; tries < 100 && s == STATUS_NOT_CACHED; tries++) {
             s = b->engine->ops->seek(b->engine, bytes_of_text(cases[i][0]), &key, &value);
         }
-        if (s != STATUS_NEED) { /* else it leaves all seeks to a worker */
+        if (s != STATUS_NOT_CACHED) { /* else it leaves all seeks to a worker */
             CHECK_EQ(s, cases[i][1] != NULL ? STATUS_OK : STATUS_NOT_FOUND);
         }
         if (s == STATUS_OK) {

@@ -190,7 +190,7 @@ TEST(empty_row_is_for_a_worker)
     struct store_batch batch = {.rows = &rows};
     CHECK_EQ(engine->ops->write(engine, &batch), STATUS_OK);
     omap_deinit(&rows);
-    CHECK_EQ(engine->ops->get(engine, bytes_of_text("key"), &found), STATUS_NEED);
+    CHECK_EQ(engine->ops->get(engine, bytes_of_text("key"), &found), STATUS_NOT_CACHED);
     CHECK_EQ(engine->ops->read(engine, bytes_of_text("key"), &found), STATUS_OK);
     CHECK_EQ(found->size, 0u);
     blob_unref(found);
@@ -217,7 +217,7 @@ TEST(seeks_are_for_a_worker)
     omap_init(&rows);
     struct bytes from = bytes_of_text("k");
     struct bytes to = bytes_of_text("");
-    CHECK_EQ(engine->ops->seek(engine, from, &key, &found), STATUS_NEED);
+    CHECK_EQ(engine->ops->seek(engine, from, &key, &found), STATUS_NOT_CACHED);
     CHECK_EQ(engine->ops->read_range(engine, NULL, from, to, 1, &rows, &is_end), STATUS_OK);
     CHECK_EQ(rows.count, 1u);
     omap_deinit(&rows);
@@ -262,7 +262,7 @@ static void read_row(struct large *l, unsigned row)
 {
     l->row = row;
     enum status s = check_row(l);
-    if (s == STATUS_NEED) {
+    if (s == STATUS_NOT_CACHED) {
         char key[16];
         key_of(row, key);
         l->fetch = (struct store_fetch){.done = fetched};
@@ -283,7 +283,7 @@ TEST(data_larger_than_the_caches)
     place_init(&place, ENGINE_ROCKS);
     prng_init(&prng, 4);
     fake_env_init(&l.env);
-    struct store_options options = {.fold_rows = 1000, .cache_bytes = 500000};
+    struct store_options options = {.write_back_rows = 1000, .cache_bytes = 500000};
     store_init(&l.store, &l.env.base, &options, place_open(&place));
     store_ready(&l.store);
     for (unsigned i = 0; i < LARGE_ROWS; i++) {

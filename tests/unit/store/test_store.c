@@ -71,11 +71,11 @@ struct world {
     struct store_write write;
 };
 
-static void world_init(struct world *w, uint64_t fold_rows)
+static void world_init(struct world *w, uint64_t write_back_rows)
 {
     *w = (struct world){0};
     fake_env_init(&w->env);
-    struct store_options options = {.fold_rows = fold_rows};
+    struct store_options options = {.write_back_rows = write_back_rows};
     store_init(&w->store, &w->env.base, &options, store_engine_mem_create(NULL));
     store_ready(&w->store);
 }
@@ -197,22 +197,22 @@ static void missing_init(struct world *w, uint64_t cache_bytes)
 {
     *w = (struct world){0};
     fake_env_init(&w->env);
-    struct store_options options = {.fold_rows = 100, .cache_bytes = cache_bytes};
+    struct store_options options = {.write_back_rows = 100, .cache_bytes = cache_bytes};
     struct store_engine *engine = store_engine_mem_create(NULL);
     store_engine_mem_miss(engine, 1, 1000);
     store_init(&w->store, &w->env.base, &options, engine);
     store_ready(&w->store);
     w->fetch.done = note_done;
-    CHECK(store_may_need(&w->store));
+    CHECK(store_may_miss(&w->store));
 }
 
 static void fold_all(struct world *w)
 {
-    store_fold_soon(&w->store);
+    store_write_back_soon(&w->store);
     store_flush(&w->store);
     fake_env_run_all(&w->env);
     store_flush(&w->store); /* into the cache */
-    CHECK_EQ(w->store.folding.count, 0u);
+    CHECK_EQ(w->store.writing_back.count, 0u);
 }
 
 static enum status get_status(struct world *w, const char *key)
@@ -228,8 +228,8 @@ TEST(fetched_rows_stay_for_the_turn)
     put(&w, "a", 1);
     put(&w, "b", 2);
     fold_all(&w);
-    CHECK_EQ(get_status(&w, "a"), STATUS_NEED);
-    CHECK_EQ(get_status(&w, "none"), STATUS_NEED);
+    CHECK_EQ(get_status(&w, "a"), STATUS_NOT_CACHED);
+    CHECK_EQ(get_status(&w, "none"), STATUS_NOT_CACHED);
     store_fetch_add(&w.fetch, bytes_of_text("a"));
     store_fetch_add(&w.fetch, bytes_of_text("none"));
     store_fetch_add(&w.fetch, bytes_of_text("a"));
@@ -243,9 +243,9 @@ TEST(fetched_rows_stay_for_the_turn)
     check_get(&w, "none");
     CHECK_EQ(w.store.stats.fetches, 2u);
     CHECK_EQ(w.store.stats.cache_hits, 2u);
-    CHECK_EQ(get_status(&w, "b"), STATUS_NEED);
+    CHECK_EQ(get_status(&w, "b"), STATUS_NOT_CACHED);
     store_flush(&w.store); /* the turn ends, and the cache may hold nothing */
-    CHECK_EQ(get_status(&w, "a"), STATUS_NEED);
+    CHECK_EQ(get_status(&w, "a"), STATUS_NOT_CACHED);
     store_fetch_deinit(&w.fetch);
     world_deinit(&w);
 }
@@ -298,7 +298,7 @@ TEST(fetched_seek_passes_deleted_rows)
         store_delete(&w.store, bytes_of_text(key));
     }
     struct omap_item item;
-    CHECK_EQ(store_seek(&w.store, bytes_of_text("a"), 0, &item), STATUS_NEED);
+    CHECK_EQ(store_seek(&w.store, bytes_of_text("a"), 0, &item), STATUS_NOT_CACHED);
     w.fetch.is_seek = true;
     store_fetch_add(&w.fetch, bytes_of_text("a"));
     store_fetch_add(&w.fetch, bytes_of_text("zz"));
@@ -306,7 +306,7 @@ TEST(fetched_seek_passes_deleted_rows)
     unsigned rounds = 0;
     for (; fake_env_run(&w.env); rounds++) {
         store_flush(&w.store);
-        CHECK_EQ(w.store.held.count, 0u);
+        CHECK_EQ(w.store.pinned.count, 0u);
     }
     CHECK(rounds > 2); /* a read ends where many bytes were passed over, too */
     CHECK_TEXT(fake_env_events(&w.env), "fetched\n");
@@ -320,7 +320,7 @@ TEST(fetched_seek_passes_deleted_rows)
     CHECK_BYTES(item.key, bytes_of_text("y"));
     CHECK_EQ(store_seek(&w.store, bytes_of_text("zz"), 0, &item), STATUS_NOT_FOUND);
     store_flush(&w.store);
-    CHECK_EQ(store_seek(&w.store, bytes_of_text("a"), 0, &item), STATUS_NEED);
+    CHECK_EQ(store_seek(&w.store, bytes_of_text("a"), 0, &item), STATUS_NOT_CACHED);
     store_fetch_deinit(&w.fetch);
     world_deinit(&w);
 }
@@ -337,7 +337,7 @@ TEST(seek_ends_with_its_range)
     }
     fold_all(&w);
     struct omap_item item;
-    CHECK_EQ(store_seek(&w.store, bytes_of_text("b2"), 1, &item), STATUS_NEED);
+    CHECK_EQ(store_seek(&w.store, bytes_of_text("b2"), 1, &item), STATUS_NOT_CACHED);
     w.fetch.is_seek = true;
     w.fetch.same_bytes = 1;
     store_fetch_add(&w.fetch, bytes_of_text("b2"));
@@ -352,8 +352,8 @@ TEST(seek_ends_with_its_range)
     CHECK_EQ(store_seek(&w.store, bytes_of_text("b2"), 1, &item), STATUS_OK);
     CHECK_BYTES(item.key, bytes_of_text("b\xff"));
     CHECK_EQ(store_seek(&w.store, bytes_of_text("b\xff\x01"), 1, &item), STATUS_NOT_FOUND);
-    CHECK_EQ(store_seek(&w.store, bytes_of_text("b\xff\x01"), 0, &item), STATUS_NEED);
-    CHECK_EQ(store_seek(&w.store, bytes_of_text("c"), 1, &item), STATUS_NEED);
+    CHECK_EQ(store_seek(&w.store, bytes_of_text("b\xff\x01"), 0, &item), STATUS_NOT_CACHED);
+    CHECK_EQ(store_seek(&w.store, bytes_of_text("c"), 1, &item), STATUS_NOT_CACHED);
     CHECK_EQ(store_seek(&w.store, bytes_of_text("\xff"), 1, &item), STATUS_OK);
     CHECK_BYTES(item.key, bytes_of_text("\xff\xff"));
     store_fetch_deinit(&w.fetch);
@@ -376,7 +376,7 @@ TEST(deleted_rows_leave_the_cache)
         drop(&w, "never was");
         fold_all(&w);
         CHECK_EQ(w.store.cache.count, 1u);
-        CHECK_EQ(get_status(&w, key), STATUS_NEED);
+        CHECK_EQ(get_status(&w, key), STATUS_NOT_CACHED);
     }
     check_get(&w, "stays");
     world_deinit(&w);
@@ -410,7 +410,7 @@ TEST(rows_retire_step_by_step)
 {
     struct world w;
     missing_init(&w, 10000000);
-    w.store.options.fold_rows = 3000;
+    w.store.options.write_back_rows = 3000;
     for (unsigned i = 0; i < 3000; i++) {
         char key[16];
         (void)snprintf(key, sizeof key, "%04u", i);
@@ -420,14 +420,14 @@ TEST(rows_retire_step_by_step)
     }
     store_flush(&w.store);
     fake_env_run_all(&w.env);
-    CHECK_EQ(w.store.folding.count, 3000u);
+    CHECK_EQ(w.store.writing_back.count, 3000u);
     store_flush(&w.store);
-    CHECK_EQ(w.store.folding.count, 3000u - 512u);
+    CHECK_EQ(w.store.writing_back.count, 3000u - 512u);
     CHECK_EQ(get_status(&w, "0000"), STATUS_OK);
     CHECK_EQ(get_status(&w, "2999"), STATUS_OK);
-    store_fold_soon(&w.store); /* in a hurry */
+    store_write_back_soon(&w.store); /* in a hurry */
     store_flush(&w.store);
-    CHECK_EQ(w.store.folding.count, 0u);
+    CHECK_EQ(w.store.writing_back.count, 0u);
     CHECK_EQ(w.store.cache.count, 3000u);
     CHECK(store_is_busy(&w.store));
     CHECK(store_memory(&w.store) > 3000u);
@@ -440,7 +440,7 @@ static void note_fold_starts(void *owner, bool is_sync)
 {
     struct world *w = owner;
     fake_env_note(&w->env, "fold starts%s", is_sync ? " sync" : "");
-    put(w, "mark", w->store.stats.folds + 100);
+    put(w, "mark", w->store.stats.write_backs + 100);
 }
 
 static void note_folded(void *owner)
@@ -460,10 +460,10 @@ static void noting_init(struct world *w, struct store_medium *medium)
     *w = (struct world){0};
     fake_env_init(&w->env);
     struct store_options options = {
-        .fold_rows = 3,
-        .fold_bytes = 1000,
-        .fold_starts = note_fold_starts,
-        .folded = note_folded,
+        .write_back_rows = 3,
+        .write_back_bytes = 1000,
+        .write_back_starts = note_fold_starts,
+        .written_back = note_folded,
         .synced = note_synced,
         .owner = w,
     };
@@ -530,7 +530,7 @@ TEST(folds_go_on_while_the_engine_syncs)
     store_sync_soon(&w.store);
     store_flush(&w.store);
     CHECK(fake_env_run(&w.env));
-    store_fold_soon(&w.store);
+    store_write_back_soon(&w.store);
     store_flush(&w.store);
     CHECK_EQ(w.env.job_count, 2u);
     fake_env_run_all(&w.env);
@@ -577,7 +577,7 @@ TEST(dropped_rows_do_not_survive_a_fold_in_flight)
         CHECK_EQ(get_status(&w, "a1"), STATUS_NOT_FOUND);
         fake_env_run_all(&w.env);
         check_seek(&w, "");
-        store_fold_soon(&w.store);
+        store_write_back_soon(&w.store);
         store_flush(&w.store);
     }
     fake_env_run_all(&w.env);
@@ -652,7 +652,7 @@ TEST(writes_behind_the_overlay_end_what_the_cache_knew)
     CHECK(store_is_busy(&w.store));
     fake_env_run_all(&w.env);
     CHECK_TEXT(fake_env_events(&w.env), "fetched\nwritten 0\n");
-    CHECK_EQ(get_status(&w, "staged"), STATUS_NEED);
+    CHECK_EQ(get_status(&w, "staged"), STATUS_NOT_CACHED);
     store_fetch_add(&w.fetch, bytes_of_text("staged"));
     store_fetch_start(&w.store, &w.fetch);
     fake_env_run_all(&w.env);
@@ -670,18 +670,18 @@ TEST(reads_block_until_ready)
     fake_env_init(&w.env);
     struct store_engine *engine = store_engine_mem_create(NULL);
     store_engine_mem_miss(engine, 1, 1000);
-    struct store_options options = {.fold_rows = 2,
+    struct store_options options = {.write_back_rows = 2,
                                     .cache_bytes = 1000,
-                                    .fold_starts = note_fold_starts,
+                                    .write_back_starts = note_fold_starts,
                                     .owner = &w};
     store_init(&w.store, &w.env.base, &options, engine);
     put(&w, "a", 1);
     CHECK_EQ(store_flush_now(&w.store), STATUS_OK);
-    CHECK_EQ(w.store.stats.folds, 0u);
+    CHECK_EQ(w.store.stats.write_backs, 0u);
     put(&w, "b", 2);
     CHECK_EQ(store_flush_now(&w.store), STATUS_OK);
-    CHECK_EQ(w.store.stats.folds, 1u);
-    CHECK_EQ(w.store.folding.count + w.store.active.count, 0u);
+    CHECK_EQ(w.store.stats.write_backs, 1u);
+    CHECK_EQ(w.store.writing_back.count + w.store.active.count, 0u);
     for (char c = 'a'; c <= 'c'; c++) {
         char key[2] = {c, '\0'};
         row_cache_remove(&w.store.cache, bytes_of_text(key));
@@ -695,7 +695,7 @@ TEST(reads_block_until_ready)
     store_range_deinit(&w.range);
     store_ready(&w.store);
     CHECK_EQ(w.env.job_count, 0u);
-    CHECK_EQ(get_status(&w, "z"), STATUS_NEED);
+    CHECK_EQ(get_status(&w, "z"), STATUS_NOT_CACHED);
     world_deinit(&w);
 }
 
@@ -716,7 +716,7 @@ static void rotten_init(struct world *w, struct store_medium *medium)
     fake_env_init(&w->env);
     engine = store_engine_mem_create(medium);
     store_engine_mem_miss(engine, 1, 1000);
-    struct store_options options = {.fold_rows = 1, .damage_hint = "do this"};
+    struct store_options options = {.write_back_rows = 1, .damage_hint = "do this"};
     store_init(&w->store, &w->env.base, &options, engine);
 }
 

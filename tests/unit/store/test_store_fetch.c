@@ -22,7 +22,7 @@ static void world_init(struct world *w)
 {
     *w = (struct world){.fetch = {.done = note_done}};
     fake_env_init(&w->env);
-    struct store_options options = {.fold_rows = 100000};
+    struct store_options options = {.write_back_rows = 100000};
     struct store_engine *engine = store_engine_mem_create(NULL);
     store_engine_mem_miss(engine, 1, 1000);
     store_init(&w->store, &w->env.base, &options, engine);
@@ -45,8 +45,8 @@ static void put(struct world *w, const char *key, uint8_t value)
 
 static void fold_all(struct world *w)
 {
-    while (w->store.active.count > 0 || w->store.folding.count > 0) {
-        store_fold_soon(&w->store);
+    while (w->store.active.count > 0 || w->store.writing_back.count > 0) {
+        store_write_back_soon(&w->store);
         store_flush(&w->store);
         fake_env_run_all(&w->env);
     }
@@ -131,7 +131,7 @@ TEST(long_fetch_is_read_in_pieces)
     CHECK(fake_env_run(&w.env));
     CHECK_TEXT(fake_env_events(&w.env), "1\n");
     put(&w, "first", 2);
-    store_fold_soon(&w.store);
+    store_write_back_soon(&w.store);
     store_flush(&w.store);
     CHECK_EQ(w.env.job_count, 2u);
     struct env_work *piece = w.env.jobs[0];
@@ -140,7 +140,7 @@ TEST(long_fetch_is_read_in_pieces)
     CHECK(fake_env_run(&w.env)); /* the fold */
     store_flush(&w.store);
     struct blob *value = NULL;
-    CHECK_EQ(get(&w, "first", &value), STATUS_NEED);
+    CHECK_EQ(get(&w, "first", &value), STATUS_NOT_CACHED);
     piece->run(piece);
     piece->done(piece);
     CHECK_TEXT(fake_env_events(&w.env), "1\nfetched\n");
@@ -187,7 +187,7 @@ TEST(seek_behind_many_deleted_rows_takes_few_rounds)
     world_init(&w);
     delete_many(&w);
     CHECK(fetch_first(&w, 0) < 10);
-    CHECK(w.store.is_fold_wanted); /* behind that workers pass the deletions, not the loop */
+    CHECK(w.store.is_write_back_wanted); /* behind that workers pass the deletions, not the loop */
     struct omap_item item;
     CHECK_EQ(store_seek(&w.store, bytes_of_text("0"), 0, &item), STATUS_OK);
     CHECK_BYTES(item.key, bytes_of_text("19999"));
@@ -210,6 +210,6 @@ TEST(steps_through_deleted_rows_are_short)
     CHECK_EQ(store_step(&w.store, bytes_of_text("01501"), 0, &left, &item), STATUS_OK);
     CHECK_BYTES(item.key, bytes_of_text("01501"));
     left = 20000;
-    CHECK_EQ(store_step(&w.store, bytes_of_text("0"), 0, &left, &item), STATUS_NEED);
+    CHECK_EQ(store_step(&w.store, bytes_of_text("0"), 0, &left, &item), STATUS_NOT_CACHED);
     world_deinit(&w);
 }

@@ -17,7 +17,7 @@ static void ignore_fetch(struct store_fetch *f)
 /* No row is at hand but what is cached, or a worker has read. */
 static void world_init(struct world *w)
 {
-    struct store_options options = {.fold_rows = 100, .cache_bytes = 100000};
+    struct store_options options = {.write_back_rows = 100, .cache_bytes = 100000};
     struct store_engine *engine = store_engine_mem_create(NULL);
     *w = (struct world){.fetch.done = ignore_fetch};
     fake_env_init(&w->env);
@@ -51,7 +51,7 @@ TEST(joined_rows_through_fold_and_cache)
         CHECK_EQ(store_get(&w.store, bytes_of_text("a"), &found), STATUS_OK);
         CHECK_BYTES(blob_head(found), bytes_of_text("head"));
         CHECK_BYTES(blob_rest(found), bytes_of_text("value"));
-        store_fold_soon(&w.store);
+        store_write_back_soon(&w.store);
         store_flush(&w.store); /* folded; then moved into the cache */
         if (step == 1) {
             fake_env_run_all(&w.env);

@@ -13,7 +13,7 @@
 #define STATES_MAX 4096u
 #define FETCHES 4u
 #define FETCH_KEYS 3u
-#define MARK "~" /* the row that fold_starts puts: the number of the fold */
+#define MARK "~" /* the row that write_back_starts puts: the number of the fold */
 #define WRONG_VALUE UINT64_MAX
 
 struct model_row {
@@ -130,7 +130,7 @@ static enum status check_get(struct world *w, const char *key)
 {
     struct blob *b = NULL;
     enum status s = store_get(&w->store, bytes_of_text(key), &b);
-    if (s == STATUS_NEED) {
+    if (s == STATUS_NOT_CACHED) {
         w->needs++;
         return s;
     }
@@ -146,7 +146,7 @@ static enum status check_seek(struct world *w, const char *from, size_t same_byt
     struct omap_item item;
     size_t i = model_seek(&w->model, from);
     enum status s = store_seek(&w->store, bytes_of_text(from), same_bytes, &item);
-    if (s == STATUS_NEED) {
+    if (s == STATUS_NOT_CACHED) {
         w->needs++;
         return s;
     }
@@ -163,9 +163,9 @@ static void fetched(struct store_fetch *f)
     struct reader *r = container_of(f, struct reader, fetch);
     for (size_t i = 0; i < r->count; i++) {
         if (f->is_seek) {
-            CHECK(check_seek(r->world, r->keys[i], f->same_bytes) != STATUS_NEED);
+            CHECK(check_seek(r->world, r->keys[i], f->same_bytes) != STATUS_NOT_CACHED);
         } else if (r->keys[i][0] >= r->world->generation - 1) { /* not dropped meanwhile */
-            CHECK(check_get(r->world, r->keys[i]) != STATUS_NEED);
+            CHECK(check_get(r->world, r->keys[i]) != STATUS_NOT_CACHED);
         }
     }
     r->is_busy = false;
@@ -231,11 +231,11 @@ static size_t check_state(struct world *w, const struct model *found)
         CHECK_EQ(found->count, 0u);
         return 0;
     }
-    size_t fold = found->rows[model_seek(found, MARK)].value;
-    CHECK(fold > 0);
-    CHECK(fold <= w->state_count);
-    check_equal(found, &w->states[fold - 1]);
-    return fold;
+    size_t write_back = found->rows[model_seek(found, MARK)].value;
+    CHECK(write_back > 0);
+    CHECK(write_back <= w->state_count);
+    check_equal(found, &w->states[write_back - 1]);
+    return write_back;
 }
 
 static void range_read(struct store_range *r)
@@ -269,17 +269,17 @@ static void start_snapshot(struct world *w)
 
 /* ---- folds and syncs ------------------------------------------------------------------------- */
 
-static void fold_starts(void *owner, bool is_sync)
+static void write_back_starts(void *owner, bool is_sync)
 {
     struct world *w = owner;
     CHECK(w->state_count < STATES_MAX);
-    uint64_t fold = w->state_count + 1;
-    store_put(&w->store, bytes_of_text(MARK), value_of(fold));
-    model_put(&w->model, MARK, fold);
+    uint64_t write_back = w->state_count + 1;
+    store_put(&w->store, bytes_of_text(MARK), value_of(write_back));
+    model_put(&w->model, MARK, write_back);
     w->states[w->state_count++] = w->model;
     if (is_sync) {
         CHECK_EQ(w->syncing, 0u);
-        w->syncing = fold;
+        w->syncing = write_back;
     }
 }
 
@@ -296,9 +296,9 @@ static void synced(void *owner)
 static void world_open(struct world *w)
 {
     struct store_options options = {
-        .fold_rows = 1 + prng_below(&w->prng, 12),
+        .write_back_rows = 1 + prng_below(&w->prng, 12),
         .cache_bytes = prng_below(&w->prng, 2) * 3000,
-        .fold_starts = fold_starts,
+        .write_back_starts = write_back_starts,
         .synced = synced,
         .owner = w,
     };
@@ -340,8 +340,8 @@ static void world_crash(struct world *w)
     world_open(w);
     struct model found;
     read_all(w, &found);
-    size_t fold = check_state(w, &found);
-    CHECK(fold >= w->synced);
+    size_t write_back = check_state(w, &found);
+    CHECK(write_back >= w->synced);
     w->model = found;
     if (w->generation > 'B') { /* drops may be lost with the folds they were part of */
         char to[2] = {(char)(w->generation - 1), '\0'};
@@ -350,9 +350,9 @@ static void world_crash(struct world *w)
             model_drop(&w->model, c);
         }
     }
-    w->state_count = fold; /* what came after it never happened */
+    w->state_count = write_back; /* what came after it never happened */
     w->syncing = 0;
-    w->synced = fold;
+    w->synced = write_back;
     store_ready(&w->store);
     w->crashes++;
 }
@@ -424,7 +424,7 @@ static void random_step(struct world *w, uint64_t step)
     } else if (dice < 960) {
         random_job(&w->env, &w->ran, &w->prng);
     } else if (dice < 970) {
-        store_fold_soon(&w->store);
+        store_write_back_soon(&w->store);
     } else if (dice < 980) {
         store_sync_soon(&w->store);
     } else if (dice < 994) {

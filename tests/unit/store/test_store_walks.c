@@ -75,7 +75,7 @@ static enum status check_walk(struct world *w, size_t from, size_t same_bytes, u
     struct omap_item item;
     uint64_t left = passed_max;
     enum status s = store_step(&w->store, key_of(from, key), same_bytes, &left, &item);
-    if (s == STATUS_NEED) {
+    if (s == STATUS_NOT_CACHED) {
         w->needs++;
         return s;
     }
@@ -104,9 +104,9 @@ static void fetched(struct store_fetch *f)
     struct world *w = r->world;
     uint64_t passed_max = f->passed_max > 0 ? f->passed_max : UINT64_MAX;
     for (size_t i = 0; i < r->count; i++) {
-        CHECK(check_walk(w, r->rows[i], f->same_bytes, passed_max) != STATUS_NEED);
-        CHECK(check_walk(w, r->rows[i], f->same_bytes, passed_max / 2) != STATUS_NEED);
-        CHECK(check_walk(w, r->rows[i], GENERATION_BYTES, passed_max) != STATUS_NEED);
+        CHECK(check_walk(w, r->rows[i], f->same_bytes, passed_max) != STATUS_NOT_CACHED);
+        CHECK(check_walk(w, r->rows[i], f->same_bytes, passed_max / 2) != STATUS_NOT_CACHED);
+        CHECK(check_walk(w, r->rows[i], GENERATION_BYTES, passed_max) != STATUS_NOT_CACHED);
     }
     w->long_seeks += f->keys.size > f->keys_given ? 1 : 0;
     r->is_busy = false;
@@ -197,7 +197,7 @@ static void random_step(struct world *w)
     } else if (dice < 995) {
         random_job(&w->env, &w->ran, &w->prng);
     } else if (dice < 997) {
-        store_fold_soon(&w->store);
+        store_write_back_soon(&w->store);
     } else {
         next_generation(w);
     }
@@ -213,7 +213,7 @@ static void run_world(enum engine_kind kind, uint64_t seed, uint64_t steps)
     place_init(&w->place, kind);
     fake_env_init(&w->env);
     /* More rows than leave the overlay in one turn: they answer for a while after their fold. */
-    struct store_options options = {.fold_rows = 3000};
+    struct store_options options = {.write_back_rows = 3000};
     store_init(&w->store, &w->env.base, &options, place_open(&w->place));
     store_ready(&w->store);
     for (uint64_t step = 0; step < steps; step++) {

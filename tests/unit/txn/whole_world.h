@@ -482,12 +482,12 @@ static inline void group_change_leader(struct group *g, bool keeps_tail)
 
 static inline void on_fold_starts(void *owner, bool is_sync)
 {
-    shard_fold_starts(((struct group *)owner)->shard, is_sync);
+    shard_write_back_starts(((struct group *)owner)->shard, is_sync);
 }
 
 static inline void on_folded(void *owner)
 {
-    shard_folded(((struct group *)owner)->shard);
+    shard_written_back(((struct group *)owner)->shard);
 }
 
 static inline void on_synced(void *owner)
@@ -500,9 +500,9 @@ static inline void group_open(struct group *g)
 {
     struct world *w = g->world;
     struct store_options store_options = {
-        .fold_rows = 1000,
-        .fold_starts = on_fold_starts,
-        .folded = on_folded,
+        .write_back_rows = 1000,
+        .write_back_starts = on_fold_starts,
+        .written_back = on_folded,
         .synced = on_synced,
         .owner = g,
         .damage_hint = "",
@@ -542,9 +542,9 @@ static inline void group_close(struct group *g)
 }
 
 /* Its node starts again, from its last fold and its log; `folds`: everything is folded first. */
-static inline void group_restart(struct group *g, bool folds)
+static inline void group_restart(struct group *g, bool write_backs)
 {
-    if (folds) {
+    if (write_backs) {
         store_sync_soon(&g->store);
         for (unsigned i = 0; i < 4; i++) {
             group_propose(g);
@@ -556,8 +556,8 @@ static inline void group_restart(struct group *g, bool folds)
     pump(g->world);
     group_close(g);
     g->world->env.job_count = 0;
-    store_medium_crash(g->medium, folds ? store_medium_pending(g->medium) : 0);
-    g->replica.folded = 0;
+    store_medium_crash(g->medium, write_backs ? store_medium_pending(g->medium) : 0);
+    g->replica.written_back = 0;
     g->replica.synced = 0;
     g->replica.barrier = g->replica.index_last;
     group_open(g);

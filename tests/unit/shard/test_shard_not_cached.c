@@ -13,7 +13,7 @@
 /* Everything moves into the engine, and out of overlay and cache. */
 static void world_push_out(struct shard_world *w)
 {
-    store_fold_soon(&w->store);
+    store_write_back_soon(&w->store);
     for (unsigned i = 0; i < 3; i++) {
         world_turn(w);
     }

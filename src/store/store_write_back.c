@@ -11,78 +11,80 @@
 
 static struct store_batch batch_of(struct store *s)
 {
-    return (struct store_batch){.rows = &s->folding, .drops = buf_bytes(&s->folding_drops)};
+    return (struct store_batch){.rows = &s->writing_back,
+                                .drops = buf_bytes(&s->writing_back_drops)};
 }
 
 /* ---- one fold -------------------------------------------------------------------------------- */
 
 static bool is_beyond(const struct store *s, uint64_t times)
 {
-    return s->active.count >= times * s->options.fold_rows ||
-           (s->options.fold_bytes > 0 && s->active.bytes >= times * s->options.fold_bytes);
+    return s->active.count >= times * s->options.write_back_rows ||
+           (s->options.write_back_bytes > 0 &&
+            s->active.bytes >= times * s->options.write_back_bytes);
 }
 
 /* Closes the overlay. */
-static void start_fold(struct store *s, bool is_sync)
+static void start_write_back(struct store *s, bool is_sync)
 {
-    ensure(!s->is_folding);
-    ensure(s->folding.count == 0);
-    ensure(s->folding_drops.size == 0);
-    if (s->options.fold_starts != NULL) {
-        s->options.fold_starts(s->options.owner, is_sync);
+    ensure(!s->is_writing_back);
+    ensure(s->writing_back.count == 0);
+    ensure(s->writing_back_drops.size == 0);
+    if (s->options.write_back_starts != NULL) {
+        s->options.write_back_starts(s->options.owner, is_sync);
     }
     reached("store: overlay folded");
-    s->is_fold_wanted = false;
-    struct omap emptied = s->folding; /* its hash table serves again */
-    s->folding = s->active;
+    s->is_write_back_wanted = false;
+    struct omap emptied = s->writing_back; /* its hash table serves again */
+    s->writing_back = s->active;
     s->active = emptied;
-    s->folding_largest = s->active_largest;
+    s->writing_back_largest = s->active_largest;
     s->active_largest = 0;
-    struct buf empty = s->folding_drops;
-    s->folding_drops = s->drops;
+    struct buf empty = s->writing_back_drops;
+    s->writing_back_drops = s->drops;
     s->drops = empty;
-    s->stats.folded_rows += s->folding.count;
+    s->stats.written_back_rows += s->writing_back.count;
 }
 
-static void fold_run(struct env_work *w)
+static void write_back_run(struct env_work *w)
 {
-    struct store *s = container_of(w, struct store, fold_work);
+    struct store *s = container_of(w, struct store, write_back_work);
     struct store_batch batch = batch_of(s);
-    s->fold_status = s->engine->ops->write(s->engine, &batch);
+    s->write_back_status = s->engine->ops->write(s->engine, &batch);
 }
 
 /* The engine has it. From here on `folding` is a copy that answers until it has moved. */
-static void fold_ends(struct store *s)
+static void write_back_ends(struct store *s)
 {
     struct store_batch batch = batch_of(s);
-    store_fetches_folded(s);
+    store_fetches_written_back(s);
     if (s->engine->ops->written != NULL) {
         s->engine->ops->written(s->engine, &batch);
     }
-    s->stats.folds++;
-    if (s->options.folded != NULL) {
-        s->options.folded(s->options.owner);
+    s->stats.write_backs++;
+    if (s->options.written_back != NULL) {
+        s->options.written_back(s->options.owner);
     }
 }
 
-static void fold_done(struct env_work *w)
+static void write_back_done(struct env_work *w)
 {
-    struct store *s = container_of(w, struct store, fold_work);
-    if (s->fold_status == STATUS_NO_SPACE) {
-        s->is_fold_waiting = true;
+    struct store *s = container_of(w, struct store, write_back_work);
+    if (s->write_back_status == STATUS_NO_SPACE) {
+        s->is_write_back_waiting = true;
         store_wait_for_space(s);
         return;
     }
-    if (s->fold_status != STATUS_OK) {
+    if (s->write_back_status != STATUS_OK) {
         store_fail(s, "written");
         return;
     }
-    s->is_folding = false;
-    if (s->is_sync_fold) {
-        s->is_sync_fold = false;
+    s->is_writing_back = false;
+    if (s->is_sync_write_back) {
+        s->is_sync_write_back = false;
         env_work_submit(s->env, &s->sync_work);
     }
-    fold_ends(s);
+    write_back_ends(s);
 }
 
 /* ---- after a fold ---------------------------------------------------------------------------- */
@@ -109,7 +111,7 @@ static void retire(struct store *s, uint64_t rows_max)
 {
     struct blob *value = NULL;
     buf_clear(&s->key, SIZE_MAX);
-    for (uint64_t i = 0; i < rows_max && omap_take(&s->folding, &s->key, &value); i++) {
+    for (uint64_t i = 0; i < rows_max && omap_take(&s->writing_back, &s->key, &value); i++) {
         retire_row(s, buf_bytes(&s->key), value);
         buf_clear(&s->key, SIZE_MAX);
     }
@@ -120,10 +122,10 @@ static void end_turn(struct store *s)
 {
     s->turn_bytes = 0;
     store_seen_destroy_all(&s->seen);
-    omap_deinit(&s->held);
-    if (!s->is_folding) {
-        buf_clear(&s->folding_drops, 0);
-        bool is_hurried = s->is_fold_wanted || s->is_sync_wanted || is_beyond(s, 2);
+    omap_deinit(&s->pinned);
+    if (!s->is_writing_back) {
+        buf_clear(&s->writing_back_drops, 0);
+        bool is_hurried = s->is_write_back_wanted || s->is_sync_wanted || is_beyond(s, 2);
         retire(s, is_hurried ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
     }
     row_cache_trim(&s->cache);
@@ -143,9 +145,9 @@ static void retry(struct store *s)
     if (env_now_us(s->env) < s->retry_us) {
         return;
     }
-    if (s->is_fold_waiting) {
-        s->is_fold_waiting = false;
-        env_work_submit(s->env, &s->fold_work);
+    if (s->is_write_back_waiting) {
+        s->is_write_back_waiting = false;
+        env_work_submit(s->env, &s->write_back_work);
     }
     if (s->is_sync_waiting) {
         s->is_sync_waiting = false;
@@ -163,43 +165,43 @@ void store_flush(struct store *s)
     }
     end_turn(s);
     retry(s);
-    if (s->is_folding || s->folding.count > 0) {
+    if (s->is_writing_back || s->writing_back.count > 0) {
         return;
     }
     bool is_sync = s->is_sync_wanted && !s->is_syncing;
-    if (!is_sync && !s->is_fold_wanted && !is_beyond(s, 1)) {
+    if (!is_sync && !s->is_write_back_wanted && !is_beyond(s, 1)) {
         return;
     }
     if (is_sync) {
         s->is_sync_wanted = false;
         s->is_syncing = true;
-        s->is_sync_fold = true;
+        s->is_sync_write_back = true;
     }
-    start_fold(s, is_sync);
-    s->is_folding = true;
-    env_work_submit(s->env, &s->fold_work);
+    start_write_back(s, is_sync);
+    s->is_writing_back = true;
+    env_work_submit(s->env, &s->write_back_work);
 }
 
 enum status store_flush_now(struct store *s)
 {
     ensure(s->is_starting);
     end_turn(s);
-    if (!s->is_fold_wanted && !is_beyond(s, 1)) {
+    if (!s->is_write_back_wanted && !is_beyond(s, 1)) {
         return STATUS_OK;
     }
-    start_fold(s, false);
-    fold_run(&s->fold_work);
-    if (s->fold_status == STATUS_OK) {
-        fold_ends(s);
+    start_write_back(s, false);
+    write_back_run(&s->write_back_work);
+    if (s->write_back_status == STATUS_OK) {
+        write_back_ends(s);
         retire(s, UINT64_MAX);
         end_turn(s);
     }
-    return s->fold_status;
+    return s->write_back_status;
 }
 
-void store_fold_soon(struct store *s)
+void store_write_back_soon(struct store *s)
 {
-    s->is_fold_wanted = true;
+    s->is_write_back_wanted = true;
 }
 
 /* ---- syncing --------------------------------------------------------------------------------- */
@@ -234,8 +236,8 @@ static void sync_done(struct env_work *w)
     }
 }
 
-void store_fold_init(struct store *s)
+void store_write_back_init(struct store *s)
 {
-    s->fold_work = (struct env_work){.run = fold_run, .done = fold_done};
+    s->write_back_work = (struct env_work){.run = write_back_run, .done = write_back_done};
     s->sync_work = (struct env_work){.run = sync_run, .done = sync_done};
 }
