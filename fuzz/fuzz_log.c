@@ -294,7 +294,7 @@ static void run_script(struct writer *w, const uint8_t *data, size_t size)
             break;
         case 'm':
             if (w->offset + 3u * LOG_BATCH_HEADER_BYTES <= SEGMENT_BYTES) {
-                finish_batch(w, LOG_BATCH_MARK);
+                finish_batch(w, LOG_BATCH_END_MARKER);
             }
             break;
         case 's':

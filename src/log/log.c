@@ -3,14 +3,14 @@
 #include "base/mem.h"
 #include "log/log_internal.h"
 
-#define MARK_IDLE_MS 100u
+#define END_MARKER_IDLE_MS 100u
 /* What may gather behind a slow sync; those who append stop long before (log_pending_bytes). */
 #define BATCH_BYTES_MAX (2048u * MIB)
 #define BATCH_BYTES_KEPT (8u * MIB)
 
 static void write_run(struct env_work *w);
 static void write_done(struct env_work *w);
-static void mark_due(struct env_timer *t);
+static void end_marker_due(struct env_timer *t);
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
@@ -46,7 +46,7 @@ static void log_init(struct log *log, struct env *env, const struct log_options 
     log_files_init(log);
     log_segments_init(&log->segments, options->group_count);
     log->gathering_tops = mem_alloc(options->group_count * sizeof log->gathering_tops[0]);
-    log->mark_timer.cb = mark_due;
+    log->end_marker_timer.cb = end_marker_due;
     buf_init(&log->gathering, BATCH_BYTES_MAX);
     buf_init(&log->writing, BATCH_BYTES_MAX);
     gathering_reset(log);
@@ -95,7 +95,7 @@ enum status log_open(struct log *log,
     log->synced = (struct log_position){.segment = log->segment.id, .offset = log->offset};
     log->stats.segments = log->segments.count;
     /* What recovery kept is synced, but only a mark proves it to the next recovery (LOG-6). */
-    env_timer_start(env, &log->mark_timer, MARK_IDLE_MS);
+    env_timer_start(env, &log->end_marker_timer, END_MARKER_IDLE_MS);
     return STATUS_OK;
 }
 
@@ -174,13 +174,13 @@ static void start_write(struct log *log)
         log->writing_header.synced =
             (struct log_position){.segment = log->rotated.id, .offset = LOG_SEGMENT_HEADER_BYTES};
     }
-    log->last_is_mark = log->gathering_count == 0;
+    log->last_is_end_marker = log->gathering_count == 0;
     log->writing_has_start = log->gathering_has_start;
     note_batch(log);
     log->batch_next++;
     log->is_opening = false;
     gathering_reset(log);
-    env_timer_stop(log->env, &log->mark_timer);
+    env_timer_stop(log->env, &log->end_marker_timer);
     log->write.is_running = true;
     log->write_started_us = env_now_us(log->env);
     env_work_submit(log->env, &log->write.work);
@@ -275,7 +275,7 @@ static void write_run(struct env_work *w)
 static void close_now(struct log *log)
 {
     env_timer_stop(log->env, &log->full_timer);
-    env_timer_stop(log->env, &log->mark_timer);
+    env_timer_stop(log->env, &log->end_marker_timer);
     env_file_close(log->env, log->file);
     env_file_close(log->env, log->prepared);
     log->file = NULL;
@@ -289,9 +289,9 @@ bool log_go_on_closing(struct log *log)
         log->release.is_running) {
         return false;
     }
-    if (log->gathering_count > 0 || !log->last_is_mark) {
+    if (log->gathering_count > 0 || !log->last_is_end_marker) {
         if (log->gathering_count == 0) {
-            log->gathering_flags = LOG_BATCH_MARK;
+            log->gathering_flags = LOG_BATCH_END_MARKER;
         }
         log_flush(log);
         if (log->write.is_running || log->prepare.is_running) {
@@ -325,7 +325,7 @@ static void count_batch(struct log *log)
     log->stats.batches++;
     log->stats.records += log->writing_header.count;
     log->stats.bytes += log->writing.size;
-    log->stats.marks += (log->writing_header.flags & LOG_BATCH_MARK) != 0 ? 1 : 0;
+    log->stats.end_markers += (log->writing_header.flags & LOG_BATCH_END_MARKER) != 0 ? 1 : 0;
 }
 
 static void write_done(struct env_work *w)
@@ -356,16 +356,16 @@ static void write_done(struct env_work *w)
     if (log->writing_header.count > 0) {
         log->events->durable(log->owner, log->writing_header.number);
     }
-    if (!log_go_on_closing(log) && !log->last_is_mark) {
-        env_timer_start(log->env, &log->mark_timer, MARK_IDLE_MS);
+    if (!log_go_on_closing(log) && !log->last_is_end_marker) {
+        env_timer_start(log->env, &log->end_marker_timer, END_MARKER_IDLE_MS);
     }
 }
 
-static void mark_due(struct env_timer *t)
+static void end_marker_due(struct env_timer *t)
 {
-    struct log *log = container_of(t, struct log, mark_timer);
+    struct log *log = container_of(t, struct log, end_marker_timer);
     if (!log->write.is_running && log->gathering_count == 0) {
-        log->gathering_flags = LOG_BATCH_MARK;
+        log->gathering_flags = LOG_BATCH_END_MARKER;
         log_flush(log);
     }
 }

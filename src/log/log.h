@@ -50,7 +50,7 @@ struct log_stats {
     uint64_t batches;
     uint64_t records;
     uint64_t bytes;
-    uint64_t marks;
+    uint64_t end_markers;
     uint64_t segments; /* in the log now */
     uint64_t released; /* segments removed since the start */
     uint64_t cut_bytes;
@@ -100,8 +100,8 @@ struct log {
     bool is_full;            /* no room for it: tried again soon */
     struct env_timer full_timer;
 
-    struct env_timer mark_timer;
-    bool last_is_mark; /* the newest batch holds no records: nothing is left to prove */
+    struct env_timer end_marker_timer;
+    bool last_is_end_marker; /* the newest batch holds no records: nothing is left to prove */
     void (*closed)(void *owner);
 };
 

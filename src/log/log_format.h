@@ -40,8 +40,8 @@ enum log_kind {
 };
 
 enum log_batch_flags {
-    LOG_BATCH_MARK = 1u, /* no records: proves that the batch before it was synced (LOG-6) */
-    LOG_BATCH_SEAL = 2u, /* no records: the log goes on in the next segment */
+    LOG_BATCH_END_MARKER = 1u, /* no records: proves that the batch before it was synced (LOG-6) */
+    LOG_BATCH_SEAL = 2u,       /* no records: the log goes on in the next segment */
 };
 
 struct log_segment_header {

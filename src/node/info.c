@@ -174,7 +174,7 @@ static void write_log(struct node *node, struct buf *out)
     buf_printf(out, "log_segments_released:%" PRIu64 "\r\n", node->log.stats.released);
     buf_printf(out, "log_disk_bytes:%" PRIu64 "\r\n", log_disk_bytes(&node->log));
     buf_printf(out, "log_records:%" PRIu64 "\r\n", node->log.stats.records);
-    buf_printf(out, "log_marks:%" PRIu64 "\r\n", node->log.stats.marks);
+    buf_printf(out, "log_marks:%" PRIu64 "\r\n", node->log.stats.end_markers);
     buf_printf(out, "log_cut_bytes:%" PRIu64 "\r\n", node->log.stats.cut_bytes);
 }
 

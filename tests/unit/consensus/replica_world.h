@@ -518,7 +518,7 @@ static inline void node_start(struct node *n)
 static inline void node_kill(struct node *n)
 {
     replica_stop(n->replica);
-    env_timer_stop(&n->env.base, &n->log.mark_timer);
+    env_timer_stop(&n->env.base, &n->log.end_marker_timer);
     env_timer_stop(&n->env.base, &n->log.full_timer);
     env_file_close(&n->env.base, n->log.file);
     env_file_close(&n->env.base, n->log.prepared);

@@ -59,7 +59,7 @@ static struct buf list_log(const struct node *n)
     fake_env_copy_files(&env, &n->env);
     CHECK_EQ(log_open(&log, &env.base, &options, on_listed, &lines, &no_events, NULL, &error),
              STATUS_OK);
-    env_timer_stop(&env.base, &log.mark_timer);
+    env_timer_stop(&env.base, &log.end_marker_timer);
     env_timer_stop(&env.base, &log.full_timer);
     env_file_close(&env.base, log.file);
     env_file_close(&env.base, log.prepared);

@@ -129,7 +129,7 @@ static inline void world_open(struct log_world *w)
 /* A process that dies: jobs and timers never run, all memory is gone, the files stay. */
 static inline void world_die(struct log_world *w)
 {
-    env_timer_stop(&w->env.base, &w->log.mark_timer);
+    env_timer_stop(&w->env.base, &w->log.end_marker_timer);
     env_timer_stop(&w->env.base, &w->log.full_timer);
     w->env.job_count = 0;
     env_file_close(&w->env.base, w->log.file);

@@ -355,7 +355,7 @@ TEST(idle_log_writes_one_mark)
     fake_env_advance(&w.env, 1);
     fake_env_run_all(&w.env);
     CHECK_TEXT(fake_env_events(&w.env), "write " ONE " 4192 48\nsync " ONE "\n");
-    CHECK_EQ(w.log.stats.marks, 1u);
+    CHECK_EQ(w.log.stats.end_markers, 1u);
     fake_env_advance(&w.env, 10000);
     CHECK_EQ(w.env.job_count, 0u); /* a mark needs no mark */
     CHECK_EQ(world_append_text(&w, "def"), 3u);
@@ -391,7 +391,7 @@ TEST(record_replaces_a_waiting_mark)
     CHECK_EQ(w.env.job_count, 0u);
     log_flush(&w.log);
     fake_env_run_all(&w.env);
-    CHECK_EQ(w.log.stats.marks, 0u);
+    CHECK_EQ(w.log.stats.end_markers, 0u);
     CHECK_EQ(w.durable_to, 2u);
     world_deinit(&w);
 }

@@ -340,7 +340,7 @@ TEST(mark_golden)
 {
     struct log_batch_header h = {
         .number = 0x1124,
-        .flags = LOG_BATCH_MARK,
+        .flags = LOG_BATCH_END_MARKER,
         .synced = {.segment = 3, .offset = 8320},
     };
     log_batch_seal(segment + 8320, &h, &place, 8320);
