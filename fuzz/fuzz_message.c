@@ -34,16 +34,16 @@ static void check_probe(struct bytes input)
 {
     uint64_t number = 0;
     uint32_t count = 0;
-    if (message_probe_decode(input, &number, &count) != STATUS_OK) {
+    if (message_read_round_decode(input, &number, &count) != STATUS_OK) {
         return;
     }
-    struct message_probe_item *items = mem_alloc((count + (size_t)1) * sizeof items[0]);
+    struct message_read_round_item *items = mem_alloc((count + (size_t)1) * sizeof items[0]);
     for (uint32_t i = 0; i < count; i++) {
-        items[i] = message_probe_item(input, i);
+        items[i] = message_read_round_item(input, i);
     }
     struct buf again;
     buf_init(&again, ENCODED_BYTES_MAX);
-    message_probe_encode((enum message_kind)input.data[0], number, items, count, &again);
+    message_read_round_encode((enum message_kind)input.data[0], number, items, count, &again);
     ensure(bytes_equal(buf_bytes(&again), input));
     buf_deinit(&again);
     mem_free(items);

@@ -25,7 +25,7 @@ consensus_lib = static_library(
         'replica_state.c',
         'replica_step.c',
         'replica_transfer.c',
-        'rounds.c',
+        'read_rounds.c',
     ),
     include_directories: root_inc,
     dependencies: [log_dep, peer_dep, raft_lib_dep],

@@ -10,8 +10,8 @@
 
 #define MESSAGE_VERSION 1u
 #define ENTRY_HEADER_BYTES 16u
-#define PROBE_HEADER_BYTES 16u
-#define PROBE_ITEM_BYTES 26u
+#define READ_ROUND_HEADER_BYTES 16u
+#define READ_ROUND_ITEM_BYTES 26u
 #define READ_INDEX_HEADER_BYTES 24u
 #define READ_INDEX_ITEM_BYTES 42u
 /* A list of entries that a large message needed is not kept beyond this. */
@@ -75,13 +75,13 @@ enum message_flags {
     FLAG_PRE_VOTE = 2u,       /* both */
 };
 
-enum probe_field {
-    PROBE_COUNT = 4,
-    PROBE_ROUND = 8,
+enum read_round_field {
+    READ_ROUND_COUNT = 4,
+    READ_ROUND_NUMBER = 8,
     READ_INDEX_CLOCK = 16, /* of a READ_INDEX_RESULT, which begins like a probe */
 };
 
-enum probe_item_field {
+enum read_round_item_field {
     ITEM_SENDER = 0,
     ITEM_RECEIVER = 8,
     ITEM_TERM = 16,
@@ -409,21 +409,22 @@ enum status message_piece_decode(struct bytes bytes,
 
 /* ---- probes ---------------------------------------------------------------------------------- */
 
-static bool is_probe(uint8_t kind)
+static bool is_read_round(uint8_t kind)
 {
-    return kind == MESSAGE_PROBE || kind == MESSAGE_PROBE_RESULT || kind == MESSAGE_READ_INDEX;
+    return kind == MESSAGE_READ_ROUND || kind == MESSAGE_READ_ROUND_RESULT ||
+           kind == MESSAGE_READ_INDEX;
 }
 
 static void put_header(uint8_t *p, enum message_kind kind, uint64_t round, uint32_t count)
 {
-    memset(p, 0, PROBE_HEADER_BYTES);
+    memset(p, 0, READ_ROUND_HEADER_BYTES);
     p[AT_KIND] = (uint8_t)kind;
     p[AT_VERSION] = MESSAGE_VERSION;
-    put_u32_le(p + PROBE_COUNT, count);
-    put_u64_le(p + PROBE_ROUND, round);
+    put_u32_le(p + READ_ROUND_COUNT, count);
+    put_u64_le(p + READ_ROUND_NUMBER, round);
 }
 
-static void put_item(uint8_t *p, const struct message_probe_item *item)
+static void put_item(uint8_t *p, const struct message_read_round_item *item)
 {
     put_u64_le(p + ITEM_SENDER, item->sender);
     put_u64_le(p + ITEM_RECEIVER, item->receiver);
@@ -431,9 +432,9 @@ static void put_item(uint8_t *p, const struct message_probe_item *item)
     put_u16_le(p + ITEM_GROUP, item->group);
 }
 
-static struct message_probe_item get_item(const uint8_t *p)
+static struct message_read_round_item get_item(const uint8_t *p)
 {
-    return (struct message_probe_item){
+    return (struct message_read_round_item){
         .group = get_u16_le(p + ITEM_GROUP),
         .sender = get_u64_le(p + ITEM_SENDER),
         .receiver = get_u64_le(p + ITEM_RECEIVER),
@@ -449,39 +450,40 @@ static bool has_items(struct bytes bytes, size_t header_bytes, size_t item_bytes
     }
     size_t room = bytes.size - header_bytes;
     return bytes.data[AT_VERSION] == MESSAGE_VERSION && get_u16_le(bytes.data + 2) == 0 &&
-           room % item_bytes == 0 && room / item_bytes == get_u32_le(bytes.data + PROBE_COUNT);
+           room % item_bytes == 0 && room / item_bytes == get_u32_le(bytes.data + READ_ROUND_COUNT);
 }
 
-void message_probe_encode(enum message_kind kind,
-                          uint64_t round,
-                          const struct message_probe_item *items,
-                          uint32_t count,
-                          struct buf *out)
+void message_read_round_encode(enum message_kind kind,
+                               uint64_t round,
+                               const struct message_read_round_item *items,
+                               uint32_t count,
+                               struct buf *out)
 {
-    ensure(is_probe((uint8_t)kind));
-    size_t size = PROBE_HEADER_BYTES + (size_t)count * PROBE_ITEM_BYTES;
+    ensure(is_read_round((uint8_t)kind));
+    size_t size = READ_ROUND_HEADER_BYTES + (size_t)count * READ_ROUND_ITEM_BYTES;
     uint8_t *p = buf_reserve(out, size);
     put_header(p, kind, round, count);
     for (uint32_t i = 0; i < count; i++) {
-        put_item(p + PROBE_HEADER_BYTES + (size_t)i * PROBE_ITEM_BYTES, &items[i]);
+        put_item(p + READ_ROUND_HEADER_BYTES + (size_t)i * READ_ROUND_ITEM_BYTES, &items[i]);
     }
     buf_extend(out, size);
 }
 
-enum status message_probe_decode(struct bytes bytes, uint64_t *out_round, uint32_t *out_count)
+enum status message_read_round_decode(struct bytes bytes, uint64_t *out_round, uint32_t *out_count)
 {
-    if (!has_items(bytes, PROBE_HEADER_BYTES, PROBE_ITEM_BYTES) || !is_probe(bytes.data[AT_KIND])) {
+    if (!has_items(bytes, READ_ROUND_HEADER_BYTES, READ_ROUND_ITEM_BYTES) ||
+        !is_read_round(bytes.data[AT_KIND])) {
         return STATUS_MALFORMED;
     }
-    *out_round = get_u64_le(bytes.data + PROBE_ROUND);
-    *out_count = get_u32_le(bytes.data + PROBE_COUNT);
+    *out_round = get_u64_le(bytes.data + READ_ROUND_NUMBER);
+    *out_count = get_u32_le(bytes.data + READ_ROUND_COUNT);
     return STATUS_OK;
 }
 
-struct message_probe_item message_probe_item(struct bytes bytes, uint32_t i)
+struct message_read_round_item message_read_round_item(struct bytes bytes, uint32_t i)
 {
-    size_t at = PROBE_HEADER_BYTES + (size_t)i * PROBE_ITEM_BYTES;
-    ensure(at + PROBE_ITEM_BYTES <= bytes.size);
+    size_t at = READ_ROUND_HEADER_BYTES + (size_t)i * READ_ROUND_ITEM_BYTES;
+    ensure(at + READ_ROUND_ITEM_BYTES <= bytes.size);
     return get_item(bytes.data + at);
 }
 
@@ -516,9 +518,9 @@ enum status message_read_index_decode(struct bytes bytes,
         bytes.data[AT_KIND] != MESSAGE_READ_INDEX_RESULT) {
         return STATUS_MALFORMED;
     }
-    *out_number = get_u64_le(bytes.data + PROBE_ROUND);
+    *out_number = get_u64_le(bytes.data + READ_ROUND_NUMBER);
     *out_clock_ms = get_u64_le(bytes.data + READ_INDEX_CLOCK);
-    *out_count = get_u32_le(bytes.data + PROBE_COUNT);
+    *out_count = get_u32_le(bytes.data + READ_ROUND_COUNT);
     return STATUS_OK;
 }
 

@@ -9,9 +9,9 @@
 
 /* First byte of every message between nodes. Append only. */
 enum message_kind {
-    MESSAGE_RAFT = 1,  /* this room: one engine_message of one group */
-    MESSAGE_PROBE = 2, /* this room: a ReadIndex probe of many groups */
-    MESSAGE_PROBE_RESULT = 3,
+    MESSAGE_RAFT = 1,       /* this room: one engine_message of one group */
+    MESSAGE_READ_ROUND = 2, /* this room: a ReadIndex probe of many groups */
+    MESSAGE_READ_ROUND_RESULT = 3,
     MESSAGE_REQUESTS = 4, /* router: forwarded commands */
     MESSAGE_REPLIES = 5,  /* router */
     MESSAGE_FOUNDING = 6, /* node: founders that are not formed yet */
@@ -74,7 +74,7 @@ MUST_CHECK enum status message_piece_decode(struct bytes bytes,
  * A probe asks: is your term in these groups still this one? A READ_INDEX has the same bytes: in
  * this term I follow you; how far must I be to answer reads?
  */
-struct message_probe_item {
+struct message_read_round_item {
     uint16_t group;
     uint64_t sender;
     uint64_t receiver;
@@ -82,22 +82,22 @@ struct message_probe_item {
 };
 
 /* count items follow the round; a result echoes round and the items that were confirmed. */
-void message_probe_encode(enum message_kind kind,
-                          uint64_t round,
-                          const struct message_probe_item *items,
-                          uint32_t count,
-                          struct buf *out);
-MUST_CHECK enum status message_probe_decode(struct bytes bytes,
-                                            uint64_t *out_round,
-                                            uint32_t *out_count);
-/* i < count; after a good message_probe_decode of the same bytes. */
-struct message_probe_item message_probe_item(struct bytes bytes, uint32_t i);
+void message_read_round_encode(enum message_kind kind,
+                               uint64_t round,
+                               const struct message_read_round_item *items,
+                               uint32_t count,
+                               struct buf *out);
+MUST_CHECK enum status message_read_round_decode(struct bytes bytes,
+                                                 uint64_t *out_round,
+                                                 uint32_t *out_count);
+/* i < count; after a good message_read_round_decode of the same bytes. */
+struct message_read_round_item message_read_round_item(struct bytes bytes, uint32_t i);
 
 /* One group's answer to a READ_INDEX. */
 struct message_read_index_item {
-    struct message_probe_item question; /* as it came */
-    uint64_t index;                     /* of an entry that is committed, */
-    uint64_t term;                      /* and its term */
+    struct message_read_round_item question; /* as it came */
+    uint64_t index;                          /* of an entry that is committed, */
+    uint64_t term;                           /* and its term */
 };
 /* clock_ms: the leader's wall clock; number: of the question. */
 void message_read_index_encode(uint64_t number,

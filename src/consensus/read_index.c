@@ -12,15 +12,15 @@ struct read_index {
     struct read_index_group *by_number[LIMIT_GROUPS + 1];
     struct list wanted; /* struct read_index_group with reads since the last question */
     uint64_t next;      /* the question that is sent next */
-    struct message_probe_item questions[LIMIT_GROUPS + 1];    /* scratch */
-    struct message_read_index_item answers[LIMIT_GROUPS + 1]; /* scratch */
-    struct buf message;                                       /* scratch */
+    struct message_read_round_item questions[LIMIT_GROUPS + 1]; /* scratch */
+    struct message_read_index_item answers[LIMIT_GROUPS + 1];   /* scratch */
+    struct buf message;                                         /* scratch */
 };
 
 /* Of a follower, which waits at the leader. */
 struct question {
     struct list link; /* in read_index_group.waiting */
-    struct message_probe_item item;
+    struct message_read_round_item item;
     uint64_t number;
     uint64_t round; /* that has to be confirmed first; 0: none */
 };
@@ -104,7 +104,7 @@ static void ask_leader(struct read_index *x, struct read_index_group *g, uint32_
 {
     g->leader = replica_leader(g->replica);
     g->asked = x->next;
-    x->questions[(*count)++] = (struct message_probe_item){
+    x->questions[(*count)++] = (struct message_read_round_item){
         .group = replica_group(g->replica),
         .sender = replica_id(g->replica),
         .receiver = g->leader,
@@ -131,7 +131,7 @@ static void ask_node(struct read_index *x, uint32_t number)
         return; /* nobody leads any more, or a vote is being written: nothing can be said (LOG-2) */
     }
     buf_clear(&x->message, 4096);
-    message_probe_encode(MESSAGE_READ_INDEX, x->next, x->questions, count, &x->message);
+    message_read_round_encode(MESSAGE_READ_INDEX, x->next, x->questions, count, &x->message);
     struct bytes part = buf_bytes(&x->message);
     if (!peers_send(x->peers, number, PEER_URGENT, &part, 1)) {
         reached("consensus: question for a read index not sent");
@@ -185,7 +185,7 @@ static bool is_proof(const struct read_index_group *g, uint64_t sender)
 
 static void keep(struct read_index_group *g,
                  uint64_t number,
-                 const struct message_probe_item *item,
+                 const struct message_read_round_item *item,
                  uint64_t round)
 {
     if (g->waiting_count >= READ_INDEX_WAITING_MAX) {
@@ -201,7 +201,7 @@ static void keep(struct read_index_group *g,
 /* True: *out_answer is the answer. False: none is due now, or ever. */
 static bool answer(struct read_index_group *g,
                    uint64_t number,
-                   const struct message_probe_item *item,
+                   const struct message_read_round_item *item,
                    struct message_read_index_item *out_answer)
 {
     uint64_t index = 0;
@@ -222,7 +222,7 @@ static bool answer(struct read_index_group *g,
 
 static bool is_for_leader(const struct read_index_group *g,
                           uint32_t number,
-                          const struct message_probe_item *item)
+                          const struct message_read_round_item *item)
 {
     return g != NULL && item->term > 0 && replica_node(item->sender) == number &&
            item->receiver == replica_id(g->replica) && replica_is_leader(g->replica) &&
@@ -238,13 +238,13 @@ static enum status take_questions(struct read_index *x, uint32_t number, struct 
 {
     uint64_t question = 0;
     uint32_t count = 0;
-    enum status s = message_probe_decode(message, &question, &count);
+    enum status s = message_read_round_decode(message, &question, &count);
     if (s != STATUS_OK || count > LIMIT_GROUPS + 1) {
         return STATUS_MALFORMED;
     }
     uint32_t answered = 0;
     for (uint32_t i = 0; i < count; i++) {
-        struct message_probe_item item = message_probe_item(message, i);
+        struct message_read_round_item item = message_read_round_item(message, i);
         struct read_index_group *g = find(x, item.group);
         if (is_for_leader(g, number, &item) && answer(g, question, &item, &x->answers[answered])) {
             answered++;

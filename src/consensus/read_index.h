@@ -2,8 +2,8 @@
  * Read indexes for followers, shared by all groups of the node (READ-7). A follower asks its leader
  * how far it must be to answer reads itself: one message a turn and leader, for all groups and for
  * all reads that arrived before it is sent. The leader answers once a majority has proved that it
- * still leads: itself and the sender, if they are one, else a round (rounds.h). An answer counts
- * for its question and all before it.
+ * still leads: itself and the sender, if they are one, else a round (read_rounds.h). An answer
+ * counts for its question and all before it.
  *
  * Nothing is asked twice: who waits for an answer in vain asks the leader to read.
  */

@@ -35,7 +35,7 @@
 struct replica *replica_create(struct env *env,
                                struct log *log,
                                struct peers *peers,
-                               struct rounds *rounds,
+                               struct read_rounds *rounds,
                                struct read_index *read_index,
                                const struct replica_options *options,
                                const struct replica_events *events,
@@ -58,10 +58,10 @@ struct replica *replica_create(struct env *env,
     if (options->payload_bytes == 0) {
         r->options.payload_bytes = REPLICA_PAYLOAD_BYTES_DEFAULT;
     }
-    if (options->held_bytes == 0) {
-        r->options.held_bytes = REPLICA_HELD_BYTES_DEFAULT;
+    if (options->pinned_bytes == 0) {
+        r->options.pinned_bytes = REPLICA_PINNED_BYTES_DEFAULT;
     }
-    r->index_held = REPLICA_HOLD_NONE;
+    r->index_pinned = REPLICA_PIN_NONE;
     r->entry_first = 1;
     r->timer.cb = replica_timer_fired;
     r->log_bytes_max = options->log_bytes_max > 0 ? options->log_bytes_max : LOG_BYTES_MAX;
@@ -70,9 +70,9 @@ struct replica *replica_create(struct env *env,
     r->pull_bytes = PULL_BYTES;
     r->pull_piece_bytes = PULL_PIECE_BYTES;
     replica_pull_init(r);
-    list_init(&r->held);
+    list_init(&r->deferred);
     buf_init(&r->scratch, PEER_MESSAGE_BYTES_MAX);
-    rounds_add(rounds, &r->round, r);
+    read_rounds_add(rounds, &r->round, r);
     read_index_add(read_index, &r->questions, r);
     return r;
 }
@@ -83,8 +83,8 @@ void replica_destroy(struct replica *r)
         return;
     }
     struct list *link = NULL;
-    while ((link = list_take_first(&r->held)) != NULL) {
-        replica_held_destroy(container_of(link, struct held_message, link));
+    while ((link = list_take_first(&r->deferred)) != NULL) {
+        replica_deferred_destroy(container_of(link, struct deferred_message, link));
     }
     for (uint64_t i = r->entry_first; i <= r->entry_last; i++) {
         replica_free_payload(replica_entry(r, i));
@@ -96,14 +96,14 @@ void replica_destroy(struct replica *r)
     buf_deinit(&r->scratch);
     mem_free(r->loaded);
     mem_free(r->entries);
-    mem_free(r->marks);
+    mem_free(r->change_points);
     mem_free(r);
 }
 
 void replica_stop(struct replica *r)
 {
     r->is_stopped = true;
-    rounds_reset(&r->round);
+    read_rounds_reset(&r->round);
     read_index_reset(&r->questions);
     env_timer_stop(r->env, &r->timer);
 }
@@ -225,7 +225,7 @@ void replica_durable(struct replica *r, uint64_t batch)
     if (!was_durable && replica_state_is_durable(r)) {
         note_state_sync(r);
     }
-    replica_send_held(r);
+    replica_send_deferred(r);
     if (r->is_installing) {
         if (r->install_batch <= batch) {
             end_install(r);
@@ -346,7 +346,7 @@ static bool has_caught_up(void *ctx, uint64_t id)
 /* The configuration in force is committed and applied: the next step may build on it. */
 static bool is_settled_config(const struct replica *r, const struct engine_config *config)
 {
-    return config->index == r->marks[r->mark_count - 1].config.index;
+    return config->index == r->change_points[r->change_point_count - 1].config.index;
 }
 
 enum status replica_set_members(struct replica *r,
@@ -410,7 +410,7 @@ bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_ro
         return false;
     }
     *out_index = r->index_commit > r->barrier ? r->index_commit : r->barrier;
-    *out_round = replica_is_sole_voter(r) ? 0 : rounds_ask(r->rounds, &r->round);
+    *out_round = replica_is_sole_voter(r) ? 0 : read_rounds_ask(r->rounds, &r->round);
     return true;
 }
 
@@ -424,7 +424,7 @@ uint64_t replica_confirmed(const struct replica *r)
     return r->round.confirmed;
 }
 
-void replica_rounds_advanced(struct replica *r)
+void replica_read_rounds_advanced(struct replica *r)
 {
     read_index_advanced(r->read_index, &r->questions);
     r->events->advanced(r->owner);

@@ -15,7 +15,7 @@
 #include "consensus/engine.h"
 #include "consensus/message.h"
 #include "consensus/read_index.h"
-#include "consensus/rounds.h"
+#include "consensus/read_rounds.h"
 #include "env/env.h"
 #include "log/log.h"
 #include "peer/peers.h"
@@ -76,20 +76,20 @@ struct replica_options {
     uint64_t trailing_bytes; /* applied entries kept in memory for slow followers; 0: the default */
     uint64_t payload_bytes;  /* applied entries kept at all, however few they are; 0: the default */
     uint64_t log_bytes_max;  /* no entries are added while the log writes more; 0: the default */
-    uint64_t held_bytes;     /* replica_hold_entries: it ends above so many; 0: the default */
+    uint64_t pinned_bytes;   /* replica_pin_entries: it ends above so many; 0: the default */
 };
 
 #define REPLICA_TRAILING_BYTES_DEFAULT (4u * MIB)
 #define REPLICA_TRAILING_ENTRIES_MAX 4096u
 #define REPLICA_PAYLOAD_BYTES_DEFAULT (64u * MIB)
-#define REPLICA_HELD_BYTES_DEFAULT (64u * MIB)
-#define REPLICA_HOLD_NONE UINT64_MAX
+#define REPLICA_PINNED_BYTES_DEFAULT (64u * MIB)
+#define REPLICA_PIN_NONE UINT64_MAX
 
 /* Borrows all pointers. owner is that of the events. */
 struct replica *replica_create(struct env *env,
                                struct log *log,
                                struct peers *peers,
-                               struct rounds *rounds,
+                               struct read_rounds *rounds,
                                struct read_index *read_index,
                                const struct replica_options *options,
                                const struct replica_events *events,
@@ -123,11 +123,11 @@ void replica_resume(struct replica *r);
 void replica_written_back(struct replica *r, uint64_t index);
 /*
  * While a snapshot of the state at index travels: the entries from index on stay in memory (that
- * one for its term), or whoever gets the state would need another one at once. REPLICA_HOLD_NONE:
- * none travels. When the group's entries take more memory than options.held_bytes, no more is kept
- * than without it. Gives no event.
+ * one for its term), or whoever gets the state would need another one at once. REPLICA_PIN_NONE:
+ * none travels. When the group's entries take more memory than options.pinned_bytes, no more is
+ * kept than without it. Gives no event.
  */
-void replica_hold_entries(struct replica *r, uint64_t index);
+void replica_pin_entries(struct replica *r, uint64_t index);
 /* The state up to index is durable: a restart begins there, the log before it may go. */
 void replica_synced(struct replica *r, uint64_t index);
 uint64_t replica_synced_index(const struct replica *r);
@@ -233,13 +233,13 @@ bool replica_has_room(const struct replica *r, uint64_t bytes);
 /* The configuration in force. */
 void replica_config(const struct replica *r, struct engine_config *out_config);
 
-/* For rounds.c: what a probe asks, and what an answer brings. */
+/* For read_rounds.c: what a probe asks, and what an answer brings. */
 uint16_t replica_group(const struct replica *r);
 uint64_t replica_id(const struct replica *r);
 /* The term, if its record is durable here; else 0: it may not be spoken of yet (LOG-2). */
 uint64_t replica_durable_term(const struct replica *r);
 /* More rounds are confirmed. */
-void replica_rounds_advanced(struct replica *r);
+void replica_read_rounds_advanced(struct replica *r);
 
 /* For read_index.c. */
 /*
@@ -262,9 +262,9 @@ static inline uint32_t replica_node(uint64_t replica_id)
 {
     return (uint32_t)(replica_id & 0xffffu);
 }
-static inline uint64_t replica_id_of(uint32_t node, uint32_t life)
+static inline uint64_t replica_id_of(uint32_t node, uint32_t replica_epoch)
 {
-    return ((uint64_t)life << 16) | node;
+    return ((uint64_t)replica_epoch << 16) | node;
 }
 
 #endif

@@ -28,7 +28,7 @@ struct kept_entry {
 };
 
 /* A message that depends on a term or vote which is not durable yet (LOG-2). */
-struct held_message {
+struct deferred_message {
     struct list link;
     uint64_t batch; /* leaves when this one is synced */
     uint32_t node;
@@ -89,7 +89,7 @@ struct replica {
     struct env *env;
     struct log *log;
     struct peers *peers;
-    struct rounds *rounds;
+    struct read_rounds *rounds;
     struct read_index *read_index;
     struct replica_options options;
     const struct replica_events *events;
@@ -132,7 +132,7 @@ struct replica {
     uint64_t index_config;       /* CHANGE entries up to here were reported back to the engine */
     uint64_t index_written_back; /* the store has the state up to here */
     uint64_t index_compacted;    /* the engine was told so */
-    uint64_t index_held;         /* entries from it on stay in memory, if they are not too many */
+    uint64_t index_pinned;       /* entries from it on stay in memory, if they are not too many */
     uint64_t index_fetched;      /* the same, while a follower fetches this one */
     uint64_t fetched_ms;         /* when it last asked */
     uint64_t pending_bytes;
@@ -145,9 +145,9 @@ struct replica {
      * Where the applied term or configuration changed, oldest first: each holds from its index on.
      * The first one is at or below the durable state, and what the engine was told of.
      */
-    struct replica_base *marks;
-    size_t mark_count;
-    size_t mark_capacity;
+    struct replica_base *change_points;
+    size_t change_point_count;
+    size_t change_point_capacity;
     struct replica_base synced;
 
     /* A snapshot takes the place of the log: until its record is durable. */
@@ -168,7 +168,7 @@ struct replica {
     uint64_t told_term;
     struct transfer transfer;
 
-    struct list held; /* struct held_message, by batch */
+    struct list deferred; /* struct deferred_message, by batch */
     struct env_timer timer;
     uint64_t timer_due_ms; /* 0: not running */
     bool is_stopped;
@@ -264,7 +264,7 @@ void replica_pull_init(struct replica *r);
 /* Nothing is missing any more. Memory only. */
 void replica_pull_reset(struct replica *r);
 /* The entry before the first one that a follower fetches from here now: an append of that names its
-   term. REPLICA_HOLD_NONE: there is none. */
+   term. REPLICA_PIN_NONE: there is none. */
 uint64_t replica_pull_first(struct replica *r);
 /* An append of a leader, for this replica. */
 void replica_pull_append(struct replica *r,
@@ -312,8 +312,8 @@ extern const struct engine_events replica_engine_events;
 void replica_settle(struct replica *r, enum status status);
 /* False: it was dropped, and Raft repeats what matters. */
 bool replica_send(struct replica *r, const struct engine_message *m);
-void replica_send_held(struct replica *r);
-void replica_held_destroy(struct held_message *h);
+void replica_send_deferred(struct replica *r);
+void replica_deferred_destroy(struct deferred_message *h);
 void replica_timer_fired(struct env_timer *timer);
 bool replica_is_sole_voter(const struct replica *r);
 

@@ -113,7 +113,7 @@ static void note_fetched(struct replica *r, uint64_t index)
 uint64_t replica_pull_first(struct replica *r)
 {
     bool is_fetched = r->index_fetched > 0 && replica_now_ms(r) - r->fetched_ms < 2 * SILENCE_MS;
-    return is_fetched ? r->index_fetched - 1 : REPLICA_HOLD_NONE;
+    return is_fetched ? r->index_fetched - 1 : REPLICA_PIN_NONE;
 }
 
 /* Whoever has the entry may give it; a leader whose memory it has left offers its state. */

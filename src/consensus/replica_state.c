@@ -8,59 +8,60 @@
 
 /* ---- the state at an index ------------------------------------------------------------------- */
 
-static struct replica_base *add_mark(struct replica *r)
+static struct replica_base *add_change_point(struct replica *r)
 {
-    if (r->mark_count == r->mark_capacity) {
-        r->mark_capacity = r->mark_capacity == 0 ? 4 : 2 * r->mark_capacity;
-        r->marks = mem_realloc(r->marks, r->mark_capacity * sizeof r->marks[0]);
+    if (r->change_point_count == r->change_point_capacity) {
+        r->change_point_capacity = r->change_point_capacity == 0 ? 4 : 2 * r->change_point_capacity;
+        r->change_points =
+            mem_realloc(r->change_points, r->change_point_capacity * sizeof r->change_points[0]);
     }
-    return &r->marks[r->mark_count++];
+    return &r->change_points[r->change_point_count++];
 }
 
 void replica_state_begin(struct replica *r, const struct replica_base *base)
 {
-    r->mark_count = 0;
-    *add_mark(r) = *base;
+    r->change_point_count = 0;
+    *add_change_point(r) = *base;
     r->index_applied = base->index;
     r->index_written_back = base->index;
 }
 
 enum status replica_state_advance(struct replica *r, uint64_t index, const struct kept_entry *e)
 {
-    ensure(r->mark_count > 0);
-    struct replica_base mark = r->marks[r->mark_count - 1];
-    ensure(index > mark.index);
+    ensure(r->change_point_count > 0);
+    struct replica_base point = r->change_points[r->change_point_count - 1];
+    ensure(index > point.index);
     bool is_change = e->kind == ENGINE_ENTRY_CHANGE;
-    if (!is_change && e->term == mark.term) {
+    if (!is_change && e->term == point.term) {
         return STATUS_OK;
     }
     if (is_change) {
-        if (engine_config_decode(bytes_of(e->payload, e->size), &mark.config) != STATUS_OK) {
+        if (engine_config_decode(bytes_of(e->payload, e->size), &point.config) != STATUS_OK) {
             return STATUS_CORRUPT;
         }
-        mark.config.index = index;
+        point.config.index = index;
     }
-    mark.index = index;
-    mark.term = e->term;
-    *add_mark(r) = mark;
+    point.index = index;
+    point.term = e->term;
+    *add_change_point(r) = point;
     return STATUS_OK;
 }
 
 /* The last mark at or below index. */
-static size_t mark_at(const struct replica *r, uint64_t index)
+static size_t change_point_at(const struct replica *r, uint64_t index)
 {
-    size_t i = r->mark_count;
-    while (i > 1 && r->marks[i - 1].index > index) {
+    size_t i = r->change_point_count;
+    while (i > 1 && r->change_points[i - 1].index > index) {
         i--;
     }
-    ensure(i > 0 && r->marks[i - 1].index <= index);
+    ensure(i > 0 && r->change_points[i - 1].index <= index);
     return i - 1;
 }
 
 void replica_state_at(const struct replica *r, uint64_t index, struct replica_base *out_base)
 {
     ensure(index <= r->index_applied);
-    *out_base = r->marks[mark_at(r, index)];
+    *out_base = r->change_points[change_point_at(r, index)];
     out_base->index = index;
 }
 
@@ -101,12 +102,12 @@ static uint32_t held_before(struct replica *r, uint64_t index)
 {
     uint64_t count = r->entry_last + 1 - r->entry_first;
     uint64_t fetched = replica_pull_first(r);
-    uint64_t first = r->index_held < fetched ? r->index_held : fetched;
+    uint64_t first = r->index_pinned < fetched ? r->index_pinned : fetched;
     first = first > r->entry_first ? first : r->entry_first;
     if (first > index) {
         return 0;
     }
-    if (r->kept_bytes + count * sizeof(struct kept_entry) > r->options.held_bytes) {
+    if (r->kept_bytes + count * sizeof(struct kept_entry) > r->options.pinned_bytes) {
         reached("consensus: too many entries behind a snapshot");
         return 0;
     }
@@ -114,9 +115,9 @@ static uint32_t held_before(struct replica *r, uint64_t index)
     return (uint32_t)(index + 1 - first);
 }
 
-void replica_hold_entries(struct replica *r, uint64_t index)
+void replica_pin_entries(struct replica *r, uint64_t index)
 {
-    r->index_held = index;
+    r->index_pinned = index;
 }
 
 /*
@@ -200,15 +201,18 @@ void replica_written_back(struct replica *r, uint64_t index)
 /* ---- durable: the log may go ----------------------------------------------------------------- */
 
 /* Marks of what is durable, and behind what the engine was not told of yet. */
-static void forget_marks(struct replica *r)
+static void forget_change_points(struct replica *r)
 {
     size_t past = 0;
-    while (past + 1 < r->mark_count && r->marks[past + 1].index <= r->synced.index &&
-           r->marks[past + 1].index <= r->index_config) {
+    while (past + 1 < r->change_point_count &&
+           r->change_points[past + 1].index <= r->synced.index &&
+           r->change_points[past + 1].index <= r->index_config) {
         past++;
     }
-    r->mark_count -= past;
-    memmove(r->marks, r->marks + past, r->mark_count * sizeof r->marks[0]);
+    r->change_point_count -= past;
+    memmove(r->change_points,
+            r->change_points + past,
+            r->change_point_count * sizeof r->change_points[0]);
 }
 
 void replica_synced(struct replica *r, uint64_t index)
@@ -218,7 +222,7 @@ void replica_synced(struct replica *r, uint64_t index)
         return;
     }
     replica_state_at(r, index, &r->synced);
-    forget_marks(r);
+    forget_change_points(r);
 }
 
 /*

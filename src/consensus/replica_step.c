@@ -94,26 +94,26 @@ bool replica_send(struct replica *r, const struct engine_message *m)
         return is_sent;
     }
     reached("consensus: message held for a sync");
-    struct held_message *h = mem_alloc_zero(sizeof *h);
+    struct deferred_message *h = mem_alloc_zero(sizeof *h);
     h->batch = r->state_batch;
     h->node = node;
     h->class = class;
     h->bytes = r->scratch;
     buf_init(&r->scratch, PEER_MESSAGE_BYTES_MAX);
-    list_append(&r->held, &h->link);
+    list_append(&r->deferred, &h->link);
     return true;
 }
 
-void replica_held_destroy(struct held_message *h)
+void replica_deferred_destroy(struct deferred_message *h)
 {
     buf_deinit(&h->bytes);
     mem_free(h);
 }
 
-void replica_send_held(struct replica *r)
+void replica_send_deferred(struct replica *r)
 {
-    while (!list_is_empty(&r->held)) {
-        struct held_message *h = container_of(r->held.next, struct held_message, link);
+    while (!list_is_empty(&r->deferred)) {
+        struct deferred_message *h = container_of(r->deferred.next, struct deferred_message, link);
         if (h->batch > r->batch_durable) {
             return;
         }
@@ -122,7 +122,7 @@ void replica_send_held(struct replica *r)
             reached("consensus: message dropped");
         }
         list_remove(&h->link);
-        replica_held_destroy(h);
+        replica_deferred_destroy(h);
     }
 }
 
@@ -303,7 +303,7 @@ static void tell_leadership(struct replica *r)
             r->barrier = engine_last_index(r->engine);
         }
         if (is_leader || r->is_told_leader) {
-            rounds_reset(&r->round);
+            read_rounds_reset(&r->round);
             read_index_reset(&r->questions);
             r->is_told_leader = is_leader;
             r->events->leadership(r->owner, is_leader);

@@ -75,8 +75,8 @@ static void print(const struct identity *identity, unsigned format, struct buf *
         buf_printf(out, "member %s\n", id);
     }
     buf_printf(out, "incarnation %" PRIu32 "\n", identity->incarnation);
-    if (format > IDENTITY_FORMAT_WITHOUT_LIFE) {
-        buf_printf(out, "life %" PRIu32 "\n", identity->life);
+    if (format > IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH) {
+        buf_printf(out, "life %" PRIu32 "\n", identity->replica_epoch);
     }
     buf_printf(out, "log %u\n", identity->has_log ? 1u : 0u);
     buf_printf(out, "checksum %08" PRIx32 "\n", crc32c(0, out->data, out->size));
@@ -139,7 +139,7 @@ static bool parse_tail(const char *text, unsigned format, struct identity *out)
 {
     unsigned has_log = 0;
     int fields = 0;
-    if (format == IDENTITY_FORMAT_WITHOUT_LIFE) {
+    if (format == IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH) {
         /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
         fields = sscanf(text, "incarnation %" SCNu32 "\nlog %u\n", &out->incarnation, &has_log) + 1;
     } else {
@@ -147,7 +147,7 @@ static bool parse_tail(const char *text, unsigned format, struct identity *out)
         fields = sscanf(text,
                         "incarnation %" SCNu32 "\nlife %" SCNu32 "\nlog %u\n",
                         &out->incarnation,
-                        &out->life,
+                        &out->replica_epoch,
                         &has_log);
     }
     out->has_log = has_log == 1;
@@ -198,7 +198,7 @@ static enum status parse(const char *text,
     unsigned format = 0;
     /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
     if (sscanf(text, "dougong %u\n", &format) == 1 &&
-        (format < IDENTITY_FORMAT_WITHOUT_LIFE || level_of(format) > level_newest)) {
+        (format < IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH || level_of(format) > level_newest)) {
         return error_set(error,
                          STATUS_UNSUPPORTED,
                          format < IDENTITY_FORMAT

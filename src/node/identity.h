@@ -12,7 +12,7 @@
 /* Of LEVEL_FIRST. Each level has the next one: builds that do not know it refuse the directory. */
 #define IDENTITY_FORMAT 3u
 /* The one before that, without a life: it is read, and replaced at the next store. */
-#define IDENTITY_FORMAT_WITHOUT_LIFE 2u
+#define IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH 2u
 #define IDENTITY_FOUNDERS_MAX 16u
 #define IDENTITY_ADDRESS_BYTES_MAX 255u
 /* Addresses with the commas between them. */
@@ -28,9 +28,10 @@ struct identity {
     /* [number - 1] node id of each founder, ours too; zeros: not heard yet, or no such founder. */
     uint8_t members[IDENTITY_FOUNDERS_MAX][IDENTITY_ID_BYTES];
     uint32_t incarnation; /* starts so far; never repeats (DUP-1, TXN-11) */
-    uint32_t life;        /* how often log and state were given up: in its replicas' ids (MOVE-1) */
-    bool has_log;         /* a log was created: an empty log directory is damage */
-    uint32_t level; /* enum level: this directory is for builds that understand it; only grows */
+    uint32_t
+        replica_epoch; /* how often log and state were given up: in its replicas' ids (MOVE-1) */
+    bool has_log;      /* a log was created: an empty log directory is damage */
+    uint32_t level;    /* enum level: this directory is for builds that understand it; only grows */
 };
 
 /* An id of zeros stands for none. */

@@ -381,7 +381,7 @@ static void write_cluster(struct node *node, struct buf *out)
 {
     buf_printf(out, "cluster_enabled:0\r\n"); /* no client has to know where keys are */
     buf_printf(out, "node:%" PRIu32 "\r\n", node->identity.number);
-    buf_printf(out, "life:%" PRIu32 "\r\n", node->identity.life);
+    buf_printf(out, "life:%" PRIu32 "\r\n", node->identity.replica_epoch);
     buf_printf(out, "nodes:%" PRIu32 "\r\n", node->node_count);
     buf_printf(out, "groups:%" PRIu32 "\r\n", node->identity.groups);
     buf_printf(out, "formed:%d\r\n", founding_is_formed(&node->founding) ? 1 : 0);

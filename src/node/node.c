@@ -154,7 +154,7 @@ static void turn(void *owner)
     node_disk_before_flush(node);
     flush_shards(node);
     read_index_flush(node->read_index);
-    rounds_flush(node->rounds);
+    read_rounds_flush(node->rounds);
     if (node->env->is_halted) {
         return;
     }
@@ -321,7 +321,7 @@ static void create_members(struct node *node)
     memcpy(options.node_id, node->identity.node, PEER_ID_BYTES);
     founding_init(&node->founding, &node->identity, &founding_callbacks, node);
     node->peers = peers_create(node->env, &options, node_peer_events(), node);
-    node->rounds = rounds_create(node->env, node->peers);
+    node->rounds = read_rounds_create(node->env, node->peers);
     node->read_index = read_index_create(node->env, node->peers);
     if (node_store_lasts(node)) {
         struct snapshots_options snapshots_options = {
@@ -466,7 +466,7 @@ void node_destroy(struct node *node)
         server_deinit(&node->server);
     }
     read_index_destroy(node->read_index);
-    rounds_destroy(node->rounds);
+    read_rounds_destroy(node->rounds);
     snapshots_destroy(node->snapshots); /* what it holds of the store goes first */
     peers_destroy(node->peers);
     node_announce_deinit(node);

@@ -53,10 +53,10 @@ static uint64_t payload_bytes(const struct node *node)
 }
 
 /* Entries that a group keeps behind a state that it sends. */
-static uint64_t held_bytes(const struct node *node)
+static uint64_t pinned_bytes(const struct node *node)
 {
-    uint64_t share = node->options.buffer_memory / NODE_HELD_PART / node->identity.groups;
-    return share > REPLICA_HELD_BYTES_DEFAULT ? share : REPLICA_HELD_BYTES_DEFAULT;
+    uint64_t share = node->options.buffer_memory / NODE_PINNED_PART / node->identity.groups;
+    return share > REPLICA_PINNED_BYTES_DEFAULT ? share : REPLICA_PINNED_BYTES_DEFAULT;
 }
 
 static uint64_t trailing_bytes(const struct node *node)
@@ -92,13 +92,13 @@ static void create_group(struct node *node, uint16_t number, struct router_group
     uint32_t election_ms = node->options.election_timeout_ms;
     struct replica_options replica_options = {
         .group = number,
-        .id = replica_id_of(node->identity.number, node->identity.life),
+        .id = replica_id_of(node->identity.number, node->identity.replica_epoch),
         .election_timeout_ms = election_ms,
         .heartbeat_ms = election_ms / NODE_HEARTBEATS,
         .log_bytes_max = 2 * node_log_bytes_max(node), /* followers are behind their leaders */
         .trailing_bytes = trailing_bytes(node),
         .payload_bytes = payload_bytes(node),
-        .held_bytes = held_bytes(node),
+        .pinned_bytes = pinned_bytes(node),
     };
     group->shard = shard_create(node->env, &node->store, &node->stats, &shard_options);
     group->replica = replica_create(node->env,
@@ -165,7 +165,7 @@ enum status node_start_groups(struct node *node, struct error *error)
         if (group->replica != NULL) {
             struct engine_config founders;
             founders_of(group, &founders);
-            bool is_founder = node->identity.life == 0;
+            bool is_founder = node->identity.replica_epoch == 0;
             enum status s = replica_start(group->replica, is_founder ? &founders : NULL, error);
             if (s != STATUS_OK) {
                 return node_add_hint(node, s, error);
@@ -334,9 +334,9 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return receive_raft(node, from, message);
     case MESSAGE_PIECE:
         return receive_piece(node, from, message);
-    case MESSAGE_PROBE:
-    case MESSAGE_PROBE_RESULT:
-        return rounds_received(node->rounds, from, message);
+    case MESSAGE_READ_ROUND:
+    case MESSAGE_READ_ROUND_RESULT:
+        return read_rounds_received(node->rounds, from, message);
     case MESSAGE_READ_INDEX:
     case MESSAGE_READ_INDEX_RESULT:
         return read_index_received(node->read_index, from, message);
@@ -383,7 +383,7 @@ static void on_connected(void *owner, const struct peer_hello *hello)
 {
     struct node *node = owner;
     founding_connected(&node->founding, hello->number);
-    rounds_connected(node->rounds, hello->number);
+    read_rounds_connected(node->rounds, hello->number);
     router_connected(node->router, hello->number);
     node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
     if (node->has_started_groups) {

@@ -6,7 +6,7 @@
 #include "base/stat.h"
 #include "command/admin.h"
 #include "consensus/read_index.h"
-#include "consensus/rounds.h"
+#include "consensus/read_rounds.h"
 #include "log/log.h"
 #include "node/disk_pace.h"
 #include "node/disk_watch.h"
@@ -79,7 +79,7 @@
  * memory: with more that node would have to begin anew. So what a cluster can write while it fills
  * a node does not depend on its number of groups.
  */
-#define NODE_HELD_PART 2u
+#define NODE_PINNED_PART 2u
 /* Half for rows, half for blocks of the engine. */
 #define NODE_CACHE_MEMORY_DEFAULT (2u * STORE_CACHE_BYTES_DEFAULT)
 /* How often a leader compares the members of its groups with what the nodes say of themselves. */
@@ -192,7 +192,7 @@ struct node {
     struct env_timer lead_timer;
     uint64_t *leads_since_ms; /* [group] or has tried to hand over since then; 0: does not lead */
     struct peers *peers;
-    struct rounds *rounds;
+    struct read_rounds *rounds;
     struct read_index *read_index;
     struct router_group *groups;    /* [0 … identity.groups] */
     struct message_entries entries; /* scratch */

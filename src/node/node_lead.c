@@ -65,7 +65,7 @@ static unsigned other_voters(const struct node *node,
         out_others[count++] = (struct leadership_voter){
             .id = id,
             .health = health_of(node, f),
-            .is_able = is_able(f) && id == replica_id_of(number, f->life),
+            .is_able = is_able(f) && id == replica_id_of(number, f->replica_epoch),
             .behind = replica_last_index(r) - replica_match(r, id),
         };
     }

@@ -21,7 +21,7 @@ void node_all_facts(const struct node *node, struct node_fact out_facts[IDENTITY
     out_facts[node->identity.number - 1] = (struct node_fact){
         .is_heard = true,
         .is_full = node_is_out_of_space(node),
-        .life = node->identity.life,
+        .replica_epoch = node->identity.replica_epoch,
         .level = node->identity.level,
         .level_newest = node_level_newest(node),
     };

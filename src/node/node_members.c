@@ -22,7 +22,7 @@ static uint64_t newest_of(const struct engine_config *now,
                           const struct node_fact *fact)
 {
     uint64_t member = member_of(now, node);
-    uint64_t heard = fact->is_heard ? replica_id_of(node, fact->life) : 0;
+    uint64_t heard = fact->is_heard ? replica_id_of(node, fact->replica_epoch) : 0;
     return heard > member ? heard : member;
 }
 

@@ -32,7 +32,7 @@ void node_message_encode(const struct node_message *m, uint8_t out_bytes[NODE_ME
     out_bytes[1] = (uint8_t)((m->is_full ? FLAG_FULL : 0) | m->level << LEVEL_SHIFT);
     unsigned flags = (m->is_spent ? FLAG_SPENT : 0) | (m->is_slow ? FLAG_SLOW : 0);
     put_u16_le(out_bytes + 2, (uint16_t)(flags | pace_encode(m->pace_us)));
-    put_u32_le(out_bytes + 4, m->life);
+    put_u32_le(out_bytes + 4, m->replica_epoch);
 }
 
 enum status node_message_decode(struct bytes message, struct node_message *out_message)
@@ -46,7 +46,7 @@ enum status node_message_decode(struct bytes message, struct node_message *out_m
         .is_spent = (flags & FLAG_SPENT) != 0,
         .is_slow = (flags & FLAG_SLOW) != 0,
         .pace_us = (uint64_t)(flags >> PACE_SHIFT) * NODE_MESSAGE_PACE_US,
-        .life = get_u32_le(message.data + 4),
+        .replica_epoch = get_u32_le(message.data + 4),
         .level = (uint32_t)message.data[1] >> LEVEL_SHIFT,
     };
     return STATUS_OK;
@@ -61,7 +61,7 @@ void node_fact_hear(struct node_fact *f, const struct node_message *m)
     f->is_slow = m->is_slow;
     f->pace_us = m->pace_us;
     /* A lower one is a copy of its directory from before: it stays what it was. */
-    f->life = m->life > f->life ? m->life : f->life;
+    f->replica_epoch = m->replica_epoch > f->replica_epoch ? m->replica_epoch : f->replica_epoch;
     f->level = m->level > f->level ? m->level : f->level;
 }
 

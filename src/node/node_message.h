@@ -19,10 +19,10 @@ struct node_message {
     bool is_full;  /* its disk: only what frees space may still be written */
     bool is_spent; /* not even that: it takes no entries. For LEVEL_DELETIONS and above */
     /* These two (disk_pace.h) are for LEVEL_READS and above. */
-    bool is_slow;     /* its disk, compared to the others' */
-    uint64_t pace_us; /* what a write of its log takes, about; 0: not known */
-    uint32_t life;    /* newest; in the ids of its replicas (MOVE-1) */
-    uint32_t level;   /* in its DIR/node: it can never go back to a build that knows less */
+    bool is_slow;           /* its disk, compared to the others' */
+    uint64_t pace_us;       /* what a write of its log takes, about; 0: not known */
+    uint32_t replica_epoch; /* newest; in the ids of its replicas (MOVE-1) */
+    uint32_t level;         /* in its DIR/node: it can never go back to a build that knows less */
 };
 
 /* Seven bits have room for it. */
@@ -42,10 +42,10 @@ struct node_fact {
     bool is_full;
     bool is_spent;
     bool is_slow;
-    bool is_heard;         /* in this process; else life is 0 */
-    uint32_t life;         /* the newest ever heard */
-    uint32_t level;        /* the highest one ever heard: its DIR/node has at least that */
-    uint32_t level_newest; /* of the build that is connected now; else 0 */
+    bool is_heard;          /* in this process; else life is 0 */
+    uint32_t replica_epoch; /* the newest ever heard */
+    uint32_t level;         /* the highest one ever heard: its DIR/node has at least that */
+    uint32_t level_newest;  /* of the build that is connected now; else 0 */
 };
 
 void node_fact_hear(struct node_fact *f, const struct node_message *m);

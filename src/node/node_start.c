@@ -287,7 +287,7 @@ static void log_owner(const struct identity *identity, uint8_t out_id[LOG_NODE_I
 {
     static_assert(LOG_NODE_ID_BYTES == IDENTITY_ID_BYTES, "the id of the node, but for the life");
     memcpy(out_id, identity->node, LOG_NODE_ID_BYTES);
-    put_u32_le(out_id, get_u32_le(out_id) ^ identity->life);
+    put_u32_le(out_id, get_u32_le(out_id) ^ identity->replica_epoch);
 }
 
 enum status node_open_log(struct node *node, struct error *error)

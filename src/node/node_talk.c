@@ -19,7 +19,7 @@ void node_speak_to(struct node *node, uint32_t number)
         .is_spent = node_is_spent(node) && level_newest >= LEVEL_DELETIONS,
         .is_slow = node->pace.is_slow && level_newest >= LEVEL_READS,
         .pace_us = level_newest >= LEVEL_READS ? node_lead_pace_us(node) : 0,
-        .life = node->identity.life,
+        .replica_epoch = node->identity.replica_epoch,
         .level = node->identity.level,
     };
     uint8_t bytes[NODE_MESSAGE_BYTES];

@@ -134,7 +134,7 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
     }
     /* Before the cluster is formed nobody votes (NODE-5): there is nothing that could be forgotten,
      * and the founders are those of the first life. */
-    identity.life += identity.is_formed ? 1 : 0;
+    identity.replica_epoch += identity.is_formed ? 1 : 0;
     identity.has_log = false;
     s = identity_store(env, data_dir, &identity, error);
     if (s == STATUS_OK) {
@@ -144,7 +144,7 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
                 data_dir,
                 aside,
                 identity.number,
-                identity.life);
+                identity.replica_epoch);
     }
     return s;
 }

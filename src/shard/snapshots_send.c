@@ -42,16 +42,16 @@ static bool say(struct sending *x, enum snapshot_type type)
  * What follows the states that are on their way stays in memory, until the receivers have taken it.
  * Before a base is known it may be any: index 0.
  */
-static void hold_entries(struct sending *x)
+static void pin_entries(struct sending *x)
 {
-    uint64_t index = REPLICA_HOLD_NONE;
+    uint64_t index = REPLICA_PIN_NONE;
     list_each(item, &x->snapshots->sendings) {
         const struct sending *other = container_of(item, struct sending, link);
         bool counts = other->group == x->group && other->state != SENDING_OVER;
         uint64_t needed = other->match > other->base.index ? other->match : other->base.index;
         index = counts && needed < index ? needed : index;
     }
-    replica_hold_entries(x->replica, index);
+    replica_pin_entries(x->replica, index);
 }
 
 static void read_rows(struct sending *x)
@@ -74,7 +74,7 @@ void sending_start(struct snapshots *s, uint16_t group, struct replica *r, uint6
     ensure(x->generation < UINT32_MAX);
     list_append(&s->sendings, &x->link);
     s->stats.sending++;
-    hold_entries(x);
+    pin_entries(x);
     x->snapshot = store_snapshot_open(s->store);
     store_range_init(&x->range);
     x->range.done = on_range;
@@ -129,7 +129,7 @@ void sending_end(struct sending *x, bool tells, uint32_t pause_ms)
     }
     x->state = SENDING_OVER;
     x->is_pulled = false;
-    hold_entries(x);
+    pin_entries(x);
     x->until_us = env_now_us(s->env) + (uint64_t)pause_ms * 1000u;
     free_if_done(x);
 }
@@ -181,7 +181,7 @@ static void offer(struct sending *x)
     }
     x->state = SENDING_CHUNKS;
     x->heard_us = env_now_us(s->env);
-    hold_entries(x);
+    pin_entries(x);
     if (!say(x, SNAPSHOT_OFFER)) {
         sending_end(x, false, 0);
         return;
@@ -417,7 +417,7 @@ static void watch_match(struct sending *x)
         reached("snapshots: receiver takes what follows its state");
         x->match = match;
         x->until_us = now_us + (uint64_t)SNAPSHOT_SILENCE_MS * 1000u;
-        hold_entries(x);
+        pin_entries(x);
     }
     if (now_us >= x->until_us || x->match >= replica_applied(x->replica)) {
         sending_end(x, true, 0);

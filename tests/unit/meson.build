@@ -37,7 +37,7 @@ unit_tests = {
         'replica_records',
         'replica_replay',
         'replica_state',
-        'rounds',
+        'read_rounds',
     ],
     'log': [
         'log',

@@ -54,7 +54,7 @@ struct node {
     struct fake_env env;
     struct log log;
     struct peers peers;
-    struct rounds *rounds;
+    struct read_rounds *rounds;
     struct read_index *read_index;
     struct replica *replica;
     struct buf applied;
@@ -161,7 +161,7 @@ static inline void node_receive(struct node *n, uint32_t from, struct bytes byte
         return;
     }
     if (bytes.data[0] != MESSAGE_RAFT) {
-        CHECK_EQ(rounds_received(n->rounds, from, bytes), STATUS_OK);
+        CHECK_EQ(read_rounds_received(n->rounds, from, bytes), STATUS_OK);
         return;
     }
     struct message_route route;
@@ -462,7 +462,7 @@ static inline void node_open(struct node *n)
         .level = n->world->level,
     };
     n->peers = (struct peers){.world = n->world, .node = n->number};
-    n->rounds = rounds_create(&n->env.base, &n->peers);
+    n->rounds = read_rounds_create(&n->env.base, &n->peers);
     n->read_index = read_index_create(&n->env.base, &n->peers);
     n->replica = replica_create(&n->env.base,
                                 &n->log,
@@ -524,7 +524,7 @@ static inline void node_kill(struct node *n)
     env_file_close(&n->env.base, n->log.prepared);
     replica_destroy(n->replica);
     read_index_destroy(n->read_index);
-    rounds_destroy(n->rounds);
+    read_rounds_destroy(n->rounds);
     log_deinit(&n->log);
     buf_deinit(&n->applied);
     n->is_up = false;
@@ -599,7 +599,7 @@ static inline void node_restart(struct node *n)
 static inline void node_turn(struct node *n)
 {
     read_index_flush(n->read_index);
-    rounds_flush(n->rounds);
+    read_rounds_flush(n->rounds);
     log_flush(&n->log);
 }
 

@@ -92,7 +92,7 @@ static const struct {
 };
 #define SAMPLE_COUNT (sizeof samples / sizeof samples[0])
 
-static const struct message_probe_item probes[] = {
+static const struct message_read_round_item probes[] = {
     {.group = 4, .sender = 1, .receiver = 2, .term = 3},
     {.group = 0xfffe, .sender = UINT64_MAX, .receiver = 5, .term = TERM},
 };
@@ -205,8 +205,8 @@ TEST(messages_golden_and_back)
 TEST(numbers_golden)
 {
     CHECK_EQ(MESSAGE_RAFT, 1);
-    CHECK_EQ(MESSAGE_PROBE, 2);
-    CHECK_EQ(MESSAGE_PROBE_RESULT, 3);
+    CHECK_EQ(MESSAGE_READ_ROUND, 2);
+    CHECK_EQ(MESSAGE_READ_ROUND_RESULT, 3);
     CHECK_EQ(MESSAGE_REQUESTS, 4);
     CHECK_EQ(MESSAGE_REPLIES, 5);
     CHECK_EQ(MESSAGE_FOUNDING, 6);
@@ -543,7 +543,7 @@ TEST(random_garbage)
         (void)check_decode(bytes_of(bytes, size));
         uint64_t sequence = 0;
         uint32_t count = 0;
-        if (message_probe_decode(bytes_of(bytes, size), &sequence, &count) == STATUS_OK) {
+        if (message_read_round_decode(bytes_of(bytes, size), &sequence, &count) == STATUS_OK) {
             CHECK_EQ(size, 16 + (size_t)count * 26);
         }
     }
@@ -555,31 +555,31 @@ static struct buf probe_sample(enum message_kind kind, uint32_t count)
 {
     struct buf out;
     buf_init(&out, MESSAGE_BYTES);
-    uint64_t number = kind == MESSAGE_PROBE ? 0x5152535455565758 : 16;
-    message_probe_encode(kind, number, count > 0 ? probes : NULL, count, &out);
+    uint64_t number = kind == MESSAGE_READ_ROUND ? 0x5152535455565758 : 16;
+    message_read_round_encode(kind, number, count > 0 ? probes : NULL, count, &out);
     return out;
 }
 
 TEST(probes_golden_and_back)
 {
-    struct buf bytes = probe_sample(MESSAGE_PROBE, 2);
+    struct buf bytes = probe_sample(MESSAGE_READ_ROUND, 2);
     check_hex(buf_bytes(&bytes), golden_probe);
     uint64_t number = 0;
     uint32_t count = 0;
-    CHECK_EQ(message_probe_decode(buf_bytes(&bytes), &number, &count), STATUS_OK);
+    CHECK_EQ(message_read_round_decode(buf_bytes(&bytes), &number, &count), STATUS_OK);
     CHECK_EQ(number, 0x5152535455565758u);
     CHECK_EQ(count, 2u);
     for (uint32_t i = 0; i < count; i++) {
-        struct message_probe_item item = message_probe_item(buf_bytes(&bytes), i);
+        struct message_read_round_item item = message_read_round_item(buf_bytes(&bytes), i);
         CHECK_EQ(item.group, probes[i].group);
         CHECK_EQ(item.sender, probes[i].sender);
         CHECK_EQ(item.receiver, probes[i].receiver);
         CHECK_EQ(item.term, probes[i].term);
     }
     buf_deinit(&bytes);
-    bytes = probe_sample(MESSAGE_PROBE_RESULT, 0);
+    bytes = probe_sample(MESSAGE_READ_ROUND_RESULT, 0);
     check_hex(buf_bytes(&bytes), golden_probe_result);
-    CHECK_EQ(message_probe_decode(buf_bytes(&bytes), &number, &count), STATUS_OK);
+    CHECK_EQ(message_read_round_decode(buf_bytes(&bytes), &number, &count), STATUS_OK);
     CHECK_EQ(number, 16u);
     CHECK_EQ(count, 0u);
     buf_deinit(&bytes);
@@ -591,10 +591,10 @@ static enum status probe_copy(struct bytes bytes)
     memcpy(copy, bytes.data, bytes.size);
     uint64_t number = 77;
     uint32_t count = 88;
-    enum status s = message_probe_decode(bytes_of(copy, bytes.size), &number, &count);
+    enum status s = message_read_round_decode(bytes_of(copy, bytes.size), &number, &count);
     if (s == STATUS_OK) {
         for (uint32_t i = 0; i < count; i++) {
-            (void)message_probe_item(bytes_of(copy, bytes.size), i);
+            (void)message_read_round_item(bytes_of(copy, bytes.size), i);
         }
     } else {
         CHECK_EQ(s, STATUS_MALFORMED);
@@ -607,7 +607,7 @@ static enum status probe_copy(struct bytes bytes)
 
 TEST(bad_probes)
 {
-    struct buf bytes = probe_sample(MESSAGE_PROBE, 2);
+    struct buf bytes = probe_sample(MESSAGE_READ_ROUND, 2);
     for (size_t size = 0; size < bytes.size; size++) {
         CHECK_EQ(probe_copy(bytes_of(bytes.data, size)), STATUS_MALFORMED);
     }
@@ -618,10 +618,10 @@ TEST(bad_probes)
     buf_deinit(&bytes);
     for (size_t at = 0; at < 8; at++) {
         for (unsigned value = 0; value <= UINT8_MAX; value++) {
-            bytes = probe_sample(MESSAGE_PROBE, 2);
+            bytes = probe_sample(MESSAGE_READ_ROUND, 2);
             bool is_good =
                 bytes.data[at] == value ||
-                (at == 0 && (value == MESSAGE_PROBE_RESULT || value == MESSAGE_READ_INDEX));
+                (at == 0 && (value == MESSAGE_READ_ROUND_RESULT || value == MESSAGE_READ_INDEX));
             bytes.data[at] = (uint8_t)value;
             CHECK_EQ(probe_copy(buf_bytes(&bytes)), is_good ? STATUS_OK : STATUS_MALFORMED);
             buf_deinit(&bytes);
@@ -663,7 +663,7 @@ TEST(read_indexes_golden_and_back)
     CHECK_EQ(item.term, 7u);
     buf_deinit(&bytes);
     bytes = probe_sample(MESSAGE_READ_INDEX, 2);
-    bytes.data[0] = MESSAGE_PROBE; /* all else is a probe's */
+    bytes.data[0] = MESSAGE_READ_ROUND; /* all else is a probe's */
     put_u64_le(bytes.data + 8, 0x5152535455565758);
     check_hex(buf_bytes(&bytes), golden_probe);
     buf_deinit(&bytes);

@@ -178,9 +178,9 @@ static uint64_t ask(struct index_world *w, unsigned i)
     return read_index_ask(w->read_index, &w->replicas[i].questions);
 }
 
-static struct message_probe_item question_of(uint64_t sender, unsigned i)
+static struct message_read_round_item question_of(uint64_t sender, unsigned i)
 {
-    return (struct message_probe_item){
+    return (struct message_read_round_item){
         .group = (uint16_t)(5 + i),
         .sender = sender,
         .receiver = SELF,
@@ -192,11 +192,11 @@ static struct message_probe_item question_of(uint64_t sender, unsigned i)
 static void receive_question(struct index_world *w,
                              uint32_t node,
                              uint64_t number,
-                             const struct message_probe_item *item)
+                             const struct message_read_round_item *item)
 {
     struct buf bytes;
     buf_init(&bytes, MIB);
-    message_probe_encode(MESSAGE_READ_INDEX, number, item, 1, &bytes);
+    message_read_round_encode(MESSAGE_READ_INDEX, number, item, 1, &bytes);
     CHECK_EQ(read_index_received(w->read_index, node, buf_bytes(&bytes)), STATUS_OK);
     buf_deinit(&bytes);
 }
@@ -254,10 +254,10 @@ TEST(leaders_are_asked_once_a_turn)
         uint32_t count = 0;
         struct bytes bytes = buf_bytes(&w.peers.sent[i].bytes);
         CHECK_EQ(bytes.data[0], MESSAGE_READ_INDEX);
-        CHECK_EQ(message_probe_decode(bytes, &number, &count), STATUS_OK);
+        CHECK_EQ(message_read_round_decode(bytes, &number, &count), STATUS_OK);
         CHECK_EQ(number, first);
         CHECK_EQ(count, w.peers.sent[i].node == 2 ? 2u : 1u);
-        struct message_probe_item item = message_probe_item(bytes, 0);
+        struct message_read_round_item item = message_read_round_item(bytes, 0);
         CHECK_EQ(item.sender, SELF);
         CHECK_EQ(item.receiver, w.peers.sent[i].node);
         CHECK_EQ(item.term, item.group == 5 ? TERM + 1 : TERM);
@@ -296,7 +296,7 @@ TEST(question_confirms_the_term)
         struct index_world w;
         world_start(&w, SELF);
         w.replicas[0].config = voters(cases[i].voters);
-        struct message_probe_item item = question_of(2, 0);
+        struct message_read_round_item item = question_of(2, 0);
         receive_question(&w, 2, 40, &item);
         if (cases[i].is_proof) {
             check_answer(&w, 2, 40, 100);
@@ -315,7 +315,7 @@ TEST(learner_waits_for_a_round)
     r->config.members[1].is_voter = false;
     r->confirmed = 3;
     r->round = 4;
-    struct message_probe_item item = question_of(2, 0);
+    struct message_read_round_item item = question_of(2, 0);
     receive_question(&w, 2, 40, &item);
     read_index_advanced(w.read_index, &r->questions);
     CHECK_EQ(w.peers.count, 0u);
@@ -338,7 +338,7 @@ TEST(earlier_life_proves_nothing)
 {
     struct index_world w;
     world_start(&w, SELF);
-    struct message_probe_item item = question_of(replica_id_of(2, 1), 0);
+    struct message_read_round_item item = question_of(replica_id_of(2, 1), 0);
     receive_question(&w, 2, 40, &item);
     CHECK_EQ(w.peers.count, 0u);
     world_stop(&w);
@@ -351,7 +351,7 @@ TEST(new_leader_answers_behind_its_barrier)
     world_start(&w, SELF);
     struct replica *r = &w.replicas[0];
     r->has_point = false;
-    struct message_probe_item item = question_of(2, 0);
+    struct message_read_round_item item = question_of(2, 0);
     receive_question(&w, 2, 40, &item);
     read_index_advanced(w.read_index, &r->questions);
     CHECK_EQ(w.peers.count, 0u);
@@ -366,8 +366,8 @@ TEST(questions_that_are_dropped)
 {
     struct index_world w;
     world_start(&w, SELF);
-    const struct message_probe_item good = question_of(2, 0);
-    struct message_probe_item bent = good;
+    const struct message_read_round_item good = question_of(2, 0);
+    struct message_read_round_item bent = good;
     bent.term = TERM - 1;
     receive_question(&w, 2, 1, &bent);
     bent.term = TERM + 1;
@@ -400,7 +400,7 @@ TEST(waiting_questions_are_forgotten)
     world_start(&w, SELF);
     struct replica *r = &w.replicas[0];
     r->config = voters(5);
-    struct message_probe_item items[] = {question_of(2, 0), question_of(3, 0)};
+    struct message_read_round_item items[] = {question_of(2, 0), question_of(3, 0)};
     for (unsigned i = 0; i < 2 * READ_INDEX_WAITING_MAX; i++) {
         receive_question(&w, 2, i + 1, &items[0]);
     }
@@ -463,18 +463,18 @@ TEST(malformed_messages)
 {
     struct index_world w;
     world_start(&w, SELF);
-    struct message_probe_item item = question_of(2, 0);
+    struct message_read_round_item item = question_of(2, 0);
     struct buf bytes;
     buf_init(&bytes, MIB);
-    message_probe_encode(MESSAGE_READ_INDEX, 1, &item, 1, &bytes);
+    message_read_round_encode(MESSAGE_READ_INDEX, 1, &item, 1, &bytes);
     bytes.data[bytes.size - 1] = 0;
     CHECK_EQ(read_index_received(w.read_index, 2, bytes_of(bytes.data, bytes.size - 1)),
              STATUS_MALFORMED);
     bytes.data[0] = MESSAGE_READ_INDEX_RESULT;
     CHECK_EQ(read_index_received(w.read_index, 2, buf_bytes(&bytes)), STATUS_MALFORMED);
     buf_clear(&bytes, 0);
-    struct message_probe_item *many = mem_alloc_zero((LIMIT_GROUPS + 2) * sizeof many[0]);
-    message_probe_encode(MESSAGE_READ_INDEX, 1, many, LIMIT_GROUPS + 2, &bytes);
+    struct message_read_round_item *many = mem_alloc_zero((LIMIT_GROUPS + 2) * sizeof many[0]);
+    message_read_round_encode(MESSAGE_READ_INDEX, 1, many, LIMIT_GROUPS + 2, &bytes);
     CHECK_EQ(read_index_received(w.read_index, 2, buf_bytes(&bytes)), STATUS_MALFORMED);
     mem_free(many);
     buf_deinit(&bytes);

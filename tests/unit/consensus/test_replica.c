@@ -312,7 +312,7 @@ TEST(stopped_replica_is_silent)
     uint64_t round = 0;
     CHECK(replica_read_begin(leader->replica, &index, &round));
     replica_stop(leader->replica);
-    rounds_flush(leader->rounds);
+    read_rounds_flush(leader->rounds);
     CHECK_EQ(w->packet_count, 0u);
     CHECK(!replica_is_leader(leader->replica));
     CHECK(!replica_read_begin(leader->replica, &index, &round));

@@ -331,7 +331,7 @@ TEST(deposed_leader_confirms_nothing)
     CHECK(replica_is_leader(old->replica)); /* as far as it knows: its clock stood still */
     CHECK(replica_read_begin(old->replica, &index, &round));
     w->is_cut[old->number] = false;
-    rounds_flush(old->rounds);
+    read_rounds_flush(old->rounds);
     for (uint32_t i = 1; i <= 3; i++) {
         deliver_to(w, i); /* its probes arrive, in a term that is over */
     }

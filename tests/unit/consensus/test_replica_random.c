@@ -106,9 +106,9 @@ static void check_probes(const struct replica *disk, struct bytes message)
 {
     uint64_t round = 0;
     uint32_t count = 0;
-    CHECK_EQ(message_probe_decode(message, &round, &count), STATUS_OK);
+    CHECK_EQ(message_read_round_decode(message, &round, &count), STATUS_OK);
     for (uint32_t i = 0; i < count; i++) {
-        CHECK_EQ(message_probe_item(message, i).term, disk->term);
+        CHECK_EQ(message_read_round_item(message, i).term, disk->term);
     }
 }
 

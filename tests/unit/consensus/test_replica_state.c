@@ -48,7 +48,7 @@ TEST(folded_entries_leave_the_memory)
     CHECK_EQ(replica_synced_index(r), last);
     replica_synced(r, last - 3);
     CHECK_EQ(replica_synced_index(r), last);
-    CHECK_EQ(r->mark_count, 1u);
+    CHECK_EQ(r->change_point_count, 1u);
     world_destroy(w);
 }
 
@@ -75,22 +75,22 @@ TEST(entries_behind_a_snapshot_stay)
     r->options.trailing_bytes = 1;
     propose_many(w, leader, MANY);
     uint64_t base = replica_last_index(r);
-    replica_hold_entries(r, base);
+    replica_pin_entries(r, base);
     propose_many(w, leader, MANY);
     fold_all(leader);
     CHECK_EQ(r->entry_first, base);
-    replica_hold_entries(r, 0); /* not known yet: no more goes */
+    replica_pin_entries(r, 0); /* not known yet: no more goes */
     propose_many(w, leader, MANY);
     fold_all(leader);
     CHECK_EQ(r->entry_first, base);
-    replica_hold_entries(r, REPLICA_HOLD_NONE);
+    replica_pin_entries(r, REPLICA_PIN_NONE);
     propose_many(w, leader, 10);
     fold_all(leader);
     CHECK(r->entry_first > base + MANY);
     CHECK_EQ(r->entry_first, engine_log_offset(r->engine) + 1);
     base = replica_last_index(r);
-    r->options.held_bytes = 1;
-    replica_hold_entries(r, base);
+    r->options.pinned_bytes = 1;
+    replica_pin_entries(r, base);
     propose_many(w, leader, MANY);
     fold_all(leader);
     CHECK(r->entry_first > base + 1);
@@ -409,10 +409,10 @@ TEST(one_snapshot_is_enough)
     struct node *leader = NULL;
     struct node *behind = NULL;
     struct world *w = world_with_one_behind(&leader, &behind);
-    replica_hold_entries(leader->replica, 0);
+    replica_pin_entries(leader->replica, 0);
     fold_all(leader);
     stage(behind, leader);
-    replica_hold_entries(leader->replica, behind->staged.base.index);
+    replica_pin_entries(leader->replica, behind->staged.base.index);
     propose_many(w, leader, 2 * MANY);
     fold_all(leader);
     propose_many(w, leader, MANY);

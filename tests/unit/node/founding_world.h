@@ -30,7 +30,7 @@ struct site {
     struct identity disk; /* what is durable, and what a running process knows */
     struct founding founding;
     uint32_t number;
-    uint32_t life; /* directories so far */
+    uint32_t replica_epoch; /* directories so far */
     bool has_directory;
     bool is_up;
 };
@@ -252,9 +252,9 @@ static void start_with(uint32_t number, const char *list, uint32_t groups)
     CHECK(!s->is_up);
     if (!s->has_directory) {
         uint8_t id[IDENTITY_ID_BYTES] = {0};
-        s->life++;
+        s->replica_epoch++;
         id[0] = (uint8_t)number;
-        put_u32_le(id + 1, s->life);
+        put_u32_le(id + 1, s->replica_epoch);
         struct founding_flags flags = {.founders = list, .number = number, .groups = groups};
         founding_identity(&s->disk, &flags, id, id);
         s->has_directory = true;

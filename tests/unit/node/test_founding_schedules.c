@@ -103,7 +103,7 @@ static uint64_t fingerprint(void)
         const struct site *s = &world.sites[i];
         uint8_t flags[] = {
             (uint8_t)(i + 1),
-            (uint8_t)s->life,
+            (uint8_t)s->replica_epoch,
             s->is_up,
             s->has_directory,
             s->disk.is_formed,
@@ -152,7 +152,7 @@ static bool choose(uint32_t choice)
             founding_tick(&s->founding);
         }
     } else if (what == 2) {
-        if (s->has_directory && s->life == 1) {
+        if (s->has_directory && s->replica_epoch == 1) {
             wipe(number);
         }
     } else {

@@ -51,7 +51,7 @@ static struct identity sample(void)
         .groups = 16,
         .is_formed = true,
         .incarnation = UINT32_MAX,
-        .life = 7,
+        .replica_epoch = 7,
         .has_log = true,
     };
     for (uint8_t b = 0; b < IDENTITY_ID_BYTES; b++) {
@@ -74,7 +74,7 @@ static void check_same(const struct identity *a, const struct identity *b)
     CHECK_BYTES(bytes_of(a->cluster, IDENTITY_ID_BYTES), bytes_of(b->cluster, IDENTITY_ID_BYTES));
     CHECK_BYTES(bytes_of(a->members, sizeof(a->members)), bytes_of(b->members, sizeof(b->members)));
     CHECK_EQ(a->incarnation, b->incarnation);
-    CHECK_EQ(a->life, b->life);
+    CHECK_EQ(a->replica_epoch, b->replica_epoch);
     CHECK_EQ(a->has_log, b->has_log);
     CHECK_EQ(a->level, b->level);
 }
@@ -119,7 +119,7 @@ TEST(format_without_life)
     struct identity in = sample();
     struct identity out = {0};
     fake_env_init(&env);
-    in.life = 0;
+    in.replica_epoch = 0;
     CHECK_EQ(store(&in), STATUS_OK);
     buf_clear(file(), SIZE_MAX);
     buf_append_text(file(), golden_without_life);

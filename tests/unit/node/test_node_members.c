@@ -11,14 +11,14 @@ static struct engine_config config_of(unsigned count, const struct engine_member
     return config;
 }
 
-static struct engine_member member(uint32_t node, uint32_t life, bool is_voter)
+static struct engine_member member(uint32_t node, uint32_t replica_epoch, bool is_voter)
 {
-    return (struct engine_member){.id = replica_id_of(node, life), .is_voter = is_voter};
+    return (struct engine_member){.id = replica_id_of(node, replica_epoch), .is_voter = is_voter};
 }
 
-static struct node_fact heard(uint32_t life)
+static struct node_fact heard(uint32_t replica_epoch)
 {
-    return (struct node_fact){.is_heard = true, .life = life};
+    return (struct node_fact){.is_heard = true, .replica_epoch = replica_epoch};
 }
 
 static const struct node_fact unheard;

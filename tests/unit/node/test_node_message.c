@@ -7,33 +7,33 @@ static const uint8_t golden[NODE_MESSAGE_BYTES] = {7, 1, 0, 0, 0x04, 0x03, 0x02,
 
 TEST(golden_and_back)
 {
-    struct node_message in = {.is_full = true, .life = 0x01020304};
+    struct node_message in = {.is_full = true, .replica_epoch = 0x01020304};
     struct node_message out = {0};
     uint8_t bytes[NODE_MESSAGE_BYTES];
     node_message_encode(&in, bytes);
     CHECK_BYTES(bytes_of(bytes, sizeof bytes), bytes_of(golden, sizeof golden));
     CHECK_EQ(node_message_decode(bytes_of(bytes, sizeof bytes), &out), STATUS_OK);
     CHECK_EQ(out.is_full, true);
-    CHECK_EQ(out.life, in.life);
+    CHECK_EQ(out.replica_epoch, in.replica_epoch);
 
     in = (struct node_message){0};
     node_message_encode(&in, bytes);
     CHECK_EQ(bytes[1], 0u);
     CHECK_EQ(node_message_decode(bytes_of(bytes, sizeof bytes), &out), STATUS_OK);
     CHECK_EQ(out.is_full, false);
-    CHECK_EQ(out.life, 0u);
+    CHECK_EQ(out.replica_epoch, 0u);
 }
 
 TEST(malformed)
 {
-    struct node_message out = {.life = 42};
+    struct node_message out = {.replica_epoch = 42};
     uint8_t bytes[NODE_MESSAGE_BYTES + 1] = {0};
     memcpy(bytes, golden, sizeof golden);
     for (size_t size = 0; size <= sizeof bytes; size++) {
         enum status wanted = size == NODE_MESSAGE_BYTES ? STATUS_OK : STATUS_MALFORMED;
-        out.life = 42;
+        out.replica_epoch = 42;
         CHECK_EQ(node_message_decode(bytes_of(bytes, size), &out), wanted);
-        CHECK_EQ(out.life, wanted == STATUS_OK ? 0x01020304u : 42u);
+        CHECK_EQ(out.replica_epoch, wanted == STATUS_OK ? 0x01020304u : 42u);
     }
     memcpy(bytes, golden, sizeof golden);
     bytes[0] = 6;
@@ -49,7 +49,7 @@ TEST(malformed)
 /* An older build looks at the first flag only: the level stands in the others. */
 TEST(level)
 {
-    struct node_message in = {.is_full = true, .life = 1, .level = 2};
+    struct node_message in = {.is_full = true, .replica_epoch = 1, .level = 2};
     struct node_message out = {0};
     uint8_t bytes[NODE_MESSAGE_BYTES];
     node_message_encode(&in, bytes);
@@ -62,7 +62,7 @@ TEST(level)
 /* An older build wants a zero there: it is told less. */
 TEST(spent)
 {
-    struct node_message in = {.is_full = true, .is_spent = true, .life = 1};
+    struct node_message in = {.is_full = true, .is_spent = true, .replica_epoch = 1};
     struct node_message out = {0};
     uint8_t bytes[NODE_MESSAGE_BYTES];
     node_message_encode(&in, bytes);
@@ -86,7 +86,7 @@ TEST(spent)
 /* Builds below LEVEL_READS want a zero there, too. */
 TEST(slow)
 {
-    struct node_message in = {.is_slow = true, .life = 1};
+    struct node_message in = {.is_slow = true, .replica_epoch = 1};
     struct node_message out = {0};
     uint8_t bytes[NODE_MESSAGE_BYTES];
     node_message_encode(&in, bytes);
@@ -151,17 +151,17 @@ TEST(levels_heard)
 TEST(newest_life_counts)
 {
     struct node_fact f = {0};
-    node_fact_hear(&f, &(struct node_message){.life = 3, .is_full = true});
-    CHECK_EQ(f.life, 3u);
+    node_fact_hear(&f, &(struct node_message){.replica_epoch = 3, .is_full = true});
+    CHECK_EQ(f.replica_epoch, 3u);
     CHECK_EQ(f.is_full, true);
     CHECK_EQ(f.is_heard, true);
-    node_fact_hear(&f, &(struct node_message){.life = 2});
-    CHECK_EQ(f.life, 3u);
+    node_fact_hear(&f, &(struct node_message){.replica_epoch = 2});
+    CHECK_EQ(f.replica_epoch, 3u);
     CHECK_EQ(f.is_full, false);
-    node_fact_hear(&f, &(struct node_message){.life = 4, .is_full = true});
-    CHECK_EQ(f.life, 4u);
+    node_fact_hear(&f, &(struct node_message){.replica_epoch = 4, .is_full = true});
+    CHECK_EQ(f.replica_epoch, 4u);
     /* A node that is away holds nobody up; its life is not forgotten. */
     node_fact_disconnect(&f);
-    CHECK_EQ(f.life, 4u);
+    CHECK_EQ(f.replica_epoch, 4u);
     CHECK_EQ(f.is_full, false);
 }

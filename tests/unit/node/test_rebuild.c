@@ -38,7 +38,7 @@ static struct identity founder(const char *founders, bool is_formed)
         .groups = 16,
         .is_formed = is_formed,
         .incarnation = 5,
-        .life = 3,
+        .replica_epoch = 3,
         .has_log = true,
     };
     (void)snprintf(i.founders, sizeof i.founders, "%s", founders);
@@ -81,7 +81,7 @@ TEST(order)
                "rename node.new node\n"
                "dir_sync d\n");
     struct identity out = load();
-    CHECK_EQ(out.life, 4u);
+    CHECK_EQ(out.replica_epoch, 4u);
     CHECK_EQ(out.has_log, false);
     CHECK_EQ(out.incarnation, 5u); /* never repeats */
     CHECK_EQ(out.is_formed, true);
@@ -100,7 +100,7 @@ TEST(again)
     CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_OK);
     put_file(DIR "/log/0001.log");
     CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_OK);
-    CHECK_EQ(load().life, 5u);
+    CHECK_EQ(load().replica_epoch, 5u);
     CHECK(has_file(DIR "/damaged.1/log/0001.log"));
     CHECK(has_file(DIR "/damaged.2/log/0001.log"));
     CHECK(!has_file(DIR "/log/0001.log"));
@@ -128,17 +128,17 @@ TEST(crash_anywhere)
         bool has_log = has_file(DIR "/log/0001.log");
         bool has_store = has_file(DIR "/store/CURRENT");
         CHECK_EQ(has_log, has_file(DIR "/log/0002.log"));
-        if (out.life == in.life) {
+        if (out.replica_epoch == in.replica_epoch) {
             CHECK(out.has_log);           /* and without a log it does not start (NODE-3) */
             CHECK(has_store || !has_log); /* never an old log without its state */
         } else {
-            CHECK_EQ(out.life, in.life + 1);
+            CHECK_EQ(out.replica_epoch, in.replica_epoch + 1);
             CHECK(!out.has_log && !has_log && !has_store);
         }
         env.fail_at = 0;
         CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_OK);
         CHECK_EQ(load().has_log, false);
-        CHECK(load().life > in.life);
+        CHECK(load().replica_epoch > in.replica_epoch);
         CHECK(!has_file(DIR "/log/0001.log") && !has_file(DIR "/store/CURRENT"));
         fake_env_deinit(&env);
     }
@@ -154,7 +154,7 @@ TEST(nobody_to_be_filled_from)
         CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_INVALID);
         CHECK(strstr(error.text, "restore a backup") != NULL);
         CHECK_TEXT(fake_env_events(&env), "");
-        CHECK_EQ(load().life, 3u);
+        CHECK_EQ(load().replica_epoch, 3u);
         fake_env_deinit(&env);
     }
 }
@@ -163,10 +163,10 @@ TEST(nobody_to_be_filled_from)
 TEST(before_it_is_formed)
 {
     struct identity in = founder("a:1,b:1,c:1", false);
-    in.life = 0;
+    in.replica_epoch = 0;
     begin(&in);
     CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_OK);
-    CHECK_EQ(load().life, 0u);
+    CHECK_EQ(load().replica_epoch, 0u);
     CHECK_EQ(load().has_log, false);
     fake_env_deinit(&env);
 }

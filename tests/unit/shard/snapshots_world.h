@@ -39,7 +39,7 @@ struct replica {
     bool is_installing;
     uint32_t generation;
     uint64_t applied;
-    uint64_t held;  /* the last replica_hold_entries, 0: none yet */
+    uint64_t held;  /* the last replica_pin_entries, 0: none yet */
     uint64_t match; /* of each other one */
 };
 
@@ -133,7 +133,7 @@ uint64_t replica_match(const struct replica *r, uint64_t replica_id)
     return r->match;
 }
 
-void replica_hold_entries(struct replica *r, uint64_t index)
+void replica_pin_entries(struct replica *r, uint64_t index)
 {
     r->held = index;
 }

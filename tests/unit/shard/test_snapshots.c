@@ -171,10 +171,10 @@ TEST(entries_behind_a_state_stay)
         world_advance(&w, SNAPSHOT_SILENCE_MS / 2);
         CHECK_EQ(r->held, r->match);
     }
-    for (unsigned i = 0; i < 20 && r->held != REPLICA_HOLD_NONE; i++) {
+    for (unsigned i = 0; i < 20 && r->held != REPLICA_PIN_NONE; i++) {
         world_advance(&w, SNAPSHOT_SILENCE_MS / 10);
     }
-    CHECK_EQ(r->held, REPLICA_HOLD_NONE);
+    CHECK_EQ(r->held, REPLICA_PIN_NONE);
     world_destroy(&w);
 }
 
@@ -188,7 +188,7 @@ TEST(entries_leave_when_the_receiver_has_them)
     CHECK_EQ(r->held, w.index_last);
     r->match = r->applied;
     world_advance(&w, SNAPSHOT_SILENCE_MS / 10);
-    CHECK_EQ(r->held, REPLICA_HOLD_NONE);
+    CHECK_EQ(r->held, REPLICA_PIN_NONE);
     world_destroy(&w);
 }
 

@@ -37,7 +37,7 @@ struct peers {
 struct rounds_world {
     struct fake_env env;
     struct peers peers;
-    struct rounds *rounds;
+    struct read_rounds *rounds;
     struct replica replicas[GROUPS]; /* group 5 + i */
 };
 
@@ -74,7 +74,7 @@ void replica_config(const struct replica *r, struct engine_config *out_config)
     *out_config = r->config;
 }
 
-void replica_rounds_advanced(struct replica *r)
+void replica_read_rounds_advanced(struct replica *r)
 {
     r->advanced++;
 }
@@ -114,7 +114,7 @@ static void world_start(struct rounds_world *w)
 {
     *w = (struct rounds_world){0};
     fake_env_init(&w->env);
-    w->rounds = rounds_create(&w->env.base, &w->peers);
+    w->rounds = read_rounds_create(&w->env.base, &w->peers);
     for (unsigned i = 0; i < GROUPS; i++) {
         struct replica *r = &w->replicas[i];
         r->group = (uint16_t)(5 + i);
@@ -122,7 +122,7 @@ static void world_start(struct rounds_world *w)
         r->term = 7;
         r->durable_term = 7;
         r->config = voters(3);
-        rounds_add(w->rounds, &r->round, r);
+        read_rounds_add(w->rounds, &r->round, r);
     }
 }
 
@@ -136,13 +136,13 @@ static void forget_sent(struct rounds_world *w)
 static void world_stop(struct rounds_world *w)
 {
     forget_sent(w);
-    rounds_destroy(w->rounds);
+    read_rounds_destroy(w->rounds);
     fake_env_deinit(&w->env);
 }
 
 static uint64_t ask(struct rounds_world *w, unsigned i)
 {
-    return rounds_ask(w->rounds, &w->replicas[i].round);
+    return read_rounds_ask(w->rounds, &w->replicas[i].round);
 }
 
 static uint64_t confirmed(const struct rounds_world *w, unsigned i)
@@ -170,12 +170,12 @@ static void check_probe(const struct rounds_world *w, uint32_t node, uint64_t ro
 {
     uint64_t got_round = 0;
     uint32_t got_count = 0;
-    struct bytes bytes = sent_to(w, node, MESSAGE_PROBE);
-    CHECK_EQ(message_probe_decode(bytes, &got_round, &got_count), STATUS_OK);
+    struct bytes bytes = sent_to(w, node, MESSAGE_READ_ROUND);
+    CHECK_EQ(message_read_round_decode(bytes, &got_round, &got_count), STATUS_OK);
     CHECK_EQ(got_round, round);
     CHECK_EQ(got_count, items);
     for (uint32_t i = 0; i < items; i++) {
-        struct message_probe_item item = message_probe_item(bytes, i);
+        struct message_read_round_item item = message_read_round_item(bytes, i);
         CHECK_EQ(item.sender, SELF);
         CHECK_EQ(item.receiver, node);
         CHECK_EQ(item.term, w->replicas[item.group - 5].term);
@@ -186,26 +186,26 @@ static void receive(struct rounds_world *w,
                     uint32_t node,
                     enum message_kind kind,
                     uint64_t round,
-                    const struct message_probe_item *items,
+                    const struct message_read_round_item *items,
                     uint32_t count)
 {
     struct buf bytes;
     buf_init(&bytes, MIB);
-    message_probe_encode(kind, round, items, count, &bytes);
-    CHECK_EQ(rounds_received(w->rounds, node, buf_bytes(&bytes)), STATUS_OK);
+    message_read_round_encode(kind, round, items, count, &bytes);
+    CHECK_EQ(read_rounds_received(w->rounds, node, buf_bytes(&bytes)), STATUS_OK);
     buf_deinit(&bytes);
 }
 
 /* That node answers for group 5 + i as it should. */
 static void answer(struct rounds_world *w, uint32_t node, unsigned i, uint64_t round)
 {
-    struct message_probe_item item = {
+    struct message_read_round_item item = {
         .group = (uint16_t)(5 + i),
         .sender = SELF,
         .receiver = node,
         .term = 7,
     };
-    receive(w, node, MESSAGE_PROBE_RESULT, round, &item, 1);
+    receive(w, node, MESSAGE_READ_ROUND_RESULT, round, &item, 1);
 }
 
 /* ---- asking ---------------------------------------------------------------------------------- */
@@ -214,10 +214,10 @@ TEST(nobody_is_asked_without_a_read)
 {
     struct rounds_world w;
     world_start(&w);
-    rounds_flush(w.rounds);
-    fake_env_advance(&w.env, 10 * ROUNDS_AGAIN_MS);
-    rounds_connected(w.rounds, 2);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
+    fake_env_advance(&w.env, 10 * READ_ROUNDS_AGAIN_MS);
+    read_rounds_connected(w.rounds, 2);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
     world_stop(&w);
 }
@@ -231,18 +231,18 @@ TEST(other_voters_are_asked_once_per_turn)
     uint64_t round = ask(&w, 0);
     CHECK_EQ(ask(&w, 0), round); /* the same turn, the same round */
     CHECK_EQ(w.peers.count, 0u);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 2u);
     check_probe(&w, 2, round, 1);
     check_probe(&w, 4, round, 1);
     forget_sent(&w);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
     CHECK(ask(&w, 0) > round); /* behind the flush: not what was sent before it */
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u); /* one round at a time: what comes meanwhile gathers */
     answer(&w, 2, 0, round);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     check_probe(&w, 2, round + 1, 1);
     world_stop(&w);
 }
@@ -254,22 +254,22 @@ TEST(no_more_are_asked_than_needed)
     world_start(&w);
     w.replicas[0].config = voters(5);
     uint64_t round = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 4u); /* who is the fastest is not known yet */
     answer(&w, 5, 0, round);
     answer(&w, 3, 0, round);
     forget_sent(&w);
     (void)ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 2u);
     check_probe(&w, 3, round + 1, 1);
     check_probe(&w, 5, round + 1, 1);
     forget_sent(&w);
-    fake_env_advance(&w.env, ROUNDS_AGAIN_MS); /* since the first round */
-    rounds_flush(w.rounds);
+    fake_env_advance(&w.env, READ_ROUNDS_AGAIN_MS); /* since the first round */
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
-    fake_env_advance(&w.env, ROUNDS_AGAIN_MS);
-    rounds_flush(w.rounds);
+    fake_env_advance(&w.env, READ_ROUNDS_AGAIN_MS);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 4u); /* one of the two is late */
     world_stop(&w);
 }
@@ -280,18 +280,18 @@ TEST(groups_wait_for_their_own_rounds_only)
     struct rounds_world w;
     world_start(&w);
     uint64_t first = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     forget_sent(&w);
     uint64_t second = ask(&w, 0);
     CHECK_EQ(ask(&w, 1), second);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     check_probe(&w, 2, second, 1); /* without group 0 */
     forget_sent(&w);
     answer(&w, 2, 0, first);
     answer(&w, 2, 1, second);
     CHECK_EQ(confirmed(&w, 0), first);
     CHECK_EQ(confirmed(&w, 1), second);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     check_probe(&w, 2, second + 1, 1);
     answer(&w, 2, 0, second + 1);
     CHECK_EQ(confirmed(&w, 0), second + 1); /* also for the read of the second round */
@@ -310,7 +310,7 @@ TEST(groups_share_a_message)
     for (unsigned i = 0; i < 3; i++) {
         CHECK_EQ(ask(&w, i), round);
     }
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 5u);
     check_probe(&w, 2, round, 3);
     check_probe(&w, 3, round, 3);
@@ -319,7 +319,7 @@ TEST(groups_share_a_message)
     check_probe(&w, 9, round, 2);
     unsigned seen = 0;
     for (uint32_t i = 0; i < 3; i++) {
-        seen |= 1u << (message_probe_item(sent_to(&w, 2, MESSAGE_PROBE), i).group - 5);
+        seen |= 1u << (message_read_round_item(sent_to(&w, 2, MESSAGE_READ_ROUND), i).group - 5);
     }
     CHECK_EQ(seen, 1u << 0 | 1u << 1 | 1u << 3);
     world_stop(&w);
@@ -340,7 +340,7 @@ TEST(majority_confirms)
         w.replicas[0].config = voters(cases[c].voters + 1);
         w.replicas[0].config.members[cases[c].voters].is_voter = false;
         uint64_t round = ask(&w, 0);
-        rounds_flush(w.rounds);
+        read_rounds_flush(w.rounds);
         answer(&w, cases[c].voters + 1, 0, round); /* the learner */
         for (uint32_t i = 0; i < cases[c].answers; i++) {
             CHECK_EQ(confirmed(&w, 0), 0u);
@@ -362,10 +362,11 @@ TEST(answer_counts_backwards_only)
     world_start(&w);
     w.replicas[0].config = voters(5);
     uint64_t first = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     uint64_t second = ask(&w, 0);
-    fake_env_advance(&w.env, ROUNDS_AGAIN_MS); /* the first takes too long: the next one leaves */
-    rounds_flush(w.rounds);
+    fake_env_advance(&w.env,
+                     READ_ROUNDS_AGAIN_MS); /* the first takes too long: the next one leaves */
+    read_rounds_flush(w.rounds);
     answer(&w, 2, 0, first);
     answer(&w, 3, 0, second);
     CHECK_EQ(confirmed(&w, 0), first);
@@ -391,26 +392,27 @@ TEST(replicas_of_later_lives)
     config->members[2].id = replica_id_of(3, 1);
     config->members[3].id = replica_id_of(SELF, 2);
     uint64_t round = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 2u);
-    CHECK_EQ(message_probe_item(sent_to(&w, 3, MESSAGE_PROBE), 0).receiver, replica_id_of(3, 1));
-    struct message_probe_item item = {
+    CHECK_EQ(message_read_round_item(sent_to(&w, 3, MESSAGE_READ_ROUND), 0).receiver,
+             replica_id_of(3, 1));
+    struct message_read_round_item item = {
         .group = 5,
         .sender = SELF,
         .receiver = replica_id_of(3, 1),
         .term = 7,
     };
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &item, 1); /* not its to say */
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &item, 1); /* not its to say */
     answer(&w, 2, 0, round);
     CHECK_EQ(confirmed(&w, 0), 0u);
-    receive(&w, 3, MESSAGE_PROBE_RESULT, round, &item, 1);
+    receive(&w, 3, MESSAGE_READ_ROUND_RESULT, round, &item, 1);
     CHECK_EQ(confirmed(&w, 0), round);
     forget_sent(&w);
     item.sender = replica_id_of(2, 4); /* it asks, in its fifth life */
     item.receiver = SELF;
-    receive(&w, 3, MESSAGE_PROBE, round, &item, 1);
+    receive(&w, 3, MESSAGE_READ_ROUND, round, &item, 1);
     CHECK_EQ(w.peers.count, 0u);
-    receive(&w, 2, MESSAGE_PROBE, round, &item, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND, round, &item, 1);
     CHECK_EQ(w.peers.count, 1u);
     world_stop(&w);
 }
@@ -421,35 +423,38 @@ TEST(answers_that_do_not_count)
     struct rounds_world w;
     world_start(&w);
     uint64_t round = ask(&w, 0);
-    rounds_flush(w.rounds);
-    const struct message_probe_item good = {.group = 5, .sender = SELF, .receiver = 2, .term = 7};
-    struct message_probe_item bent = good;
+    read_rounds_flush(w.rounds);
+    const struct message_read_round_item good = {.group = 5,
+                                                 .sender = SELF,
+                                                 .receiver = 2,
+                                                 .term = 7};
+    struct message_read_round_item bent = good;
     bent.term = 6;
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &bent, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &bent, 1);
     bent.term = 8;
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &bent, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &bent, 1);
     bent.term = 0;
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &bent, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &bent, 1);
     bent = good;
     bent.sender = 3; /* the probe of an earlier life of this replica (MOVE-1) */
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &bent, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &bent, 1);
     bent = good;
     bent.group = 99;
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &bent, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &bent, 1);
     bent.group = UINT16_MAX;
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &bent, 1);
-    receive(&w, 3, MESSAGE_PROBE_RESULT, round, &good, 1);     /* node 3 in the name of node 2 */
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round + 1, &good, 1); /* not sent yet */
-    receive(&w, 2, MESSAGE_PROBE_RESULT, UINT64_MAX, &good, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &bent, 1);
+    receive(&w, 3, MESSAGE_READ_ROUND_RESULT, round, &good, 1); /* node 3 in the name of node 2 */
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round + 1, &good, 1); /* not sent yet */
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, UINT64_MAX, &good, 1);
     w.replicas[0].is_leader = false;
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &good, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &good, 1);
     w.replicas[0].is_leader = true;
     w.replicas[0].durable_term = 0; /* its own term may not be spoken of yet */
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &good, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &good, 1);
     w.replicas[0].durable_term = 7;
     CHECK_EQ(confirmed(&w, 0), 0u);
     CHECK_EQ(w.replicas[0].advanced, 0u);
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &good, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &good, 1);
     CHECK_EQ(confirmed(&w, 0), round);
     world_stop(&w);
 }
@@ -461,24 +466,24 @@ TEST(reset_forgets_everything)
     world_start(&w);
     w.replicas[0].config = voters(5);
     uint64_t first = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     answer(&w, 2, 0, first);
     answer(&w, 3, 0, first);
     CHECK_EQ(confirmed(&w, 0), first);
     uint64_t second = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     answer(&w, 2, 0, second);
-    rounds_reset(&w.replicas[0].round);
+    read_rounds_reset(&w.replicas[0].round);
     CHECK_EQ(confirmed(&w, 0), 0u);
     answer(&w, 3, 0, second); /* with the one before it would be a majority */
     CHECK_EQ(confirmed(&w, 0), 0u);
     forget_sent(&w);
-    fake_env_advance(&w.env, 2 * ROUNDS_AGAIN_MS);
-    rounds_flush(w.rounds);
+    fake_env_advance(&w.env, 2 * READ_ROUNDS_AGAIN_MS);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u); /* nobody waits any more */
     uint64_t third = ask(&w, 0);
-    rounds_reset(&w.replicas[0].round);
-    rounds_flush(w.rounds);
+    read_rounds_reset(&w.replicas[0].round);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
     CHECK(ask(&w, 0) >= third);
     world_stop(&w);
@@ -490,7 +495,7 @@ TEST(configuration_in_force_counts)
     struct rounds_world w;
     world_start(&w);
     uint64_t round = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     w.replicas[0].config = voters(5);
     answer(&w, 2, 0, round);
     CHECK_EQ(confirmed(&w, 0), 0u);
@@ -498,8 +503,8 @@ TEST(configuration_in_force_counts)
     answer(&w, 3, 0, round);
     CHECK_EQ(confirmed(&w, 0), 0u);
     forget_sent(&w);
-    fake_env_advance(&w.env, ROUNDS_AGAIN_MS);
-    rounds_flush(w.rounds);
+    fake_env_advance(&w.env, READ_ROUNDS_AGAIN_MS);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 3u); /* the new ones are asked, too */
     answer(&w, 5, 0, round + 1);
     CHECK(confirmed(&w, 0) >= round);
@@ -512,7 +517,7 @@ TEST(sole_voter_confirms_no_round_to_come)
     struct rounds_world w;
     world_start(&w);
     uint64_t round = ask(&w, 1);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     w.replicas[0].config = voters(1);
     answer(&w, 2, 0, round);
     w.replicas[0].config = voters(3);
@@ -528,30 +533,30 @@ TEST(lost_probe_is_sent_again)
     world_start(&w);
     uint64_t round = ask(&w, 0);
     (void)ask(&w, 1);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     answer(&w, 3, 1, round);
     forget_sent(&w);
-    fake_env_advance(&w.env, ROUNDS_AGAIN_MS - 1);
-    rounds_flush(w.rounds);
+    fake_env_advance(&w.env, READ_ROUNDS_AGAIN_MS - 1);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
     for (unsigned i = 1; i <= 3; i++) {
-        fake_env_advance(&w.env, ROUNDS_AGAIN_MS);
-        rounds_flush(w.rounds);
+        fake_env_advance(&w.env, READ_ROUNDS_AGAIN_MS);
+        read_rounds_flush(w.rounds);
         CHECK_EQ(w.peers.count, 2u);
         check_probe(&w, 2, round + i, 1); /* of the group that waits, not of the other */
         forget_sent(&w);
     }
     answer(&w, 2, 0, round + 2);
     CHECK(confirmed(&w, 0) >= round);
-    fake_env_advance(&w.env, 2 * ROUNDS_AGAIN_MS);
-    rounds_flush(w.rounds);
+    fake_env_advance(&w.env, 2 * READ_ROUNDS_AGAIN_MS);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
     /* The last round was never answered, and nobody waited for it: the next read must not, either.
      */
     (void)ask(&w, 0);
-    rounds_flush(w.rounds);
-    fake_env_advance(&w.env, ROUNDS_AGAIN_MS);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
+    fake_env_advance(&w.env, READ_ROUNDS_AGAIN_MS);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 2u);
     forget_sent(&w);
     world_stop(&w);
@@ -563,12 +568,12 @@ TEST(refused_probe_is_sent_again)
     world_start(&w);
     w.peers.is_full = true;
     uint64_t round = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     w.peers.is_full = false;
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
-    fake_env_advance(&w.env, ROUNDS_AGAIN_MS);
-    rounds_flush(w.rounds);
+    fake_env_advance(&w.env, READ_ROUNDS_AGAIN_MS);
+    read_rounds_flush(w.rounds);
     check_probe(&w, 2, round + 1, 1);
     world_stop(&w);
 }
@@ -579,19 +584,19 @@ TEST(lost_probe_beside_busy_groups)
     struct rounds_world w;
     world_start(&w);
     uint64_t round = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     unsigned probes = 0;
     for (unsigned turn = 0; turn < 20; turn++) {
         forget_sent(&w);
-        fake_env_advance(&w.env, ROUNDS_AGAIN_MS / 5);
+        fake_env_advance(&w.env, READ_ROUNDS_AGAIN_MS / 5);
         uint64_t other = ask(&w, 1);
-        rounds_flush(w.rounds);
+        read_rounds_flush(w.rounds);
         uint64_t sent_round = 0;
         uint32_t count = 0;
-        struct bytes bytes = sent_to(&w, 2, MESSAGE_PROBE);
-        CHECK_EQ(message_probe_decode(bytes, &sent_round, &count), STATUS_OK);
+        struct bytes bytes = sent_to(&w, 2, MESSAGE_READ_ROUND);
+        CHECK_EQ(message_read_round_decode(bytes, &sent_round, &count), STATUS_OK);
         for (uint32_t i = 0; i < count; i++) {
-            probes += message_probe_item(bytes, i).group == 5 ? 1 : 0;
+            probes += message_read_round_item(bytes, i).group == 5 ? 1 : 0;
         }
         answer(&w, 2, 1, other);
     }
@@ -606,16 +611,16 @@ TEST(new_connection_asks_again)
     struct rounds_world w;
     world_start(&w);
     uint64_t round = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     forget_sent(&w);
-    rounds_connected(w.rounds, 3);
-    rounds_flush(w.rounds);
+    read_rounds_connected(w.rounds, 3);
+    read_rounds_flush(w.rounds);
     check_probe(&w, 3, round + 1, 1);
     answer(&w, 3, 0, round + 1);
     CHECK(confirmed(&w, 0) >= round);
     forget_sent(&w);
-    rounds_connected(w.rounds, 3);
-    rounds_flush(w.rounds);
+    read_rounds_connected(w.rounds, 3);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
     world_stop(&w);
 }
@@ -626,12 +631,12 @@ TEST(deposed_leader_does_not_ask_again)
     struct rounds_world w;
     world_start(&w);
     (void)ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     forget_sent(&w);
     w.replicas[0].is_leader = false;
-    fake_env_advance(&w.env, ROUNDS_AGAIN_MS);
-    rounds_connected(w.rounds, 2);
-    rounds_flush(w.rounds);
+    fake_env_advance(&w.env, READ_ROUNDS_AGAIN_MS);
+    read_rounds_connected(w.rounds, 2);
+    read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
     world_stop(&w);
 }
@@ -649,7 +654,7 @@ TEST(probe_is_answered)
     w.replicas[1].durable_term = 0; /* not synced yet */
     w.replicas[2].term = 8;
     w.replicas[2].durable_term = 8; /* has voted for somebody else */
-    struct message_probe_item items[] = {
+    struct message_read_round_item items[] = {
         {.group = 5, .sender = 2, .receiver = SELF, .term = 7},
         {.group = 6, .sender = 2, .receiver = SELF, .term = 7},
         {.group = 7, .sender = 2, .receiver = SELF, .term = 7},
@@ -660,16 +665,16 @@ TEST(probe_is_answered)
         {.group = 9, .sender = 2, .receiver = SELF, .term = 7},
         {.group = UINT16_MAX, .sender = 2, .receiver = SELF, .term = 7},
     };
-    receive(&w, 2, MESSAGE_PROBE, 77, items, sizeof items / sizeof items[0]);
+    receive(&w, 2, MESSAGE_READ_ROUND, 77, items, sizeof items / sizeof items[0]);
     CHECK_EQ(w.peers.count, 1u);
-    struct bytes bytes = sent_to(&w, 2, MESSAGE_PROBE_RESULT);
+    struct bytes bytes = sent_to(&w, 2, MESSAGE_READ_ROUND_RESULT);
     uint64_t round = 0;
     uint32_t count = 0;
-    CHECK_EQ(message_probe_decode(bytes, &round, &count), STATUS_OK);
+    CHECK_EQ(message_read_round_decode(bytes, &round, &count), STATUS_OK);
     CHECK_EQ(round, 77u);
     CHECK_EQ(count, 2u);
     for (uint32_t i = 0; i < 2; i++) {
-        struct message_probe_item item = message_probe_item(bytes, i);
+        struct message_read_round_item item = message_read_round_item(bytes, i);
         CHECK_EQ(item.group, i == 0 ? 5u : 8u);
         CHECK_EQ(item.sender, 2u);
         CHECK_EQ(item.receiver, SELF);
@@ -684,14 +689,14 @@ TEST(probe_of_no_term)
     struct rounds_world w;
     world_start(&w);
     w.replicas[0].durable_term = 0;
-    struct message_probe_item item = {.group = 5, .sender = 2, .receiver = SELF, .term = 0};
-    receive(&w, 2, MESSAGE_PROBE, 1, &item, 1);
+    struct message_read_round_item item = {.group = 5, .sender = 2, .receiver = SELF, .term = 0};
+    receive(&w, 2, MESSAGE_READ_ROUND, 1, &item, 1);
     CHECK_EQ(w.peers.count, 0u);
     uint64_t round = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     item.sender = SELF;
     item.receiver = 2;
-    receive(&w, 2, MESSAGE_PROBE_RESULT, round, &item, 1);
+    receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &item, 1);
     CHECK_EQ(confirmed(&w, 0), 0u);
     world_stop(&w);
 }
@@ -700,8 +705,8 @@ TEST(nothing_to_confirm_is_not_answered)
 {
     struct rounds_world w;
     world_start(&w);
-    struct message_probe_item item = {.group = 5, .sender = 2, .receiver = SELF, .term = 6};
-    receive(&w, 2, MESSAGE_PROBE, 1, &item, 1);
+    struct message_read_round_item item = {.group = 5, .sender = 2, .receiver = SELF, .term = 6};
+    receive(&w, 2, MESSAGE_READ_ROUND, 1, &item, 1);
     CHECK_EQ(w.peers.count, 0u);
     world_stop(&w);
 }
@@ -712,11 +717,11 @@ TEST(asking_and_answering_in_one_turn)
     struct rounds_world w;
     world_start(&w);
     uint64_t round = ask(&w, 0);
-    struct message_probe_item item = {.group = 6, .sender = 2, .receiver = SELF, .term = 7};
-    receive(&w, 2, MESSAGE_PROBE, 99, &item, 1);
-    sent_to(&w, 2, MESSAGE_PROBE_RESULT);
+    struct message_read_round_item item = {.group = 6, .sender = 2, .receiver = SELF, .term = 7};
+    receive(&w, 2, MESSAGE_READ_ROUND, 99, &item, 1);
+    sent_to(&w, 2, MESSAGE_READ_ROUND_RESULT);
     forget_sent(&w);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     check_probe(&w, 2, round, 1);
     check_probe(&w, 3, round, 1);
     world_stop(&w);
@@ -727,20 +732,20 @@ TEST(malformed_message)
     struct rounds_world w;
     world_start(&w);
     uint64_t round = ask(&w, 0);
-    rounds_flush(w.rounds);
+    read_rounds_flush(w.rounds);
     forget_sent(&w);
-    struct message_probe_item item = {.group = 5, .sender = SELF, .receiver = 2, .term = 7};
+    struct message_read_round_item item = {.group = 5, .sender = SELF, .receiver = 2, .term = 7};
     struct buf bytes;
     buf_init(&bytes, MIB);
-    message_probe_encode(MESSAGE_PROBE_RESULT, round, &item, 1, &bytes);
+    message_read_round_encode(MESSAGE_READ_ROUND_RESULT, round, &item, 1, &bytes);
     for (size_t size = 0; size < bytes.size; size++) {
         uint8_t *cut = mem_alloc(size + 1);
         memcpy(cut, bytes.data, size);
-        CHECK_EQ(rounds_received(w.rounds, 2, bytes_of(cut, size)), STATUS_MALFORMED);
+        CHECK_EQ(read_rounds_received(w.rounds, 2, bytes_of(cut, size)), STATUS_MALFORMED);
         mem_free(cut);
     }
     buf_append(&bytes, "x", 1);
-    CHECK_EQ(rounds_received(w.rounds, 2, buf_bytes(&bytes)), STATUS_MALFORMED);
+    CHECK_EQ(read_rounds_received(w.rounds, 2, buf_bytes(&bytes)), STATUS_MALFORMED);
     buf_deinit(&bytes);
     CHECK_EQ(confirmed(&w, 0), 0u);
     CHECK_EQ(w.peers.count, 0u);

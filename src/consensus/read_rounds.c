@@ -1,4 +1,4 @@
-#include "consensus/rounds.h"
+#include "consensus/read_rounds.h"
 
 #include "base/assert.h"
 #include "base/limits.h"
@@ -6,7 +6,7 @@
 #include "consensus/message.h"
 #include "consensus/replica.h"
 
-struct rounds {
+struct read_rounds {
     struct env *env;
     struct peers *peers;
     struct list groups; /* struct round_group */
@@ -16,7 +16,7 @@ struct rounds {
     struct env_timer again;
     bool is_again_started; /* not moved by later rounds: they may ask about other groups */
     uint64_t again_round;  /* the newest that it is about */
-    struct message_probe_item *items; /* scratch */
+    struct message_read_round_item *items; /* scratch */
     size_t item_count;
     size_t item_capacity;
     struct buf message; /* scratch */
@@ -29,7 +29,7 @@ static struct round_group *group_of(struct list *link)
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-static void want(struct rounds *r, struct round_group *g)
+static void want(struct read_rounds *r, struct round_group *g)
 {
     if (list_is_empty(&g->wanted)) {
         list_append(&r->wanted, &g->wanted);
@@ -40,7 +40,7 @@ static void want(struct rounds *r, struct round_group *g)
  * What reads still wait for is asked about once more, in the round that this turn sends, if it was
  * sent up to this round. True: some was sent since.
  */
-static bool ask_again(struct rounds *r, uint64_t round)
+static bool ask_again(struct read_rounds *r, uint64_t round)
 {
     bool has_later = false;
     list_each(link, &r->groups) {
@@ -59,27 +59,27 @@ static bool ask_again(struct rounds *r, uint64_t round)
     return has_later;
 }
 
-static void start_again(struct rounds *r)
+static void start_again(struct read_rounds *r)
 {
     if (!r->is_again_started) {
         r->is_again_started = true;
         r->again_round = r->next - 1;
-        env_timer_start(r->env, &r->again, ROUNDS_AGAIN_MS);
+        env_timer_start(r->env, &r->again, READ_ROUNDS_AGAIN_MS);
     }
 }
 
 static void again_due(struct env_timer *timer)
 {
-    struct rounds *r = container_of(timer, struct rounds, again);
+    struct read_rounds *r = container_of(timer, struct read_rounds, again);
     r->is_again_started = false;
     if (ask_again(r, r->again_round)) {
         start_again(r);
     }
 }
 
-struct rounds *rounds_create(struct env *env, struct peers *peers)
+struct read_rounds *read_rounds_create(struct env *env, struct peers *peers)
 {
-    struct rounds *r = mem_alloc_zero(sizeof *r);
+    struct read_rounds *r = mem_alloc_zero(sizeof *r);
     r->env = env;
     r->peers = peers;
     r->next = 1;
@@ -90,7 +90,7 @@ struct rounds *rounds_create(struct env *env, struct peers *peers)
     return r;
 }
 
-void rounds_destroy(struct rounds *r)
+void read_rounds_destroy(struct read_rounds *r)
 {
     if (r != NULL) {
         buf_deinit(&r->message);
@@ -99,7 +99,7 @@ void rounds_destroy(struct rounds *r)
     }
 }
 
-void rounds_add(struct rounds *r, struct round_group *g, struct replica *replica)
+void read_rounds_add(struct read_rounds *r, struct round_group *g, struct replica *replica)
 {
     *g = (struct round_group){.replica = replica};
     list_append(&r->groups, &g->link);
@@ -108,7 +108,7 @@ void rounds_add(struct rounds *r, struct round_group *g, struct replica *replica
     r->by_number[replica_group(replica)] = g;
 }
 
-void rounds_reset(struct round_group *g)
+void read_rounds_reset(struct round_group *g)
 {
     g->asked = 0;
     g->sent = 0;
@@ -117,7 +117,7 @@ void rounds_reset(struct round_group *g)
     list_remove(&g->wanted);
 }
 
-uint64_t rounds_ask(struct rounds *r, struct round_group *g)
+uint64_t read_rounds_ask(struct read_rounds *r, struct round_group *g)
 {
     want(r, g);
     g->asked = r->next;
@@ -126,7 +126,7 @@ uint64_t rounds_ask(struct rounds *r, struct round_group *g)
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-static void add_item(struct rounds *r, const struct message_probe_item *item)
+static void add_item(struct read_rounds *r, const struct message_read_round_item *item)
 {
     if (r->item_count == r->item_capacity) {
         r->item_capacity = r->item_capacity == 0 ? 64 : 2 * r->item_capacity;
@@ -178,7 +178,7 @@ static unsigned count_needed(const struct round_group *g, const struct engine_co
  * Only as many as make a majority, those that answered last: each question costs its node a turn.
  * The first round, and one that comes because answers are missing, asks everybody.
  */
-static void add_voters(struct rounds *r, const struct round_group *g, bool is_everybody)
+static void add_voters(struct read_rounds *r, const struct round_group *g, bool is_everybody)
 {
     struct engine_config config;
     replica_config(g->replica, &config);
@@ -187,7 +187,7 @@ static void add_voters(struct rounds *r, const struct round_group *g, bool is_ev
         uint32_t number = replica_node(config.members[i].id);
         if (config.members[i].is_voter && number != replica_node(replica_id(g->replica)) &&
             count_newer(g, &config, i) < needed) {
-            struct message_probe_item item = {
+            struct message_read_round_item item = {
                 .group = replica_group(g->replica),
                 .sender = replica_id(g->replica),
                 .receiver = config.members[i].id,
@@ -198,15 +198,15 @@ static void add_voters(struct rounds *r, const struct round_group *g, bool is_ev
     }
 }
 
-static void send_items(struct rounds *r,
+static void send_items(struct read_rounds *r,
                        enum message_kind kind,
                        uint64_t round,
                        uint32_t number,
-                       const struct message_probe_item *items,
+                       const struct message_read_round_item *items,
                        uint32_t count)
 {
     buf_clear(&r->message, 4096);
-    message_probe_encode(kind, round, items, count, &r->message);
+    message_read_round_encode(kind, round, items, count, &r->message);
     struct bytes part = buf_bytes(&r->message);
     /* Not sent: asked again in a moment, like an answer that got lost. */
     if (!peers_send(r->peers, number, PEER_URGENT, &part, 1)) {
@@ -215,7 +215,7 @@ static void send_items(struct rounds *r,
 }
 
 /* One message per node: its items are moved to the front of what is left. */
-static void send_by_node(struct rounds *r)
+static void send_by_node(struct read_rounds *r)
 {
     size_t from = 0;
     while (from < r->item_count) {
@@ -223,17 +223,17 @@ static void send_by_node(struct rounds *r)
         size_t to = from + 1;
         for (size_t i = to; i < r->item_count; i++) {
             if (replica_node(r->items[i].receiver) == number) {
-                struct message_probe_item item = r->items[i];
+                struct message_read_round_item item = r->items[i];
                 r->items[i] = r->items[to];
                 r->items[to++] = item;
             }
         }
-        send_items(r, MESSAGE_PROBE, r->next, number, r->items + from, (uint32_t)(to - from));
+        send_items(r, MESSAGE_READ_ROUND, r->next, number, r->items + from, (uint32_t)(to - from));
         from = to;
     }
 }
 
-void rounds_flush(struct rounds *r)
+void read_rounds_flush(struct read_rounds *r)
 {
     if (list_is_empty(&r->wanted)) {
         return;
@@ -263,7 +263,7 @@ void rounds_flush(struct rounds *r)
     start_again(r);
 }
 
-void rounds_connected(struct rounds *r, uint32_t number)
+void read_rounds_connected(struct read_rounds *r, uint32_t number)
 {
     (void)number; /* which groups it belongs to does not matter: a probe too many does no harm */
     (void)ask_again(r, UINT64_MAX);
@@ -271,12 +271,12 @@ void rounds_connected(struct rounds *r, uint32_t number)
 
 /* ---- answering, and being answered ----------------------------------------------------------- */
 
-static struct round_group *find(struct rounds *r, uint16_t group)
+static struct round_group *find(struct read_rounds *r, uint16_t group)
 {
     return group <= LIMIT_GROUPS ? r->by_number[group] : NULL;
 }
 
-static void answer(struct rounds *r,
+static void answer(struct read_rounds *r,
                    uint32_t number,
                    uint64_t round,
                    struct bytes message,
@@ -284,7 +284,7 @@ static void answer(struct rounds *r,
 {
     r->item_count = 0;
     for (uint32_t i = 0; i < n; i++) {
-        struct message_probe_item item = message_probe_item(message, i);
+        struct message_read_round_item item = message_read_round_item(message, i);
         struct round_group *g = find(r, item.group);
         if (g != NULL && item.term > 0 && replica_node(item.sender) == number &&
             item.receiver == replica_id(g->replica) &&
@@ -293,7 +293,7 @@ static void answer(struct rounds *r,
         }
     }
     if (r->item_count > 0) {
-        send_items(r, MESSAGE_PROBE_RESULT, round, number, r->items, (uint32_t)r->item_count);
+        send_items(r, MESSAGE_READ_ROUND_RESULT, round, number, r->items, (uint32_t)r->item_count);
     }
 }
 
@@ -338,14 +338,14 @@ static uint64_t quorum_round(const struct round_group *g)
     return voters > 0 ? rounds[voters / 2] : 0;
 }
 
-static void take_answer(struct rounds *r,
+static void take_answer(struct read_rounds *r,
                         uint32_t number,
                         uint64_t round,
                         struct bytes message,
                         uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
-        struct message_probe_item item = message_probe_item(message, i);
+        struct message_read_round_item item = message_read_round_item(message, i);
         struct round_group *g = find(r, item.group);
         if (g == NULL || item.term == 0 || item.sender != replica_id(g->replica) ||
             replica_node(item.receiver) != number || !replica_is_leader(g->replica) ||
@@ -357,20 +357,20 @@ static void take_answer(struct rounds *r,
         confirmed = confirmed < r->next ? confirmed : r->next - 1; /* no other voters */
         if (confirmed > g->confirmed) {
             g->confirmed = confirmed;
-            replica_rounds_advanced(g->replica);
+            replica_read_rounds_advanced(g->replica);
         }
     }
 }
 
-enum status rounds_received(struct rounds *r, uint32_t number, struct bytes message)
+enum status read_rounds_received(struct read_rounds *r, uint32_t number, struct bytes message)
 {
     uint64_t round = 0;
     uint32_t count = 0;
-    enum status s = message_probe_decode(message, &round, &count);
+    enum status s = message_read_round_decode(message, &round, &count);
     if (s != STATUS_OK) {
         return s;
     }
-    if (message.data[0] == MESSAGE_PROBE) {
+    if (message.data[0] == MESSAGE_READ_ROUND) {
         answer(r, number, round, message, count);
     } else {
         take_answer(r, number, round, message, count);
