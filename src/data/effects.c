@@ -32,7 +32,7 @@ void effect_append(struct buf *out, const struct effect *e)
     if (object_bytes > 0) {
         struct object object = e->object;
         object.version = EFFECT_VERSION;
-        object.incarnation = EFFECT_VERSION;
+        object.created_version = EFFECT_VERSION;
         object_encode(&object, p + EFFECT_BYTES + key_bytes);
     }
     buf_extend(out, EFFECT_BYTES + key_bytes + object_bytes);

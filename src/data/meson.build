@@ -4,7 +4,7 @@ data_lib = static_library(
         'effects.c',
         'row.c',
         'slot.c',
-        'view_overlay.c',
+        'write_set.c',
     ),
     include_directories: root_inc,
     dependencies: [consensus_dep],

@@ -282,18 +282,18 @@ enum object_field {
     OBJECT_ENCODING = 1,
     OBJECT_ZEROS = 2, /* six */
     OBJECT_VERSION = 8,
-    OBJECT_INCARNATION = 16,
+    OBJECT_CREATED_VERSION = 16,
     OBJECT_EXPIRY = 24,
 };
 
 static void encode_header(const struct object *o, uint8_t *out_bytes)
 {
-    ensure(o->version > 0 && o->incarnation > 0 && o->incarnation <= o->version);
+    ensure(o->version > 0 && o->created_version > 0 && o->created_version <= o->version);
     memset(out_bytes, 0, OBJECT_HEADER_BYTES);
     out_bytes[OBJECT_TYPE] = (uint8_t)o->type;
     out_bytes[OBJECT_ENCODING] = OBJECT_ENCODING_RAW;
     put_u64_le(out_bytes + OBJECT_VERSION, o->version);
-    put_u64_le(out_bytes + OBJECT_INCARNATION, o->incarnation);
+    put_u64_le(out_bytes + OBJECT_CREATED_VERSION, o->created_version);
     put_u64_le(out_bytes + OBJECT_EXPIRY, o->expires_ms);
 }
 
@@ -317,7 +317,7 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
     *out_object = (struct object){
         .type = OBJECT_TYPE_STRING,
         .version = get_u64_le(bytes.data + OBJECT_VERSION),
-        .incarnation = get_u64_le(bytes.data + OBJECT_INCARNATION),
+        .created_version = get_u64_le(bytes.data + OBJECT_CREATED_VERSION),
         .expires_ms = get_u64_le(bytes.data + OBJECT_EXPIRY),
         .value = bytes_of(bytes.data + OBJECT_HEADER_BYTES, bytes.size - OBJECT_HEADER_BYTES),
     };

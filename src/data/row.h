@@ -116,10 +116,10 @@ enum object_type {
 
 struct object {
     enum object_type type;
-    uint64_t version;     /* the group's operation counter at the last change (ORD-3) */
-    uint64_t incarnation; /* the same at the creation of the key */
-    uint64_t expires_ms;  /* since 1970, group time; 0: never */
-    struct bytes value;   /* of a string: its bytes */
+    uint64_t version;         /* the group's operation counter at the last change (ORD-3) */
+    uint64_t created_version; /* the same at the creation of the key */
+    uint64_t expires_ms;      /* since 1970, group time; 0: never */
+    struct bytes value;       /* of a string: its bytes */
 };
 
 #define OBJECT_HEADER_BYTES 32u

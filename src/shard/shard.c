@@ -62,7 +62,7 @@ struct shard *shard_create(struct env *env,
     s->apply_view.base.slot_end = s->read_view.base.slot_end = options->slot_end;
     s->apply_view.participant = s->read_view.participant = s->participant;
     s->apply_view.deletions = s->read_view.deletions = s->deletions;
-    view_overlay_init(&s->overlay, &s->apply_view.base);
+    write_set_init(&s->write_set, &s->apply_view.base);
     buf_init(&s->scratch_reply, SIZE_MAX / 2);
     buf_init(&s->answer, SIZE_MAX / 2);
     return s;
@@ -99,7 +99,7 @@ void shard_destroy(struct shard *s)
     participant_destroy(s->participant);
     deletions_destroy(s->deletions);
     omap_deinit(&s->prepared_since);
-    view_overlay_deinit(&s->overlay);
+    write_set_deinit(&s->write_set);
     buf_deinit(&s->row_key);
     buf_deinit(&s->row_keys);
     buf_deinit(&s->walk.from);

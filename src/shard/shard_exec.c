@@ -80,7 +80,7 @@ bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
         }
         ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
         take_reply(e, before, result == COMMAND_ERROR);
-        if (e->overlay != NULL && e->overlay->written_bytes > LIMIT_TRANSACTION_ROWS_BYTES) {
+        if (e->write_set != NULL && e->write_set->written_bytes > LIMIT_TRANSACTION_ROWS_BYTES) {
             reached("shard: a transaction writes too much");
             e->writes_too_much = true;
             break;

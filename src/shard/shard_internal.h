@@ -2,7 +2,7 @@
 #ifndef SHARD_SHARD_INTERNAL_H
 #define SHARD_SHARD_INTERNAL_H
 
-#include "data/view_overlay.h"
+#include "data/write_set.h"
 #include "shard/participant.h"
 #include "shard/shard.h"
 
@@ -195,10 +195,10 @@ struct shard {
 
     /* Transactions. */
     struct hold hold;
-    uint64_t vote_last;          /* number of the last yes that applied here; from 1 on */
-    struct omap prepared_since;  /* id → when its vote applied here, its number; none: restored */
-    uint64_t led_since_us;       /* when leadership was won */
-    struct view_overlay overlay; /* on apply_view */
+    uint64_t vote_last;         /* number of the last yes that applied here; from 1 on */
+    struct omap prepared_since; /* id → when its vote applied here, its number; none: restored */
+    uint64_t led_since_us;      /* when leadership was won */
+    struct write_set write_set; /* on apply_view */
     struct shard_args body_args;
     struct buf answer; /* scratch */
 

@@ -227,19 +227,19 @@ static enum status run_apart(struct shard *s,
 {
     struct buf effects;
     enum status status = STATUS_OK;
-    e->view = &s->overlay.base;
-    e->overlay = &s->overlay;
-    s->overlay.now_ms = e->now_ms;
-    s->overlay.says_due = s->level >= LEVEL_DELETIONS;
+    e->view = &s->write_set.base;
+    e->write_set = &s->write_set;
+    s->write_set.now_ms = e->now_ms;
+    s->write_set.says_due = s->level >= LEVEL_DELETIONS;
     if (!exec_run(s, e, work)) {
         status = damaged(s);
     } else if (!e->writes_too_much && !(is_strict && e->has_failed)) {
         buf_init(&effects, SIZE_MAX / 2);
-        view_overlay_effects(&s->overlay, &effects);
+        write_set_effects(&s->write_set, &effects);
         status = do_effects(s, buf_bytes(&effects));
         buf_deinit(&effects);
     }
-    view_overlay_clear(&s->overlay);
+    write_set_clear(&s->write_set);
     return status;
 }
 
@@ -462,10 +462,10 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
 {
     struct exec e;
     enum status status = STATUS_OK;
-    exec_init(&e, &s->overlay.base, s->time_ms, seed);
-    e.overlay = &s->overlay;
-    s->overlay.now_ms = s->time_ms;
-    s->overlay.says_due = s->level >= LEVEL_DELETIONS;
+    exec_init(&e, &s->write_set.base, s->time_ms, seed);
+    e.write_set = &s->write_set;
+    s->write_set.now_ms = s->time_ms;
+    s->write_set.says_due = s->level >= LEVEL_DELETIONS;
     if (!exec_run(s, &e, v->work)) {
         status = damaged(s);
     } else if (e.writes_too_much) {
@@ -473,10 +473,10 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
     } else if (e.has_failed && (v->work->flags & TXN_STRICT) != 0) {
         give(s, v, TXN_STATE_NO_ERROR, exec_error(&e));
     } else {
-        view_overlay_effects(&s->overlay, &v->effects);
+        write_set_effects(&s->write_set, &v->effects);
         give_yes(s, v, &e);
     }
-    view_overlay_clear(&s->overlay);
+    write_set_clear(&s->write_set);
     exec_deinit(&e);
     return status;
 }

@@ -47,7 +47,7 @@ struct exec {
     struct view *view;
     uint64_t now_ms;
     uint64_t seed;
-    struct view_overlay *overlay; /* the view, if it is one: then what it writes is bounded */
+    struct write_set *write_set; /* the view, if it is one: then what it writes is bounded */
     /* Taken: */
     struct command_walked walked;
     struct buf replies;

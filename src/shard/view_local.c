@@ -242,7 +242,7 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     bool is_there = s == STATUS_OK && !is_expired(&old, v->now_ms);
     struct object row = *object;
     row.version = ++*v->operations;
-    row.incarnation = is_there ? old.incarnation : row.version;
+    row.created_version = is_there ? old.created_version : row.version;
     put_row(v, key, s == STATUS_OK ? &old : NULL, &row);
     return STATUS_OK;
 }

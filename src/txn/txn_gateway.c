@@ -8,7 +8,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "data/slot.h"
-#include "data/view_overlay.h"
+#include "data/write_set.h"
 #include "protocol/resp_writer.h"
 #include "txn/txn_internal.h"
 
@@ -87,7 +87,7 @@ static bool run_one(struct txn *t,
  * Runs them in order. Strict: the first error is all that is left. False: they would write or
  * answer more than one group may, so more than is to be held here.
  */
-static bool run_commands(struct txn *t, struct view_overlay *overlay)
+static bool run_commands(struct txn *t, struct write_set *write_set)
 {
     struct entry_reader reader;
     uint64_t seed = env_random(t->m->env);
@@ -106,9 +106,9 @@ static bool run_commands(struct txn *t, struct view_overlay *overlay)
             ensure(status == STATUS_OK);
         }
         size_t before = t->replies.size;
-        bool has_failed = run_one(t, &overlay->base, &c, args, seed++);
+        bool has_failed = run_one(t, &write_set->base, &c, args, seed++);
         mem_free(args);
-        if (overlay->written_bytes > LIMIT_TRANSACTION_ROWS_BYTES ||
+        if (write_set->written_bytes > LIMIT_TRANSACTION_ROWS_BYTES ||
             t->replies.size > LIMIT_TRANSACTION_REPLIES_BYTES) {
             reached("txn: a run at the gateway becomes too large");
             return false;
@@ -129,12 +129,12 @@ static struct plan_group *group_of_key(struct txn *t, struct bytes key)
     return &t->plan.groups[plan_place(&t->plan, group)];
 }
 
-static void keep_effects(struct txn *t, const struct view_overlay *overlay)
+static void keep_effects(struct txn *t, const struct write_set *write_set)
 {
     struct buf all;
     buf_init(&all, SIZE_MAX / 2);
     if (!t->has_error) {
-        view_overlay_effects(overlay, &all);
+        write_set_effects(write_set, &all);
     }
     t->has_effects = all.size > 0;
     for (struct bytes rest = buf_bytes(&all); rest.size > 0;) {
@@ -210,7 +210,7 @@ static bool is_too_large(const struct txn *t)
 
 void txn_gateway_run(struct txn *t)
 {
-    struct view_overlay overlay;
+    struct write_set write_set;
     struct omap watched;
     if (txn_is_dropped(t)) {
         return; /* so far it has only read */
@@ -223,14 +223,14 @@ void txn_gateway_run(struct txn *t)
         return;
     }
     forget_last_run(t);
-    view_overlay_init(&overlay, &t->recorded.base);
-    overlay.now_ms = t->recorded.now_ms;
-    overlay.says_due = true;
-    bool fits = run_commands(t, &overlay);
+    write_set_init(&write_set, &t->recorded.base);
+    write_set.now_ms = t->recorded.now_ms;
+    write_set.says_due = true;
+    bool fits = run_commands(t, &write_set);
     if (fits) {
-        keep_effects(t, &overlay);
+        keep_effects(t, &write_set);
     }
-    view_overlay_deinit(&overlay);
+    write_set_deinit(&write_set);
     collect_watched(t, &watched);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         add_compares(t, i, &watched);

@@ -1,6 +1,6 @@
 /*
  * A view of rows that were fetched from their groups: what commands see that run at the gateway
- * (docs/decisions/0016, design 5b.2). It is only read; changes go into a view_overlay above it.
+ * (docs/decisions/0016, design 5b.2). It is only read; changes go into a write_set above it.
  */
 #ifndef TXN_VIEW_RECORDED_H
 #define TXN_VIEW_RECORDED_H

@@ -75,7 +75,7 @@ unit_tests = {
         'string_range',
         'string_set',
         'table',
-        'view_overlay',
+        'write_set',
     ],
     'shard': [
         'deletions',

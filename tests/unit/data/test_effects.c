@@ -28,7 +28,7 @@ TEST(golden_and_back)
                       .key = bytes_of_text("kk"),
                       .object = {.type = OBJECT_TYPE_STRING,
                                  .version = 99,
-                                 .incarnation = 98,
+                                 .created_version = 98,
                                  .expires_ms = 0x0102030405060708,
                                  .value = bytes_of_text("vw")},
                   });

@@ -348,7 +348,7 @@ TEST(object_golden_and_back)
     struct object o = {
         .type = OBJECT_TYPE_STRING,
         .version = 0x0a09,
-        .incarnation = 8,
+        .created_version = 8,
         .expires_ms = 0x1122334455667788,
         .value = bytes_of("v\0w", 3),
     };
@@ -363,7 +363,7 @@ TEST(object_golden_and_back)
     CHECK_EQ(object_decode(bytes_of(golden, sizeof golden), &back), STATUS_OK);
     CHECK_EQ(back.type, OBJECT_TYPE_STRING);
     CHECK_EQ(back.version, o.version);
-    CHECK_EQ(back.incarnation, o.incarnation);
+    CHECK_EQ(back.created_version, o.created_version);
     CHECK_EQ(back.expires_ms, o.expires_ms);
     CHECK_BYTES(back.value, o.value);
 }
@@ -379,7 +379,7 @@ static void check_object_row(size_t before, size_t size, bool is_shared)
     struct object o = {
         .type = OBJECT_TYPE_STRING,
         .version = 7,
-        .incarnation = 6,
+        .created_version = 6,
         .expires_ms = 9,
         .value = bytes_of(memory->buf.data + before, size),
     };
@@ -411,7 +411,7 @@ TEST(object_rows_share_large_memory)
     struct object o = {
         .type = OBJECT_TYPE_STRING,
         .version = 1,
-        .incarnation = 1,
+        .created_version = 1,
         .value = bytes_of_text("small"),
     };
     struct blob *row = object_row(&o, NULL);
@@ -423,7 +423,7 @@ TEST(object_rows_share_large_memory)
 
 TEST(object_without_value_and_not_an_object)
 {
-    struct object o = {.type = OBJECT_TYPE_STRING, .version = 1, .incarnation = 1};
+    struct object o = {.type = OBJECT_TYPE_STRING, .version = 1, .created_version = 1};
     uint8_t bytes[OBJECT_HEADER_BYTES];
     object_encode(&o, bytes);
     struct object back = {0};
@@ -437,7 +437,7 @@ TEST(object_without_value_and_not_an_object)
 /* Another type or encoding, or anything where there are zeros: this node is to be upgraded. */
 TEST(object_of_a_newer_build)
 {
-    struct object o = {.type = OBJECT_TYPE_STRING, .version = 1, .incarnation = 1};
+    struct object o = {.type = OBJECT_TYPE_STRING, .version = 1, .created_version = 1};
     for (size_t at = 0; at < 8; at++) {
         uint8_t bytes[OBJECT_HEADER_BYTES];
         struct object back = {0};

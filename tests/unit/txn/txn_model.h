@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "data/slot.h"
-#include "data/view_overlay.h"
+#include "data/write_set.h"
 #include "fake_env.h"
 #include "harness.h"
 #include "protocol/resp_reply.h"
@@ -83,7 +83,7 @@ static enum status model_put(struct view *v, struct bytes key, const struct obje
     row->object = *object;
     row->object.value = bytes_of(row->value, object->value.size);
     row->object.version = ++g->operations;
-    row->object.incarnation = 1;
+    row->object.created_version = 1;
     row->is_there = true;
     return STATUS_OK;
 }
@@ -295,12 +295,12 @@ static void vote(struct group *g, const struct txn_work *work)
     uint32_t lock_count = 0;
     uint32_t reply_count = 0;
     bool is_watched = false;
-    struct view_overlay overlay;
+    struct write_set write_set;
     struct txn_record record = {.content_hash = txn_work_hash(work), .time_ms = work->time_ms};
     write_locks(work, &locks, &lock_count);
     buf_init(&replies, SIZE_MAX / 2);
     buf_init(&effects, SIZE_MAX / 2);
-    view_overlay_init(&overlay, &g->view);
+    write_set_init(&write_set, &g->view);
     if (participant_conflicts(g->participant, buf_bytes(&locks), lock_count)) {
         record.state = TXN_STATE_NO_CONFLICT;
     } else if (compare_differs(g, work, &is_watched)) {
@@ -308,8 +308,8 @@ static void vote(struct group *g, const struct txn_work *work)
         record.reply = bytes_of("w", is_watched ? 1 : 0);
     } else {
         bool is_effects = (work->flags & TXN_IS_EFFECTS) != 0;
-        bool has_failed = !is_effects && run_body(&overlay.base, work, &replies, &reply_count);
-        view_overlay_effects(&overlay, &effects);
+        bool has_failed = !is_effects && run_body(&write_set.base, work, &replies, &reply_count);
+        write_set_effects(&write_set, &effects);
         record.state = has_failed ? TXN_STATE_NO_ERROR : TXN_STATE_YES;
         record.reply = buf_bytes(&replies);
         if (!has_failed) {
@@ -321,7 +321,7 @@ static void vote(struct group *g, const struct txn_work *work)
         }
     }
     participant_vote(g->participant, &work->id, &record);
-    view_overlay_deinit(&overlay);
+    write_set_deinit(&write_set);
     buf_deinit(&locks);
     buf_deinit(&replies);
     buf_deinit(&effects);

@@ -295,7 +295,7 @@ static inline void answer_row_until(struct world *w,
         struct object o = {
             .type = OBJECT_TYPE_STRING,
             .version = version,
-            .incarnation = version,
+            .created_version = version,
             .expires_ms = expires_ms,
             .value = bytes_of_text(value),
         };

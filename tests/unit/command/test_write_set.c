@@ -3,7 +3,7 @@
  * array that tests of commands share.
  */
 #include "base/prng.h"
-#include "data/view_overlay.h"
+#include "data/write_set.h"
 #include "fake_view.h"
 
 static struct object text_object(const char *text, uint64_t expires_ms)
@@ -11,7 +11,7 @@ static struct object text_object(const char *text, uint64_t expires_ms)
     return (struct object){
         .type = OBJECT_TYPE_STRING,
         .version = 1,
-        .incarnation = 1,
+        .created_version = 1,
         .expires_ms = expires_ms,
         .value = bytes_of_text(text),
     };
@@ -41,11 +41,11 @@ static const char *get(struct view *v, const char *key)
 TEST(what_is_due_is_gone_at_once)
 {
     static struct fake_view below;
-    struct view_overlay v;
+    struct write_set v;
     struct buf effects;
     fake_view_init(&below);
     put(&below.base, "a", "old");
-    view_overlay_init(&v, &below.base);
+    write_set_init(&v, &below.base);
     v.now_ms = 100;
     struct object due = text_object("due", 100);
     struct object lasting = text_object("lasting", 101);
@@ -61,23 +61,23 @@ TEST(what_is_due_is_gone_at_once)
     CHECK_EQ(view_count(&v.base).keys, 1u);
     CHECK_EQ(view_delete(&v.base, bytes_of_text("b")), STATUS_NOT_FOUND);
     buf_init(&effects, SIZE_MAX / 2);
-    view_overlay_effects(&v, &effects);
+    write_set_effects(&v, &effects);
     CHECK_EQ(effects_apply(buf_bytes(&effects), &below.base), STATUS_OK);
     buf_deinit(&effects);
     CHECK_TEXT(get(&below.base, "a"), "(none)");
     CHECK_TEXT(get(&below.base, "c"), "lasting");
-    view_overlay_deinit(&v);
+    write_set_deinit(&v);
 }
 
 TEST(changes_stay_above)
 {
     static struct fake_view below;
-    struct view_overlay v;
+    struct write_set v;
     fake_view_init(&below);
     put(&below.base, "a", "old");
     put(&below.base, "b", "kept");
     below.changes = 0;
-    view_overlay_init(&v, &below.base);
+    write_set_init(&v, &below.base);
     CHECK_TEXT(get(&v.base, "a"), "old");
     put(&v.base, "a", "new");
     put(&v.base, "c", "added");
@@ -91,45 +91,45 @@ TEST(changes_stay_above)
     CHECK_EQ(below.changes, 0u);
     CHECK_TEXT(get(&below.base, "a"), "old");
 
-    view_overlay_clear(&v);
+    write_set_clear(&v);
     CHECK_TEXT(get(&v.base, "a"), "old");
     CHECK_TEXT(get(&v.base, "c"), "(none)");
     CHECK_EQ(view_count(&v.base).keys, 2u);
-    view_overlay_deinit(&v);
+    write_set_deinit(&v);
 }
 
 TEST(what_is_missing_below_is_missing)
 {
     static struct fake_view below;
-    struct view_overlay v;
+    struct write_set v;
     struct object object = text_object("v", 0);
     fake_view_init(&below);
     below.missing = "cold";
-    view_overlay_init(&v, &below.base);
+    write_set_init(&v, &below.base);
     CHECK_TEXT(get(&v.base, "cold"), "(need)");
     CHECK_EQ(view_put(&v.base, bytes_of_text("cold"), &object), STATUS_NOT_CACHED);
     CHECK_EQ(view_delete(&v.base, bytes_of_text("cold")), STATUS_NOT_CACHED);
-    CHECK_EQ(view_overlay_bytes(&v), 0u);
+    CHECK_EQ(write_set_bytes(&v), 0u);
     view_flush(&v.base);
     CHECK_TEXT(get(&v.base, "cold"), "(none)"); /* whatever it was */
-    view_overlay_deinit(&v);
+    write_set_deinit(&v);
 }
 
 /* TXN-22: it was there, if only here, so a flush of nothing below does not hide it. */
 TEST(a_flush_tells_what_was_put_before_it)
 {
     static struct fake_view below;
-    struct view_overlay v;
+    struct write_set v;
     struct buf effects;
     struct effect e;
     fake_view_init(&below);
-    view_overlay_init(&v, &below.base);
+    write_set_init(&v, &below.base);
     put(&v.base, "k", "v");
     view_flush(&v.base);
     CHECK_TEXT(get(&v.base, "k"), "(none)");
     CHECK_EQ(view_count(&v.base).keys, 0u);
     buf_init(&effects, SIZE_MAX / 2);
-    view_overlay_effects(&v, &effects);
+    write_set_effects(&v, &effects);
     struct bytes rest = buf_bytes(&effects);
     CHECK_EQ(effect_take(&rest, &e), STATUS_OK);
     CHECK_EQ(e.kind, EFFECT_FLUSH);
@@ -138,23 +138,23 @@ TEST(a_flush_tells_what_was_put_before_it)
     CHECK_BYTES(e.key, bytes_of_text("k"));
     CHECK_EQ(rest.size, 0u);
     buf_deinit(&effects);
-    view_overlay_deinit(&v);
+    write_set_deinit(&v);
 }
 
 /* A handler puts what it has just read from here. */
 TEST(a_value_may_borrow_from_the_one_it_replaces)
 {
     static struct fake_view below;
-    struct view_overlay v;
+    struct write_set v;
     struct object object;
     fake_view_init(&below);
-    view_overlay_init(&v, &below.base);
+    write_set_init(&v, &below.base);
     put(&v.base, "k", "some value that is long enough to be somewhere else when it is freed");
     CHECK_EQ(view_get(&v.base, bytes_of_text("k"), &object), STATUS_OK);
     object.value.size = 10;
     CHECK_EQ(view_put(&v.base, bytes_of_text("k"), &object), STATUS_OK);
     CHECK_TEXT(get(&v.base, "k"), "some value");
-    view_overlay_deinit(&v);
+    write_set_deinit(&v);
 }
 
 /* ---- at random ------------------------------------------------------------------------------- */
@@ -234,7 +234,7 @@ TEST(effects_make_below_what_was_seen_above)
     static struct fake_view reference;
     for (uint64_t seed = 1; seed <= RUNS; seed++) {
         struct prng r;
-        struct view_overlay v;
+        struct write_set v;
         struct buf effects;
         prng_init(&r, seed);
         buf_init(&effects, 1024 * 1024);
@@ -243,16 +243,16 @@ TEST(effects_make_below_what_was_seen_above)
         for (unsigned i = 0; i < STEPS / 4; i++) {
             random_change(&r, &below.base, &reference.base);
         }
-        view_overlay_init(&v, &below.base);
+        write_set_init(&v, &below.base);
         for (uint64_t i = prng_below(&r, STEPS); i > 0; i--) {
             random_change(&r, &v.base, &reference.base);
             check_same(&v.base, &reference.base);
         }
-        view_overlay_effects(&v, &effects);
+        write_set_effects(&v, &effects);
         CHECK_EQ(effects_check(buf_bytes(&effects)), STATUS_OK);
         CHECK_EQ(effects_apply(buf_bytes(&effects), &below.base), STATUS_OK);
         check_same(&below.base, &reference.base);
         buf_deinit(&effects);
-        view_overlay_deinit(&v);
+        write_set_deinit(&v);
     }
 }

@@ -1,15 +1,15 @@
-#include "data/view_overlay.h"
+#include "data/write_set.h"
 
 #include "base/assert.h"
 #include "base/list.h"
 #include "data/slot.h"
 
-static struct view_overlay *overlay_of(struct view *v)
+static struct write_set *write_set_of(struct view *v)
 {
-    return container_of(v, struct view_overlay, base);
+    return container_of(v, struct write_set, base);
 }
 
-static struct bytes row_key(struct view_overlay *v, struct bytes key)
+static struct bytes row_key(struct write_set *v, struct bytes key)
 {
     buf_clear(&v->row_key, SIZE_MAX);
     buf_append(&v->row_key, &v->database, 1);
@@ -17,7 +17,7 @@ static struct bytes row_key(struct view_overlay *v, struct bytes key)
     return buf_bytes(&v->row_key);
 }
 
-static bool is_flushed(const struct view_overlay *v)
+static bool is_flushed(const struct write_set *v)
 {
     return (v->flushed & 1u << v->database) != 0;
 }
@@ -30,9 +30,9 @@ static struct object decode(const struct blob *blob)
     return object;
 }
 
-static enum status overlay_get(struct view *view, struct bytes key, struct object *out_object)
+static enum status write_set_get(struct view *view, struct bytes key, struct object *out_object)
 {
-    struct view_overlay *v = overlay_of(view);
+    struct write_set *v = write_set_of(view);
     struct omap_item item;
     if (omap_get(&v->rows, row_key(v, key), &item)) {
         if (item.value == NULL) {
@@ -45,7 +45,7 @@ static enum status overlay_get(struct view *view, struct bytes key, struct objec
 }
 
 /* Counts what takes the place of the key's object, either of them NULL if there is none. */
-static void count_change(struct view_overlay *v,
+static void count_change(struct write_set *v,
                          const struct object *before,
                          const struct object *after)
 {
@@ -55,28 +55,28 @@ static void count_change(struct view_overlay *v,
     v->added[v->database].expiring += expiring_after - expiring_before;
 }
 
-static enum status overlay_delete(struct view *view, struct bytes key);
+static enum status write_set_delete(struct view *view, struct bytes key);
 
-static enum status overlay_put(struct view *view, struct bytes key, const struct object *object)
+static enum status write_set_put(struct view *view, struct bytes key, const struct object *object)
 {
-    struct view_overlay *v = overlay_of(view);
+    struct write_set *v = write_set_of(view);
     struct object before;
     if (object->expires_ms != 0 && object->expires_ms <= v->now_ms) {
         reached("data: a transaction puts what is due");
-        enum status deleted = overlay_delete(view, key);
+        enum status deleted = write_set_delete(view, key);
         if (deleted == STATUS_NOT_FOUND && v->says_due) {
             omap_put(&v->rows, row_key(v, key), NULL);
         }
         return deleted == STATUS_NOT_FOUND ? STATUS_OK : deleted;
     }
-    enum status status = overlay_get(view, key, &before);
+    enum status status = write_set_get(view, key, &before);
     if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
         return status;
     }
     count_change(v, status == STATUS_OK ? &before : NULL, object);
     struct object row = *object;
     row.version = EFFECT_VERSION;
-    row.incarnation = EFFECT_VERSION;
+    row.created_version = EFFECT_VERSION;
     struct blob *blob = blob_create(object_size(&row));
     v->written_bytes += object_size(&row);
     object_encode(&row, blob->data); /* before the old one goes: it may borrow from that */
@@ -84,11 +84,11 @@ static enum status overlay_put(struct view *view, struct bytes key, const struct
     return STATUS_OK;
 }
 
-static enum status overlay_delete(struct view *view, struct bytes key)
+static enum status write_set_delete(struct view *view, struct bytes key)
 {
-    struct view_overlay *v = overlay_of(view);
+    struct write_set *v = write_set_of(view);
     struct object before;
-    enum status status = overlay_get(view, key, &before);
+    enum status status = write_set_get(view, key, &before);
     if (status == STATUS_OK) {
         count_change(v, &before, NULL);
         omap_put(&v->rows, row_key(v, key), NULL);
@@ -96,17 +96,17 @@ static enum status overlay_delete(struct view *view, struct bytes key)
     return status;
 }
 
-static void overlay_select(struct view *view, uint8_t database)
+static void write_set_select(struct view *view, uint8_t database)
 {
-    struct view_overlay *v = overlay_of(view);
+    struct write_set *v = write_set_of(view);
     ensure(database < LIMIT_DATABASES);
     v->database = database;
     view_select(v->below, database);
 }
 
-static void overlay_count(struct view *view, struct view_counts *out_counts)
+static void write_set_count(struct view *view, struct view_counts *out_counts)
 {
-    struct view_overlay *v = overlay_of(view);
+    struct write_set *v = write_set_of(view);
     struct view_counts counts = {0};
     if (!is_flushed(v)) {
         counts = view_count(v->below);
@@ -115,9 +115,9 @@ static void overlay_count(struct view *view, struct view_counts *out_counts)
     out_counts->expiring = (uint64_t)((int64_t)counts.expiring + v->added[v->database].expiring);
 }
 
-static void overlay_flush(struct view *view)
+static void write_set_flush(struct view *view)
 {
-    struct view_overlay *v = overlay_of(view);
+    struct write_set *v = write_set_of(view);
     const struct omap_node *at = NULL;
     struct omap_item item;
     bool is_there = omap_seek_at(&v->rows, bytes_of(&v->database, 1), &at, &item);
@@ -133,7 +133,7 @@ static void overlay_flush(struct view *view)
 /* ---- ranges ---------------------------------------------------------------------------------- */
 
 struct walk {
-    struct view_overlay *v;
+    struct write_set *v;
     view_range_fn fn;
     void *ctx;
     bool is_stopped;
@@ -157,13 +157,13 @@ static bool is_from(struct bytes key, uint16_t slot, uint32_t hash)
 }
 
 /* Keys that were put here come last, in another order: nobody goes on from one of them. */
-static enum status overlay_range(struct view *view,
-                                 uint16_t slot,
-                                 uint32_t hash,
-                                 view_range_fn fn,
-                                 void *ctx)
+static enum status write_set_range(struct view *view,
+                                   uint16_t slot,
+                                   uint32_t hash,
+                                   view_range_fn fn,
+                                   void *ctx)
 {
-    struct view_overlay *v = overlay_of(view);
+    struct write_set *v = write_set_of(view);
     struct walk w = {.v = v, .fn = fn, .ctx = ctx};
     const struct omap_node *at = NULL;
     struct omap_item item;
@@ -183,27 +183,29 @@ static enum status overlay_range(struct view *view,
     return status;
 }
 
-static const struct view_ops overlay_ops = {
-    .get = overlay_get,
-    .range = overlay_range,
-    .put = overlay_put,
-    .delete = overlay_delete,
-    .select = overlay_select,
-    .count = overlay_count,
-    .flush = overlay_flush,
+static const struct view_ops write_set_ops = {
+    .get = write_set_get,
+    .range = write_set_range,
+    .put = write_set_put,
+    .delete = write_set_delete,
+    .select = write_set_select,
+    .count = write_set_count,
+    .flush = write_set_flush,
 };
 
-void view_overlay_init(struct view_overlay *v, struct view *below)
+void write_set_init(struct write_set *v, struct view *below)
 {
-    *v = (struct view_overlay){
-        .base = {.ops = &overlay_ops, .slot_first = below->slot_first, .slot_end = below->slot_end},
+    *v = (struct write_set){
+        .base = {.ops = &write_set_ops,
+                 .slot_first = below->slot_first,
+                 .slot_end = below->slot_end},
         .below = below,
     };
     omap_init(&v->rows);
     buf_init(&v->row_key, 1 + LIMIT_KEY_BYTES);
 }
 
-void view_overlay_clear(struct view_overlay *v)
+void write_set_clear(struct write_set *v)
 {
     omap_deinit(&v->rows);
     omap_init(&v->rows);
@@ -212,13 +214,13 @@ void view_overlay_clear(struct view_overlay *v)
     memset(v->added, 0, sizeof v->added);
 }
 
-void view_overlay_deinit(struct view_overlay *v)
+void write_set_deinit(struct write_set *v)
 {
     omap_deinit(&v->rows);
     buf_deinit(&v->row_key);
 }
 
-void view_overlay_effects(const struct view_overlay *v, struct buf *out_effects)
+void write_set_effects(const struct write_set *v, struct buf *out_effects)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
@@ -241,7 +243,7 @@ void view_overlay_effects(const struct view_overlay *v, struct buf *out_effects)
     }
 }
 
-uint64_t view_overlay_bytes(const struct view_overlay *v)
+uint64_t write_set_bytes(const struct write_set *v)
 {
     return omap_memory(&v->rows);
 }

@@ -2,14 +2,14 @@
  * A view whose changes stay apart from the one below it: what a transaction would do, seen by its
  * own later commands, and by nobody else until it is decided (design 5b.2).
  */
-#ifndef DATA_VIEW_OVERLAY_H
-#define DATA_VIEW_OVERLAY_H
+#ifndef DATA_WRITE_SET_H
+#define DATA_WRITE_SET_H
 
 #include "base/limits.h"
 #include "data/effects.h"
 #include "store/omap.h"
 
-struct view_overlay {
+struct write_set {
     struct view base;
     /* Given before commands run; 0: never. What is put and is due by it was deleted. */
     uint64_t now_ms;
@@ -29,13 +29,13 @@ struct view_overlay {
 };
 
 /* below: borrowed, and never changed through this view, though it may delete what has expired. */
-void view_overlay_init(struct view_overlay *v, struct view *below);
-void view_overlay_deinit(struct view_overlay *v);
+void write_set_init(struct write_set *v, struct view *below);
+void write_set_deinit(struct write_set *v);
 /* Forgets all changes. */
-void view_overlay_clear(struct view_overlay *v);
+void write_set_clear(struct write_set *v);
 /* Appends what has been changed, each key once. */
-void view_overlay_effects(const struct view_overlay *v, struct buf *out_effects);
+void write_set_effects(const struct write_set *v, struct buf *out_effects);
 /* Memory that the changes take, in bytes: more than their effects would. */
-uint64_t view_overlay_bytes(const struct view_overlay *v);
+uint64_t write_set_bytes(const struct write_set *v);
 
 #endif
