@@ -15,7 +15,7 @@
 #define ESCAPE 0x00u
 #define ESCAPED_ZERO 0xffu
 
-#define DUP_KEY_BYTES 19u
+#define CLIENT_SESSION_KEY_BYTES 19u
 #define TXN_KEY_BYTES (ROW_GENERATION_BYTES + 1u + 16u)
 #define DELETIONS_KEY_BYTES (ROW_GENERATION_BYTES + 1u + 4u)
 #define PLACE_BYTES 6u /* slot, hash */
@@ -194,27 +194,31 @@ void row_key_append_group(struct buf *out, uint16_t group, uint32_t generation)
 
 void row_key_append_head_end(struct buf *out, uint16_t group, uint32_t generation)
 {
-    static_assert(ROW_KIND_DUP < ROW_KIND_GROUP, "the row of the group is the last head row");
+    static_assert(ROW_KIND_CLIENT_SESSION < ROW_KIND_GROUP,
+                  "the row of the group is the last head row");
     append_kind(out, group, generation, ROW_KIND_GROUP + 1);
 }
 
-void row_key_append_dup(struct buf *out,
-                        uint16_t group,
-                        uint32_t generation,
-                        uint32_t node,
-                        uint64_t sequence)
+void row_key_append_client_sessions(struct buf *out,
+                                    uint16_t group,
+                                    uint32_t generation,
+                                    uint32_t node,
+                                    uint64_t sequence)
 {
-    append_kind(out, group, generation, ROW_KIND_DUP);
+    append_kind(out, group, generation, ROW_KIND_CLIENT_SESSION);
     uint8_t *p = buf_reserve(out, 12);
     put_u32_be(p, node);
     put_u64_be(p + 4, sequence);
     buf_extend(out, 12);
 }
 
-enum status row_key_decode_dup(struct bytes row_key, uint32_t *out_node, uint64_t *out_sequence)
+enum status row_key_decode_client_sessions(struct bytes row_key,
+                                           uint32_t *out_node,
+                                           uint64_t *out_sequence)
 {
     const uint8_t *p = row_key.data;
-    if (row_key.size != DUP_KEY_BYTES || p[ROW_GENERATION_BYTES] != ROW_KIND_DUP) {
+    if (row_key.size != CLIENT_SESSION_KEY_BYTES ||
+        p[ROW_GENERATION_BYTES] != ROW_KIND_CLIENT_SESSION) {
         return STATUS_MALFORMED;
     }
     *out_node = get_u32_be(p + 7);
@@ -229,7 +233,8 @@ void row_key_append_txn(struct buf *out,
                         uint32_t incarnation,
                         uint64_t sequence)
 {
-    static_assert(ROW_KIND_DUP < ROW_KIND_TXN && ROW_KIND_TXN < ROW_KIND_GROUP, "a head row");
+    static_assert(ROW_KIND_CLIENT_SESSION < ROW_KIND_TXN && ROW_KIND_TXN < ROW_KIND_GROUP,
+                  "a head row");
     append_kind(out, group, generation, ROW_KIND_TXN);
     uint8_t *p = buf_reserve(out, 16);
     put_u32_be(p, node);

@@ -15,7 +15,7 @@
 
 enum row_kind {
     /* Head rows: what a replica keeps of its group in memory, as of the last fold. */
-    ROW_KIND_DUP = 'd', /* per gateway, and per request that has been executed */
+    ROW_KIND_CLIENT_SESSION = 'd', /* per gateway, and per request that has been executed */
     ROW_KIND_TXN = 'e', /* per transaction that is not over everywhere; marks of coordinators */
     ROW_KIND_DELETIONS = 'f', /* when keys were deleted, many to a row */
     ROW_KIND_GROUP = 'g',     /* one: how far the state goes, clocks, counters */
@@ -85,14 +85,14 @@ void row_key_append_generation(struct buf *out, uint16_t group, uint32_t generat
 void row_key_append_group(struct buf *out, uint16_t group, uint32_t generation);
 void row_key_append_head_end(struct buf *out, uint16_t group, uint32_t generation);
 /* Rows of kind DUP: sequence 0 is the gateway's own row. */
-void row_key_append_dup(struct buf *out,
-                        uint16_t group,
-                        uint32_t generation,
-                        uint32_t node,
-                        uint64_t sequence);
-MUST_CHECK enum status row_key_decode_dup(struct bytes row_key,
-                                          uint32_t *out_node,
-                                          uint64_t *out_sequence);
+void row_key_append_client_sessions(struct buf *out,
+                                    uint16_t group,
+                                    uint32_t generation,
+                                    uint32_t node,
+                                    uint64_t sequence);
+MUST_CHECK enum status row_key_decode_client_sessions(struct bytes row_key,
+                                                      uint32_t *out_node,
+                                                      uint64_t *out_sequence);
 /* Rows of kind TXN: sequence 0 is the incarnation's mark, incarnation 0 the node's own row. */
 void row_key_append_txn(struct buf *out,
                         uint16_t group,

@@ -526,7 +526,7 @@ static void stamp(struct router_batch *b)
     list_each(link, &b->tasks) {
         struct router_task *t = task_of(link);
         if (t->is_write && t->memory == NULL) {
-            ensure(mark < t->sequence && t->sequence - mark < DUP_WINDOW);
+            ensure(mark < t->sequence && t->sequence - mark < CLIENT_SESSION_WINDOW);
             entry_stamp(t->bytes.data, t->sequence, mark);
         } else if (t->is_write && !t->is_stamped) {
             /* Others may hold it from now on; an older mark is as true. */

@@ -20,7 +20,7 @@ static bool is_request_good(const struct router_peer *peer,
     }
     bool may_be_logged = (row->flags & COMMAND_WRITE) != 0 || shard_can_have_place(row);
     return may_be_logged && c->request.sequence > c->mark &&
-           c->request.sequence - c->mark < DUP_WINDOW;
+           c->request.sequence - c->mark < CLIENT_SESSION_WINDOW;
 }
 
 /* True if a gateway would have sent such a command to this group. */

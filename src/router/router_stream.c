@@ -58,10 +58,11 @@ uint64_t router_mark(const struct route *route)
     return container_of(route->open.next, struct router_task, open_link)->sequence - 1;
 }
 
-/* Writes that may start: no sequence reaches mark + DUP_WINDOW, where it would never execute. */
+/* Writes that may start: no sequence reaches mark + CLIENT_SESSION_WINDOW, where it would never
+ * execute. */
 static uint64_t window_room(const struct route *route)
 {
-    return DUP_WINDOW - 1 - (route->sequence_last - router_mark(route));
+    return CLIENT_SESSION_WINDOW - 1 - (route->sequence_last - router_mark(route));
 }
 
 static void open_write(struct router_task *t)

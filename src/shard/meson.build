@@ -2,7 +2,7 @@ shard_lib = static_library(
     'room_shard',
     files(
         'deletions.c',
-        'dup.c',
+        'client_sessions.c',
         'entry.c',
         'participant.c',
         'shard.c',

@@ -11,7 +11,7 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "data/effects.h"
-#include "shard/dup.h"
+#include "shard/client_sessions.h"
 #include "store/omap.h"
 
 #define ROW_KEY_BYTES 16u
@@ -425,7 +425,7 @@ void participant_drop_reply(struct participant *p, const struct txn_id *id)
  */
 static struct bytes kept_reply(struct bytes reply)
 {
-    bool is_kept = reply.size <= DUP_REPLY_BYTES_MAX;
+    bool is_kept = reply.size <= CLIENT_SESSION_REPLY_BYTES_MAX;
     return is_kept ? reply : (struct bytes){0};
 }
 

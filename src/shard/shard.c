@@ -37,7 +37,7 @@ struct shard *shard_create(struct env *env,
     s->store = store;
     s->stats = stats;
     s->options = *options;
-    s->dup = dup_create();
+    s->client_sessions = client_sessions_create();
     s->participant = participant_create();
     s->participant_empty_bytes = participant_memory(s->participant);
     omap_init(&s->prepared_since);
@@ -95,7 +95,7 @@ void shard_destroy(struct shard *s)
     shard_copy_deinit(s);
     shard_reads_deinit(s);
     shard_hold_deinit(s);
-    dup_destroy(s->dup);
+    client_sessions_destroy(s->client_sessions);
     participant_destroy(s->participant);
     deletions_destroy(s->deletions);
     omap_deinit(&s->prepared_since);

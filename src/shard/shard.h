@@ -14,7 +14,7 @@
 #include "command/command.h"
 #include "consensus/replica.h"
 #include "env/env.h"
-#include "shard/dup.h"
+#include "shard/client_sessions.h"
 #include "shard/entry.h"
 #include "shard/txn_record.h"
 #include "shard/view_local.h"

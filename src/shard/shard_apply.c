@@ -144,18 +144,20 @@ static enum status execute(struct shard *s,
     struct bytes remembered;
     size_t before = reply->size;
     enum status status = STATUS_OK;
-    switch (dup_judge(s->dup, &c->request, c->mark, &remembered)) {
-    case DUP_NEW:
+    switch (client_sessions_judge(s->client_sessions, &c->request, c->mark, &remembered)) {
+    case REQUEST_NEW:
         *out_is_blocked = is_blocked(s, row, c);
         if (*out_is_blocked) {
             break;
         }
         status = run(s, row, c, seed, reply);
         if (status == STATUS_OK) {
-            dup_remember(s->dup, &c->request, bytes_of(reply->data + before, reply->size - before));
+            client_sessions_remember(s->client_sessions,
+                                     &c->request,
+                                     bytes_of(reply->data + before, reply->size - before));
         }
         break;
-    case DUP_DONE:
+    case REQUEST_EXECUTED:
         reached("shard: a retry found its reply");
         if (remembered.size > 0) {
             buf_append_bytes(reply, remembered);
@@ -163,7 +165,7 @@ static enum status execute(struct shard *s,
             shard_write_lost(reply, row, "was executed; its reply was too large to keep");
         }
         break;
-    case DUP_FINISHED:
+    case REQUEST_FINISHED:
         reached("shard: a request below its mark");
         shard_write_lost(reply, row, "came too late to say whether it was executed before");
         break;

@@ -156,7 +156,7 @@ struct shard {
      * readers look again (TXN-14), and votes do not depend on it.
      */
     struct deletions *deletions;
-    struct dup *dup;
+    struct client_sessions *client_sessions;
     struct participant *participant;
     uint64_t participant_empty_bytes; /* that it takes without any transaction */
     struct database databases[LIMIT_DATABASES];

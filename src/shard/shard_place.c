@@ -10,7 +10,7 @@
 #include "shard/shard_txn.h"
 
 /* Of all rows that one reads. Longer replies would not be remembered, and on all replicas made. */
-#define PLACED_ROWS_BYTES_MAX (DUP_REPLY_BYTES_MAX / 4)
+#define PLACED_ROWS_BYTES_MAX (CLIENT_SESSION_REPLY_BYTES_MAX / 4)
 
 bool shard_can_have_place(const struct command *row)
 {
@@ -71,7 +71,7 @@ void shard_write_lost(struct buf *reply, const struct command *row, const char *
 void shard_bound_placed(struct shard *s, struct buf *reply, size_t before)
 {
     size_t size = reply->size - before;
-    if (size > DUP_REPLY_BYTES_MAX && s->reply_bytes > SHARD_TURN_REPLY_BYTES) {
+    if (size > CLIENT_SESSION_REPLY_BYTES_MAX && s->reply_bytes > SHARD_TURN_REPLY_BYTES) {
         reached("shard: values that grew behind reads with a place");
         reply->size = before;
         resp_write_errorf(reply,

@@ -27,11 +27,14 @@ static void put_row(struct shard *s, const struct bytes *value)
     store_put(s->store, buf_bytes(&s->row_key), row);
 }
 
-static void put_dup_row(void *ctx, uint32_t node, uint64_t sequence, const struct bytes *value)
+static void put_client_sessions_row(void *ctx,
+                                    uint32_t node,
+                                    uint64_t sequence,
+                                    const struct bytes *value)
 {
     struct shard *s = ctx;
     buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append_dup(&s->row_key, s->options.group, s->generation, node, sequence);
+    row_key_append_client_sessions(&s->row_key, s->options.group, s->generation, node, sequence);
     put_row(s, value);
 }
 
@@ -75,7 +78,7 @@ static void put_group_row(struct shard *s, const struct replica_base *base)
         .deletions_floor = deletions_floor(s->deletions),
         .heads =
             {
-                .dup = dup_rows(s->dup),
+                .client_sessions = client_sessions_rows(s->client_sessions),
                 .txn = participant_rows(s->participant),
                 .deletions = deletions_rows(s->deletions),
             },
@@ -98,7 +101,7 @@ void shard_write_back_starts(struct shard *s, bool is_sync)
     replica_base(s->replica, &base);
     ensure(base.index >= s->saved_index);
     if (base.index > s->saved_index) {
-        dup_save(s->dup, put_dup_row, s);
+        client_sessions_save(s->client_sessions, put_client_sessions_row, s);
         participant_save(s->participant, put_txn_row, s);
         put_group_row(s, &base);
         s->saved_index = base.index;
@@ -131,7 +134,7 @@ struct restoring {
     bool is_install;        /* from a snapshot, not from the store at start */
     struct head_rows heads; /* that were there */
     struct state_row row;   /* base.index 0: there is none */
-    struct dup *dup;
+    struct client_sessions *client_sessions;
     struct participant *participant;
     struct deletions *deletions;
 };
@@ -158,13 +161,16 @@ static enum status load_group_row(struct restoring *to, struct bytes value)
     return status;
 }
 
-static enum status load_dup_row(struct restoring *to, struct bytes row_key, struct bytes value)
+static enum status load_client_sessions_row(struct restoring *to,
+                                            struct bytes row_key,
+                                            struct bytes value)
 {
     uint32_t node = 0;
     uint64_t sequence = 0;
-    enum status status = row_key_decode_dup(row_key, &node, &sequence);
-    to->heads.dup++;
-    return status == STATUS_OK ? dup_load(to->dup, node, sequence, value) : STATUS_CORRUPT;
+    enum status status = row_key_decode_client_sessions(row_key, &node, &sequence);
+    to->heads.client_sessions++;
+    return status == STATUS_OK ? client_sessions_load(to->client_sessions, node, sequence, value)
+                               : STATUS_CORRUPT;
 }
 
 static enum status load_txn_row(struct restoring *to, struct bytes row_key, struct bytes value)
@@ -193,8 +199,8 @@ static enum status load_row(struct restoring *to, struct omap_item row)
         return STATUS_CORRUPT;
     }
     switch ((int)row.key.data[ROW_GENERATION_BYTES]) {
-    case ROW_KIND_DUP:
-        return load_dup_row(to, row.key, value);
+    case ROW_KIND_CLIENT_SESSION:
+        return load_client_sessions_row(to, row.key, value);
     case ROW_KIND_TXN:
         return load_txn_row(to, row.key, value);
     case ROW_KIND_DELETIONS:
@@ -279,7 +285,7 @@ static bool is_whole(const struct restoring *to)
     if (to->row.level < LEVEL_DELETIONS) {
         return there->deletions == 0;
     }
-    return there->dup == said->dup && there->txn == said->txn &&
+    return there->client_sessions == said->client_sessions && there->txn == said->txn &&
            there->deletions == said->deletions;
 }
 
@@ -305,7 +311,7 @@ static enum status find_rows(struct restoring *to, uint32_t generation)
         return status == STATUS_OK && (is_any || to->is_install) ? STATUS_CORRUPT : status;
     }
     if (status == STATUS_OK) {
-        status = dup_loaded(to->dup);
+        status = client_sessions_loaded(to->client_sessions);
     }
     return status == STATUS_OK && !is_whole(to) ? STATUS_CORRUPT : status;
 }
@@ -360,13 +366,13 @@ enum status shard_restore(void *owner,
     check_idle(s);
     struct restoring to = {
         .shard = s,
-        .dup = dup_create(),
+        .client_sessions = client_sessions_create(),
         .participant = participant_create(),
         .deletions = deletions_create(0),
     };
     enum status status = find_rows(&to, generation);
     if (status != STATUS_OK) {
-        dup_destroy(to.dup);
+        client_sessions_destroy(to.client_sessions);
         participant_destroy(to.participant);
         deletions_destroy(to.deletions);
         return refuse_rows(s, generation, status, error);
@@ -375,8 +381,8 @@ enum status shard_restore(void *owner,
         reached("shard: another generation takes over");
         drop_generations(s, s->generation, s->generation);
     }
-    dup_destroy(s->dup);
-    s->dup = to.dup;
+    client_sessions_destroy(s->client_sessions);
+    s->client_sessions = to.client_sessions;
     participant_destroy(s->participant);
     s->participant = to.participant;
     s->apply_view.participant = s->participant;
@@ -468,7 +474,8 @@ uint64_t shard_hash(const struct shard *s)
     enum status status = STATUS_OK;
     bool was_starting = s->store->is_starting;
     s->store->is_starting = true; /* it may block, and damage is not met by serving anybody */
-    uint64_t hash = mix(mix(mix(s->level, s->time_ms), s->operations), dup_hash(s->dup));
+    uint64_t hash = mix(mix(mix(s->level, s->time_ms), s->operations),
+                        client_sessions_hash(s->client_sessions));
     hash = mix(hash, participant_hash(s->participant));
     for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
         const struct database *d = &s->databases[i];

@@ -27,7 +27,7 @@ void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row)
 
 static void count_head(struct head_rows *heads, uint8_t kind)
 {
-    heads->dup += kind == ROW_KIND_DUP ? 1 : 0;
+    heads->client_sessions += kind == ROW_KIND_CLIENT_SESSION ? 1 : 0;
     heads->txn += kind == ROW_KIND_TXN ? 1 : 0;
     heads->deletions += kind == ROW_KIND_DELETIONS ? 1 : 0;
 }
@@ -58,8 +58,8 @@ bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key)
 bool snapshot_rows_has_head(const struct snapshot_rows *r)
 {
     return !r->are_heads_said ||
-           (r->heads.dup == r->heads_said.dup && r->heads.txn == r->heads_said.txn &&
-            r->heads.deletions == r->heads_said.deletions);
+           (r->heads.client_sessions == r->heads_said.client_sessions &&
+            r->heads.txn == r->heads_said.txn && r->heads.deletions == r->heads_said.deletions);
 }
 
 unsigned snapshot_rows_next(const struct snapshot_rows *r, unsigned part)

@@ -26,7 +26,7 @@ enum state_field {
 /* Behind the fields above, from LEVEL_DELETIONS on. A later level adds its own behind them. */
 enum deletions_field {
     DELETIONS_FLOOR = 0,
-    DELETIONS_DUP_ROWS = 8,
+    DELETIONS_CLIENT_SESSIONS_ROWS = 8,
     DELETIONS_TXN_ROWS = 16,
     DELETIONS_ROWS = 24,
 };
@@ -117,7 +117,7 @@ static void append_deletions(struct buf *out, const struct state_row *row)
 {
     uint8_t *p = buf_reserve(out, DELETIONS_BYTES);
     put_u64_le(p + DELETIONS_FLOOR, row->deletions_floor);
-    put_u64_le(p + DELETIONS_DUP_ROWS, row->heads.dup);
+    put_u64_le(p + DELETIONS_CLIENT_SESSIONS_ROWS, row->heads.client_sessions);
     put_u64_le(p + DELETIONS_TXN_ROWS, row->heads.txn);
     put_u64_le(p + DELETIONS_ROWS, row->heads.deletions);
     buf_extend(out, DELETIONS_BYTES);
@@ -127,7 +127,7 @@ static void take_deletions(const uint8_t *p, struct state_row *row)
 {
     row->deletions_floor = get_u64_le(p + DELETIONS_FLOOR);
     row->heads = (struct head_rows){
-        .dup = get_u64_le(p + DELETIONS_DUP_ROWS),
+        .client_sessions = get_u64_le(p + DELETIONS_CLIENT_SESSIONS_ROWS),
         .txn = get_u64_le(p + DELETIONS_TXN_ROWS),
         .deletions = get_u64_le(p + DELETIONS_ROWS),
     };

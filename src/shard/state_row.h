@@ -14,7 +14,7 @@
 
 /* Head rows of the group beside its own one, by kind. */
 struct head_rows {
-    uint64_t dup;
+    uint64_t client_sessions;
     uint64_t txn;
     uint64_t deletions;
 };

@@ -79,8 +79,8 @@ unit_tests = {
     ],
     'shard': [
         'deletions',
-        'dup',
-        'dup_rows',
+        'client_sessions',
+        'client_sessions_rows',
         'entry',
         'participant',
         'shard',

@@ -236,7 +236,7 @@ TEST(head_row_keys_golden)
     static const uint8_t end[] = {0x01, 0x02, 0x03, 0x04, 0x05, 0x06, 'h'};
     struct buf key;
     buf_init(&key, 64);
-    row_key_append_dup(&key, 0x0102, 0x03040506, 0x0a0b0c0d, 0x1112131415161718);
+    row_key_append_client_sessions(&key, 0x0102, 0x03040506, 0x0a0b0c0d, 0x1112131415161718);
     CHECK_BYTES(buf_bytes(&key), bytes_of(golden, sizeof golden));
     buf_clear(&key, SIZE_MAX);
     row_key_append_generation(&key, 0x0102, 0x03040506);
@@ -256,16 +256,16 @@ TEST(dup_key_and_back)
     uint32_t node = 0;
     uint64_t sequence = 0;
     buf_init(&key, 64);
-    row_key_append_dup(&key, 7, 8, UINT32_MAX - 1, UINT64_MAX - 2);
-    CHECK_EQ(row_key_decode_dup(buf_bytes(&key), &node, &sequence), STATUS_OK);
+    row_key_append_client_sessions(&key, 7, 8, UINT32_MAX - 1, UINT64_MAX - 2);
+    CHECK_EQ(row_key_decode_client_sessions(buf_bytes(&key), &node, &sequence), STATUS_OK);
     CHECK_EQ(node, UINT32_MAX - 1);
     CHECK_EQ(sequence, UINT64_MAX - 2);
-    CHECK_EQ(row_key_decode_dup(bytes_of(key.data, key.size - 1), &node, &sequence),
+    CHECK_EQ(row_key_decode_client_sessions(bytes_of(key.data, key.size - 1), &node, &sequence),
              STATUS_MALFORMED);
     buf_append(&key, "", 1);
-    CHECK_EQ(row_key_decode_dup(buf_bytes(&key), &node, &sequence), STATUS_MALFORMED);
+    CHECK_EQ(row_key_decode_client_sessions(buf_bytes(&key), &node, &sequence), STATUS_MALFORMED);
     key.data[6] = 'g';
-    CHECK_EQ(row_key_decode_dup(bytes_of(key.data, key.size - 1), &node, &sequence),
+    CHECK_EQ(row_key_decode_client_sessions(bytes_of(key.data, key.size - 1), &node, &sequence),
              STATUS_MALFORMED);
     buf_deinit(&key);
 }
@@ -303,7 +303,7 @@ TEST(txn_key_golden_and_back)
     CHECK_EQ(node, 0x0a0b0c0du);
     CHECK_EQ(incarnation, 0x1a1b1c1du);
     CHECK_EQ(sequence, 0x1112131415161718u);
-    CHECK_EQ(row_key_decode_dup(buf_bytes(&key), &node, &sequence), STATUS_MALFORMED);
+    CHECK_EQ(row_key_decode_client_sessions(buf_bytes(&key), &node, &sequence), STATUS_MALFORMED);
     struct bytes shorter = bytes_of(key.data, key.size - 1);
     CHECK_EQ(row_key_decode_txn(shorter, &node, &incarnation, &sequence), STATUS_MALFORMED);
     buf_append(&key, "", 1);
@@ -322,9 +322,9 @@ TEST(head_rows_come_first)
         buf_init(&keys[i], 64);
     }
     row_key_append_generation(&keys[0], 1, 0x01020304);
-    row_key_append_dup(&keys[1], 1, 0x01020304, 1, 0);
-    row_key_append_dup(&keys[2], 1, 0x01020304, 1, 0x100);
-    row_key_append_dup(&keys[3], 1, 0x01020304, 0x100, 0);
+    row_key_append_client_sessions(&keys[1], 1, 0x01020304, 1, 0);
+    row_key_append_client_sessions(&keys[2], 1, 0x01020304, 1, 0x100);
+    row_key_append_client_sessions(&keys[3], 1, 0x01020304, 0x100, 0);
     row_key_append_txn(&keys[4], 1, 0x01020304, 1, 0, 0);
     row_key_append_txn(&keys[5], 1, 0x01020304, 1, 1, 0);
     row_key_append_group(&keys[6], 1, 0x01020304);

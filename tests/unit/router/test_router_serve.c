@@ -236,7 +236,7 @@ TEST(bad_commands)
     check_refused(&(struct sent){"mget b c", 0, 0}, plain);
     check_refused(&(struct sent){"set b 2", 0, 0}, plain); /* a write without id */
     check_refused(&(struct sent){"set b 2", 2, 2}, plain); /* below its mark */
-    check_refused(&(struct sent){"set b 2", DUP_WINDOW, 0}, plain);
+    check_refused(&(struct sent){"set b 2", CLIENT_SESSION_WINDOW, 0}, plain);
     c = plain;
     c.id = COMMAND_ID_GET; /* fits neither arity */
     check_refused(&(struct sent){"set b 2", 2, 0}, c);

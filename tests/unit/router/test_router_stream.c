@@ -330,9 +330,9 @@ TEST(pause_keeps_reads)
     world_stop(&w);
 }
 
-#define FILLERS (DUP_WINDOW - 2u)
+#define FILLERS (CLIENT_SESSION_WINDOW - 2u)
 
-/* A sequence that reaches mark + DUP_WINDOW would never execute: it is held back. */
+/* A sequence that reaches mark + CLIENT_SESSION_WINDOW would never execute: it is held back. */
 TEST(window_holds_back)
 {
     struct world w;

@@ -332,7 +332,7 @@ static inline void put_dup(struct machine *m, uint32_t node, uint64_t sequence)
     static const uint8_t reply[1000] = {7};
     struct buf key;
     buf_init(&key, 64);
-    row_key_append_dup(&key, GROUP, m->replica.generation, node, sequence);
+    row_key_append_client_sessions(&key, GROUP, m->replica.generation, node, sequence);
     store_put(&m->store, buf_bytes(&key), blob_of(reply, sequence % sizeof reply));
     buf_deinit(&key);
 }

@@ -117,11 +117,11 @@ TEST(large_reply_is_remembered_as_lost)
     struct shard_world w;
     struct ask a;
     world_start(&w);
-    uint8_t *value = mem_alloc_zero(DUP_REPLY_BYTES_MAX);
+    uint8_t *value = mem_alloc_zero(CLIENT_SESSION_REPLY_BYTES_MAX);
     struct bytes args[] = {
         bytes_of_text("SET"),
         bytes_of_text("k"),
-        bytes_of(value, DUP_REPLY_BYTES_MAX),
+        bytes_of(value, CLIENT_SESSION_REPLY_BYTES_MAX),
         bytes_of_text("GET"),
     };
     ask_args(&w, &a, args, 4, (struct request_id){0}, 0);
@@ -131,7 +131,7 @@ TEST(large_reply_is_remembered_as_lost)
     ask_args(&w, &a, args, 4, (struct request_id){0}, 0);
     struct request_id id = a.id;
     world_settle(&w);
-    CHECK(a.reply.size > DUP_REPLY_BYTES_MAX);
+    CHECK(a.reply.size > CLIENT_SESSION_REPLY_BYTES_MAX);
     buf_deinit(&a.reply);
     ask_args(&w, &a, args, 4, id, 0);
     world_settle(&w);

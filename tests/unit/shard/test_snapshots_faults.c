@@ -266,7 +266,8 @@ struct row {
     uint64_t index;    /* of such a row; 0: 9 */
     uint64_t keys;     /* and what it says of database 1 */
     uint64_t expiring;
-    uint64_t dup; /* rows of the table of duplicates, as it says; 0: it is of LEVEL_FIRST */
+    uint64_t
+        client_sessions; /* rows of the table of duplicates, as it says; 0: it is of LEVEL_FIRST */
 };
 
 /* Keys of database 1, of an epoch without a zero byte. */
@@ -303,8 +304,8 @@ static enum status send_chunk(struct world *w,
         uint64_t index = rows[i].index > 0 ? rows[i].index : 9;
         struct state_row row = {
             .base = base_at(index),
-            .level = rows[i].dup > 0 ? LEVEL_DELETIONS : LEVEL_FIRST,
-            .heads.dup = rows[i].dup,
+            .level = rows[i].client_sessions > 0 ? LEVEL_DELETIONS : LEVEL_FIRST,
+            .heads.client_sessions = rows[i].client_sessions,
             .time_ms = 1,
             .operations = 1,
             .databases[1] = {.epoch = EPOCH_BY_HAND,
@@ -425,8 +426,9 @@ TEST(a_state_without_all_its_rows)
 /* So it does of the head rows: the table of duplicates, transactions, deletions. */
 TEST(a_state_without_all_its_head_rows)
 {
-    static const struct row whole[] = {{.key = "d1", .value = "x"}, {.key = "g", .dup = 1}};
-    static const struct row lacking[] = {{.key = "g", .dup = 1}};
+    static const struct row whole[] = {{.key = "d1", .value = "x"},
+                                       {.key = "g", .client_sessions = 1}};
+    static const struct row lacking[] = {{.key = "g", .client_sessions = 1}};
     struct world w;
     start_by_hand(&w);
     CHECK_EQ(send_chunk(&w, 0, true, whole, 2), STATUS_OK);

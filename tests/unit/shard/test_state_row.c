@@ -110,7 +110,7 @@ TEST(with_deletions)
     struct state_row row = some_row;
     row.level = LEVEL_DELETIONS;
     row.deletions_floor = 0x0a09;
-    row.heads = (struct head_rows){.dup = 0x1011, .txn = 0x12, .deletions = 0x13};
+    row.heads = (struct head_rows){.client_sessions = 0x1011, .txn = 0x12, .deletions = 0x13};
     row.databases[2].flushed_at = 0x0a0a;
     state_row_encode(&out, &row);
     CHECK_BYTES(buf_bytes(&out), bytes_of(golden_deletions, sizeof golden_deletions));
@@ -118,7 +118,7 @@ TEST(with_deletions)
     CHECK_EQ(state_row_decode(buf_bytes(&out), &row), STATUS_OK);
     CHECK_EQ(row.level, LEVEL_DELETIONS);
     CHECK_EQ(row.deletions_floor, 0x0a09u);
-    CHECK_EQ(row.heads.dup, 0x1011u);
+    CHECK_EQ(row.heads.client_sessions, 0x1011u);
     CHECK_EQ(row.heads.txn, 0x12u);
     CHECK_EQ(row.heads.deletions, 0x13u);
     CHECK_EQ(row.databases[2].flushed_at, 0x0a0au);

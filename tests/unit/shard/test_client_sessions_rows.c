@@ -3,10 +3,10 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "harness.h"
-#include "shard/dup.h"
+#include "shard/client_sessions.h"
 #include "store/omap.h"
 
-#define W DUP_WINDOW
+#define W CLIENT_SESSION_WINDOW
 #define KEY_BYTES 12u
 
 /* The rows, as a store would hold them. */
@@ -21,16 +21,21 @@ static struct request_id id_of(uint32_t node, uint32_t incarnation, uint64_t seq
     return (struct request_id){.node = node, .incarnation = incarnation, .sequence = sequence};
 }
 
-static enum dup_verdict judge(struct dup *d, struct request_id id, uint64_t mark)
+static enum client_sessions_verdict judge(struct client_sessions *d,
+                                          struct request_id id,
+                                          uint64_t mark)
 {
     struct bytes reply;
-    return dup_judge(d, &id, mark, &reply);
+    return client_sessions_judge(d, &id, mark, &reply);
 }
 
-static void execute(struct dup *d, struct request_id id, uint64_t mark, const char *reply)
+static void execute(struct client_sessions *d,
+                    struct request_id id,
+                    uint64_t mark,
+                    const char *reply)
 {
-    CHECK_EQ(judge(d, id, mark), DUP_NEW);
-    dup_remember(d, &id, bytes_of_text(reply));
+    CHECK_EQ(judge(d, id, mark), REQUEST_NEW);
+    client_sessions_remember(d, &id, bytes_of_text(reply));
 }
 
 static void on_row(void *ctx, uint32_t node, uint64_t sequence, const struct bytes *value)
@@ -51,33 +56,34 @@ static void on_row(void *ctx, uint32_t node, uint64_t sequence, const struct byt
     omap_put(&rows->map, bytes_of(key, sizeof key), blob);
 }
 
-static void save(struct dup *d, struct rows *rows)
+static void save(struct client_sessions *d, struct rows *rows)
 {
     rows->puts = 0;
     rows->deletes = 0;
-    dup_save(d, on_row, rows);
+    client_sessions_save(d, on_row, rows);
 }
 
-static enum status load_into(struct dup *d, const struct rows *rows)
+static enum status load_into(struct client_sessions *d, const struct rows *rows)
 {
     uint8_t from[KEY_BYTES + 1] = {0};
     struct bytes at = bytes_of(from, 0);
     struct omap_item item;
     while (omap_seek(&rows->map, at, &item)) {
         uint32_t node = get_u32_be(item.key.data);
-        enum status s = dup_load(d, node, get_u64_be(item.key.data + 4), blob_bytes(item.value));
+        enum status s =
+            client_sessions_load(d, node, get_u64_be(item.key.data + 4), blob_bytes(item.value));
         if (s != STATUS_OK) {
             return s;
         }
         memcpy(from, item.key.data, KEY_BYTES);
         at = bytes_of(from, sizeof from); /* the next possible key */
     }
-    return dup_loaded(d);
+    return client_sessions_loaded(d);
 }
 
-static struct dup *loaded(const struct rows *rows)
+static struct client_sessions *loaded(const struct rows *rows)
 {
-    struct dup *d = dup_create();
+    struct client_sessions *d = client_sessions_create();
     CHECK_EQ(load_into(d, rows), STATUS_OK);
     return d;
 }
@@ -98,20 +104,20 @@ TEST(golden_rows)
 {
     static const uint8_t gateway[] = {0x04, 0x03, 0x02, 0x01, 0, 0, 0, 0, 5, 0, 0, 0,
                                       0,    0,    0,    0,    8, 0, 0, 0, 0, 0, 0, 0};
-    static uint8_t large[DUP_REPLY_BYTES_MAX + 1];
+    static uint8_t large[CLIENT_SESSION_REPLY_BYTES_MAX + 1];
     struct rows rows = {0};
     omap_init(&rows.map);
-    struct dup *d = dup_create();
+    struct client_sessions *d = client_sessions_create();
     execute(d, id_of(7, 0x01020304, 6), 5, ":1\r\n");
     struct request_id id = id_of(7, 0x01020304, 8);
-    CHECK_EQ(judge(d, id, 5), DUP_NEW);
-    dup_remember(d, &id, bytes_of(large, sizeof large));
+    CHECK_EQ(judge(d, id, 5), REQUEST_NEW);
+    client_sessions_remember(d, &id, bytes_of(large, sizeof large));
     save(d, &rows);
     CHECK_EQ(rows.map.count, 3u);
     check_row(&rows, 7, 0, bytes_of(gateway, sizeof gateway));
     check_row(&rows, 7, 6, bytes_of("\x01:1\r\n", 5));
     check_row(&rows, 7, 8, bytes_of("\x02", 1)); /* DUP-8: done, the reply is lost */
-    dup_destroy(d);
+    client_sessions_destroy(d);
     omap_deinit(&rows.map);
 }
 
@@ -122,7 +128,7 @@ TEST(save_costs_what_changed)
 {
     struct rows rows = {0};
     omap_init(&rows.map);
-    struct dup *d = dup_create();
+    struct client_sessions *d = client_sessions_create();
     save(d, &rows);
     CHECK_EQ(rows.puts, 0u);
     for (uint64_t s = 1; s <= W / 2; s++) {
@@ -138,11 +144,11 @@ TEST(save_costs_what_changed)
     save(d, &rows);
     CHECK_EQ(rows.puts, 2u);
     CHECK_EQ(rows.deletes, 3u);
-    CHECK_EQ(judge(d, id_of(1, 1, 5), 4), DUP_DONE); /* a mark alone */
+    CHECK_EQ(judge(d, id_of(1, 1, 5), 4), REQUEST_EXECUTED); /* a mark alone */
     save(d, &rows);
     CHECK_EQ(rows.puts, 1u);
     CHECK_EQ(rows.deletes, 1u);
-    dup_destroy(d);
+    client_sessions_destroy(d);
     omap_deinit(&rows.map);
 }
 
@@ -151,17 +157,17 @@ TEST(late_record_is_saved)
 {
     struct rows rows = {0};
     omap_init(&rows.map);
-    struct dup *d = dup_create();
+    struct client_sessions *d = client_sessions_create();
     execute(d, id_of(1, 1, 9), 0, "nine");
     save(d, &rows);
     execute(d, id_of(1, 1, 4), 0, "four");
     save(d, &rows);
     CHECK_EQ(rows.puts, 1u); /* its gateway's row says the same */
-    struct dup *back = loaded(&rows);
-    CHECK_EQ(dup_hash(back), dup_hash(d));
-    CHECK_EQ(judge(back, id_of(1, 1, 4), 0), DUP_DONE);
-    dup_destroy(back);
-    dup_destroy(d);
+    struct client_sessions *back = loaded(&rows);
+    CHECK_EQ(client_sessions_hash(back), client_sessions_hash(d));
+    CHECK_EQ(judge(back, id_of(1, 1, 4), 0), REQUEST_EXECUTED);
+    client_sessions_destroy(back);
+    client_sessions_destroy(d);
     omap_deinit(&rows.map);
 }
 
@@ -170,7 +176,7 @@ TEST(renewed_incarnation_deletes_the_older)
 {
     struct rows rows = {0};
     omap_init(&rows.map);
-    struct dup *d = dup_create();
+    struct client_sessions *d = client_sessions_create();
     for (uint64_t s = 11; s <= 20; s++) {
         execute(d, id_of(1, 1, s), 10, "old");
     }
@@ -180,12 +186,12 @@ TEST(renewed_incarnation_deletes_the_older)
     save(d, &rows);
     CHECK_EQ(rows.map.count, 2u);
     check_row(&rows, 1, 13, bytes_of_text("\x01newer"));
-    struct dup *back = loaded(&rows);
-    CHECK_EQ(dup_hash(back), dup_hash(d));
-    CHECK_EQ(judge(back, id_of(1, 3, 12), 0), DUP_NEW);
-    CHECK_EQ(judge(back, id_of(1, 2, 14), 0), DUP_FINISHED);
-    dup_destroy(back);
-    dup_destroy(d);
+    struct client_sessions *back = loaded(&rows);
+    CHECK_EQ(client_sessions_hash(back), client_sessions_hash(d));
+    CHECK_EQ(judge(back, id_of(1, 3, 12), 0), REQUEST_NEW);
+    CHECK_EQ(judge(back, id_of(1, 2, 14), 0), REQUEST_FINISHED);
+    client_sessions_destroy(back);
+    client_sessions_destroy(d);
     omap_deinit(&rows.map);
 }
 
@@ -194,12 +200,12 @@ TEST(save_after_a_load)
 {
     struct rows rows = {0};
     omap_init(&rows.map);
-    struct dup *d = dup_create();
+    struct client_sessions *d = client_sessions_create();
     for (uint64_t s = 1; s <= 8; s++) {
         execute(d, id_of(1, 1, s), 0, "reply");
     }
     save(d, &rows);
-    dup_destroy(d);
+    client_sessions_destroy(d);
     d = loaded(&rows);
     save(d, &rows);
     CHECK_EQ(rows.puts + rows.deletes, 0u);
@@ -209,7 +215,7 @@ TEST(save_after_a_load)
     execute(d, id_of(1, 2, 1), 0, "new");
     save(d, &rows);
     CHECK_EQ(rows.map.count, 2u);
-    dup_destroy(d);
+    client_sessions_destroy(d);
     omap_deinit(&rows.map);
 }
 
@@ -217,7 +223,7 @@ TEST(save_after_a_load)
 
 struct random_run {
     struct prng prng;
-    struct dup *dup;
+    struct client_sessions *client_sessions;
     struct rows rows;
     uint32_t incarnations[4];
     uint64_t marks[4];
@@ -242,19 +248,19 @@ static struct request_id random_id(struct random_run *r, uint64_t *out_mark)
 
 static void random_step(struct random_run *r)
 {
-    static uint8_t bytes[DUP_REPLY_BYTES_MAX + 1];
+    static uint8_t bytes[CLIENT_SESSION_REPLY_BYTES_MAX + 1];
     uint64_t mark = 0;
     struct request_id id = random_id(r, &mark);
-    if (judge(r->dup, id, mark) == DUP_NEW && !prng_chance(&r->prng, 50)) {
+    if (judge(r->client_sessions, id, mark) == REQUEST_NEW && !prng_chance(&r->prng, 50)) {
         bool is_large = prng_chance(&r->prng, 20);
         size_t size = (size_t)prng_below(&r->prng, is_large ? sizeof bytes + 1 : 40);
         memset(bytes, (int)prng_between(&r->prng, 1, 255), size);
-        dup_remember(r->dup, &id, bytes_of(bytes, size));
+        client_sessions_remember(r->client_sessions, &id, bytes_of(bytes, size));
     }
 }
 
 /* Copies of the past and the future: both tables say the same. */
-static void check_verdicts(struct random_run *r, struct dup *back)
+static void check_verdicts(struct random_run *r, struct client_sessions *back)
 {
     for (unsigned i = 0; i < 50; i++) {
         uint32_t node = (uint32_t)prng_between(&r->prng, 1, 3);
@@ -265,31 +271,32 @@ static void check_verdicts(struct random_run *r, struct dup *back)
         struct request_id id = id_of(node, r->incarnations[node] - older, sequence);
         struct bytes a;
         struct bytes b;
-        CHECK_EQ(dup_judge(back, &id, 0, &a), dup_judge(r->dup, &id, 0, &b));
+        CHECK_EQ(client_sessions_judge(back, &id, 0, &a),
+                 client_sessions_judge(r->client_sessions, &id, 0, &b));
         CHECK_BYTES(a, b);
     }
-    CHECK_EQ(dup_hash(back), dup_hash(r->dup));
+    CHECK_EQ(client_sessions_hash(back), client_sessions_hash(r->client_sessions));
 }
 
 TEST(random_saves_and_loads)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct random_run r = {.dup = dup_create()};
+        struct random_run r = {.client_sessions = client_sessions_create()};
         omap_init(&r.rows.map);
         prng_init(&r.prng, seed);
         for (unsigned step = 0; step < 4000; step++) {
             random_step(&r);
             if (prng_chance(&r.prng, 30)) {
-                save(r.dup, &r.rows);
-                struct dup *back = loaded(&r.rows);
-                CHECK_EQ(dup_hash(back), dup_hash(r.dup));
+                save(r.client_sessions, &r.rows);
+                struct client_sessions *back = loaded(&r.rows);
+                CHECK_EQ(client_sessions_hash(back), client_sessions_hash(r.client_sessions));
                 check_verdicts(&r, back);
                 bool goes_on = prng_chance(&r.prng, 500); /* a restart: what came since is lost */
-                dup_destroy(goes_on ? r.dup : back);
-                r.dup = goes_on ? back : r.dup;
+                client_sessions_destroy(goes_on ? r.client_sessions : back);
+                r.client_sessions = goes_on ? back : r.client_sessions;
             }
         }
-        dup_destroy(r.dup);
+        client_sessions_destroy(r.client_sessions);
         omap_deinit(&r.rows.map);
     }
 }
@@ -304,9 +311,9 @@ static enum status load_bent_gateway(size_t size, size_t at, uint8_t byte)
     uint8_t bytes[sizeof good_gateway + 1] = {0};
     memcpy(bytes, good_gateway, sizeof good_gateway);
     bytes[at] = byte;
-    struct dup *d = dup_create();
-    enum status s = dup_load(d, 1, 0, bytes_of(bytes, size));
-    dup_destroy(d);
+    struct client_sessions *d = client_sessions_create();
+    enum status s = client_sessions_load(d, 1, 0, bytes_of(bytes, size));
+    client_sessions_destroy(d);
     return s;
 }
 
@@ -319,29 +326,31 @@ TEST(not_a_gateways_row)
     CHECK_EQ(load_bent_gateway(24, 4, 1), STATUS_UNSUPPORTED);
     CHECK_EQ(load_bent_gateway(24, 8, 9), STATUS_CORRUPT);  /* mark above the newest */
     CHECK_EQ(load_bent_gateway(24, 18, 1), STATUS_CORRUPT); /* beyond the window */
-    struct dup *d = dup_create();
-    CHECK_EQ(dup_load(d, 1, 0, bytes_of(good_gateway, 24)), STATUS_OK);
-    CHECK_EQ(dup_load(d, 1, 0, bytes_of(good_gateway, 24)), STATUS_CORRUPT); /* twice */
-    dup_destroy(d);
+    struct client_sessions *d = client_sessions_create();
+    CHECK_EQ(client_sessions_load(d, 1, 0, bytes_of(good_gateway, 24)), STATUS_OK);
+    CHECK_EQ(client_sessions_load(d, 1, 0, bytes_of(good_gateway, 24)), STATUS_CORRUPT); /* twice */
+    client_sessions_destroy(d);
 }
 
 TEST(not_a_records_row)
 {
-    static uint8_t large[DUP_REPLY_BYTES_MAX + 2] = {1};
-    struct dup *d = dup_create();
-    CHECK_EQ(dup_load(d, 1, 6, bytes_of("\x02", 1)), STATUS_CORRUPT); /* without its gateway's */
-    CHECK_EQ(dup_load(d, 1, 0, bytes_of(good_gateway, 24)), STATUS_OK);
-    CHECK_EQ(dup_load(d, 1, 5, bytes_of("\x02", 1)), STATUS_CORRUPT); /* at the mark */
-    CHECK_EQ(dup_load(d, 1, 9, bytes_of("\x02", 1)), STATUS_CORRUPT); /* above the newest */
-    CHECK_EQ(dup_load(d, 1, 6, bytes_of("", 0)), STATUS_CORRUPT);
-    CHECK_EQ(dup_load(d, 1, 6, bytes_of("\x01", 1)), STATUS_CORRUPT);
-    CHECK_EQ(dup_load(d, 1, 6, bytes_of("\x02r", 2)), STATUS_CORRUPT);
-    CHECK_EQ(dup_load(d, 1, 6, bytes_of("\x03", 1)), STATUS_UNSUPPORTED);
-    CHECK_EQ(dup_load(d, 1, 6, bytes_of(large, sizeof large)), STATUS_CORRUPT);
-    CHECK_EQ(dup_load(d, 1, 6, bytes_of(large, sizeof large - 1)), STATUS_OK);
-    CHECK_EQ(dup_load(d, 1, 6, bytes_of("\x02", 1)), STATUS_CORRUPT); /* twice */
-    CHECK_EQ(dup_loaded(d), STATUS_CORRUPT);                          /* the newest is missing */
-    CHECK_EQ(dup_load(d, 1, 8, bytes_of("\x02", 1)), STATUS_OK);
-    CHECK_EQ(dup_loaded(d), STATUS_OK);
-    dup_destroy(d);
+    static uint8_t large[CLIENT_SESSION_REPLY_BYTES_MAX + 2] = {1};
+    struct client_sessions *d = client_sessions_create();
+    CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of("\x02", 1)),
+             STATUS_CORRUPT); /* without its gateway's */
+    CHECK_EQ(client_sessions_load(d, 1, 0, bytes_of(good_gateway, 24)), STATUS_OK);
+    CHECK_EQ(client_sessions_load(d, 1, 5, bytes_of("\x02", 1)), STATUS_CORRUPT); /* at the mark */
+    CHECK_EQ(client_sessions_load(d, 1, 9, bytes_of("\x02", 1)),
+             STATUS_CORRUPT); /* above the newest */
+    CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of("", 0)), STATUS_CORRUPT);
+    CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of("\x01", 1)), STATUS_CORRUPT);
+    CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of("\x02r", 2)), STATUS_CORRUPT);
+    CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of("\x03", 1)), STATUS_UNSUPPORTED);
+    CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of(large, sizeof large)), STATUS_CORRUPT);
+    CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of(large, sizeof large - 1)), STATUS_OK);
+    CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of("\x02", 1)), STATUS_CORRUPT); /* twice */
+    CHECK_EQ(client_sessions_loaded(d), STATUS_CORRUPT); /* the newest is missing */
+    CHECK_EQ(client_sessions_load(d, 1, 8, bytes_of("\x02", 1)), STATUS_OK);
+    CHECK_EQ(client_sessions_loaded(d), STATUS_OK);
+    client_sessions_destroy(d);
 }

@@ -1,4 +1,4 @@
-#include "shard/dup.h"
+#include "shard/client_sessions.h"
 
 #include <assert.h>
 
@@ -57,15 +57,16 @@ struct gateway {
     uint64_t unsaved_first; /* no record below it is without a row; UINT64_MAX: none at all */
 };
 
-struct dup {
+struct client_sessions {
     struct gateway *gateways; /* in order of node */
     size_t count;
     size_t capacity;
-    struct buf row; /* scratch of dup_save */
+    struct buf row; /* scratch of client_sessions_save */
 };
 
-static_assert((DUP_WINDOW & (DUP_WINDOW - 1)) == 0, "rings double up to the window");
-static_assert(DUP_REPLY_BYTES_MAX <= UINT32_MAX, "sizes of replies are kept in 32 bits");
+static_assert((CLIENT_SESSION_WINDOW & (CLIENT_SESSION_WINDOW - 1)) == 0,
+              "rings double up to the window");
+static_assert(CLIENT_SESSION_REPLY_BYTES_MAX <= UINT32_MAX, "sizes of replies are kept in 32 bits");
 
 /* ---- records of one gateway ------------------------------------------------------------------ */
 
@@ -127,7 +128,7 @@ static void ring_reach(struct gateway *g, uint64_t sequence)
     if (capacity == g->capacity) {
         return;
     }
-    ensure(capacity <= DUP_WINDOW);
+    ensure(capacity <= CLIENT_SESSION_WINDOW);
     struct gateway grown = *g;
     grown.ring = mem_alloc_zero(capacity * sizeof grown.ring[0]);
     grown.capacity = capacity;
@@ -161,13 +162,13 @@ static void gateway_renew(struct gateway *g, uint32_t incarnation)
 
 static bool is_in_window(const struct gateway *g, uint64_t sequence)
 {
-    return sequence > g->mark && sequence - g->mark <= DUP_WINDOW;
+    return sequence > g->mark && sequence - g->mark <= CLIENT_SESSION_WINDOW;
 }
 
 /* ---- gateways -------------------------------------------------------------------------------- */
 
 /* Where the node stands, or would stand. */
-static size_t gateway_place(const struct dup *d, uint32_t node)
+static size_t gateway_place(const struct client_sessions *d, uint32_t node)
 {
     size_t low = 0;
     size_t high = d->count;
@@ -182,13 +183,13 @@ static size_t gateway_place(const struct dup *d, uint32_t node)
     return low;
 }
 
-static struct gateway *gateway_find(const struct dup *d, uint32_t node)
+static struct gateway *gateway_find(const struct client_sessions *d, uint32_t node)
 {
     size_t at = gateway_place(d, node);
     return at < d->count && d->gateways[at].node == node ? &d->gateways[at] : NULL;
 }
 
-static struct gateway *gateway_add(struct dup *d, uint32_t node, uint32_t incarnation)
+static struct gateway *gateway_add(struct client_sessions *d, uint32_t node, uint32_t incarnation)
 {
     if (d->count == d->capacity) {
         d->capacity = d->capacity > 0 ? 2 * d->capacity : 8;
@@ -208,14 +209,14 @@ static struct gateway *gateway_add(struct dup *d, uint32_t node, uint32_t incarn
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
-struct dup *dup_create(void)
+struct client_sessions *client_sessions_create(void)
 {
-    struct dup *d = mem_alloc_zero(sizeof *d);
-    buf_init(&d->row, 1 + DUP_REPLY_BYTES_MAX);
+    struct client_sessions *d = mem_alloc_zero(sizeof *d);
+    buf_init(&d->row, 1 + CLIENT_SESSION_REPLY_BYTES_MAX);
     return d;
 }
 
-void dup_destroy(struct dup *d)
+void client_sessions_destroy(struct client_sessions *d)
 {
     if (d == NULL) {
         return;
@@ -228,42 +229,43 @@ void dup_destroy(struct dup *d)
     mem_free(d);
 }
 
-enum dup_verdict dup_judge(struct dup *d,
-                           const struct request_id *id,
-                           uint64_t mark,
-                           struct bytes *out_reply)
+enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
+                                                   const struct request_id *id,
+                                                   uint64_t mark,
+                                                   struct bytes *out_reply)
 {
     *out_reply = (struct bytes){0};
     bool is_anonymous = id->sequence == 0;
     if (is_anonymous && id->node == 0) {
-        return DUP_NEW; /* nobody's: no gateway to keep */
+        return REQUEST_NEW; /* nobody's: no gateway to keep */
     }
     struct gateway *g = gateway_find(d, id->node);
     if (g == NULL) {
         g = gateway_add(d, id->node, id->incarnation);
     } else if (id->incarnation < g->incarnation) {
         reached("dup: copy from a dead incarnation");
-        return is_anonymous ? DUP_NEW : DUP_FINISHED;
+        return is_anonymous ? REQUEST_NEW : REQUEST_FINISHED;
     } else if (id->incarnation > g->incarnation) {
         gateway_renew(g, id->incarnation);
     }
     gateway_raise(g, mark);
     if (is_anonymous) {
-        return DUP_NEW;
+        return REQUEST_NEW;
     }
     if (!is_in_window(g, id->sequence)) {
         reached("dup: copy of a finished request");
-        return DUP_FINISHED;
+        return REQUEST_FINISHED;
     }
     if (id->sequence > g->newest || !record_at(g, id->sequence)->is_done) {
-        return DUP_NEW;
+        return REQUEST_NEW;
     }
     reached("dup: retry of an executed request");
     *out_reply = record_reply(record_at(g, id->sequence));
-    return DUP_DONE;
+    return REQUEST_EXECUTED;
 }
 
-/* The record of a sequence in the window that has none; reply: of at most DUP_REPLY_BYTES_MAX. */
+/* The record of a sequence in the window that has none; reply: of at most
+ * CLIENT_SESSION_REPLY_BYTES_MAX. */
 static struct record *record_add(struct gateway *g, uint64_t sequence, struct bytes reply)
 {
     ensure(is_in_window(g, sequence));
@@ -284,14 +286,16 @@ static struct record *record_add(struct gateway *g, uint64_t sequence, struct by
     return r;
 }
 
-void dup_remember(struct dup *d, const struct request_id *id, struct bytes reply)
+void client_sessions_remember(struct client_sessions *d,
+                              const struct request_id *id,
+                              struct bytes reply)
 {
     if (id->sequence == 0) {
         return;
     }
     struct gateway *g = gateway_find(d, id->node);
     ensure(g != NULL && g->incarnation == id->incarnation);
-    if (reply.size > DUP_REPLY_BYTES_MAX) {
+    if (reply.size > CLIENT_SESSION_REPLY_BYTES_MAX) {
         reached("dup: reply too large to remember");
         reply.size = 0;
     }
@@ -302,7 +306,7 @@ void dup_remember(struct dup *d, const struct request_id *id, struct bytes reply
 /* ---- rows ------------------------------------------------------------------------------------ */
 
 struct saving {
-    struct dup *dup;
+    struct client_sessions *client_sessions;
     void (*row)(void *ctx, uint32_t node, uint64_t sequence, const struct bytes *value);
     void *ctx;
 };
@@ -311,7 +315,7 @@ static void save_record(const struct saving *s, const struct gateway *g, uint64_
 {
     const struct record *r = record_at(g, sequence);
     uint8_t state = r->size > 0 ? RECORD_DONE : RECORD_LOST;
-    struct buf *row = &s->dup->row;
+    struct buf *row = &s->client_sessions->row;
     buf_clear(row, SIZE_MAX);
     buf_append(row, &state, 1);
     buf_append_bytes(row, record_reply(r));
@@ -364,18 +368,19 @@ static void save_gateway(const struct saving *s, struct gateway *g)
     save_records(s, g); /* behind the deletes: sequences of a new incarnation come again */
 }
 
-void dup_save(struct dup *d,
-              void (*row)(void *ctx, uint32_t node, uint64_t sequence, const struct bytes *value),
-              void *ctx)
+void client_sessions_save(
+    struct client_sessions *d,
+    void (*row)(void *ctx, uint32_t node, uint64_t sequence, const struct bytes *value),
+    void *ctx)
 {
-    const struct saving s = {.dup = d, .row = row, .ctx = ctx};
+    const struct saving s = {.client_sessions = d, .row = row, .ctx = ctx};
     for (size_t i = 0; i < d->count; i++) {
         save_gateway(&s, &d->gateways[i]);
     }
     buf_clear(&d->row, 0);
 }
 
-static enum status load_gateway(struct dup *d, uint32_t node, struct bytes value)
+static enum status load_gateway(struct client_sessions *d, uint32_t node, struct bytes value)
 {
     if (value.size != GATEWAY_ROW_BYTES) {
         return STATUS_CORRUPT;
@@ -385,7 +390,7 @@ static enum status load_gateway(struct dup *d, uint32_t node, struct bytes value
     }
     uint64_t mark = get_u64_le(value.data + GATEWAY_MARK);
     uint64_t newest = get_u64_le(value.data + GATEWAY_NEWEST);
-    if (newest < mark || newest - mark > DUP_WINDOW || gateway_find(d, node) != NULL) {
+    if (newest < mark || newest - mark > CLIENT_SESSION_WINDOW || gateway_find(d, node) != NULL) {
         return STATUS_CORRUPT;
     }
     struct gateway *g = gateway_add(d, node, get_u32_le(value.data + GATEWAY_INCARNATION));
@@ -398,7 +403,10 @@ static enum status load_gateway(struct dup *d, uint32_t node, struct bytes value
     return STATUS_OK;
 }
 
-enum status dup_load(struct dup *d, uint32_t node, uint64_t sequence, struct bytes value)
+enum status client_sessions_load(struct client_sessions *d,
+                                 uint32_t node,
+                                 uint64_t sequence,
+                                 struct bytes value)
 {
     if (sequence == 0) {
         return load_gateway(d, node, value);
@@ -410,7 +418,7 @@ enum status dup_load(struct dup *d, uint32_t node, uint64_t sequence, struct byt
     if (value.size > 0 && value.data[0] > RECORD_LOST) {
         return STATUS_UNSUPPORTED;
     }
-    bool is_good = value.size > 0 && value.size <= 1 + DUP_REPLY_BYTES_MAX &&
+    bool is_good = value.size > 0 && value.size <= 1 + CLIENT_SESSION_REPLY_BYTES_MAX &&
                    value.data[0] == (value.size > 1 ? RECORD_DONE : RECORD_LOST);
     if (!is_good) {
         return STATUS_CORRUPT;
@@ -419,7 +427,7 @@ enum status dup_load(struct dup *d, uint32_t node, uint64_t sequence, struct byt
     return STATUS_OK;
 }
 
-enum status dup_loaded(const struct dup *d)
+enum status client_sessions_loaded(const struct client_sessions *d)
 {
     for (size_t i = 0; i < d->count; i++) {
         if (d->gateways[i].newest != d->gateways[i].saved_newest) {
@@ -429,7 +437,7 @@ enum status dup_loaded(const struct dup *d)
     return STATUS_OK;
 }
 
-uint64_t dup_rows(const struct dup *d)
+uint64_t client_sessions_rows(const struct client_sessions *d)
 {
     uint64_t count = d->count;
     for (size_t i = 0; i < d->count; i++) {
@@ -438,7 +446,7 @@ uint64_t dup_rows(const struct dup *d)
     return count;
 }
 
-uint64_t dup_memory(const struct dup *d)
+uint64_t client_sessions_memory(const struct client_sessions *d)
 {
     uint64_t size = sizeof *d + d->capacity * sizeof d->gateways[0];
     for (size_t i = 0; i < d->count; i++) {
@@ -461,7 +469,7 @@ static uint64_t hash_bytes(uint64_t hash, struct bytes bytes)
     return prng_mix(hash ^ bytes.size);
 }
 
-uint64_t dup_hash(const struct dup *d)
+uint64_t client_sessions_hash(const struct client_sessions *d)
 {
     uint64_t hash = d->count;
     for (size_t i = 0; i < d->count; i++) {
