@@ -361,7 +361,7 @@ static void on_shard_done(struct shard_request *shard, enum shard_verdict verdic
 static void submit_here(struct router *r, struct router_batch *b)
 {
     struct shard *shard = b->route->where->shard;
-    uint64_t chain = ++r->chain_last;
+    uint64_t order_token = ++r->order_token_last;
     b->state = BATCH_STATE_LOCAL;
     b->is_submitting = true;
     struct list *link = b->tasks.next;
@@ -380,7 +380,7 @@ static void submit_here(struct router *r, struct router_batch *b)
             .memory = t->memory,
             .reply = &t->reply,
             .done = on_shard_done,
-            .chain = chain,
+            .order_token = order_token,
             .may_follow = b->is_following,
         };
         shard_submit(shard, &t->shard);

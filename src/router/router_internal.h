@@ -191,7 +191,7 @@ struct router {
     struct list deadlines;               /* struct router_request, started, soonest first */
     struct list finished;                /* struct router_request: done() is due */
     uint64_t attempt_last;
-    uint64_t chain_last; /* of shard_request.chain: each attempt that runs here has its own */
+    uint64_t order_token_last; /* of shard_request.chain: each attempt that runs here has its own */
     uint64_t memory;
     unsigned depth;           /* of public calls; done() is called when the outermost one ends */
     bool has_barrier_up;      /* in this flush: its owner has submitted, perhaps */

@@ -250,7 +250,7 @@ static struct served *serve_one(struct router *r,
         .memory = s->memory,
         .reply = &s->reply,
         .done = on_served,
-        .chain = r->chain_last, /* of this batch */
+        .order_token = r->order_token_last, /* of this batch */
     };
     r->stats->requests_served++;
     r->memory += s->charged;
@@ -298,7 +298,7 @@ static void serve_batch(struct router *r,
 {
     r->has_served_failed = false;
     r->has_served_no_space = false;
-    r->chain_last++;
+    r->order_token_last++;
     bool is_refused = false;
     for (uint32_t item = 0; item < batch->count; item++) {
         struct bytes command = forward_next_command(reader);

@@ -197,8 +197,8 @@ static bool shares_a_log(const struct router_task *a, const struct router_task *
 {
     return a->is_write && b->is_write && a->route->where->node_count == 1 &&
            b->route->where->node_count == 1 && a->route->where->shard != NULL &&
-           b->route->where->shard != NULL && !shard_may_hold(a->route->where->shard) &&
-           !shard_may_hold(b->route->where->shard);
+           b->route->where->shard != NULL && !shard_may_queue(a->route->where->shard) &&
+           !shard_may_queue(b->route->where->shard);
 }
 
 /* True if the request can join the run of which first is the first and that has grown to bytes. */

@@ -14,7 +14,7 @@ shard_lib = static_library(
         'shard_fetch.c',
         'shard_follow.c',
         'shard_grow.c',
-        'shard_hold.c',
+        'lock_queue.c',
         'shard_keys.c',
         'shard_level.c',
         'shard_place.c',

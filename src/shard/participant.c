@@ -164,15 +164,15 @@ static struct bytes lock_key(struct buf *scratch, const struct txn_lock *l)
 static struct bytes holders_of(const struct participant *p, const struct txn_lock *l)
 {
     struct omap_item item;
-    bool is_held = omap_get(&p->locks, lock_key(p->lock_key, l), &item);
-    return is_held ? blob_bytes(item.value) : (struct bytes){0};
+    bool is_queued = omap_get(&p->locks, lock_key(p->lock_key, l), &item);
+    return is_queued ? blob_bytes(item.value) : (struct bytes){0};
 }
 
 static struct bytes holder_of_database(const struct participant *p, uint8_t database)
 {
     struct txn_lock all = {.database = database, .is_database = true};
-    bool is_held = (p->whole_databases & 1u << database) != 0;
-    return is_held ? holders_of(p, &all) : (struct bytes){0};
+    bool is_queued = (p->whole_databases & 1u << database) != 0;
+    return is_queued ? holders_of(p, &all) : (struct bytes){0};
 }
 
 static bool is_exclusive(struct bytes holders)

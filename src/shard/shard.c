@@ -42,7 +42,7 @@ struct shard *shard_create(struct env *env,
     s->participant_empty_bytes = participant_memory(s->participant);
     omap_init(&s->prepared_since);
     s->vote_last = 1;
-    shard_hold_init(s);
+    lock_queue_init(s);
     list_init(&s->gathered);
     list_init(&s->proposed);
     shard_reads_init(s);
@@ -94,7 +94,7 @@ void shard_destroy(struct shard *s)
     shard_ahead_deinit(s);
     shard_copy_deinit(s);
     shard_reads_deinit(s);
-    shard_hold_deinit(s);
+    lock_queue_deinit(s);
     client_sessions_destroy(s->client_sessions);
     participant_destroy(s->participant);
     deletions_destroy(s->deletions);
@@ -204,7 +204,7 @@ void shard_gather_write(struct shard *s,
     p->count++;
     s->gathered_bytes += r->bytes.size;
     list_append(&p->writes, &r->link);
-    if (row->id == COMMAND_ID_TXNPREPARE && !shard_hold_expect(s, p, row, c)) {
+    if (row->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, row, c)) {
         size_t argument_bytes = s->args.list[1].size; /* the last of the command */
         txn_work_set_yields(p->bytes.data + p->bytes.size - argument_bytes);
     }
@@ -253,7 +253,7 @@ static void fail_proposals(struct shard *s, struct list *proposals, enum shard_v
         struct proposal *p = proposal_of(link);
         s->proposal_applied = p->number; /* no read waits for it any more */
         fail_writes(p, verdict);
-        shard_hold_settle(s, p);
+        lock_queue_settle(s, p);
         forget_bytes(p);
         mem_free(p);
     }
@@ -304,7 +304,7 @@ void shard_flush(struct shard *s)
         if (!propose(s, proposal_of(s->gathered.next))) {
             refuse_gathered(s);
             shard_refuse_reads(s); /* those that wait for an expiry would wait for ever */
-            shard_hold_refuse(s);
+            lock_queue_refuse(s);
             return;
         }
     }
@@ -322,13 +322,13 @@ static void submit_write(struct shard *s,
                          const struct command *row,
                          struct entry_command *c)
 {
-    if (s->hold.is_needed || row->id == COMMAND_ID_TXNPREPARE) {
+    if (s->lock_queue.is_needed || row->id == COMMAND_ID_TXNPREPARE) {
         struct entry_reader reader;
         entry_reader_of(r->bytes, &reader);
         enum status status = shard_read_command(s, &reader, c, &row);
         ensure(status == STATUS_OK); /* encoded or checked by our router */
     }
-    if (!s->hold.is_needed || !shard_hold_write(s, r, row, c)) {
+    if (!s->lock_queue.is_needed || !lock_queue_write(s, r, row, c)) {
         shard_gather_write(s, r, row, c);
     }
 }
@@ -399,7 +399,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
 
 static void on_advanced(void *owner)
 {
-    shard_hold_release(owner);
+    lock_queue_release(owner);
     shard_run_reads(owner);
     shard_follow_run(owner);
 }
@@ -416,8 +416,8 @@ static void on_leadership(void *owner, bool is_leader)
     refuse_gathered(s);
     shard_refuse_reads(s);
     shard_follow_refuse(s);
-    shard_hold_refuse(s);
-    shard_hold_inherit(s);
+    lock_queue_refuse(s);
+    lock_queue_inherit(s);
 }
 
 static bool on_is_staged(void *owner, uint64_t index, uint64_t term, uint32_t *out_generation)

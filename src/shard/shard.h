@@ -47,8 +47,8 @@ struct shard_request {
     struct buf *reply; /* the reply is appended to it before done() with SHARD_DONE */
     /* Must not submit: it may come within an entry. */
     void (*done)(struct shard_request *r, enum shard_verdict verdict);
-    uint64_t
-        chain; /* given: those of one chain keep their order, whatever one waits for; 0: none */
+    uint64_t order_token; /* given: those of one chain keep their order, whatever one waits for; 0:
+                             none */
     /*
      * Given; of a read of keys: also a follower may answer it (READ-7). What it cannot answer it
      * refuses, and all of the chain behind it.
@@ -136,7 +136,7 @@ bool shard_gives_place(struct shard *s, struct bytes command);
 
 /* A write submitted now may have to wait for a lock: those behind it could overtake it elsewhere.
  */
-bool shard_may_hold(const struct shard *s);
+bool shard_may_queue(const struct shard *s);
 /*
  * While this node leads: transactions the group is prepared for, by id, and since when this leader
  * has known. fn must not call the shard.

@@ -113,7 +113,7 @@ static enum status run(struct shard *s,
         if (s->env->is_halted) {
             return STATUS_CORRUPT; /* the store has said why */
         }
-        ensure(v->damage != STATUS_OK); /* all it reads is at hand: shard_probe_entry */
+        ensure(v->damage != STATUS_OK); /* all it reads is at hand: shard_prefetch_entry */
         return v->damage;
     }
     ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
@@ -246,7 +246,7 @@ static void finish_proposal(struct shard *s, struct proposal *p)
     ensure(list_is_empty(&p->writes));
     stat_stage_add(&s->stats->stage_commit, env_now_us(s->env) - p->since_us);
     s->proposal_applied = p->number;
-    shard_hold_settle(s, p);
+    lock_queue_settle(s, p);
     mem_free(p);
 }
 
@@ -284,7 +284,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     struct entry_reader reader;
     enum status status = wait_for_room(s);
     if (status == STATUS_OK) {
-        status = shard_probe_entry(s, index, entry);
+        status = shard_prefetch_entry(s, index, entry);
     }
     if (status == STATUS_OK) {
         status = entry_read(entry, &reader);
@@ -311,7 +311,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     } else if (p != NULL) {
         list_append(&s->proposed, &p->link); /* the node halts; shard_destroy frees it */
     }
-    shard_hold_update(s);
+    lock_queue_update(s);
     shard_watch_expiry(s);
     s->stats->entries_applied++;
     stat_stage_add(&s->stats->stage_apply, env_now_us(s->env) - started_us);

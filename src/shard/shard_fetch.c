@@ -67,23 +67,23 @@ static void gather_end(const struct gathered_keys *g, struct bytes out_keys[STOR
     store_prefetch(g->shard->store, out_keys, g->count);
 }
 
-enum probe_mode {
-    PROBE_MISSING, /* what is not at hand */
-    PROBE_ALL,
-    PROBE_BESIDE, /* the same as missing, but for rows that are read beside this fetch */
+enum prefetch_mode {
+    PREFETCH_MISSING, /* what is not at hand */
+    PREFETCH_ALL,
+    PREFETCH_BESIDE, /* the same as missing, but for rows that are read beside this fetch */
 };
 
-struct probe {
-    enum probe_mode mode;
+struct prefetch {
+    enum prefetch_mode mode;
     struct store_fetch *fetch;
     enum status damage;
     struct gathered_keys gathered;
 };
 
-static void probe_start(struct probe *p,
-                        struct shard *s,
-                        enum probe_mode mode,
-                        struct store_fetch *fetch)
+static void prefetch_start(struct prefetch *p,
+                           struct shard *s,
+                           enum prefetch_mode mode,
+                           struct store_fetch *fetch)
 {
     p->mode = mode;
     p->fetch = fetch;
@@ -92,7 +92,7 @@ static void probe_start(struct probe *p,
 }
 
 /* Looks up what has gathered. */
-static enum status probe_gathered(struct probe *p)
+static enum status prefetch_gathered(struct prefetch *p)
 {
     struct shard *s = p->gathered.shard;
     struct bytes keys[STORE_PREFETCH_MAX];
@@ -100,8 +100,8 @@ static enum status probe_gathered(struct probe *p)
     gather_end(&p->gathered, keys);
     for (unsigned i = 0; i < p->gathered.count && damage == STATUS_OK; i++) {
         bool is_missing = is_lacking_row(s, keys[i], &damage);
-        bool is_beside = is_missing && p->mode == PROBE_BESIDE && shard_ahead_await(s, keys[i]);
-        if (p->mode == PROBE_ALL || (is_missing && !is_beside)) {
+        bool is_beside = is_missing && p->mode == PREFETCH_BESIDE && shard_ahead_await(s, keys[i]);
+        if (p->mode == PREFETCH_ALL || (is_missing && !is_beside)) {
             store_fetch_add(p->fetch, keys[i]);
         }
     }
@@ -109,11 +109,11 @@ static enum status probe_gathered(struct probe *p)
     return damage;
 }
 
-static bool probe_one(void *ctx, uint8_t database, struct bytes key, bool is_written)
+static bool prefetch_one(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
-    struct probe *p = ctx;
+    struct prefetch *p = ctx;
     if (!gather_key(&p->gathered, database, key, is_written)) {
-        p->damage = probe_gathered(p);
+        p->damage = prefetch_gathered(p);
     }
     return p->damage == STATUS_OK;
 }
@@ -121,27 +121,27 @@ static bool probe_one(void *ctx, uint8_t database, struct bytes key, bool is_wri
 /* ---- entries --------------------------------------------------------------------------------- */
 
 /* Also says which databases the entry walks over. */
-static enum status probe_commands(struct shard *s,
-                                  struct bytes entry,
-                                  enum probe_mode mode,
-                                  struct store_fetch *fetch,
-                                  uint32_t *out_walked)
+static enum status prefetch_commands(struct shard *s,
+                                     struct bytes entry,
+                                     enum prefetch_mode mode,
+                                     struct store_fetch *fetch,
+                                     uint32_t *out_walked)
 {
-    struct probe p;
+    struct prefetch p;
     struct entry_reader reader;
     enum status status = entry_read(entry, &reader);
-    probe_start(&p, s, mode, fetch);
+    prefetch_start(&p, s, mode, fetch);
     for (uint32_t i = 0; status == STATUS_OK && i < reader.header.count; i++) {
         struct entry_command c;
         const struct command *row = NULL;
         if (shard_read_command(s, &reader, &c, &row) != STATUS_OK) {
             break; /* shard_apply says so, when it comes there */
         }
-        (void)shard_each_key(s, row, &c, probe_one, &p);
+        (void)shard_each_key(s, row, &c, prefetch_one, &p);
         status = p.damage;
         *out_walked |= shard_databases(s, row, &c).walked;
     }
-    return status == STATUS_OK ? probe_gathered(&p) : status;
+    return status == STATUS_OK ? prefetch_gathered(&p) : status;
 }
 
 void shard_resume_apply(struct shard *s)
@@ -170,11 +170,11 @@ static bool is_lacking(const struct shard *s)
  * What the entry walks over is fetched before everything else: once it is collected it stays, while
  * other rows may leave again with the end of the turn. True: that is what the fetch is for now.
  */
-static bool probe_walk(struct shard *s,
-                       uint64_t index,
-                       struct bytes entry,
-                       uint32_t databases,
-                       enum status *inout_status)
+static bool prefetch_walk(struct shard *s,
+                          uint64_t index,
+                          struct bytes entry,
+                          uint32_t databases,
+                          enum status *inout_status)
 {
     if (*inout_status != STATUS_OK || databases == 0) {
         return false;
@@ -189,7 +189,7 @@ static bool probe_walk(struct shard *s,
     return true;
 }
 
-enum status shard_probe_entry(struct shard *s, uint64_t index, struct bytes entry)
+enum status shard_prefetch_entry(struct shard *s, uint64_t index, struct bytes entry)
 {
     uint32_t walked = 0;
     if (!store_may_miss(s->store)) {
@@ -204,14 +204,14 @@ enum status shard_probe_entry(struct shard *s, uint64_t index, struct bytes entr
         .haste = STORE_HASTE_APPLY,
     };
     bool is_again = s->missed_index == index;
-    enum probe_mode mode = is_again ? PROBE_MISSING : PROBE_BESIDE;
-    enum status status = probe_commands(s, entry, mode, &s->apply_fetch, &walked);
-    bool is_of_walk = probe_walk(s, index, entry, walked, &status);
+    enum prefetch_mode mode = is_again ? PREFETCH_MISSING : PREFETCH_BESIDE;
+    enum status status = prefetch_commands(s, entry, mode, &s->apply_fetch, &walked);
+    bool is_of_walk = prefetch_walk(s, index, entry, walked, &status);
     if (status == STATUS_OK && !is_of_walk && is_lacking(s)) {
         if (is_again) {
             reached("shard: rows of an entry left before it applied");
             store_fetch_deinit(&s->apply_fetch);
-            status = probe_commands(s, entry, PROBE_ALL, &s->apply_fetch, &walked);
+            status = prefetch_commands(s, entry, PREFETCH_ALL, &s->apply_fetch, &walked);
         }
         s->missed_index = index;
         shard_ahead_begin(s);
@@ -267,7 +267,7 @@ static void fetch_destroy(struct read_fetch *f)
 
 static enum status add_keys(struct shard *s,
                             const struct shard_request *r,
-                            enum probe_mode mode,
+                            enum prefetch_mode mode,
                             struct store_fetch *fetch)
 {
     struct entry_reader reader;
@@ -276,10 +276,10 @@ static enum status add_keys(struct shard *s,
     entry_reader_of(r->bytes, &reader);
     enum status status = shard_read_command(s, &reader, &c, &row);
     ensure(status == STATUS_OK); /* encoded or checked by our router */
-    struct probe p;
-    probe_start(&p, s, mode, fetch);
-    (void)shard_each_key(s, row, &c, probe_one, &p);
-    return p.damage == STATUS_OK ? probe_gathered(&p) : p.damage;
+    struct prefetch p;
+    prefetch_start(&p, s, mode, fetch);
+    (void)shard_each_key(s, row, &c, prefetch_one, &p);
+    return p.damage == STATUS_OK ? prefetch_gathered(&p) : p.damage;
 }
 
 unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_t round)
@@ -329,10 +329,11 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
         }
     } else {
         bool has_run = view != NULL;
-        status = add_keys(s, r, has_run && r->has_missed ? PROBE_ALL : PROBE_MISSING, &f->fetch);
+        status =
+            add_keys(s, r, has_run && r->has_missed ? PREFETCH_ALL : PREFETCH_MISSING, &f->fetch);
         if (status == STATUS_OK && has_run && store_fetch_count(&f->fetch) == 0) {
             status =
-                add_keys(s, r, PROBE_ALL, &f->fetch); /* a row came to hand by itself just now */
+                add_keys(s, r, PREFETCH_ALL, &f->fetch); /* a row came to hand by itself just now */
         }
     }
     if (status != STATUS_OK) {

@@ -130,7 +130,7 @@ static enum follow_step run(struct shard *s, struct shard_request *r)
     entry_reader_of(r->bytes, &reader);
     enum status status = shard_read_command(s, &reader, &c, &row);
     ensure(status == STATUS_OK); /* encoded by our router */
-    if (!shard_hold_permits(s, row, &c)) {
+    if (!lock_queue_permits(s, row, &c)) {
         reached("shard: a follower's read meets a lock");
         return FOLLOW_REFUSED;
     }
@@ -161,19 +161,20 @@ static enum follow_step run(struct shard *s, struct shard_request *r)
 }
 
 /* The first link that is not of r's chain, which stands together. */
-static struct list *behind_chain(const struct list *reads, const struct shard_request *r)
+static struct list *behind_order_token(const struct list *reads, const struct shard_request *r)
 {
     struct list *link = r->link.next;
-    while (link != reads && r->chain != 0 && request_of(link)->chain == r->chain) {
+    while (link != reads && r->order_token != 0 &&
+           request_of(link)->order_token == r->order_token) {
         link = link->next;
     }
     return link;
 }
 
 /* The read, and those behind it that must not overtake it. */
-static void take_chain(struct list *reads, struct shard_request *r, struct list *to)
+static void take_order_token(struct list *reads, struct shard_request *r, struct list *to)
 {
-    const struct list *end = behind_chain(reads, r);
+    const struct list *end = behind_order_token(reads, r);
     struct list *link = &r->link;
     while (link != end) {
         struct list *next = link->next;
@@ -183,12 +184,12 @@ static void take_chain(struct list *reads, struct shard_request *r, struct list 
     }
 }
 
-static void refuse_chain(struct list *reads, struct shard_request *r)
+static void refuse_order_token(struct list *reads, struct shard_request *r)
 {
-    struct list chain;
-    list_init(&chain);
-    take_chain(reads, r, &chain);
-    refuse_all(&chain);
+    struct list order_token;
+    list_init(&order_token);
+    take_order_token(reads, r, &order_token);
+    refuse_all(&order_token);
 }
 
 /*
@@ -198,7 +199,7 @@ static void refuse_chain(struct list *reads, struct shard_request *r)
 static void pass_on(const struct list *reads, const struct shard_request *r)
 {
     struct list *link = r->link.next;
-    if (link != reads && r->chain != 0 && request_of(link)->chain == r->chain) {
+    if (link != reads && r->order_token != 0 && request_of(link)->order_token == r->order_token) {
         uint64_t own = r->is_copied ? r->reply->size : 0;
         request_of(link)->copied_bytes = r->copied_bytes + own;
     }
@@ -220,11 +221,11 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
         r->done(r, is_full ? SHARD_FULL : SHARD_DONE);
         return;
     case FOLLOW_REFUSED:
-        refuse_chain(reads, r);
+        refuse_order_token(reads, r);
         return;
     case FOLLOW_BLOCKED:
         r->since_us = env_now_us(s->env);
-        take_chain(reads, r, &f->blocked);
+        take_order_token(reads, r, &f->blocked);
         watch_time(s);
         return;
     }
@@ -240,7 +241,7 @@ static void run_blocked(struct shard *s)
     while (!list_is_empty(&blocked)) {
         struct shard_request *r = request_of(blocked.next);
         if (r->fetch != NULL || r->copy != NULL) {
-            take_chain(&blocked, r, &f->blocked);
+            take_order_token(&blocked, r, &f->blocked);
         } else {
             answer(s, &blocked, r);
         }

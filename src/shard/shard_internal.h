@@ -36,7 +36,7 @@ struct proposal {
     size_t entry_at;
     size_t entry_size;
     struct list writes; /* struct shard_request, in entry order */
-    /* Of the PREPAREs in it: keys they may lock, as shard_hold.c names them. */
+    /* Of the PREPAREs in it: keys they may lock, as lock_queue.c names them. */
     uint32_t prepare_count;
     struct buf lock_names;
 };
@@ -52,7 +52,7 @@ enum read_step {
     READ_WAITS_FOR_EXPIRY, /* for an entry that says that a key's time has come */
     READ_WAITS_COUNT,
     READ_IS_ANSWERED = READ_WAITS_COUNT, /* or refused: done() is next */
-    READ_IS_HELD,                        /* for a lock: shard_hold.c has it */
+    READ_IS_QUEUED,                      /* for a lock: lock_queue.c has it */
     READ_IS_FULL, /* enough is being replied: whoever asked knows whether its client takes that */
 };
 
@@ -63,7 +63,7 @@ enum read_step {
 struct read_line {
     struct list link;   /* in shard.lines, by what the first waits for */
     struct list bucket; /* in shard.read_buckets, if it has a chain */
-    uint64_t chain;
+    uint64_t order_token;
     uint64_t copied_bytes; /* of the large replies that its reads were given */
     struct list reads;     /* struct shard_request; never empty between two calls */
 };
@@ -92,12 +92,12 @@ struct shard_args {
     size_t capacity;
 };
 
-/* What waits because of key locks, and why something might have to (shard_hold.c). */
-struct hold {
-    struct list writes; /* struct shard_request, first come first */
-    struct list reads;  /* the same */
-    struct omap names;  /* keys and chains of the writes */
-    struct omap chains; /* of the reads */
+/* What waits because of key locks, and why something might have to (lock_queue.c). */
+struct lock_queue {
+    struct list writes;       /* struct shard_request, first come first */
+    struct list reads;        /* the same */
+    struct omap names;        /* keys and chains of the writes */
+    struct omap order_tokens; /* of the reads */
     uint32_t write_count;
     uint32_t read_count;
     uint64_t write_bytes;
@@ -194,7 +194,7 @@ struct shard {
     uint64_t level_proposal; /* number of the last LEVEL: no other before it applied */
 
     /* Transactions. */
-    struct hold hold;
+    struct lock_queue lock_queue;
     uint64_t vote_last;         /* number of the last yes that applied here; from 1 on */
     struct omap prepared_since; /* id → when its vote applied here, its number; none: restored */
     uint64_t led_since_us;      /* when leadership was won */
@@ -306,7 +306,7 @@ void shard_refuse_reads(struct shard *s);
  * OK: what the entry's commands read is at hand until the end of this turn. NEED: it is being read,
  * then replica_resume is called. IO, CORRUPT: while nothing is served yet.
  */
-MUST_CHECK enum status shard_probe_entry(struct shard *s, uint64_t index, struct bytes entry);
+MUST_CHECK enum status shard_prefetch_entry(struct shard *s, uint64_t index, struct bytes entry);
 /* Has rows read that the read lacks, if any; its view says what a range lacks; NULL: not run yet.
  */
 void shard_fetch_read(struct shard *s, struct shard_request *r, const struct view_local *view);
@@ -461,42 +461,42 @@ bool shard_txn_blocks(struct shard *s, const struct command *row, const struct e
 /* Number of the oldest yes without an outcome; 0: a restored one; UINT64_MAX: there is none. */
 uint64_t shard_txn_oldest_vote(const struct shard *s);
 
-/* shard_hold.c */
-void shard_hold_init(struct shard *s);
+/* lock_queue.c */
+void lock_queue_init(struct shard *s);
 /* Memory only. */
-void shard_hold_deinit(struct shard *s);
+void lock_queue_deinit(struct shard *s);
 /* True: the write, whose command is in s->args, waits here; or it was refused. */
-bool shard_hold_write(struct shard *s,
+bool lock_queue_write(struct shard *s,
                       struct shard_request *r,
                       const struct command *row,
                       const struct entry_command *c);
 /* Reads of the chain wait for locks. */
-bool shard_holds_chain(struct shard *s, uint64_t chain);
+bool lock_queue_has_order_token(struct shard *s, uint64_t order_token);
 /* True: the read, in s->args and in no list, waits for a lock; or it was refused. */
-bool shard_hold_read(struct shard *s,
+bool lock_queue_read(struct shard *s,
                      struct shard_request *r,
                      const struct command *row,
                      const struct entry_command *c,
                      bool is_locked);
 /* No key of the read, in s->args, is locked against reading in the applied state (READ-4). */
-bool shard_hold_permits(struct shard *s, const struct command *row, const struct entry_command *c);
+bool lock_queue_permits(struct shard *s, const struct command *row, const struct entry_command *c);
 /*
  * A PREPARE, in s->args, is going into the proposal. False: others wait for a key of it, so it must
  * vote no (TXN-16).
  */
-MUST_CHECK bool shard_hold_expect(struct shard *s,
+MUST_CHECK bool lock_queue_expect(struct shard *s,
                                   struct proposal *p,
                                   const struct command *row,
                                   const struct entry_command *c);
 /* The proposal applied, or is lost: its PREPAREs are not to come any more. */
-void shard_hold_settle(struct shard *s, struct proposal *p);
+void lock_queue_settle(struct shard *s, struct proposal *p);
 /* Locks have changed, or leadership. */
-void shard_hold_update(struct shard *s);
+void lock_queue_update(struct shard *s);
 /* Has go on what waits for nothing any more. */
-void shard_hold_release(struct shard *s);
+void lock_queue_release(struct shard *s);
 /* Leadership has changed. */
-void shard_hold_refuse(struct shard *s);
-void shard_hold_inherit(struct shard *s);
+void lock_queue_refuse(struct shard *s);
+void lock_queue_inherit(struct shard *s);
 
 /* shard_state.c: replica_events.restore and is_staged */
 MUST_CHECK enum status shard_restore(void *owner,

@@ -93,15 +93,15 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
     entry_reader_of(r->bytes, &reader);
     enum status status = shard_read_command(s, &reader, &c, &row);
     ensure(status == STATUS_OK); /* encoded or checked by our router */
-    if (shard_hold_read(s, r, row, &c, false)) {
-        return READ_IS_HELD;
+    if (lock_queue_read(s, r, row, &c, false)) {
+        return READ_IS_QUEUED;
     }
     size_t reply_before = r->reply->size;
     if (shard_run_read(s, row, &c, env_wall_ms(s->env), r->reply) != COMMAND_NOT_CACHED) {
         return finish(s, r, reply_before);
     }
-    if (s->read_view.is_locked && shard_hold_read(s, r, row, &c, true)) {
-        return READ_IS_HELD;
+    if (s->read_view.is_locked && lock_queue_read(s, r, row, &c, true)) {
+        return READ_IS_QUEUED;
     }
     return wait_for_view(s, r);
 }
@@ -112,7 +112,7 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
     if (r->is_copied) {
         return READ_IS_ANSWERED;
     }
-    if (r->fetch != NULL && shard_holds_chain(s, r->chain)) {
+    if (r->fetch != NULL && lock_queue_has_order_token(s, r->order_token)) {
         shard_forget_fetch(r); /* it is held behind those (run_read), not in a line before them */
     }
     if (r->fetch != NULL || r->copy != NULL) {
@@ -140,20 +140,20 @@ static enum read_step take_read(struct shard *s, struct shard_request *r)
 
 /* ---- lines ----------------------------------------------------------------------------------- */
 
-static struct list *bucket_of(struct shard *s, uint64_t chain)
+static struct list *bucket_of(struct shard *s, uint64_t order_token)
 {
-    return &s->read_buckets[chain % SHARD_READ_BUCKETS];
+    return &s->read_buckets[order_token % SHARD_READ_BUCKETS];
 }
 
 /* Where reads of the chain wait; NULL: none does. */
-static struct read_line *find_line(struct shard *s, uint64_t chain)
+static struct read_line *find_line(struct shard *s, uint64_t order_token)
 {
-    if (s->line_count == 0 || chain == 0) {
+    if (s->line_count == 0 || order_token == 0) {
         return NULL;
     }
-    list_each(link, bucket_of(s, chain)) {
+    list_each(link, bucket_of(s, order_token)) {
         struct read_line *line = container_of(link, struct read_line, bucket);
-        if (line->chain == chain) {
+        if (line->order_token == order_token) {
             return line;
         }
     }
@@ -169,12 +169,12 @@ static void stand_behind(struct read_line *line, struct shard_request *r)
 static void line_start(struct shard *s, struct shard_request *r, enum read_step wait)
 {
     struct read_line *line = mem_alloc_zero(sizeof *line);
-    line->chain = r->chain;
+    line->order_token = r->order_token;
     list_init(&line->reads);
     list_init(&line->link);
     list_init(&line->bucket);
-    if (r->chain != 0) {
-        list_append(bucket_of(s, r->chain), &line->bucket);
+    if (r->order_token != 0) {
+        list_append(bucket_of(s, r->order_token), &line->bucket);
     }
     list_append(&s->lines[wait], &line->link);
     s->line_count++;
@@ -271,7 +271,7 @@ void shard_run_reads(struct shard *s)
         prefetched--;
         struct shard_request *r = request_of(s->reads.next);
         list_remove(&r->link);
-        struct read_line *line = find_line(s, r->chain);
+        struct read_line *line = find_line(s, r->order_token);
         if (line != NULL) {
             stand_behind(line, r);
             fetch_early(s, r);
@@ -300,7 +300,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
     r->line = NULL;
     r->vote = 0;
     bool is_next = list_is_empty(&s->reads) && is_at_read_point(s, r);
-    struct read_line *line = is_next ? find_line(s, r->chain) : NULL;
+    struct read_line *line = is_next ? find_line(s, r->order_token) : NULL;
     if (is_next && line == NULL) {
         enum read_step step = take_read(s, r);
         if (step < READ_WAITS_COUNT) {

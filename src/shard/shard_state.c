@@ -340,7 +340,7 @@ static void check_idle(const struct shard *s)
     ensure(list_is_empty(&s->gathered));
     ensure(list_is_empty(&s->proposed));
     ensure(list_is_empty(&s->reads) && s->line_count == 0);
-    ensure(list_is_empty(&s->hold.writes) && list_is_empty(&s->hold.reads));
+    ensure(list_is_empty(&s->lock_queue.writes) && list_is_empty(&s->lock_queue.reads));
 }
 
 static enum status refuse_rows(const struct shard *s,
@@ -389,7 +389,7 @@ enum status shard_restore(void *owner,
     s->read_view.participant = s->participant;
     omap_deinit(&s->prepared_since);
     omap_init(&s->prepared_since);
-    shard_hold_update(s);
+    lock_queue_update(s);
     s->level = to.row.level;
     s->time_ms = to.row.time_ms;
     s->operations = to.row.operations;

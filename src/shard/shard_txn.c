@@ -389,7 +389,7 @@ static bool is_locked(const struct shard *s, uint8_t database, struct bytes key)
  * A key that has expired, and that somebody holds a lock on who saw it: it stays until that one is
  * decided, and so it can be neither shown nor said to be gone.
  */
-static enum status meets_held_expiry(struct shard *s, struct bytes locks, bool *out_meets)
+static enum status meets_locked_expiry(struct shard *s, struct bytes locks, bool *out_meets)
 {
     struct txn_lock lock;
     *out_meets = false;
@@ -498,7 +498,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         return STATUS_OK;
     }
     begin_view(s);
-    enum status status = meets_held_expiry(s, buf_bytes(&v->locks), &meets);
+    enum status status = meets_locked_expiry(s, buf_bytes(&v->locks), &meets);
     if (status != STATUS_OK) {
         return status;
     }
@@ -589,7 +589,7 @@ static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
     uint8_t key[SINCE_KEY_BYTES];
     participant_settle(s->participant, id, is_commit);
     omap_remove(&s->prepared_since, since_key(id, key));
-    s->hold.has_changed = true;
+    s->lock_queue.has_changed = true;
 }
 
 static enum status apply_outcome(struct shard *s,

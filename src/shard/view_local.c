@@ -142,7 +142,7 @@ static void forget_large(struct view_local *v)
 }
 
 /* The store lends a row for a moment only, and its value may be copied later. */
-static void hold_large(struct view_local *v)
+static void pin_large(struct view_local *v)
 {
     if (v->operations != NULL || v->known_row->size < COMMAND_GAP_BYTES_MIN) {
         return;
@@ -225,7 +225,7 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
     if (is_due(v, &object)) {
         return need_expiry(v, key);
     }
-    hold_large(v);
+    pin_large(v);
     *out_object = object;
     return STATUS_OK;
 }

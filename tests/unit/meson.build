@@ -89,7 +89,7 @@ unit_tests = {
         'shard_exec',
         'shard_expiry',
         'shard_follow',
-        'shard_hold',
+        'lock_queue',
         'shard_large',
         'shard_level',
         'shard_not_cached',

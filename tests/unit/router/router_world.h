@@ -43,10 +43,10 @@ struct shard {
     unsigned refuse_from; /* the n-th request from now on is refused, and those behind; 0: none */
     struct shard_request *held[HELD_MAX];
     size_t held_count;
-    bool may_hold;    /* shard_may_hold */
-    bool gives_place; /* shard_gives_place */
-    bool can_follow;  /* shard_can_follow */
-    uint64_t chain;   /* of the last request */
+    bool may_hold;        /* shard_may_queue */
+    bool gives_place;     /* shard_gives_place */
+    bool can_follow;      /* shard_can_follow */
+    uint64_t order_token; /* of the last request */
 };
 
 struct replica {
@@ -191,7 +191,7 @@ static inline void answer_here(struct world *w,
     }
 }
 
-bool shard_may_hold(const struct shard *s)
+bool shard_may_queue(const struct shard *s)
 {
     return s->may_hold;
 }

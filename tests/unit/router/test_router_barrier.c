@@ -163,16 +163,16 @@ TEST(attempts_are_chains)
     submit(&w, &a[2], 1, "set j 1");
     turn(&w);
     struct shard *s = &w.shards[1];
-    CHECK(s->held[0]->chain != 0);
-    CHECK_EQ(s->held[0]->chain, s->held[1]->chain);
-    CHECK(s->held[2]->chain != s->held[0]->chain);
-    uint64_t first = s->held[0]->chain;
+    CHECK(s->held[0]->order_token != 0);
+    CHECK_EQ(s->held[0]->order_token, s->held[1]->order_token);
+    CHECK(s->held[2]->order_token != s->held[0]->order_token);
+    uint64_t first = s->held[0]->order_token;
     answer_here(&w, 1, SHARD_LOST, NULL);
     answer_here(&w, 1, SHARD_LOST, NULL);
     advance(&w, 20);
     CHECK_EQ(s->held_count, 3u);
-    CHECK_EQ(s->held[1]->chain, s->held[2]->chain);
-    CHECK(s->held[1]->chain != first);
+    CHECK_EQ(s->held[1]->order_token, s->held[2]->order_token);
+    CHECK(s->held[1]->order_token != first);
     for (unsigned i = 0; i < 3; i++) {
         answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
     }

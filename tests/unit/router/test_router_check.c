@@ -32,7 +32,7 @@ static bool is_taken(enum command_id id, struct bytes argument)
     CHECK_EQ(router_received(w.router, PEER, buf_bytes(&message)), STATUS_OK);
     bool is_taken = w.shards[1].held_count == 1;
     if (is_taken) {
-        CHECK(w.shards[1].held[0]->chain != 0);
+        CHECK(w.shards[1].held[0]->order_token != 0);
         answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
     }
     turn(&w);

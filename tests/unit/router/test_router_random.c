@@ -321,7 +321,7 @@ static void elect(struct model *g)
 
 /* ---- the fakes ------------------------------------------------------------------------------- */
 
-bool shard_may_hold(const struct shard *s)
+bool shard_may_queue(const struct shard *s)
 {
     (void)s;
     return false;

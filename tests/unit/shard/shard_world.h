@@ -43,8 +43,8 @@ struct shard_world {
     bool is_expiring; /* keys that are due end unasked */
     uint64_t sequence;
     uint64_t mark;
-    uint64_t chain;   /* of what is asked from now on; 0: none */
-    unsigned answers; /* done() calls so far */
+    uint64_t order_token; /* of what is asked from now on; 0: none */
+    unsigned answers;     /* done() calls so far */
     unsigned leader_changes;
 };
 
@@ -297,13 +297,13 @@ static inline void on_done(struct shard_request *request, enum shard_verdict ver
     memset(request, 0xa5, sizeof *request);
 }
 
-static inline void submit_in_chain(struct ask *a, uint64_t chain)
+static inline void submit_in_chain(struct ask *a, uint64_t order_token)
 {
     a->request = (struct shard_request){
         .bytes = buf_bytes(&a->bytes),
         .reply = &a->reply,
         .done = on_done,
-        .chain = chain,
+        .order_token = order_token,
         .may_follow = true,
     };
     shard_submit(a->world->shard, &a->request);
@@ -311,7 +311,7 @@ static inline void submit_in_chain(struct ask *a, uint64_t chain)
 
 static inline void submit(struct ask *a)
 {
-    submit_in_chain(a, a->world->chain);
+    submit_in_chain(a, a->world->order_token);
 }
 
 /* Encodes and submits; id.sequence 0: the next one, if it writes. */

@@ -142,7 +142,7 @@ TEST(expiry_holds_back_later_reads_of_its_chain)
     struct ask other;
     struct ask set[2];
     world_start(&w);
-    w.chain = 1;
+    w.order_token = 1;
     check_command(&w, "SET flag old PX 100", OK);
     check_command(&w, "SET data old", OK);
     fake_env_advance(&w.env, 150);
@@ -151,7 +151,7 @@ TEST(expiry_holds_back_later_reads_of_its_chain)
     world_turn(&w);
     ask(&w, &flag, "GET flag"); /* due: waits for an entry */
     ask(&w, &data, "GET data");
-    w.chain = 2;
+    w.order_token = 2;
     ask(&w, &other, "GET data");
     world_confirm(&w);
     check_reply(&other, "$3\r\nold\r\n"); /* who asked for no flag does not wait for it */
@@ -176,7 +176,7 @@ TEST(read_of_many_due_keys)
     struct shard_world w;
     struct ask a[3];
     world_start(&w);
-    w.chain = 1;
+    w.order_token = 1;
     check_command(&w, "SET a v PX 100", OK);
     check_command(&w, "SET b v PX 100", OK);
     check_command(&w, "SET c v", OK);

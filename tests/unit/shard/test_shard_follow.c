@@ -13,11 +13,14 @@ static void world_follow(struct shard_world *w)
     w->replica.question = 1;
 }
 
-static void get_in_chain(struct shard_world *w, struct ask *a, const char *text, uint64_t chain)
+static void get_in_chain(struct shard_world *w,
+                         struct ask *a,
+                         const char *text,
+                         uint64_t order_token)
 {
     struct bytes args[ARGS_MAX];
     size_t count = words_of(text, args);
-    ask_in_chain(w, a, args, count, chain);
+    ask_in_chain(w, a, args, count, order_token);
 }
 
 /* The leader's answer to all that was asked so far; its clock is this node's. */

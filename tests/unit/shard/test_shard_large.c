@@ -194,7 +194,7 @@ TEST(reads_wait_behind_a_copy)
     struct ask next;
     struct ask other;
     world_start(&w);
-    w.chain = 1;
+    w.order_token = 1;
     set_large(&w, "k", 'v', LARGE);
     ask(&w, &read, "GET k");
     world_confirm(&w);
@@ -203,7 +203,7 @@ TEST(reads_wait_behind_a_copy)
     world_apply_all(&w);
     check_reply(&write, OK);
     ask(&w, &next, "GET k");
-    w.chain = 2;
+    w.order_token = 2;
     ask(&w, &other, "GET k");
     world_confirm(&w);
     check_reply(&other, "$3\r\nnew\r\n");
@@ -263,7 +263,7 @@ TEST(copies_of_one_chain_end)
     struct ask a[4];
     world_start(&w);
     set_large(&w, "k", 'v', 3 * MIB);
-    w.chain = 1;
+    w.order_token = 1;
     for (unsigned i = 0; i < 4; i++) {
         ask(&w, &a[i], "GET k");
     }

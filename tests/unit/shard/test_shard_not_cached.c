@@ -65,7 +65,7 @@ TEST(reads_behind_a_fetch_are_fetched_beside_it)
     char text[32];
     const unsigned count = sizeof a / sizeof a[0];
     world_start_missing(&w, NULL, ALL);
-    w.chain = 1;
+    w.order_token = 1;
     for (unsigned i = 0; i < count; i++) {
         (void)snprintf(text, sizeof text, "SET k%u v", i);
         check_command(&w, text, OK);
@@ -116,7 +116,7 @@ TEST(fetching_reads_keep_their_order)
     struct shard_world w;
     struct ask a[3];
     world_start_missing(&w, NULL, ALL);
-    w.chain = 1;
+    w.order_token = 1;
     check_command(&w, "SET a 1", OK);
     check_command(&w, "SET b 2", OK);
     world_push_out(&w);
@@ -150,22 +150,22 @@ TEST(reads_of_others_pass_a_fetch)
     check_command(&w, "SET hot 2", OK); /* at hand, in the overlay */
     w.replica.is_sole = true;
     for (unsigned i = 0; i < 2; i++) {
-        w.chain = 1 + i * SHARD_READ_BUCKETS; /* both in one bucket */
+        w.order_token = 1 + i * SHARD_READ_BUCKETS; /* both in one bucket */
         ask(&w, &slow[i], "GET cold");
         ask(&w, &behind[i], "GET hot");
     }
-    w.chain = 7;
+    w.order_token = 7;
     ask(&w, &other[0], "GET hot");
     check_reply(&other[0], "$1\r\n2\r\n");
-    w.chain = 0;
+    w.order_token = 0;
     ask(&w, &other[1], "GET hot");
     check_reply(&other[1], "$1\r\n2\r\n");
     /* Also behind a round, where all of them stand in one queue. */
     w.replica.is_sole = false;
-    w.chain = 1;
+    w.order_token = 1;
     struct ask last;
     ask(&w, &last, "GET hot");
-    w.chain = 7;
+    w.order_token = 7;
     ask(&w, &other[0], "GET hot");
     world_confirm(&w);
     check_reply(&other[0], "$1\r\n2\r\n");

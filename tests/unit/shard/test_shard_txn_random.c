@@ -19,7 +19,7 @@ struct slot {
     bool is_used;
     bool is_read;
     bool is_lost; /* leadership went while it was open */
-    uint64_t chain;
+    uint64_t order_token;
     unsigned number; /* of all, as submitted */
 };
 
@@ -52,16 +52,16 @@ static struct slot *first_answered(struct bout *b)
 static void check_answered(struct bout *b, const struct slot *s)
 {
     enum shard_verdict verdict = s->ask.verdict;
-    unsigned *no_space = b->no_space[s->chain];
+    unsigned *no_space = b->no_space[s->order_token];
     /* What was held behind a write that found no space is asked again. */
     b->is_refusing = verdict == SHARD_NO_SPACE || (b->is_refusing && verdict == SHARD_REFUSED);
     CHECK(verdict == SHARD_DONE || verdict == SHARD_FULL || b->is_refusing || s->is_lost);
-    if (s->chain != 0 && verdict == SHARD_NO_SPACE) {
+    if (s->order_token != 0 && verdict == SHARD_NO_SPACE) {
         no_space[0] = s->number;
         no_space[1] = b->submitted;
     }
-    if (s->chain != 0 && verdict == SHARD_DONE) {
-        unsigned *last = &b->answered[s->chain][s->is_read ? 1 : 0];
+    if (s->order_token != 0 && verdict == SHARD_DONE) {
+        unsigned *last = &b->answered[s->order_token][s->is_read ? 1 : 0];
         CHECK(s->number > *last);
         CHECK(s->is_read || s->number < no_space[0] || s->number > no_space[1]);
         *last = s->number;
@@ -114,10 +114,10 @@ static void submit_command(struct bout *b, struct slot *s)
 #pragma GCC diagnostic ignored "-Wformat-nonliteral"
     (void)snprintf(text, sizeof text, forms[form], (unsigned)prng_below(&b->prng, 3));
 #pragma GCC diagnostic pop
-    s->chain = prng_below(&b->prng, CHAINS + 1);
+    s->order_token = prng_below(&b->prng, CHAINS + 1);
     s->is_read = form >= READS_FROM;
     size_t count = words_of(text, args);
-    ask_in_chain(&b->w, &s->ask, args, count, s->chain);
+    ask_in_chain(&b->w, &s->ask, args, count, s->order_token);
 }
 
 static void submit_transaction(struct bout *b, struct slot *s)
@@ -262,9 +262,9 @@ static void finish(struct bout *b)
         is_busy = participant_prepared_count(b->w.shard->participant) > 0 || is_open(b) ||
                   world_is_busy(&b->w);
     }
-    CHECK(!shard_may_hold(b->w.shard));
+    CHECK(!shard_may_queue(b->w.shard));
     CHECK_EQ(participant_prepared_count(b->w.shard->participant), 0u);
-    CHECK_EQ(b->w.shard->hold.tail.count, 0u);
+    CHECK_EQ(b->w.shard->lock_queue.tail.count, 0u);
     check_databases(&b->w);
 }
 

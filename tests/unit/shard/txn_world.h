@@ -91,7 +91,7 @@ static inline void ask_internal(struct shard_world *w,
                                 enum command_id number,
                                 struct bytes argument,
                                 struct request_id id,
-                                uint64_t chain)
+                                uint64_t order_token)
 {
     const struct command *row = command_by_id((uint16_t)number);
     *a = (struct ask){.world = w, .id = id};
@@ -109,7 +109,7 @@ static inline void ask_internal(struct shard_world *w,
         .arg_count = 1,
     };
     entry_append(&a->bytes, &c, &argument);
-    submit_in_chain(a, chain);
+    submit_in_chain(a, order_token);
 }
 
 /* A client's command. */
@@ -117,7 +117,7 @@ static inline void ask_in_chain(struct shard_world *w,
                                 struct ask *a,
                                 const struct bytes *args,
                                 size_t count,
-                                uint64_t chain)
+                                uint64_t order_token)
 {
     *a = (struct ask){.world = w};
     buf_init(&a->bytes, SIZE_MAX / 2);
@@ -135,7 +135,7 @@ static inline void ask_in_chain(struct shard_world *w,
         .arg_count = (uint32_t)count - 1,
     };
     entry_append(&a->bytes, &c, args + 1);
-    submit_in_chain(a, chain);
+    submit_in_chain(a, order_token);
 }
 
 /* sequence 0: of EXEC and EXECREAD. */

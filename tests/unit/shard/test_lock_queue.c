@@ -4,11 +4,14 @@
 #define COMMIT COMMAND_ID_TXNCOMMIT
 #define ABORT COMMAND_ID_TXNABORT
 
-static void ask_chained(struct shard_world *w, struct ask *a, uint64_t chain, const char *text)
+static void ask_chained(struct shard_world *w,
+                        struct ask *a,
+                        uint64_t order_token,
+                        const char *text)
 {
     struct bytes args[ARGS_MAX];
     size_t count = words_of(text, args);
-    ask_in_chain(w, a, args, count, chain);
+    ask_in_chain(w, a, args, count, order_token);
 }
 
 /* ---- writes ---------------------------------------------------------------------------------- */
@@ -20,7 +23,7 @@ TEST(writes_wait_for_the_outcome)
     struct ask a[3];
     world_start(&w);
     check_prepare(&w, 1, "SET k 1;GET shared", TXN_STATE_YES, OK NIL);
-    CHECK(shard_may_hold(w.shard));
+    CHECK(shard_may_queue(w.shard));
     ask(&w, &a[0], "INCR k");
     ask(&w, &a[1], "APPEND k x");
     ask(&w, &a[2], "SET shared 1"); /* somebody reads it */
@@ -35,7 +38,7 @@ TEST(writes_wait_for_the_outcome)
     check_reply(&a[0], ":2\r\n");
     check_reply(&a[1], ":2\r\n");
     check_reply(&a[2], OK);
-    CHECK(!shard_may_hold(w.shard));
+    CHECK(!shard_may_queue(w.shard));
     world_stop(&w);
 }
 
@@ -96,7 +99,7 @@ TEST(writes_wait_for_prepares_on_their_way)
     struct ask a[2];
     world_start(&w);
     ask_prepare(&w, &prepare, 1, 0, "GET k");
-    CHECK(shard_may_hold(w.shard));
+    CHECK(shard_may_queue(w.shard));
     ask(&w, &a[0], "SET k 1"); /* in the same turn */
     world_turn(&w);
     CHECK_EQ(w.replica.index_last, 1u);
@@ -478,14 +481,14 @@ TEST(entry_on_a_locked_key_has_no_effect)
     struct ask a;
     world_start(&w);
     check_prepare(&w, 1, "SET k 1", TXN_STATE_YES, OK);
-    w.shard->hold.is_needed = false; /* forgets to look */
+    w.shard->lock_queue.is_needed = false; /* forgets to look */
     ask(&w, &a, "INCR k");
     struct request_id id = a.id;
     uint64_t operations = w.shard->operations;
     world_settle(&w);
     check_verdict(&a, SHARD_REFUSED);
     CHECK_EQ(w.shard->operations, operations);
-    w.shard->hold.is_needed = false;
+    w.shard->lock_queue.is_needed = false;
     ask(&w, &a, "FLUSHALL");
     world_settle(&w);
     check_verdict(&a, SHARD_REFUSED);

@@ -13,11 +13,11 @@
 #include "shard/shard_txn.h"
 
 /* More is refused: requests, and bytes of writes, unless it is the only one. */
-#define HELD_WRITES_MAX 4096u
-#define HELD_READS_MAX 4096u
-#define HELD_BYTES_MAX (16u * MIB)
+#define LOCK_QUEUE_WRITES_MAX 4096u
+#define LOCK_QUEUE_READS_MAX 4096u
+#define LOCK_QUEUE_BYTES_MAX (16u * MIB)
 /* What waits is named by database and key, or by one of these and what it is. */
-#define NAME_CHAIN 0xffu
+#define NAME_ORDER_TOKEN 0xffu
 #define NAME_DATABASE 0xfeu /* all of it */
 #define NAME_SIZE_BYTES 4u
 /* So much older than their arrival may PREPAREs in line count. */
@@ -30,7 +30,7 @@ static struct shard_request *request_of(struct list *link)
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-static struct bytes key_name(struct hold *h, uint8_t database, struct bytes key)
+static struct bytes key_name(struct lock_queue *h, uint8_t database, struct bytes key)
 {
     buf_clear(&h->name, SIZE_MAX);
     buf_append(&h->name, &database, 1);
@@ -38,17 +38,17 @@ static struct bytes key_name(struct hold *h, uint8_t database, struct bytes key)
     return buf_bytes(&h->name);
 }
 
-static struct bytes chain_name(struct hold *h, uint64_t chain)
+static struct bytes order_token_name(struct lock_queue *h, uint64_t order_token)
 {
-    uint8_t tag = NAME_CHAIN;
+    uint8_t tag = NAME_ORDER_TOKEN;
     buf_clear(&h->name, SIZE_MAX);
     buf_append(&h->name, &tag, 1);
-    put_u64_le(buf_reserve(&h->name, sizeof chain), chain);
-    buf_extend(&h->name, sizeof chain);
+    put_u64_le(buf_reserve(&h->name, sizeof order_token), order_token);
+    buf_extend(&h->name, sizeof order_token);
     return buf_bytes(&h->name);
 }
 
-static struct bytes database_name(struct hold *h, uint8_t database)
+static struct bytes database_name(struct lock_queue *h, uint8_t database)
 {
     uint8_t tag = NAME_DATABASE;
     return key_name(h, tag, bytes_of(&database, 1));
@@ -66,36 +66,36 @@ static void forget_names(struct omap *names)
     omap_init(names);
 }
 
-void shard_hold_init(struct shard *s)
+void lock_queue_init(struct shard *s)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     list_init(&h->writes);
     list_init(&h->reads);
     omap_init(&h->names);
-    omap_init(&h->chains);
+    omap_init(&h->order_tokens);
     omap_init(&h->tail);
     buf_init(&h->name, 1 + LIMIT_KEY_BYTES);
 }
 
-void shard_hold_deinit(struct shard *s)
+void lock_queue_deinit(struct shard *s)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     omap_deinit(&h->names);
-    omap_deinit(&h->chains);
+    omap_deinit(&h->order_tokens);
     omap_deinit(&h->tail);
     buf_deinit(&h->name);
 }
 
-void shard_hold_update(struct shard *s)
+void lock_queue_update(struct shard *s)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     h->is_needed = h->is_inheriting || h->tail_count > 0 || h->write_count > 0 ||
                    participant_prepared_count(s->participant) > 0;
 }
 
-bool shard_may_hold(const struct shard *s)
+bool shard_may_queue(const struct shard *s)
 {
-    return s->hold.is_needed;
+    return s->lock_queue.is_needed;
 }
 
 /* ---- PREPAREs on their way ------------------------------------------------------------------- */
@@ -110,7 +110,7 @@ static void expect_name(const struct expecting *e, struct bytes name)
     struct proposal *p = e->proposal;
     struct blob *number = blob_create(sizeof(uint64_t));
     put_u64_le(number->data, p->number);
-    omap_put(&e->shard->hold.tail, name, number);
+    omap_put(&e->shard->lock_queue.tail, name, number);
     put_u32_le(buf_reserve(&p->lock_names, NAME_SIZE_BYTES), (uint32_t)name.size);
     buf_extend(&p->lock_names, NAME_SIZE_BYTES);
     buf_append_bytes(&p->lock_names, name);
@@ -120,12 +120,12 @@ static bool expect_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
 {
     const struct expecting *e = ctx;
     (void)is_written;
-    expect_name(e, key_name(&e->shard->hold, database, key));
+    expect_name(e, key_name(&e->shard->lock_queue, database, key));
     return true;
 }
 
 /* Some name is that of the database, or of a key of it. */
-static bool has_any_of(struct hold *h, const struct omap *names, uint8_t database)
+static bool has_any_of(struct lock_queue *h, const struct omap *names, uint8_t database)
 {
     struct omap_item item;
     return has(names, database_name(h, database)) ||
@@ -135,13 +135,13 @@ static bool has_any_of(struct hold *h, const struct omap *names, uint8_t databas
 /* Nobody waits for that key. */
 static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
-    struct hold *h = &((struct shard *)ctx)->hold;
+    struct lock_queue *h = &((struct shard *)ctx)->lock_queue;
     (void)is_written;
     return !has(&h->names, database_name(h, database)) &&
            !has(&h->names, key_name(h, database, key));
 }
 
-bool shard_hold_expect(struct shard *s,
+bool lock_queue_expect(struct shard *s,
                        struct proposal *p,
                        const struct command *row,
                        const struct entry_command *c)
@@ -149,31 +149,31 @@ bool shard_hold_expect(struct shard *s,
     struct expecting e = {.shard = s, .proposal = p};
     uint32_t databases = shard_any_database(shard_databases(s, row, c));
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        if ((databases & 1u << i) != 0 && has_any_of(&s->hold, &s->hold.names, i)) {
+        if ((databases & 1u << i) != 0 && has_any_of(&s->lock_queue, &s->lock_queue.names, i)) {
             reached("shard: others wait for a key of a database that is to be locked");
             return false;
         }
     }
-    if (s->hold.write_count > 0 && !shard_each_key(s, row, c, is_unwanted, s)) {
+    if (s->lock_queue.write_count > 0 && !shard_each_key(s, row, c, is_unwanted, s)) {
         return false;
     }
     if (p->prepare_count++ == 0) {
         buf_init(&p->lock_names, SIZE_MAX / 2);
     }
-    s->hold.tail_count++;
-    s->hold.is_needed = true;
+    s->lock_queue.tail_count++;
+    s->lock_queue.is_needed = true;
     (void)shard_each_key(s, row, c, expect_key, &e);
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0) {
-            expect_name(&e, database_name(&s->hold, i));
+            expect_name(&e, database_name(&s->lock_queue, i));
         }
     }
     return true;
 }
 
-void shard_hold_settle(struct shard *s, struct proposal *p)
+void lock_queue_settle(struct shard *s, struct proposal *p)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     struct bytes names = buf_bytes(&p->lock_names);
     if (p->prepare_count == 0) {
         return;
@@ -215,7 +215,7 @@ static bool may_wait(struct shard *s, const struct command *row)
 static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct shard *s = ctx;
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     struct txn_id holder;
     bool is_exclusive = false;
     (void)is_written;
@@ -240,8 +240,8 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
 static bool are_databases_free(struct shard *s, uint32_t databases)
 {
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        if ((databases & 1u << i) != 0 &&
-            (participant_has_locks(s->participant, i) || has_any_of(&s->hold, &s->hold.tail, i))) {
+        if ((databases & 1u << i) != 0 && (participant_has_locks(s->participant, i) ||
+                                           has_any_of(&s->lock_queue, &s->lock_queue.tail, i))) {
             return false;
         }
     }
@@ -253,11 +253,12 @@ static bool must_wait(struct shard *s,
                       const struct command *row,
                       const struct entry_command *c)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     if (!h->is_needed || !may_wait(s, row)) {
         return false;
     }
-    if (h->is_inheriting || (r->chain != 0 && has(&h->names, chain_name(h, r->chain)))) {
+    if (h->is_inheriting ||
+        (r->order_token != 0 && has(&h->names, order_token_name(h, r->order_token)))) {
         return true;
     }
     return !are_databases_free(s, shard_any_database(shard_databases(s, row, c))) ||
@@ -268,7 +269,7 @@ static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_writ
 {
     struct shard *s = ctx;
     (void)is_written;
-    omap_put(&s->hold.names, key_name(&s->hold, database, key), NULL);
+    omap_put(&s->lock_queue.names, key_name(&s->lock_queue, database, key), NULL);
     return true;
 }
 
@@ -294,7 +295,7 @@ static uint64_t age_of(struct shard *s, const struct command *row)
  * them. By arrival it would wait behind all who want this key alone, and everybody behind it with
  * it. They pass nothing else, and each is alone in its chain.
  */
-static void stand_in_line(struct hold *h, struct shard_request *r)
+static void stand_in_line(struct lock_queue *h, struct shard_request *r)
 {
     struct list *at = &h->writes;
     while (r->age_ms != 0 && at->prev != &h->writes && request_of(at->prev)->age_ms > r->age_ms) {
@@ -303,14 +304,14 @@ static void stand_in_line(struct hold *h, struct shard_request *r)
     list_insert_before(at, &r->link);
 }
 
-static void hold_write(struct shard *s,
-                       struct shard_request *r,
-                       const struct command *row,
-                       const struct entry_command *c)
+static void enqueue_write(struct shard *s,
+                          struct shard_request *r,
+                          const struct command *row,
+                          const struct entry_command *c)
 {
-    struct hold *h = &s->hold;
-    if (r->chain != 0) {
-        omap_put(&h->names, chain_name(h, r->chain), NULL);
+    struct lock_queue *h = &s->lock_queue;
+    if (r->order_token != 0) {
+        omap_put(&h->names, order_token_name(h, r->order_token), NULL);
     }
     uint32_t databases = shard_any_database(shard_databases(s, row, c));
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
@@ -325,25 +326,25 @@ static void hold_write(struct shard *s,
     h->write_bytes += r->bytes.size;
 }
 
-bool shard_hold_write(struct shard *s,
+bool lock_queue_write(struct shard *s,
                       struct shard_request *r,
                       const struct command *row,
                       const struct entry_command *c)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     if (!must_wait(s, r, row, c)) {
         return false;
     }
     s->stats->lock_waits++;
-    bool is_too_much =
-        h->write_count >= HELD_WRITES_MAX || h->write_bytes + r->bytes.size > HELD_BYTES_MAX;
+    bool is_too_much = h->write_count >= LOCK_QUEUE_WRITES_MAX ||
+                       h->write_bytes + r->bytes.size > LOCK_QUEUE_BYTES_MAX;
     if (h->write_count > 0 && is_too_much) {
         reached("shard: too many writes wait for locks");
         r->done(r, SHARD_REFUSED);
         return true;
     }
     reached("shard: a write waits for a lock");
-    hold_write(s, r, row, c);
+    enqueue_write(s, r, row, c);
     return true;
 }
 
@@ -363,7 +364,7 @@ static const struct command *read_request(struct shard *s,
 /* In their order: each waits on for what is locked, or for one before it. */
 static void release_writes(struct shard *s)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     struct list waiting;
     struct list *link = NULL;
     list_init(&waiting);
@@ -376,7 +377,7 @@ static void release_writes(struct shard *s)
         struct shard_request *r = request_of(link);
         struct entry_command c;
         const struct command *row = read_request(s, r, &c);
-        h->is_needed = true; /* as shard_hold_update would say, or nearly so */
+        h->is_needed = true; /* as lock_queue_update would say, or nearly so */
         bool has_room = shard_has_room_for(s, r);
         is_refusing = is_refusing || !has_room;
         if (is_refusing) {
@@ -385,7 +386,7 @@ static void release_writes(struct shard *s)
             reached("shard: held write refused, disks are full");
             r->done(r, has_room ? SHARD_REFUSED : shard_without_room(s));
         } else if (must_wait(s, r, row, &c)) {
-            hold_write(s, r, row, &c);
+            enqueue_write(s, r, row, &c);
         } else {
             shard_gather_write(s, r, row, &c);
         }
@@ -422,7 +423,7 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
     return shard_txn_oldest_vote(s) > r->vote;
 }
 
-bool shard_hold_permits(struct shard *s, const struct command *row, const struct entry_command *c)
+bool lock_queue_permits(struct shard *s, const struct command *row, const struct entry_command *c)
 {
     return participant_prepared_count(s->participant) == 0 ||
            shard_each_key(s, row, c, is_readable, s);
@@ -437,33 +438,34 @@ static bool is_read_free(struct shard *s,
            shard_each_key(s, row, c, is_readable, s);
 }
 
-bool shard_holds_chain(struct shard *s, uint64_t chain)
+bool lock_queue_has_order_token(struct shard *s, uint64_t order_token)
 {
-    struct hold *h = &s->hold;
-    return h->read_count > 0 && chain != 0 && has(&h->chains, chain_name(h, chain));
+    struct lock_queue *h = &s->lock_queue;
+    return h->read_count > 0 && order_token != 0 &&
+           has(&h->order_tokens, order_token_name(h, order_token));
 }
 
-bool shard_hold_read(struct shard *s,
+bool lock_queue_read(struct shard *s,
                      struct shard_request *r,
                      const struct command *row,
                      const struct entry_command *c,
                      bool is_locked)
 {
-    struct hold *h = &s->hold;
-    bool is_behind = shard_holds_chain(s, r->chain);
+    struct lock_queue *h = &s->lock_queue;
+    bool is_behind = lock_queue_has_order_token(s, r->order_token);
     bool is_looked_at = participant_prepared_count(s->participant) > 0;
     if (!is_locked && !is_behind && (!is_looked_at || is_read_free(s, r, row, c))) {
         return false;
     }
     s->stats->lock_waits++;
-    if (h->read_count >= HELD_READS_MAX) {
+    if (h->read_count >= LOCK_QUEUE_READS_MAX) {
         reached("shard: too many reads wait for locks");
         r->done(r, SHARD_REFUSED);
         return true;
     }
     reached("shard: a read waits for a lock");
-    if (r->chain != 0) {
-        omap_put(&h->chains, chain_name(h, r->chain), NULL);
+    if (r->order_token != 0) {
+        omap_put(&h->order_tokens, order_token_name(h, r->order_token), NULL);
     }
     list_append(&h->reads, &r->link);
     h->read_count++;
@@ -473,21 +475,21 @@ bool shard_hold_read(struct shard *s,
 /* Before all others: they came before them. */
 static void release_reads(struct shard *s)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     struct list rest;
     list_init(&rest);
     list_move_all(&rest, &s->reads);
     list_move_all(&s->reads, &h->reads);
     list_move_all(&s->reads, &rest);
-    forget_names(&h->chains);
+    forget_names(&h->order_tokens);
     h->read_count = 0;
 }
 
 /* ---- both ------------------------------------------------------------------------------------ */
 
-void shard_hold_release(struct shard *s)
+void lock_queue_release(struct shard *s)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     if (h->is_inheriting && replica_is_settled(s->replica)) {
         h->is_inheriting = false;
         h->has_changed = true;
@@ -502,7 +504,7 @@ void shard_hold_release(struct shard *s)
     if (h->read_count > 0) {
         release_reads(s);
     }
-    shard_hold_update(s);
+    lock_queue_update(s);
 }
 
 static void refuse(struct list *requests)
@@ -517,22 +519,22 @@ static void refuse(struct list *requests)
     }
 }
 
-void shard_hold_refuse(struct shard *s)
+void lock_queue_refuse(struct shard *s)
 {
-    struct hold *h = &s->hold;
+    struct lock_queue *h = &s->lock_queue;
     forget_names(&h->names);
-    forget_names(&h->chains);
+    forget_names(&h->order_tokens);
     h->write_count = 0;
     h->write_bytes = 0;
     h->read_count = 0;
     refuse(&h->writes);
     refuse(&h->reads);
-    shard_hold_update(s);
+    lock_queue_update(s);
 }
 
-void shard_hold_inherit(struct shard *s)
+void lock_queue_inherit(struct shard *s)
 {
-    s->hold.is_inheriting = replica_is_leader(s->replica) && !replica_is_settled(s->replica);
+    s->lock_queue.is_inheriting = replica_is_leader(s->replica) && !replica_is_settled(s->replica);
     s->led_since_us = env_now_us(s->env);
-    shard_hold_update(s);
+    lock_queue_update(s);
 }
