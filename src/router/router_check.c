@@ -9,16 +9,16 @@
 #include "shard/txn_message.h"
 
 static bool is_request_good(const struct router_peer *peer,
-                            const struct command *row,
+                            const struct command *command,
                             const struct entry_command *c)
 {
     if (c->request.node != peer->node || c->request.incarnation != peer->incarnation) {
         return false; /* whose sequences and marks these would be (DUP-1) */
     }
-    if ((row->flags & COMMAND_WRITE) == 0 && c->request.sequence == 0) {
+    if ((command->flags & COMMAND_WRITE) == 0 && c->request.sequence == 0) {
         return true;
     }
-    bool may_be_logged = (row->flags & COMMAND_WRITE) != 0 || shard_can_have_place(row);
+    bool may_be_logged = (command->flags & COMMAND_WRITE) != 0 || shard_can_have_place(command);
     return may_be_logged && c->request.sequence > c->mark &&
            c->request.sequence - c->mark < CLIENT_SESSION_WINDOW;
 }
@@ -26,23 +26,23 @@ static bool is_request_good(const struct router_peer *peer,
 /* True if a gateway would have sent such a command to this group. */
 static bool is_place_good(const struct router *r,
                           uint32_t group,
-                          const struct command *row,
+                          const struct command *command,
                           const struct bytes *args,
                           size_t arg_count)
 {
-    if (row->policy == COMMAND_ALL_GROUPS) {
+    if (command->policy == COMMAND_ALL_GROUPS) {
         return group > 0;
     }
-    if (row->policy == COMMAND_BY_CURSOR) {
+    if (command->policy == COMMAND_BY_CURSOR) {
         uint64_t cursor = 0;
         return scan_cursor_read(args[1], &cursor) && router_group_of_cursor(r, cursor) == group;
     }
-    if (command_judge_keys(row, args, arg_count) != COMMAND_KEYS_FIT) {
+    if (command_judge_keys(command, args, arg_count) != COMMAND_KEYS_FIT) {
         return false;
     }
-    size_t count = group > 0 ? command_key_count(row, arg_count) : 0;
+    size_t count = group > 0 ? command_key_count(command, arg_count) : 0;
     for (size_t i = 0; i < count; i++) {
-        size_t at = command_key_at(row, arg_count, i);
+        size_t at = command_key_at(command, arg_count, i);
         if (router_group_of_slot(r, slot_of_key(args[at])) != group) {
             return false;
         }
@@ -53,29 +53,29 @@ static bool is_place_good(const struct router *r,
 /* ---- one command ----------------------------------------------------------------------------- */
 
 /* What a gateway checks of any command, and whether the shard here can run it. */
-static bool is_head_good(const struct command *row, const struct entry_command *c)
+static bool is_head_good(const struct command *command, const struct entry_command *c)
 {
-    return c->semantics <= row->semantics && c->database < LIMIT_DATABASES &&
+    return c->semantics <= command->semantics && c->database < LIMIT_DATABASES &&
            (c->resp == 2 || c->resp == 3) && c->arg_count < LIMIT_ARGUMENTS &&
-           command_arity_fits(row, (size_t)c->arg_count + 1);
+           command_arity_fits(command, (size_t)c->arg_count + 1);
 }
 
 /* Takes the arguments: not too long, and of this group. */
 static bool are_args_good(struct router *r,
                           uint32_t group,
-                          const struct command *row,
+                          const struct command *command,
                           const struct entry_command *c,
                           struct entry_reader *reader)
 {
     size_t arg_count = (size_t)c->arg_count + 1;
     struct bytes *args = router_args(r, arg_count);
-    args[0] = bytes_of_text(row->name);
+    args[0] = bytes_of_text(command->name);
     for (size_t i = 1; i < arg_count; i++) {
         if (entry_next_arg(reader, &args[i]) != STATUS_OK || args[i].size > LIMIT_VALUE_BYTES) {
             return false;
         }
     }
-    return is_place_good(r, group, row, args, arg_count);
+    return is_place_good(r, group, command, args, arg_count);
 }
 
 /* ---- transactions ---------------------------------------------------------------------------- */
@@ -95,10 +95,10 @@ static bool are_commands_good(struct router *r, uint32_t group, const struct txn
         if (entry_next(&reader, &c) != STATUS_OK) {
             return false;
         }
-        const struct command *row = command_by_id(c.id);
-        if (row == NULL || !command_is_of_body(row) || !is_head_good(row, &c) ||
+        const struct command *command = command_by_id(c.id);
+        if (command == NULL || !command_is_of_body(command) || !is_head_good(command, &c) ||
             c.request.node != 0 || c.request.incarnation != 0 || c.request.sequence != 0 ||
-            c.mark != 0 || !are_args_good(r, group, row, &c, &reader)) {
+            c.mark != 0 || !are_args_good(r, group, command, &c, &reader)) {
             return false;
         }
     }
@@ -213,10 +213,10 @@ static bool is_order_good(const struct router_peer *peer,
 static bool is_transact_good(struct router *r,
                              const struct router_peer *peer,
                              uint32_t group,
-                             const struct command *row,
+                             const struct command *command,
                              struct bytes argument)
 {
-    switch ((int)row->id) {
+    switch ((int)command->id) {
     case COMMAND_ID_EXEC:
     case COMMAND_ID_EXECREAD:
         return is_work_good(r, peer, group, false, argument);
@@ -231,7 +231,7 @@ static bool is_transact_good(struct router *r,
     case COMMAND_ID_TXNMARK:
     case COMMAND_ID_TXNCLOSE:
     case COMMAND_ID_TXNEND:
-        return is_order_good(peer, row->id, argument);
+        return is_order_good(peer, command->id, argument);
     default:
         return false; /* EXPIREDUE is for leaders, not for gateways */
     }
@@ -242,22 +242,22 @@ static bool is_transact_good(struct router *r,
 bool router_is_good(struct router *r,
                     const struct router_peer *peer,
                     uint32_t group,
-                    struct bytes command)
+                    struct bytes encoded)
 {
     struct entry_reader reader;
     struct entry_command c;
-    entry_reader_of(command, &reader);
-    if (command.size > ROUTER_COMMAND_BYTES_MAX || entry_next(&reader, &c) != STATUS_OK) {
+    entry_reader_of(encoded, &reader);
+    if (encoded.size > ROUTER_COMMAND_BYTES_MAX || entry_next(&reader, &c) != STATUS_OK) {
         return false;
     }
-    const struct command *row = command_by_id(c.id);
-    if (row == NULL || !is_head_good(row, &c) || !is_request_good(peer, row, &c)) {
+    const struct command *command = command_by_id(c.id);
+    if (command == NULL || !is_head_good(command, &c) || !is_request_good(peer, command, &c)) {
         return false;
     }
-    if ((row->flags & COMMAND_INTERNAL) != 0) {
+    if ((command->flags & COMMAND_INTERNAL) != 0) {
         struct bytes argument;
         return entry_next_arg(&reader, &argument) == STATUS_OK && entry_is_read(&reader) &&
-               group > 0 && is_transact_good(r, peer, group, row, argument);
+               group > 0 && is_transact_good(r, peer, group, command, argument);
     }
-    return are_args_good(r, group, row, &c, &reader) && entry_is_read(&reader);
+    return are_args_good(r, group, command, &c, &reader) && entry_is_read(&reader);
 }

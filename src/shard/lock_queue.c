@@ -143,18 +143,18 @@ static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_w
 
 bool lock_queue_expect(struct shard *s,
                        struct proposal *p,
-                       const struct command *row,
+                       const struct command *command,
                        const struct entry_command *c)
 {
     struct expecting e = {.shard = s, .proposal = p};
-    uint32_t databases = shard_any_database(shard_databases(s, row, c));
+    uint32_t databases = shard_any_database(shard_databases(s, command, c));
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0 && has_any_of(&s->lock_queue, &s->lock_queue.names, i)) {
             reached("shard: others wait for a key of a database that is to be locked");
             return false;
         }
     }
-    if (s->lock_queue.write_count > 0 && !shard_each_key(s, row, c, is_unwanted, s)) {
+    if (s->lock_queue.write_count > 0 && !shard_each_key(s, command, c, is_unwanted, s)) {
         return false;
     }
     if (p->prepare_count++ == 0) {
@@ -162,7 +162,7 @@ bool lock_queue_expect(struct shard *s,
     }
     s->lock_queue.tail_count++;
     s->lock_queue.is_needed = true;
-    (void)shard_each_key(s, row, c, expect_key, &e);
+    (void)shard_each_key(s, command, c, expect_key, &e);
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0) {
             expect_name(&e, database_name(&s->lock_queue, i));
@@ -196,13 +196,13 @@ void lock_queue_settle(struct shard *s, struct proposal *p)
 /* ---- writes ---------------------------------------------------------------------------------- */
 
 /* What wants free keys; all others take their chances, or do without (TXN-16). */
-static bool may_wait(struct shard *s, const struct command *row)
+static bool may_wait(struct shard *s, const struct command *command)
 {
     struct txn_work work;
-    if (row->handler != NULL || row->id == COMMAND_ID_EXEC) {
+    if (command->handler != NULL || command->id == COMMAND_ID_EXEC) {
         return true;
     }
-    if (row->id != COMMAND_ID_TXNPREPARE) {
+    if (command->id != COMMAND_ID_TXNPREPARE) {
         return false;
     }
     enum status status = txn_work_read(s->args.list[1], &work);
@@ -250,19 +250,19 @@ static bool are_databases_free(struct shard *s, uint32_t databases)
 
 static bool must_wait(struct shard *s,
                       const struct shard_request *r,
-                      const struct command *row,
+                      const struct command *command,
                       const struct entry_command *c)
 {
     struct lock_queue *h = &s->lock_queue;
-    if (!h->is_needed || !may_wait(s, row)) {
+    if (!h->is_needed || !may_wait(s, command)) {
         return false;
     }
     if (h->is_inheriting ||
         (r->order_token != 0 && has(&h->names, order_token_name(h, r->order_token)))) {
         return true;
     }
-    return !are_databases_free(s, shard_any_database(shard_databases(s, row, c))) ||
-           !shard_each_key(s, row, c, is_free, s);
+    return !are_databases_free(s, shard_any_database(shard_databases(s, command, c))) ||
+           !shard_each_key(s, command, c, is_free, s);
 }
 
 static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -277,10 +277,10 @@ static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_writ
  * Of a PREPARE the time at its gateway; 0: it is none. A clock that is slow gives no right to pass
  * everybody: no more than LINE_MS is believed, so who has waited so long is passed by nobody new.
  */
-static uint64_t age_of(struct shard *s, const struct command *row)
+static uint64_t age_of(struct shard *s, const struct command *command)
 {
     struct txn_work work;
-    if (row->id != COMMAND_ID_TXNPREPARE) {
+    if (command->id != COMMAND_ID_TXNPREPARE) {
         return 0;
     }
     enum status status = txn_work_read(s->args.list[1], &work);
@@ -306,21 +306,21 @@ static void stand_in_line(struct lock_queue *h, struct shard_request *r)
 
 static void enqueue_write(struct shard *s,
                           struct shard_request *r,
-                          const struct command *row,
+                          const struct command *command,
                           const struct entry_command *c)
 {
     struct lock_queue *h = &s->lock_queue;
     if (r->order_token != 0) {
         omap_put(&h->names, order_token_name(h, r->order_token), NULL);
     }
-    uint32_t databases = shard_any_database(shard_databases(s, row, c));
+    uint32_t databases = shard_any_database(shard_databases(s, command, c));
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0) {
             omap_put(&h->names, database_name(h, i), NULL);
         }
     }
-    r->age_ms = age_of(s, row);
-    (void)shard_each_key(s, row, c, add_name, s);
+    r->age_ms = age_of(s, command);
+    (void)shard_each_key(s, command, c, add_name, s);
     stand_in_line(h, r);
     h->write_count++;
     h->write_bytes += r->bytes.size;
@@ -328,11 +328,11 @@ static void enqueue_write(struct shard *s,
 
 bool lock_queue_write(struct shard *s,
                       struct shard_request *r,
-                      const struct command *row,
+                      const struct command *command,
                       const struct entry_command *c)
 {
     struct lock_queue *h = &s->lock_queue;
-    if (!must_wait(s, r, row, c)) {
+    if (!must_wait(s, r, command, c)) {
         return false;
     }
     s->stats->lock_waits++;
@@ -344,7 +344,7 @@ bool lock_queue_write(struct shard *s,
         return true;
     }
     reached("shard: a write waits for a lock");
-    enqueue_write(s, r, row, c);
+    enqueue_write(s, r, command, c);
     return true;
 }
 
@@ -354,11 +354,11 @@ static const struct command *read_request(struct shard *s,
                                           struct entry_command *out_command)
 {
     struct entry_reader reader;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, out_command, &row);
+    enum status status = shard_read_command(s, &reader, out_command, &command);
     ensure(status == STATUS_OK); /* it was read when it came */
-    return row;
+    return command;
 }
 
 /* In their order: each waits on for what is locked, or for one before it. */
@@ -376,7 +376,7 @@ static void release_writes(struct shard *s)
     while ((link = list_take_first(&waiting)) != NULL) {
         struct shard_request *r = request_of(link);
         struct entry_command c;
-        const struct command *row = read_request(s, r, &c);
+        const struct command *command = read_request(s, r, &c);
         h->is_needed = true; /* as lock_queue_update would say, or nearly so */
         bool has_room = shard_has_room_for(s, r);
         is_refusing = is_refusing || !has_room;
@@ -385,10 +385,10 @@ static void release_writes(struct shard *s)
                asked for again. */
             reached("shard: held write refused, disks are full");
             r->done(r, has_room ? SHARD_REFUSED : shard_without_room(s));
-        } else if (must_wait(s, r, row, &c)) {
-            enqueue_write(s, r, row, &c);
+        } else if (must_wait(s, r, command, &c)) {
+            enqueue_write(s, r, command, &c);
         } else {
-            shard_gather_write(s, r, row, &c);
+            shard_gather_write(s, r, command, &c);
         }
     }
 }
@@ -423,19 +423,21 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
     return shard_txn_oldest_vote(s) > r->vote;
 }
 
-bool lock_queue_permits(struct shard *s, const struct command *row, const struct entry_command *c)
+bool lock_queue_permits(struct shard *s,
+                        const struct command *command,
+                        const struct entry_command *c)
 {
     return participant_prepared_count(s->participant) == 0 ||
-           shard_each_key(s, row, c, is_readable, s);
+           shard_each_key(s, command, c, is_readable, s);
 }
 
 static bool is_read_free(struct shard *s,
                          struct shard_request *r,
-                         const struct command *row,
+                         const struct command *command,
                          const struct entry_command *c)
 {
-    return are_databases_readable(s, r, shard_databases(s, row, c).read) &&
-           shard_each_key(s, row, c, is_readable, s);
+    return are_databases_readable(s, r, shard_databases(s, command, c).read) &&
+           shard_each_key(s, command, c, is_readable, s);
 }
 
 bool lock_queue_has_order_token(struct shard *s, uint64_t order_token)
@@ -447,14 +449,14 @@ bool lock_queue_has_order_token(struct shard *s, uint64_t order_token)
 
 bool lock_queue_read(struct shard *s,
                      struct shard_request *r,
-                     const struct command *row,
+                     const struct command *command,
                      const struct entry_command *c,
                      bool is_locked)
 {
     struct lock_queue *h = &s->lock_queue;
     bool is_behind = lock_queue_has_order_token(s, r->order_token);
     bool is_looked_at = participant_prepared_count(s->participant) > 0;
-    if (!is_locked && !is_behind && (!is_looked_at || is_read_free(s, r, row, c))) {
+    if (!is_locked && !is_behind && (!is_looked_at || is_read_free(s, r, command, c))) {
         return false;
     }
     s->stats->lock_waits++;

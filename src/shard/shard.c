@@ -189,11 +189,11 @@ static void share_bytes(struct proposal *p, const struct shard_request *r)
 
 void shard_gather_write(struct shard *s,
                         struct shard_request *r,
-                        const struct command *row,
+                        const struct command *command,
                         const struct entry_command *c)
 {
     uint64_t rows_bytes = shard_rows_bytes(s, r->bytes);
-    bool is_shared = becomes_entry(r) && row->id != COMMAND_ID_TXNPREPARE;
+    bool is_shared = becomes_entry(r) && command->id != COMMAND_ID_TXNPREPARE;
     struct proposal *p = is_shared ? start_proposal(s) : filling(s, r->bytes.size, rows_bytes);
     p->rows_bytes += rows_bytes;
     if (is_shared) {
@@ -204,7 +204,7 @@ void shard_gather_write(struct shard *s,
     p->count++;
     s->gathered_bytes += r->bytes.size;
     list_append(&p->writes, &r->link);
-    if (row->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, row, c)) {
+    if (command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, command, c)) {
         size_t argument_bytes = s->args.list[1].size; /* the last of the command */
         txn_work_set_yields(p->bytes.data + p->bytes.size - argument_bytes);
     }
@@ -319,17 +319,17 @@ void shard_flush(struct shard *s)
 /* Looks at the keys only if something is locked, or may be, or waits. */
 static void submit_write(struct shard *s,
                          struct shard_request *r,
-                         const struct command *row,
+                         const struct command *command,
                          struct entry_command *c)
 {
-    if (s->lock_queue.is_needed || row->id == COMMAND_ID_TXNPREPARE) {
+    if (s->lock_queue.is_needed || command->id == COMMAND_ID_TXNPREPARE) {
         struct entry_reader reader;
         entry_reader_of(r->bytes, &reader);
-        enum status status = shard_read_command(s, &reader, c, &row);
+        enum status status = shard_read_command(s, &reader, c, &command);
         ensure(status == STATUS_OK); /* encoded or checked by our router */
     }
-    if (!s->lock_queue.is_needed || !lock_queue_write(s, r, row, c)) {
-        shard_gather_write(s, r, row, c);
+    if (!s->lock_queue.is_needed || !lock_queue_write(s, r, command, c)) {
+        shard_gather_write(s, r, command, c);
     }
 }
 
@@ -339,11 +339,11 @@ static bool is_transact_good(struct shard *s, struct shard_request *r)
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &row);
+    enum status status = shard_read_command(s, &reader, &c, &command);
     if (status == STATUS_OK) {
-        status = shard_txn_check(s, row, s->args.list[1]);
+        status = shard_txn_check(s, command, s->args.list[1]);
     }
     if (status == STATUS_OK && r->bytes.size > SHARD_TXN_REQUEST_BYTES) {
         resp_write_error(r->reply, "ERR the transaction is too large");
@@ -370,15 +370,15 @@ void shard_submit(struct shard *s, struct shard_request *r)
     entry_reader_of(r->bytes, &reader);
     enum status status = entry_next(&reader, &c);
     ensure(status == STATUS_OK);
-    const struct command *row = command_by_id(c.id);
-    if (!shard_level_permits(s, r, row)) {
+    const struct command *command = command_by_id(c.id);
+    if (!shard_level_permits(s, r, command)) {
         return;
     }
-    if (row->handler == NULL && !is_transact_good(s, r)) {
+    if (command->handler == NULL && !is_transact_good(s, r)) {
         return;
     }
-    bool has_place = shard_has_place(row, &c);
-    if ((row->flags & COMMAND_WRITE) == 0 && !has_place) {
+    bool has_place = shard_has_place(command, &c);
+    if ((command->flags & COMMAND_WRITE) == 0 && !has_place) {
         shard_submit_read(s, r);
         return;
     }
@@ -392,7 +392,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
         return;
     }
     r->id = c.request;
-    submit_write(s, r, row, &c);
+    submit_write(s, r, command, &c);
 }
 
 /* ---- from the replica ------------------------------------------------------------------------ */

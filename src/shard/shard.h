@@ -130,7 +130,7 @@ void shard_stop(struct shard *s);
 /*
  * Reads may stand among writes: given a sequence, they are submitted and go into the log as writes
  * do. By its row: */
-bool shard_can_have_place(const struct command *row);
+bool shard_can_have_place(const struct command *command);
 /* … and now: the group's level knows such, and all that it reads is at hand here, and short. */
 bool shard_gives_place(struct shard *s, struct bytes command);
 

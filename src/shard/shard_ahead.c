@@ -115,13 +115,13 @@ void shard_entry_arrived(void *owner, struct bytes entry)
     }
     for (uint32_t i = 0; i < reader.header.count && s->ahead_commands > 0; i++) {
         struct entry_command c;
-        const struct command *row = NULL;
+        const struct command *command = NULL;
         if (s->ahead_count >= SHARD_AHEAD_MAX ||
-            shard_read_command(s, &reader, &c, &row) != STATUS_OK) {
+            shard_read_command(s, &reader, &c, &command) != STATUS_OK) {
             return; /* what is wrong with it is told when it applies */
         }
         s->ahead_commands--;
-        (void)shard_each_key(s, row, &c, read_ahead, s);
+        (void)shard_each_key(s, command, &c, read_ahead, s);
     }
 }
 

@@ -12,20 +12,20 @@
 /* ---- decoding -------------------------------------------------------------------------------- */
 
 /* What the gateway checked before it sent the command; here it comes from a disk or a peer. */
-static enum status check_command(const struct command *row,
+static enum status check_command(const struct command *command,
                                  const struct entry_command *c,
                                  const struct bytes *args)
 {
     size_t arg_count = (size_t)c->arg_count + 1;
     bool is_good = c->database < LIMIT_DATABASES && (c->resp == 2 || c->resp == 3) &&
-                   command_arity_fits(row, arg_count) &&
-                   command_judge_keys(row, args, arg_count) == COMMAND_KEYS_FIT;
+                   command_arity_fits(command, arg_count) &&
+                   command_judge_keys(command, args, arg_count) == COMMAND_KEYS_FIT;
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
 enum status shard_read_args(struct shard_args *args,
                             struct entry_reader *reader,
-                            const struct command *row,
+                            const struct command *command,
                             const struct entry_command *c)
 {
     size_t needed = (size_t)c->arg_count + 1;
@@ -33,31 +33,31 @@ enum status shard_read_args(struct shard_args *args,
         args->list = mem_realloc(args->list, needed * sizeof args->list[0]);
         args->capacity = needed;
     }
-    args->list[0] = bytes_of_text(row->name);
+    args->list[0] = bytes_of_text(command->name);
     for (size_t i = 1; i < needed; i++) {
         enum status status = entry_next_arg(reader, &args->list[i]);
         if (status != STATUS_OK) {
             return status;
         }
     }
-    return check_command(row, c, args->list);
+    return check_command(command, c, args->list);
 }
 
 enum status shard_read_command(struct shard *s,
                                struct entry_reader *reader,
-                               struct entry_command *out_command,
-                               const struct command **out_row)
+                               struct entry_command *out_decoded,
+                               const struct command **out_command)
 {
-    enum status status = entry_next(reader, out_command);
+    enum status status = entry_next(reader, out_decoded);
     if (status != STATUS_OK) {
         return status;
     }
-    const struct command *row = shard_command(s, out_command);
-    if (row == NULL) {
+    const struct command *command = shard_command(s, out_decoded);
+    if (command == NULL) {
         return STATUS_UNSUPPORTED;
     }
-    *out_row = row;
-    return shard_read_args(&s->args, reader, row, out_command);
+    *out_command = command;
+    return shard_read_args(&s->args, reader, command, out_decoded);
 }
 
 /* ---- one command ----------------------------------------------------------------------------- */
@@ -80,23 +80,23 @@ static struct shard_request *take_waiting(struct proposal *p, const struct reque
 }
 
 static enum status run(struct shard *s,
-                       const struct command *row,
+                       const struct command *command,
                        const struct entry_command *c,
                        uint64_t seed,
                        struct buf *reply)
 {
-    if (row->id == COMMAND_ID_LEVEL) {
+    if (command->id == COMMAND_ID_LEVEL) {
         shard_level_apply(s, reply);
         return STATUS_OK;
     }
-    if (row->handler == NULL) {
-        return shard_txn_apply(s, row, seed, reply);
+    if (command->handler == NULL) {
+        return shard_txn_apply(s, command, seed, reply);
     }
     struct view_local *v = &s->apply_view;
     struct keyspace space = shard_space(s, c->database);
     view_local_begin(v, &space, s->time_ms, 0);
     struct command_call call = {
-        .command = row,
+        .command = command,
         .args = s->args.list,
         .arg_count = (size_t)c->arg_count + 1,
         .resp = c->resp,
@@ -108,7 +108,7 @@ static enum status run(struct shard *s,
         .level = s->level,
         .lookups = &s->lookups,
     };
-    enum command_result result = row->handler(&call);
+    enum command_result result = command->handler(&call);
     if (result == COMMAND_NOT_CACHED) {
         if (s->env->is_halted) {
             return STATUS_CORRUPT; /* the store has said why */
@@ -121,9 +121,11 @@ static enum status run(struct shard *s,
 }
 
 /* TXN-3: an entry that finds a key of it locked. No leader proposes one. */
-static bool is_blocked(struct shard *s, const struct command *row, const struct entry_command *c)
+static bool is_blocked(struct shard *s,
+                       const struct command *command,
+                       const struct entry_command *c)
 {
-    if (participant_prepared_count(s->participant) == 0 || !shard_txn_blocks(s, row, c)) {
+    if (participant_prepared_count(s->participant) == 0 || !shard_txn_blocks(s, command, c)) {
         return false;
     }
     reached("shard: an entry meets a locked key");
@@ -135,7 +137,7 @@ static bool is_blocked(struct shard *s, const struct command *row, const struct 
  * no effect, and leaves no record (DUP-5).
  */
 static enum status execute(struct shard *s,
-                           const struct command *row,
+                           const struct command *command,
                            const struct entry_command *c,
                            uint64_t seed,
                            struct buf *reply,
@@ -146,11 +148,11 @@ static enum status execute(struct shard *s,
     enum status status = STATUS_OK;
     switch (client_sessions_judge(s->client_sessions, &c->request, c->mark, &remembered)) {
     case REQUEST_NEW:
-        *out_is_blocked = is_blocked(s, row, c);
+        *out_is_blocked = is_blocked(s, command, c);
         if (*out_is_blocked) {
             break;
         }
-        status = run(s, row, c, seed, reply);
+        status = run(s, command, c, seed, reply);
         if (status == STATUS_OK) {
             client_sessions_remember(s->client_sessions,
                                      &c->request,
@@ -162,12 +164,12 @@ static enum status execute(struct shard *s,
         if (remembered.size > 0) {
             buf_append_bytes(reply, remembered);
         } else {
-            shard_write_lost(reply, row, "was executed; its reply was too large to keep");
+            shard_write_lost(reply, command, "was executed; its reply was too large to keep");
         }
         break;
     case REQUEST_FINISHED:
         reached("shard: a request below its mark");
-        shard_write_lost(reply, row, "came too late to say whether it was executed before");
+        shard_write_lost(reply, command, "came too late to say whether it was executed before");
         break;
     }
     return status;
@@ -176,18 +178,18 @@ static enum status execute(struct shard *s,
 static enum status apply_command(struct shard *s, struct entry_reader *reader, struct proposal *p)
 {
     struct entry_command c;
-    const struct command *row = NULL;
-    enum status status = shard_read_command(s, reader, &c, &row);
+    const struct command *command = NULL;
+    enum status status = shard_read_command(s, reader, &c, &command);
     if (status != STATUS_OK) {
         return status;
     }
-    bool has_place = shard_has_place(row, &c);
-    if ((row->flags & COMMAND_WRITE) == 0 &&
-        (!has_place || !shard_can_have_place(row) || s->level < LEVEL_READS)) {
+    bool has_place = shard_has_place(command, &c);
+    if ((command->flags & COMMAND_WRITE) == 0 &&
+        (!has_place || !shard_can_have_place(command) || s->level < LEVEL_READS)) {
         return STATUS_CORRUPT; /* no other read is proposed */
     }
-    if (row->handler == NULL) {
-        status = shard_txn_check(s, row, s->args.list[1]);
+    if (command->handler == NULL) {
+        status = shard_txn_check(s, command, s->args.list[1]);
         if (status != STATUS_OK) {
             return status;
         }
@@ -197,7 +199,7 @@ static enum status apply_command(struct shard *s, struct entry_reader *reader, s
     size_t before = reply->size;
     bool is_refused = false;
     s->lookups = (struct command_lookups){0};
-    status = execute(s, row, &c, reader->header.seed, reply, &is_refused);
+    status = execute(s, command, &c, reader->header.seed, reply, &is_refused);
     if (status != STATUS_OK) {
         if (!s->env->is_halted) {
             shard_halt_damaged(s, status);

@@ -43,11 +43,11 @@ static void take_reply(struct exec *e, size_t before, bool is_error)
 
 static enum command_result run_one(struct shard *s,
                                    struct exec *e,
-                                   const struct command *row,
+                                   const struct command *command,
                                    const struct entry_command *c)
 {
     struct command_call call = {
-        .command = row,
+        .command = command,
         .args = s->body_args.list,
         .arg_count = (size_t)c->arg_count + 1,
         .resp = c->resp,
@@ -61,20 +61,20 @@ static enum command_result run_one(struct shard *s,
         .walked = &e->walked,
     };
     view_select(e->view, c->database);
-    return row->handler(&call);
+    return command->handler(&call);
 }
 
 bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
-        enum status status = shard_read_body(s, &reader, &c, &row);
+        enum status status = shard_read_body(s, &reader, &c, &command);
         ensure(status == STATUS_OK); /* shard_txn_check */
         size_t before = e->replies.size;
-        enum command_result result = run_one(s, e, row, &c);
+        enum command_result result = run_one(s, e, command, &c);
         if (result == COMMAND_NOT_CACHED) {
             return false;
         }
@@ -317,14 +317,14 @@ static bool read_rows(struct shard *s, struct versions *versions, struct buf *re
 }
 
 enum command_result shard_exec_read(struct shard *s,
-                                    const struct command *row,
+                                    const struct command *command,
                                     uint64_t now_ms,
                                     struct buf *reply)
 {
     struct versions versions = {.shard = s, .view = &s->read_view};
     bool is_done = false;
     buf_init(&versions.out, SIZE_MAX / 2);
-    switch ((int)row->id) {
+    switch ((int)command->id) {
     case COMMAND_ID_EXECREAD:
         is_done = read_exec(s, now_ms, &versions, reply);
         break;
@@ -342,7 +342,7 @@ enum command_result shard_exec_read(struct shard *s,
 }
 
 enum command_result shard_run_read(struct shard *s,
-                                   const struct command *row,
+                                   const struct command *command,
                                    const struct entry_command *c,
                                    uint64_t wall_ms,
                                    struct buf *reply)
@@ -351,7 +351,7 @@ enum command_result shard_run_read(struct shard *s,
     struct keyspace space = shard_space(s, c->database);
     view_local_begin(v, &space, s->time_ms, wall_ms);
     struct command_call call = {
-        .command = row,
+        .command = command,
         .args = s->args.list,
         .arg_count = (size_t)c->arg_count + 1,
         .resp = c->resp,
@@ -366,8 +366,9 @@ enum command_result shard_run_read(struct shard *s,
     s->gaps.count = 0;
     s->lookups = (struct command_lookups){0};
     size_t reply_before = reply->size;
-    enum command_result result =
-        row->handler != NULL ? row->handler(&call) : shard_exec_read(s, row, call.now_ms, reply);
+    enum command_result result = command->handler != NULL
+                                     ? command->handler(&call)
+                                     : shard_exec_read(s, command, call.now_ms, reply);
     if (result == COMMAND_NOT_CACHED) {
         reply->size = reply_before;
     }

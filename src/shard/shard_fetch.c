@@ -133,13 +133,13 @@ static enum status prefetch_commands(struct shard *s,
     prefetch_start(&p, s, mode, fetch);
     for (uint32_t i = 0; status == STATUS_OK && i < reader.header.count; i++) {
         struct entry_command c;
-        const struct command *row = NULL;
-        if (shard_read_command(s, &reader, &c, &row) != STATUS_OK) {
+        const struct command *command = NULL;
+        if (shard_read_command(s, &reader, &c, &command) != STATUS_OK) {
             break; /* shard_apply says so, when it comes there */
         }
-        (void)shard_each_key(s, row, &c, prefetch_one, &p);
+        (void)shard_each_key(s, command, &c, prefetch_one, &p);
         status = p.damage;
-        *out_walked |= shard_databases(s, row, &c).walked;
+        *out_walked |= shard_databases(s, command, &c).walked;
     }
     return status == STATUS_OK ? prefetch_gathered(&p) : status;
 }
@@ -272,13 +272,13 @@ static enum status add_keys(struct shard *s,
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &row);
+    enum status status = shard_read_command(s, &reader, &c, &command);
     ensure(status == STATUS_OK); /* encoded or checked by our router */
     struct prefetch p;
     prefetch_start(&p, s, mode, fetch);
-    (void)shard_each_key(s, row, &c, prefetch_one, &p);
+    (void)shard_each_key(s, command, &c, prefetch_one, &p);
     return p.damage == STATUS_OK ? prefetch_gathered(&p) : p.damage;
 }
 
@@ -295,14 +295,14 @@ unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_
         const struct shard_request *r = container_of(link, struct shard_request, link);
         struct entry_reader reader;
         struct entry_command c;
-        const struct command *row = NULL;
+        const struct command *command = NULL;
         if (r->round > round || r->index > replica_applied(s->replica)) {
             break;
         }
         entry_reader_of(r->bytes, &reader);
-        bool is_read = shard_read_command(s, &reader, &c, &row) == STATUS_OK;
+        bool is_read = shard_read_command(s, &reader, &c, &command) == STATUS_OK;
         count++;
-        if (!is_read || !shard_each_key(s, row, &c, gather_key, &g) ||
+        if (!is_read || !shard_each_key(s, command, &c, gather_key, &g) ||
             count == STORE_PREFETCH_MAX) {
             break;
         }

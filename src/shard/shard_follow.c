@@ -126,17 +126,17 @@ static enum follow_step run(struct shard *s, struct shard_request *r)
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &row);
+    enum status status = shard_read_command(s, &reader, &c, &command);
     ensure(status == STATUS_OK); /* encoded by our router */
-    if (!lock_queue_permits(s, row, &c)) {
+    if (!lock_queue_permits(s, command, &c)) {
         reached("shard: a follower's read meets a lock");
         return FOLLOW_REFUSED;
     }
     size_t reply_before = r->reply->size;
     const struct view_local *v = &s->read_view;
-    if (shard_run_read(s, row, &c, r->clock_ms, r->reply) != COMMAND_NOT_CACHED) {
+    if (shard_run_read(s, command, &c, r->clock_ms, r->reply) != COMMAND_NOT_CACHED) {
         if (s->gaps.count == 0) {
             shard_count_read(s, r->reply->size - reply_before);
             return FOLLOW_ANSWERED;

@@ -19,23 +19,23 @@ static uint64_t row_bytes(struct shard *s)
     return status == STATUS_OK ? row->size : 0;
 }
 
-static bool is_growing(const struct command *row)
+static bool is_growing(const struct command *command)
 {
-    return row->growth_of != NULL || (row->flags & COMMAND_REWRITES) != 0;
+    return command->growth_of != NULL || (command->flags & COMMAND_REWRITES) != 0;
 }
 
 /* Of one command that is growing. */
 static uint64_t command_rows_bytes(struct shard *s,
-                                   const struct command *row,
+                                   const struct command *command,
                                    const struct entry_command *c,
                                    const struct bytes *args)
 {
     size_t arg_count = (size_t)c->arg_count + 1;
-    uint64_t total = row->growth_of != NULL ? row->growth_of(args, arg_count) : 0;
+    uint64_t total = command->growth_of != NULL ? command->growth_of(args, arg_count) : 0;
     struct keyspace space = shard_space(s, c->database);
-    for (size_t i = 0; i < command_key_count(row, arg_count); i++) {
+    for (size_t i = 0; i < command_key_count(command, arg_count); i++) {
         buf_clear(&s->row_key, SIZE_MAX);
-        row_key_append(&s->row_key, &space, args[command_key_at(row, arg_count, i)]);
+        row_key_append(&s->row_key, &space, args[command_key_at(command, arg_count, i)]);
         total += row_bytes(s);
     }
     return total;
@@ -49,18 +49,18 @@ static uint64_t work_rows_bytes(struct shard *s, const struct txn_work *work)
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     uint64_t largest = 0;
     uint64_t count = 0;
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
         const uint8_t *start = reader.at;
-        enum status status = shard_read_body(s, &reader, &c, &row);
+        enum status status = shard_read_body(s, &reader, &c, &command);
         ensure(status == STATUS_OK); /* shard_txn_check */
         uint64_t own = (uint64_t)(reader.at - start);
         largest = own > largest ? own : largest;
-        if (is_growing(row)) {
-            uint64_t bytes = command_rows_bytes(s, row, &c, s->body_args.list);
+        if (is_growing(command)) {
+            uint64_t bytes = command_rows_bytes(s, command, &c, s->body_args.list);
             largest = bytes > largest ? bytes : largest;
             count++;
         }
@@ -72,12 +72,12 @@ bool shard_work_grows(struct shard *s, const struct txn_work *work)
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
-        enum status status = shard_read_body(s, &reader, &c, &row);
+        enum status status = shard_read_body(s, &reader, &c, &command);
         ensure(status == STATUS_OK); /* shard_txn_check */
-        if (is_growing(row)) {
+        if (is_growing(command)) {
             return true;
         }
     }
@@ -85,13 +85,13 @@ bool shard_work_grows(struct shard *s, const struct txn_work *work)
 }
 
 /* Of an internal command, in s->args. */
-static uint64_t transact_rows_bytes(struct shard *s, const struct command *row)
+static uint64_t transact_rows_bytes(struct shard *s, const struct command *command)
 {
     struct txn_work work;
     struct txn_order order;
     struct txn_record record;
     enum status status = STATUS_OK;
-    switch ((int)row->id) {
+    switch ((int)command->id) {
     case COMMAND_ID_EXEC:
     case COMMAND_ID_TXNPREPARE:
         status = txn_work_read(s->args.list[1], &work);
@@ -110,16 +110,16 @@ uint64_t shard_rows_bytes(struct shard *s, struct bytes write)
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(write, &reader);
     enum status status = entry_next(&reader, &c);
     ensure(status == STATUS_OK); /* encoded or checked by our router */
-    row = command_by_id(c.id);
-    if (row->handler != NULL && !is_growing(row)) {
+    command = command_by_id(c.id);
+    if (command->handler != NULL && !is_growing(command)) {
         return 0;
     }
-    status = shard_read_args(&s->args, &reader, row, &c);
+    status = shard_read_args(&s->args, &reader, command, &c);
     ensure(status == STATUS_OK);
-    return row->handler == NULL ? transact_rows_bytes(s, row)
-                                : command_rows_bytes(s, row, &c, s->args.list);
+    return command->handler == NULL ? transact_rows_bytes(s, command)
+                                    : command_rows_bytes(s, command, &c, s->args.list);
 }

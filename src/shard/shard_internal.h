@@ -223,12 +223,12 @@ struct shard {
 /* Decodes one command into s->args and *out_command, checking it as the gateway should have. */
 MUST_CHECK enum status shard_read_command(struct shard *s,
                                           struct entry_reader *reader,
-                                          struct entry_command *out_command,
-                                          const struct command **out_row);
+                                          struct entry_command *out_decoded,
+                                          const struct command **out_command);
 /* All arguments of the command that the reader is at, checked as its gateway should have. */
 MUST_CHECK enum status shard_read_args(struct shard_args *args,
                                        struct entry_reader *reader,
-                                       const struct command *row,
+                                       const struct command *command,
                                        const struct entry_command *c);
 /* Group time does not go back (ORD-4). */
 void shard_advance_time(struct shard *s, uint64_t stamp_ms);
@@ -258,7 +258,7 @@ MUST_CHECK enum status shard_apply(void *owner, uint64_t index, struct bytes ent
 /* A write that nothing holds back: into the next entry. A PREPARE is in s->args. */
 void shard_gather_write(struct shard *s,
                         struct shard_request *r,
-                        const struct command *row,
+                        const struct command *command,
                         const struct entry_command *c);
 /* Halts: rows cannot be read, or are none, or a newer build wrote them. */
 void shard_halt_damaged(struct shard *s, enum status status);
@@ -391,7 +391,7 @@ const struct command *shard_command(const struct shard *s, const struct entry_co
  */
 MUST_CHECK bool shard_level_permits(struct shard *s,
                                     struct shard_request *r,
-                                    const struct command *row);
+                                    const struct command *command);
 /* The argument of LEVEL. CORRUPT: it is none. UNSUPPORTED: of a newer build. */
 MUST_CHECK enum status shard_level_check(const struct shard *s, struct bytes argument);
 /* The table takes the place of the one there is. */
@@ -407,7 +407,7 @@ typedef bool (*shard_key_fn)(void *ctx, uint8_t database, struct bytes key, bool
  * may come several times. Those of TXNCOMMIT are what was prepared.
  */
 bool shard_each_key(struct shard *s,
-                    const struct command *row,
+                    const struct command *command,
                     const struct entry_command *c,
                     shard_key_fn fn,
                     void *ctx);
@@ -420,7 +420,7 @@ struct shard_databases {
 };
 /* Of the command in s->args, and of all in its body. */
 struct shard_databases shard_databases(struct shard *s,
-                                       const struct command *row,
+                                       const struct command *command,
                                        const struct entry_command *c);
 static inline uint32_t shard_any_database(struct shard_databases databases)
 {
@@ -436,12 +436,12 @@ uint64_t shard_rows_bytes(struct shard *s, struct bytes write);
 
 /* shard_exec.c: a read of the internal ones, whose argument was checked */
 enum command_result shard_exec_read(struct shard *s,
-                                    const struct command *row,
+                                    const struct command *command,
                                     uint64_t now_ms,
                                     struct buf *reply);
 /* Runs a read, in s->args, on s->read_view; wall_ms: the leader's clock. */
 enum command_result shard_run_read(struct shard *s,
-                                   const struct command *row,
+                                   const struct command *command,
                                    const struct entry_command *c,
                                    uint64_t wall_ms,
                                    struct buf *reply);
@@ -452,11 +452,13 @@ enum command_result shard_run_read(struct shard *s,
  * the replica has been halted, or a row cannot be read.
  */
 MUST_CHECK enum status shard_txn_apply(struct shard *s,
-                                       const struct command *row,
+                                       const struct command *command,
                                        uint64_t seed,
                                        struct buf *reply);
 /* A write other than of transactions finds a key locked (TXN-3): it must have no effect. */
-bool shard_txn_blocks(struct shard *s, const struct command *row, const struct entry_command *c);
+bool shard_txn_blocks(struct shard *s,
+                      const struct command *command,
+                      const struct entry_command *c);
 
 /* Number of the oldest yes without an outcome; 0: a restored one; UINT64_MAX: there is none. */
 uint64_t shard_txn_oldest_vote(const struct shard *s);
@@ -468,25 +470,27 @@ void lock_queue_deinit(struct shard *s);
 /* True: the write, whose command is in s->args, waits here; or it was refused. */
 bool lock_queue_write(struct shard *s,
                       struct shard_request *r,
-                      const struct command *row,
+                      const struct command *command,
                       const struct entry_command *c);
 /* Reads of the chain wait for locks. */
 bool lock_queue_has_order_token(struct shard *s, uint64_t order_token);
 /* True: the read, in s->args and in no list, waits for a lock; or it was refused. */
 bool lock_queue_read(struct shard *s,
                      struct shard_request *r,
-                     const struct command *row,
+                     const struct command *command,
                      const struct entry_command *c,
                      bool is_locked);
 /* No key of the read, in s->args, is locked against reading in the applied state (READ-4). */
-bool lock_queue_permits(struct shard *s, const struct command *row, const struct entry_command *c);
+bool lock_queue_permits(struct shard *s,
+                        const struct command *command,
+                        const struct entry_command *c);
 /*
  * A PREPARE, in s->args, is going into the proposal. False: others wait for a key of it, so it must
  * vote no (TXN-16).
  */
 MUST_CHECK bool lock_queue_expect(struct shard *s,
                                   struct proposal *p,
-                                  const struct command *row,
+                                  const struct command *command,
                                   const struct entry_command *c);
 /* The proposal applied, or is lost: its PREPAREs are not to come any more. */
 void lock_queue_settle(struct shard *s, struct proposal *p);
@@ -512,9 +516,9 @@ void shard_save_deletions(struct shard *s);
 /* ---- shard_place.c --------------------------------------------------------------------------- */
 
 /* A read that stands among writes: it has a sequence, like a write. */
-bool shard_has_place(const struct command *row, const struct entry_command *c);
+bool shard_has_place(const struct command *command, const struct entry_command *c);
 /* Its reply is no more: UNKNOWNRESULT of a write; a read only has to be asked again. */
-void shard_write_lost(struct buf *reply, const struct command *row, const char *why);
+void shard_write_lost(struct buf *reply, const struct command *command, const char *why);
 /* Of such a read, what came since `before`: values that grew meanwhile must not fill the memory. */
 void shard_bound_placed(struct shard *s, struct buf *reply, size_t before);
 

@@ -11,38 +11,38 @@
 
 enum status shard_read_body(struct shard *s,
                             struct entry_reader *reader,
-                            struct entry_command *out_command,
-                            const struct command **out_row)
+                            struct entry_command *out_decoded,
+                            const struct command **out_command)
 {
-    enum status status = entry_next(reader, out_command);
+    enum status status = entry_next(reader, out_decoded);
     if (status != STATUS_OK) {
         return status;
     }
-    const struct command *row = shard_command(s, out_command);
-    if (row == NULL) {
+    const struct command *command = shard_command(s, out_decoded);
+    if (command == NULL) {
         return STATUS_UNSUPPORTED;
     }
-    *out_row = row;
-    status = shard_read_args(&s->body_args, reader, row, out_command);
-    return status == STATUS_OK && !command_is_of_body(row) ? STATUS_CORRUPT : status;
+    *out_command = command;
+    status = shard_read_args(&s->body_args, reader, command, out_decoded);
+    return status == STATUS_OK && !command_is_of_body(command) ? STATUS_CORRUPT : status;
 }
 
 /* Rows for a walk are brought together before its entry applies; a mere read has no entry. */
-static bool needs_entry(const struct command *row)
+static bool needs_entry(const struct command *command)
 {
-    return (row->flags & COMMAND_WRITE) != 0 || row->id == COMMAND_ID_WALK;
+    return (command->flags & COMMAND_WRITE) != 0 || command->id == COMMAND_ID_WALK;
 }
 
 static enum status check_body(struct shard *s, const struct txn_work *work, bool has_entry)
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     enum status status = STATUS_OK;
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count && status == STATUS_OK; i++) {
-        status = shard_read_body(s, &reader, &c, &row);
-        if (status == STATUS_OK && !has_entry && needs_entry(row)) {
+        status = shard_read_body(s, &reader, &c, &command);
+        if (status == STATUS_OK && !has_entry && needs_entry(command)) {
             status = STATUS_CORRUPT;
         }
     }
@@ -75,10 +75,10 @@ static bool is_participant(const struct txn_work *work, uint16_t group)
     return false;
 }
 
-static enum status check_work(struct shard *s, const struct command *row, struct bytes argument)
+static enum status check_work(struct shard *s, const struct command *command, struct bytes argument)
 {
     struct txn_work w;
-    bool is_prepare = row->id == COMMAND_ID_TXNPREPARE;
+    bool is_prepare = command->id == COMMAND_ID_TXNPREPARE;
     enum status status = txn_work_read(argument, &w);
     if (status != STATUS_OK) {
         return status == STATUS_UNSUPPORTED ? status : STATUS_CORRUPT;
@@ -93,7 +93,7 @@ static enum status check_work(struct shard *s, const struct command *row, struct
     if ((w.flags & TXN_IS_EFFECTS) != 0) {
         return is_prepare ? check_effects(w.body) : STATUS_CORRUPT;
     }
-    return check_body(s, &w, row->id != COMMAND_ID_EXECREAD);
+    return check_body(s, &w, command->id != COMMAND_ID_EXECREAD);
 }
 
 static enum status check_keys(struct bytes keys)
@@ -115,13 +115,13 @@ static enum status check_order(struct bytes argument, bool is_of_one)
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
-enum status shard_txn_check(struct shard *s, const struct command *row, struct bytes argument)
+enum status shard_txn_check(struct shard *s, const struct command *command, struct bytes argument)
 {
-    switch ((int)row->id) {
+    switch ((int)command->id) {
     case COMMAND_ID_EXEC:
     case COMMAND_ID_EXECREAD:
     case COMMAND_ID_TXNPREPARE:
-        return check_work(s, row, argument);
+        return check_work(s, command, argument);
     case COMMAND_ID_VERSIONS:
     case COMMAND_ID_ROWS:
         return check_keys(argument);
@@ -143,20 +143,20 @@ enum status shard_txn_check(struct shard *s, const struct command *row, struct b
 /* ---- keys ------------------------------------------------------------------------------------ */
 
 /* Of a command with a key spec. A key that may be in another database (COPY, MOVE) is in both. */
-static bool each_argument(const struct command *row,
+static bool each_argument(const struct command *command,
                           const struct entry_command *c,
                           const struct bytes *args,
                           shard_key_fn fn,
                           void *ctx)
 {
     size_t arg_count = (size_t)c->arg_count + 1;
-    size_t count = command_key_count(row, arg_count);
-    bool is_written = (row->flags & COMMAND_WRITE) != 0;
+    size_t count = command_key_count(command, arg_count);
+    bool is_written = (command->flags & COMMAND_WRITE) != 0;
     for (size_t i = 0; i < count; i++) {
-        size_t at = command_key_at(row, arg_count, i);
+        size_t at = command_key_at(command, arg_count, i);
         uint8_t other = c->database;
-        if (row->database_of != NULL) {
-            other = row->database_of(args, arg_count, at, c->database);
+        if (command->database_of != NULL) {
+            other = command->database_of(args, arg_count, at, c->database);
         }
         if (!fn(ctx, c->database, args[at], is_written) ||
             (other != c->database && other < LIMIT_DATABASES &&
@@ -192,13 +192,13 @@ bool shard_each_work_key(struct shard *s, const struct txn_work *work, shard_key
     }
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
-        if (shard_read_body(s, &reader, &c, &row) != STATUS_OK) {
+        if (shard_read_body(s, &reader, &c, &command) != STATUS_OK) {
             return true; /* whoever runs it says so */
         }
-        if (!each_argument(row, &c, s->body_args.list, fn, ctx)) {
+        if (!each_argument(command, &c, s->body_args.list, fn, ctx)) {
             return false;
         }
     }
@@ -229,17 +229,17 @@ static bool each_prepared(struct shard *s, struct bytes argument, shard_key_fn f
 }
 
 bool shard_each_key(struct shard *s,
-                    const struct command *row,
+                    const struct command *command,
                     const struct entry_command *c,
                     shard_key_fn fn,
                     void *ctx)
 {
-    if (row->handler != NULL) {
-        return each_argument(row, c, s->args.list, fn, ctx);
+    if (command->handler != NULL) {
+        return each_argument(command, c, s->args.list, fn, ctx);
     }
     struct bytes argument = s->args.list[1];
     struct txn_work work;
-    switch ((int)row->id) {
+    switch ((int)command->id) {
     case COMMAND_ID_EXEC:
     case COMMAND_ID_EXECREAD:
     case COMMAND_ID_TXNPREPARE:
@@ -257,20 +257,20 @@ bool shard_each_key(struct shard *s,
 
 /* ---- databases ------------------------------------------------------------------------------- */
 
-static void add_databases(const struct command *row,
+static void add_databases(const struct command *command,
                           uint8_t database,
                           struct shard_databases *databases)
 {
     uint32_t own = 1u << database;
-    if (row->handler == NULL || row->keys.first != 0) {
+    if (command->handler == NULL || command->keys.first != 0) {
         return;
     }
-    if ((row->flags & COMMAND_WRITE) != 0) {
-        bool is_one = row->id == COMMAND_ID_FLUSHDB;
+    if ((command->flags & COMMAND_WRITE) != 0) {
+        bool is_one = command->id == COMMAND_ID_FLUSHDB;
         databases->written |= is_one ? own : (1u << LIMIT_DATABASES) - 1;
     } else {
         databases->read |= own;
-        databases->walked |= row->id == COMMAND_ID_WALK ? own : 0;
+        databases->walked |= command->id == COMMAND_ID_WALK ? own : 0;
     }
 }
 
@@ -279,27 +279,27 @@ struct shard_databases shard_work_databases(struct shard *s, const struct txn_wo
     struct shard_databases databases = {0};
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
-        if (shard_read_body(s, &reader, &c, &row) != STATUS_OK) {
+        if (shard_read_body(s, &reader, &c, &command) != STATUS_OK) {
             break; /* whoever runs it says so */
         }
-        add_databases(row, c.database, &databases);
+        add_databases(command, c.database, &databases);
     }
     return databases;
 }
 
 struct shard_databases shard_databases(struct shard *s,
-                                       const struct command *row,
+                                       const struct command *command,
                                        const struct entry_command *c)
 {
     struct shard_databases databases = {0};
     struct txn_work work;
-    bool has_body = row->id == COMMAND_ID_EXEC || row->id == COMMAND_ID_EXECREAD ||
-                    row->id == COMMAND_ID_TXNPREPARE;
+    bool has_body = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_EXECREAD ||
+                    command->id == COMMAND_ID_TXNPREPARE;
     if (!has_body) {
-        add_databases(row, c->database, &databases);
+        add_databases(command, c->database, &databases);
     } else if (txn_work_read(s->args.list[1], &work) == STATUS_OK) {
         databases = shard_work_databases(s, &work); /* effects have no commands */
     }

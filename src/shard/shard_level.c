@@ -74,23 +74,23 @@ void shard_level_apply(struct shard *s, struct buf *reply)
 
 const struct command *shard_command(const struct shard *s, const struct entry_command *c)
 {
-    const struct command *row = command_by_id(c->id);
-    bool is_known =
-        row != NULL && c->semantics <= row->semantics && row->level <= s->options.level_newest;
-    return is_known ? row : NULL;
+    const struct command *command = command_by_id(c->id);
+    bool is_known = command != NULL && c->semantics <= command->semantics &&
+                    command->level <= s->options.level_newest;
+    return is_known ? command : NULL;
 }
 
 /* What a group does not have yet. */
 struct need {
-    const struct command *row;
+    const struct command *command;
     unsigned level;
 };
 
 /* Inside a transaction whole databases need more than alone. */
-static unsigned level_inside(const struct command *row)
+static unsigned level_inside(const struct command *command)
 {
-    bool is_of_databases = row->policy == COMMAND_ALL_GROUPS;
-    return is_of_databases && row->level < LEVEL_READS ? LEVEL_READS : row->level;
+    bool is_of_databases = command->policy == COMMAND_ALL_GROUPS;
+    return is_of_databases && command->level < LEVEL_READS ? LEVEL_READS : command->level;
 }
 
 /* Of commands one behind the other: *highest becomes the one that needs the highest level. */
@@ -100,9 +100,9 @@ static void find_highest(struct bytes commands, struct need *highest)
     struct entry_command c;
     entry_reader_of(commands, &reader);
     while (!entry_is_read(&reader) && entry_next(&reader, &c) == STATUS_OK) {
-        const struct command *row = command_by_id(c.id);
-        if (row != NULL && level_inside(row) > highest->level) {
-            *highest = (struct need){.row = row, .level = level_inside(row)};
+        const struct command *command = command_by_id(c.id);
+        if (command != NULL && level_inside(command) > highest->level) {
+            *highest = (struct need){.command = command, .level = level_inside(command)};
         }
         struct bytes arg;
         for (uint32_t i = 0; i < c.arg_count; i++) {
@@ -126,19 +126,19 @@ static void find_highest_inside(struct bytes command, struct need *highest)
     }
 }
 
-static bool has_body(const struct command *row)
+static bool has_body(const struct command *command)
 {
-    return row->id == COMMAND_ID_EXEC || row->id == COMMAND_ID_EXECREAD ||
-           row->id == COMMAND_ID_TXNPREPARE;
+    return command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_EXECREAD ||
+           command->id == COMMAND_ID_TXNPREPARE;
 }
 
-bool shard_level_permits(struct shard *s, struct shard_request *r, const struct command *row)
+bool shard_level_permits(struct shard *s, struct shard_request *r, const struct command *command)
 {
     if (s->level >= s->options.level_newest) {
         return true; /* all that this build knows */
     }
-    struct need highest = {.row = row, .level = row->level};
-    if (has_body(row)) {
+    struct need highest = {.command = command, .level = command->level};
+    if (has_body(command)) {
         find_highest_inside(r->bytes, &highest);
     }
     if (highest.level <= s->level) {
@@ -150,7 +150,7 @@ bool shard_level_permits(struct shard *s, struct shard_request *r, const struct 
         return false;
     }
     reached("shard: a command needs a higher level");
-    command_refuse_level(highest.row, highest.level, s->level, r->reply);
+    command_refuse_level(highest.command, highest.level, s->level, r->reply);
     r->done(r, SHARD_DONE);
     return false;
 }

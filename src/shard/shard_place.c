@@ -12,16 +12,16 @@
 /* Of all rows that one reads. Longer replies would not be remembered, and on all replicas made. */
 #define PLACED_ROWS_BYTES_MAX (CLIENT_SESSION_REPLY_BYTES_MAX / 4)
 
-bool shard_can_have_place(const struct command *row)
+bool shard_can_have_place(const struct command *command)
 {
     /* Those that compute for long would stop all replicas at once. */
-    return (row->flags & COMMAND_READ) != 0 && (row->flags & COMMAND_FAST) != 0 &&
-           row->handler != NULL && row->keys.first != 0;
+    return (command->flags & COMMAND_READ) != 0 && (command->flags & COMMAND_FAST) != 0 &&
+           command->handler != NULL && command->keys.first != 0;
 }
 
-bool shard_has_place(const struct command *row, const struct entry_command *c)
+bool shard_has_place(const struct command *command, const struct entry_command *c)
 {
-    return (row->flags & COMMAND_WRITE) == 0 && c->request.sequence != 0;
+    return (command->flags & COMMAND_WRITE) == 0 && c->request.sequence != 0;
 }
 
 struct sum {
@@ -44,24 +44,24 @@ static bool add_row(void *ctx, uint8_t database, struct bytes key, bool is_writt
            sum->bytes <= PLACED_ROWS_BYTES_MAX;
 }
 
-bool shard_gives_place(struct shard *s, struct bytes command)
+bool shard_gives_place(struct shard *s, struct bytes encoded)
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     if (s->level < LEVEL_READS) {
         return false;
     }
-    entry_reader_of(command, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &row);
+    entry_reader_of(encoded, &reader);
+    enum status status = shard_read_command(s, &reader, &c, &command);
     ensure(status == STATUS_OK); /* encoded by our router */
     struct sum sum = {.shard = s};
-    return shard_can_have_place(row) && shard_each_key(s, row, &c, add_row, &sum);
+    return shard_can_have_place(command) && shard_each_key(s, command, &c, add_row, &sum);
 }
 
-void shard_write_lost(struct buf *reply, const struct command *row, const char *why)
+void shard_write_lost(struct buf *reply, const struct command *command, const char *why)
 {
-    bool is_write = (row->flags & COMMAND_WRITE) != 0;
+    bool is_write = (command->flags & COMMAND_WRITE) != 0;
     resp_write_errorf(reply,
                       "%s the command %s",
                       status_prefix(is_write ? STATUS_OUTCOME_UNKNOWN : STATUS_BUSY),

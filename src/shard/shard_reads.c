@@ -89,18 +89,18 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
 {
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &row);
+    enum status status = shard_read_command(s, &reader, &c, &command);
     ensure(status == STATUS_OK); /* encoded or checked by our router */
-    if (lock_queue_read(s, r, row, &c, false)) {
+    if (lock_queue_read(s, r, command, &c, false)) {
         return READ_IS_QUEUED;
     }
     size_t reply_before = r->reply->size;
-    if (shard_run_read(s, row, &c, env_wall_ms(s->env), r->reply) != COMMAND_NOT_CACHED) {
+    if (shard_run_read(s, command, &c, env_wall_ms(s->env), r->reply) != COMMAND_NOT_CACHED) {
         return finish(s, r, reply_before);
     }
-    if (s->read_view.is_locked && lock_queue_read(s, r, row, &c, true)) {
+    if (s->read_view.is_locked && lock_queue_read(s, r, command, &c, true)) {
         return READ_IS_QUEUED;
     }
     return wait_for_view(s, r);

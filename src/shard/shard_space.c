@@ -20,22 +20,22 @@ bool shard_is_out_of_space(const struct shard *s)
 
 /* The command does not make the state larger, by what its words say; a read does neither. */
 static bool only_frees(struct shard *s,
-                       const struct command *row,
+                       const struct command *command,
                        const struct entry_command *c,
                        const struct bytes *args)
 {
-    if (row->frees_with == NULL) {
-        return (row->flags & (COMMAND_FREES | COMMAND_READ)) != 0;
+    if (command->frees_with == NULL) {
+        return (command->flags & (COMMAND_FREES | COMMAND_READ)) != 0;
     }
     uint64_t wall_ms = env_wall_ms(s->env);
     struct command_call call = {
-        .command = row,
+        .command = command,
         .args = args,
         .arg_count = (size_t)c->arg_count + 1,
         .reply = &s->scratch_reply,
         .now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms,
     };
-    bool frees = row->frees_with(&call);
+    bool frees = command->frees_with(&call);
     buf_clear(&s->scratch_reply, 0);
     return frees;
 }
@@ -46,7 +46,7 @@ static bool work_only_frees(struct shard *s, struct bytes argument)
     struct txn_work work;
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     enum status status = txn_work_read(argument, &work);
     ensure(status == STATUS_OK); /* shard_txn_check */
     if ((work.flags & TXN_IS_EFFECTS) != 0) {
@@ -54,9 +54,9 @@ static bool work_only_frees(struct shard *s, struct bytes argument)
     }
     entry_reader_of(work.body, &reader);
     for (uint32_t i = 0; i < work.command_count; i++) {
-        status = shard_read_body(s, &reader, &c, &row);
+        status = shard_read_body(s, &reader, &c, &command);
         ensure(status == STATUS_OK); /* shard_txn_check */
-        if (!only_frees(s, row, &c, s->body_args.list)) {
+        if (!only_frees(s, command, &c, s->body_args.list)) {
             return false;
         }
     }
@@ -71,16 +71,16 @@ bool shard_has_room_for(struct shard *s, const struct shard_request *r)
     }
     struct entry_reader reader;
     struct entry_command c;
-    const struct command *row = NULL;
+    const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &row);
+    enum status status = shard_read_command(s, &reader, &c, &command);
     ensure(status == STATUS_OK); /* encoded or checked by our router */
-    bool is_work = row->id == COMMAND_ID_EXEC || row->id == COMMAND_ID_TXNPREPARE;
-    if (row->handler == NULL && !is_work) {
+    bool is_work = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE;
+    if (command->handler == NULL && !is_work) {
         return true; /* outcomes and marks end locks, and rows go with them: they wait for space */
     }
-    return space == SHARD_SPACE_TO_FREE &&
-           (is_work ? work_only_frees(s, s->args.list[1]) : only_frees(s, row, &c, s->args.list));
+    return space == SHARD_SPACE_TO_FREE && (is_work ? work_only_frees(s, s->args.list[1])
+                                                    : only_frees(s, command, &c, s->args.list));
 }
 
 enum shard_verdict shard_without_room(const struct shard *s)

@@ -632,7 +632,7 @@ static enum status apply_end(struct shard *s, const struct txn_id *id, struct bu
     return STATUS_OK;
 }
 
-static enum status apply_order(struct shard *s, const struct command *row, struct buf *reply)
+static enum status apply_order(struct shard *s, const struct command *command, struct buf *reply)
 {
     struct txn_order order;
     enum status status = txn_order_read(s->args.list[1], &order);
@@ -642,15 +642,15 @@ static enum status apply_order(struct shard *s, const struct command *row, struc
     if (status != STATUS_OK) {
         return status;
     }
-    switch ((int)row->id) {
+    switch ((int)command->id) {
     case COMMAND_ID_TXNCHECK:
         (void)participant_ask(s->participant, id);
         answer_recorded(s, id, reply);
         return STATUS_OK;
     case COMMAND_ID_TXNCOMMIT:
     case COMMAND_ID_TXNABORT:
-        status = apply_outcome(s, id, row->id == COMMAND_ID_TXNCOMMIT, reply);
-        if (status == STATUS_OK && row->id == COMMAND_ID_TXNCOMMIT && order.mark > 0) {
+        status = apply_outcome(s, id, command->id == COMMAND_ID_TXNCOMMIT, reply);
+        if (status == STATUS_OK && command->id == COMMAND_ID_TXNCOMMIT && order.mark > 0) {
             participant_drop_reply(s->participant, id); /* only the coordinator names its mark */
         }
         return status;
@@ -668,18 +668,18 @@ static enum status apply_order(struct shard *s, const struct command *row, struc
 /* ---- all of them ----------------------------------------------------------------------------- */
 
 enum status shard_txn_apply(struct shard *s,
-                            const struct command *row,
+                            const struct command *command,
                             uint64_t seed,
                             struct buf *reply)
 {
     struct txn_work work;
-    if (row->id != COMMAND_ID_EXEC && row->id != COMMAND_ID_TXNPREPARE) {
-        return apply_order(s, row, reply);
+    if (command->id != COMMAND_ID_EXEC && command->id != COMMAND_ID_TXNPREPARE) {
+        return apply_order(s, command, reply);
     }
     enum status status = txn_work_read(s->args.list[1], &work);
     ensure(status == STATUS_OK); /* shard_txn_check */
-    return row->id == COMMAND_ID_EXEC ? apply_exec(s, &work, seed, reply)
-                                      : apply_prepare(s, &work, seed, reply);
+    return command->id == COMMAND_ID_EXEC ? apply_exec(s, &work, seed, reply)
+                                          : apply_prepare(s, &work, seed, reply);
 }
 
 static bool key_is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -688,16 +688,17 @@ static bool key_is_free(void *ctx, uint8_t database, struct bytes key, bool is_w
     return !is_locked(ctx, database, key);
 }
 
-bool shard_txn_blocks(struct shard *s, const struct command *row, const struct entry_command *c)
+bool shard_txn_blocks(struct shard *s, const struct command *command, const struct entry_command *c)
 {
-    if (row->id == COMMAND_ID_EXPIRE_DUE || (row->handler == NULL && row->id != COMMAND_ID_EXEC)) {
+    if (command->id == COMMAND_ID_EXPIRE_DUE ||
+        (command->handler == NULL && command->id != COMMAND_ID_EXEC)) {
         return false;
     }
-    uint32_t databases = shard_any_database(shard_databases(s, row, c));
+    uint32_t databases = shard_any_database(shard_databases(s, command, c));
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0 && participant_has_locks(s->participant, i)) {
             return true;
         }
     }
-    return !shard_each_key(s, row, c, key_is_free, s);
+    return !shard_each_key(s, command, c, key_is_free, s);
 }

@@ -24,13 +24,13 @@
 /* CORRUPT: no such argument; UNSUPPORTED: from a newer version. Of an OK one all parts can be read.
  */
 MUST_CHECK enum status shard_txn_check(struct shard *s,
-                                       const struct command *row,
+                                       const struct command *command,
                                        struct bytes argument);
 /* The next command of a body, its arguments in s->body_args. */
 MUST_CHECK enum status shard_read_body(struct shard *s,
                                        struct entry_reader *reader,
-                                       struct entry_command *out_command,
-                                       const struct command **out_row);
+                                       struct entry_command *out_decoded,
+                                       const struct command **out_command);
 bool shard_each_work_key(struct shard *s, const struct txn_work *work, shard_key_fn fn, void *ctx);
 struct shard_databases shard_work_databases(struct shard *s, const struct txn_work *work);
 

@@ -29,10 +29,10 @@ static struct named count_named(struct shard *s, struct bytes entry)
     enum status status = entry_read(entry, &reader);
     for (uint32_t i = 0; status == STATUS_OK && i < reader.header.count; i++) {
         struct entry_command c;
-        const struct command *row = NULL;
-        status = shard_read_command(s, &reader, &c, &row);
+        const struct command *command = NULL;
+        status = shard_read_command(s, &reader, &c, &command);
         if (status == STATUS_OK) {
-            (void)shard_each_key(s, row, &c, add_named, &named);
+            (void)shard_each_key(s, command, &c, add_named, &named);
         }
     }
     return named;

@@ -229,19 +229,19 @@ static void on_replied(struct router_request *request)
 }
 
 void txn_exchange_start(struct txn_exchange *e,
-                        enum command_id command,
+                        enum command_id id,
                         uint32_t group,
                         uint8_t resp,
                         struct bytes argument,
                         struct router_stream *stream)
 {
     ensure(!e->is_busy && e->done != NULL);
-    const struct command *row = command_by_id((uint16_t)command);
-    struct bytes args[] = {bytes_of_text(row->name), argument};
+    const struct command *command = command_by_id((uint16_t)id);
+    struct bytes args[] = {bytes_of_text(command->name), argument};
     e->is_busy = true;
     buf_clear(&e->reply, TXN_SCRATCH_BYTES_KEPT);
     e->request = (struct router_request){
-        .command = row,
+        .command = command,
         .args = args,
         .arg_count = sizeof args / sizeof args[0],
         .resp = resp,

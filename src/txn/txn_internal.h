@@ -280,7 +280,7 @@ void txn_exchange_init(struct txn_exchange *e, struct txn_manager *m);
 void txn_exchange_deinit(struct txn_exchange *e);
 /* In a stream of its own, or in `stream`; argument: borrowed until it returns. */
 void txn_exchange_start(struct txn_exchange *e,
-                        enum command_id command,
+                        enum command_id id,
                         uint32_t group,
                         uint8_t resp,
                         struct bytes argument,
