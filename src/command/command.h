@@ -115,12 +115,12 @@ enum command_flags {
 
 /* Where a command runs, and how the replies of its parts become one. */
 enum command_policy {
-    COMMAND_LOCAL,        /* on the node the client talks to; its keys are only named (WATCH) */
-    COMMAND_ONE_SHARD,    /* on the group of its key */
-    COMMAND_SPLIT_BY_KEY, /* may be cut into one command per key */
-    COMMAND_ALL_GROUPS,   /* without keys, on every group at once */
-    COMMAND_BY_CURSOR,    /* SCAN: on the group of the slot that args[1] names */
-    COMMAND_SWEEP,        /* at the gateway, by SCANs of one group after the other */
+    COMMAND_LOCAL,          /* on the node the client talks to; its keys are only named (WATCH) */
+    COMMAND_ONE_SHARD,      /* on the group of its key */
+    COMMAND_FAN_OUT_BY_KEY, /* may be cut into one command per key */
+    COMMAND_ALL_GROUPS,     /* without keys, on every group at once */
+    COMMAND_BY_CURSOR,      /* SCAN: on the group of the slot that args[1] names */
+    COMMAND_CLUSTER_SCAN,   /* at the gateway, by SCANs of one group after the other */
 };
 
 enum command_merge {

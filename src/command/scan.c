@@ -17,7 +17,7 @@
 #define PATTERN_TOO_LONG "ERR pattern is too long"
 
 static enum command_result scan_run(struct command_call *call);
-static enum command_result sweep_run(struct command_call *call);
+static enum command_result cluster_scan_run(struct command_call *call);
 static enum command_result walk_run(struct command_call *call);
 static enum command_result dbsize_run(struct command_call *call);
 static enum command_result flushdb_run(struct command_call *call);
@@ -44,11 +44,11 @@ const struct command command_table_scan[] = {
     },
     {
         .name = "keys",
-        .handler = sweep_run,
+        .handler = cluster_scan_run,
         .arity_min = 2,
         .arity_max = 2,
         .flags = COMMAND_READ,
-        .policy = COMMAND_SWEEP,
+        .policy = COMMAND_CLUSTER_SCAN,
         .merge = COMMAND_MERGE_ARRAY,
         .group = "generic",
         .since = "1.0.0",
@@ -61,11 +61,11 @@ const struct command command_table_scan[] = {
     },
     {
         .name = "randomkey",
-        .handler = sweep_run,
+        .handler = cluster_scan_run,
         .arity_min = 1,
         .arity_max = 1,
         .flags = COMMAND_READ,
-        .policy = COMMAND_SWEEP,
+        .policy = COMMAND_CLUSTER_SCAN,
         .group = "generic",
         .since = "1.0.0",
         .complexity = "O(1)",
@@ -434,7 +434,7 @@ static enum command_result walk_run(struct command_call *call)
 }
 
 /* KEYS, RANDOMKEY: the router asks for SCANs in their place. */
-static enum command_result sweep_run(struct command_call *call)
+static enum command_result cluster_scan_run(struct command_call *call)
 {
     (void)call;
     unreachable("sweeps never reach a handler");

@@ -361,9 +361,9 @@ bool command_is_of_body(const struct command *c)
 /* Where a row runs decides what else it must say. */
 static void check_policy(const struct command *c)
 {
-    bool is_keyed = c->policy == COMMAND_ONE_SHARD || c->policy == COMMAND_SPLIT_BY_KEY;
-    bool is_shard = c->policy != COMMAND_LOCAL && c->policy != COMMAND_SWEEP;
-    bool is_merged = c->policy == COMMAND_SPLIT_BY_KEY || c->policy == COMMAND_ALL_GROUPS;
+    bool is_keyed = c->policy == COMMAND_ONE_SHARD || c->policy == COMMAND_FAN_OUT_BY_KEY;
+    bool is_shard = c->policy != COMMAND_LOCAL && c->policy != COMMAND_CLUSTER_SCAN;
+    bool is_merged = c->policy == COMMAND_FAN_OUT_BY_KEY || c->policy == COMMAND_ALL_GROUPS;
     bool reads = (c->flags & COMMAND_READ) != 0;
     bool writes = (c->flags & COMMAND_WRITE) != 0;
     ensure(!(reads && writes));
@@ -377,11 +377,11 @@ static void check_policy(const struct command *c)
     ensure(is_shard == (c->semantics > 0));
     ensure(c->id < COMMAND_ID_COUNT);
     /* The replies of several groups become one. */
-    ensure(c->policy == COMMAND_SWEEP || is_merged == (c->merge != COMMAND_MERGE_FIRST));
+    ensure(c->policy == COMMAND_CLUSTER_SCAN || is_merged == (c->merge != COMMAND_MERGE_FIRST));
     switch (c->policy) {
     case COMMAND_LOCAL:
     case COMMAND_ONE_SHARD:
-    case COMMAND_SPLIT_BY_KEY:
+    case COMMAND_FAN_OUT_BY_KEY:
         break;
     case COMMAND_ALL_GROUPS:
         ensure(c->merge == COMMAND_MERGE_SUM || c->merge == COMMAND_MERGE_OK ||
@@ -390,7 +390,7 @@ static void check_policy(const struct command *c)
     case COMMAND_BY_CURSOR:
         ensure(reads && c->arity_min > 1); /* the cursor is args[1] */
         break;
-    case COMMAND_SWEEP:
+    case COMMAND_CLUSTER_SCAN:
         /* One array of all keys that match args[1]; or the first key found. */
         ensure(reads && c->arity_min == c->arity_max);
         ensure(c->merge == COMMAND_MERGE_ARRAY ? c->arity_min == 2

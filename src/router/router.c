@@ -25,7 +25,7 @@ static void create_routes(struct router *r)
         ensure((route->where->shard == NULL) == (route->where->replica == NULL));
         ensure((route->where->shard != NULL) == router_is_member(route, r->options.node));
         list_init(&route->open);
-        list_init(&route->held);
+        list_init(&route->window_blocked);
         list_init(&route->waiting);
         list_init(&route->waiting_link);
     }
@@ -100,10 +100,10 @@ void router_stop(struct router *r)
 
 static void destroy_extras(struct router_task *t)
 {
-    router_split_destroy(t->split);
-    router_sweep_destroy(t->sweep);
-    t->split = NULL;
-    t->sweep = NULL;
+    router_fan_out_destroy(t->fan_out);
+    router_cluster_scan_destroy(t->cluster_scan);
+    t->fan_out = NULL;
+    t->cluster_scan = NULL;
 }
 
 static void task_destroy(struct router_task *t)
@@ -145,7 +145,9 @@ void router_destroy(struct router *r)
 void router_task_charge(struct router_task *t)
 {
     uint64_t now = sizeof *t + t->command.size + t->reply.size;
-    now += t->sweep != NULL ? sizeof *t->sweep + t->sweep->keys.size + t->sweep->pattern.size : 0;
+    now += t->cluster_scan != NULL ? sizeof *t->cluster_scan + t->cluster_scan->keys.size +
+                                         t->cluster_scan->pattern.size
+                                   : 0;
     t->router->memory += now - t->charged;
     t->charged = now;
 }
@@ -385,7 +387,7 @@ static void submit_keys(struct router *r, struct router_request *request)
         return;
     }
     start_many(r, request);
-    if (router_split(r, request)) {
+    if (router_fan_out(r, request)) {
         enqueue(r, request);
     }
 }
@@ -411,7 +413,7 @@ static void submit_all(struct router *r, struct router_request *request)
         return;
     }
     start_many(r, request);
-    router_split_all(r, request);
+    router_fan_out_all(r, request);
     enqueue(r, request);
 }
 
@@ -419,7 +421,7 @@ void router_submit(struct router *r, struct router_request *request)
 {
     switch (request->command->policy) {
     case COMMAND_ONE_SHARD:
-    case COMMAND_SPLIT_BY_KEY:
+    case COMMAND_FAN_OUT_BY_KEY:
         submit_keys(r, request);
         return;
     case COMMAND_BY_CURSOR:
@@ -428,9 +430,9 @@ void router_submit(struct router *r, struct router_request *request)
     case COMMAND_ALL_GROUPS:
         submit_all(r, request);
         return;
-    case COMMAND_SWEEP:
+    case COMMAND_CLUSTER_SCAN:
         start_many(r, request);
-        router_sweep_begin(r, request);
+        router_cluster_scan_begin(r, request);
         enqueue(r, request);
         return;
     case COMMAND_LOCAL:

@@ -44,12 +44,13 @@ struct router_options {
 /* The order of one connection's commands. Caller's memory. */
 struct router_stream {
     /* private */
-    struct list queue;      /* struct router_request: not sent yet, in order */
-    struct list dirty_link; /* in router.dirty or route.held; only while the queue has requests */
-    uint32_t outstanding;   /* requests of the current run, or parts of the current command */
-    uint32_t reads_max;     /* in the next run of reads */
-    bool is_paused;         /* no run of reads starts */
-    bool is_dropped;        /* nothing starts any more; may be read by all */
+    struct list queue; /* struct router_request: not sent yet, in order */
+    struct list
+        dirty_link; /* in router.dirty or route.window_blocked; only while the queue has requests */
+    uint32_t outstanding; /* requests of the current run, or parts of the current command */
+    uint32_t reads_max;   /* in the next run of reads */
+    bool is_paused;       /* no run of reads starts */
+    bool is_dropped;      /* nothing starts any more; may be read by all */
 };
 void router_stream_init(struct router_stream *stream);
 

@@ -148,7 +148,7 @@ static uint32_t target_of(struct router *r, struct route *route)
         return leader; /* a replica here hears of a leader as soon as anybody */
     }
     for (uint32_t i = 0; i < route->where->node_count; i++) {
-        uint32_t node = route->where->nodes[(route->probe + i) % route->where->node_count];
+        uint32_t node = route->where->nodes[(route->member_next + i) % route->where->node_count];
         if (peers_is_connected(r->peers, node)) {
             return node;
         }
@@ -193,7 +193,7 @@ static void not_leader(struct router *r, struct route *route, uint32_t from, uin
     if (route->hint == from) {
         route->hint = 0;
     }
-    route->probe++;
+    route->member_next++;
     back_off(r, route);
 }
 
@@ -553,8 +553,8 @@ static void leave_places(struct router_batch *b)
 static bool reads_keys(const struct router_task *t)
 {
     const struct command *command = t->request->command;
-    return !t->is_write && t->sweep == NULL && command->handler != NULL &&
-           (command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_SPLIT_BY_KEY);
+    return !t->is_write && t->cluster_scan == NULL && command->handler != NULL &&
+           (command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY);
 }
 
 /* Reads of keys that this node has, too: it only has to ask the leader how far it must be. */

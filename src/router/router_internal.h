@@ -4,8 +4,8 @@
 
 #include "base/level.h"
 #include "command/scan.h"
+#include "router/fan_out_plan.h"
 #include "router/router.h"
-#include "router/router_cut.h"
 #include "router/router_forward.h"
 
 /* While requests wait: how often deadlines, back-offs and resends are looked at. */
@@ -54,14 +54,14 @@
 #define ROUTER_REPLY_BYTES_KEPT 256u
 
 /* SCANs of a KEYS, and of a RANDOMKEY: they look at so many keys each. */
-#define ROUTER_SWEEP_KEYS SCAN_KEYS_MAX
+#define ROUTER_CLUSTER_SCAN_KEYS SCAN_KEYS_MAX
 #define ROUTER_RANDOM_KEYS 16u
 
 /*
  * A command that is answered by SCANs of one group after the other. It belongs to the task of the
  * step under way.
  */
-struct sweep {
+struct cluster_scan {
     uint64_t cursor; /* of that step */
     uint64_t begin;  /* of the first one: RANDOMKEY ends there, when it comes around */
     bool has_wrapped;
@@ -71,8 +71,8 @@ struct sweep {
 };
 
 /* How the replies of a command's parts become one. */
-struct split {
-    struct router_cut cut;
+struct fan_out {
+    struct fan_out_plan plan;
     uint32_t waiting; /* parts without an answer */
     uint64_t bytes;   /* of the replies so far; beyond what a reply may have they are dropped */
 };
@@ -86,8 +86,8 @@ struct router_task {
     struct router_request *request; /* NULL: given up, but the shard here still holds it */
     struct router_batch *batch;     /* NULL: not dispatched yet, or answered */
     struct router_task *next_part;
-    struct split *split; /* of the first part of several; else NULL */
-    struct sweep *sweep; /* of a step of KEYS or RANDOMKEY; else NULL */
+    struct fan_out *fan_out;           /* of the first part of several; else NULL */
+    struct cluster_scan *cluster_scan; /* of a step of KEYS or RANDOMKEY; else NULL */
     struct route *route;
     uint64_t sequence;     /* of a write, once dispatched */
     uint32_t item;         /* its place in the current attempt */
@@ -145,15 +145,15 @@ struct route {
     uint32_t group;
     const struct router_group *where;
     uint64_t sequence_last;
-    struct list open;         /* struct router_task by sequence: not answered, not given up */
-    struct list held;         /* struct router_stream.dirty_link: the window is full */
-    struct list waiting;      /* struct router_batch */
-    struct list waiting_link; /* in router.waiting_routes */
-    uint32_t hint;            /* node that others say leads; 0: none */
+    struct list open;           /* struct router_task by sequence: not answered, not given up */
+    struct list window_blocked; /* struct router_stream.dirty_link: the window is full */
+    struct list waiting;        /* struct router_batch */
+    struct list waiting_link;   /* in router.waiting_routes */
+    uint32_t hint;              /* node that others say leads; 0: none */
     uint32_t hints_followed;
-    uint32_t probe;      /* without a replica here: the member that is asked next */
-    uint32_t backoff_ms; /* the last one; 0: none since the last success */
-    uint64_t retry_us;   /* nothing is dispatched before; 0: at once */
+    uint32_t member_next; /* without a replica here: the member that is asked next */
+    uint32_t backoff_ms;  /* the last one; 0: none since the last success */
+    uint64_t retry_us;    /* nothing is dispatched before; 0: at once */
 };
 
 struct router_peer {
@@ -243,12 +243,12 @@ void router_parts_release(struct router_request *request);
 void router_send_replies(struct router *r, struct router_peer *peer);
 void router_drop_replies(struct router *r, struct router_peer *peer);
 
-/* router_split.c */
+/* router_fan_out.c */
 /* Encodes the parts of a command over several groups, or finishes it with an error. */
-bool router_split(struct router *r, struct router_request *request);
+bool router_fan_out(struct router *r, struct router_request *request);
 /* The same command for all groups of data. */
-void router_split_all(struct router *r, struct router_request *request);
-void router_split_destroy(struct split *split);
+void router_fan_out_all(struct router *r, struct router_request *request);
+void router_fan_out_destroy(struct fan_out *fan_out);
 /* Keeps the part's reply for the merge. */
 void router_part_answered(struct router_task *t);
 /* Writes request->reply from those of the parts. */
@@ -258,14 +258,14 @@ void router_write_unexpected(struct router_request *request);
 /* Of an answered part that writes: it may have been executed, whatever became of the others. */
 bool router_part_is_possible(const struct router_task *t);
 
-/* router_sweep.c */
-void router_sweep_begin(struct router *r, struct router_request *request);
+/* router_cluster_scan.c */
+void router_cluster_scan_begin(struct router *r, struct router_request *request);
 /*
  * Takes the reply of a step, whose task has left its batch. True: request->task is the next step.
  * False: request->reply is written.
  */
-bool router_sweep_goes_on(struct router_request *request);
-void router_sweep_destroy(struct sweep *sweep);
+bool router_cluster_scan_goes_on(struct router_request *request);
+void router_cluster_scan_destroy(struct cluster_scan *cluster_scan);
 
 /* router_stream.c */
 /* The router's own word for it: UNKNOWNRESULT. */

@@ -216,10 +216,10 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
 /* ---- running --------------------------------------------------------------------------------- */
 
 /* A large command that is the last of its message takes that over: what is in front is read. */
-static struct bytes hold_command(struct router *r,
-                                 struct served *s,
-                                 struct bytes command,
-                                 bool is_last)
+static struct bytes pin_command(struct router *r,
+                                struct served *s,
+                                struct bytes command,
+                                bool is_last)
 {
     struct buf message;
     if (is_last && command.size >= ROUTER_LARGE_BYTES && peers_keep_received(r->peers, &message)) {
@@ -246,7 +246,7 @@ static struct served *serve_one(struct router *r,
     s->incarnation = peer->incarnation;
     s->charged = sizeof *s + command.size;
     s->shard = (struct shard_request){
-        .bytes = hold_command(r, s, command, is_last),
+        .bytes = pin_command(r, s, command, is_last),
         .memory = s->memory,
         .reply = &s->reply,
         .done = on_served,

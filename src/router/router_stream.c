@@ -78,7 +78,7 @@ static void close_write(struct router_task *t)
     bool is_first = route->open.next == &t->open_link;
     list_remove(&t->open_link);
     if (is_first) {
-        list_move_all(&t->router->dirty, &route->held);
+        list_move_all(&t->router->dirty, &route->window_blocked);
     }
 }
 
@@ -95,8 +95,8 @@ static uint32_t count_between_writes(const struct router_stream *stream,
         const struct router_request *request =
             container_of(link, const struct router_request, link);
         const struct router_task *t = request->task;
-        bool is_alike =
-            !request->is_barrier && t->route == route && t->next_part == NULL && t->sweep == NULL;
+        bool is_alike = !request->is_barrier && t->route == route && t->next_part == NULL &&
+                        t->cluster_scan == NULL;
         if (!is_alike || t->is_write) {
             return is_alike || is_behind_writes ? count : 0;
         }
@@ -205,7 +205,7 @@ static bool shares_a_log(const struct router_task *a, const struct router_task *
 static bool joins(const struct router_task *first, const struct router_task *t, size_t bytes)
 {
     return (t->route == first->route || shares_a_log(first, t)) && t->next_part == NULL &&
-           t->sweep == NULL && first->sweep == NULL &&
+           t->cluster_scan == NULL && first->cluster_scan == NULL &&
            bytes + t->command.size <= ROUTER_BATCH_BYTES_MAX;
 }
 
@@ -300,7 +300,7 @@ void router_stream_start(struct router *r, struct router_stream *stream)
     struct router_task *roomless = find_roomless(first);
     if (roomless != NULL) {
         reached("router: window of sequences full");
-        list_append(&roomless->route->held, &stream->dirty_link);
+        list_append(&roomless->route->window_blocked, &stream->dirty_link);
     } else if (first->next_part != NULL) {
         start_parts(r, first->request);
     } else {
@@ -380,15 +380,15 @@ void router_task_answered(struct router_task *t)
     struct router_request *request = t->request;
     t->is_sent = false;
     router_task_end(t);
-    if (t->sweep != NULL) {
-        if (router_sweep_goes_on(request)) {
+    if (t->cluster_scan != NULL) {
+        if (router_cluster_scan_goes_on(request)) {
             request->submitted_us = env_now_us(r->env);
             put_back(r, request);
             return;
         }
     } else if (request->task->next_part != NULL) {
         router_part_answered(t);
-        if (request->task->split->waiting > 0) {
+        if (request->task->fan_out->waiting > 0) {
             return;
         }
         router_merge(request);

@@ -3,7 +3,7 @@
 #define TXN_TXN_INTERNAL_H
 
 #include "base/prng.h"
-#include "router/router_cut.h"
+#include "router/fan_out_plan.h"
 #include "txn/txn.h"
 #include "txn/view_recorded.h"
 
@@ -94,8 +94,8 @@ struct plan_group {
 
 struct plan_command {
     const struct command *command;
-    uint32_t place;        /* in plan.groups; of one that is not cut */
-    struct router_cut cut; /* part_count 0: it is not cut; without groups: all of the plan */
+    uint32_t place;              /* in plan.groups; of one that is not cut */
+    struct fan_out_plan fan_out; /* part_count 0: it is not cut; without groups: all of the plan */
 };
 
 struct txn_plan {

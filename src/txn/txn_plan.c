@@ -14,7 +14,7 @@
 
 static bool is_keyed(const struct command *command)
 {
-    return command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_SPLIT_BY_KEY;
+    return command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY;
 }
 
 bool txn_allows(const struct command *command, unsigned level, const char **out_error)
@@ -173,9 +173,9 @@ static void append_command(struct buf *out,
 }
 
 /* Nothing but keys with what belongs to each; MSET with a value missing is for its handler. */
-static bool can_cut(const struct txn_command *c)
+static bool can_fan_out(const struct txn_command *c)
 {
-    return router_can_cut(c->command) &&
+    return router_can_fan_out(c->command) &&
            key_count(c) * (size_t)c->command->keys.step == c->arg_count - 1;
 }
 
@@ -185,16 +185,16 @@ static void add_key(struct plan_group *group, const struct txn_key *key)
     group->key_count++;
 }
 
-static void add_cut(struct txn_plan *plan,
-                    struct plan_command *p,
-                    const struct txn_command *c,
-                    uint8_t resp)
+static void add_fan_out(struct txn_plan *plan,
+                        struct plan_command *p,
+                        const struct txn_command *c,
+                        uint8_t resp)
 {
     struct bytes *args = mem_alloc(c->arg_count * sizeof args[0]);
-    size_t *ends = mem_alloc(p->cut.part_count * sizeof ends[0]);
-    router_cut_args(&p->cut, c->command, c->args, c->arg_count, args, ends);
-    for (uint32_t i = 0; i < p->cut.part_count; i++) {
-        struct plan_group *group = &plan->groups[plan_place(plan, p->cut.groups[i])];
+    size_t *ends = mem_alloc(p->fan_out.part_count * sizeof ends[0]);
+    fan_out_plan_args(&p->fan_out, c->command, c->args, c->arg_count, args, ends);
+    for (uint32_t i = 0; i < p->fan_out.part_count; i++) {
+        struct plan_group *group = &plan->groups[plan_place(plan, p->fan_out.groups[i])];
         size_t begin = i > 0 ? ends[i - 1] : 0;
         append_command(&group->body, c, resp, args + begin, ends[i] - begin);
         group->command_count++;
@@ -208,7 +208,7 @@ static void add_whole(struct txn_plan *plan, struct plan_command *p, const struc
 {
     struct whole_question q;
     whole_ask(c, &q);
-    p->cut.part_count = plan->group_count;
+    p->fan_out.part_count = plan->group_count;
     for (uint32_t i = 0; i < plan->group_count; i++) {
         struct plan_group *group = &plan->groups[i];
         append_row(&group->body, q.command, c->database, plan->resp, q.args, q.arg_count);
@@ -229,8 +229,8 @@ static void add_command(struct txn_plan *plan,
     }
     p->place = plan_place(plan, group_of(m, key_of(c, 0).key));
     if (txn_needs(m->router, c->command, c->args, c->arg_count)) {
-        router_cut_init(&p->cut, m->router, c->command, c->args, c->arg_count);
-        add_cut(plan, p, c, resp);
+        fan_out_plan_init(&p->fan_out, m->router, c->command, c->args, c->arg_count);
+        add_fan_out(plan, p, c, resp);
     } else {
         append_command(&plan->groups[p->place].body, c, resp, c->args + 1, c->arg_count - 1);
         plan->groups[p->place].command_count++;
@@ -314,7 +314,7 @@ static enum txn_way choose_way(const struct txn_plan *plan,
     }
     for (size_t i = 0; i < r->command_count; i++) {
         const struct txn_command *c = &r->commands[i];
-        if (txn_needs(m->router, c->command, c->args, c->arg_count) && !can_cut(c)) {
+        if (txn_needs(m->router, c->command, c->args, c->arg_count) && !can_fan_out(c)) {
             return TXN_WAY_GATEWAY;
         }
     }
@@ -336,7 +336,7 @@ static uint64_t request_bytes(const struct txn_request *r)
 /* Its outcome for one key may depend on others, and they are in several slots. */
 static bool is_spread(const struct txn_command *c)
 {
-    size_t count = can_cut(c) ? 0 : key_count(c);
+    size_t count = can_fan_out(c) ? 0 : key_count(c);
     for (size_t i = 1; i < count; i++) {
         if (slot_of_key(key_of(c, i).key) != slot_of_key(key_of(c, 0).key)) {
             return true;
@@ -461,7 +461,7 @@ void plan_deinit(struct txn_plan *plan)
         buf_deinit(&plan->groups[i].watch_versions);
     }
     for (size_t i = 0; plan->commands != NULL && i < plan->command_count; i++) {
-        router_cut_deinit(&plan->commands[i].cut);
+        fan_out_plan_deinit(&plan->commands[i].fan_out);
     }
     mem_free(plan->groups);
     mem_free(plan->commands);
@@ -500,20 +500,20 @@ static void write_merged(const struct plan_command *p,
                          struct buf *out)
 {
     uint64_t bytes = 0;
-    for (uint32_t i = 0; i < p->cut.part_count; i++) {
+    for (uint32_t i = 0; i < p->fan_out.part_count; i++) {
         bytes += parts[i].size;
         if (parts[i].data[0] == '-') {
             buf_append_bytes(out, parts[i]);
             return;
         }
     }
-    if (p->command->merge == COMMAND_MERGE_ARRAY && router_cut_is_too_large(&p->cut, bytes)) {
+    if (p->command->merge == COMMAND_MERGE_ARRAY && fan_out_plan_is_too_large(&p->fan_out, bytes)) {
         resp_write_errorf(out,
                           "ERR values of more than %u bytes in one reply",
                           LIMIT_REPLY_VALUES_BYTES);
     } else if (whole_walks(p->command)
-                   ? !whole_merge_walk(walks, p->command, parts, p->cut.part_count, out)
-                   : !router_cut_merge(&p->cut, p->command->merge, parts, out)) {
+                   ? !whole_merge_walk(walks, p->command, parts, p->fan_out.part_count, out)
+                   : !fan_out_plan_merge(&p->fan_out, p->command->merge, parts, out)) {
         reached("txn: replies that cannot be merged");
         resp_write_error(out, "ERR the groups of these keys answered in different ways");
     }
@@ -525,7 +525,7 @@ static bool merge_one(const struct txn_plan *plan,
                       struct whole_walks *walks,
                       struct buf *out)
 {
-    if (p->cut.part_count == 0) {
+    if (p->fan_out.part_count == 0) {
         struct bytes reply;
         bool is_good = take_reply(&replies[p->place], &reply);
         if (is_good) {
@@ -533,10 +533,10 @@ static bool merge_one(const struct txn_plan *plan,
         }
         return is_good;
     }
-    struct bytes *parts = mem_alloc(p->cut.part_count * sizeof parts[0]);
+    struct bytes *parts = mem_alloc(p->fan_out.part_count * sizeof parts[0]);
     bool is_good = true;
-    for (uint32_t i = 0; i < p->cut.part_count && is_good; i++) {
-        uint32_t place = p->cut.groups != NULL ? plan_place(plan, p->cut.groups[i]) : i;
+    for (uint32_t i = 0; i < p->fan_out.part_count && is_good; i++) {
+        uint32_t place = p->fan_out.groups != NULL ? plan_place(plan, p->fan_out.groups[i]) : i;
         is_good = take_reply(&replies[place], &parts[i]);
     }
     if (is_good) {

@@ -11,7 +11,7 @@
 bool whole_is(const struct command *command)
 {
     return command->policy == COMMAND_ALL_GROUPS || command->policy == COMMAND_BY_CURSOR ||
-           command->policy == COMMAND_SWEEP;
+           command->policy == COMMAND_CLUSTER_SCAN;
 }
 
 bool whole_walks(const struct command *command)
@@ -21,7 +21,7 @@ bool whole_walks(const struct command *command)
 
 static bool is_keys(const struct command *command)
 {
-    return command->policy == COMMAND_SWEEP && command->merge == COMMAND_MERGE_ARRAY;
+    return command->policy == COMMAND_CLUSTER_SCAN && command->merge == COMMAND_MERGE_ARRAY;
 }
 
 void whole_ask(const struct txn_command *c, struct whole_question *out)
@@ -32,7 +32,7 @@ void whole_ask(const struct txn_command *c, struct whole_question *out)
         .args = c->args + 1,
         .arg_count = c->arg_count - 1,
     };
-    if (c->command->policy != COMMAND_SWEEP) {
+    if (c->command->policy != COMMAND_CLUSTER_SCAN) {
         return;
     }
     out->own[0] = bytes_of_text("0");
@@ -98,7 +98,7 @@ bool whole_merge_walk(struct whole_walks *walks,
         (void)scan_walk_too_many(out);
         return true;
     }
-    if (command->policy == COMMAND_SWEEP && !is_keys(command)) {
+    if (command->policy == COMMAND_CLUSTER_SCAN && !is_keys(command)) {
         if (count > 0) {
             return append_key(parts, part_count, prng_below(&walks->random, count), out);
         }

@@ -120,7 +120,7 @@ unit_tests = {
         'router_random',
         'router_serve',
         'router_space',
-        'router_split',
+        'router_fan_out',
         'router_stream',
         'router_whole',
     ],

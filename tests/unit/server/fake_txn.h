@@ -93,7 +93,7 @@ bool txn_allows(const struct command *command, unsigned level, const char **out_
 {
     (void)level;
     *out_error = "ERR not in a transaction";
-    return command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_SPLIT_BY_KEY;
+    return command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY;
 }
 
 /* Of MSET alone, and only if the first letters of its keys differ. */

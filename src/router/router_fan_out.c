@@ -6,10 +6,10 @@
 
 /* ---- cutting --------------------------------------------------------------------------------- */
 
-bool router_split(struct router *r, struct router_request *request)
+bool router_fan_out(struct router *r, struct router_request *request)
 {
     const struct command *command = request->command;
-    if (!router_can_cut(command) || (command->flags & COMMAND_READ) == 0) {
+    if (!router_can_fan_out(command) || (command->flags & COMMAND_READ) == 0) {
         resp_write_error(request->reply,
                          "CROSSSLOT Keys in request don't hash to the same slot (these are in "
                          "several groups; a common {tag} keeps keys together)");
@@ -17,30 +17,30 @@ bool router_split(struct router *r, struct router_request *request)
         router_finish_request(r, request);
         return false;
     }
-    struct split *split = mem_alloc_zero(sizeof *split);
-    struct router_cut *cut = &split->cut;
-    router_cut_init(cut, r, command, request->args, request->arg_count);
-    split->waiting = cut->part_count;
+    struct fan_out *fan_out = mem_alloc_zero(sizeof *fan_out);
+    struct fan_out_plan *plan = &fan_out->plan;
+    fan_out_plan_init(plan, r, command, request->args, request->arg_count);
+    fan_out->waiting = plan->part_count;
     struct bytes *args = router_args(r, request->arg_count - 1);
-    size_t *ends = mem_alloc(cut->part_count * sizeof ends[0]);
-    router_cut_args(cut, command, request->args, request->arg_count, args, ends);
+    size_t *ends = mem_alloc(plan->part_count * sizeof ends[0]);
+    fan_out_plan_args(plan, command, request->args, request->arg_count, args, ends);
     struct router_task **tail = &request->task;
-    for (uint32_t p = 0; p < cut->part_count; p++) {
+    for (uint32_t p = 0; p < plan->part_count; p++) {
         size_t begin = p > 0 ? ends[p - 1] : 0;
         *tail = router_task_create(r,
                                    request,
                                    command,
-                                   &r->routes[cut->groups[p]],
+                                   &r->routes[plan->groups[p]],
                                    args + begin,
                                    ends[p] - begin);
         tail = &(*tail)->next_part;
     }
-    request->task->split = split;
+    request->task->fan_out = fan_out;
     mem_free(ends);
     return true;
 }
 
-void router_split_all(struct router *r, struct router_request *request)
+void router_fan_out_all(struct router *r, struct router_request *request)
 {
     struct router_task **tail = &request->task;
     for (uint32_t g = 1; g <= r->options.group_count; g++) {
@@ -52,16 +52,16 @@ void router_split_all(struct router *r, struct router_request *request)
                                    request->arg_count - 1);
         tail = &(*tail)->next_part;
     }
-    request->task->split = mem_alloc_zero(sizeof *request->task->split);
-    request->task->split->cut.part_count = r->options.group_count;
-    request->task->split->waiting = r->options.group_count;
+    request->task->fan_out = mem_alloc_zero(sizeof *request->task->fan_out);
+    request->task->fan_out->plan.part_count = r->options.group_count;
+    request->task->fan_out->waiting = r->options.group_count;
 }
 
-void router_split_destroy(struct split *split)
+void router_fan_out_destroy(struct fan_out *fan_out)
 {
-    if (split != NULL) {
-        router_cut_deinit(&split->cut);
-        mem_free(split);
+    if (fan_out != NULL) {
+        fan_out_plan_deinit(&fan_out->plan);
+        mem_free(fan_out);
     }
 }
 
@@ -86,10 +86,10 @@ static const struct router_task *find_error(const struct router_request *request
 
 void router_part_answered(struct router_task *t)
 {
-    struct split *split = t->request->task->split;
-    split->bytes += t->reply.size;
-    split->waiting--;
-    if (router_cut_is_too_large(&split->cut, split->bytes) && t->reply.size > 0 &&
+    struct fan_out *fan_out = t->request->task->fan_out;
+    fan_out->bytes += t->reply.size;
+    fan_out->waiting--;
+    if (fan_out_plan_is_too_large(&fan_out->plan, fan_out->bytes) && t->reply.size > 0 &&
         t->reply.data[0] != '-') {
         buf_clear(&t->reply, 0); /* many groups could bring many times what a reply may have */
     }
@@ -127,24 +127,24 @@ void router_merge(struct router_request *request)
 {
     const struct router_task *error = find_error(request);
     ensure(request->task != NULL);
-    const struct split *split = request->task->split;
+    const struct fan_out *fan_out = request->task->fan_out;
     if (error != NULL) {
         merge_error(request, error);
         return;
     }
     if (request->command->merge == COMMAND_MERGE_ARRAY &&
-        router_cut_is_too_large(&split->cut, split->bytes)) {
+        fan_out_plan_is_too_large(&fan_out->plan, fan_out->bytes)) {
         resp_write_errorf(request->reply,
                           "ERR values of more than %u bytes in one reply",
                           LIMIT_REPLY_VALUES_BYTES);
         return;
     }
-    struct bytes *replies = mem_alloc(split->cut.part_count * sizeof replies[0]);
+    struct bytes *replies = mem_alloc(fan_out->plan.part_count * sizeof replies[0]);
     uint32_t p = 0;
     for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
         replies[p++] = buf_bytes(&t->reply);
     }
-    if (!router_cut_merge(&split->cut, request->command->merge, replies, request->reply)) {
+    if (!fan_out_plan_merge(&fan_out->plan, request->command->merge, replies, request->reply)) {
         router_write_unexpected(request);
     }
     mem_free(replies);

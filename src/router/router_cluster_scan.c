@@ -23,50 +23,53 @@ static bool wants_all(const struct router_request *request)
 /* ---- steps ----------------------------------------------------------------------------------- */
 
 /* The task of the next SCAN becomes that of the request. */
-static void create_step(struct router *r, struct router_request *request, struct sweep *sweep)
+static void create_step(struct router *r,
+                        struct router_request *request,
+                        struct cluster_scan *cluster_scan)
 {
     char cursor[NUMBER_TEXT_BYTES];
     char count[NUMBER_TEXT_BYTES];
     bool is_all = wants_all(request);
-    uint32_t group = router_group_of_slot(r, (uint16_t)scan_cursor_slot(sweep->cursor));
-    (void)snprintf(cursor, sizeof cursor, "%" PRIu64, sweep->cursor);
-    (void)snprintf(count, sizeof count, "%u", is_all ? ROUTER_SWEEP_KEYS : ROUTER_RANDOM_KEYS);
+    uint32_t group = router_group_of_slot(r, (uint16_t)scan_cursor_slot(cluster_scan->cursor));
+    (void)snprintf(cursor, sizeof cursor, "%" PRIu64, cluster_scan->cursor);
+    (void)
+        snprintf(count, sizeof count, "%u", is_all ? ROUTER_CLUSTER_SCAN_KEYS : ROUTER_RANDOM_KEYS);
     struct bytes args[SCAN_ARGS_MAX] = {
         bytes_of_text(cursor),
         bytes_of_text("COUNT"),
         bytes_of_text(count),
         bytes_of_text("MATCH"),
-        buf_bytes(&sweep->pattern),
+        buf_bytes(&cluster_scan->pattern),
     };
     size_t arg_count = is_all ? SCAN_ARGS_MAX : SCAN_ARGS_MAX - 2;
     request->task =
         router_task_create(r, request, scan_command(), &r->routes[group], args, arg_count);
-    request->task->sweep = sweep;
+    request->task->cluster_scan = cluster_scan;
     router_task_charge(request->task);
 }
 
-void router_sweep_begin(struct router *r, struct router_request *request)
+void router_cluster_scan_begin(struct router *r, struct router_request *request)
 {
-    struct sweep *sweep = mem_alloc_zero(sizeof *sweep);
-    buf_init(&sweep->keys, SIZE_MAX / 2); /* is_too_large() bounds it */
-    buf_init(&sweep->pattern, LIMIT_VALUE_BYTES);
+    struct cluster_scan *cluster_scan = mem_alloc_zero(sizeof *cluster_scan);
+    buf_init(&cluster_scan->keys, SIZE_MAX / 2); /* is_too_large() bounds it */
+    buf_init(&cluster_scan->pattern, LIMIT_VALUE_BYTES);
     if (wants_all(request)) {
-        buf_append_bytes(&sweep->pattern, request->args[1]);
+        buf_append_bytes(&cluster_scan->pattern, request->args[1]);
     } else {
         uint64_t random = env_random(r->env);
         uint64_t slot = (random >> SCAN_CURSOR_SLOT_SHIFT) % SLOT_COUNT;
-        sweep->begin = slot << SCAN_CURSOR_SLOT_SHIFT | (uint32_t)random;
-        sweep->cursor = sweep->begin;
+        cluster_scan->begin = slot << SCAN_CURSOR_SLOT_SHIFT | (uint32_t)random;
+        cluster_scan->cursor = cluster_scan->begin;
     }
-    create_step(r, request, sweep);
+    create_step(r, request, cluster_scan);
 }
 
-void router_sweep_destroy(struct sweep *sweep)
+void router_cluster_scan_destroy(struct cluster_scan *cluster_scan)
 {
-    if (sweep != NULL) {
-        buf_deinit(&sweep->keys);
-        buf_deinit(&sweep->pattern);
-        mem_free(sweep);
+    if (cluster_scan != NULL) {
+        buf_deinit(&cluster_scan->keys);
+        buf_deinit(&cluster_scan->pattern);
+        mem_free(cluster_scan);
     }
 }
 
@@ -96,9 +99,9 @@ static bool read_step(struct bytes reply, uint64_t asked, struct step *out)
 }
 
 /* Frames count, too: there may be any number of keys, and most of them are smaller than theirs. */
-static bool is_too_large(const struct sweep *sweep)
+static bool is_too_large(const struct cluster_scan *cluster_scan)
 {
-    return sweep->keys.size > LIMIT_REPLY_VALUES_BYTES;
+    return cluster_scan->keys.size > LIMIT_REPLY_VALUES_BYTES;
 }
 
 /* One of the keys of the step, by chance. False: they are none. */
@@ -121,12 +124,14 @@ static bool write_random_key(struct router *r, const struct step *step, struct b
 }
 
 /* True: KEYS goes on. */
-static bool take_keys(struct router_request *request, struct sweep *sweep, const struct step *step)
+static bool take_keys(struct router_request *request,
+                      struct cluster_scan *cluster_scan,
+                      const struct step *step)
 {
-    buf_append_bytes(&sweep->keys, step->keys);
-    sweep->count += step->count;
-    sweep->cursor = step->cursor;
-    if (is_too_large(sweep)) {
+    buf_append_bytes(&cluster_scan->keys, step->keys);
+    cluster_scan->count += step->count;
+    cluster_scan->cursor = step->cursor;
+    if (is_too_large(cluster_scan)) {
         resp_write_errorf(request->reply,
                           "ERR values of more than %u bytes in one reply",
                           LIMIT_REPLY_VALUES_BYTES);
@@ -135,32 +140,32 @@ static bool take_keys(struct router_request *request, struct sweep *sweep, const
     if (step->cursor != 0) {
         return true;
     }
-    resp_write_array(request->reply, sweep->count);
-    buf_append_bytes(request->reply, buf_bytes(&sweep->keys));
+    resp_write_array(request->reply, cluster_scan->count);
+    buf_append_bytes(request->reply, buf_bytes(&cluster_scan->keys));
     return false;
 }
 
 /* True: RANDOMKEY goes on: no key so far, and it is not around yet. */
 static bool take_one(struct router *r,
                      struct router_request *request,
-                     struct sweep *sweep,
+                     struct cluster_scan *cluster_scan,
                      const struct step *step)
 {
     if (write_random_key(r, step, request->reply)) {
         return false;
     }
     bool is_end = step->cursor == 0;
-    bool is_around = sweep->has_wrapped && (is_end || step->cursor > sweep->begin);
-    if (is_around || (is_end && sweep->begin == 0)) {
+    bool is_around = cluster_scan->has_wrapped && (is_end || step->cursor > cluster_scan->begin);
+    if (is_around || (is_end && cluster_scan->begin == 0)) {
         resp_write_null(request->reply, request->resp);
         return false;
     }
-    sweep->has_wrapped = sweep->has_wrapped || is_end;
-    sweep->cursor = step->cursor;
+    cluster_scan->has_wrapped = cluster_scan->has_wrapped || is_end;
+    cluster_scan->cursor = step->cursor;
     return true;
 }
 
-bool router_sweep_goes_on(struct router_request *request)
+bool router_cluster_scan_goes_on(struct router_request *request)
 {
     struct router_task *t = request->task;
     struct router *r = t->router;
@@ -170,16 +175,16 @@ bool router_sweep_goes_on(struct router_request *request)
         buf_append_bytes(request->reply, reply);
         return false;
     }
-    if (!read_step(reply, t->sweep->cursor, &step)) {
+    if (!read_step(reply, t->cluster_scan->cursor, &step)) {
         router_write_unexpected(request);
         return false;
     }
-    bool goes_on = wants_all(request) ? take_keys(request, t->sweep, &step)
-                                      : take_one(r, request, t->sweep, &step);
+    bool goes_on = wants_all(request) ? take_keys(request, t->cluster_scan, &step)
+                                      : take_one(r, request, t->cluster_scan, &step);
     if (goes_on) {
-        struct sweep *sweep = t->sweep;
-        t->sweep = NULL;
-        create_step(r, request, sweep);
+        struct cluster_scan *cluster_scan = t->cluster_scan;
+        t->cluster_scan = NULL;
+        create_step(r, request, cluster_scan);
         router_task_release(t);
     }
     return goes_on;
