@@ -400,7 +400,7 @@ static void write_transactions(struct node *node, struct buf *out)
         {"strict_failed", counts.failed},
         {"unknown", counts.unknown},
         {"conflicts", counts.conflicts},
-        {"ordered", counts.ordered},
+        {"ordered", counts.pessimistic},
         {"recovered", counts.recovered},
         {"read_again", counts.read_again},
         {"lock_waits", node->stats.lock_waits},

@@ -522,16 +522,16 @@ void router_send_staged(struct router *r)
 
 static void stamp(struct router_batch *b)
 {
-    uint64_t mark = router_mark(b->route);
+    uint64_t watermark = router_acked_watermark(b->route);
     list_each(link, &b->tasks) {
         struct router_task *t = task_of(link);
         if (t->is_write && t->memory == NULL) {
-            ensure(mark < t->sequence && t->sequence - mark < CLIENT_SESSION_WINDOW);
-            entry_stamp(t->bytes.data, t->sequence, mark);
+            ensure(watermark < t->sequence && t->sequence - watermark < CLIENT_SESSION_WINDOW);
+            entry_stamp(t->bytes.data, t->sequence, watermark);
         } else if (t->is_write && !t->is_stamped) {
             /* Others may hold it from now on; an older mark is as true. */
             size_t at = (size_t)(t->command.data - t->memory->buf.data);
-            entry_stamp(t->memory->buf.data + at, t->sequence, mark);
+            entry_stamp(t->memory->buf.data + at, t->sequence, watermark);
             t->is_stamped = true;
         }
     }

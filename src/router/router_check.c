@@ -19,8 +19,8 @@ static bool is_request_good(const struct router_peer *peer,
         return true;
     }
     bool may_be_logged = (command->flags & COMMAND_WRITE) != 0 || shard_can_have_place(command);
-    return may_be_logged && c->request.sequence > c->mark &&
-           c->request.sequence - c->mark < CLIENT_SESSION_WINDOW;
+    return may_be_logged && c->request.sequence > c->watermark &&
+           c->request.sequence - c->watermark < CLIENT_SESSION_WINDOW;
 }
 
 /* True if a gateway would have sent such a command to this group. */
@@ -98,7 +98,7 @@ static bool are_commands_good(struct router *r, uint32_t group, const struct txn
         const struct command *command = command_by_id(c.id);
         if (command == NULL || !command_is_of_body(command) || !is_head_good(command, &c) ||
             c.request.node != 0 || c.request.incarnation != 0 || c.request.sequence != 0 ||
-            c.mark != 0 || !are_args_good(r, group, command, &c, &reader)) {
+            c.watermark != 0 || !are_args_good(r, group, command, &c, &reader)) {
             return false;
         }
     }
@@ -162,12 +162,12 @@ static bool is_work_good(struct router *r,
     if (txn_work_read(argument, &work) != STATUS_OK) {
         return false;
     }
-    bool is_good = is_prepare
-                       ? is_of_peer(peer, &work.id) && work.mark < work.id.sequence &&
-                             work.id.sequence <= TXN_SEQUENCE_MAX &&
-                             are_participants_good(r, group, work.participants)
-                       : is_empty_id(&work.id) && work.mark == 0 && work.participant_count == 0 &&
-                             (work.flags & (TXN_WAITS | TXN_IS_EFFECTS)) == 0;
+    bool is_good = is_prepare ? is_of_peer(peer, &work.id) && work.watermark < work.id.sequence &&
+                                    work.id.sequence <= TXN_SEQUENCE_MAX &&
+                                    are_participants_good(r, group, work.participants)
+                              : is_empty_id(&work.id) && work.watermark == 0 &&
+                                    work.participant_count == 0 &&
+                                    (work.flags & (TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS)) == 0;
     bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
     return is_good && are_compares_good(r, group, &work) &&
            (is_effects ? are_effects_good(r, group, work.body)
@@ -196,7 +196,7 @@ static bool is_order_good(const struct router_peer *peer,
         return false;
     }
     bool is_own = is_of_peer(peer, &order.id);
-    bool is_of_one = order.id.sequence > 0 && (order.mark == 0 || is_own);
+    bool is_of_one = order.id.sequence > 0 && (order.watermark == 0 || is_own);
     bool is_dead = order.id.node == peer->node && order.id.incarnation < peer->incarnation;
     switch ((int)command) {
     case COMMAND_ID_TXNMARK:
@@ -205,7 +205,7 @@ static bool is_order_good(const struct router_peer *peer,
     case COMMAND_ID_TXNEND:
         return is_dead && order.id.sequence == 0;
     default:
-        return is_of_one && order.mark < order.id.sequence;
+        return is_of_one && order.watermark < order.id.sequence;
     }
 }
 

@@ -283,7 +283,7 @@ void router_task_end(struct router_task *t);
 /* Out of the queue of its stream. */
 void router_dequeue(struct router_request *request);
 /* All sequences of the group up to it are answered or given up. */
-uint64_t router_mark(const struct route *route);
+uint64_t router_acked_watermark(const struct route *route);
 
 /* router_give_up.c */
 /* No answer in time. */

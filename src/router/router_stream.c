@@ -50,7 +50,7 @@ void router_stream_pause(struct router *r, struct router_stream *stream, bool is
 
 /* ---- sequences ------------------------------------------------------------------------------- */
 
-uint64_t router_mark(const struct route *route)
+uint64_t router_acked_watermark(const struct route *route)
 {
     if (list_is_empty(&route->open)) {
         return route->sequence_last;
@@ -62,7 +62,7 @@ uint64_t router_mark(const struct route *route)
  * execute. */
 static uint64_t window_room(const struct route *route)
 {
-    return CLIENT_SESSION_WINDOW - 1 - (route->sequence_last - router_mark(route));
+    return CLIENT_SESSION_WINDOW - 1 - (route->sequence_last - router_acked_watermark(route));
 }
 
 static void open_write(struct router_task *t)

@@ -19,7 +19,7 @@
 enum gateway_field {
     GATEWAY_INCARNATION = 0,
     GATEWAY_ZEROS = 4,
-    GATEWAY_MARK = 8,
+    GATEWAY_WATERMARK = 8,
     GATEWAY_NEWEST = 16,
 };
 
@@ -42,17 +42,17 @@ struct record {
 struct gateway {
     uint32_t node;
     uint32_t incarnation;
-    uint64_t mark;
+    uint64_t watermark;
     uint64_t newest;      /* highest sequence with a record; mark if there is none */
     uint64_t count;       /* records */
     uint64_t reply_bytes; /* of far replies */
     struct record *ring;  /* sequence s stands at s % capacity */
     size_t capacity;      /* a power of two >= newest - mark, or 0 */
 
-    /* What its rows say. All of its records' rows lie in saved_mark+1 … saved_newest. */
+    /* What its rows say. All of its records' rows lie in saved_watermark+1 … saved_newest. */
     bool is_saved;
     uint32_t saved_incarnation;
-    uint64_t saved_mark;
+    uint64_t saved_watermark;
     uint64_t saved_newest;
     uint64_t unsaved_first; /* no record below it is without a row; UINT64_MAX: none at all */
 };
@@ -99,30 +99,30 @@ static void ring_free(struct gateway *g)
 }
 
 /* Records are dropped here and nowhere else but with their incarnation (DUP-3). */
-static void gateway_raise(struct gateway *g, uint64_t mark)
+static void gateway_raise(struct gateway *g, uint64_t watermark)
 {
-    if (mark <= g->mark) {
+    if (watermark <= g->watermark) {
         return;
     }
-    uint64_t last = mark < g->newest ? mark : g->newest;
-    for (uint64_t i = 1; i <= last - g->mark; i++) {
-        record_drop(g, g->mark + i);
+    uint64_t last = watermark < g->newest ? watermark : g->newest;
+    for (uint64_t i = 1; i <= last - g->watermark; i++) {
+        record_drop(g, g->watermark + i);
     }
-    g->mark = mark;
-    if (g->newest <= mark) {
-        g->newest = mark;
+    g->watermark = watermark;
+    if (g->newest <= watermark) {
+        g->newest = watermark;
         if (g->capacity > RING_KEPT) {
             ring_free(g);
         }
     }
-    ensure(g->newest > mark || g->reply_bytes == 0);
+    ensure(g->newest > watermark || g->reply_bytes == 0);
 }
 
 /* Room for the sequence, which is in the window. */
 static void ring_reach(struct gateway *g, uint64_t sequence)
 {
     size_t capacity = g->capacity > 0 ? g->capacity : RING_FIRST;
-    while (sequence - g->mark > capacity) {
+    while (sequence - g->watermark > capacity) {
         capacity *= 2;
     }
     if (capacity == g->capacity) {
@@ -132,8 +132,8 @@ static void ring_reach(struct gateway *g, uint64_t sequence)
     struct gateway grown = *g;
     grown.ring = mem_alloc_zero(capacity * sizeof grown.ring[0]);
     grown.capacity = capacity;
-    for (uint64_t i = 1; i <= g->newest - g->mark; i++) {
-        *record_at(&grown, g->mark + i) = *record_at(g, g->mark + i);
+    for (uint64_t i = 1; i <= g->newest - g->watermark; i++) {
+        *record_at(&grown, g->watermark + i) = *record_at(g, g->watermark + i);
     }
     mem_free(g->ring);
     *g = grown;
@@ -154,7 +154,7 @@ static void gateway_renew(struct gateway *g, uint32_t incarnation)
         .incarnation = incarnation,
         .is_saved = g->is_saved,
         .saved_incarnation = g->saved_incarnation,
-        .saved_mark = g->saved_mark,
+        .saved_watermark = g->saved_watermark,
         .saved_newest = g->saved_newest,
         .unsaved_first = UINT64_MAX,
     };
@@ -162,7 +162,7 @@ static void gateway_renew(struct gateway *g, uint32_t incarnation)
 
 static bool is_in_window(const struct gateway *g, uint64_t sequence)
 {
-    return sequence > g->mark && sequence - g->mark <= CLIENT_SESSION_WINDOW;
+    return sequence > g->watermark && sequence - g->watermark <= CLIENT_SESSION_WINDOW;
 }
 
 /* ---- gateways -------------------------------------------------------------------------------- */
@@ -231,7 +231,7 @@ void client_sessions_destroy(struct client_sessions *d)
 
 enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
                                                    const struct request_id *id,
-                                                   uint64_t mark,
+                                                   uint64_t watermark,
                                                    struct bytes *out_reply)
 {
     *out_reply = (struct bytes){0};
@@ -248,7 +248,7 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
     } else if (id->incarnation > g->incarnation) {
         gateway_renew(g, id->incarnation);
     }
-    gateway_raise(g, mark);
+    gateway_raise(g, watermark);
     if (is_anonymous) {
         return REQUEST_NEW;
     }
@@ -327,15 +327,15 @@ static void save_record(const struct saving *s, const struct gateway *g, uint64_
 static void delete_rows(const struct saving *s, const struct gateway *g)
 {
     bool is_renewed = g->incarnation != g->saved_incarnation;
-    uint64_t last = is_renewed || g->mark > g->saved_newest ? g->saved_newest : g->mark;
-    for (uint64_t i = 1; last > g->saved_mark && i <= last - g->saved_mark; i++) {
-        s->row(s->ctx, g->node, g->saved_mark + i, NULL);
+    uint64_t last = is_renewed || g->watermark > g->saved_newest ? g->saved_newest : g->watermark;
+    for (uint64_t i = 1; last > g->saved_watermark && i <= last - g->saved_watermark; i++) {
+        s->row(s->ctx, g->node, g->saved_watermark + i, NULL);
     }
 }
 
 static void save_records(const struct saving *s, struct gateway *g)
 {
-    uint64_t first = g->unsaved_first > g->mark ? g->unsaved_first : g->mark + 1;
+    uint64_t first = g->unsaved_first > g->watermark ? g->unsaved_first : g->watermark + 1;
     for (uint64_t i = 0; first <= g->newest && i <= g->newest - first; i++) {
         struct record *r = record_at(g, first + i);
         if (r->is_done && !r->is_saved) {
@@ -349,20 +349,20 @@ static void save_records(const struct saving *s, struct gateway *g)
 static void save_gateway(const struct saving *s, struct gateway *g)
 {
     bool is_same = g->is_saved && g->incarnation == g->saved_incarnation &&
-                   g->mark == g->saved_mark && g->newest == g->saved_newest;
+                   g->watermark == g->saved_watermark && g->newest == g->saved_newest;
     if (!is_same) {
         if (g->is_saved) {
             delete_rows(s, g);
         }
         uint8_t bytes[GATEWAY_ROW_BYTES] = {0};
         put_u32_le(bytes + GATEWAY_INCARNATION, g->incarnation);
-        put_u64_le(bytes + GATEWAY_MARK, g->mark);
+        put_u64_le(bytes + GATEWAY_WATERMARK, g->watermark);
         put_u64_le(bytes + GATEWAY_NEWEST, g->newest);
         struct bytes value = bytes_of(bytes, sizeof bytes);
         s->row(s->ctx, g->node, 0, &value);
         g->is_saved = true;
         g->saved_incarnation = g->incarnation;
-        g->saved_mark = g->mark;
+        g->saved_watermark = g->watermark;
         g->saved_newest = g->newest;
     }
     save_records(s, g); /* behind the deletes: sequences of a new incarnation come again */
@@ -388,17 +388,18 @@ static enum status load_gateway(struct client_sessions *d, uint32_t node, struct
     if (get_u32_le(value.data + GATEWAY_ZEROS) != 0) {
         return STATUS_UNSUPPORTED;
     }
-    uint64_t mark = get_u64_le(value.data + GATEWAY_MARK);
+    uint64_t watermark = get_u64_le(value.data + GATEWAY_WATERMARK);
     uint64_t newest = get_u64_le(value.data + GATEWAY_NEWEST);
-    if (newest < mark || newest - mark > CLIENT_SESSION_WINDOW || gateway_find(d, node) != NULL) {
+    if (newest < watermark || newest - watermark > CLIENT_SESSION_WINDOW ||
+        gateway_find(d, node) != NULL) {
         return STATUS_CORRUPT;
     }
     struct gateway *g = gateway_add(d, node, get_u32_le(value.data + GATEWAY_INCARNATION));
-    g->mark = mark;
-    g->newest = mark; /* until its record comes */
+    g->watermark = watermark;
+    g->newest = watermark; /* until its record comes */
     g->is_saved = true;
     g->saved_incarnation = g->incarnation;
-    g->saved_mark = mark;
+    g->saved_watermark = watermark;
     g->saved_newest = newest;
     return STATUS_OK;
 }
@@ -476,9 +477,9 @@ uint64_t client_sessions_hash(const struct client_sessions *d)
         const struct gateway *g = &d->gateways[i];
         hash = prng_mix(hash ^ g->node);
         hash = prng_mix(hash ^ g->incarnation);
-        hash = prng_mix(hash ^ g->mark);
-        for (uint64_t s = 1; s <= g->newest - g->mark; s++) {
-            const struct record *r = record_at(g, g->mark + s);
+        hash = prng_mix(hash ^ g->watermark);
+        for (uint64_t s = 1; s <= g->newest - g->watermark; s++) {
+            const struct record *r = record_at(g, g->watermark + s);
             if (r->is_done) {
                 hash = hash_bytes(prng_mix(hash ^ s), record_reply(r));
             }

@@ -36,7 +36,7 @@ void client_sessions_destroy(struct client_sessions *d);
  */
 enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
                                                    const struct request_id *id,
-                                                   uint64_t mark,
+                                                   uint64_t watermark,
                                                    struct bytes *out_reply);
 /*
  * The reply of the request that client_sessions_judge called NEW, before its next call; reply may

@@ -17,7 +17,7 @@ enum command_field {
     COMMAND_INCARNATION = 16,
     COMMAND_SIZE = 20, /* of the command with its arguments */
     COMMAND_SEQUENCE = 24,
-    COMMAND_MARK = 32,
+    COMMAND_WATERMARK = 32,
 };
 
 void entry_start(struct buf *entry)
@@ -60,7 +60,7 @@ static void put_header(uint8_t *p, const struct entry_command *c, size_t size)
     put_u32_le(p + COMMAND_INCARNATION, c->request.incarnation);
     put_u32_le(p + COMMAND_SIZE, (uint32_t)size);
     put_u64_le(p + COMMAND_SEQUENCE, c->request.sequence);
-    put_u64_le(p + COMMAND_MARK, c->mark);
+    put_u64_le(p + COMMAND_WATERMARK, c->watermark);
 }
 
 void entry_append(struct buf *out, const struct entry_command *c, const struct bytes *args)
@@ -138,10 +138,10 @@ bool entry_join(struct buf *memory,
     return true;
 }
 
-void entry_stamp(uint8_t *command, uint64_t sequence, uint64_t mark)
+void entry_stamp(uint8_t *command, uint64_t sequence, uint64_t watermark)
 {
     put_u64_le(command + COMMAND_SEQUENCE, sequence);
-    put_u64_le(command + COMMAND_MARK, mark);
+    put_u64_le(command + COMMAND_WATERMARK, watermark);
 }
 
 static size_t left(const struct entry_reader *r)
@@ -221,7 +221,7 @@ enum status entry_next(struct entry_reader *r, struct entry_command *out_command
         .request.node = get_u32_le(p + COMMAND_NODE),
         .request.incarnation = get_u32_le(p + COMMAND_INCARNATION),
         .request.sequence = get_u64_le(p + COMMAND_SEQUENCE),
-        .mark = get_u64_le(p + COMMAND_MARK),
+        .watermark = get_u64_le(p + COMMAND_WATERMARK),
         .arg_count = arg_count,
     };
     r->at += ENTRY_COMMAND_HEADER_BYTES;

@@ -38,7 +38,7 @@ struct entry_command {
     uint8_t resp; /* RESP version of the reply */
     uint8_t database;
     struct request_id request;
-    uint64_t mark;      /* of the gateway: all its sequences up to it are answered (DUP-3) */
+    uint64_t watermark; /* of the gateway: all its sequences up to it are answered (DUP-3) */
     uint32_t arg_count; /* without the name */
 };
 
@@ -61,7 +61,7 @@ MUST_CHECK bool entry_join(struct buf *memory,
                            const struct bytes *args,
                            struct bytes *out_command);
 /* Gives the one command its sequence and the mark of now. */
-void entry_stamp(uint8_t *command, uint64_t sequence, uint64_t mark);
+void entry_stamp(uint8_t *command, uint64_t sequence, uint64_t watermark);
 
 struct entry_reader {
     struct entry_header header;

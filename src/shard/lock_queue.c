@@ -208,7 +208,7 @@ static bool may_wait(struct shard *s, const struct command *command)
     enum status status = txn_work_read(s->args.list[1], &work);
     ensure(status == STATUS_OK); /* shard_txn_check */
     /* One that comes again must not wait for itself. */
-    return (work.flags & TXN_WAITS) != 0 &&
+    return (work.flags & TXN_WAITS_FOR_LOCKS) != 0 &&
            participant_state(s->participant, &work.id) == TXN_STATE_NONE;
 }
 

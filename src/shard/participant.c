@@ -15,7 +15,7 @@
 #include "store/omap.h"
 
 #define ROW_KEY_BYTES 16u
-#define MARK_ROW_BYTES 8u
+#define WATERMARK_ROW_BYTES 8u
 #define NODE_ROW_BYTES 8u
 /* Among the locks a whole database is named by this bit and its number, without a key. */
 #define LOCK_OF_DATABASE 0x80u
@@ -122,7 +122,7 @@ static struct txn_record record_of(struct bytes value)
     return record;
 }
 
-static uint64_t mark_of(const struct participant *p, uint32_t node, uint32_t incarnation)
+static uint64_t watermark_of(const struct participant *p, uint32_t node, uint32_t incarnation)
 {
     struct bytes value;
     struct txn_id id = {.node = node, .incarnation = incarnation};
@@ -320,7 +320,7 @@ enum txn_state participant_state(const struct participant *p, const struct txn_i
     }
     node_get(p, id->node, &closed, &ended);
     bool is_over =
-        id->incarnation <= ended || id->sequence <= mark_of(p, id->node, id->incarnation);
+        id->incarnation <= ended || id->sequence <= watermark_of(p, id->node, id->incarnation);
     return is_over ? TXN_STATE_FINISHED : TXN_STATE_NONE;
 }
 
@@ -373,7 +373,7 @@ static void put_tombstone(struct participant *p, const struct txn_id *id)
     put_record(p, id, &record);
 }
 
-enum txn_state participant_ask(struct participant *p, const struct txn_id *id)
+enum txn_state participant_check_or_abort(struct participant *p, const struct txn_id *id)
 {
     enum txn_state state = participant_state(p, id);
     if (state != TXN_STATE_NONE) {
@@ -472,24 +472,27 @@ static uint64_t count_prepared(const struct participant *p,
     return count;
 }
 
-bool participant_raise(struct participant *p, uint32_t node, uint32_t incarnation, uint64_t mark)
+bool participant_raise(struct participant *p,
+                       uint32_t node,
+                       uint32_t incarnation,
+                       uint64_t watermark)
 {
     uint32_t closed = 0;
     uint32_t ended = 0;
-    ensure(incarnation > 0 && mark <= TXN_SEQUENCE_MAX);
+    ensure(incarnation > 0 && watermark <= TXN_SEQUENCE_MAX);
     node_get(p, node, &closed, &ended);
-    uint64_t before = mark_of(p, node, incarnation);
-    if (incarnation <= ended || mark <= before) {
+    uint64_t before = watermark_of(p, node, incarnation);
+    if (incarnation <= ended || watermark <= before) {
         return true;
     }
     struct txn_id first = {.node = node, .incarnation = incarnation, .sequence = before + 1};
-    struct txn_id last = {.node = node, .incarnation = incarnation, .sequence = mark};
+    struct txn_id last = {.node = node, .incarnation = incarnation, .sequence = watermark};
     if (count_prepared(p, &first, &last) > 0) {
         return false;
     }
     rows_drop(p, &first, &last);
-    struct blob *value = blob_create(MARK_ROW_BYTES);
-    put_u64_le(value->data, mark);
+    struct blob *value = blob_create(WATERMARK_ROW_BYTES);
+    put_u64_le(value->data, watermark);
     row_put(p, &(struct txn_id){.node = node, .incarnation = incarnation}, value);
     return true;
 }
@@ -620,7 +623,7 @@ static enum status check_row(const struct participant *p,
         return STATUS_CORRUPT;
     }
     if (id->sequence == 0) {
-        return value.size == MARK_ROW_BYTES ? STATUS_OK : STATUS_CORRUPT;
+        return value.size == WATERMARK_ROW_BYTES ? STATUS_OK : STATUS_CORRUPT;
     }
     enum status status = txn_record_decode(value, out_record);
     if (status == STATUS_OK) {
@@ -629,7 +632,8 @@ static enum status check_row(const struct participant *p,
     if (status != STATUS_OK) {
         return status == STATUS_UNSUPPORTED ? status : STATUS_CORRUPT;
     }
-    bool is_good = id->sequence > mark_of(p, id->node, id->incarnation) && can_lock(p, out_record);
+    bool is_good =
+        id->sequence > watermark_of(p, id->node, id->incarnation) && can_lock(p, out_record);
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 

@@ -37,7 +37,7 @@ void participant_vote(struct participant *p,
                       const struct txn_id *id,
                       const struct txn_record *record);
 /* CHECK (TXN-6): the state, after a tombstone was put where there was none. */
-enum txn_state participant_ask(struct participant *p, const struct txn_id *id);
+enum txn_state participant_check_or_abort(struct participant *p, const struct txn_id *id);
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
@@ -67,7 +67,7 @@ void participant_drop_reply(struct participant *p, const struct txn_id *id);
 MUST_CHECK bool participant_raise(struct participant *p,
                                   uint32_t node,
                                   uint32_t incarnation,
-                                  uint64_t mark);
+                                  uint64_t watermark);
 /* CLOSE (TXN-12) of this and all older incarnations; returns how many of theirs are prepared. */
 uint64_t participant_close(struct participant *p, uint32_t node, uint32_t incarnation);
 /*

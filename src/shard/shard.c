@@ -206,7 +206,7 @@ void shard_gather_write(struct shard *s,
     list_append(&p->writes, &r->link);
     if (command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, command, c)) {
         size_t argument_bytes = s->args.list[1].size; /* the last of the command */
-        txn_work_set_yields(p->bytes.data + p->bytes.size - argument_bytes);
+        txn_work_forbid_overtaking(p->bytes.data + p->bytes.size - argument_bytes);
     }
 }
 

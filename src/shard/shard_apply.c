@@ -146,7 +146,7 @@ static enum status execute(struct shard *s,
     struct bytes remembered;
     size_t before = reply->size;
     enum status status = STATUS_OK;
-    switch (client_sessions_judge(s->client_sessions, &c->request, c->mark, &remembered)) {
+    switch (client_sessions_judge(s->client_sessions, &c->request, c->watermark, &remembered)) {
     case REQUEST_NEW:
         *out_is_blocked = is_blocked(s, command, c);
         if (*out_is_blocked) {

@@ -167,9 +167,9 @@ static enum status violated(struct shard *s, const struct txn_id *id, const char
     return STATUS_CORRUPT;
 }
 
-static enum status raise_mark(struct shard *s, const struct txn_id *id, uint64_t mark)
+static enum status raise_watermark(struct shard *s, const struct txn_id *id, uint64_t watermark)
 {
-    if (participant_raise(s->participant, id->node, id->incarnation, mark)) {
+    if (participant_raise(s->participant, id->node, id->incarnation, watermark)) {
         return STATUS_OK;
     }
     return violated(s, id, "its coordinator's mark passed one that is prepared (TXN-10)");
@@ -487,7 +487,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
     bool meets = false;
     bool differs = false;
     bool is_watched = false;
-    if ((v->work->flags & TXN_YIELDS) != 0) {
+    if ((v->work->flags & TXN_MUST_NOT_OVERTAKE) != 0) {
         reached("shard: a PREPARE does not overtake what waits");
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
         return STATUS_OK;
@@ -528,7 +528,7 @@ static enum status vote(struct shard *s,
     }
     if (participant_is_closed(s->participant, &work->id)) {
         reached("shard: PREPARE of a dead coordinator");
-        (void)participant_ask(s->participant, &work->id); /* TXN-12 */
+        (void)participant_check_or_abort(s->participant, &work->id); /* TXN-12 */
         answer_recorded(s, &work->id, reply);
         return STATUS_OK;
     }
@@ -552,7 +552,7 @@ static enum status apply_prepare(struct shard *s,
                                  struct buf *reply)
 {
     struct txn_record record;
-    enum status status = raise_mark(s, &work->id, work->mark);
+    enum status status = raise_watermark(s, &work->id, work->watermark);
     if (status != STATUS_OK) {
         return status;
     }
@@ -638,19 +638,19 @@ static enum status apply_order(struct shard *s, const struct command *command, s
     enum status status = txn_order_read(s->args.list[1], &order);
     ensure(status == STATUS_OK); /* shard_txn_check */
     const struct txn_id *id = &order.id;
-    status = raise_mark(s, id, order.mark);
+    status = raise_watermark(s, id, order.watermark);
     if (status != STATUS_OK) {
         return status;
     }
     switch ((int)command->id) {
     case COMMAND_ID_TXNCHECK:
-        (void)participant_ask(s->participant, id);
+        (void)participant_check_or_abort(s->participant, id);
         answer_recorded(s, id, reply);
         return STATUS_OK;
     case COMMAND_ID_TXNCOMMIT:
     case COMMAND_ID_TXNABORT:
         status = apply_outcome(s, id, command->id == COMMAND_ID_TXNCOMMIT, reply);
-        if (status == STATUS_OK && command->id == COMMAND_ID_TXNCOMMIT && order.mark > 0) {
+        if (status == STATUS_OK && command->id == COMMAND_ID_TXNCOMMIT && order.watermark > 0) {
             participant_drop_reply(s->participant, id); /* only the coordinator names its mark */
         }
         return status;

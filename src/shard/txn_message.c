@@ -16,11 +16,12 @@
 #define ROW_BYTES 4u
 #define VERSION_BYTES 8u
 #define PARTICIPANT_BYTES 2u
-#define FLAGS_ALL ((unsigned)(TXN_STRICT | TXN_WAITS | TXN_IS_EFFECTS | TXN_YIELDS))
+#define FLAGS_ALL                                                                                  \
+    ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_MUST_NOT_OVERTAKE))
 
 enum work_field {
     WORK_ID = 0,
-    WORK_MARK = 16,
+    WORK_WATERMARK = 16,
     WORK_TIME = 24,
     WORK_FLAGS = 32,
     WORK_PARTICIPANTS = 36,
@@ -143,7 +144,7 @@ void txn_work_append(struct buf *out, const struct txn_work *w)
     uint8_t *p = buf_reserve(out, WORK_BYTES);
     memset(p, 0, WORK_BYTES);
     put_id(p + WORK_ID, &w->id);
-    put_u64_le(p + WORK_MARK, w->mark);
+    put_u64_le(p + WORK_WATERMARK, w->watermark);
     put_u64_le(p + WORK_TIME, w->time_ms);
     put_u32_le(p + WORK_FLAGS, w->flags);
     put_u32_le(p + WORK_PARTICIPANTS, w->participant_count);
@@ -200,7 +201,7 @@ enum status txn_work_read(struct bytes argument, struct txn_work *out_work)
     }
     struct txn_work w = {
         .id = get_id(p + WORK_ID),
-        .mark = get_u64_le(p + WORK_MARK),
+        .watermark = get_u64_le(p + WORK_WATERMARK),
         .time_ms = get_u64_le(p + WORK_TIME),
         .flags = get_u32_le(p + WORK_FLAGS),
         .participant_count = get_u32_le(p + WORK_PARTICIPANTS),
@@ -225,16 +226,17 @@ enum status txn_work_read(struct bytes argument, struct txn_work *out_work)
     return status;
 }
 
-void txn_work_set_yields(uint8_t *argument)
+void txn_work_forbid_overtaking(uint8_t *argument)
 {
-    put_u32_le(argument + WORK_FLAGS, get_u32_le(argument + WORK_FLAGS) | (unsigned)TXN_YIELDS);
+    put_u32_le(argument + WORK_FLAGS,
+               get_u32_le(argument + WORK_FLAGS) | (unsigned)TXN_MUST_NOT_OVERTAKE);
 }
 
 uint64_t txn_work_hash(const struct txn_work *w)
 {
     uint8_t head[24];
     put_u64_le(head, w->time_ms);
-    put_u32_le(head + 8, w->flags & ~(unsigned)TXN_YIELDS);
+    put_u32_le(head + 8, w->flags & ~(unsigned)TXN_MUST_NOT_OVERTAKE);
     put_u32_le(head + 12, w->participant_count);
     put_u32_le(head + 16, w->compare_count);
     put_u32_le(head + 20, w->command_count);
@@ -250,7 +252,7 @@ void txn_order_append(struct buf *out, const struct txn_order *order)
 {
     uint8_t *p = buf_reserve(out, ORDER_BYTES);
     put_id(p, &order->id);
-    put_u64_le(p + ID_BYTES, order->mark);
+    put_u64_le(p + ID_BYTES, order->watermark);
     buf_extend(out, ORDER_BYTES);
 }
 
@@ -261,10 +263,10 @@ enum status txn_order_read(struct bytes argument, struct txn_order *out_order)
     }
     struct txn_order order = {
         .id = get_id(argument.data),
-        .mark = get_u64_le(argument.data + ID_BYTES),
+        .watermark = get_u64_le(argument.data + ID_BYTES),
     };
     if (order.id.incarnation == 0 || order.id.sequence > TXN_SEQUENCE_MAX ||
-        order.mark > TXN_SEQUENCE_MAX) {
+        order.watermark > TXN_SEQUENCE_MAX) {
         return STATUS_MALFORMED;
     }
     *out_order = order;

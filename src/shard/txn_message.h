@@ -13,14 +13,15 @@
 #include "shard/txn_record.h"
 
 enum txn_flags {
-    TXN_STRICT = 1u << 0,     /* the error of a command is a vote against all of it */
-    TXN_WAITS = 1u << 1,      /* ordered: PREPARE waits for locked keys, instead of voting no */
+    TXN_STRICT = 1u << 0, /* the error of a command is a vote against all of it */
+    TXN_WAITS_FOR_LOCKS =
+        1u << 1,              /* ordered: PREPARE waits for locked keys, instead of voting no */
     TXN_IS_EFFECTS = 1u << 2, /* `body` is effects (data/effects.h), else commands */
     /*
      * Set by the leader that proposes PREPARE: others wait there for one of its keys, and it must
      * not overtake them (TXN-16). The vote is no(conflict), if there is none yet.
      */
-    TXN_YIELDS = 1u << 3,
+    TXN_MUST_NOT_OVERTAKE = 1u << 3,
 };
 
 /* ---- EXEC, EXECREAD, PREPARE ----------------------------------------------------------------- */
@@ -36,9 +37,9 @@ enum txn_flags {
 /* The version that a compare names. */
 static inline uint64_t txn_version(uint64_t answered)
 {
-    bool is_for_looks =
+    bool is_for_reads =
         (answered & (TXN_VERSION_ABSENT | TXN_VERSION_AGREED)) == TXN_VERSION_ABSENT;
-    return is_for_looks ? 0 : answered;
+    return is_for_reads ? 0 : answered;
 }
 
 /*
@@ -58,7 +59,7 @@ struct txn_compare {
  */
 struct txn_work {
     struct txn_id id;
-    uint64_t mark; /* of the coordinator's incarnation */
+    uint64_t watermark; /* of the coordinator's incarnation */
     uint64_t time_ms;
     unsigned flags;
     uint32_t participant_count;
@@ -78,8 +79,9 @@ void txn_work_append(struct buf *out, const struct txn_work *work);
  */
 MUST_CHECK enum status txn_work_read(struct bytes argument, struct txn_work *out_work);
 /* In an argument that txn_work_read takes. */
-void txn_work_set_yields(uint8_t *argument);
-/* Of a PREPARE, all but its mark and TXN_YIELDS: the same for every copy of it (TXN-11). */
+void txn_work_forbid_overtaking(uint8_t *argument);
+/* Of a PREPARE, all but its mark and TXN_MUST_NOT_OVERTAKE: the same for every copy of it (TXN-11).
+ */
 uint64_t txn_work_hash(const struct txn_work *work);
 
 /* ---- CHECK, COMMIT, ABORT, MARK, CLOSE, END -------------------------------------------------- */
@@ -88,7 +90,8 @@ uint64_t txn_work_hash(const struct txn_work *work);
  */
 struct txn_order {
     struct txn_id id; /* of MARK, CLOSE and END: sequence 0 */
-    uint64_t mark; /* of the coordinator's incarnation, as far as the sender knows; 0: it doesn't */
+    uint64_t
+        watermark; /* of the coordinator's incarnation, as far as the sender knows; 0: it doesn't */
 };
 void txn_order_append(struct buf *out, const struct txn_order *order);
 MUST_CHECK enum status txn_order_read(struct bytes argument, struct txn_order *out_order);

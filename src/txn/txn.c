@@ -28,7 +28,7 @@ struct txn_manager *txn_create(struct env *env,
     m->timer.cb = on_timer;
     list_init(&m->txns);
     list_init(&m->deadlines);
-    list_init(&m->tries);
+    list_init(&m->attempts);
     list_init(&m->recoveries);
     omap_init(&m->recovering);
     list_init(&m->commits);
@@ -36,7 +36,7 @@ struct txn_manager *txn_create(struct env *env,
     buf_init(&m->scratch, SIZE_MAX / 2); /* TXN_BYTES_MAX bounds it */
     m->place_of_group =
         mem_alloc_zero(((size_t)options->group_count + 1) * sizeof m->place_of_group[0]);
-    txn_mark_init(m);
+    txn_watermark_init(m);
     txn_recover_init(m);
     return m;
 }
@@ -44,7 +44,7 @@ struct txn_manager *txn_create(struct env *env,
 void txn_stop(struct txn_manager *m)
 {
     m->is_stopped = true;
-    txn_mark_stop(m);
+    txn_watermark_stop(m);
     txn_recover_stop(m);
     txn_due_clear(&m->commit_due);
     env_timer_stop(m->env, &m->timer);
@@ -55,10 +55,10 @@ static void txn_free(struct txn *t)
     txn_due_clear(&t->pause);
     list_remove(&t->link);
     list_remove(&t->deadline_link);
-    for (uint32_t i = 0; t->looks != NULL && i < t->plan.group_count; i++) {
-        txn_look_deinit(&t->looks[i]);
+    for (uint32_t i = 0; t->readings != NULL && i < t->plan.group_count; i++) {
+        txn_reading_deinit(&t->readings[i]);
     }
-    mem_free(t->looks);
+    mem_free(t->readings);
     plan_deinit(&t->plan);
     view_recorded_deinit(&t->recorded);
     buf_deinit(&t->replies);
@@ -66,10 +66,10 @@ static void txn_free(struct txn *t)
     mem_free(t);
 }
 
-static void destroy_tries(struct list *tries)
+static void destroy_attempts(struct list *attempts)
 {
-    while (!list_is_empty(tries)) {
-        txn_try_destroy(container_of(tries->next, struct txn_try, link));
+    while (!list_is_empty(attempts)) {
+        txn_attempt_destroy(container_of(attempts->next, struct txn_attempt, link));
     }
 }
 
@@ -78,8 +78,8 @@ void txn_destroy(struct txn_manager *m)
     if (m == NULL) {
         return;
     }
-    destroy_tries(&m->tries);
-    destroy_tries(&m->recoveries);
+    destroy_attempts(&m->attempts);
+    destroy_attempts(&m->recoveries);
     omap_deinit(&m->recovering);
     while (!list_is_empty(&m->txns)) {
         txn_free(container_of(m->txns.next, struct txn, link));
@@ -284,7 +284,7 @@ static void count_outcome(struct txn_counts *counts, enum txn_outcome outcome)
 
 void txn_release(struct txn *t)
 {
-    if (t->phase == TXN_PHASE_ANSWERED && t->looks_busy == 0) {
+    if (t->phase == TXN_PHASE_ANSWERED && t->reads_busy == 0) {
         txn_free(t);
     }
 }
@@ -294,7 +294,7 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     struct txn_manager *m = t->m;
     struct txn_request *request = t->request;
     struct txn_watch_request *watch = t->watch;
-    ensure(t->phase != TXN_PHASE_ANSWERED && t->try == NULL);
+    ensure(t->phase != TXN_PHASE_ANSWERED && t->attempt == NULL);
     t->phase = TXN_PHASE_ANSWERED;
     t->request = NULL;
     t->watch = NULL;
@@ -343,11 +343,11 @@ void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text)
  */
 static void deadline_passed(struct txn *t)
 {
-    struct txn_try *try = t->try;
+    struct txn_attempt *attempt = t->attempt;
     bool is_certain = true;
-    if (try != NULL) {
-        t->try = NULL;
-        is_certain = txn_try_leave(try);
+    if (attempt != NULL) {
+        t->attempt = NULL;
+        is_certain = txn_attempt_leave(attempt);
     }
     if (is_certain) {
         reached("txn: no result in time, and none to come");
@@ -395,9 +395,9 @@ static bool goes_in_line(const struct txn *t)
 
 void txn_again(struct txn *t)
 {
-    uint64_t pause_ms = txn_delay_ms(t->m, t->tries, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
+    uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
     t->phase = TXN_PHASE_PAUSING;
-    t->tries++;
+    t->attempts++;
     t->pause.fn = pause_over;
     txn_due_set(t->m, &t->pause, goes_in_line(t) ? 0 : pause_ms);
 }
@@ -422,21 +422,21 @@ void txn_begin(struct txn *t)
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->plan.error));
         return;
     case TXN_WAY_READ:
-        if (t->looked >= TXN_LOOKS_MAX) {
+        if (t->looked >= TXN_READS_MAX) {
             reached("txn: a read votes, as its keys change all the time");
             txn_vote(t);
         } else {
-            txn_look(t);
+            txn_reading(t);
         }
         return;
     case TXN_WAY_VOTE:
         txn_vote(t);
         return;
     case TXN_WAY_GATEWAY:
-        txn_look_rows(t);
+        txn_read_rows(t);
         return;
     case TXN_WAY_WATCH:
-        txn_look(t);
+        txn_reading(t);
         return;
     case TXN_WAY_ONE:
         break;
@@ -463,7 +463,7 @@ static void start(struct txn *t, struct router_stream *stream)
     t->m->memory += t->charged;
     bool is_watch_of_one = t->plan.way == TXN_WAY_WATCH && t->plan.group_count == 1;
     if (t->plan.way == TXN_WAY_ONE || is_watch_of_one) {
-        txn_look_one(t, stream);
+        txn_read_one(t, stream);
         return;
     }
     t->barrier = (struct router_request){
@@ -539,15 +539,15 @@ static void show_prepared(void *ctx,
 /* now_us 0: without their age. */
 static void show_own(const struct txn_manager *m, const struct show *show)
 {
-    list_each(link, &m->tries) {
-        const struct txn_try *try = container_of(link, struct txn_try, link);
+    list_each(link, &m->attempts) {
+        const struct txn_attempt *attempt = container_of(link, struct txn_attempt, link);
         struct txn_shown shown = {
-            .id = try->id,
+            .id = attempt->id,
             .is_coordinator = true,
-            .state = txn_try_state(try),
-            .age_us = show->now_us > try->since_us ? show->now_us - try->since_us : 0,
+            .state = txn_attempt_state(attempt),
+            .age_us = show->now_us > attempt->since_us ? show->now_us - attempt->since_us : 0,
         };
-        copy_participants(&shown, buf_bytes(&try->participants));
+        copy_participants(&shown, buf_bytes(&attempt->participants));
         show->fn(show->ctx, &shown);
     }
 }

@@ -119,13 +119,13 @@ void txn_flush(struct txn_manager *m);
 struct txn_counts {
     uint64_t open; /* of this node's clients */
     uint64_t committed;
-    uint64_t changed;    /* a watched key was not what it had been */
-    uint64_t failed;     /* strict ones with an error */
-    uint64_t unknown;    /* answered UNKNOWNRESULT */
-    uint64_t conflicts;  /* votes no(conflict): each a try more */
-    uint64_t ordered;    /* went group by group in the end */
-    uint64_t recovered;  /* of others, driven to their outcome here */
-    uint64_t read_again; /* read-only ones whose second look differed */
+    uint64_t changed;     /* a watched key was not what it had been */
+    uint64_t failed;      /* strict ones with an error */
+    uint64_t unknown;     /* answered UNKNOWNRESULT */
+    uint64_t conflicts;   /* votes no(conflict): each a try more */
+    uint64_t pessimistic; /* went group by group in the end */
+    uint64_t recovered;   /* of others, driven to their outcome here */
+    uint64_t read_again;  /* read-only ones whose second look differed */
 };
 struct txn_counts txn_counts(const struct txn_manager *m);
 

@@ -19,13 +19,13 @@ static bool record_rows(struct txn *t, uint32_t place)
 {
     struct txn_answer answer;
     struct bytes keys = buf_bytes(&t->plan.groups[place].keys);
-    struct buf *expected = &t->looks[place].expected;
+    struct buf *expected = &t->readings[place].expected;
     buf_clear(expected, TXN_SCRATCH_BYTES_KEPT);
     if (keys.size == 0) {
         buf_append_bytes(expected, buf_bytes(&t->plan.groups[place].watch_versions));
         return true;
     }
-    if (!txn_exchange_answer(&t->looks[place].exchange, &answer)) {
+    if (!txn_exchange_answer(&t->readings[place].exchange, &answer)) {
         return false;
     }
     while (keys.size > 0) {
@@ -245,7 +245,7 @@ void txn_gateway_run(struct txn *t)
                view_recorded_has_expired(&t->recorded)) {
         txn_vote(t); /* also to have the groups say what has expired, before it is shown (ORD-5) */
     } else {
-        txn_prove(t); /* nothing to be done, but what was read has to be one moment's (TXN-20) */
+        txn_validate(t); /* nothing to be done, but what was read has to be one moment's (TXN-20) */
     }
 }
 

@@ -25,17 +25,17 @@
  * may get beyond the mark of a group: so many records it may have to keep for us. One participant
  * without a quorum holds up the marks of all groups that it has a transaction with.
  */
-#define TXN_TRIES_MAX 32768u
+#define TXN_ATTEMPTS_MAX 32768u
 #define TXN_WINDOW (512u * 1024u)
 /* Second looks that may differ; then an ordinary transaction (TXN-14). */
-#define TXN_LOOKS_MAX 3u
+#define TXN_READS_MAX 3u
 /* How often groups that are led here are looked through for transactions to recover. */
 #define TXN_RECOVERY_TICK_MS 200u
 /* Recovered at once; and so many more at each look. Each is prepared here, which takes more. */
 #define TXN_RECOVERIES_MAX 65536u
 #define TXN_RECOVERIES_AT_ONCE 2048u
 /* A group that has records, and has not been told the mark for so long, is told (TXN-10). */
-#define TXN_MARK_MS 1000u
+#define TXN_WATERMARK_MS 1000u
 #define TXN_SCRATCH_BYTES_KEPT (64u * KIB)
 
 /* ---- time ------------------------------------------------------------------------------------ */
@@ -134,7 +134,7 @@ struct txn_part {
     struct txn_exchange exchange;
     struct list open_link; /* in txn_group.open */
     struct txn_due again;
-    struct txn_try *try;
+    struct txn_attempt *attempt;
     uint32_t group;
     enum part_phase phase;
     enum txn_state state; /* its vote, or what became of it; NONE: not known */
@@ -142,7 +142,7 @@ struct txn_part {
     bool is_untouched;    /* not even an entry of it exists, or ever will: nothing to be told */
     bool is_watched;      /* of NO_COMPARE */
     unsigned failures;
-    uint64_t mark; /* that went with what is under way */
+    uint64_t watermark; /* that went with what is under way */
 };
 
 enum txn_decision {
@@ -155,14 +155,14 @@ enum txn_decision {
  * One id: from its PREPAREs until every participant has confirmed the outcome (TXN-9). Also the
  * recovery of one of another coordinator, which begins with CHECKs.
  */
-struct txn_try {
+struct txn_attempt {
     struct list link;        /* in manager.tries, by sequence; or in manager.recoveries */
     struct list commit_link; /* in manager.commits: decided, and nobody was told yet */
     struct txn_manager *m;
     struct txn *txn; /* whom to tell; NULL: nobody any more */
     struct txn_id id;
     enum txn_decision decision;
-    bool is_ordered;
+    bool is_pessimistic;
     bool is_recovery;
     bool is_finished; /* recovery: a participant has forgotten it, */
     bool is_proving;  /* and the home group was asked after that, */
@@ -179,7 +179,7 @@ struct txn_try {
 /* ---- transactions ---------------------------------------------------------------------------- */
 
 /* What is read of one group. */
-struct txn_look {
+struct txn_reading {
     struct txn_exchange exchange;
     struct txn *t;
     struct buf seen;     /* READ: the reply of the first look */
@@ -209,10 +209,10 @@ struct txn {
     uint8_t resp;
     struct router_request barrier;
     struct txn_due pause;
-    struct txn_try *try;    /* the one that is open; NULL: none */
-    struct txn_look *looks; /* [plan.group_count]; or NULL */
-    uint32_t looks_busy;
-    unsigned tries;     /* that ended in vain */
+    struct txn_attempt *attempt;  /* the one that is open; NULL: none */
+    struct txn_reading *readings; /* [plan.group_count]; or NULL */
+    uint32_t reads_busy;
+    unsigned attempts;  /* that ended in vain */
     unsigned conflicts; /* of them */
     unsigned looked;    /* second looks that differed */
     uint64_t deadline_us;
@@ -250,13 +250,13 @@ struct txn_manager {
     struct txn_counts counts;
     struct list txns;
     struct list deadlines; /* struct txn, soonest first: all have the same time */
-    struct list tries;     /* own ones, by sequence */
+    struct list attempts;  /* own ones, by sequence */
     struct list recoveries;
     struct omap recovering; /* ids of them; no values */
-    struct list commits;    /* struct txn_try, see TXN_COMMIT_MS */
+    struct list commits;    /* struct txn_attempt, see TXN_COMMIT_MS */
     struct txn_due commit_due;
     struct list dues;
-    size_t try_count; /* own ones */
+    size_t attempt_count; /* own ones */
     uint64_t sequence_last;
     uint64_t memory;
     struct env_timer timer;
@@ -266,7 +266,7 @@ struct txn_manager {
     bool is_closing;          /* CLOSE is on its way */
     uint32_t closed_count;
     struct txn_due recovery_due;
-    struct txn_due mark_due;
+    struct txn_due watermark_due;
     struct buf scratch;
     uint32_t *place_of_group; /* scratch [group_count + 1], zeros between calls */
 };
@@ -354,29 +354,29 @@ MUST_CHECK bool whole_merge_walk(struct whole_walks *walks,
 
 /* txn_prepare.c */
 void txn_vote(struct txn *t);
-struct txn_try *txn_try_create(struct txn_manager *m, uint32_t part_count);
-void txn_try_destroy(struct txn_try *try);
+struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_count);
+void txn_attempt_destroy(struct txn_attempt *attempt);
 /* A try of another coordinator: asks, and drives what is proved. Its parts have their groups. */
-void txn_try_recover(struct txn_try *try);
+void txn_attempt_recover(struct txn_attempt *attempt);
 /* Nobody waits for it any more. True: it is certain that it has no effect. */
-bool txn_try_leave(struct txn_try *try);
+bool txn_attempt_leave(struct txn_attempt *attempt);
 /* What a group may forget: all of ours that it had a part in, up to it, are over everywhere. */
-uint64_t txn_mark(const struct txn_manager *m, uint32_t group);
+uint64_t txn_watermark(const struct txn_manager *m, uint32_t group);
 /* Tells the participants of all that are in manager.commits. */
 void txn_commit_all(struct txn_manager *m);
 /* A text for `dougong transactions`. */
-const char *txn_try_state(const struct txn_try *try);
+const char *txn_attempt_state(const struct txn_attempt *attempt);
 
 /* txn_read.c */
 /* First look: EXECREAD; of WATCH: VERSIONS. */
-void txn_look(struct txn *t);
+void txn_reading(struct txn *t);
 /* The same of GATEWAY: ROWS. */
-void txn_look_rows(struct txn *t);
+void txn_read_rows(struct txn *t);
 /* Second look, by `expected` of each. */
-void txn_prove(struct txn *t);
+void txn_validate(struct txn *t);
 /* All keys in one group: EXEC, EXECREAD or VERSIONS, in the stream of the client. */
-void txn_look_one(struct txn *t, struct router_stream *stream);
-void txn_look_deinit(struct txn_look *look);
+void txn_read_one(struct txn *t, struct router_stream *stream);
+void txn_reading_deinit(struct txn_reading *reading);
 
 /* txn_gateway.c */
 /* The rows are there: runs the commands; then votes, or a second look. */
@@ -390,11 +390,11 @@ void txn_recover_stop(struct txn_manager *m);
 /* A recovery is over, or goes with the manager. */
 void txn_recover_forget(struct txn_manager *m, const struct txn_id *id);
 
-/* txn_mark.c */
-void txn_mark_init(struct txn_manager *m);
-void txn_mark_stop(struct txn_manager *m);
+/* txn_watermark.c */
+void txn_watermark_init(struct txn_manager *m);
+void txn_watermark_stop(struct txn_manager *m);
 /* The mark may have moved, or a group has confirmed one. */
-void txn_mark_changed(struct txn_manager *m);
-void txn_mark_told(struct txn_manager *m, uint32_t group, uint64_t mark);
+void txn_watermark_changed(struct txn_manager *m);
+void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermark);
 
 #endif

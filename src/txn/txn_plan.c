@@ -91,7 +91,7 @@ uint32_t plan_place(const struct txn_plan *plan, uint32_t group)
     return (uint32_t)(found - plan->groups);
 }
 
-static void mark_group(struct txn_plan *plan, struct txn_manager *m, uint32_t group)
+static void watermark_group(struct txn_plan *plan, struct txn_manager *m, uint32_t group)
 {
     uint32_t *place = &m->place_of_group[group];
     if (*place == 0) {
@@ -100,11 +100,11 @@ static void mark_group(struct txn_plan *plan, struct txn_manager *m, uint32_t gr
     }
 }
 
-static void mark_key(struct txn_plan *plan, struct txn_manager *m, struct bytes key)
+static void watermark_key(struct txn_plan *plan, struct txn_manager *m, struct bytes key)
 {
     plan->key_count++;
     plan->key_bytes += txn_key_bytes(key.size);
-    mark_group(plan, m, group_of(m, key));
+    watermark_group(plan, m, group_of(m, key));
 }
 
 /* Of those that were marked; ascending. */
@@ -132,14 +132,14 @@ static void find_groups(struct txn_plan *plan, struct txn_manager *m, const stru
 {
     for (size_t i = 0; i < r->command_count; i++) {
         for (size_t k = 0; k < key_count(&r->commands[i]); k++) {
-            mark_key(plan, m, key_of(&r->commands[i], k).key);
+            watermark_key(plan, m, key_of(&r->commands[i], k).key);
         }
     }
     for (size_t i = 0; i < r->watch_count; i++) {
-        mark_key(plan, m, r->watches[i].key);
+        watermark_key(plan, m, r->watches[i].key);
     }
     for (uint32_t g = 1; plan->has_whole && g <= m->options.group_count; g++) {
-        mark_group(plan, m, g);
+        watermark_group(plan, m, g);
     }
     create_groups(plan, m);
 }
@@ -441,7 +441,7 @@ void plan_make_watch(struct txn_plan *plan,
     buf_init(&plan->flat, SIZE_MAX / 2);
     buf_init(&plan->error, SIZE_MAX / 2);
     for (size_t i = 0; i < r->key_count; i++) {
-        mark_key(plan, m, r->keys[i].key);
+        watermark_key(plan, m, r->keys[i].key);
     }
     create_groups(plan, m);
     plan->place_of = mem_alloc(r->key_count * sizeof plan->place_of[0]);

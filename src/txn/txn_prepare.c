@@ -27,7 +27,7 @@ static const struct {
     [PART_DONE] = {.next = 0},
 };
 
-static void try_step(struct txn_try *try);
+static void attempt_step(struct txn_attempt *attempt);
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
@@ -35,76 +35,77 @@ static void on_part(struct txn_exchange *e,
                     enum txn_result result,
                     const struct txn_answer *answer);
 
-struct txn_try *txn_try_create(struct txn_manager *m, uint32_t part_count)
+struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_count)
 {
-    struct txn_try *try = mem_alloc_zero(sizeof *try + part_count * sizeof try->parts[0]);
-    try->m = m;
-    try->since_us = env_now_us(m->env);
-    try->part_count = part_count;
-    list_init(&try->link);
-    list_init(&try->commit_link);
-    buf_init(&try->participants, SIZE_MAX / 2);
+    struct txn_attempt *attempt =
+        mem_alloc_zero(sizeof *attempt + part_count * sizeof attempt->parts[0]);
+    attempt->m = m;
+    attempt->since_us = env_now_us(m->env);
+    attempt->part_count = part_count;
+    list_init(&attempt->link);
+    list_init(&attempt->commit_link);
+    buf_init(&attempt->participants, SIZE_MAX / 2);
     for (uint32_t i = 0; i < part_count; i++) {
-        try->parts[i].try = try;
-        list_init(&try->parts[i].open_link);
-        txn_exchange_init(&try->parts[i].exchange, m);
-        try->parts[i].exchange.done = on_part;
+        attempt->parts[i].attempt = attempt;
+        list_init(&attempt->parts[i].open_link);
+        txn_exchange_init(&attempt->parts[i].exchange, m);
+        attempt->parts[i].exchange.done = on_part;
     }
-    m->memory += sizeof *try + part_count * sizeof try->parts[0];
-    return try;
+    m->memory += sizeof *attempt + part_count * sizeof attempt->parts[0];
+    return attempt;
 }
 
-void txn_try_destroy(struct txn_try *try)
+void txn_attempt_destroy(struct txn_attempt *attempt)
 {
-    list_remove(&try->link);
-    list_remove(&try->commit_link);
-    try->m->try_count -= try->is_recovery ? 0 : 1;
-    try->m->memory -= sizeof *try + try->part_count * sizeof try->parts[0];
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        txn_due_clear(&try->parts[i].again);
-        list_remove(&try->parts[i].open_link);
-        txn_exchange_deinit(&try->parts[i].exchange);
+    list_remove(&attempt->link);
+    list_remove(&attempt->commit_link);
+    attempt->m->attempt_count -= attempt->is_recovery ? 0 : 1;
+    attempt->m->memory -= sizeof *attempt + attempt->part_count * sizeof attempt->parts[0];
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        txn_due_clear(&attempt->parts[i].again);
+        list_remove(&attempt->parts[i].open_link);
+        txn_exchange_deinit(&attempt->parts[i].exchange);
     }
-    buf_deinit(&try->participants);
-    mem_free(try);
+    buf_deinit(&attempt->participants);
+    mem_free(attempt);
 }
 
-uint64_t txn_mark(const struct txn_manager *m, uint32_t group)
+uint64_t txn_watermark(const struct txn_manager *m, uint32_t group)
 {
     const struct list *open = &m->groups[group].open;
     if (list_is_empty(open)) {
         return m->sequence_last;
     }
-    return container_of(open->next, struct txn_part, open_link)->try->id.sequence - 1;
+    return container_of(open->next, struct txn_part, open_link)->attempt->id.sequence - 1;
 }
 
-const char *txn_try_state(const struct txn_try *try)
+const char *txn_attempt_state(const struct txn_attempt *attempt)
 {
     static const char *const states[] = {
         [TXN_OPEN] = "voting",
         [TXN_COMMITS] = "committing",
         [TXN_ABORTS] = "aborting",
     };
-    return states[try->decision];
+    return states[attempt->decision];
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
 static void append_prepare(const struct txn_part *part, struct buf *out)
 {
-    const struct txn_try *try = part->try;
-    const struct txn_plan *plan = &try->txn->plan;
+    const struct txn_attempt *attempt = part->attempt;
+    const struct txn_plan *plan = &attempt->txn->plan;
     const struct plan_group *group = &plan->groups[plan_place(plan, part->group)];
     bool is_effects = plan->way == TXN_WAY_GATEWAY;
     struct txn_work work = {
-        .id = try->id,
-        .mark = part->mark,
-        .time_ms = try->time_ms,
-        .flags = try->flags,
-        .participant_count = try->part_count,
+        .id = attempt->id,
+        .watermark = part->watermark,
+        .time_ms = attempt->time_ms,
+        .flags = attempt->flags,
+        .participant_count = attempt->part_count,
         .compare_count = group->compare_count,
         .command_count = is_effects ? 0 : group->command_count,
-        .participants = buf_bytes(&try->participants),
+        .participants = buf_bytes(&attempt->participants),
         .compares = buf_bytes(&group->compares),
         .body = buf_bytes(&group->body),
     };
@@ -119,18 +120,18 @@ static void move(struct txn_part *part, enum part_phase phase)
 
 static void part_send(struct txn_part *part, enum part_phase phase)
 {
-    struct txn_try *try = part->try;
-    struct txn_manager *m = try->m;
+    struct txn_attempt *attempt = part->attempt;
+    struct txn_manager *m = attempt->m;
     move(part, phase);
-    part->mark = try->is_recovery ? 0 : txn_mark(m, part->group);
+    part->watermark = attempt->is_recovery ? 0 : txn_watermark(m, part->group);
     struct buf *argument = txn_scratch(m);
     if (phase == PART_PREPARE) {
         append_prepare(part, argument);
     } else {
-        struct txn_order order = {.id = try->id, .mark = part->mark};
+        struct txn_order order = {.id = attempt->id, .watermark = part->watermark};
         txn_order_append(argument, &order);
     }
-    uint8_t resp = try->txn != NULL ? try->txn->resp : 2;
+    uint8_t resp = attempt->txn != NULL ? attempt->txn->resp : 2;
     txn_exchange_start(&part->exchange,
                        phases[phase].command,
                        part->group,
@@ -146,13 +147,13 @@ static bool is_waiting(const struct txn_part *part)
 
 static void again_due(struct txn_due *due)
 {
-    try_step(container_of(due, struct txn_part, again)->try);
+    attempt_step(container_of(due, struct txn_part, again)->attempt);
 }
 
 /* What is under way has failed; it is sent again, after a while. */
 static void part_failed(struct txn_part *part)
 {
-    struct txn_manager *m = part->try->m;
+    struct txn_manager *m = part->attempt->m;
     part->again.fn = again_due;
     txn_due_set(m,
                 &part->again,
@@ -172,31 +173,31 @@ static bool is_no(const struct txn_part *part)
     return txn_state_is_no(part->state) || part->state == TXN_STATE_ABORTED || part->is_refused;
 }
 
-static void violated(const struct txn_try *try, const char *rule)
+static void violated(const struct txn_attempt *attempt, const char *rule)
 {
-    env_halt(try->m->env,
+    env_halt(attempt->m->env,
              "transaction %" PRIu32 ".%" PRIu32 ".%" PRIu64 ": %s; the data of some node is "
              "damaged or came from an older copy: keep all of it, and report this",
-             try->id.node,
-             try->id.incarnation,
-             try->id.sequence,
+             attempt->id.node,
+             attempt->id.incarnation,
+             attempt->id.sequence,
              rule);
 }
 
 /* All yes commits, one no aborts, whatever else is said later (TXN-7). Answers are not counted. */
-static enum txn_decision judge(const struct txn_try *try)
+static enum txn_decision judge(const struct txn_attempt *attempt)
 {
     bool are_all_yes = true;
     bool is_one_no = false;
     bool is_one_committed = false;
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        const struct txn_part *part = &try->parts[i];
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        const struct txn_part *part = &attempt->parts[i];
         are_all_yes = are_all_yes && is_yes(part);
         is_one_no = is_one_no || is_no(part);
         is_one_committed = is_one_committed || part->state == TXN_STATE_COMMITTED;
     }
     if (is_one_no && is_one_committed) {
-        violated(try, "committed in one group, and refused in another (TXN-7)");
+        violated(attempt, "committed in one group, and refused in another (TXN-7)");
         return TXN_OPEN;
     }
     return is_one_no ? TXN_ABORTS : are_all_yes ? TXN_COMMITS : TXN_OPEN;
@@ -216,17 +217,17 @@ static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)
     return answer.replies;
 }
 
-static bool write_replies(struct txn *t, const struct txn_try *try)
+static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
 {
     if (t->plan.way == TXN_WAY_GATEWAY) {
         buf_append_bytes(t->request->replies, buf_bytes(&t->replies));
         return true;
     }
-    struct bytes *replies = mem_alloc(try->part_count * sizeof replies[0]);
+    struct bytes *replies = mem_alloc(attempt->part_count * sizeof replies[0]);
     bool is_good = true;
-    for (uint32_t i = 0; i < try->part_count; i++) {
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
         uint32_t count = 0;
-        replies[i] = replies_of(&try->parts[i], &count);
+        replies[i] = replies_of(&attempt->parts[i], &count);
         is_good = is_good && count == t->plan.groups[i].command_count;
     }
     is_good = is_good && plan_merge(&t->plan, replies, t->request->replies);
@@ -241,13 +242,13 @@ enum verdict {
 };
 
 static enum verdict answer_commit(struct txn *t,
-                                  const struct txn_try *try,
+                                  const struct txn_attempt *attempt,
                                   enum txn_outcome *out_outcome)
 {
     static const char lost[] = "-UNKNOWNRESULT the transaction was executed; its replies are "
                                "lost\r\n";
     *out_outcome = TXN_COMMITTED;
-    if (!write_replies(t, try)) {
+    if (!write_replies(t, attempt)) {
         reached("txn: committed, and the replies are lost");
         buf_append_text(t->request->replies, lost);
         *out_outcome = TXN_UNKNOWN;
@@ -256,15 +257,15 @@ static enum verdict answer_commit(struct txn *t,
 }
 
 static enum verdict answer_abort(struct txn *t,
-                                 const struct txn_try *try,
+                                 const struct txn_attempt *attempt,
                                  enum txn_outcome *out_outcome)
 {
     const struct txn_part *refused = NULL;
     const struct txn_part *failed = NULL;
     bool is_changed = false;
     bool is_conflict = false;
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        const struct txn_part *part = &try->parts[i];
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        const struct txn_part *part = &attempt->parts[i];
         is_changed = is_changed || (part->state == TXN_STATE_NO_COMPARE && part->is_watched);
         is_conflict = is_conflict || part->state == TXN_STATE_NO_CONFLICT;
         failed = part->state == TXN_STATE_NO_ERROR ? part : failed;
@@ -297,7 +298,7 @@ static void ask(struct txn_part *part)
 {
     switch (part->phase) {
     case PART_NEW:
-        part_send(part, part->try->is_recovery ? PART_CHECK : PART_PREPARE);
+        part_send(part, part->attempt->is_recovery ? PART_CHECK : PART_PREPARE);
         return;
     case PART_PREPARE: /* its fate is unknown (TXN-5) */
         reached("txn: a vote that was not heard is asked for");
@@ -322,14 +323,14 @@ static bool is_idle(const struct txn_part *part)
 }
 
 /* All at once; ordered: the next one when the one before it has voted (TXN-16). */
-static void ask_parts(struct txn_try *try)
+static void ask_parts(struct txn_attempt *attempt)
 {
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        struct txn_part *part = &try->parts[i];
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        struct txn_part *part = &attempt->parts[i];
         if (is_idle(part)) {
             ask(part);
         }
-        if (try->is_ordered && part->phase != PART_VOTED) {
+        if (attempt->is_pessimistic && part->phase != PART_VOTED) {
             return;
         }
     }
@@ -341,14 +342,14 @@ static void ask_parts(struct txn_try *try)
  */
 static bool is_untouched(const struct txn_part *part)
 {
-    return !part->try->is_recovery && (part->phase == PART_NEW || part->is_untouched);
+    return !part->attempt->is_recovery && (part->phase == PART_NEW || part->is_untouched);
 }
 
-static void tell_parts(struct txn_try *try)
+static void tell_parts(struct txn_attempt *attempt)
 {
-    enum part_phase phase = try->decision == TXN_COMMITS ? PART_COMMIT : PART_ABORT;
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        struct txn_part *part = &try->parts[i];
+    enum part_phase phase = attempt->decision == TXN_COMMITS ? PART_COMMIT : PART_ABORT;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        struct txn_part *part = &attempt->parts[i];
         if (part->phase != PART_DONE && is_untouched(part)) {
             move(part, PART_DONE);
         }
@@ -361,26 +362,26 @@ static void tell_parts(struct txn_try *try)
     }
 }
 
-static bool are_all_done(const struct txn_try *try)
+static bool are_all_done(const struct txn_attempt *attempt)
 {
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        if (try->parts[i].phase != PART_DONE) {
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        if (attempt->parts[i].phase != PART_DONE) {
             return false;
         }
     }
     return true;
 }
 
-static void end(struct txn_try *try)
+static void end(struct txn_attempt *attempt)
 {
-    struct txn_manager *m = try->m;
-    bool is_recovery = try->is_recovery;
-    struct txn_id id = try->id;
-    txn_try_destroy(try);
+    struct txn_manager *m = attempt->m;
+    bool is_recovery = attempt->is_recovery;
+    struct txn_id id = attempt->id;
+    txn_attempt_destroy(attempt);
     if (is_recovery) {
         txn_recover_forget(m, &id);
     } else {
-        txn_mark_changed(m); /* everybody has confirmed: the mark may pass it (TXN-9) */
+        txn_watermark_changed(m); /* everybody has confirmed: the mark may pass it (TXN-9) */
     }
 }
 
@@ -389,7 +390,7 @@ void txn_commit_all(struct txn_manager *m)
     struct list *link = NULL;
     txn_due_clear(&m->commit_due);
     while ((link = list_take_first(&m->commits)) != NULL) {
-        tell_parts(container_of(link, struct txn_try, commit_link));
+        tell_parts(container_of(link, struct txn_attempt, commit_link));
     }
 }
 
@@ -398,32 +399,32 @@ static void commit_due(struct txn_due *due)
     txn_commit_all(container_of(due, struct txn_manager, commit_due));
 }
 
-static void commit_soon(struct txn_try *try)
+static void commit_soon(struct txn_attempt *attempt)
 {
-    struct txn_manager *m = try->m;
+    struct txn_manager *m = attempt->m;
     if (list_is_empty(&m->commits)) {
         m->commit_due.fn = commit_due;
         txn_due_set(m, &m->commit_due, TXN_COMMIT_MS);
     }
-    list_append(&m->commits, &try->commit_link);
+    list_append(&m->commits, &attempt->commit_link);
 }
 
 /* The outcome is known: the client's answer first, as its replies lie where the next ones go. */
-static void decided(struct txn_try *try)
+static void decided(struct txn_attempt *attempt)
 {
-    struct txn *t = try->txn;
+    struct txn *t = attempt->txn;
     enum verdict verdict = VERDICT_ANSWERS;
     enum txn_outcome outcome = TXN_COMMITTED;
     if (t != NULL) {
-        verdict = try->decision == TXN_COMMITS ? answer_commit(t, try, &outcome)
-                                               : answer_abort(t, try, &outcome);
-        t->try = NULL;
-        try->txn = NULL;
+        verdict = attempt->decision == TXN_COMMITS ? answer_commit(t, attempt, &outcome)
+                                                   : answer_abort(t, attempt, &outcome);
+        t->attempt = NULL;
+        attempt->txn = NULL;
     }
-    if (try->decision == TXN_COMMITS && !try->is_recovery && !try->is_ordered) {
-        commit_soon(try); /* of an ordered one somebody waits for the keys */
+    if (attempt->decision == TXN_COMMITS && !attempt->is_recovery && !attempt->is_pessimistic) {
+        commit_soon(attempt); /* of an ordered one somebody waits for the keys */
     } else {
-        tell_parts(try);
+        tell_parts(attempt);
     }
     if (t != NULL && verdict == VERDICT_AGAIN) {
         txn_again(t);
@@ -436,29 +437,29 @@ static void decided(struct txn_try *try)
  * A participant has forgotten it, so it is over everywhere. If the group that is led here is still
  * prepared when it is asked after that, the mark has passed one that was not over (TXN-9).
  */
-static void prove_finished(struct txn_try *try)
+static void validate_finished(struct txn_attempt *attempt)
 {
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        struct txn_part *home = &try->parts[i];
-        if (home->group != try->home || !is_idle(home)) {
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        struct txn_part *home = &attempt->parts[i];
+        if (home->group != attempt->home || !is_idle(home)) {
             continue;
         }
-        if (!try->is_proving || home->state == TXN_STATE_NONE) {
-            try->is_proving = true;
+        if (!attempt->is_proving || home->state == TXN_STATE_NONE) {
+            attempt->is_proving = true;
             home->state = TXN_STATE_NONE;
             part_send(home, PART_CHECK);
         } else if (home->state == TXN_STATE_YES) {
-            violated(try, "prepared in one group, and forgotten in another (TXN-9)");
+            violated(attempt, "prepared in one group, and forgotten in another (TXN-9)");
         } else {
-            try->is_over = true;
+            attempt->is_over = true;
         }
     }
 }
 
-static bool is_any_busy(const struct txn_try *try)
+static bool is_any_busy(const struct txn_attempt *attempt)
 {
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        if (try->parts[i].exchange.is_busy) {
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        if (attempt->parts[i].exchange.is_busy) {
             return true;
         }
     }
@@ -466,33 +467,33 @@ static bool is_any_busy(const struct txn_try *try)
 }
 
 /* Does what can be done now. The try may be gone after it. */
-static void try_step(struct txn_try *try)
+static void attempt_step(struct txn_attempt *attempt)
 {
-    if (try->m->env->is_halted) {
+    if (attempt->m->env->is_halted) {
         return;
     }
-    if (try->is_finished && try->decision == TXN_OPEN) {
-        if (!try->is_over) {
-            prove_finished(try);
+    if (attempt->is_finished && attempt->decision == TXN_OPEN) {
+        if (!attempt->is_over) {
+            validate_finished(attempt);
         }
-        if (try->is_over && !is_any_busy(try)) {
-            end(try);
+        if (attempt->is_over && !is_any_busy(attempt)) {
+            end(attempt);
         }
         return;
     }
-    if (try->decision == TXN_OPEN) {
-        try->decision = judge(try);
-        if (try->decision != TXN_OPEN) {
-            try->m->counts.recovered += try->is_recovery ? 1 : 0;
-            decided(try);
-        } else if (!try->m->env->is_halted) {
-            ask_parts(try);
+    if (attempt->decision == TXN_OPEN) {
+        attempt->decision = judge(attempt);
+        if (attempt->decision != TXN_OPEN) {
+            attempt->m->counts.recovered += attempt->is_recovery ? 1 : 0;
+            decided(attempt);
+        } else if (!attempt->m->env->is_halted) {
+            ask_parts(attempt);
         }
     } else {
-        tell_parts(try);
+        tell_parts(attempt);
     }
-    if (are_all_done(try)) {
-        end(try);
+    if (are_all_done(attempt)) {
+        end(attempt);
     }
 }
 
@@ -500,19 +501,19 @@ static void try_step(struct txn_try *try)
 
 static void voted(struct txn_part *part, const struct txn_answer *answer)
 {
-    struct txn_try *try = part->try;
+    struct txn_attempt *attempt = part->attempt;
     switch (answer->state) {
     case TXN_STATE_NONE:
         reached("txn: a vote that is none");
         part_failed(part);
         return;
     case TXN_STATE_FINISHED:
-        if (!try->is_recovery) {
-            violated(try, "forgotten by a group before it was over (TXN-9)");
+        if (!attempt->is_recovery) {
+            violated(attempt, "forgotten by a group before it was over (TXN-9)");
             return;
         }
         reached("txn: recovered by somebody else meanwhile");
-        try->is_finished = true;
+        attempt->is_finished = true;
         break;
     case TXN_STATE_YES:
     case TXN_STATE_NO_CONFLICT:
@@ -568,9 +569,9 @@ static void settled(struct txn_part *part, enum txn_result result, const struct 
 static void on_part(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
 {
     struct txn_part *part = container_of(e, struct txn_part, exchange);
-    struct txn_try *try = part->try;
-    if (result == TXN_RESULT_ANSWER && part->mark > 0) {
-        txn_mark_told(try->m, part->group, part->mark);
+    struct txn_attempt *attempt = part->attempt;
+    if (result == TXN_RESULT_ANSWER && part->watermark > 0) {
+        txn_watermark_told(attempt->m, part->group, part->watermark);
     }
     switch (part->phase) {
     case PART_PREPARE:
@@ -592,18 +593,18 @@ static void on_part(struct txn_exchange *e, enum txn_result result, const struct
     case PART_DONE:
         unreachable("nothing is under way in this phase");
     }
-    try_step(try);
+    attempt_step(attempt);
 }
 
 /* ---- from outside ---------------------------------------------------------------------------- */
 
-static void name_participants(struct txn_try *try, const struct txn_plan *plan)
+static void name_participants(struct txn_attempt *attempt, const struct txn_plan *plan)
 {
-    for (uint32_t i = 0; i < try->part_count; i++) {
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
         uint32_t group = plan->groups[i].group;
-        try->parts[i].group = group;
-        put_u16_le(buf_reserve(&try->participants, sizeof(uint16_t)), (uint16_t)group);
-        buf_extend(&try->participants, sizeof(uint16_t));
+        attempt->parts[i].group = group;
+        put_u16_le(buf_reserve(&attempt->participants, sizeof(uint16_t)), (uint16_t)group);
+        buf_extend(&attempt->participants, sizeof(uint16_t));
     }
 }
 
@@ -611,24 +612,24 @@ static void name_participants(struct txn_try *try, const struct txn_plan *plan)
 static bool is_too_much_open(const struct txn *t)
 {
     const struct txn_manager *m = t->m;
-    bool is_too_much = m->try_count >= TXN_TRIES_MAX;
+    bool is_too_much = m->attempt_count >= TXN_ATTEMPTS_MAX;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        uint64_t mark = txn_mark(m, t->plan.groups[i].group);
-        is_too_much = is_too_much || m->sequence_last - mark >= TXN_WINDOW;
+        uint64_t watermark = txn_watermark(m, t->plan.groups[i].group);
+        is_too_much = is_too_much || m->sequence_last - watermark >= TXN_WINDOW;
     }
     return is_too_much;
 }
 
 /* From here on the groups that it names may have to remember it. */
-static void open_try(struct txn_try *try)
+static void open_attempt(struct txn_attempt *attempt)
 {
-    struct txn_manager *m = try->m;
-    list_append(&m->tries, &try->link);
-    m->try_count++;
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        struct txn_group *group = &m->groups[try->parts[i].group];
-        group->used = try->id.sequence;
-        list_append(&group->open, &try->parts[i].open_link);
+    struct txn_manager *m = attempt->m;
+    list_append(&m->attempts, &attempt->link);
+    m->attempt_count++;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        struct txn_group *group = &m->groups[attempt->parts[i].group];
+        group->used = attempt->id.sequence;
+        list_append(&group->open, &attempt->parts[i].open_link);
     }
 }
 
@@ -643,44 +644,45 @@ void txn_vote(struct txn *t)
                         "leader; the transaction was not executed");
         return;
     }
-    struct txn_try *try = txn_try_create(m, t->plan.group_count);
-    ensure(t->try == NULL && m->sequence_last < TXN_SEQUENCE_MAX);
-    try->txn = t;
-    try->id = (struct txn_id){
+    struct txn_attempt *attempt = txn_attempt_create(m, t->plan.group_count);
+    ensure(t->attempt == NULL && m->sequence_last < TXN_SEQUENCE_MAX);
+    attempt->txn = t;
+    attempt->id = (struct txn_id){
         .node = m->options.node,
         .incarnation = m->options.incarnation,
         .sequence = ++m->sequence_last,
     };
-    name_participants(try, &t->plan);
-    open_try(try);
+    name_participants(attempt, &t->plan);
+    open_attempt(attempt);
     bool is_gateway = t->plan.way == TXN_WAY_GATEWAY;
-    try->is_ordered = t->conflicts >= TXN_CONFLICTS_MAX;
-    m->counts.ordered += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
-    try->time_ms = is_gateway ? t->recorded.now_ms : env_wall_ms(m->env);
-    try->flags = (t->is_strict ? TXN_STRICT : 0u) | (try->is_ordered ? TXN_WAITS : 0u) |
-                 (is_gateway ? TXN_IS_EFFECTS : 0u);
-    t->try = try;
+    attempt->is_pessimistic = t->conflicts >= TXN_CONFLICTS_MAX;
+    m->counts.pessimistic += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
+    attempt->time_ms = is_gateway ? t->recorded.now_ms : env_wall_ms(m->env);
+    attempt->flags = (t->is_strict ? TXN_STRICT : 0u) |
+                     (attempt->is_pessimistic ? TXN_WAITS_FOR_LOCKS : 0u) |
+                     (is_gateway ? TXN_IS_EFFECTS : 0u);
+    t->attempt = attempt;
     t->phase = TXN_PHASE_VOTING;
-    ask_parts(try);
+    ask_parts(attempt);
 }
 
-void txn_try_recover(struct txn_try *try)
+void txn_attempt_recover(struct txn_attempt *attempt)
 {
-    ask_parts(try);
+    ask_parts(attempt);
 }
 
-bool txn_try_leave(struct txn_try *try)
+bool txn_attempt_leave(struct txn_attempt *attempt)
 {
     bool is_certain = false;
-    ensure(try->decision == TXN_OPEN && !try->is_recovery);
-    for (uint32_t i = 0; i < try->part_count; i++) {
-        is_certain = is_certain || try->parts[i].phase == PART_NEW;
+    ensure(attempt->decision == TXN_OPEN && !attempt->is_recovery);
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        is_certain = is_certain || attempt->parts[i].phase == PART_NEW;
     }
-    try->txn = NULL;
+    attempt->txn = NULL;
     if (is_certain) {
         reached("txn: given up before all were asked to vote");
-        try->decision = TXN_ABORTS; /* these are never asked: there cannot be a yes of all */
-        tell_parts(try);
+        attempt->decision = TXN_ABORTS; /* these are never asked: there cannot be a yes of all */
+        tell_parts(attempt);
     }
     return is_certain;
 }

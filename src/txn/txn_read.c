@@ -8,46 +8,51 @@
 #include "protocol/resp_writer.h"
 #include "txn/txn_internal.h"
 
-static void on_look(struct txn_exchange *e,
+static void on_read(struct txn_exchange *e,
                     enum txn_result result,
                     const struct txn_answer *answer);
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-static void create_looks(struct txn *t)
+static void create_reads(struct txn *t)
 {
-    if (t->looks != NULL) {
+    if (t->readings != NULL) {
         return;
     }
-    t->looks = mem_alloc_zero(t->plan.group_count * sizeof t->looks[0]);
+    t->readings = mem_alloc_zero(t->plan.group_count * sizeof t->readings[0]);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        t->looks[i].t = t;
-        txn_exchange_init(&t->looks[i].exchange, t->m);
-        buf_init(&t->looks[i].seen, SIZE_MAX / 2);
-        buf_init(&t->looks[i].expected, SIZE_MAX / 2);
+        t->readings[i].t = t;
+        txn_exchange_init(&t->readings[i].exchange, t->m);
+        buf_init(&t->readings[i].seen, SIZE_MAX / 2);
+        buf_init(&t->readings[i].expected, SIZE_MAX / 2);
     }
 }
 
-void txn_look_deinit(struct txn_look *look)
+void txn_reading_deinit(struct txn_reading *reading)
 {
-    txn_exchange_deinit(&look->exchange);
-    buf_deinit(&look->seen);
-    buf_deinit(&look->expected);
+    txn_exchange_deinit(&reading->exchange);
+    buf_deinit(&reading->seen);
+    buf_deinit(&reading->expected);
 }
 
-static const struct plan_group *group_of(const struct txn_look *look)
+static const struct plan_group *group_of(const struct txn_reading *reading)
 {
-    return &look->t->plan.groups[look - look->t->looks];
+    return &reading->t->plan.groups[reading - reading->t->readings];
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-static void ask(struct txn_look *look, enum command_id command, struct bytes argument)
+static void ask(struct txn_reading *reading, enum command_id command, struct bytes argument)
 {
-    struct txn *t = look->t;
-    look->exchange.done = on_look;
-    t->looks_busy++;
-    txn_exchange_start(&look->exchange, command, group_of(look)->group, t->resp, argument, NULL);
+    struct txn *t = reading->t;
+    reading->exchange.done = on_read;
+    t->reads_busy++;
+    txn_exchange_start(&reading->exchange,
+                       command,
+                       group_of(reading)->group,
+                       t->resp,
+                       argument,
+                       NULL);
 }
 
 /* All commands of a group, as one request without an id. */
@@ -67,43 +72,43 @@ static void append_work(const struct txn *t,
     txn_work_append(out, &work);
 }
 
-static void check_looks(struct txn *t);
+static void check_reads(struct txn *t);
 
-void txn_look(struct txn *t)
+void txn_reading(struct txn *t)
 {
-    create_looks(t);
+    create_reads(t);
     t->phase = TXN_PHASE_LOOKING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         const struct plan_group *group = &t->plan.groups[i];
         if (t->plan.way == TXN_WAY_WATCH) {
-            ask(&t->looks[i], COMMAND_ID_VERSIONS, buf_bytes(&group->keys));
+            ask(&t->readings[i], COMMAND_ID_VERSIONS, buf_bytes(&group->keys));
         } else if (group->command_count > 0) { /* what is only watched needs no first look */
             struct buf *argument = txn_scratch(t->m);
             append_work(t, group, false, argument);
-            ask(&t->looks[i], COMMAND_ID_EXECREAD, buf_bytes(argument));
+            ask(&t->readings[i], COMMAND_ID_EXECREAD, buf_bytes(argument));
         }
     }
 }
 
-void txn_look_rows(struct txn *t)
+void txn_read_rows(struct txn *t)
 {
-    create_looks(t);
+    create_reads(t);
     t->phase = TXN_PHASE_LOOKING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         if (t->plan.groups[i].key_count > 0) {
-            ask(&t->looks[i], COMMAND_ID_ROWS, buf_bytes(&t->plan.groups[i].keys));
+            ask(&t->readings[i], COMMAND_ID_ROWS, buf_bytes(&t->plan.groups[i].keys));
         }
     }
 }
 
-void txn_prove(struct txn *t)
+void txn_validate(struct txn *t)
 {
     t->phase = TXN_PHASE_PROVING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         struct buf *argument = txn_scratch(t->m);
         buf_append_bytes(argument, buf_bytes(&t->plan.groups[i].keys));
         buf_append_bytes(argument, buf_bytes(&t->plan.groups[i].watched));
-        ask(&t->looks[i], COMMAND_ID_VERSIONS, buf_bytes(argument));
+        ask(&t->readings[i], COMMAND_ID_VERSIONS, buf_bytes(argument));
     }
 }
 
@@ -115,22 +120,22 @@ static bool has_versions(const struct txn_answer *answer, uint64_t count)
 }
 
 /* Keeps what was seen, and with which versions. False: no answer to this. */
-static bool keep_seen(struct txn_look *look)
+static bool keep_seen(struct txn_reading *reading)
 {
     struct txn_answer answer;
-    const struct plan_group *group = group_of(look);
-    buf_clear(&look->expected, TXN_SCRATCH_BYTES_KEPT);
+    const struct plan_group *group = group_of(reading);
+    buf_clear(&reading->expected, TXN_SCRATCH_BYTES_KEPT);
     if (group->command_count > 0) {
-        struct buf empty = look->seen;
-        if (!txn_exchange_answer(&look->exchange, &answer) ||
+        struct buf empty = reading->seen;
+        if (!txn_exchange_answer(&reading->exchange, &answer) ||
             !has_versions(&answer, group->key_count)) {
             return false;
         }
-        buf_append_bytes(&look->expected, answer.versions);
-        look->seen = look->exchange.reply;
-        look->exchange.reply = empty;
+        buf_append_bytes(&reading->expected, answer.versions);
+        reading->seen = reading->exchange.reply;
+        reading->exchange.reply = empty;
     }
-    buf_append_bytes(&look->expected, buf_bytes(&group->watch_versions));
+    buf_append_bytes(&reading->expected, buf_bytes(&group->watch_versions));
     return true;
 }
 
@@ -140,8 +145,8 @@ static void write_versions(struct txn *t)
     for (size_t i = 0; i < t->watch->key_count; i++) {
         uint32_t place = t->plan.place_of[i];
         struct txn_answer answer;
-        bool is_good = txn_exchange_answer(&t->looks[place].exchange, &answer);
-        ensure(is_good); /* on_look has looked at it */
+        bool is_good = txn_exchange_answer(&t->readings[place].exchange, &answer);
+        ensure(is_good); /* on_read has looked at it */
         t->watch->versions[i] = txn_version(get_u64_le(answer.versions.data + taken[place]));
         taken[place] += sizeof(uint64_t);
     }
@@ -157,7 +162,7 @@ static void finish_strange(struct txn *t)
                     "nothing was executed");
 }
 
-static void first_look_done(struct txn *t)
+static void first_read_done(struct txn *t)
 {
     if (t->plan.way == TXN_WAY_WATCH) {
         write_versions(t);
@@ -169,12 +174,12 @@ static void first_look_done(struct txn *t)
         return;
     }
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        if (!keep_seen(&t->looks[i])) {
+        if (!keep_seen(&t->readings[i])) {
             finish_strange(t);
             return;
         }
     }
-    txn_prove(t); /* after the last answer of the first look */
+    txn_validate(t); /* after the last answer of the first look */
 }
 
 /* ---- the second look ------------------------------------------------------------------------- */
@@ -187,24 +192,24 @@ enum proof {
 };
 
 /* A watched key that differs is the client's answer; any other is only not seen at one moment. */
-static enum proof prove_one(const struct txn_look *look)
+static enum proof validate_one(const struct txn_reading *reading)
 {
     struct txn_answer answer;
-    const struct plan_group *group = group_of(look);
+    const struct plan_group *group = group_of(reading);
     uint64_t watch_bytes = group->watch_versions.size;
-    if (!txn_exchange_answer(&look->exchange, &answer) ||
-        answer.versions.size != look->expected.size || answer.versions.size < watch_bytes) {
+    if (!txn_exchange_answer(&reading->exchange, &answer) ||
+        answer.versions.size != reading->expected.size || answer.versions.size < watch_bytes) {
         return PROOF_STRANGE;
     }
-    size_t own_bytes = look->expected.size - watch_bytes;
+    size_t own_bytes = reading->expected.size - watch_bytes;
     for (size_t at = own_bytes; at < answer.versions.size; at += sizeof(uint64_t)) {
         uint64_t version = txn_version(get_u64_le(answer.versions.data + at));
-        if (version != get_u64_le(look->expected.data + at)) {
+        if (version != get_u64_le(reading->expected.data + at)) {
             return PROOF_CHANGED;
         }
     }
     bool is_equal =
-        own_bytes == 0 || memcmp(answer.versions.data, look->expected.data, own_bytes) == 0;
+        own_bytes == 0 || memcmp(answer.versions.data, reading->expected.data, own_bytes) == 0;
     return is_equal ? PROOF_EQUAL : PROOF_DIFFERS;
 }
 
@@ -215,7 +220,7 @@ static void answer_seen(struct txn *t)
     for (uint32_t i = 0; i < t->plan.group_count && is_good; i++) {
         struct txn_answer answer;
         if (t->plan.groups[i].command_count > 0) {
-            is_good = txn_answer_of(buf_bytes(&t->looks[i].seen), &answer) &&
+            is_good = txn_answer_of(buf_bytes(&t->readings[i].seen), &answer) &&
                       answer.reply_count == t->plan.groups[i].command_count;
             replies[i] = answer.replies;
         }
@@ -229,11 +234,11 @@ static void answer_seen(struct txn *t)
     }
 }
 
-static void second_look_done(struct txn *t)
+static void second_read_done(struct txn *t)
 {
     enum proof worst = PROOF_EQUAL;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        enum proof proof = prove_one(&t->looks[i]);
+        enum proof proof = validate_one(&t->readings[i]);
         worst = proof > worst ? proof : worst;
     }
     switch (worst) {
@@ -248,7 +253,7 @@ static void second_look_done(struct txn *t)
         reached("txn: the second look differs");
         t->looked++;
         t->m->counts.read_again++;
-        if (t->looked <= TXN_LOOKS_MAX && t->plan.way == TXN_WAY_READ) {
+        if (t->looked <= TXN_READS_MAX && t->plan.way == TXN_WAY_READ) {
             txn_begin(t);
         } else {
             txn_again(t);
@@ -267,13 +272,13 @@ static void second_look_done(struct txn *t)
 /* ---- answers --------------------------------------------------------------------------------- */
 
 /* True: goes on. False: the client has its answer. */
-static bool is_look_good(struct txn_look *look,
+static bool is_read_good(struct txn_reading *reading,
                          enum txn_result result,
                          const struct txn_answer *answer)
 {
-    struct txn *t = look->t;
+    struct txn *t = reading->t;
     if (result == TXN_RESULT_REFUSED) {
-        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&look->exchange.reply));
+        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&reading->exchange.reply));
         return false;
     }
     if (result == TXN_RESULT_ANSWER && answer->state == TXN_STATE_NO_ERROR) {
@@ -283,34 +288,34 @@ static bool is_look_good(struct txn_look *look,
     }
     bool is_watch = t->plan.way == TXN_WAY_WATCH;
     if (result != TXN_RESULT_ANSWER || answer->state != TXN_STATE_COMMITTED ||
-        (is_watch && !has_versions(answer, group_of(look)->key_count))) {
+        (is_watch && !has_versions(answer, group_of(reading)->key_count))) {
         finish_strange(t);
         return false;
     }
     return true;
 }
 
-static void check_looks(struct txn *t)
+static void check_reads(struct txn *t)
 {
-    if (t->looks_busy > 0) {
+    if (t->reads_busy > 0) {
         return;
     }
     if (t->phase == TXN_PHASE_LOOKING) {
-        first_look_done(t);
+        first_read_done(t);
     } else {
-        second_look_done(t);
+        second_read_done(t);
     }
 }
 
-static void on_look(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
+static void on_read(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
 {
-    struct txn_look *look = container_of(e, struct txn_look, exchange);
-    struct txn *t = look->t;
-    t->looks_busy--;
+    struct txn_reading *reading = container_of(e, struct txn_reading, exchange);
+    struct txn *t = reading->t;
+    t->reads_busy--;
     if (t->phase == TXN_PHASE_ANSWERED) {
         txn_release(t);
-    } else if (is_look_good(look, result, answer)) {
-        check_looks(t);
+    } else if (is_read_good(reading, result, answer)) {
+        check_reads(t);
     }
 }
 
@@ -348,12 +353,12 @@ static void one_answered(struct txn *t, const struct txn_answer *answer)
 
 static void on_one(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
 {
-    struct txn_look *look = container_of(e, struct txn_look, exchange);
-    struct txn *t = look->t;
-    t->looks_busy--;
+    struct txn_reading *reading = container_of(e, struct txn_reading, exchange);
+    struct txn *t = reading->t;
+    t->reads_busy--;
     if (t->plan.way == TXN_WAY_WATCH) {
-        if (is_look_good(look, result, answer)) {
-            check_looks(t);
+        if (is_read_good(reading, result, answer)) {
+            check_reads(t);
         }
         return;
     }
@@ -378,12 +383,12 @@ static void on_one(struct txn_exchange *e, enum txn_result result, const struct 
     unreachable("every result means something");
 }
 
-void txn_look_one(struct txn *t, struct router_stream *stream)
+void txn_read_one(struct txn *t, struct router_stream *stream)
 {
     const struct plan_group *group = &t->plan.groups[0];
     struct buf *argument = txn_scratch(t->m);
     enum command_id command = COMMAND_ID_VERSIONS;
-    create_looks(t);
+    create_reads(t);
     t->phase = TXN_PHASE_LOOKING;
     if (t->plan.way == TXN_WAY_WATCH) {
         buf_append_bytes(argument, buf_bytes(&group->keys));
@@ -391,9 +396,9 @@ void txn_look_one(struct txn *t, struct router_stream *stream)
         command = t->plan.is_reading ? COMMAND_ID_EXECREAD : COMMAND_ID_EXEC;
         append_work(t, group, true, argument);
     }
-    t->looks[0].exchange.done = on_one;
-    t->looks_busy = 1;
-    txn_exchange_start(&t->looks[0].exchange,
+    t->readings[0].exchange.done = on_one;
+    t->reads_busy = 1;
+    txn_exchange_start(&t->readings[0].exchange,
                        command,
                        group->group,
                        t->resp,

@@ -26,7 +26,7 @@ struct search {
     uint32_t group;
     uint64_t now_us;
     uint32_t count;
-    struct list found; /* struct txn_try: new ones */
+    struct list found; /* struct txn_attempt: new ones */
 };
 
 static struct bytes id_name(const struct txn_id *id, uint8_t out_name[ID_BYTES])
@@ -52,15 +52,15 @@ void txn_recover_forget(struct txn_manager *m, const struct txn_id *id)
 
 static void begin(struct search *s, const struct txn_id *id, const struct txn_record *record)
 {
-    struct txn_try *try = txn_try_create(s->m, record->participant_count);
-    try->is_recovery = true;
-    try->id = *id;
-    try->home = s->group;
-    buf_append_bytes(&try->participants, record->participants);
+    struct txn_attempt *attempt = txn_attempt_create(s->m, record->participant_count);
+    attempt->is_recovery = true;
+    attempt->id = *id;
+    attempt->home = s->group;
+    buf_append_bytes(&attempt->participants, record->participants);
     for (uint32_t i = 0; i < record->participant_count; i++) {
-        try->parts[i].group = get_u16_le(record->participants.data + 2u * i);
+        attempt->parts[i].group = get_u16_le(record->participants.data + 2u * i);
     }
-    list_append(&s->found, &try->link);
+    list_append(&s->found, &attempt->link);
     uint8_t name[ID_BYTES];
     omap_put(&s->m->recovering, id_name(id, name), NULL);
     s->count++;
@@ -106,7 +106,7 @@ static void look_through(struct txn_due *due)
     struct list *link = NULL;
     while ((link = list_take_first(&s.found)) != NULL) {
         list_append(&m->recoveries, link);
-        txn_try_recover(container_of(link, struct txn_try, link));
+        txn_attempt_recover(container_of(link, struct txn_attempt, link));
     }
     txn_due_set(m, due, TXN_RECOVERY_TICK_MS);
 }

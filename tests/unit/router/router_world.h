@@ -110,7 +110,7 @@ static inline void describe(struct buf *out, struct bytes command)
         }
     }
     if ((row != NULL && (row->flags & COMMAND_WRITE) != 0) || c.request.sequence > 0) {
-        buf_printf(out, " #%" PRIu64 "/%" PRIu64, c.request.sequence, c.mark);
+        buf_printf(out, " #%" PRIu64 "/%" PRIu64, c.request.sequence, c.watermark);
     }
 }
 

@@ -59,7 +59,7 @@ static const struct parts plain = {
     .work =
         {
             .id = {.node = PEER, .incarnation = PEER_INCARNATION, .sequence = 7},
-            .mark = 6,
+            .watermark = 6,
             .participant_count = 2,
         },
     .name = "get",
@@ -141,7 +141,7 @@ TEST(prepares_in_another_name)
     p.work.id.incarnation--;
     CHECK(!is_work_taken(COMMAND_ID_TXNPREPARE, &p));
     p = plain;
-    p.work.mark = 7; /* over, before it has begun */
+    p.work.watermark = 7; /* over, before it has begun */
     CHECK(!is_work_taken(COMMAND_ID_TXNPREPARE, &p));
     p = plain;
     p.command.request.node = 3; /* a request of somebody, within */
@@ -174,7 +174,7 @@ TEST(work_of_one_group)
     p.work = (struct txn_work){.flags = TXN_STRICT};
     CHECK(is_work_taken(COMMAND_ID_EXEC, &p));
     CHECK(is_work_taken(COMMAND_ID_EXECREAD, &p));
-    p.work.flags = TXN_WAITS;
+    p.work.flags = TXN_WAITS_FOR_LOCKS;
     CHECK(!is_work_taken(COMMAND_ID_EXEC, &p));
     CHECK(!is_work_taken(COMMAND_ID_EXEC, &plain)); /* with an id */
     CHECK(!is_taken(COMMAND_ID_EXEC, bytes_of_text("no work")));

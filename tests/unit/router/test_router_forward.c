@@ -43,7 +43,7 @@ static struct buf sample_requests(void)
         .semantics = 1,
         .resp = 2,
         .request = {.node = 9, .incarnation = INCARNATION, .sequence = 7},
-        .mark = 6,
+        .watermark = 6,
         .arg_count = 2,
     };
     append_command(&out, &c, set);

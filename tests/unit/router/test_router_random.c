@@ -39,7 +39,7 @@ struct caller {
 struct copy {
     struct caller caller;
     uint64_t sequence; /* 0: a read that the log does not have */
-    uint64_t mark;
+    uint64_t watermark;
     unsigned ask; /* of a write */
     bool is_write;
 };
@@ -52,7 +52,7 @@ struct model {
     size_t count;
     size_t committed;
     size_t waiting_from; /* copies before it have no callers any more */
-    uint64_t mark;
+    uint64_t watermark;
     uint64_t position_of[ASKS + 1]; /* by sequence; 0: not executed */
     uint64_t position;
     uint64_t seen_at[ASKS + 1]; /* by the sequence of a read in the log: 1 + what it saw */
@@ -207,7 +207,7 @@ static struct copy decode(struct bytes command)
     ensure(is_number);
     return (struct copy){
         .sequence = c.request.sequence,
-        .mark = c.mark,
+        .watermark = c.watermark,
         .ask = (unsigned)ask,
         .is_write = is_write,
     };
@@ -247,9 +247,9 @@ static void read_in_log(struct model *g, const struct copy *c, char *out_text, s
 
 static void execute(struct model *g, const struct copy *c, char *out_text, size_t size)
 {
-    g->mark = c->mark > g->mark ? c->mark : g->mark;
+    g->watermark = c->watermark > g->watermark ? c->watermark : g->watermark;
     ensure(c->sequence <= ASKS);
-    if (c->sequence <= g->mark) {
+    if (c->sequence <= g->watermark) {
         const char *text = c->is_write ? "-UNKNOWNRESULT too late\r\n" : "-CLUSTERDOWN late\r\n";
         (void)snprintf(out_text, size, "%s", text);
         return;

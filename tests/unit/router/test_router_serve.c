@@ -9,7 +9,7 @@
 struct sent {
     const char *words;
     uint64_t sequence;
-    uint64_t mark;
+    uint64_t watermark;
 };
 
 static void encode(struct buf *out, const struct sent *s, struct entry_command c)
@@ -23,7 +23,7 @@ static void encode(struct buf *out, const struct sent *s, struct entry_command c
     c.id = c.id != 0 ? c.id : (uint16_t)row->id;
     c.semantics = c.semantics != 0 ? c.semantics : row->semantics;
     c.request.sequence = s->sequence;
-    c.mark = s->mark;
+    c.watermark = s->watermark;
     c.arg_count = (uint32_t)(count - 1);
     entry_append(out, &c, words + 1);
 }

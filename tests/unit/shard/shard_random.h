@@ -98,7 +98,7 @@ static inline unsigned random_burst(struct shard_world *w, struct prng *p)
         if (i > 0 && prng_chance(p, 200)) {
             id = asks[prng_below(p, i)].id;
         }
-        w->mark = w->sequence > 40 && prng_chance(p, 300) ? w->sequence - 40 : w->mark;
+        w->watermark = w->sequence > 40 && prng_chance(p, 300) ? w->sequence - 40 : w->watermark;
         ask_again(w, &asks[i], text, id);
         random_event(w, p);
     }

@@ -42,7 +42,7 @@ struct shard_world {
     enum shard_space space;
     bool is_expiring; /* keys that are due end unasked */
     uint64_t sequence;
-    uint64_t mark;
+    uint64_t watermark;
     uint64_t order_token; /* of what is asked from now on; 0: none */
     unsigned answers;     /* done() calls so far */
     unsigned leader_changes;
@@ -336,7 +336,7 @@ static inline void ask_args(struct shard_world *w,
         .resp = 2,
         .database = database,
         .request = a->id,
-        .mark = w->mark,
+        .watermark = w->watermark,
         .arg_count = (uint32_t)count - 1,
     };
     entry_append(&a->bytes, &c, args + 1);

@@ -8,10 +8,10 @@
 
 static enum client_sessions_verdict judge(struct client_sessions *d,
                                           struct request_id id,
-                                          uint64_t mark)
+                                          uint64_t watermark)
 {
     struct bytes reply = bytes_of_text("untouched");
-    enum client_sessions_verdict verdict = client_sessions_judge(d, &id, mark, &reply);
+    enum client_sessions_verdict verdict = client_sessions_judge(d, &id, watermark, &reply);
     CHECK(verdict == REQUEST_EXECUTED || reply.size == 0);
     return verdict;
 }
@@ -24,20 +24,20 @@ static struct request_id id_of(uint32_t node, uint32_t incarnation, uint64_t seq
 /* Judges it as NEW and remembers its reply. */
 static void execute(struct client_sessions *d,
                     struct request_id id,
-                    uint64_t mark,
+                    uint64_t watermark,
                     const char *reply)
 {
-    CHECK_EQ(judge(d, id, mark), REQUEST_NEW);
+    CHECK_EQ(judge(d, id, watermark), REQUEST_NEW);
     client_sessions_remember(d, &id, bytes_of_text(reply));
 }
 
 static void check_done(struct client_sessions *d,
                        struct request_id id,
-                       uint64_t mark,
+                       uint64_t watermark,
                        const char *reply)
 {
     struct bytes got;
-    CHECK_EQ(client_sessions_judge(d, &id, mark, &got), REQUEST_EXECUTED);
+    CHECK_EQ(client_sessions_judge(d, &id, watermark, &got), REQUEST_EXECUTED);
     CHECK_BYTES(got, bytes_of_text(reply));
 }
 
@@ -252,14 +252,14 @@ struct twin_record {
 struct twin_gateway {
     bool is_known;
     uint32_t incarnation;
-    uint64_t mark;
+    uint64_t watermark;
     size_t count;
     struct twin_record records[RECORDS_MAX];
 };
 
 struct sent {
     struct request_id id;
-    uint64_t mark;
+    uint64_t watermark;
 };
 
 struct twin {
@@ -279,11 +279,11 @@ static struct bytes filled(size_t size, uint8_t fill)
     return bytes_of(twin_bytes, size);
 }
 
-static void twin_raise(struct twin_gateway *g, uint64_t mark)
+static void twin_raise(struct twin_gateway *g, uint64_t watermark)
 {
-    g->mark = mark > g->mark ? mark : g->mark;
+    g->watermark = watermark > g->watermark ? watermark : g->watermark;
     for (size_t i = 0; i < g->count;) {
-        if (g->records[i].sequence <= g->mark) {
+        if (g->records[i].sequence <= g->watermark) {
             g->records[i] = g->records[--g->count];
         } else {
             i++;
@@ -303,14 +303,14 @@ static enum client_sessions_verdict twin_judge(struct twin *t,
     if (!g->is_known || s->id.incarnation > g->incarnation) {
         *g = (struct twin_gateway){.is_known = true, .incarnation = s->id.incarnation};
     }
-    twin_raise(g, s->mark);
+    twin_raise(g, s->watermark);
     for (size_t i = 0; i < g->count; i++) {
         if (is_numbered && g->records[i].sequence == s->id.sequence) {
             *out_record = &g->records[i];
             return REQUEST_EXECUTED;
         }
     }
-    bool is_outside = s->id.sequence <= g->mark || s->id.sequence - g->mark > W;
+    bool is_outside = s->id.sequence <= g->watermark || s->id.sequence - g->watermark > W;
     return is_numbered && is_outside ? REQUEST_FINISHED : REQUEST_NEW;
 }
 
@@ -329,20 +329,21 @@ static struct sent random_request(struct twin *t)
     }
     uint32_t node = (uint32_t)prng_between(p, 1, NODES - 1);
     const struct twin_gateway *g = &t->gateways[node];
-    struct sent s = {.id = {.node = node, .incarnation = g->incarnation}, .mark = g->mark};
+    struct sent s = {.id = {.node = node, .incarnation = g->incarnation},
+                     .watermark = g->watermark};
     if (!g->is_known || prng_chance(p, 5)) {
         s.id.incarnation += (uint32_t)prng_below(p, 3);
-        s.mark = 0;
+        s.watermark = 0;
     } else if (prng_chance(p, 20) && g->incarnation > 0) {
         s.id.incarnation -= 1;
     }
-    s.mark += prng_chance(p, 300) ? prng_below(p, prng_chance(p, 20) ? 2 * W : 20) : 0;
-    s.mark -= prng_chance(p, 50) && s.mark > 10 ? prng_below(p, 10) : 0;
-    s.id.sequence = s.mark + prng_between(p, 1, 100);
+    s.watermark += prng_chance(p, 300) ? prng_below(p, prng_chance(p, 20) ? 2 * W : 20) : 0;
+    s.watermark -= prng_chance(p, 50) && s.watermark > 10 ? prng_below(p, 10) : 0;
+    s.id.sequence = s.watermark + prng_between(p, 1, 100);
     if (prng_chance(p, 100)) {
-        s.id.sequence = s.mark + prng_between(p, W - 3, W + 3);
+        s.id.sequence = s.watermark + prng_between(p, W - 3, W + 3);
     } else if (prng_chance(p, 100)) {
-        s.id.sequence = prng_below(p, s.mark + 2);
+        s.id.sequence = prng_below(p, s.watermark + 2);
     }
     return s;
 }
@@ -355,7 +356,7 @@ static void twin_step(struct twin *t)
     const struct twin_record *record = NULL;
     struct bytes reply;
     enum client_sessions_verdict expected = twin_judge(t, &s, &record);
-    CHECK_EQ(client_sessions_judge(t->client_sessions, &s.id, s.mark, &reply), expected);
+    CHECK_EQ(client_sessions_judge(t->client_sessions, &s.id, s.watermark, &reply), expected);
     t->verdicts[expected]++;
     if (expected == REQUEST_EXECUTED) {
         CHECK_BYTES(reply, filled(record->size, record->fill));
@@ -387,7 +388,7 @@ static struct client_sessions *rebuilt(struct twin *t)
         if (!g->is_known) {
             continue;
         }
-        CHECK_EQ(judge(d, id_of(node, g->incarnation, 0), g->mark), REQUEST_NEW);
+        CHECK_EQ(judge(d, id_of(node, g->incarnation, 0), g->watermark), REQUEST_NEW);
         for (size_t i = g->count; i > 0; i--) {
             const struct twin_record *r = &g->records[i - 1];
             struct request_id id = id_of(node, g->incarnation, r->sequence);
@@ -457,7 +458,7 @@ TEST(hash_tells_marks_and_incarnations_apart)
     uint64_t hashes[sizeof sent / sizeof sent[0]];
     for (size_t i = 0; i < sizeof sent / sizeof sent[0]; i++) {
         struct client_sessions *d = client_sessions_create();
-        CHECK_EQ(judge(d, sent[i].id, sent[i].mark), REQUEST_NEW);
+        CHECK_EQ(judge(d, sent[i].id, sent[i].watermark), REQUEST_NEW);
         hashes[i] = client_sessions_hash(d);
         for (size_t j = 0; j < i; j++) {
             CHECK(hashes[i] != hashes[j]);

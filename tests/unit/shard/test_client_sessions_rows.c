@@ -23,18 +23,18 @@ static struct request_id id_of(uint32_t node, uint32_t incarnation, uint64_t seq
 
 static enum client_sessions_verdict judge(struct client_sessions *d,
                                           struct request_id id,
-                                          uint64_t mark)
+                                          uint64_t watermark)
 {
     struct bytes reply;
-    return client_sessions_judge(d, &id, mark, &reply);
+    return client_sessions_judge(d, &id, watermark, &reply);
 }
 
 static void execute(struct client_sessions *d,
                     struct request_id id,
-                    uint64_t mark,
+                    uint64_t watermark,
                     const char *reply)
 {
-    CHECK_EQ(judge(d, id, mark), REQUEST_NEW);
+    CHECK_EQ(judge(d, id, watermark), REQUEST_NEW);
     client_sessions_remember(d, &id, bytes_of_text(reply));
 }
 
@@ -249,9 +249,9 @@ static struct request_id random_id(struct random_run *r, uint64_t *out_mark)
 static void random_step(struct random_run *r)
 {
     static uint8_t bytes[CLIENT_SESSION_REPLY_BYTES_MAX + 1];
-    uint64_t mark = 0;
-    struct request_id id = random_id(r, &mark);
-    if (judge(r->client_sessions, id, mark) == REQUEST_NEW && !prng_chance(&r->prng, 50)) {
+    uint64_t watermark = 0;
+    struct request_id id = random_id(r, &watermark);
+    if (judge(r->client_sessions, id, watermark) == REQUEST_NEW && !prng_chance(&r->prng, 50)) {
         bool is_large = prng_chance(&r->prng, 20);
         size_t size = (size_t)prng_below(&r->prng, is_large ? sizeof bytes + 1 : 40);
         memset(bytes, (int)prng_between(&r->prng, 1, 255), size);
@@ -264,8 +264,8 @@ static void check_verdicts(struct random_run *r, struct client_sessions *back)
 {
     for (unsigned i = 0; i < 50; i++) {
         uint32_t node = (uint32_t)prng_between(&r->prng, 1, 3);
-        uint64_t mark = r->marks[node];
-        uint64_t sequence = mark + prng_below(&r->prng, 70);
+        uint64_t watermark = r->marks[node];
+        uint64_t sequence = watermark + prng_below(&r->prng, 70);
         sequence -= sequence > 5 ? 5 : 0;
         uint32_t older = prng_chance(&r->prng, 100) && r->incarnations[node] > 0 ? 1 : 0;
         struct request_id id = id_of(node, r->incarnations[node] - older, sequence);

@@ -25,7 +25,7 @@ static const struct entry_command first = {
     .resp = 3,
     .database = 5,
     .request = {.node = 7, .incarnation = 9, .sequence = 0x0102030405060708},
-    .mark = 0x0102030405060700,
+    .watermark = 0x0102030405060700,
     .arg_count = 3,
 };
 static const struct entry_command second = {
@@ -130,7 +130,7 @@ static void check_command(const struct entry_command *a, const struct entry_comm
     CHECK_EQ(a->request.node, b->request.node);
     CHECK_EQ(a->request.incarnation, b->request.incarnation);
     CHECK_EQ(a->request.sequence, b->request.sequence);
-    CHECK_EQ(a->mark, b->mark);
+    CHECK_EQ(a->watermark, b->watermark);
     CHECK_EQ(a->arg_count, b->arg_count);
 }
 
@@ -293,13 +293,13 @@ TEST(stamped_with_sequence_and_mark)
     entry_stamp(command.data, 0x1112131415161718, 0x2122232425262728);
     struct entry_command stamped = first;
     stamped.request.sequence = 0x1112131415161718;
-    stamped.mark = 0x2122232425262728;
+    stamped.watermark = 0x2122232425262728;
     struct entry_reader reader;
     struct entry_command c;
     entry_reader_of(buf_bytes(&command), &reader);
     CHECK_EQ(entry_next(&reader, &c), STATUS_OK);
     check_command(&c, &stamped);
-    entry_stamp(command.data, first.request.sequence, first.mark);
+    entry_stamp(command.data, first.request.sequence, first.watermark);
     CHECK_BYTES(buf_bytes(&command), bytes_of(entry.data + FIRST_AT, SECOND_AT - FIRST_AT));
     buf_deinit(&command);
     buf_deinit(&entry);

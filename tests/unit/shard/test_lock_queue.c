@@ -226,7 +226,7 @@ TEST(ordered_prepare_waits)
     struct ask set;
     world_start(&w);
     check_prepare(&w, 1, "SET k 1", TXN_STATE_YES, OK);
-    ask_prepare(&w, &ordered, 2, TXN_WAITS, "INCR k;SET x 1");
+    ask_prepare(&w, &ordered, 2, TXN_WAITS_FOR_LOCKS, "INCR k;SET x 1");
     ask(&w, &set, "SET x 2"); /* does not overtake it */
     world_settle(&w);
     CHECK(!ordered.is_done && !set.is_done);
@@ -235,7 +235,7 @@ TEST(ordered_prepare_waits)
     world_settle(&w);
     check_answer(&ordered, TXN_STATE_YES, ":2\r\n" OK);
     check_reply(&set, NULL);
-    ask_prepare(&w, &again, 2, TXN_WAITS, "INCR k;SET x 1"); /* not for itself */
+    ask_prepare(&w, &again, 2, TXN_WAITS_FOR_LOCKS, "INCR k;SET x 1"); /* not for itself */
     world_settle(&w);
     check_answer(&again, TXN_STATE_YES, ":2\r\n" OK);
     check_order(&w, COMMIT, 2, 0, TXN_STATE_COMMITTED);
@@ -252,7 +252,7 @@ TEST(prepares_do_not_overtake)
     struct ask flush;
     world_start(&w);
     check_prepare(&w, 1, "SET a 1", TXN_STATE_YES, OK);
-    ask_prepare(&w, &ordered, 2, TXN_WAITS, "INCR a;SET b 1");
+    ask_prepare(&w, &ordered, 2, TXN_WAITS_FOR_LOCKS, "INCR a;SET b 1");
     check_prepare(&w, 3, "SET b 3", TXN_STATE_NO_CONFLICT, "");
     check_prepare(&w, 3, "SET b 3", TXN_STATE_NO_CONFLICT, ""); /* the same one again */
     check_prepare(&w, 4, "SET c 3", TXN_STATE_YES, OK);
@@ -277,7 +277,7 @@ static void ask_aged(struct shard_world *w,
 {
     struct work k;
     work_init(&k);
-    k.work.flags = TXN_WAITS;
+    k.work.flags = TXN_WAITS_FOR_LOCKS;
     k.work.time_ms = time_ms;
     work_add_all(&k, commands);
     ask_work(w, a, COMMAND_ID_TXNPREPARE, &k, sequence);

@@ -171,10 +171,10 @@ TEST(asking_writes_a_tombstone_and_no_more)
     struct txn_id unknown = id_of(1, 5);
     struct txn_id prepared = id_of(1, 6);
     prepare(p, prepared, "!k");
-    CHECK_EQ(participant_ask(p, &unknown), TXN_STATE_NO_VOTE);
-    CHECK_EQ(participant_ask(p, &unknown), TXN_STATE_NO_VOTE);
+    CHECK_EQ(participant_check_or_abort(p, &unknown), TXN_STATE_NO_VOTE);
+    CHECK_EQ(participant_check_or_abort(p, &unknown), TXN_STATE_NO_VOTE);
     CHECK_EQ(state(p, unknown), TXN_STATE_NO_VOTE);
-    CHECK_EQ(participant_ask(p, &prepared), TXN_STATE_YES);
+    CHECK_EQ(participant_check_or_abort(p, &prepared), TXN_STATE_YES);
     CHECK(conflicts(p, "k", true));
     participant_destroy(p);
 }
@@ -263,7 +263,7 @@ TEST(marks_finish_what_is_over)
     CHECK_EQ(state(p, one), TXN_STATE_COMMITTED);
     CHECK(participant_raise(p, 7, 1, 1));
     CHECK_EQ(state(p, one), TXN_STATE_FINISHED);
-    CHECK_EQ(participant_ask(p, &one), TXN_STATE_FINISHED); /* and writes nothing */
+    CHECK_EQ(participant_check_or_abort(p, &one), TXN_STATE_FINISHED); /* and writes nothing */
     CHECK_EQ(state(p, two), TXN_STATE_YES);
     CHECK_EQ(state(p, three), TXN_STATE_NONE);
     participant_settle(p, &two, false);
@@ -426,16 +426,16 @@ TEST(rows_that_contradict_are_refused)
     static const uint8_t tombstone[40] = {TXN_STATE_NO_VOTE};
     struct participant *p = participant_create();
     struct txn_id node = {.node = 7};
-    struct txn_id mark = {.node = 7, .incarnation = 1};
+    struct txn_id watermark = {.node = 7, .incarnation = 1};
     struct txn_id below = id_of(1, 5);
     struct txn_id above = id_of(1, 6);
     struct txn_id beyond = id_of(1, UINT64_MAX);
     struct bytes record = bytes_of(tombstone, sizeof tombstone);
     CHECK_EQ(participant_load(p, &node, bytes_of(node_row, 8)), STATUS_CORRUPT);
     CHECK_EQ(participant_load(p, &node, bytes_of(node_row, 7)), STATUS_CORRUPT);
-    CHECK_EQ(participant_load(p, &mark, bytes_of(mark_row, 7)), STATUS_CORRUPT);
-    CHECK_EQ(participant_load(p, &mark, bytes_of(mark_row, 8)), STATUS_OK);
-    CHECK_EQ(participant_load(p, &mark, bytes_of(mark_row, 8)), STATUS_CORRUPT); /* twice */
+    CHECK_EQ(participant_load(p, &watermark, bytes_of(mark_row, 7)), STATUS_CORRUPT);
+    CHECK_EQ(participant_load(p, &watermark, bytes_of(mark_row, 8)), STATUS_OK);
+    CHECK_EQ(participant_load(p, &watermark, bytes_of(mark_row, 8)), STATUS_CORRUPT); /* twice */
     CHECK_EQ(participant_load(p, &below, record), STATUS_CORRUPT);
     CHECK_EQ(participant_load(p, &above, bytes_of(tombstone, 39)), STATUS_CORRUPT);
     CHECK_EQ(participant_load(p, &above, record), STATUS_OK);
@@ -473,7 +473,7 @@ static void random_step(struct participant *p, struct prng *r)
     bool is_commit = prng_chance(r, 600);
     switch (prng_below(r, 12)) {
     case 0:
-        (void)participant_ask(p, &id);
+        (void)participant_check_or_abort(p, &id);
         return;
     case 1:
         if (!participant_raise(p, id.node, id.incarnation, id.sequence / 4)) {

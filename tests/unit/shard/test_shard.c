@@ -717,7 +717,7 @@ TEST(hash_is_of_the_whole_state)
     hash = shard_hash(w.shard);
     fake_env_advance(&w.env, 1);
     CHECK_EQ(shard_hash(w.shard), hash);
-    w.mark = w.sequence;
+    w.watermark = w.sequence;
     check_command(&w, "DEL none", ":0\r\n"); /* one remembered as before, under other numbers */
     CHECK(shard_hash(w.shard) != hash);
     world_stop(&w);

@@ -99,10 +99,10 @@ TEST(request_below_its_mark)
     struct request_id id = a.id;
     world_settle(&w);
     check_reply(&a, ":1\r\n");
-    w.mark = w.sequence;
+    w.watermark = w.sequence;
     check_command(&w, "INCR n", ":2\r\n");
     uint64_t hash = shard_hash(w.shard);
-    w.mark = 0; /* the copy is from before */
+    w.watermark = 0; /* the copy is from before */
     ask_again(&w, &a, "INCR n", id);
     world_settle(&w);
     check_reply(&a, TOO_LATE);

@@ -141,7 +141,7 @@ TEST(restart_from_rows)
     struct request_id id = a.id;
     world_settle(&w);
     check_reply(&a, ":1\r\n");
-    w.mark = 1;
+    w.watermark = 1;
     fake_env_advance(&w.env, 200);
     check_command(&w, "INCR n", ":2\r\n");
     uint64_t hash = shard_hash(w.shard);

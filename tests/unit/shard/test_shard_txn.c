@@ -400,15 +400,15 @@ TEST(replies_are_kept_for_the_coordinator)
     struct shard_world w;
     struct ask a;
     world_start(&w);
-    for (uint64_t mark = 0; mark < 2; mark++) {
-        uint64_t sequence = 2 + mark;
+    for (uint64_t watermark = 0; watermark < 2; watermark++) {
+        uint64_t sequence = 2 + watermark;
         check_prepare(&w, sequence, "SET a 1", TXN_STATE_YES, OK);
-        ask_order(&w, &a, COMMIT, sequence, mark);
+        ask_order(&w, &a, COMMIT, sequence, watermark);
         world_settle(&w);
         check_answer(&a, TXN_STATE_COMMITTED, "");
         ask_order(&w, &a, CHECK_VOTE, sequence, 0);
         world_settle(&w);
-        check_answer(&a, TXN_STATE_COMMITTED, mark == 0 ? OK : "");
+        check_answer(&a, TXN_STATE_COMMITTED, watermark == 0 ? OK : "");
     }
     world_stop(&w);
 }
@@ -444,7 +444,7 @@ TEST(mark_comes_with_others)
     check_order(&w, CHECK_VOTE, 1, 0, TXN_STATE_NO_VOTE);
     work_init(&k);
     work_add_all(&k, "SET a 1");
-    k.work.mark = 1;
+    k.work.watermark = 1;
     ask_work(&w, &a, COMMAND_ID_TXNPREPARE, &k, 2);
     world_settle(&w);
     check_answer(&a, TXN_STATE_YES, OK);

@@ -152,7 +152,7 @@ static void submit_transaction(struct bout *b, struct slot *s)
         return;
     }
     bool waits = prng_chance(&b->prng, 400);
-    ask_prepare(&b->w, &s->ask, ++b->sequence, waits ? TXN_WAITS : 0, text);
+    ask_prepare(&b->w, &s->ask, ++b->sequence, waits ? TXN_WAITS_FOR_LOCKS : 0, text);
 }
 
 struct chosen {

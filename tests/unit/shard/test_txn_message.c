@@ -46,7 +46,7 @@ static void make_work(struct txn_work *out_work, struct buf *compares, struct bu
     effect_append(effects, &(struct effect){.kind = EFFECT_DELETE, .key = bytes_of_text("d")});
     *out_work = (struct txn_work){
         .id = {7, 2, 9},
-        .mark = 8,
+        .watermark = 8,
         .time_ms = 0x0a0b,
         .flags = TXN_STRICT | TXN_IS_EFFECTS,
         .participant_count = 2,
@@ -72,7 +72,7 @@ TEST(work_golden_and_back)
     CHECK_EQ(back.id.node, 7u);
     CHECK_EQ(back.id.incarnation, 2u);
     CHECK_EQ(back.id.sequence, 9u);
-    CHECK_EQ(back.mark, 8u);
+    CHECK_EQ(back.watermark, 8u);
     CHECK_EQ(back.time_ms, 0x0a0bu);
     CHECK_EQ(back.flags, work.flags);
     CHECK_BYTES(back.participants, work.participants);
@@ -98,7 +98,7 @@ TEST(hash_is_of_all_but_the_mark)
     make_work(&work, &compares, &effects);
     uint64_t hash = txn_work_hash(&work);
     struct txn_work changed = work;
-    changed.mark = 77;
+    changed.watermark = 77;
     CHECK_EQ(txn_work_hash(&changed), hash);
     changed = work;
     changed.time_ms++;
@@ -146,11 +146,11 @@ TEST(order_golden_and_back)
     struct buf out;
     struct txn_order back;
     buf_init(&out, 256);
-    txn_order_append(&out, &(struct txn_order){.id = {7, 2, 9}, .mark = 8});
+    txn_order_append(&out, &(struct txn_order){.id = {7, 2, 9}, .watermark = 8});
     CHECK_BYTES(buf_bytes(&out), bytes_of(golden_order, sizeof golden_order));
     CHECK_EQ(txn_order_read(buf_bytes(&out), &back), STATUS_OK);
     CHECK_EQ(back.id.sequence, 9u);
-    CHECK_EQ(back.mark, 8u);
+    CHECK_EQ(back.watermark, 8u);
     for (size_t size = 0; size < sizeof golden_order; size++) {
         CHECK_EQ(txn_order_read(bytes_of(golden_order, size), &back), STATUS_MALFORMED);
     }

@@ -105,7 +105,7 @@ static inline void ask_internal(struct shard_world *w,
         .semantics = row->semantics,
         .resp = 2,
         .request = a->id,
-        .mark = w->mark,
+        .watermark = w->watermark,
         .arg_count = 1,
     };
     entry_append(&a->bytes, &c, &argument);
@@ -168,10 +168,10 @@ static inline void ask_order(struct shard_world *w,
                              struct ask *a,
                              enum command_id number,
                              uint64_t sequence,
-                             uint64_t mark)
+                             uint64_t watermark)
 {
     struct buf argument;
-    struct txn_order order = {.id = txn(sequence), .mark = mark};
+    struct txn_order order = {.id = txn(sequence), .watermark = watermark};
     buf_init(&argument, SIZE_MAX / 2);
     txn_order_append(&argument, &order);
     ask_internal(w, a, number, buf_bytes(&argument), (struct request_id){0}, 0);
@@ -252,11 +252,11 @@ static inline void check_prepare(struct shard_world *w,
 static inline void check_order(struct shard_world *w,
                                enum command_id number,
                                uint64_t sequence,
-                               uint64_t mark,
+                               uint64_t watermark,
                                enum txn_state state)
 {
     struct ask a;
-    ask_order(w, &a, number, sequence, mark);
+    ask_order(w, &a, number, sequence, watermark);
     world_settle(w);
     CHECK_EQ(answer_of(&a).state, state);
     buf_deinit(&a.reply);
@@ -292,11 +292,11 @@ static inline uint64_t version_at(struct shard_world *w, const char *key)
 static inline void check_halts(struct shard_world *w,
                                enum command_id number,
                                uint64_t sequence,
-                               uint64_t mark,
+                               uint64_t watermark,
                                const char *reason)
 {
     struct ask a;
-    ask_order(w, &a, number, sequence, mark);
+    ask_order(w, &a, number, sequence, watermark);
     world_turn(w);
     w->replica.index_commit = w->replica.apply_to = w->replica.index_last;
     world_go_on(&w->replica);

@@ -120,7 +120,7 @@ TEST(ordered_after_conflicts)
                  "committed: +OK +OK\n");
     answer(&w, 1, TXN_STATE_COMMITTED);
     answer(&w, 2, TXN_STATE_COMMITTED);
-    CHECK_EQ(txn_counts(w.m).ordered, 1u);
+    CHECK_EQ(txn_counts(w.m).pessimistic, 1u);
     deal_end(&d);
     world_end(&w);
 }

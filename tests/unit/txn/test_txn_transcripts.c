@@ -104,7 +104,7 @@ static void deliver_copy(struct stage *s, const char *number)
 }
 
 /* What the group has, as its leader's replica shows it. */
-static void look(struct group *g)
+static void reading(struct group *g)
 {
     struct shard_txn_counts counts = shard_txn_counts(g->shard);
     const struct router *router = &g->world->gateways[LEADER].router;
@@ -207,7 +207,7 @@ static void direct(struct stage *s, char *line)
     } else if ((rest = after(line, "fold and restart ")) != NULL) {
         group_restart(group_named(s, rest), true);
     } else if ((rest = after(line, "look ")) != NULL) {
-        look(group_named(s, rest));
+        reading(group_named(s, rest));
     } else {
         (void)printf("    what is: %s\n", line);
         CHECK(false);
@@ -340,7 +340,7 @@ static void play(const char *name)
 TRANSCRIPT(both_say_yes)
 TRANSCRIPT(one_group_alone)
 TRANSCRIPT(conflict)
-TRANSCRIPT(ordered)
+TRANSCRIPT(pessimistic)
 TRANSCRIPT(watched_key_changed)
 TRANSCRIPT(strict_error)
 TRANSCRIPT(two_looks)

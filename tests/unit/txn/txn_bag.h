@@ -194,7 +194,7 @@ static bool is_blocked(struct world *w, const struct message *m)
     case COMMAND_ID_TXNPREPARE:
         status = txn_work_read(keys, &work);
         ensure(status == STATUS_OK);
-        if (m->command != COMMAND_ID_TXNPREPARE || (work.flags & TXN_WAITS) != 0) {
+        if (m->command != COMMAND_ID_TXNPREPARE || (work.flags & TXN_WAITS_FOR_LOCKS) != 0) {
             each_key(&work, look_at_lock, &b);
         }
         return b.is_blocked;

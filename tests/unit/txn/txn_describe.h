@@ -10,14 +10,14 @@
 #include "data/effects.h"
 #include "shard/txn_message.h"
 
-static inline void describe_id(struct buf *out, const struct txn_id *id, uint64_t mark)
+static inline void describe_id(struct buf *out, const struct txn_id *id, uint64_t watermark)
 {
     buf_printf(out,
                " %" PRIu32 ".%" PRIu32 ".%" PRIu64 "/%" PRIu64,
                id->node,
                id->incarnation,
                id->sequence,
-               mark);
+               watermark);
 }
 
 static inline void describe_commands(struct buf *out, struct bytes body)
@@ -74,15 +74,15 @@ static inline void describe_work(struct buf *out, struct bytes argument)
     enum status status = txn_work_read(argument, &work);
     ensure(status == STATUS_OK);
     if (work.id.node != 0) {
-        describe_id(out, &work.id, work.mark);
+        describe_id(out, &work.id, work.watermark);
         buf_append_text(out, " of");
         for (size_t i = 0; i < work.participants.size; i += 2) {
             buf_printf(out, " %u", (unsigned)get_u16_le(work.participants.data + i));
         }
     }
     buf_append_text(out, (work.flags & TXN_STRICT) != 0 ? " strict" : "");
-    buf_append_text(out, (work.flags & TXN_WAITS) != 0 ? " waits" : "");
-    buf_append_text(out, (work.flags & TXN_YIELDS) != 0 ? " yields" : "");
+    buf_append_text(out, (work.flags & TXN_WAITS_FOR_LOCKS) != 0 ? " waits" : "");
+    buf_append_text(out, (work.flags & TXN_MUST_NOT_OVERTAKE) != 0 ? " yields" : "");
     struct bytes compares = work.compares;
     while (compares.size > 0) {
         struct txn_compare c;
@@ -132,7 +132,7 @@ static inline void describe(struct buf *out, const struct command *row, struct b
     default:
         status = txn_order_read(argument, &order);
         ensure(status == STATUS_OK);
-        describe_id(out, &order.id, order.mark);
+        describe_id(out, &order.id, order.watermark);
     }
 }
 

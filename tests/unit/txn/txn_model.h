@@ -332,10 +332,10 @@ static void prepare(struct group *g, struct bytes argument, struct txn_answer *a
     struct txn_work work;
     enum status status = txn_work_read(argument, &work);
     ensure(status == STATUS_OK);
-    CHECK(participant_raise(g->participant, work.id.node, work.id.incarnation, work.mark));
+    CHECK(participant_raise(g->participant, work.id.node, work.id.incarnation, work.watermark));
     if (participant_state(g->participant, &work.id) == TXN_STATE_NONE) {
         if (participant_is_closed(g->participant, &work.id)) {
-            (void)participant_ask(g->participant, &work.id);
+            (void)participant_check_or_abort(g->participant, &work.id);
         } else {
             vote(g, &work);
         }
@@ -376,10 +376,10 @@ static void obey(struct group *g,
     enum status status = txn_order_read(argument, &order);
     ensure(status == STATUS_OK);
     const struct txn_id *id = &order.id;
-    CHECK(participant_raise(g->participant, id->node, id->incarnation, order.mark));
+    CHECK(participant_raise(g->participant, id->node, id->incarnation, order.watermark));
     switch ((int)command) {
     case COMMAND_ID_TXNCHECK:
-        (void)participant_ask(g->participant, id);
+        (void)participant_check_or_abort(g->participant, id);
         answer_record(g, id, a);
         return;
     case COMMAND_ID_TXNCOMMIT:

@@ -6,26 +6,26 @@
 #include "base/mem.h"
 #include "txn/txn_internal.h"
 
-static void on_mark(struct txn_exchange *e,
-                    enum txn_result result,
-                    const struct txn_answer *answer);
+static void on_watermark(struct txn_exchange *e,
+                         enum txn_result result,
+                         const struct txn_answer *answer);
 static void on_close(struct txn_exchange *e,
                      enum txn_result result,
                      const struct txn_answer *answer);
-static void mark_due(struct txn_due *due);
+static void watermark_due(struct txn_due *due);
 static void close_due(struct txn_due *due);
 
 /* ---- marks ----------------------------------------------------------------------------------- */
 
 static bool is_behind(const struct txn_group *group)
 {
-    return group->used > group->told && txn_mark(group->m, group->group) > group->told;
+    return group->used > group->told && txn_watermark(group->m, group->group) > group->told;
 }
 
-void txn_mark_told(struct txn_manager *m, uint32_t group, uint64_t mark)
+void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermark)
 {
     struct txn_group *g = &m->groups[group];
-    g->told = mark > g->told ? mark : g->told;
+    g->told = watermark > g->told ? watermark : g->told;
     g->told_us = env_now_us(m->env);
 }
 
@@ -34,11 +34,11 @@ static bool is_timer_set(const struct txn_due *due)
     return due->link.next != NULL && !list_is_empty(&due->link);
 }
 
-void txn_mark_changed(struct txn_manager *m)
+void txn_watermark_changed(struct txn_manager *m)
 {
-    if (!is_timer_set(&m->mark_due)) {
-        m->mark_due.fn = mark_due;
-        txn_due_set(m, &m->mark_due, TXN_MARK_MS);
+    if (!is_timer_set(&m->watermark_due)) {
+        m->watermark_due.fn = watermark_due;
+        txn_due_set(m, &m->watermark_due, TXN_WATERMARK_MS);
     }
 }
 
@@ -49,33 +49,35 @@ static void tell(struct txn_group *group, enum command_id command, const struct 
     txn_exchange_start(&group->exchange, command, group->group, 2, buf_bytes(argument), NULL);
 }
 
-static void tell_mark(struct txn_group *group)
+static void tell_watermark(struct txn_group *group)
 {
     struct txn_manager *m = group->m;
     struct txn_order order = {
         .id = {.node = m->options.node, .incarnation = m->options.incarnation},
-        .mark = txn_mark(m, group->group),
+        .watermark = txn_watermark(m, group->group),
     };
-    group->sent = order.mark;
-    group->exchange.done = on_mark;
+    group->sent = order.watermark;
+    group->exchange.done = on_watermark;
     tell(group, COMMAND_ID_TXNMARK, &order);
 }
 
-static void on_mark(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
+static void on_watermark(struct txn_exchange *e,
+                         enum txn_result result,
+                         const struct txn_answer *answer)
 {
     (void)answer;
     struct txn_group *group = container_of(e, struct txn_group, exchange);
     if (result == TXN_RESULT_ANSWER) {
-        txn_mark_told(group->m, group->group, group->sent);
+        txn_watermark_told(group->m, group->group, group->sent);
     }
     if (is_behind(group)) {
-        txn_mark_changed(group->m); /* it is told again (TXN-10) */
+        txn_watermark_changed(group->m); /* it is told again (TXN-10) */
     }
 }
 
-static void mark_due(struct txn_due *due)
+static void watermark_due(struct txn_due *due)
 {
-    struct txn_manager *m = container_of(due, struct txn_manager, mark_due);
+    struct txn_manager *m = container_of(due, struct txn_manager, watermark_due);
     uint64_t now_us = env_now_us(m->env);
     bool is_any_behind = false;
     for (uint32_t g = 1; g <= m->options.group_count; g++) {
@@ -84,13 +86,13 @@ static void mark_due(struct txn_due *due)
             continue;
         }
         is_any_behind = true;
-        bool is_told_often = now_us < group->told_us + (uint64_t)TXN_MARK_MS * 1000;
+        bool is_told_often = now_us < group->told_us + (uint64_t)TXN_WATERMARK_MS * 1000;
         if (!is_told_often && !group->exchange.is_busy) {
-            tell_mark(group);
+            tell_watermark(group);
         }
     }
     if (is_any_behind) {
-        txn_mark_changed(m);
+        txn_watermark_changed(m);
     }
 }
 
@@ -156,7 +158,7 @@ static void close_due(struct txn_due *due)
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-void txn_mark_init(struct txn_manager *m)
+void txn_watermark_init(struct txn_manager *m)
 {
     m->groups = mem_alloc_zero(((size_t)m->options.group_count + 1) * sizeof m->groups[0]);
     for (uint32_t g = 0; g <= m->options.group_count; g++) {
@@ -172,9 +174,9 @@ void txn_mark_init(struct txn_manager *m)
     }
 }
 
-void txn_mark_stop(struct txn_manager *m)
+void txn_watermark_stop(struct txn_manager *m)
 {
-    txn_due_clear(&m->mark_due);
+    txn_due_clear(&m->watermark_due);
     for (uint32_t g = 0; g <= m->options.group_count; g++) {
         txn_due_clear(&m->groups[g].again);
     }
