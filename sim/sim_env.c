@@ -10,7 +10,7 @@
 #include "sim/sim_internal.h"
 
 #define MILLION 1000000
-#define STARVED_BYTES 16384u /* beside a segment of the log */
+#define TIGHT_BUDGET_BYTES 16384u /* beside a segment of the log */
 #define DISK_BYTES_DEFAULT ((uint64_t)1 << 40)
 /* A node has this long to halt after an I/O error, or to stop when asked to. */
 #define PAUSE_LOOK_US (200 * MS_US)
@@ -41,12 +41,12 @@ void sim_env_check_loop(struct sim_env *e, const char *call)
 
 /* Somebody took all space, and it had no chance to see that in time: it may end, and start again.
  */
-static bool is_starved(const struct sim_env *e)
+static bool has_tight_budget(const struct sim_env *e)
 {
     bool was_hindered = e->booted_at_us >= e->filled_at_us ||
                         e->paused_until_us > e->filled_at_us ||
                         e->slow_jobs_until_us > e->filled_at_us;
-    uint64_t least_bytes = e->options.log_segment_bytes + STARVED_BYTES;
+    uint64_t least_bytes = e->options.log_segment_bytes + TIGHT_BUDGET_BYTES;
     return e->disk.others_bytes > 0 && was_hindered && sim_disk_free(&e->disk) < least_bytes;
 }
 
@@ -54,7 +54,7 @@ static bool is_starved(const struct sim_env *e)
 static bool is_excused(const struct sim_env *e)
 {
     return e->disk.is_dead || e->disk.has_failed || e->is_start_allowed_to_fail || e->is_rotten ||
-           is_starved(e);
+           has_tight_budget(e);
 }
 
 /* ---- clocks, random numbers, timers ---------------------------------------------------------- */
@@ -620,7 +620,7 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
         sim_env_end(e, SIM_CRASH_KILL); /* what else is wrong with it shows later */
     } else if (!is_ok && e->is_rotten) {
         sim_env_call_operator(e, e->env.is_halted ? e->halt_text : error->text);
-    } else if (!is_ok && is_starved(e)) {
+    } else if (!is_ok && has_tight_budget(e)) {
         sim_env_end(e, SIM_CRASH_POWER_LOSS);
     } else if (!is_ok) {
         world_fail(e->world, "%s did not start: %s", e->name, error->text);

@@ -28,7 +28,7 @@ static void append_flags(const struct client *c, struct buf *out)
     } flags[] = {
         {c->is_monitor, "O"},
         {c->is_multi, "x"},
-        {c->is_held, "b"},
+        {c->is_postponed, "b"},
         {c->must_close, "c"},
         {c->is_protected, "e"},
     };

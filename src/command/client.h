@@ -49,8 +49,8 @@ struct client {
     enum client_wish wish;
 
     /* What CLIENT LIST shows; brought up to date before a handler sees it. */
-    bool is_held;    /* it waits for CLIENT PAUSE to end, or sleeps */
-    bool is_sending; /* the socket has not taken all its replies */
+    bool is_postponed; /* it waits for CLIENT PAUSE to end, or sleeps */
+    bool is_sending;   /* the socket has not taken all its replies */
     uint64_t now_us;
     uint64_t input_bytes;
     uint64_t input_free_bytes;

@@ -28,7 +28,7 @@ bool session_may_read_ahead(const struct session *session)
     bool is_little = session->input.size < LIMIT_INPUT_AHEAD_BYTES;
     bool is_welcome = (is_little || session_is_waiting(session)) &&
                       server_memory(s) <= s->options.buffer_memory / 2;
-    return !s->is_starved && (session->is_stuck || is_welcome);
+    return !s->is_over_budget && (session->is_stuck || is_welcome);
 }
 
 static void look_at(struct session *session, uint64_t now_us)

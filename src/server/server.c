@@ -10,8 +10,8 @@
 /* Sessions are not read again before memory has fallen this far below the budget (in eighths). */
 #define RESUME_EIGHTHS 7u
 /* How often a famine is looked at, and which part of the budget must have come back since. */
-#define FAMINE_MS 1000u
-#define FAMINE_PARTS 16u
+#define OVER_BUDGET_MS 1000u
+#define OVER_BUDGET_PARTS 16u
 
 static struct session *session_of(struct list *link)
 {
@@ -75,7 +75,7 @@ static void again_due(struct env_timer *timer)
     (void)timer;
 }
 
-static void famine_due(struct env_timer *timer);
+static void over_budget_due(struct env_timer *timer);
 
 static void stop_due(struct env_timer *timer)
 {
@@ -109,7 +109,7 @@ void server_init(struct server *s,
     server_clients_init(s);
     server_read_ahead_init(s);
     s->again.cb = again_due;
-    s->famine_timer.cb = famine_due;
+    s->over_budget_timer.cb = over_budget_due;
     s->stop_timer.cb = stop_due;
 }
 
@@ -219,7 +219,7 @@ static void pause_or_resume_all(struct server *s)
 {
     list_each(link, &s->sessions) {
         struct session *session = session_of(link);
-        if (s->is_starved) {
+        if (s->is_over_budget) {
             session_trim(session);
         }
         session_pause_or_resume(session);
@@ -300,7 +300,7 @@ static uint64_t staying_memory(const struct server *s)
 static uint64_t enough_memory(const struct server *s)
 {
     uint64_t resumes = s->options.buffer_memory / 8 * RESUME_EIGHTHS;
-    uint64_t others = server_memory(s) - s->memory + s->options.buffer_memory / FAMINE_PARTS;
+    uint64_t others = server_memory(s) - s->memory + s->options.buffer_memory / OVER_BUDGET_PARTS;
     return resumes > others ? resumes : others;
 }
 
@@ -332,7 +332,7 @@ static bool evict_stuck(struct server *s)
         const struct session *session = session_of(link);
         held += !session->is_gone && is_stuck(session) ? session->memory : 0;
     }
-    if (held == 0 || held < s->options.buffer_memory / FAMINE_PARTS) {
+    if (held == 0 || held < s->options.buffer_memory / OVER_BUDGET_PARTS) {
         return false;
     }
     reached("server: stuck connection evicted");
@@ -344,7 +344,7 @@ static void evict_largest(struct server *s)
 {
     session_is_fn may_go = is_unprotected;
     struct session *largest = find_largest(s, may_go);
-    if (largest == NULL || largest->memory < s->options.buffer_memory / FAMINE_PARTS) {
+    if (largest == NULL || largest->memory < s->options.buffer_memory / OVER_BUDGET_PARTS) {
         may_go = is_any;
         largest = find_largest(s, may_go);
     }
@@ -359,18 +359,18 @@ static void evict_largest(struct server *s)
  * of it came back since the last look, whoever holds most has to go, or nothing is ever taken up
  * again.
  */
-static void famine_due(struct env_timer *timer)
+static void over_budget_due(struct env_timer *timer)
 {
-    struct server *s = container_of(timer, struct server, famine_timer);
-    if (!s->is_starved) {
+    struct server *s = container_of(timer, struct server, over_budget_timer);
+    if (!s->is_over_budget) {
         return;
     }
     uint64_t held = server_memory(s);
-    if (held + s->options.buffer_memory / FAMINE_PARTS > s->memory_before) {
+    if (held + s->options.buffer_memory / OVER_BUDGET_PARTS > s->memory_before) {
         evict_largest(s);
     }
     s->memory_before = held;
-    env_timer_start(s->env, timer, FAMINE_MS);
+    env_timer_start(s->env, timer, OVER_BUDGET_MS);
 }
 
 static void mind_memory(struct server *s)
@@ -378,21 +378,21 @@ static void mind_memory(struct server *s)
     while (server_memory(s) > s->options.buffer_memory && evict_stuck(s)) {
     }
     uint64_t held = server_memory(s);
-    bool was_starved = s->is_starved;
+    bool was_over_budget = s->is_over_budget;
     bool was_above_max = s->is_above_max;
     s->is_above_max = held > server_memory_max(s);
     if (held > s->options.buffer_memory) {
-        s->is_starved = true;
+        s->is_over_budget = true;
     } else if (held <= s->options.buffer_memory / 8 * RESUME_EIGHTHS) {
-        s->is_starved = false;
+        s->is_over_budget = false;
     }
-    if (s->is_starved != was_starved || s->is_above_max != was_above_max) {
+    if (s->is_over_budget != was_over_budget || s->is_above_max != was_above_max) {
         pause_or_resume_all(s);
     }
-    if (s->is_starved && !was_starved) {
+    if (s->is_over_budget && !was_over_budget) {
         reached("server: buffer memory exhausted");
         s->memory_before = held;
-        env_timer_start(s->env, &s->famine_timer, FAMINE_MS);
+        env_timer_start(s->env, &s->over_budget_timer, OVER_BUDGET_MS);
     }
 }
 

@@ -57,8 +57,8 @@ struct server {
     uint64_t memory;        /* input and replies held by sessions */
     uint64_t memory_below;  /* see server_set_memory_below */
     unsigned level;         /* see server_set_level */
-    uint64_t memory_before; /* server_memory() when famine_timer was started */
-    struct env_timer famine_timer;
+    uint64_t memory_before; /* server_memory() when over_budget_timer was started */
+    struct env_timer over_budget_timer;
     struct env_timer stop_timer;
     uint64_t pause_until_us; /* CLIENT PAUSE, while is_pausing */
     struct env_timer pause_timer;
@@ -70,8 +70,8 @@ struct server {
     bool is_watching_stuck; /* stuck_timer runs */
     bool is_out_of_time;    /* stopping took STOP_LIMIT_MS */
     uint64_t started_us;
-    bool is_starved;   /* memory is above its budget: no socket is read */
-    bool is_above_max; /* and above server_memory_max(): no read runs */
+    bool is_over_budget; /* memory is above its budget: no socket is read */
+    bool is_above_max;   /* and above server_memory_max(): no read runs */
     bool is_stopping;
     struct env_timer again; /* a turn at once: paused input can go on though no event will come */
 };

@@ -100,8 +100,8 @@ static void unpause_clients(void *owner)
     env_timer_stop(s->env, &s->pause_timer);
     list_each(link, &s->sessions) {
         struct session *session = session_of(link);
-        if (session->is_held) {
-            session->is_held = false;
+        if (session->is_postponed) {
+            session->is_postponed = false;
             session_mark_dirty(session);
         }
     }

@@ -106,7 +106,7 @@ void session_measure(struct session *session, uint64_t now_us)
 {
     struct client *c = &session->client;
     c->now_us = now_us;
-    c->is_held = session_is_waiting(session);
+    c->is_postponed = session_is_waiting(session);
     c->is_sending = session->is_sending;
     c->input_bytes = session->input.size;
     c->input_free_bytes = session->input.memory - session->input.size;
@@ -227,7 +227,7 @@ bool session_is_answered(const struct session *session)
  */
 static bool is_finished(const struct session *session)
 {
-    bool has_no_more = !session_has_unrun_input(session) || session->is_held;
+    bool has_no_more = !session_has_unrun_input(session) || session->is_postponed;
     bool takes_no_more = session->client.must_close || (session->has_ended && has_no_more);
     return takes_no_more && (session->request_count == 0 || session->is_cut) &&
            session->output.size == 0 && !session->is_sending;
@@ -254,7 +254,7 @@ void session_flush(struct session *session)
     if (session->conn == NULL || session->is_closing) {
         return;
     }
-    if (!session_holds_back(session)) {
+    if (!session_is_corked(session)) {
         send_output(session);
     }
     session_mind_stream(session);

@@ -51,16 +51,16 @@ struct session {
     uint64_t taken_us;               /* when the input that is run now was taken up */
     struct session_request *sleeper; /* the one whose reply sleeps; NULL: none does */
     struct env_timer sleep_timer;
-    bool is_paused;  /* the socket is not read */
-    bool is_sending; /* env_conn_write said false: wait for drained() */
-    bool is_stuck;   /* the client takes none of that: maybe it writes all before it reads */
-    bool is_cut;     /* replies outgrew their limit: the rest of them is dropped */
-    bool has_ended;  /* the peer sends no more */
-    bool is_gone;    /* nothing more of it starts: it is closing, or evicted */
-    bool is_evicted; /* it held too much memory: it is told so, and closed */
-    bool is_closing; /* env_conn_close was called */
-    bool awaits_txn; /* what comes next depends on a transaction, or WATCH, that is under way */
-    bool is_held;    /* the input begins with a command that CLIENT PAUSE holds back */
+    bool is_paused;    /* the socket is not read */
+    bool is_sending;   /* env_conn_write said false: wait for drained() */
+    bool is_stuck;     /* the client takes none of that: maybe it writes all before it reads */
+    bool is_cut;       /* replies outgrew their limit: the rest of them is dropped */
+    bool has_ended;    /* the peer sends no more */
+    bool is_gone;      /* nothing more of it starts: it is closing, or evicted */
+    bool is_evicted;   /* it held too much memory: it is told so, and closed */
+    bool is_closing;   /* env_conn_close was called */
+    bool awaits_txn;   /* what comes next depends on a transaction, or WATCH, that is under way */
+    bool is_postponed; /* the input begins with a command that CLIENT PAUSE holds back */
 };
 
 void session_accept(struct server *s, struct env_conn *conn, const char *peer, const char *local);

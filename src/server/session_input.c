@@ -176,7 +176,7 @@ static void refuse_http(struct session *session)
 }
 
 /* CLIENT PAUSE: commands that are refused anyway are not held, nor is who may end it. */
-static bool must_hold(const struct session *session, const struct command *command)
+static bool must_postpone(const struct session *session, const struct command *command)
 {
     const struct server *s = session->server;
     if (!s->is_pausing || session->client.is_monitor) {
@@ -235,10 +235,10 @@ static bool run_command(struct session *session, const struct bytes *args, size_
         return reject(r, args, arg_count);
     }
     session->client.last_command = command;
-    if (must_hold(session, command)) {
+    if (must_postpone(session, command)) {
         reached("server: command held by a pause");
         session_request_release(r);
-        session->is_held = true;
+        session->is_postponed = true;
         return false;
     }
     if (session->client.is_multi && (command->flags & COMMAND_NOT_QUEUED) == 0) {
@@ -273,14 +273,14 @@ static void refuse_input(struct session *session)
 
 bool session_is_waiting(const struct session *session)
 {
-    return session->is_held || session->sleeper != NULL;
+    return session->is_postponed || session->sleeper != NULL;
 }
 
 static bool can_take_more(const struct session *session)
 {
     const struct server *s = session->server;
     return !session->client.must_close && !session->is_closing && !s->is_stopping &&
-           !s->is_starved && !session_is_waiting(session) && !session->awaits_txn &&
+           !s->is_over_budget && !session_is_waiting(session) && !session->awaits_txn &&
            session->request_count < LIMIT_PIPELINE_COMMANDS &&
            output_waiting(&session->output) + session->reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES &&
            server_memory(s) <= s->options.buffer_memory;
@@ -296,8 +296,7 @@ bool session_has_work(const struct session *session)
     if (session->conn == NULL || session->is_closing) {
         return false; /* what it still waits for comes by itself, and nobody takes its output */
     }
-    bool can_send =
-        session->output.size > 0 && !session->is_sending && !session_holds_back(session);
+    bool can_send = session->output.size > 0 && !session->is_sending && !session_is_corked(session);
     return can_send || (session_has_unrun_input(session) && can_take_more(session));
 }
 

@@ -42,7 +42,7 @@ void session_request_destroy(struct session_request *r);
 /* It never was executed, and its client is gone: no statistics know it. Maybe the session goes. */
 void session_forget(struct session_request *r);
 /* The output waits for the reply that comes next. */
-bool session_holds_back(const struct session *session);
+bool session_is_corked(const struct session *session);
 /* The reply is complete. */
 void session_finish(struct session_request *r, uint64_t now_us);
 /*

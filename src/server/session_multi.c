@@ -149,7 +149,7 @@ void session_multi_add(struct session *session,
 /* ---- what the handlers wished ---------------------------------------------------------------- */
 
 /* CLIENT PAUSE holds writes: these are some. */
-static bool is_held_by_pause(const struct session *session)
+static bool is_postponed_by_pause(const struct session *session)
 {
     return session->server->is_pausing && session->multi.queue.has_writes &&
            !session->client.is_monitor;
@@ -158,8 +158,8 @@ static bool is_held_by_pause(const struct session *session)
 static enum session_multi_next exec(struct session_request *r)
 {
     struct session *session = r->session;
-    if (is_held_by_pause(session)) {
-        session->is_held = true;
+    if (is_postponed_by_pause(session)) {
+        session->is_postponed = true;
         return SESSION_MULTI_WAITS;
     }
     if (session->multi.watches_pending > 0) {

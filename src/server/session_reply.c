@@ -10,7 +10,7 @@
 #define FREE_REQUESTS_MAX 4096u
 #define NOTE_BYTES_KEPT 256u
 /* More replies than this to MULTI and what it gathers do not wait for EXEC. */
-#define HELD_BACK_BYTES_MAX (4u * KIB)
+#define CORKED_BYTES_MAX (4u * KIB)
 
 struct session_request *session_request_create(struct session *session)
 {
@@ -79,12 +79,12 @@ void session_request_release(struct session_request *r)
  * leave with it: a write of their own would cost more than the transaction. Not where replies that
  * have not left are what others wait for.
  */
-bool session_holds_back(const struct session *session)
+bool session_is_corked(const struct session *session)
 {
     const struct server *s = session->server;
     size_t size = session->output.size;
-    bool is_of_multi = size > 0 && size == session->multi_bytes && size <= HELD_BACK_BYTES_MAX;
-    return is_of_multi && !session->is_cut && !s->is_starved && !s->is_above_max &&
+    bool is_of_multi = size > 0 && size == session->multi_bytes && size <= CORKED_BYTES_MAX;
+    return is_of_multi && !session->is_cut && !s->is_over_budget && !s->is_above_max &&
            !list_is_empty(&session->requests) &&
            session_request_of(session->requests.next)->exec != NULL;
 }
@@ -142,7 +142,7 @@ void session_mind_stream(struct session *session)
     /* Not reply_bytes: those wait for what is older, which may be a read that this would stop. */
     uint64_t held = output_waiting(&session->output);
     bool must_pause =
-        held >= LIMIT_OUTPUT_PAUSE_BYTES || (s->is_starved && held > 0) || s->is_above_max;
+        held >= LIMIT_OUTPUT_PAUSE_BYTES || (s->is_over_budget && held > 0) || s->is_above_max;
     must_pause = must_pause && !session->is_gone && session->conn != NULL;
     if (must_pause != session->stream.is_paused) {
         reached("server: reads wait until replies are taken");

@@ -135,7 +135,7 @@ unit_tests = {
     ],
     'server': [
         'gone',
-        'hold',
+        'pause',
         'input',
         'monitor',
         'multi',

@@ -283,7 +283,7 @@ TEST(line_of_a_client)
     t.client.active_us = 3000000;
     t.client.now_us = 8000000;
     t.client.is_monitor = true;
-    t.client.is_held = true;
+    t.client.is_postponed = true;
     t.client.must_close = true;
     t.client.is_protected = true;
     t.client.is_sending = true;
