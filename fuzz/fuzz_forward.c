@@ -22,7 +22,7 @@ static void check_requests(struct bytes message)
     struct buf again;
     struct forward_batch batch;
     buf_init(&again, message.size + 1);
-    forward_requests_start(&again, reader.incarnation);
+    forward_requests_start(&again, reader.start_number);
     while (forward_next_batch(&reader, &batch)) {
         ensure(batch.count > 0);
         forward_batch_append(&again, &batch);
@@ -43,7 +43,7 @@ static void check_replies(struct bytes message)
     struct buf again;
     struct forward_reply reply;
     buf_init(&again, message.size + 1);
-    forward_replies_start(&again, reader.incarnation);
+    forward_replies_start(&again, reader.start_number);
     while (forward_next_reply(&reader, &reply)) {
         ensure((reply.verdict == FORWARD_DONE) == (reply.reply.size > 0));
         forward_reply_append(&again, &reply);

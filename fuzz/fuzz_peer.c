@@ -235,7 +235,7 @@ static bool say(struct world *w, struct bytes bytes)
 static void greet(struct world *w)
 {
     struct peer_intro ours = {
-        .about = {.number = w->is_dialled ? 3 : 1, .incarnation = 1},
+        .about = {.number = w->is_dialled ? 3 : 1, .start_number = 1},
         .target = SELF,
         .count = NODES,
         .version_min = PEER_VERSION_MIN,

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "node/founding.h"
+#include "node/bootstrap.h"
 
 #define SOLE_FAULTS_US (20 * SECOND_US)
 #define SLOW_WRITE_PER_MILLE 50
@@ -83,7 +83,7 @@ static uint32_t pick_groups(struct prng *p)
     if (x < 45) {
         return 1;
     }
-    return x < 90 ? (uint32_t)prng_between(p, 2, 8) : FOUNDING_GROUPS;
+    return x < 90 ? (uint32_t)prng_between(p, 2, 8) : BOOTSTRAP_GROUPS;
 }
 
 /* Deaths in a quiet network, and how long they hurt. */

@@ -242,7 +242,7 @@ void cluster_write_transaction(struct buf *reply, int resp, const struct cluster
                         sizeof id,
                         "%" PRIu32 "-%" PRIu32 "-%" PRIu64,
                         t->node,
-                        t->incarnation,
+                        t->start_number,
                         t->sequence);
     ensure(size > 0 && (size_t)size < sizeof id);
     resp_write_map(reply, resp, 6);

@@ -79,7 +79,7 @@ struct cluster_place {
 /* One that a group led by this node is prepared for, or that this node coordinates. */
 struct cluster_transaction {
     uint32_t node; /* of its coordinator, as are the next two */
-    uint32_t incarnation;
+    uint32_t start_number;
     uint64_t sequence;
     bool is_coordinator;
     uint32_t group; /* that is prepared; unknown, and shown as null, if is_coordinator */

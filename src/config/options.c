@@ -292,16 +292,16 @@ static enum status find_peer(struct options *o, struct error *error)
 }
 
 /* One of the founders, next to those before it. */
-static enum status check_founder(struct bytes founder,
-                                 const struct bytes *before,
-                                 size_t before_count,
-                                 struct error *error)
+static enum status check_initial_member(struct bytes initial_member,
+                                        const struct bytes *before,
+                                        size_t before_count,
+                                        struct error *error)
 {
-    int size = founder.size < ADDRESS_BYTES ? (int)founder.size : (int)ADDRESS_BYTES;
-    const char *text = (const char *)founder.data;
+    int size = initial_member.size < ADDRESS_BYTES ? (int)initial_member.size : (int)ADDRESS_BYTES;
+    const char *text = (const char *)initial_member.data;
     struct bytes host = {0};
     uint16_t port = 0;
-    if (!address_split(founder, &host, &port)) {
+    if (!address_split(initial_member, &host, &port)) {
         return error_set(error,
                          STATUS_INVALID,
                          "--cluster: '%.*s' is no address; write H:P,H:P,… without blanks",
@@ -316,7 +316,7 @@ static enum status check_founder(struct bytes founder,
                          text);
     }
     for (size_t i = 0; i < before_count; i++) {
-        if (bytes_equal(founder, before[i])) {
+        if (bytes_equal(initial_member, before[i])) {
             return error_set(error,
                              STATUS_INVALID,
                              "--cluster: %.*s stands there twice; name each node once",
@@ -329,23 +329,23 @@ static enum status check_founder(struct bytes founder,
 
 static enum status check_cluster(const struct options *o, struct error *error)
 {
-    struct bytes founders[OPTIONS_FOUNDERS_MAX];
+    struct bytes initial_members[OPTIONS_INITIAL_MEMBERS_MAX];
     size_t count = 0;
     bool has_own = false;
     for (const char *at = o->cluster;; at++) {
-        if (count == OPTIONS_FOUNDERS_MAX) {
+        if (count == OPTIONS_INITIAL_MEMBERS_MAX) {
             return error_set(error,
                              STATUS_INVALID,
                              "--cluster: more than %u nodes; found it with fewer",
-                             OPTIONS_FOUNDERS_MAX);
+                             OPTIONS_INITIAL_MEMBERS_MAX);
         }
         size_t size = strcspn(at, ",");
-        founders[count] = bytes_of(at, size);
-        enum status s = check_founder(founders[count], founders, count, error);
+        initial_members[count] = bytes_of(at, size);
+        enum status s = check_initial_member(initial_members[count], initial_members, count, error);
         if (s != STATUS_OK) {
             return s;
         }
-        has_own = has_own || bytes_equal_text(founders[count], o->peer_listen);
+        has_own = has_own || bytes_equal_text(initial_members[count], o->peer_listen);
         count++;
         at += size;
         if (*at == '\0') {

@@ -12,7 +12,7 @@
 #include "base/status.h"
 #include "config/address.h"
 
-#define OPTIONS_FOUNDERS_MAX 16u
+#define OPTIONS_INITIAL_MEMBERS_MAX 16u
 /* From a client port to the peer port, unless one is given. */
 #define OPTIONS_PEER_PORT_DISTANCE 10000u
 

@@ -12,12 +12,12 @@ enum message_kind {
     MESSAGE_RAFT = 1,       /* this room: one engine_message of one group */
     MESSAGE_READ_ROUND = 2, /* this room: a ReadIndex probe of many groups */
     MESSAGE_READ_ROUND_RESULT = 3,
-    MESSAGE_REQUESTS = 4, /* router: forwarded commands */
-    MESSAGE_REPLIES = 5,  /* router */
-    MESSAGE_FOUNDING = 6, /* node: founders that are not formed yet */
-    MESSAGE_NODE = 7,     /* node: what a node says of itself: life, whether its disk is full */
-    MESSAGE_SNAPSHOT = 8, /* shard: the state of a group on its way */
-    MESSAGE_PIECE = 9,    /* this room: a piece of a large entry, or the wish for it */
+    MESSAGE_REQUESTS = 4,  /* router: forwarded commands */
+    MESSAGE_REPLIES = 5,   /* router */
+    MESSAGE_BOOTSTRAP = 6, /* node: founders that are not formed yet */
+    MESSAGE_NODE = 7,      /* node: what a node says of itself: life, whether its disk is full */
+    MESSAGE_SNAPSHOT = 8,  /* shard: the state of a group on its way */
+    MESSAGE_PIECE = 9,     /* this room: a piece of a large entry, or the wish for it */
     /* This room, from LEVEL_READS on: how far must followers be to answer reads? */
     MESSAGE_READ_INDEX = 10,
     MESSAGE_READ_INDEX_RESULT = 11,

@@ -109,15 +109,15 @@ void replica_stop(struct replica *r)
 }
 
 /* The first start: entry 1 is the founders' configuration, the same on all of them. */
-static void bootstrap(struct replica *r, const struct engine_config *founders)
+static void bootstrap(struct replica *r, const struct engine_config *initial_members)
 {
     struct buf payload;
     buf_init(&payload, MIB);
-    struct engine_config first = *founders;
+    struct engine_config first = *initial_members;
     first.index = 1;
     engine_config_encode(&first, &payload);
-    replica_log_state(r, FOUNDERS_TERM, 0);
-    replica_keep(r, FOUNDERS_TERM, ENGINE_ENTRY_CHANGE, buf_bytes(&payload));
+    replica_log_state(r, INITIAL_MEMBERS_TERM, 0);
+    replica_keep(r, INITIAL_MEMBERS_TERM, ENGINE_ENTRY_CHANGE, buf_bytes(&payload));
     replica_expect_log(r, replica_entry(r, 1));
     replica_log_entries(r);
     ensure(r->index_logged == 1);
@@ -165,7 +165,7 @@ static enum status start_engine(struct replica *r, struct error *error)
 }
 
 enum status replica_start(struct replica *r,
-                          const struct engine_config *founders,
+                          const struct engine_config *initial_members,
                           struct error *error)
 {
     enum status s = replica_replay_end(r, error);
@@ -173,7 +173,7 @@ enum status replica_start(struct replica *r,
         return s;
     }
     bool is_empty = r->entry_last == 0;
-    if (is_empty && founders != NULL && (r->term > FOUNDERS_TERM || r->vote != 0)) {
+    if (is_empty && initial_members != NULL && (r->term > INITIAL_MEMBERS_TERM || r->vote != 0)) {
         return error_set(error,
                          STATUS_CORRUPT,
                          "group %u: term %" PRIu64 " without an entry",
@@ -182,8 +182,8 @@ enum status replica_start(struct replica *r,
     }
     r->index_durable = r->entry_last; /* recovery synced what it read (LOG-8) */
     r->index_logged = r->entry_last;
-    if (is_empty && founders != NULL) {
-        bootstrap(r, founders);
+    if (is_empty && initial_members != NULL) {
+        bootstrap(r, initial_members);
     }
     s = start_engine(r, error);
     if (s == STATUS_OK) {

@@ -108,7 +108,7 @@ MUST_CHECK enum status replica_replay(struct replica *r,
  * leader adds it (MOVE-1). CORRUPT: log and state do not fit together.
  */
 MUST_CHECK enum status replica_start(struct replica *r,
-                                     const struct engine_config *founders,
+                                     const struct engine_config *initial_members,
                                      struct error *error);
 /* No elections and no messages from here on; for a clean stop. */
 void replica_stop(struct replica *r);

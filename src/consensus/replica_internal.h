@@ -12,7 +12,7 @@
  */
 #define INFLIGHT_ENTRIES_MAX 64u
 #define REPLICA_SCRATCH_BYTES_KEPT (2u * MIB)
-#define FOUNDERS_TERM 1u
+#define INITIAL_MEMBERS_TERM 1u
 
 /* One entry of the group's log. */
 struct kept_entry {

@@ -93,9 +93,10 @@ void replica_replay_deinit(struct replica *r)
  * In the oldest segment records of the batch that began it may stand before the GROUP record that
  * says which generation counts: they wait for that. Only a founder's first one needs none.
  */
-static bool is_founding(const struct log_record *record)
+static bool is_bootstrap(const struct log_record *record)
 {
-    return record->kind == LOG_KIND_STATE && record->term == FOUNDERS_TERM && record->index == 0;
+    return record->kind == LOG_KIND_STATE && record->term == INITIAL_MEMBERS_TERM &&
+           record->index == 0;
 }
 
 /* What is known to be committed, as far as there is no gap. */
@@ -360,7 +361,7 @@ enum status replica_replay(struct replica *r,
                            struct error *error)
 {
     ensure(r->engine == NULL);
-    if (!r->replay.is_restored && is_founding(record)) {
+    if (!r->replay.is_restored && is_bootstrap(record)) {
         enum status s = restore(r, 0, error);
         if (s != STATUS_OK) {
             return s;

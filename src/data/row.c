@@ -230,7 +230,7 @@ void row_key_append_txn(struct buf *out,
                         uint16_t group,
                         uint32_t generation,
                         uint32_t node,
-                        uint32_t incarnation,
+                        uint32_t start_number,
                         uint64_t sequence)
 {
     static_assert(ROW_KIND_CLIENT_SESSION < ROW_KIND_TXN && ROW_KIND_TXN < ROW_KIND_GROUP,
@@ -238,14 +238,14 @@ void row_key_append_txn(struct buf *out,
     append_kind(out, group, generation, ROW_KIND_TXN);
     uint8_t *p = buf_reserve(out, 16);
     put_u32_be(p, node);
-    put_u32_be(p + 4, incarnation);
+    put_u32_be(p + 4, start_number);
     put_u64_be(p + 8, sequence);
     buf_extend(out, 16);
 }
 
 enum status row_key_decode_txn(struct bytes row_key,
                                uint32_t *out_node,
-                               uint32_t *out_incarnation,
+                               uint32_t *out_start_number,
                                uint64_t *out_sequence)
 {
     const uint8_t *p = row_key.data;
@@ -253,7 +253,7 @@ enum status row_key_decode_txn(struct bytes row_key,
         return STATUS_MALFORMED;
     }
     *out_node = get_u32_be(p + 7);
-    *out_incarnation = get_u32_be(p + 11);
+    *out_start_number = get_u32_be(p + 11);
     *out_sequence = get_u64_be(p + 15);
     return STATUS_OK;
 }

@@ -98,11 +98,11 @@ void row_key_append_txn(struct buf *out,
                         uint16_t group,
                         uint32_t generation,
                         uint32_t node,
-                        uint32_t incarnation,
+                        uint32_t start_number,
                         uint64_t sequence);
 MUST_CHECK enum status row_key_decode_txn(struct bytes row_key,
                                           uint32_t *out_node,
-                                          uint32_t *out_incarnation,
+                                          uint32_t *out_start_number,
                                           uint64_t *out_sequence);
 
 /* Rows of kind DELETIONS. */

@@ -63,8 +63,8 @@ struct local_node {
 
 struct local {
     struct options_local options;
-    struct local_node nodes[OPTIONS_FOUNDERS_MAX];
-    char cluster[OPTIONS_FOUNDERS_MAX * (sizeof HOST + sizeof ":65535")];
+    struct local_node nodes[OPTIONS_INITIAL_MEMBERS_MAX];
+    char cluster[OPTIONS_INITIAL_MEMBERS_MAX * (sizeof HOST + sizeof ":65535")];
     char groups[16];
     char cache_memory[32];
     sigset_t signals;        /* those that are waited for */

@@ -33,9 +33,9 @@ static enum level level_of(const struct disk_look *look)
 {
     if (look->free < look->reserve) {
         uint64_t free = look->free + (look->has_file ? look->file_bytes : 0);
-        uint64_t mark = look->reserve / DISK_SPENT_PART;
-        enum level more = free < mark + mark / 2 ? LEVEL_SCARCE : LEVEL_LOW;
-        return free < mark ? LEVEL_SPENT : more;
+        uint64_t threshold = look->reserve / DISK_SPENT_PART;
+        enum level more = free < threshold + threshold / 2 ? LEVEL_SCARCE : LEVEL_LOW;
+        return free < threshold ? LEVEL_SPENT : more;
     }
     uint64_t high = look->reserve + look->reserve / 4 + (look->has_file ? 0 : look->file_bytes);
     return look->free > high ? LEVEL_HIGH : LEVEL_BETWEEN;

@@ -20,10 +20,10 @@ bool identity_id_is_set(const uint8_t id[IDENTITY_ID_BYTES])
     return memcmp(id, zeros, IDENTITY_ID_BYTES) != 0;
 }
 
-uint32_t identity_founder_count(const struct identity *identity)
+uint32_t identity_initial_member_count(const struct identity *identity)
 {
     uint32_t count = 1;
-    for (const char *c = identity->founders; *c != '\0'; c++) {
+    for (const char *c = identity->initial_members; *c != '\0'; c++) {
         count += *c == ',' ? 1 : 0;
     }
     return count;
@@ -60,7 +60,7 @@ static void print(const struct identity *identity, unsigned format, struct buf *
     char id[HEX_BYTES];
     to_hex(identity->node, id);
     buf_printf(out, "dougong %u\nnode %s\n", format, id);
-    const char *list = identity->founders[0] != '\0' ? identity->founders : NO_LIST;
+    const char *list = identity->initial_members[0] != '\0' ? identity->initial_members : NO_LIST;
     to_hex(identity->cluster, id);
     buf_printf(out,
                "number %" PRIu32 "\nfounders %s\ngroups %" PRIu32 "\nformed %u\ncluster %s\n",
@@ -69,12 +69,12 @@ static void print(const struct identity *identity, unsigned format, struct buf *
                identity->groups,
                identity->is_formed ? 1u : 0u,
                id);
-    uint32_t count = identity_founder_count(identity);
+    uint32_t count = identity_initial_member_count(identity);
     for (uint32_t i = 0; i < count; i++) {
         to_hex(identity->members[i], id);
         buf_printf(out, "member %s\n", id);
     }
-    buf_printf(out, "incarnation %" PRIu32 "\n", identity->incarnation);
+    buf_printf(out, "incarnation %" PRIu32 "\n", identity->start_number);
     if (format > IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH) {
         buf_printf(out, "life %" PRIu32 "\n", identity->replica_epoch);
     }
@@ -115,14 +115,14 @@ static bool parse_head(const char *text, struct identity *out, int *out_size)
                         "groups %" SCNu32 "\nformed %u\ncluster %32s\n%n",
                         node,
                         &out->number,
-                        out->founders,
+                        out->initial_members,
                         &out->groups,
                         &is_formed,
                         cluster,
                         out_size);
     out->is_formed = is_formed == 1;
-    if (strcmp(out->founders, NO_LIST) == 0) {
-        out->founders[0] = '\0';
+    if (strcmp(out->initial_members, NO_LIST) == 0) {
+        out->initial_members[0] = '\0';
     }
     return fields == 6 && *out_size > 0 && from_hex(node, out->node) &&
            from_hex(cluster, out->cluster);
@@ -141,12 +141,13 @@ static bool parse_tail(const char *text, unsigned format, struct identity *out)
     int fields = 0;
     if (format == IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH) {
         /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
-        fields = sscanf(text, "incarnation %" SCNu32 "\nlog %u\n", &out->incarnation, &has_log) + 1;
+        fields =
+            sscanf(text, "incarnation %" SCNu32 "\nlog %u\n", &out->start_number, &has_log) + 1;
     } else {
         /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
         fields = sscanf(text,
                         "incarnation %" SCNu32 "\nlife %" SCNu32 "\nlog %u\n",
-                        &out->incarnation,
+                        &out->start_number,
                         &out->replica_epoch,
                         &has_log);
     }
@@ -156,8 +157,8 @@ static bool parse_tail(const char *text, unsigned format, struct identity *out)
 
 static bool parse_rest(const char *text, unsigned format, struct identity *out)
 {
-    uint32_t count = identity_founder_count(out);
-    if (count > IDENTITY_FOUNDERS_MAX) {
+    uint32_t count = identity_initial_member_count(out);
+    if (count > IDENTITY_INITIAL_MEMBERS_MAX) {
         return false;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -175,7 +176,7 @@ static bool parse_rest(const char *text, unsigned format, struct identity *out)
 /* What nobody writes, with however good a checksum. */
 static bool is_consistent(const struct identity *identity)
 {
-    uint32_t count = identity_founder_count(identity);
+    uint32_t count = identity_initial_member_count(identity);
     if (identity->number == 0 || identity->number > count ||
         memcmp(identity->members[identity->number - 1], identity->node, IDENTITY_ID_BYTES) != 0 ||
         identity_id_is_set(identity->cluster) != identity->is_formed) {

@@ -81,7 +81,7 @@ static void write_server(struct node *node, struct buf *out)
     buf_printf(out, "uptime_in_seconds:%" PRIu64 "\r\n", uptime_s(node));
     buf_printf(out, "uptime_in_days:%" PRIu64 "\r\n", uptime_s(node) / DAY_SECONDS);
     buf_printf(out, "hz:10\r\nconfigured_hz:10\r\nconfig_file:\r\nio_threads_active:0\r\n");
-    buf_printf(out, "incarnation:%" PRIu32 "\r\n", node->identity.incarnation);
+    buf_printf(out, "incarnation:%" PRIu32 "\r\n", node->identity.start_number);
 }
 
 static void write_clients(struct node *node, struct buf *out)
@@ -117,7 +117,7 @@ static uint64_t memory_of_data(struct node *node)
 }
 
 /* All that the node knows of: with buffers and entries. */
-static uint64_t memory_held(struct node *node)
+static uint64_t memory_used(struct node *node)
 {
     return memory_of_data(node) + memory_of_tables(node) + server_memory(&node->server) +
            node_entries_bytes(node);
@@ -126,34 +126,34 @@ static uint64_t memory_held(struct node *node)
 void info_start(struct node *node)
 {
     uint64_t resident = process_of(node).resident_bytes;
-    uint64_t held = memory_held(node);
-    node->startup_bytes = resident > held ? resident - held : 0;
+    uint64_t used = memory_used(node);
+    node->startup_bytes = resident > used ? resident - used : 0;
 }
 
 /* What was never touched is not resident, and not used. */
 static void write_redis_memory(struct node *node, struct buf *out)
 {
     struct node_process process = process_of(node);
-    uint64_t held = node->startup_bytes + memory_held(node);
-    uint64_t resident = process.resident_bytes > 0 ? process.resident_bytes : held;
-    held = held < resident ? held : resident;
-    uint64_t since_start = held - (held < node->startup_bytes ? held : node->startup_bytes);
+    uint64_t used = node->startup_bytes + memory_used(node);
+    uint64_t resident = process.resident_bytes > 0 ? process.resident_bytes : used;
+    used = used < resident ? used : resident;
+    uint64_t since_start = used - (used < node->startup_bytes ? used : node->startup_bytes);
     uint64_t dataset = memory_of_data(node);
     dataset = dataset < since_start ? dataset : since_start;
-    uint64_t peak = process.resident_bytes_max > held ? process.resident_bytes_max : held;
-    write_bytes(out, "used_memory", held);
+    uint64_t peak = process.resident_bytes_max > used ? process.resident_bytes_max : used;
+    write_bytes(out, "used_memory", used);
     write_bytes(out, "used_memory_rss", resident);
     write_bytes(out, "used_memory_peak", peak);
-    write_percent(out, "used_memory_peak_perc", held, peak);
-    buf_printf(out, "used_memory_overhead:%" PRIu64 "\r\n", held - dataset);
+    write_percent(out, "used_memory_peak_perc", used, peak);
+    buf_printf(out, "used_memory_overhead:%" PRIu64 "\r\n", used - dataset);
     buf_printf(out, "used_memory_startup:%" PRIu64 "\r\n", node->startup_bytes);
     buf_printf(out, "used_memory_dataset:%" PRIu64 "\r\n", dataset);
     write_percent(out, "used_memory_dataset_perc", dataset, since_start);
     write_bytes(out, "total_system_memory", process.machine_bytes);
     write_bytes(out, "maxmemory", 0);
-    double ratio = held > 0 ? (double)resident / (double)held : 1.0;
+    double ratio = used > 0 ? (double)resident / (double)used : 1.0;
     buf_printf(out, "maxmemory_policy:noeviction\r\nmem_fragmentation_ratio:%.2f\r\n", ratio);
-    buf_printf(out, "mem_fragmentation_bytes:%" PRIu64 "\r\n", resident - held);
+    buf_printf(out, "mem_fragmentation_bytes:%" PRIu64 "\r\n", resident - used);
     buf_printf(out, "mem_allocator:libc\r\nlazyfree_pending_objects:0\r\n");
 }
 
@@ -384,7 +384,7 @@ static void write_cluster(struct node *node, struct buf *out)
     buf_printf(out, "life:%" PRIu32 "\r\n", node->identity.replica_epoch);
     buf_printf(out, "nodes:%" PRIu32 "\r\n", node->node_count);
     buf_printf(out, "groups:%" PRIu32 "\r\n", node->identity.groups);
-    buf_printf(out, "formed:%d\r\n", founding_is_formed(&node->founding) ? 1 : 0);
+    buf_printf(out, "formed:%d\r\n", bootstrap_is_formed(&node->bootstrap) ? 1 : 0);
 }
 
 static void write_transactions(struct node *node, struct buf *out)

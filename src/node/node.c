@@ -38,9 +38,9 @@ static void on_peers_closed(void *owner)
 static void close_all(struct node *node)
 {
     move(node, NODE_STATE_CLOSING);
-    env_timer_stop(node->env, &node->founding_timer);
+    env_timer_stop(node->env, &node->bootstrap_timer);
     env_timer_stop(node->env, &node->announcement.timer);
-    node_talk_stop(node);
+    node_status_stop(node);
     node_lead_stop(node);
     node_disk_stop(node);
     for (uint32_t g = 0; g < node_groups(node); g++) {
@@ -184,17 +184,17 @@ static void start_groups(struct node *node)
         env_halt(node->env, "%s", error.text);
         return;
     }
-    node_talk_start(node);
+    node_status_start(node);
     node_lead_start(node);
     if (node->state == NODE_STATE_RUNNING) {
         node_announce(node);
     }
 }
 
-static void warn_founding_waits(struct node *node, const char *text)
+static void warn_bootstrap_waits(struct node *node, const char *text)
 {
-    if (!node->is_founding_warned) {
-        node->is_founding_warned = true;
+    if (!node->is_bootstrap_warned) {
+        node->is_bootstrap_warned = true;
         env_log(node->env,
                 ENV_LEVEL_WARNING,
                 "%s: the cluster is formed when there is space again",
@@ -206,20 +206,20 @@ static void warn_founding_waits(struct node *node, const char *text)
  * On the loop, but nobody is served yet, so nobody waits behind the disk. On a full disk the old
  * identity stands; what was heard is told again, and then there may be space.
  */
-static enum status founding_store(void *owner, const struct identity *identity)
+static enum status bootstrap_store(void *owner, const struct identity *identity)
 {
     struct node *node = owner;
     struct error error;
     enum status s = identity_store(node->env, node->options.data_dir, identity, &error);
     if (s == STATUS_NO_SPACE) {
-        warn_founding_waits(node, error.text);
+        warn_bootstrap_waits(node, error.text);
     } else if (s != STATUS_OK) {
         env_halt(node->env, "%s", error.text);
     }
     return s;
 }
 
-static void founding_send(void *owner, uint32_t number, struct bytes message)
+static void bootstrap_send(void *owner, uint32_t number, struct bytes message)
 {
     struct node *node = owner;
     if (!peers_send(node->peers, number, PEER_URGENT, &message, 1)) {
@@ -227,39 +227,39 @@ static void founding_send(void *owner, uint32_t number, struct bytes message)
     }
 }
 
-static void founding_formed(void *owner)
+static void bootstrap_formed(void *owner)
 {
     struct node *node = owner;
     env_log(node->env, ENV_LEVEL_INFO, "cluster formed nodes=%" PRIu32, node->node_count);
     start_groups(node);
 }
 
-static void founding_is_refused(void *owner, const char *reason)
+static void bootstrap_is_refused(void *owner, const char *reason)
 {
     struct node *node = owner;
     env_halt(node->env, "%s", reason);
 }
 
-static void founding_warning(void *owner, const char *text)
+static void bootstrap_warning(void *owner, const char *text)
 {
     struct node *node = owner;
     env_log(node->env, ENV_LEVEL_WARNING, "%s", text);
 }
 
-static const struct founding_callbacks founding_callbacks = {
-    .store = founding_store,
-    .send = founding_send,
-    .formed = founding_formed,
-    .refused = founding_is_refused,
-    .warning = founding_warning,
+static const struct bootstrap_callbacks bootstrap_callbacks = {
+    .store = bootstrap_store,
+    .send = bootstrap_send,
+    .formed = bootstrap_formed,
+    .refused = bootstrap_is_refused,
+    .warning = bootstrap_warning,
 };
 
-static void founding_due(struct env_timer *timer)
+static void bootstrap_due(struct env_timer *timer)
 {
-    struct node *node = container_of(timer, struct node, founding_timer);
-    founding_tick(&node->founding);
-    if (!founding_is_formed(&node->founding)) {
-        env_timer_start(node->env, timer, FOUNDING_TICK_MS);
+    struct node *node = container_of(timer, struct node, bootstrap_timer);
+    bootstrap_tick(&node->bootstrap);
+    if (!bootstrap_is_formed(&node->bootstrap)) {
+        env_timer_start(node->env, timer, BOOTSTRAP_TICK_MS);
     }
 }
 
@@ -287,8 +287,8 @@ struct node *node_create(struct env *env, const struct node_options *options)
     if (node->options.cache_memory == 0) {
         node->options.cache_memory = NODE_CACHE_MEMORY_DEFAULT;
     }
-    node_talk_init(node);
-    node->founding_timer.cb = founding_due;
+    node_status_init(node);
+    node->bootstrap_timer.cb = bootstrap_due;
     node_announce_init(node);
     node_admin_init(node);
     return node;
@@ -297,10 +297,10 @@ struct node *node_create(struct env *env, const struct node_options *options)
 /* The founders' addresses as a list. */
 static void cut_addresses(struct node *node)
 {
-    node->node_count = identity_founder_count(&node->identity);
-    size_t size = strlen(node->identity.founders) + 1;
+    node->node_count = identity_initial_member_count(&node->identity);
+    size_t size = strlen(node->identity.initial_members) + 1;
     node->address_text = mem_alloc(size);
-    memcpy(node->address_text, node->identity.founders, size);
+    memcpy(node->address_text, node->identity.initial_members, size);
     char *rest = node->address_text;
     for (uint32_t i = 0; i < node->node_count; i++) {
         node->addresses[i] = strsep(&rest, ",");
@@ -315,11 +315,11 @@ static void create_members(struct node *node)
         .self = node->identity.number,
         .count = node->node_count,
         .addresses = node->addresses,
-        .incarnation = node->identity.incarnation + 1, /* that of this start */
+        .start_number = node->identity.start_number + 1, /* that of this start */
         .level_newest = node_level_newest(node),
     };
     memcpy(options.node_id, node->identity.node, PEER_ID_BYTES);
-    founding_init(&node->founding, &node->identity, &founding_callbacks, node);
+    bootstrap_init(&node->bootstrap, &node->identity, &bootstrap_callbacks, node);
     node->peers = peers_create(node->env, &options, node_peer_events(), node);
     node->rounds = read_rounds_create(node->env, node->peers);
     node->read_index = read_index_create(node->env, node->peers);
@@ -338,7 +338,7 @@ static void create_router(struct node *node)
 {
     struct router_options options = {
         .node = node->identity.number,
-        .incarnation = node->identity.incarnation,
+        .start_number = node->identity.start_number,
         .group_count = node->identity.groups,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
@@ -346,12 +346,12 @@ static void create_router(struct node *node)
     node->router = router_create(node->env, node->peers, &node->stats, &options);
 }
 
-/* Behind begin_incarnation: its ids are of this start alone (TXN-11). */
+/* Behind raise_start_number: its ids are of this start alone (TXN-11). */
 static void create_txn(struct node *node)
 {
     struct txn_options options = {
         .node = node->identity.number,
-        .incarnation = node->identity.incarnation,
+        .start_number = node->identity.start_number,
         .group_count = node->identity.groups,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
@@ -378,9 +378,9 @@ static enum status start_server(struct node *node, struct error *error)
 }
 
 /* This start is one that never was before, on disk, before anybody hears of it. */
-static enum status begin_incarnation(struct node *node, struct error *error)
+static enum status raise_start_number(struct node *node, struct error *error)
 {
-    node->identity.incarnation++;
+    node->identity.start_number++;
     node->identity.has_log = true;
     return node_store_identity(node, error);
 }
@@ -397,7 +397,7 @@ static enum status open_all(struct node *node, struct error *error)
     create_members(node);
     s = node_open_log(node, error);
     if (s == STATUS_OK) {
-        s = begin_incarnation(node, error);
+        s = raise_start_number(node, error);
     }
     if (s != STATUS_OK) {
         return s;
@@ -422,10 +422,10 @@ enum status node_start(struct node *node, struct error *error)
     node->env->turn_owner = node;
     move(node, NODE_STATE_RUNNING);
     node_disk_start(node);
-    if (founding_is_formed(&node->founding)) {
+    if (bootstrap_is_formed(&node->bootstrap)) {
         start_groups(node);
     } else {
-        env_timer_start(node->env, &node->founding_timer, FOUNDING_TICK_MS);
+        env_timer_start(node->env, &node->bootstrap_timer, BOOTSTRAP_TICK_MS);
     }
     log_flush(&node->log); /* what the groups began with; no event may come for a while */
     env_log(node->env,
@@ -435,7 +435,7 @@ enum status node_start(struct node *node, struct error *error)
             node->options.listen,
             node->identity.number,
             node->node_count,
-            node->identity.incarnation,
+            node->identity.start_number,
             node->log.stats.cut_bytes,
             node->ready_us / 1000);
     return STATUS_OK;

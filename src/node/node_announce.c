@@ -65,7 +65,7 @@ void node_announce(struct node *node)
                CLIENT_FIELD "%s version=%s incarnation=%" PRIu32,
                node->options.listen,
                DOUGONG_VERSION,
-               node->identity.incarnation);
+               node->identity.start_number);
     struct bytes args[] = {bytes_of_text("set"), buf_bytes(&a->key), buf_bytes(&a->value)};
     a->request = (struct router_request){
         .command = command_by_id(COMMAND_ID_SET),

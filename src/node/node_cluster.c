@@ -33,7 +33,7 @@ static bool is_disk_full(const struct node *node, uint32_t number)
 static void write_status(struct node *node, int resp, struct buf *reply)
 {
     char cluster_id[2 * IDENTITY_ID_BYTES + 1] = "";
-    bool is_formed = founding_is_formed(&node->founding);
+    bool is_formed = bootstrap_is_formed(&node->bootstrap);
     for (unsigned i = 0; is_formed && i < IDENTITY_ID_BYTES; i++) {
         (void)snprintf(cluster_id + (size_t)2 * i, 3, "%02x", (unsigned)node->identity.cluster[i]);
     }
@@ -58,7 +58,7 @@ static void write_status(struct node *node, int resp, struct buf *reply)
         status.is_healthy = status.is_healthy && is_connected(node, n);
     }
     status.is_healthy = status.is_healthy && status.disks_full == 0 && !node_level_rises(node);
-    uint32_t holders[IDENTITY_FOUNDERS_MAX];
+    uint32_t holders[IDENTITY_INITIAL_MEMBERS_MAX];
     status.upgrades_awaited.count = node_level_holders(node, holders);
     status.upgrades_awaited.nodes = holders;
     cluster_write_status(reply, resp, &status);
@@ -153,7 +153,7 @@ static void write_transaction(void *ctx, const struct txn_shown *shown)
     struct transaction_writer *w = ctx;
     struct cluster_transaction row = {
         .node = shown->id.node,
-        .incarnation = shown->id.incarnation,
+        .start_number = shown->id.start_number,
         .sequence = shown->id.sequence,
         .is_coordinator = shown->is_coordinator,
         .group = shown->group,

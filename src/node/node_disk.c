@@ -200,7 +200,7 @@ static void on_disk_changed(void *owner)
         snapshots_set_full(node->snapshots, disk_watch_is_full(&node->disk));
     }
     tell_replicas(node);
-    node_speak(node);
+    node_status_broadcast(node);
     node_lead_update(node);
 }
 

@@ -141,7 +141,7 @@ void node_destroy_groups(struct node *node)
 }
 
 /* The same on every founder, all in their first life: it becomes entry 1 of the group's log. */
-static void founders_of(const struct router_group *group, struct engine_config *out_config)
+static void initial_members_of(const struct router_group *group, struct engine_config *out_config)
 {
     *out_config = (struct engine_config){.index = 1, .count = group->node_count};
     for (uint32_t i = 0; i < group->node_count; i++) {
@@ -163,10 +163,11 @@ enum status node_start_groups(struct node *node, struct error *error)
     for (uint32_t g = 0; g < node_groups(node); g++) {
         struct router_group *group = &node->groups[g];
         if (group->replica != NULL) {
-            struct engine_config founders;
-            founders_of(group, &founders);
-            bool is_founder = node->identity.replica_epoch == 0;
-            enum status s = replica_start(group->replica, is_founder ? &founders : NULL, error);
+            struct engine_config initial_members;
+            initial_members_of(group, &initial_members);
+            bool is_initial_member = node->identity.replica_epoch == 0;
+            enum status s =
+                replica_start(group->replica, is_initial_member ? &initial_members : NULL, error);
             if (s != STATUS_OK) {
                 return node_add_hint(node, s, error);
             }
@@ -322,8 +323,8 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return STATUS_MALFORMED;
     }
     enum message_kind kind = (enum message_kind)message.data[0];
-    if (kind == MESSAGE_FOUNDING) {
-        founding_received(&node->founding, from, message);
+    if (kind == MESSAGE_BOOTSTRAP) {
+        bootstrap_received(&node->bootstrap, from, message);
         return STATUS_OK;
     }
     if (!node->has_started_groups) {
@@ -344,10 +345,10 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     case MESSAGE_REPLIES:
         return router_received(node->router, from, message);
     case MESSAGE_NODE:
-        return node_hear(node, from, message);
+        return node_status_receive(node, from, message);
     case MESSAGE_SNAPSHOT:
         return receive_snapshot(node, from, message);
-    case MESSAGE_FOUNDING:
+    case MESSAGE_BOOTSTRAP:
         break;
     }
     return STATUS_MALFORMED;
@@ -369,25 +370,25 @@ static void on_received(void *owner, uint32_t from, enum peer_class class, struc
 static bool on_judge(void *owner, const struct peer_hello *hello, const char **out_reason)
 {
     struct node *node = owner;
-    return founding_judge(&node->founding, hello, out_reason) &&
+    return bootstrap_judge(&node->bootstrap, hello, out_reason) &&
            node_level_judge(node, hello, out_reason);
 }
 
 static void on_refused(void *owner, uint32_t number, const char *reason)
 {
     struct node *node = owner;
-    founding_refused(&node->founding, number, reason);
+    bootstrap_refused(&node->bootstrap, number, reason);
 }
 
 static void on_connected(void *owner, const struct peer_hello *hello)
 {
     struct node *node = owner;
-    founding_connected(&node->founding, hello->number);
+    bootstrap_connected(&node->bootstrap, hello->number);
     read_rounds_connected(node->rounds, hello->number);
     router_connected(node->router, hello->number);
     node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
     if (node->has_started_groups) {
-        node_speak_to(node, hello->number);
+        node_status_send(node, hello->number);
         node_level_update(node);
     }
 }

@@ -8,9 +8,9 @@
 #include "consensus/read_index.h"
 #include "consensus/read_rounds.h"
 #include "log/log.h"
+#include "node/bootstrap.h"
 #include "node/disk_pace.h"
 #include "node/disk_watch.h"
-#include "node/founding.h"
 #include "node/identity.h"
 #include "node/log_garbage.h"
 #include "node/node.h"
@@ -155,7 +155,7 @@ struct node {
     bool is_store_open;
     bool has_started_groups;
     bool is_members_warned;
-    bool is_founding_warned;
+    bool is_bootstrap_warned;
     bool is_behind;    /* entries wait until segments have gone, or rows are folded */
     bool is_full_told; /* replicas and log know that the disk is full, or the log behind */
     bool is_last_sync; /* the sync under way began in SYNCING, */
@@ -179,15 +179,15 @@ struct node {
     uint64_t log_bytes_seen; /* of the log, by the disk watch */
     uint64_t entries_bytes;  /* kept in memory after the last fold, or less now */
 
-    struct founding founding;
-    struct env_timer founding_timer;
+    struct bootstrap bootstrap;
+    struct env_timer bootstrap_timer;
     char *address_text; /* identity.founders, cut at its commas */
-    const char *addresses[IDENTITY_FOUNDERS_MAX];
-    struct node_fact facts[IDENTITY_FOUNDERS_MAX]; /* [number - 1] what the others said */
+    const char *addresses[IDENTITY_INITIAL_MEMBERS_MAX];
+    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX]; /* [number - 1] what the others said */
     uint32_t level; /* that all nodes have confirmed, as far as known here */
     struct level_write level_write;
     char level_reason[NODE_REASON_BYTES];
-    struct env_timer speak_timer;
+    struct env_timer status_timer;
     struct env_timer members_timer;
     struct env_timer lead_timer;
     uint64_t *leads_since_ms; /* [group] or has tried to hand over since then; 0: does not lead */
@@ -266,14 +266,14 @@ void node_write_back_starts(void *owner, bool is_sync);
 void node_written_back(void *owner);
 void node_synced(void *owner);
 
-/* node_talk.c: what nodes say of themselves, and what follows from it. */
-void node_talk_init(struct node *node);
-void node_talk_start(struct node *node);
-void node_talk_stop(struct node *node);
+/* node_status.c: what nodes say of themselves, and what follows from it. */
+void node_status_init(struct node *node);
+void node_status_start(struct node *node);
+void node_status_stop(struct node *node);
 /* To all, or to one that has just connected. */
-void node_speak(struct node *node);
-void node_speak_to(struct node *node, uint32_t number);
-MUST_CHECK enum status node_hear(struct node *node, uint32_t from, struct bytes message);
+void node_status_broadcast(struct node *node);
+void node_status_send(struct node *node, uint32_t number);
+MUST_CHECK enum status node_status_receive(struct node *node, uint32_t from, struct bytes message);
 
 /* node_lead.c: a leader with a bad disk hands over. */
 void node_lead_start(struct node *node);
@@ -291,7 +291,8 @@ static inline uint32_t node_level_newest(const struct node *node)
     return LEVEL_NEWEST - node->options.levels_unknown;
 }
 /* What is known of all nodes, this one among them. */
-void node_all_facts(const struct node *node, struct node_fact out_facts[IDENTITY_FOUNDERS_MAX]);
+void node_all_facts(const struct node *node,
+                    struct node_fact out_facts[IDENTITY_INITIAL_MEMBERS_MAX]);
 /* Does what can be done now for the cluster's level to rise. Whenever something was heard. */
 void node_level_update(struct node *node);
 /* All nodes are there and understand more than the cluster has: it will have that soon. */
@@ -299,7 +300,8 @@ bool node_level_rises(const struct node *node);
 /* False: its build does not understand what this cluster says. */
 bool node_level_judge(struct node *node, const struct peer_hello *hello, const char **out_reason);
 /* The nodes that keep the cluster from the newest level that this one understands; how many. */
-uint32_t node_level_holders(const struct node *node, uint32_t out_nodes[IDENTITY_FOUNDERS_MAX]);
+uint32_t node_level_holders(const struct node *node,
+                            uint32_t out_nodes[IDENTITY_INITIAL_MEMBERS_MAX]);
 
 /* shard_options.space */
 enum shard_space node_group_space(void *owner, uint32_t group);

@@ -139,7 +139,7 @@ static int compare_paces(const void *left, const void *right)
 /* At least half of the others are not slower. 0: none is known. */
 static uint64_t pace_of_others(const struct node *node)
 {
-    uint64_t paces[IDENTITY_FOUNDERS_MAX];
+    uint64_t paces[IDENTITY_INITIAL_MEMBERS_MAX];
     size_t count = 0;
     for (uint32_t n = 0; n < node->node_count; n++) {
         if (node->facts[n].pace_us > 0) {
@@ -188,7 +188,7 @@ static void look_due(struct env_timer *timer)
                        pace_of_others(node));
     }
     if (node->pace.is_slow != was_slow || is_news(node)) {
-        node_speak(node);
+        node_status_broadcast(node);
     }
     node_lead_update(node);
 }

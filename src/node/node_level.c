@@ -14,7 +14,8 @@
 #include "node/levels.h"
 #include "node/node_internal.h"
 
-void node_all_facts(const struct node *node, struct node_fact out_facts[IDENTITY_FOUNDERS_MAX])
+void node_all_facts(const struct node *node,
+                    struct node_fact out_facts[IDENTITY_INITIAL_MEMBERS_MAX])
 {
     memcpy(out_facts, node->facts, sizeof node->facts);
     levels_reached(out_facts, node->node_count, node->level);
@@ -54,7 +55,7 @@ static void write_done(struct env_work *work)
             ENV_LEVEL_INFO,
             "level written level=%" PRIu32 ": an older build cannot open this directory any more",
             node->identity.level);
-    node_speak(node);
+    node_status_broadcast(node);
     node_level_update(node);
 }
 
@@ -111,7 +112,7 @@ uint32_t node_level(const struct node *node)
 
 bool node_level_rises(const struct node *node)
 {
-    struct node_fact facts[IDENTITY_FOUNDERS_MAX];
+    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX];
     node_all_facts(node, facts);
     return node_level(node) < levels_understood(facts, node->node_count);
 }
@@ -120,7 +121,7 @@ bool node_level_rises(const struct node *node)
 
 void node_level_update(struct node *node)
 {
-    struct node_fact facts[IDENTITY_FOUNDERS_MAX];
+    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX];
     if (!node->has_started_groups || node->state != NODE_STATE_RUNNING || node->env->is_halted) {
         return;
     }
@@ -156,9 +157,10 @@ bool node_level_judge(struct node *node, const struct peer_hello *hello, const c
     return false;
 }
 
-uint32_t node_level_holders(const struct node *node, uint32_t out_nodes[IDENTITY_FOUNDERS_MAX])
+uint32_t node_level_holders(const struct node *node,
+                            uint32_t out_nodes[IDENTITY_INITIAL_MEMBERS_MAX])
 {
-    struct node_fact facts[IDENTITY_FOUNDERS_MAX];
+    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX];
     uint32_t count = 0;
     node_all_facts(node, facts);
     for (uint32_t n = 0; n < node->node_count; n++) {

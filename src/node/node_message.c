@@ -52,7 +52,7 @@ enum status node_message_decode(struct bytes message, struct node_message *out_m
     return STATUS_OK;
 }
 
-void node_fact_hear(struct node_fact *f, const struct node_message *m)
+void node_fact_update(struct node_fact *f, const struct node_message *m)
 {
     f->is_heard = true;
     f->is_full = m->is_full;

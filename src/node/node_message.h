@@ -48,7 +48,7 @@ struct node_fact {
     uint32_t level_newest;  /* of the build that is connected now; else 0 */
 };
 
-void node_fact_hear(struct node_fact *f, const struct node_message *m);
+void node_fact_update(struct node_fact *f, const struct node_message *m);
 void node_fact_connect(struct node_fact *f, uint32_t level_newest);
 void node_fact_disconnect(struct node_fact *f);
 

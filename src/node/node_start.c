@@ -62,10 +62,10 @@ enum status node_store_identity(struct node *node, struct error *error)
     return identity_store(node->env, node->options.data_dir, &node->identity, error);
 }
 
-static enum status read_flags(struct node *node, struct founding_flags *out, struct error *error)
+static enum status read_flags(struct node *node, struct bootstrap_flags *out, struct error *error)
 {
-    *out = (struct founding_flags){
-        .founders = node->options.cluster,
+    *out = (struct bootstrap_flags){
+        .initial_members = node->options.cluster,
         .number = 1,
         .groups = node->options.groups,
     };
@@ -73,16 +73,16 @@ static enum status read_flags(struct node *node, struct founding_flags *out, str
         return STATUS_OK;
     }
     uint32_t count = 0;
-    return founding_parse_list(node->options.cluster,
-                               node->options.peer_listen,
-                               &count,
-                               &out->number,
-                               error);
+    return bootstrap_parse_list(node->options.cluster,
+                                node->options.peer_listen,
+                                &count,
+                                &out->number,
+                                error);
 }
 
 static enum status open_identity(struct node *node, struct error *error)
 {
-    struct founding_flags flags;
+    struct bootstrap_flags flags;
     enum status s = read_flags(node, &flags, error);
     if (s == STATUS_OK) {
         s = identity_load(node->env,
@@ -92,7 +92,7 @@ static enum status open_identity(struct node *node, struct error *error)
                           error);
     }
     if (s == STATUS_OK) {
-        return founding_check_flags(&node->identity, &flags, error);
+        return bootstrap_check_flags(&node->identity, &flags, error);
     }
     if (s != STATUS_NOT_FOUND) {
         return s;
@@ -101,14 +101,14 @@ static enum status open_identity(struct node *node, struct error *error)
     uint8_t cluster_id[IDENTITY_ID_BYTES];
     new_id(node->env, node_id);
     new_id(node->env, cluster_id);
-    founding_identity(&node->identity, &flags, node_id, cluster_id);
+    bootstrap_identity(&node->identity, &flags, node_id, cluster_id);
     return node_store_identity(node, error);
 }
 
 /* With two nodes, the other one alone could never take this one in again (rebuild.c). */
 static void set_damage_hint(struct node *node)
 {
-    bool can_rebuild = identity_founder_count(&node->identity) > 2;
+    bool can_rebuild = identity_initial_member_count(&node->identity) > 2;
     (void)snprintf(node->damage_hint,
                    sizeof node->damage_hint,
                    can_rebuild ? "rebuild this node from its peers: dougong rebuild --data %s"

@@ -21,7 +21,7 @@
 #define PATH_BYTES 512u
 #define DAMAGED_MAX 1000u
 /* With two, the other one alone is no majority: it can never take this one in again. */
-#define FOUNDERS_MIN 3u
+#define INITIAL_MEMBERS_MIN 3u
 
 static void join(char out_path[PATH_BYTES], const char *dir, const char *name)
 {
@@ -31,13 +31,13 @@ static void join(char out_path[PATH_BYTES], const char *dir, const char *name)
 
 static enum status check(const struct identity *identity, const char *dir, struct error *error)
 {
-    uint32_t founders = identity_founder_count(identity);
-    if (founders >= FOUNDERS_MIN) {
+    uint32_t initial_members = identity_initial_member_count(identity);
+    if (initial_members >= INITIAL_MEMBERS_MIN) {
         return STATUS_OK;
     }
     return error_set(error,
                      STATUS_INVALID,
-                     founders == 1
+                     initial_members == 1
                          ? "%s: a cluster of one has no peers to be rebuilt from; restore a backup"
                          : "%s: of two nodes the other one alone is no majority and cannot "
                            "rebuild this one; restore a backup of both",

@@ -20,7 +20,7 @@ enum {
     AT_NUMBER = 36,
     AT_TARGET = 40,
     AT_COUNT = 44,
-    AT_INCARNATION = 48,
+    AT_START_NUMBER = 48,
     AT_HELLO_ZERO = 52,
     AT_LEVEL = 56,
     AT_NODE_ID = 64,
@@ -121,7 +121,7 @@ void peer_hello_encode(const struct peer_intro *intro, uint8_t out[PEER_HELLO_BY
     put_u32_le(out + AT_NUMBER, intro->about.number);
     put_u32_le(out + AT_TARGET, intro->target);
     put_u32_le(out + AT_COUNT, intro->count);
-    put_u32_le(out + AT_INCARNATION, intro->about.incarnation);
+    put_u32_le(out + AT_START_NUMBER, intro->about.start_number);
     put_u64_le(out + AT_LEVEL, intro->about.level_newest);
     memcpy(out + AT_NODE_ID, intro->about.node_id, PEER_ID_BYTES);
     memcpy(out + AT_CLUSTER_ID, intro->about.cluster_id, PEER_ID_BYTES);
@@ -151,7 +151,7 @@ enum status peer_hello_decode(struct bytes bytes, struct peer_intro *out_intro)
     intro.about.number = get_u32_le(at + AT_NUMBER);
     intro.target = get_u32_le(at + AT_TARGET);
     intro.count = get_u32_le(at + AT_COUNT);
-    intro.about.incarnation = get_u32_le(at + AT_INCARNATION);
+    intro.about.start_number = get_u32_le(at + AT_START_NUMBER);
     uint64_t level = get_u64_le(at + AT_LEVEL);
     intro.about.level_newest = level < UINT32_MAX ? (uint32_t)level : UINT32_MAX;
     memcpy(intro.about.node_id, at + AT_NODE_ID, PEER_ID_BYTES);

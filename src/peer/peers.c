@@ -106,7 +106,7 @@ static struct peer_conn *add_conn(struct peers *p, struct env_conn *port, uint32
         .about =
             {
                 .number = p->options.self,
-                .incarnation = p->options.incarnation,
+                .start_number = p->options.start_number,
                 .level_newest = p->options.level_newest,
             },
         .target = number,

@@ -59,14 +59,14 @@ struct peer_options {
     uint32_t count;                 /* nodes */
     const char *const *addresses;   /* [number - 1] "host:port"; borrowed for life */
     uint8_t node_id[PEER_ID_BYTES]; /* ours */
-    uint32_t incarnation;           /* ours: the boot */
+    uint32_t start_number;          /* ours: the boot */
     uint32_t level_newest;          /* enum level: the highest one that this node understands */
 };
 
 /* What the other side said in its hello. */
 struct peer_hello {
     uint32_t number;
-    uint32_t incarnation;
+    uint32_t start_number;
     uint8_t node_id[PEER_ID_BYTES];
     uint8_t cluster_id[PEER_ID_BYTES]; /* zeros: not formed yet */
     uint32_t level_newest;             /* as in the options */

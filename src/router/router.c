@@ -211,7 +211,7 @@ struct router_task *router_task_create(struct router *r,
         .semantics = command->semantics,
         .resp = request->resp,
         .database = request->database,
-        .request = {.node = r->options.node, .incarnation = r->options.incarnation},
+        .request = {.node = r->options.node, .start_number = r->options.start_number},
         .arg_count = (uint32_t)arg_count,
     };
     take_command(t, &c, args);
@@ -602,7 +602,7 @@ enum status router_received(struct router *r, uint32_t node, struct bytes messag
     router_enter(r);
     if (is_requests) {
         router_serve(r, node, &reader);
-    } else if (reader.incarnation == r->options.incarnation) {
+    } else if (reader.start_number == r->options.start_number) {
         router_receive_replies(r, node, &reader);
     } else {
         reached("router: replies to an earlier incarnation");
@@ -613,10 +613,10 @@ enum status router_received(struct router *r, uint32_t node, struct bytes messag
 
 /* ---- facts ----------------------------------------------------------------------------------- */
 
-bool router_hears(const struct router *r, uint32_t node, uint32_t incarnation)
+bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
 {
-    if (node == 0 || node > PEER_NODES_MAX || incarnation == 0 ||
-        r->peer_table[node].heard != incarnation) {
+    if (node == 0 || node > PEER_NODES_MAX || start_number == 0 ||
+        r->peer_table[node].heard != start_number) {
         return false;
     }
     uint64_t heard_us = peers_heard_us(r->peers, node);

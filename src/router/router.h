@@ -35,7 +35,7 @@ struct router_group {
 
 struct router_options {
     uint32_t node; /* with incarnation: the front of request ids */
-    uint32_t incarnation;
+    uint32_t start_number;
     uint32_t group_count;              /* groups 1 … group_count hold the slots, 0 the metadata */
     const struct router_group *groups; /* [0 … group_count]; borrowed for life */
     uint32_t request_timeout_ms;       /* 0: the default */
@@ -153,7 +153,7 @@ void router_disconnected(struct router *r, uint32_t node);
 void router_leader_changed(struct router *r, uint32_t group);
 
 /* That process of another node is alive: it has sent requests, and was heard a moment ago. */
-bool router_hears(const struct router *r, uint32_t node, uint32_t incarnation);
+bool router_hears(const struct router *r, uint32_t node, uint32_t start_number);
 
 /* Memory that commands hold here (not in the shards). */
 uint64_t router_memory(const struct router *r);

@@ -419,7 +419,7 @@ static void send_large(struct router *r, struct router_batch *b)
     struct forward_batch header = {.group = b->route->group, .count = 1, .ticket = b->attempt};
     struct buf head;
     buf_init(&head, KIB);
-    forward_requests_start(&head, r->options.incarnation);
+    forward_requests_start(&head, r->options.start_number);
     forward_batch_append(&head, &header);
     forward_command_head_append(&head, t->command.size);
     if (peers_send_shared(r->peers,
@@ -450,7 +450,7 @@ static void stage(struct router *r, struct router_batch *b)
     }
     if (list_is_empty(&peer->staged)) {
         ensure(peer->requests.size == 0);
-        forward_requests_start(&peer->requests, r->options.incarnation);
+        forward_requests_start(&peer->requests, r->options.start_number);
         list_append(&r->staged_peers, &peer->staged_link);
     }
     b->state = BATCH_STATE_STAGED;

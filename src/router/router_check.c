@@ -12,7 +12,7 @@ static bool is_request_good(const struct router_peer *peer,
                             const struct command *command,
                             const struct entry_command *c)
 {
-    if (c->request.node != peer->node || c->request.incarnation != peer->incarnation) {
+    if (c->request.node != peer->node || c->request.start_number != peer->start_number) {
         return false; /* whose sequences and marks these would be (DUP-1) */
     }
     if ((command->flags & COMMAND_WRITE) == 0 && c->request.sequence == 0) {
@@ -97,7 +97,7 @@ static bool are_commands_good(struct router *r, uint32_t group, const struct txn
         }
         const struct command *command = command_by_id(c.id);
         if (command == NULL || !command_is_of_body(command) || !is_head_good(command, &c) ||
-            c.request.node != 0 || c.request.incarnation != 0 || c.request.sequence != 0 ||
+            c.request.node != 0 || c.request.start_number != 0 || c.request.sequence != 0 ||
             c.watermark != 0 || !are_args_good(r, group, command, &c, &reader)) {
             return false;
         }
@@ -144,12 +144,12 @@ static bool are_participants_good(const struct router *r, uint32_t group, struct
 
 static bool is_empty_id(const struct txn_id *id)
 {
-    return id->node == 0 && id->incarnation == 0 && id->sequence == 0;
+    return id->node == 0 && id->start_number == 0 && id->sequence == 0;
 }
 
 static bool is_of_peer(const struct router_peer *peer, const struct txn_id *id)
 {
-    return id->node == peer->node && id->incarnation == peer->incarnation;
+    return id->node == peer->node && id->start_number == peer->start_number;
 }
 
 static bool is_work_good(struct router *r,
@@ -197,7 +197,7 @@ static bool is_order_good(const struct router_peer *peer,
     }
     bool is_own = is_of_peer(peer, &order.id);
     bool is_of_one = order.id.sequence > 0 && (order.watermark == 0 || is_own);
-    bool is_dead = order.id.node == peer->node && order.id.incarnation < peer->incarnation;
+    bool is_dead = order.id.node == peer->node && order.id.start_number < peer->start_number;
     switch ((int)command) {
     case COMMAND_ID_TXNMARK:
         return is_own && order.id.sequence == 0;

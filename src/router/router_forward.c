@@ -8,7 +8,7 @@
 enum header_field {
     HEADER_KIND = 0,
     HEADER_ZEROS = 1,
-    HEADER_INCARNATION = 4,
+    HEADER_START_NUMBER = 4,
 };
 
 enum batch_field {
@@ -28,19 +28,19 @@ enum reply_field {
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void start(struct buf *out, enum message_kind kind, uint32_t incarnation)
+static void start(struct buf *out, enum message_kind kind, uint32_t start_number)
 {
     ensure(out->size == 0);
     uint8_t *p = buf_reserve(out, FORWARD_HEADER_BYTES);
     memset(p, 0, FORWARD_HEADER_BYTES);
     p[HEADER_KIND] = (uint8_t)kind;
-    put_u32_le(p + HEADER_INCARNATION, incarnation);
+    put_u32_le(p + HEADER_START_NUMBER, start_number);
     buf_extend(out, FORWARD_HEADER_BYTES);
 }
 
-void forward_requests_start(struct buf *out, uint32_t incarnation)
+void forward_requests_start(struct buf *out, uint32_t start_number)
 {
-    start(out, MESSAGE_REQUESTS, incarnation);
+    start(out, MESSAGE_REQUESTS, start_number);
 }
 
 void forward_batch_append(struct buf *out, const struct forward_batch *batch)
@@ -66,9 +66,9 @@ void forward_command_append(struct buf *out, struct bytes command)
     buf_append_bytes(out, command);
 }
 
-void forward_replies_start(struct buf *out, uint32_t incarnation)
+void forward_replies_start(struct buf *out, uint32_t start_number)
 {
-    start(out, MESSAGE_REPLIES, incarnation);
+    start(out, MESSAGE_REPLIES, start_number);
 }
 
 void forward_reply_head_append(struct buf *out, const struct forward_reply *reply)
@@ -111,7 +111,7 @@ static enum status read_header(struct bytes message,
         return STATUS_MALFORMED;
     }
     *out = (struct forward_reader){
-        .incarnation = get_u32_le(p + HEADER_INCARNATION),
+        .start_number = get_u32_le(p + HEADER_START_NUMBER),
         .at = p + FORWARD_HEADER_BYTES,
         .end = p + message.size,
     };

@@ -39,20 +39,20 @@ struct forward_reply {
 };
 
 /* incarnation: of the node that sends requests; replies bring it back. */
-void forward_requests_start(struct buf *out, uint32_t incarnation);
+void forward_requests_start(struct buf *out, uint32_t start_number);
 void forward_batch_append(struct buf *out, const struct forward_batch *batch);
 /* batch->count of them follow each batch. */
 void forward_command_append(struct buf *out, struct bytes command);
 /* All but the bytes of the command. */
 void forward_command_head_append(struct buf *out, size_t size);
 
-void forward_replies_start(struct buf *out, uint32_t incarnation);
+void forward_replies_start(struct buf *out, uint32_t start_number);
 void forward_reply_append(struct buf *out, const struct forward_reply *reply);
 /* All but the bytes of the reply. */
 void forward_reply_head_append(struct buf *out, const struct forward_reply *reply);
 
 struct forward_reader {
-    uint32_t incarnation;
+    uint32_t start_number;
     /* private */
     const uint8_t *at;
     const uint8_t *end;

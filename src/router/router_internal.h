@@ -163,7 +163,7 @@ struct router_peer {
     struct list replies_link; /* in router.replying_peers */
     struct buf replies;
     uint32_t node;
-    uint32_t incarnation;     /* of the newest message with requests */
+    uint32_t start_number;    /* of the newest message with requests */
     uint32_t heard;           /* the same, of this connection; 0: none came yet */
     uint64_t served_bytes[2]; /* of small commands, of large ones */
     /* Tickets with a reply among the large ones: what follows of them must not overtake it. */

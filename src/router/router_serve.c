@@ -16,7 +16,7 @@ struct served {
     struct route *route;
     uint64_t ticket;
     uint32_t item;
-    uint32_t incarnation; /* of the node that asked */
+    uint32_t start_number; /* of the node that asked */
     uint64_t charged;
     struct shared *memory; /* of a large command; else NULL */
     struct buf bytes;      /* of the others */
@@ -101,7 +101,7 @@ static void send_late(struct router *r,
 {
     struct buf message;
     buf_init(&message, SIZE_MAX / 2);
-    forward_replies_start(&message, peer->incarnation);
+    forward_replies_start(&message, peer->start_number);
     forward_reply_head_append(&message, reply);
     struct bytes head = buf_bytes(&message);
     bool is_sent = false;
@@ -122,11 +122,11 @@ static void send_late(struct router *r,
 /* memory: of the reply; a large one takes it. */
 static void append_reply(struct router *r,
                          struct router_peer *peer,
-                         uint32_t incarnation,
+                         uint32_t start_number,
                          const struct forward_reply *reply,
                          struct buf *memory)
 {
-    if (peer->incarnation != incarnation) {
+    if (peer->start_number != start_number) {
         reached("router: reply for a dead incarnation");
         return;
     }
@@ -136,7 +136,7 @@ static void append_reply(struct router *r,
     }
     size_t before = peer->replies.size;
     if (before == 0) {
-        forward_replies_start(&peer->replies, incarnation);
+        forward_replies_start(&peer->replies, start_number);
         list_append(&r->replying_peers, &peer->replies_link);
     }
     forward_reply_append(&peer->replies, reply);
@@ -159,7 +159,7 @@ static void refuse(struct router *r,
         .leader = is_known ? router_leader_of(r, batch->group) : 0,
         .verdict = verdict,
     };
-    append_reply(r, peer, peer->incarnation, &reply, NULL);
+    append_reply(r, peer, peer->start_number, &reply, NULL);
 }
 
 static enum forward_verdict forward_verdict_of(enum shard_verdict verdict)
@@ -207,7 +207,7 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
         .verdict = forward_verdict_of(verdict),
         .reply = buf_bytes(&s->reply),
     };
-    append_reply(r, s->peer, s->incarnation, &reply, &s->reply);
+    append_reply(r, s->peer, s->start_number, &reply, &s->reply);
     r->memory -= s->charged;
     *served_bytes(s->peer, s->charged - sizeof *s) -= s->charged;
     served_release(r, s);
@@ -243,7 +243,7 @@ static struct served *serve_one(struct router *r,
     s->route = &r->routes[batch->group];
     s->ticket = batch->ticket;
     s->item = item;
-    s->incarnation = peer->incarnation;
+    s->start_number = peer->start_number;
     s->charged = sizeof *s + command.size;
     s->shard = (struct shard_request){
         .bytes = pin_command(r, s, command, is_last),
@@ -315,11 +315,11 @@ static void serve_batch(struct router *r,
 void router_serve(struct router *r, uint32_t node, struct forward_reader *reader)
 {
     struct router_peer *peer = &r->peer_table[node];
-    if (peer->incarnation != reader->incarnation) {
+    if (peer->start_number != reader->start_number) {
         router_drop_replies(r, peer); /* they are for a process that is dead */
-        peer->incarnation = reader->incarnation;
+        peer->start_number = reader->start_number;
     }
-    peer->heard = reader->incarnation;
+    peer->heard = reader->start_number;
     struct forward_batch batch;
     while (forward_next_batch(reader, &batch)) {
         serve_batch(r, peer, &batch, reader);

@@ -17,7 +17,7 @@
 #define GATEWAY_ROW_BYTES 24u
 
 enum gateway_field {
-    GATEWAY_INCARNATION = 0,
+    GATEWAY_START_NUMBER = 0,
     GATEWAY_ZEROS = 4,
     GATEWAY_WATERMARK = 8,
     GATEWAY_NEWEST = 16,
@@ -41,7 +41,7 @@ struct record {
 
 struct gateway {
     uint32_t node;
-    uint32_t incarnation;
+    uint32_t start_number;
     uint64_t watermark;
     uint64_t newest;      /* highest sequence with a record; mark if there is none */
     uint64_t count;       /* records */
@@ -51,7 +51,7 @@ struct gateway {
 
     /* What its rows say. All of its records' rows lie in saved_watermark+1 … saved_newest. */
     bool is_saved;
-    uint32_t saved_incarnation;
+    uint32_t saved_start_number;
     uint64_t saved_watermark;
     uint64_t saved_newest;
     uint64_t unsaved_first; /* no record below it is without a row; UINT64_MAX: none at all */
@@ -146,14 +146,14 @@ static void gateway_deinit(struct gateway *g)
 }
 
 /* A newer incarnation takes the place of the dead one; what the rows say is still about that. */
-static void gateway_renew(struct gateway *g, uint32_t incarnation)
+static void gateway_renew(struct gateway *g, uint32_t start_number)
 {
     gateway_deinit(g);
     *g = (struct gateway){
         .node = g->node,
-        .incarnation = incarnation,
+        .start_number = start_number,
         .is_saved = g->is_saved,
-        .saved_incarnation = g->saved_incarnation,
+        .saved_start_number = g->saved_start_number,
         .saved_watermark = g->saved_watermark,
         .saved_newest = g->saved_newest,
         .unsaved_first = UINT64_MAX,
@@ -189,7 +189,7 @@ static struct gateway *gateway_find(const struct client_sessions *d, uint32_t no
     return at < d->count && d->gateways[at].node == node ? &d->gateways[at] : NULL;
 }
 
-static struct gateway *gateway_add(struct client_sessions *d, uint32_t node, uint32_t incarnation)
+static struct gateway *gateway_add(struct client_sessions *d, uint32_t node, uint32_t start_number)
 {
     if (d->count == d->capacity) {
         d->capacity = d->capacity > 0 ? 2 * d->capacity : 8;
@@ -201,7 +201,7 @@ static struct gateway *gateway_add(struct client_sessions *d, uint32_t node, uin
     d->count++;
     *g = (struct gateway){
         .node = node,
-        .incarnation = incarnation,
+        .start_number = start_number,
         .unsaved_first = UINT64_MAX,
     };
     return g;
@@ -241,12 +241,12 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
     }
     struct gateway *g = gateway_find(d, id->node);
     if (g == NULL) {
-        g = gateway_add(d, id->node, id->incarnation);
-    } else if (id->incarnation < g->incarnation) {
+        g = gateway_add(d, id->node, id->start_number);
+    } else if (id->start_number < g->start_number) {
         reached("dup: copy from a dead incarnation");
         return is_anonymous ? REQUEST_NEW : REQUEST_FINISHED;
-    } else if (id->incarnation > g->incarnation) {
-        gateway_renew(g, id->incarnation);
+    } else if (id->start_number > g->start_number) {
+        gateway_renew(g, id->start_number);
     }
     gateway_raise(g, watermark);
     if (is_anonymous) {
@@ -294,7 +294,7 @@ void client_sessions_remember(struct client_sessions *d,
         return;
     }
     struct gateway *g = gateway_find(d, id->node);
-    ensure(g != NULL && g->incarnation == id->incarnation);
+    ensure(g != NULL && g->start_number == id->start_number);
     if (reply.size > CLIENT_SESSION_REPLY_BYTES_MAX) {
         reached("dup: reply too large to remember");
         reply.size = 0;
@@ -326,7 +326,7 @@ static void save_record(const struct saving *s, const struct gateway *g, uint64_
 /* Sequences have hardly a gap, so each of these is a row, or almost each. */
 static void delete_rows(const struct saving *s, const struct gateway *g)
 {
-    bool is_renewed = g->incarnation != g->saved_incarnation;
+    bool is_renewed = g->start_number != g->saved_start_number;
     uint64_t last = is_renewed || g->watermark > g->saved_newest ? g->saved_newest : g->watermark;
     for (uint64_t i = 1; last > g->saved_watermark && i <= last - g->saved_watermark; i++) {
         s->row(s->ctx, g->node, g->saved_watermark + i, NULL);
@@ -348,20 +348,20 @@ static void save_records(const struct saving *s, struct gateway *g)
 
 static void save_gateway(const struct saving *s, struct gateway *g)
 {
-    bool is_same = g->is_saved && g->incarnation == g->saved_incarnation &&
+    bool is_same = g->is_saved && g->start_number == g->saved_start_number &&
                    g->watermark == g->saved_watermark && g->newest == g->saved_newest;
     if (!is_same) {
         if (g->is_saved) {
             delete_rows(s, g);
         }
         uint8_t bytes[GATEWAY_ROW_BYTES] = {0};
-        put_u32_le(bytes + GATEWAY_INCARNATION, g->incarnation);
+        put_u32_le(bytes + GATEWAY_START_NUMBER, g->start_number);
         put_u64_le(bytes + GATEWAY_WATERMARK, g->watermark);
         put_u64_le(bytes + GATEWAY_NEWEST, g->newest);
         struct bytes value = bytes_of(bytes, sizeof bytes);
         s->row(s->ctx, g->node, 0, &value);
         g->is_saved = true;
-        g->saved_incarnation = g->incarnation;
+        g->saved_start_number = g->start_number;
         g->saved_watermark = g->watermark;
         g->saved_newest = g->newest;
     }
@@ -394,11 +394,11 @@ static enum status load_gateway(struct client_sessions *d, uint32_t node, struct
         gateway_find(d, node) != NULL) {
         return STATUS_CORRUPT;
     }
-    struct gateway *g = gateway_add(d, node, get_u32_le(value.data + GATEWAY_INCARNATION));
+    struct gateway *g = gateway_add(d, node, get_u32_le(value.data + GATEWAY_START_NUMBER));
     g->watermark = watermark;
     g->newest = watermark; /* until its record comes */
     g->is_saved = true;
-    g->saved_incarnation = g->incarnation;
+    g->saved_start_number = g->start_number;
     g->saved_watermark = watermark;
     g->saved_newest = newest;
     return STATUS_OK;
@@ -476,7 +476,7 @@ uint64_t client_sessions_hash(const struct client_sessions *d)
     for (size_t i = 0; i < d->count; i++) {
         const struct gateway *g = &d->gateways[i];
         hash = prng_mix(hash ^ g->node);
-        hash = prng_mix(hash ^ g->incarnation);
+        hash = prng_mix(hash ^ g->start_number);
         hash = prng_mix(hash ^ g->watermark);
         for (uint64_t s = 1; s <= g->newest - g->watermark; s++) {
             const struct record *r = record_at(g, g->watermark + s);

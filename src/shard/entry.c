@@ -14,7 +14,7 @@ enum command_field {
     COMMAND_ZEROS = 5, /* three */
     COMMAND_ARG_COUNT = 8,
     COMMAND_NODE = 12,
-    COMMAND_INCARNATION = 16,
+    COMMAND_START_NUMBER = 16,
     COMMAND_SIZE = 20, /* of the command with its arguments */
     COMMAND_SEQUENCE = 24,
     COMMAND_WATERMARK = 32,
@@ -57,7 +57,7 @@ static void put_header(uint8_t *p, const struct entry_command *c, size_t size)
     p[COMMAND_DATABASE] = c->database;
     put_u32_le(p + COMMAND_ARG_COUNT, c->arg_count);
     put_u32_le(p + COMMAND_NODE, c->request.node);
-    put_u32_le(p + COMMAND_INCARNATION, c->request.incarnation);
+    put_u32_le(p + COMMAND_START_NUMBER, c->request.start_number);
     put_u32_le(p + COMMAND_SIZE, (uint32_t)size);
     put_u64_le(p + COMMAND_SEQUENCE, c->request.sequence);
     put_u64_le(p + COMMAND_WATERMARK, c->watermark);
@@ -219,7 +219,7 @@ enum status entry_next(struct entry_reader *r, struct entry_command *out_command
         .resp = p[COMMAND_RESP],
         .database = p[COMMAND_DATABASE],
         .request.node = get_u32_le(p + COMMAND_NODE),
-        .request.incarnation = get_u32_le(p + COMMAND_INCARNATION),
+        .request.start_number = get_u32_le(p + COMMAND_START_NUMBER),
         .request.sequence = get_u64_le(p + COMMAND_SEQUENCE),
         .watermark = get_u64_le(p + COMMAND_WATERMARK),
         .arg_count = arg_count,

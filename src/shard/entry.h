@@ -28,7 +28,7 @@ struct entry_header {
 /* Who asked, once and for all (DUP-1). The group is the one whose log it stands in. */
 struct request_id {
     uint32_t node;
-    uint32_t incarnation; /* of that node: increased and synced at each start */
+    uint32_t start_number; /* of that node: increased and synced at each start */
     uint64_t sequence;
 };
 

@@ -44,7 +44,7 @@ struct participant {
 static struct bytes row_key(const struct txn_id *id, uint8_t out_key[ROW_KEY_BYTES])
 {
     put_u32_be(out_key, id->node);
-    put_u32_be(out_key + 4, id->incarnation);
+    put_u32_be(out_key + 4, id->start_number);
     put_u64_be(out_key + 8, id->sequence);
     return bytes_of(out_key, ROW_KEY_BYTES);
 }
@@ -54,7 +54,7 @@ static struct txn_id row_id(struct bytes key)
     ensure(key.size == ROW_KEY_BYTES);
     return (struct txn_id){
         .node = get_u32_be(key.data),
-        .incarnation = get_u32_be(key.data + 4),
+        .start_number = get_u32_be(key.data + 4),
         .sequence = get_u64_be(key.data + 8),
     };
 }
@@ -122,10 +122,10 @@ static struct txn_record record_of(struct bytes value)
     return record;
 }
 
-static uint64_t watermark_of(const struct participant *p, uint32_t node, uint32_t incarnation)
+static uint64_t watermark_of(const struct participant *p, uint32_t node, uint32_t start_number)
 {
     struct bytes value;
-    struct txn_id id = {.node = node, .incarnation = incarnation};
+    struct txn_id id = {.node = node, .start_number = start_number};
     return row_get(p, &id, &value) ? get_u64_le(value.data) : 0;
 }
 
@@ -314,13 +314,13 @@ enum txn_state participant_state(const struct participant *p, const struct txn_i
     struct bytes value;
     uint32_t closed = 0;
     uint32_t ended = 0;
-    ensure(is_record(id) && id->sequence <= TXN_SEQUENCE_MAX && id->incarnation > 0);
+    ensure(is_record(id) && id->sequence <= TXN_SEQUENCE_MAX && id->start_number > 0);
     if (row_get(p, id, &value)) {
         return record_of(value).state;
     }
     node_get(p, id->node, &closed, &ended);
     bool is_over =
-        id->incarnation <= ended || id->sequence <= watermark_of(p, id->node, id->incarnation);
+        id->start_number <= ended || id->sequence <= watermark_of(p, id->node, id->start_number);
     return is_over ? TXN_STATE_FINISHED : TXN_STATE_NONE;
 }
 
@@ -341,7 +341,7 @@ bool participant_is_closed(const struct participant *p, const struct txn_id *id)
     uint32_t closed = 0;
     uint32_t ended = 0;
     node_get(p, id->node, &closed, &ended);
-    return id->incarnation <= closed;
+    return id->start_number <= closed;
 }
 
 static void put_record(struct participant *p,
@@ -474,64 +474,64 @@ static uint64_t count_prepared(const struct participant *p,
 
 bool participant_raise(struct participant *p,
                        uint32_t node,
-                       uint32_t incarnation,
+                       uint32_t start_number,
                        uint64_t watermark)
 {
     uint32_t closed = 0;
     uint32_t ended = 0;
-    ensure(incarnation > 0 && watermark <= TXN_SEQUENCE_MAX);
+    ensure(start_number > 0 && watermark <= TXN_SEQUENCE_MAX);
     node_get(p, node, &closed, &ended);
-    uint64_t before = watermark_of(p, node, incarnation);
-    if (incarnation <= ended || watermark <= before) {
+    uint64_t before = watermark_of(p, node, start_number);
+    if (start_number <= ended || watermark <= before) {
         return true;
     }
-    struct txn_id first = {.node = node, .incarnation = incarnation, .sequence = before + 1};
-    struct txn_id last = {.node = node, .incarnation = incarnation, .sequence = watermark};
+    struct txn_id first = {.node = node, .start_number = start_number, .sequence = before + 1};
+    struct txn_id last = {.node = node, .start_number = start_number, .sequence = watermark};
     if (count_prepared(p, &first, &last) > 0) {
         return false;
     }
     rows_drop(p, &first, &last);
     struct blob *value = blob_create(WATERMARK_ROW_BYTES);
     put_u64_le(value->data, watermark);
-    row_put(p, &(struct txn_id){.node = node, .incarnation = incarnation}, value);
+    row_put(p, &(struct txn_id){.node = node, .start_number = start_number}, value);
     return true;
 }
 
 static uint64_t count_prepared_until(const struct participant *p,
                                      uint32_t node,
-                                     uint32_t incarnation)
+                                     uint32_t start_number)
 {
-    struct txn_id first = {.node = node, .incarnation = 1};
-    struct txn_id last = {.node = node, .incarnation = incarnation, .sequence = UINT64_MAX};
+    struct txn_id first = {.node = node, .start_number = 1};
+    struct txn_id last = {.node = node, .start_number = start_number, .sequence = UINT64_MAX};
     return count_prepared(p, &first, &last);
 }
 
-uint64_t participant_close(struct participant *p, uint32_t node, uint32_t incarnation)
+uint64_t participant_close(struct participant *p, uint32_t node, uint32_t start_number)
 {
     uint32_t closed = 0;
     uint32_t ended = 0;
     node_get(p, node, &closed, &ended);
-    if (incarnation > closed) {
-        node_put(p, node, incarnation, ended);
+    if (start_number > closed) {
+        node_put(p, node, start_number, ended);
     }
-    return count_prepared_until(p, node, incarnation);
+    return count_prepared_until(p, node, start_number);
 }
 
-bool participant_end(struct participant *p, uint32_t node, uint32_t incarnation)
+bool participant_end(struct participant *p, uint32_t node, uint32_t start_number)
 {
     uint32_t closed = 0;
     uint32_t ended = 0;
     node_get(p, node, &closed, &ended);
-    if (incarnation <= ended) {
+    if (start_number <= ended) {
         return true;
     }
-    if (incarnation > closed || count_prepared_until(p, node, incarnation) > 0) {
+    if (start_number > closed || count_prepared_until(p, node, start_number) > 0) {
         return false;
     }
-    struct txn_id first = {.node = node, .incarnation = 1};
-    struct txn_id last = {.node = node, .incarnation = incarnation, .sequence = UINT64_MAX};
+    struct txn_id first = {.node = node, .start_number = 1};
+    struct txn_id last = {.node = node, .start_number = start_number, .sequence = UINT64_MAX};
     rows_drop(p, &first, &last);
-    node_put(p, node, closed, incarnation);
+    node_put(p, node, closed, start_number);
     return true;
 }
 
@@ -610,13 +610,13 @@ static enum status check_row(const struct participant *p,
 {
     uint32_t closed = 0;
     uint32_t ended = 0;
-    if (id->incarnation == 0) {
+    if (id->start_number == 0) {
         bool is_good = id->sequence == 0 && value.size == NODE_ROW_BYTES &&
                        get_u32_le(value.data + NODE_ENDED) <= get_u32_le(value.data + NODE_CLOSED);
         return is_good ? STATUS_OK : STATUS_CORRUPT;
     }
     node_get(p, id->node, &closed, &ended);
-    if (id->incarnation <= ended) {
+    if (id->start_number <= ended) {
         return STATUS_CORRUPT;
     }
     if (id->sequence > TXN_SEQUENCE_MAX) {
@@ -633,7 +633,7 @@ static enum status check_row(const struct participant *p,
         return status == STATUS_UNSUPPORTED ? status : STATUS_CORRUPT;
     }
     bool is_good =
-        id->sequence > watermark_of(p, id->node, id->incarnation) && can_lock(p, out_record);
+        id->sequence > watermark_of(p, id->node, id->start_number) && can_lock(p, out_record);
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 

@@ -66,15 +66,15 @@ void participant_drop_reply(struct participant *p, const struct txn_id *id);
  */
 MUST_CHECK bool participant_raise(struct participant *p,
                                   uint32_t node,
-                                  uint32_t incarnation,
+                                  uint32_t start_number,
                                   uint64_t watermark);
 /* CLOSE (TXN-12) of this and all older incarnations; returns how many of theirs are prepared. */
-uint64_t participant_close(struct participant *p, uint32_t node, uint32_t incarnation);
+uint64_t participant_close(struct participant *p, uint32_t node, uint32_t start_number);
 /*
  * All groups are closed, and nothing is prepared anywhere: forgets these incarnations. False: they
  * are not closed here, or one is prepared; the replica must halt.
  */
-MUST_CHECK bool participant_end(struct participant *p, uint32_t node, uint32_t incarnation);
+MUST_CHECK bool participant_end(struct participant *p, uint32_t node, uint32_t start_number);
 
 /* ---- locks and prepared ones ----------------------------------------------------------------- */
 

@@ -64,7 +64,7 @@ enum status shard_read_command(struct shard *s,
 
 static bool is_same_request(const struct request_id *a, const struct request_id *b)
 {
-    return a->node == b->node && a->incarnation == b->incarnation && a->sequence == b->sequence;
+    return a->node == b->node && a->start_number == b->start_number && a->sequence == b->sequence;
 }
 
 /* The request whose command this is, if somebody waits for it here. */

@@ -46,7 +46,7 @@ static void put_txn_row(void *ctx, const struct txn_id *id, const struct bytes *
                        s->options.group,
                        s->generation,
                        id->node,
-                       id->incarnation,
+                       id->start_number,
                        id->sequence);
     put_row(s, value);
 }
@@ -176,7 +176,7 @@ static enum status load_client_sessions_row(struct restoring *to,
 static enum status load_txn_row(struct restoring *to, struct bytes row_key, struct bytes value)
 {
     struct txn_id id;
-    enum status status = row_key_decode_txn(row_key, &id.node, &id.incarnation, &id.sequence);
+    enum status status = row_key_decode_txn(row_key, &id.node, &id.start_number, &id.sequence);
     to->heads.txn++;
     return status == STATUS_OK ? participant_load(to->participant, &id, value) : STATUS_CORRUPT;
 }

@@ -20,7 +20,7 @@
 static struct bytes since_key(const struct txn_id *id, uint8_t out_key[SINCE_KEY_BYTES])
 {
     put_u32_be(out_key, id->node);
-    put_u32_be(out_key + 4, id->incarnation);
+    put_u32_be(out_key + 4, id->start_number);
     put_u64_be(out_key + 8, id->sequence);
     return bytes_of(out_key, SINCE_KEY_BYTES);
 }
@@ -161,7 +161,7 @@ static enum status violated(struct shard *s, const struct txn_id *id, const char
              "an older copy: keep all of it, and report this",
              (unsigned)s->options.group,
              (unsigned)id->node,
-             (unsigned)id->incarnation,
+             (unsigned)id->start_number,
              (unsigned long long)id->sequence,
              rule);
     return STATUS_CORRUPT;
@@ -169,7 +169,7 @@ static enum status violated(struct shard *s, const struct txn_id *id, const char
 
 static enum status raise_watermark(struct shard *s, const struct txn_id *id, uint64_t watermark)
 {
-    if (participant_raise(s->participant, id->node, id->incarnation, watermark)) {
+    if (participant_raise(s->participant, id->node, id->start_number, watermark)) {
         return STATUS_OK;
     }
     return violated(s, id, "its coordinator's mark passed one that is prepared (TXN-10)");
@@ -625,7 +625,7 @@ static enum status apply_outcome(struct shard *s,
 
 static enum status apply_end(struct shard *s, const struct txn_id *id, struct buf *reply)
 {
-    if (!participant_end(s->participant, id->node, id->incarnation)) {
+    if (!participant_end(s->participant, id->node, id->start_number)) {
         return violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
     }
     answer_count(s, 0, reply);
@@ -658,7 +658,7 @@ static enum status apply_order(struct shard *s, const struct command *command, s
         answer_count(s, 0, reply);
         return STATUS_OK;
     case COMMAND_ID_TXNCLOSE:
-        answer_count(s, participant_close(s->participant, id->node, id->incarnation), reply);
+        answer_count(s, participant_close(s->participant, id->node, id->start_number), reply);
         return STATUS_OK;
     default:
         return apply_end(s, id, reply);

@@ -67,7 +67,7 @@ static bool take(struct bytes *rest, uint64_t size, struct bytes *out_bytes)
 static void put_id(uint8_t *out_bytes, const struct txn_id *id)
 {
     put_u32_le(out_bytes, id->node);
-    put_u32_le(out_bytes + 4, id->incarnation);
+    put_u32_le(out_bytes + 4, id->start_number);
     put_u64_le(out_bytes + 8, id->sequence);
 }
 
@@ -75,7 +75,7 @@ static struct txn_id get_id(const uint8_t *bytes)
 {
     return (struct txn_id){
         .node = get_u32_le(bytes),
-        .incarnation = get_u32_le(bytes + 4),
+        .start_number = get_u32_le(bytes + 4),
         .sequence = get_u64_le(bytes + 8),
     };
 }
@@ -265,7 +265,7 @@ enum status txn_order_read(struct bytes argument, struct txn_order *out_order)
         .id = get_id(argument.data),
         .watermark = get_u64_le(argument.data + ID_BYTES),
     };
-    if (order.id.incarnation == 0 || order.id.sequence > TXN_SEQUENCE_MAX ||
+    if (order.id.start_number == 0 || order.id.sequence > TXN_SEQUENCE_MAX ||
         order.watermark > TXN_SEQUENCE_MAX) {
         return STATUS_MALFORMED;
     }

@@ -12,8 +12,8 @@
 /* Who coordinates it, and which of its transactions it is (TXN-11). */
 struct txn_id {
     uint32_t node;
-    uint32_t incarnation; /* of that node: increased and synced at each start */
-    uint64_t sequence;    /* from 1 on, without gaps */
+    uint32_t start_number; /* of that node: increased and synced at each start */
+    uint64_t sequence;     /* from 1 on, without gaps */
 };
 
 /* Sequences do not get so far. */

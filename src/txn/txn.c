@@ -16,7 +16,7 @@ struct txn_manager *txn_create(struct env *env,
                                struct stats *stats,
                                const struct txn_options *options)
 {
-    ensure(options->incarnation > 0 && options->group_count > 0);
+    ensure(options->start_number > 0 && options->group_count > 0);
     struct txn_manager *m = mem_alloc_zero(sizeof *m);
     m->env = env;
     m->router = router;

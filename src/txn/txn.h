@@ -28,7 +28,7 @@ struct txn_manager;
 
 struct txn_options {
     uint32_t node;
-    uint32_t incarnation; /* above all earlier ones of this node, synced before (TXN-11) */
+    uint32_t start_number; /* above all earlier ones of this node, synced before (TXN-11) */
     uint32_t group_count;
     const struct router_group *groups; /* borrowed for life */
     uint32_t request_timeout_ms;

@@ -179,7 +179,7 @@ static void violated(const struct txn_attempt *attempt, const char *rule)
              "transaction %" PRIu32 ".%" PRIu32 ".%" PRIu64 ": %s; the data of some node is "
              "damaged or came from an older copy: keep all of it, and report this",
              attempt->id.node,
-             attempt->id.incarnation,
+             attempt->id.start_number,
              attempt->id.sequence,
              rule);
 }
@@ -649,7 +649,7 @@ void txn_vote(struct txn *t)
     attempt->txn = t;
     attempt->id = (struct txn_id){
         .node = m->options.node,
-        .incarnation = m->options.incarnation,
+        .start_number = m->options.start_number,
         .sequence = ++m->sequence_last,
     };
     name_participants(attempt, &t->plan);

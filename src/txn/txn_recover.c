@@ -32,7 +32,7 @@ struct search {
 static struct bytes id_name(const struct txn_id *id, uint8_t out_name[ID_BYTES])
 {
     put_u32_be(out_name, id->node);
-    put_u32_be(out_name + 4, id->incarnation);
+    put_u32_be(out_name + 4, id->start_number);
     put_u64_be(out_name + 8, id->sequence);
     return bytes_of(out_name, ID_BYTES);
 }
@@ -72,7 +72,7 @@ static void begin(struct search *s, const struct txn_id *id, const struct txn_re
  */
 static uint64_t patience_us(const struct txn_manager *m, const struct txn_id *id)
 {
-    bool is_heard = router_hears(m->router, id->node, id->incarnation);
+    bool is_heard = router_hears(m->router, id->node, id->start_number);
     return (is_heard ? TXN_RECOVERY_HEARD_MS : TXN_RECOVERY_MS) * UINT64_C(1000);
 }
 
@@ -83,7 +83,7 @@ static void on_prepared(void *ctx,
 {
     struct search *s = ctx;
     const struct txn_manager *m = s->m;
-    bool is_own = id->node == m->options.node && id->incarnation == m->options.incarnation;
+    bool is_own = id->node == m->options.node && id->start_number == m->options.start_number;
     bool has_room = m->recovering.count < TXN_RECOVERIES_MAX && s->count < TXN_RECOVERIES_AT_ONCE;
     /* Its own are on their way to an outcome already. */
     if (!is_own && has_room && s->now_us >= since_us + patience_us(m, id) && !is_known(m, id)) {

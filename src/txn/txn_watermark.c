@@ -53,7 +53,7 @@ static void tell_watermark(struct txn_group *group)
 {
     struct txn_manager *m = group->m;
     struct txn_order order = {
-        .id = {.node = m->options.node, .incarnation = m->options.incarnation},
+        .id = {.node = m->options.node, .start_number = m->options.start_number},
         .watermark = txn_watermark(m, group->group),
     };
     group->sent = order.watermark;
@@ -116,7 +116,7 @@ static void bury(struct txn_group *group)
     struct txn_manager *m = group->m;
     bool is_all_closed = m->closed_count == m->options.group_count;
     struct txn_order order = {
-        .id = {.node = m->options.node, .incarnation = m->options.incarnation - 1},
+        .id = {.node = m->options.node, .start_number = m->options.start_number - 1},
     };
     if (group->is_ended || (group->is_closed && !is_all_closed)) {
         return;
@@ -167,7 +167,7 @@ void txn_watermark_init(struct txn_manager *m)
         group->group = g;
         list_init(&group->open);
         txn_exchange_init(&group->exchange, m);
-        if (g > 0 && m->options.incarnation > 1) {
+        if (g > 0 && m->options.start_number > 1) {
             group->again.fn = close_due;
             txn_due_set(m, &group->again, TXN_AGAIN_MS_MAX);
         }

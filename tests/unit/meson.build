@@ -148,9 +148,9 @@ unit_tests = {
     'node': [
         'disk_pace',
         'disk_watch',
-        'founding',
-        'founding_flags',
-        'founding_schedules',
+        'bootstrap',
+        'bootstrap_flags',
+        'bootstrap_schedules',
         'identity',
         'leadership',
         'log_garbage',

@@ -250,7 +250,7 @@ TEST(transactions_golden)
     static const uint16_t groups[] = {1, 16};
     struct cluster_transaction t = {
         .node = 2,
-        .incarnation = 3,
+        .start_number = 3,
         .sequence = 4,
         .is_coordinator = true,
         .group = 9,
@@ -268,7 +268,7 @@ TEST(transactions_golden)
                 "$12\r\nparticipants\r\n*2\r\n:1\r\n:16\r\n");
     t.is_coordinator = false;
     t.node = UINT32_MAX;
-    t.incarnation = UINT32_MAX;
+    t.start_number = UINT32_MAX;
     t.sequence = UINT64_MAX;
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_transaction(&out, 2, &t);

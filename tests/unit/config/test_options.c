@@ -231,7 +231,8 @@ TEST(peer_address_follows_from_listen)
 /* The most founders there may be, and one more. */
 TEST(founders_are_counted)
 {
-    for (unsigned count = OPTIONS_FOUNDERS_MAX; count <= OPTIONS_FOUNDERS_MAX + 1; count++) {
+    for (unsigned count = OPTIONS_INITIAL_MEMBERS_MAX; count <= OPTIONS_INITIAL_MEMBERS_MAX + 1;
+         count++) {
         struct buf text;
         buf_init(&text, 1024);
         buf_append_text(&text, "--data d --cluster 127.0.0.1:17379");
@@ -240,7 +241,7 @@ TEST(founders_are_counted)
         }
         buf_append(&text, "", 1);
         enum status s = parse((char *)text.data);
-        CHECK_EQ(s, count <= OPTIONS_FOUNDERS_MAX ? STATUS_OK : STATUS_INVALID);
+        CHECK_EQ(s, count <= OPTIONS_INITIAL_MEMBERS_MAX ? STATUS_OK : STATUS_INVALID);
         buf_deinit(&text);
     }
     CHECK(strstr(error.text, "--cluster: more than 16 nodes") != NULL);

@@ -436,13 +436,13 @@ void group_init(struct group *g,
 {
     *g = (struct group){.options = *options, .count = count, .now_ms = 1000};
     ensure(count <= GROUP_MEMBERS_MAX);
-    struct engine_config founders = {.count = members};
+    struct engine_config initial_members = {.count = members};
     for (unsigned i = 0; i < members; i++) {
-        founders.members[i] = (struct engine_member){.id = i + 1, .is_voter = i < voters};
+        initial_members.members[i] = (struct engine_member){.id = i + 1, .is_voter = i < voters};
     }
     struct buf payload;
     buf_init(&payload, GROUP_PAYLOAD_BYTES);
-    engine_config_encode(&founders, &payload);
+    engine_config_encode(&initial_members, &payload);
     struct group_entry first = {.term = 1, .kind = ENGINE_ENTRY_CHANGE, .size = payload.size};
     memcpy(first.payload, payload.data, payload.size);
     buf_deinit(&payload);

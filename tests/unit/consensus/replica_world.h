@@ -494,7 +494,7 @@ static inline void node_open(struct node *n)
     CHECK_EQ(s, STATUS_OK);
 }
 
-static inline struct engine_config founders_of(uint32_t count)
+static inline struct engine_config initial_members_of(uint32_t count)
 {
     struct engine_config config = {.index = 1, .count = count};
     for (uint32_t i = 0; i < count; i++) {
@@ -506,8 +506,8 @@ static inline struct engine_config founders_of(uint32_t count)
 static inline void node_start(struct node *n)
 {
     struct error error;
-    struct engine_config founders = founders_of(n->world->count);
-    enum status s = replica_start(n->replica, n->life == 0 ? &founders : NULL, &error);
+    struct engine_config initial_members = initial_members_of(n->world->count);
+    enum status s = replica_start(n->replica, n->life == 0 ? &initial_members : NULL, &error);
     if (s != STATUS_OK) {
         (void)printf("node %u: %s\n", (unsigned)n->number, error.text);
     }

@@ -309,9 +309,9 @@ static enum status try_start(const struct engine_start *start)
 
 TEST(a_log_that_cannot_be_is_refused)
 {
-    static const uint8_t founders[] = {1, 1, 2, 0, 0, 0, 0, 0, 0, 0, 1};
+    static const uint8_t initial_members[] = {1, 1, 2, 0, 0, 0, 0, 0, 0, 0, 1};
     struct engine_entry entries[3] = {
-        {1, ENGINE_ENTRY_CHANGE, {founders, sizeof(founders)}},
+        {1, ENGINE_ENTRY_CHANGE, {initial_members, sizeof(initial_members)}},
         {2, ENGINE_ENTRY_COMMAND, {NULL, 0}},
         {3, ENGINE_ENTRY_COMMAND, {NULL, 0}},
     };

@@ -161,12 +161,12 @@ TEST(g03_compacted_entries_are_not_appended_again)
 {
     struct group g;
     group_init(&g, &options, 3, 3, 3);
-    struct change founders;
-    change_init(&founders, 1, 0);
+    struct change initial_members;
+    change_init(&initial_members, 1, 0);
     compact_member_2(&g, 0);
     uint64_t term = engine_term(engine_of(&g, 1));
     uint64_t last = engine_last_index(engine_of(&g, 2));
-    struct engine_entry entries[3] = {founders.entry, command(term), command(term)};
+    struct engine_entry entries[3] = {initial_members.entry, command(term), command(term)};
     inject(&g, 2, append(1, term, 0, 0, entries, 3));
     CHECK_EQ(engine_last_index(engine_of(&g, 2)), last);
     finish(&g);

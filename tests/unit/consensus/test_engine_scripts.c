@@ -277,9 +277,9 @@ TEST(f_duplicate_below_the_compaction_point)
             old[i].kind = entry->kind;
         }
     }
-    uint8_t founders[GROUP_PAYLOAD_BYTES];
-    old[0].payload = bytes_of(founders, log->entries[0].size);
-    memcpy(founders, log->entries[0].payload, log->entries[0].size);
+    uint8_t initial_members[GROUP_PAYLOAD_BYTES];
+    old[0].payload = bytes_of(initial_members, log->entries[0].size);
+    memcpy(initial_members, log->entries[0].payload, log->entries[0].size);
     propose(&g, 1, 60);
     group_settle(&g);
     group_timeout(&g, 1);

@@ -38,11 +38,11 @@ static enum status replay(struct replay_world *r,
 /* Term 3, entries 1 to 3 of terms 1, 2 and 2; the first two are committed. */
 static void replay_some(struct replay_world *r)
 {
-    struct engine_config founders = founders_of(1);
+    struct engine_config initial_members = initial_members_of(1);
     struct buf change;
     replay_start(r);
     buf_init(&change, MIB);
-    engine_config_encode(&founders, &change);
+    engine_config_encode(&initial_members, &change);
     struct log_record record = {.group = GROUP, .kind = LOG_KIND_CHANGE, .term = 1, .index = 1};
     CHECK_EQ(replay(r, LOG_KIND_STATE, 1, 0, ""), STATUS_OK);
     CHECK_EQ(replica_replay(r->node->replica, &record, buf_bytes(&change), &r->error), STATUS_OK);
@@ -115,10 +115,10 @@ TEST(replay_refuses_a_second_vote)
 TEST(start_refuses_terms_without_entries)
 {
     struct replay_world r;
-    struct engine_config founders = founders_of(3);
+    struct engine_config initial_members = initial_members_of(3);
     replay_start(&r);
     CHECK_EQ(replay(&r, LOG_KIND_STATE, 7, 2, ""), STATUS_OK);
-    CHECK_EQ(replica_start(r.node->replica, &founders, &r.error), STATUS_CORRUPT);
+    CHECK_EQ(replica_start(r.node->replica, &initial_members, &r.error), STATUS_CORRUPT);
     world_destroy(r.world);
 }
 
@@ -216,7 +216,7 @@ static struct replica_base base_of(uint64_t index, uint64_t term)
 {
     struct replica_base base = {.index = index, .term = term};
     if (index > 0) {
-        base.config = founders_of(1);
+        base.config = initial_members_of(1);
     }
     return base;
 }
@@ -259,8 +259,8 @@ static void replay_from_group(struct replay_world *r)
 
 static enum status start_alone(struct replay_world *r)
 {
-    struct engine_config founders = founders_of(1);
-    return replica_start(r->node->replica, &founders, &r->error);
+    struct engine_config initial_members = initial_members_of(1);
+    return replica_start(r->node->replica, &initial_members, &r->error);
 }
 
 TEST(replay_goes_on_behind_the_state)

@@ -294,23 +294,24 @@ TEST(txn_key_golden_and_back)
                                      0x12, 0x13, 0x14, 0x15, 0x16, 0x17, 0x18};
     struct buf key;
     uint32_t node = 0;
-    uint32_t incarnation = 0;
+    uint32_t start_number = 0;
     uint64_t sequence = 0;
     buf_init(&key, 64);
     row_key_append_txn(&key, 0x0102, 0x03040506, 0x0a0b0c0d, 0x1a1b1c1d, 0x1112131415161718);
     CHECK_BYTES(buf_bytes(&key), bytes_of(golden, sizeof golden));
-    CHECK_EQ(row_key_decode_txn(buf_bytes(&key), &node, &incarnation, &sequence), STATUS_OK);
+    CHECK_EQ(row_key_decode_txn(buf_bytes(&key), &node, &start_number, &sequence), STATUS_OK);
     CHECK_EQ(node, 0x0a0b0c0du);
-    CHECK_EQ(incarnation, 0x1a1b1c1du);
+    CHECK_EQ(start_number, 0x1a1b1c1du);
     CHECK_EQ(sequence, 0x1112131415161718u);
     CHECK_EQ(row_key_decode_client_sessions(buf_bytes(&key), &node, &sequence), STATUS_MALFORMED);
     struct bytes shorter = bytes_of(key.data, key.size - 1);
-    CHECK_EQ(row_key_decode_txn(shorter, &node, &incarnation, &sequence), STATUS_MALFORMED);
+    CHECK_EQ(row_key_decode_txn(shorter, &node, &start_number, &sequence), STATUS_MALFORMED);
     buf_append(&key, "", 1);
-    CHECK_EQ(row_key_decode_txn(buf_bytes(&key), &node, &incarnation, &sequence), STATUS_MALFORMED);
+    CHECK_EQ(row_key_decode_txn(buf_bytes(&key), &node, &start_number, &sequence),
+             STATUS_MALFORMED);
     key.data[6] = 'd';
     shorter = bytes_of(key.data, key.size - 1);
-    CHECK_EQ(row_key_decode_txn(shorter, &node, &incarnation, &sequence), STATUS_MALFORMED);
+    CHECK_EQ(row_key_decode_txn(shorter, &node, &start_number, &sequence), STATUS_MALFORMED);
     buf_deinit(&key);
 }
 

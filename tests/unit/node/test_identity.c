@@ -47,10 +47,10 @@ static struct identity sample(void)
 {
     struct identity i = {
         .number = 2,
-        .founders = "a:17379,b:17379,c:17379",
+        .initial_members = "a:17379,b:17379,c:17379",
         .groups = 16,
         .is_formed = true,
-        .incarnation = UINT32_MAX,
+        .start_number = UINT32_MAX,
         .replica_epoch = 7,
         .has_log = true,
     };
@@ -68,12 +68,12 @@ static void check_same(const struct identity *a, const struct identity *b)
 {
     CHECK_BYTES(bytes_of(a->node, IDENTITY_ID_BYTES), bytes_of(b->node, IDENTITY_ID_BYTES));
     CHECK_EQ(a->number, b->number);
-    CHECK_TEXT(a->founders, b->founders);
+    CHECK_TEXT(a->initial_members, b->initial_members);
     CHECK_EQ(a->groups, b->groups);
     CHECK_EQ(a->is_formed, b->is_formed);
     CHECK_BYTES(bytes_of(a->cluster, IDENTITY_ID_BYTES), bytes_of(b->cluster, IDENTITY_ID_BYTES));
     CHECK_BYTES(bytes_of(a->members, sizeof(a->members)), bytes_of(b->members, sizeof(b->members)));
-    CHECK_EQ(a->incarnation, b->incarnation);
+    CHECK_EQ(a->start_number, b->start_number);
     CHECK_EQ(a->replica_epoch, b->replica_epoch);
     CHECK_EQ(a->has_log, b->has_log);
     CHECK_EQ(a->level, b->level);
@@ -106,7 +106,7 @@ TEST(golden_and_back)
     CHECK_EQ(load(&out), STATUS_OK);
     check_same(&in, &out);
 
-    in = (struct identity){.number = 1, .incarnation = 1};
+    in = (struct identity){.number = 1, .start_number = 1};
     CHECK_EQ(store(&in), STATUS_OK);
     CHECK_EQ(load(&out), STATUS_OK);
     check_same(&in, &out);
@@ -144,16 +144,16 @@ TEST(largest)
     struct identity in = sample();
     struct identity out = {0};
     fake_env_init(&env);
-    memset(in.founders, 'x', IDENTITY_LIST_BYTES_MAX);
-    for (size_t i = 1; i < IDENTITY_FOUNDERS_MAX; i++) {
-        in.founders[i * (IDENTITY_ADDRESS_BYTES_MAX + 1) - 1] = ',';
+    memset(in.initial_members, 'x', IDENTITY_LIST_BYTES_MAX);
+    for (size_t i = 1; i < IDENTITY_INITIAL_MEMBERS_MAX; i++) {
+        in.initial_members[i * (IDENTITY_ADDRESS_BYTES_MAX + 1) - 1] = ',';
     }
-    CHECK_EQ(identity_founder_count(&in), IDENTITY_FOUNDERS_MAX);
-    in.number = IDENTITY_FOUNDERS_MAX;
+    CHECK_EQ(identity_initial_member_count(&in), IDENTITY_INITIAL_MEMBERS_MAX);
+    in.number = IDENTITY_INITIAL_MEMBERS_MAX;
     in.is_formed = false;
     memset(in.cluster, 0, sizeof(in.cluster));
     memset(in.members, 0, sizeof(in.members));
-    memcpy(in.members[IDENTITY_FOUNDERS_MAX - 1], in.node, IDENTITY_ID_BYTES);
+    memcpy(in.members[IDENTITY_INITIAL_MEMBERS_MAX - 1], in.node, IDENTITY_ID_BYTES);
     CHECK_EQ(store(&in), STATUS_OK);
     CHECK_EQ(load(&out), STATUS_OK);
     check_same(&in, &out);
@@ -223,7 +223,7 @@ TEST(failing_disk_leaves_one_of_two)
         struct identity old = sample();
         struct identity new = sample();
         struct identity out = {0};
-        new.incarnation = 7;
+        new.start_number = 7;
         fake_env_init(&env);
         CHECK_EQ(store(&old), STATUS_OK);
         env.fail_at = env.operations + call;
@@ -243,7 +243,7 @@ TEST(full_disk_leaves_the_old_one)
     struct identity old = sample();
     struct identity new = sample();
     struct identity out = {0};
-    new.incarnation = 7;
+    new.start_number = 7;
     fake_env_init(&env);
     CHECK_EQ(store(&old), STATUS_OK);
     env.space = fake_env_file(&env, PATH)->bytes.size + 10;
@@ -282,7 +282,7 @@ TEST(every_bit_is_noticed)
     CHECK_EQ(store(&in), STATUS_OK);
     size_t body = file()->size - 1; /* nobody needs the last line end */
     for (size_t bit = 0; bit < 8 * body; bit++) {
-        struct identity out = {.incarnation = 42};
+        struct identity out = {.start_number = 42};
         file()->data[bit / 8] ^= (uint8_t)(1u << bit % 8);
         enum status s = load(&out);
         if (s == STATUS_OK) {
@@ -290,7 +290,7 @@ TEST(every_bit_is_noticed)
             check_same(&in, &out);
         } else {
             CHECK(s == STATUS_CORRUPT || s == STATUS_UNSUPPORTED);
-            CHECK_EQ(out.incarnation, 42u);
+            CHECK_EQ(out.start_number, 42u);
             CHECK(strstr(error.text, PATH) != NULL);
         }
         file()->data[bit / 8] ^= (uint8_t)(1u << bit % 8);

@@ -72,12 +72,12 @@ TEST(spent)
 
     struct node_fact f = {0};
     node_fact_connect(&f, LEVEL_DELETIONS);
-    node_fact_hear(&f, &out);
+    node_fact_update(&f, &out);
     CHECK_EQ(f.is_spent, true);
-    node_fact_hear(&f, &(struct node_message){.is_full = true});
+    node_fact_update(&f, &(struct node_message){.is_full = true});
     CHECK_EQ(f.is_spent, false);
     node_fact_connect(&f, LEVEL_FIRST);
-    node_fact_hear(&f, &(struct node_message){.is_full = true});
+    node_fact_update(&f, &(struct node_message){.is_full = true});
     CHECK_EQ(f.is_spent, true); /* one of that level takes nothing any more */
     node_fact_disconnect(&f);
     CHECK_EQ(f.is_spent, false);
@@ -96,7 +96,7 @@ TEST(slow)
     CHECK_EQ(out.is_spent, false);
 
     struct node_fact f = {0};
-    node_fact_hear(&f, &out);
+    node_fact_update(&f, &out);
     CHECK_EQ(f.is_slow, true);
     node_fact_disconnect(&f);
     CHECK_EQ(f.is_slow, false);
@@ -125,7 +125,7 @@ TEST(pace)
         node_message_encode(&in, bytes);
         CHECK_EQ(node_message_decode(bytes_of(bytes, sizeof bytes), &out), STATUS_OK);
         CHECK(out.is_slow && !out.is_spent);
-        node_fact_hear(&f, &out);
+        node_fact_update(&f, &out);
         CHECK_EQ(f.pace_us, cases[i].heard_us);
         node_fact_disconnect(&f);
         CHECK_EQ(f.pace_us, 0u);
@@ -137,8 +137,8 @@ TEST(levels_heard)
 {
     struct node_fact f = {0};
     node_fact_connect(&f, 3);
-    node_fact_hear(&f, &(struct node_message){.level = 2});
-    node_fact_hear(&f, &(struct node_message){.level = 1});
+    node_fact_update(&f, &(struct node_message){.level = 2});
+    node_fact_update(&f, &(struct node_message){.level = 1});
     CHECK_EQ(f.level, 2u);
     CHECK_EQ(f.level_newest, 3u);
     node_fact_disconnect(&f);
@@ -151,14 +151,14 @@ TEST(levels_heard)
 TEST(newest_life_counts)
 {
     struct node_fact f = {0};
-    node_fact_hear(&f, &(struct node_message){.replica_epoch = 3, .is_full = true});
+    node_fact_update(&f, &(struct node_message){.replica_epoch = 3, .is_full = true});
     CHECK_EQ(f.replica_epoch, 3u);
     CHECK_EQ(f.is_full, true);
     CHECK_EQ(f.is_heard, true);
-    node_fact_hear(&f, &(struct node_message){.replica_epoch = 2});
+    node_fact_update(&f, &(struct node_message){.replica_epoch = 2});
     CHECK_EQ(f.replica_epoch, 3u);
     CHECK_EQ(f.is_full, false);
-    node_fact_hear(&f, &(struct node_message){.replica_epoch = 4, .is_full = true});
+    node_fact_update(&f, &(struct node_message){.replica_epoch = 4, .is_full = true});
     CHECK_EQ(f.replica_epoch, 4u);
     /* A node that is away holds nobody up; its life is not forgotten. */
     node_fact_disconnect(&f);

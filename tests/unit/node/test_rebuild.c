@@ -31,19 +31,19 @@ static struct identity load(void)
     return out;
 }
 
-static struct identity founder(const char *founders, bool is_formed)
+static struct identity initial_member(const char *initial_members, bool is_formed)
 {
     struct identity i = {
         .number = 1,
         .groups = 16,
         .is_formed = is_formed,
-        .incarnation = 5,
+        .start_number = 5,
         .replica_epoch = 3,
         .has_log = true,
     };
-    (void)snprintf(i.founders, sizeof i.founders, "%s", founders);
-    for (uint32_t m = 0; m < IDENTITY_FOUNDERS_MAX; m++) {
-        uint8_t fill = m < identity_founder_count(&i) ? (uint8_t)(m + 1) : 0;
+    (void)snprintf(i.initial_members, sizeof i.initial_members, "%s", initial_members);
+    for (uint32_t m = 0; m < IDENTITY_INITIAL_MEMBERS_MAX; m++) {
+        uint8_t fill = m < identity_initial_member_count(&i) ? (uint8_t)(m + 1) : 0;
         memset(i.members[m], fill, IDENTITY_ID_BYTES);
     }
     memset(i.node, 1, sizeof i.node);
@@ -64,7 +64,7 @@ static void begin(const struct identity *identity)
 /* The log goes first and the new life comes last, each durable before the next. */
 TEST(order)
 {
-    struct identity in = founder("a:1,b:1,c:1", true);
+    struct identity in = initial_member("a:1,b:1,c:1", true);
     begin(&in);
     CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_OK);
     CHECK_TEXT(fake_env_events(&env),
@@ -83,7 +83,7 @@ TEST(order)
     struct identity out = load();
     CHECK_EQ(out.replica_epoch, 4u);
     CHECK_EQ(out.has_log, false);
-    CHECK_EQ(out.incarnation, 5u); /* never repeats */
+    CHECK_EQ(out.start_number, 5u); /* never repeats */
     CHECK_EQ(out.is_formed, true);
     CHECK(has_file(DIR "/damaged.1/log/0001.log"));
     CHECK(has_file(DIR "/damaged.1/log/0002.log"));
@@ -95,7 +95,7 @@ TEST(order)
 /* What was moved aside before stays there. */
 TEST(again)
 {
-    struct identity in = founder("a:1,b:1,c:1", true);
+    struct identity in = initial_member("a:1,b:1,c:1", true);
     begin(&in);
     CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_OK);
     put_file(DIR "/log/0001.log");
@@ -115,7 +115,7 @@ TEST(crash_anywhere)
 {
     unsigned failures = 0;
     for (uint64_t call = 1;; call++) {
-        struct identity in = founder("a:1,b:1,c:1", true);
+        struct identity in = initial_member("a:1,b:1,c:1", true);
         begin(&in);
         env.fail_at = env.operations + call;
         if (node_rebuild(&env.base, DIR, &error) == STATUS_OK) {
@@ -149,7 +149,7 @@ TEST(nobody_to_be_filled_from)
 {
     static const char *const lists[] = {"", "a:1,b:1"};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        struct identity in = founder(lists[i], true);
+        struct identity in = initial_member(lists[i], true);
         begin(&in);
         CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_INVALID);
         CHECK(strstr(error.text, "restore a backup") != NULL);
@@ -162,7 +162,7 @@ TEST(nobody_to_be_filled_from)
 /* It has not voted yet, and the founders' first configuration names its first life. */
 TEST(before_it_is_formed)
 {
-    struct identity in = founder("a:1,b:1,c:1", false);
+    struct identity in = initial_member("a:1,b:1,c:1", false);
     in.replica_epoch = 0;
     begin(&in);
     CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_OK);
@@ -182,7 +182,7 @@ TEST(no_node_there)
 
 TEST(lost_identity)
 {
-    struct identity in = founder("a:1,b:1,c:1", true);
+    struct identity in = initial_member("a:1,b:1,c:1", true);
     begin(&in);
     fake_env_file(&env, DIR "/node")->bytes.data[20] ^= 1;
     CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_CORRUPT);

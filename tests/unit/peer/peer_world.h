@@ -174,7 +174,7 @@ static inline void node_create(struct world *w, uint32_t number)
         .self = number,
         .count = w->count,
         .addresses = world_addresses,
-        .incarnation = 10 + number,
+        .start_number = 10 + number,
     };
     memset(n->options.node_id, (int)number, PEER_ID_BYTES);
 }

@@ -44,7 +44,7 @@ static void fill(uint8_t *at, uint8_t first)
 static struct peer_intro example_intro(void)
 {
     struct peer_intro intro = {
-        .about = {.number = 2, .incarnation = 77, .level_newest = 0x55667788u},
+        .about = {.number = 2, .start_number = 77, .level_newest = 0x55667788u},
         .target = 3,
         .count = 5,
         .version_min = 1,
@@ -81,7 +81,7 @@ TEST(golden_bytes_of_a_hello)
     struct peer_intro got;
     CHECK_EQ(peer_hello_decode(expected, &got), STATUS_OK);
     CHECK_EQ(got.about.number, 2u);
-    CHECK_EQ(got.about.incarnation, 77u);
+    CHECK_EQ(got.about.start_number, 77u);
     CHECK_EQ(got.target, 3u);
     CHECK_EQ(got.count, 5u);
     CHECK_EQ(got.version_min, 1u);

@@ -65,7 +65,7 @@ static void stranger_init(struct stranger *s, struct world *w)
     s->env.net = &w->net;
     buf_init(&s->in, 64u * MIB);
     s->ours = (struct peer_intro){
-        .about = {.number = PLAYED, .incarnation = 5},
+        .about = {.number = PLAYED, .start_number = 5},
         .target = REAL,
         .count = WORLD_NODES,
         .version_min = PEER_VERSION_MIN,

@@ -22,7 +22,7 @@ TEST(two_nodes_talk)
     check_events(node_of(&w, 1), "+2\n");
     check_events(node_of(&w, 2), "+1\n");
     CHECK_EQ(node_of(&w, 2)->last_hello.number, 1u);
-    CHECK_EQ(node_of(&w, 2)->last_hello.incarnation, 11u);
+    CHECK_EQ(node_of(&w, 2)->last_hello.start_number, 11u);
     CHECK_EQ(node_of(&w, 2)->last_hello.node_id[15], 1u);
     CHECK(node_send(node_of(&w, 1), 2, PEER_LOG, "hello"));
     CHECK(node_send(node_of(&w, 2), 1, PEER_BULK, "you"));
@@ -383,13 +383,13 @@ TEST(a_restarted_node_takes_the_place_of_its_old_connection)
     fake_net_vanish(&w.net, &node_of(&w, 1)->env);
     node_kill(&w, node_of(&w, 1));
     node_create(&w, 1);
-    node_of(&w, 1)->options.incarnation = 99;
+    node_of(&w, 1)->options.start_number = 99;
     node_of(&w, 1)->env.prng.state[0] ^= 99;
     node_start(node_of(&w, 1));
     world_run(&w, 100);
     check_events(node_of(&w, 1), "+2\n");
     check_events(node_of(&w, 2), "-1\n+1\n");
-    CHECK_EQ(node_of(&w, 2)->last_hello.incarnation, 99u);
+    CHECK_EQ(node_of(&w, 2)->last_hello.start_number, 99u);
     world_run(&w, 20);
     CHECK_EQ(fake_net_count(&w.net, &node_of(&w, 2)->env), 1u);
     CHECK(node_send(node_of(&w, 2), 1, PEER_LOG, "for the new one"));

@@ -223,7 +223,7 @@ static inline void note_requests(const char *how, uint32_t node, struct bytes me
 {
     struct forward_reader reader;
     enum status status = forward_requests_read(message, &reader);
-    ensure(status == STATUS_OK && reader.incarnation == INCARNATION);
+    ensure(status == STATUS_OK && reader.start_number == INCARNATION);
     struct forward_batch batch;
     while (forward_next_batch(&reader, &batch)) {
         struct buf line;
@@ -251,7 +251,7 @@ static inline void note_replies(const char *how, uint32_t node, struct bytes mes
                    "%sreply to %u/%u: t%" PRIu64 ".%u %s leader %u ",
                    how,
                    node,
-                   reader.incarnation,
+                   reader.start_number,
                    reply.ticket,
                    reply.item,
                    verdicts[reply.verdict],
@@ -372,7 +372,7 @@ static inline void world_start(struct world *w)
     }
     struct router_options options = {
         .node = 1,
-        .incarnation = INCARNATION,
+        .start_number = INCARNATION,
         .group_count = GROUPS,
         .groups = w->groups,
         .request_timeout_ms = TIMEOUT_MS,

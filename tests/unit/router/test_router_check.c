@@ -22,7 +22,7 @@ static bool is_taken(enum command_id id, struct bytes argument)
         .id = (uint16_t)id,
         .semantics = 1,
         .resp = 2,
-        .request = {.node = PEER, .incarnation = PEER_INCARNATION, .sequence = is_write ? 1 : 0},
+        .request = {.node = PEER, .start_number = PEER_INCARNATION, .sequence = is_write ? 1 : 0},
         .arg_count = 1,
     };
     entry_append(&command, &c, &argument);
@@ -58,7 +58,7 @@ struct parts {
 static const struct parts plain = {
     .work =
         {
-            .id = {.node = PEER, .incarnation = PEER_INCARNATION, .sequence = 7},
+            .id = {.node = PEER, .start_number = PEER_INCARNATION, .sequence = 7},
             .watermark = 6,
             .participant_count = 2,
         },
@@ -138,7 +138,7 @@ TEST(prepares_in_another_name)
     p.work.id.node = 3;
     CHECK(!is_work_taken(COMMAND_ID_TXNPREPARE, &p));
     p = plain;
-    p.work.id.incarnation--;
+    p.work.id.start_number--;
     CHECK(!is_work_taken(COMMAND_ID_TXNPREPARE, &p));
     p = plain;
     p.work.watermark = 7; /* over, before it has begun */

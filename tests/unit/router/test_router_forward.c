@@ -42,7 +42,7 @@ static struct buf sample_requests(void)
         .id = 1,
         .semantics = 1,
         .resp = 2,
-        .request = {.node = 9, .incarnation = INCARNATION, .sequence = 7},
+        .request = {.node = 9, .start_number = INCARNATION, .sequence = 7},
         .watermark = 6,
         .arg_count = 2,
     };
@@ -107,7 +107,7 @@ TEST(requests_and_back)
     struct forward_reader reader;
     struct forward_batch batch;
     CHECK_EQ(forward_requests_read(buf_bytes(&message), &reader), STATUS_OK);
-    CHECK_EQ(reader.incarnation, INCARNATION);
+    CHECK_EQ(reader.start_number, INCARNATION);
     CHECK(forward_next_batch(&reader, &batch));
     CHECK_EQ(batch.group, 5u);
     CHECK_EQ(batch.count, 2u);

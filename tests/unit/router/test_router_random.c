@@ -661,7 +661,7 @@ static void start(struct random_world *w, uint64_t seed)
         router_stream_init(&w->streams[s]);
     }
     struct router_options options = {.node = 1,
-                                     .incarnation = INCARNATION,
+                                     .start_number = INCARNATION,
                                      .group_count = GROUPS,
                                      .groups = w->groups};
     w->router = router_create(&w->env.base, &w->peers, &w->stats, &options);

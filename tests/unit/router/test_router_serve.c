@@ -30,7 +30,7 @@ static void encode(struct buf *out, const struct sent *s, struct entry_command c
 
 static const struct entry_command plain = {
     .resp = 2,
-    .request = {.node = PEER, .incarnation = PEER_INCARNATION},
+    .request = {.node = PEER, .start_number = PEER_INCARNATION},
 };
 
 static void append_batch(struct buf *out,
@@ -228,7 +228,7 @@ TEST(bad_commands)
     c.request.node = 3;
     check_refused(&good, c);
     c = plain;
-    c.request.incarnation = PEER_INCARNATION + 1;
+    c.request.start_number = PEER_INCARNATION + 1;
     check_refused(&good, c);
     check_refused(&(struct sent){"set b", 2, 0}, plain); /* arity */
     check_refused(&(struct sent){"get b c", 0, 0}, plain);
@@ -409,7 +409,7 @@ TEST(peer_restarts)
     buf_init(&message, 1000);
     buf_init(&command, 1000);
     struct entry_command newer = plain;
-    newer.request.incarnation = PEER_INCARNATION + 1;
+    newer.request.start_number = PEER_INCARNATION + 1;
     forward_requests_start(&message, PEER_INCARNATION + 1);
     forward_batch_append(&message, &(struct forward_batch){.group = 1, .count = 1, .ticket = 1});
     encode(&command, &c, newer);

@@ -16,9 +16,9 @@ static enum client_sessions_verdict judge(struct client_sessions *d,
     return verdict;
 }
 
-static struct request_id id_of(uint32_t node, uint32_t incarnation, uint64_t sequence)
+static struct request_id id_of(uint32_t node, uint32_t start_number, uint64_t sequence)
 {
-    return (struct request_id){.node = node, .incarnation = incarnation, .sequence = sequence};
+    return (struct request_id){.node = node, .start_number = start_number, .sequence = sequence};
 }
 
 /* Judges it as NEW and remembers its reply. */
@@ -251,7 +251,7 @@ struct twin_record {
 
 struct twin_gateway {
     bool is_known;
-    uint32_t incarnation;
+    uint32_t start_number;
     uint64_t watermark;
     size_t count;
     struct twin_record records[RECORDS_MAX];
@@ -297,11 +297,11 @@ static enum client_sessions_verdict twin_judge(struct twin *t,
 {
     struct twin_gateway *g = &t->gateways[s->id.node];
     bool is_numbered = s->id.sequence > 0;
-    if (g->is_known && s->id.incarnation < g->incarnation) {
+    if (g->is_known && s->id.start_number < g->start_number) {
         return is_numbered ? REQUEST_FINISHED : REQUEST_NEW;
     }
-    if (!g->is_known || s->id.incarnation > g->incarnation) {
-        *g = (struct twin_gateway){.is_known = true, .incarnation = s->id.incarnation};
+    if (!g->is_known || s->id.start_number > g->start_number) {
+        *g = (struct twin_gateway){.is_known = true, .start_number = s->id.start_number};
     }
     twin_raise(g, s->watermark);
     for (size_t i = 0; i < g->count; i++) {
@@ -329,13 +329,13 @@ static struct sent random_request(struct twin *t)
     }
     uint32_t node = (uint32_t)prng_between(p, 1, NODES - 1);
     const struct twin_gateway *g = &t->gateways[node];
-    struct sent s = {.id = {.node = node, .incarnation = g->incarnation},
+    struct sent s = {.id = {.node = node, .start_number = g->start_number},
                      .watermark = g->watermark};
     if (!g->is_known || prng_chance(p, 5)) {
-        s.id.incarnation += (uint32_t)prng_below(p, 3);
+        s.id.start_number += (uint32_t)prng_below(p, 3);
         s.watermark = 0;
-    } else if (prng_chance(p, 20) && g->incarnation > 0) {
-        s.id.incarnation -= 1;
+    } else if (prng_chance(p, 20) && g->start_number > 0) {
+        s.id.start_number -= 1;
     }
     s.watermark += prng_chance(p, 300) ? prng_below(p, prng_chance(p, 20) ? 2 * W : 20) : 0;
     s.watermark -= prng_chance(p, 50) && s.watermark > 10 ? prng_below(p, 10) : 0;
@@ -388,10 +388,10 @@ static struct client_sessions *rebuilt(struct twin *t)
         if (!g->is_known) {
             continue;
         }
-        CHECK_EQ(judge(d, id_of(node, g->incarnation, 0), g->watermark), REQUEST_NEW);
+        CHECK_EQ(judge(d, id_of(node, g->start_number, 0), g->watermark), REQUEST_NEW);
         for (size_t i = g->count; i > 0; i--) {
             const struct twin_record *r = &g->records[i - 1];
-            struct request_id id = id_of(node, g->incarnation, r->sequence);
+            struct request_id id = id_of(node, g->start_number, r->sequence);
             CHECK_EQ(judge(d, id, 0), REQUEST_NEW);
             client_sessions_remember(d, &id, filled(r->size, r->fill));
         }

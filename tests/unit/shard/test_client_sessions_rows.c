@@ -16,9 +16,9 @@ struct rows {
     unsigned deletes;
 };
 
-static struct request_id id_of(uint32_t node, uint32_t incarnation, uint64_t sequence)
+static struct request_id id_of(uint32_t node, uint32_t start_number, uint64_t sequence)
 {
-    return (struct request_id){.node = node, .incarnation = incarnation, .sequence = sequence};
+    return (struct request_id){.node = node, .start_number = start_number, .sequence = sequence};
 }
 
 static enum client_sessions_verdict judge(struct client_sessions *d,

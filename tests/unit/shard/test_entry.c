@@ -24,7 +24,7 @@ static const struct entry_command first = {
     .semantics = 1,
     .resp = 3,
     .database = 5,
-    .request = {.node = 7, .incarnation = 9, .sequence = 0x0102030405060708},
+    .request = {.node = 7, .start_number = 9, .sequence = 0x0102030405060708},
     .watermark = 0x0102030405060700,
     .arg_count = 3,
 };
@@ -32,7 +32,7 @@ static const struct entry_command second = {
     .id = 2,
     .semantics = 1,
     .resp = 2,
-    .request = {.node = 1, .incarnation = 2, .sequence = 3},
+    .request = {.node = 1, .start_number = 2, .sequence = 3},
     .arg_count = 1,
 };
 
@@ -128,7 +128,7 @@ static void check_command(const struct entry_command *a, const struct entry_comm
     CHECK_EQ(a->resp, b->resp);
     CHECK_EQ(a->database, b->database);
     CHECK_EQ(a->request.node, b->request.node);
-    CHECK_EQ(a->request.incarnation, b->request.incarnation);
+    CHECK_EQ(a->request.start_number, b->request.start_number);
     CHECK_EQ(a->request.sequence, b->request.sequence);
     CHECK_EQ(a->watermark, b->watermark);
     CHECK_EQ(a->arg_count, b->arg_count);

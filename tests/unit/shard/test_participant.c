@@ -12,9 +12,9 @@ static const uint8_t groups[] = {1, 0, 2, 0};
 /* An effect: "k" is deleted. */
 static const uint8_t delete_k[] = {2, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 'k'};
 
-static struct txn_id id_of(uint32_t incarnation, uint64_t sequence)
+static struct txn_id id_of(uint32_t start_number, uint64_t sequence)
 {
-    return (struct txn_id){.node = 7, .incarnation = incarnation, .sequence = sequence};
+    return (struct txn_id){.node = 7, .start_number = start_number, .sequence = sequence};
 }
 
 /* A yes with locks on the words of `keys`: those that begin with '!' exclusive. */
@@ -335,7 +335,7 @@ static void save_row(void *ctx, const struct txn_id *id, const struct bytes *val
     uint8_t key[16];
     for (size_t i = 0; i < 4; i++) {
         key[i] = (uint8_t)(id->node >> (24 - 8 * i));
-        key[4 + i] = (uint8_t)(id->incarnation >> (24 - 8 * i));
+        key[4 + i] = (uint8_t)(id->start_number >> (24 - 8 * i));
     }
     for (size_t i = 0; i < 8; i++) {
         key[8 + i] = (uint8_t)(id->sequence >> (56 - 8 * i));
@@ -354,7 +354,7 @@ static struct txn_id id_of_key(struct bytes key)
     struct txn_id id = {0};
     for (size_t i = 0; i < 4; i++) {
         id.node = id.node << 8 | key.data[i];
-        id.incarnation = id.incarnation << 8 | key.data[4 + i];
+        id.start_number = id.start_number << 8 | key.data[4 + i];
     }
     for (size_t i = 0; i < 8; i++) {
         id.sequence = id.sequence << 8 | key.data[8 + i];
@@ -426,7 +426,7 @@ TEST(rows_that_contradict_are_refused)
     static const uint8_t tombstone[40] = {TXN_STATE_NO_VOTE};
     struct participant *p = participant_create();
     struct txn_id node = {.node = 7};
-    struct txn_id watermark = {.node = 7, .incarnation = 1};
+    struct txn_id watermark = {.node = 7, .start_number = 1};
     struct txn_id below = id_of(1, 5);
     struct txn_id above = id_of(1, 6);
     struct txn_id beyond = id_of(1, UINT64_MAX);
@@ -467,7 +467,7 @@ static void random_step(struct participant *p, struct prng *r)
 {
     struct txn_id id = {
         .node = 1 + (uint32_t)prng_below(r, 2),
-        .incarnation = 1 + (uint32_t)prng_below(r, 3),
+        .start_number = 1 + (uint32_t)prng_below(r, 3),
         .sequence = 1 + prng_below(r, RANDOM_SEQUENCES),
     };
     bool is_commit = prng_chance(r, 600);
@@ -476,14 +476,14 @@ static void random_step(struct participant *p, struct prng *r)
         (void)participant_check_or_abort(p, &id);
         return;
     case 1:
-        if (!participant_raise(p, id.node, id.incarnation, id.sequence / 4)) {
+        if (!participant_raise(p, id.node, id.start_number, id.sequence / 4)) {
             CHECK(participant_prepared_count(p) > 0);
         }
         return;
     case 2:
         if (prng_chance(r, 20)) {
-            uint64_t left = participant_close(p, id.node, id.incarnation);
-            CHECK_EQ(participant_end(p, id.node, id.incarnation), left == 0);
+            uint64_t left = participant_close(p, id.node, id.start_number);
+            CHECK_EQ(participant_end(p, id.node, id.start_number), left == 0);
         }
         return;
     case 3:

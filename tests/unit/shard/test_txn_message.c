@@ -70,7 +70,7 @@ TEST(work_golden_and_back)
     CHECK_BYTES(buf_bytes(&out), bytes_of(golden_work, sizeof golden_work));
     CHECK_EQ(txn_work_read(buf_bytes(&out), &back), STATUS_OK);
     CHECK_EQ(back.id.node, 7u);
-    CHECK_EQ(back.id.incarnation, 2u);
+    CHECK_EQ(back.id.start_number, 2u);
     CHECK_EQ(back.id.sequence, 9u);
     CHECK_EQ(back.watermark, 8u);
     CHECK_EQ(back.time_ms, 0x0a0bu);

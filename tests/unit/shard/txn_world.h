@@ -82,7 +82,7 @@ static inline void work_compare(struct work *k, const char *key, uint64_t versio
 
 static inline struct txn_id txn(uint64_t sequence)
 {
-    return (struct txn_id){.node = COORDINATOR, .incarnation = 1, .sequence = sequence};
+    return (struct txn_id){.node = COORDINATOR, .start_number = 1, .sequence = sequence};
 }
 
 /* id.sequence 0: the next one, if it writes. */

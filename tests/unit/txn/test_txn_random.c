@@ -266,10 +266,10 @@ static void begin_deal(struct world *w, struct actor *c)
 static void start_node(struct world *w, uint32_t number)
 {
     struct node *n = &w->nodes[number];
-    n->incarnation++;
+    n->start_number++;
     struct txn_options options = {
         .node = number,
-        .incarnation = n->incarnation,
+        .start_number = n->start_number,
         .group_count = GROUPS,
         .groups = n->groups,
         .request_timeout_ms = TIMEOUT_MS,

@@ -7,7 +7,7 @@ static void prepare_group(struct world *w, uint32_t group, uint32_t node, uint64
 {
     struct shard *s = &w->shards[group];
     s->prepared[s->prepared_count++] = (struct prepared){
-        .id = {.node = node, .incarnation = 3, .sequence = sequence},
+        .id = {.node = node, .start_number = 3, .sequence = sequence},
         .since_us = w->env.now_us,
         .participants = {1, 2},
         .participant_count = 2,
@@ -126,7 +126,7 @@ TEST(own_ones_are_left_alone)
     struct world w;
     world_start(&w);
     prepare_group(&w, 1, NODE, 9);
-    w.shards[1].prepared[0].id.incarnation = INCARNATION;
+    w.shards[1].prepared[0].id.start_number = INCARNATION;
     fake_env_advance(&w.env, RECOVERY_MS);
     CHECK_EVENTS(&w, "");
     world_stop(&w);

@@ -44,7 +44,7 @@ struct node {
     struct router_group groups[GROUPS + 1];
     struct shard shards[GROUPS + 1];
     struct txn_manager *m;
-    uint32_t incarnation;
+    uint32_t start_number;
     struct world *world;
 };
 
@@ -219,10 +219,10 @@ void router_stream_init(struct router_stream *stream)
     list_init(&stream->queue);
 }
 
-bool router_hears(const struct router *r, uint32_t node, uint32_t incarnation)
+bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
 {
     (void)r;
-    return node != 0 && incarnation == 0; /* nobody: recovery is what is tested */
+    return node != 0 && start_number == 0; /* nobody: recovery is what is tested */
 }
 
 bool router_is_ready(const struct router *r)

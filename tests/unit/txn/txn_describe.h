@@ -15,7 +15,7 @@ static inline void describe_id(struct buf *out, const struct txn_id *id, uint64_
     buf_printf(out,
                " %" PRIu32 ".%" PRIu32 ".%" PRIu64 "/%" PRIu64,
                id->node,
-               id->incarnation,
+               id->start_number,
                id->sequence,
                watermark);
 }

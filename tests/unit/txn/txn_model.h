@@ -332,7 +332,7 @@ static void prepare(struct group *g, struct bytes argument, struct txn_answer *a
     struct txn_work work;
     enum status status = txn_work_read(argument, &work);
     ensure(status == STATUS_OK);
-    CHECK(participant_raise(g->participant, work.id.node, work.id.incarnation, work.watermark));
+    CHECK(participant_raise(g->participant, work.id.node, work.id.start_number, work.watermark));
     if (participant_state(g->participant, &work.id) == TXN_STATE_NONE) {
         if (participant_is_closed(g->participant, &work.id)) {
             (void)participant_check_or_abort(g->participant, &work.id);
@@ -376,7 +376,7 @@ static void obey(struct group *g,
     enum status status = txn_order_read(argument, &order);
     ensure(status == STATUS_OK);
     const struct txn_id *id = &order.id;
-    CHECK(participant_raise(g->participant, id->node, id->incarnation, order.watermark));
+    CHECK(participant_raise(g->participant, id->node, id->start_number, order.watermark));
     switch ((int)command) {
     case COMMAND_ID_TXNCHECK:
         (void)participant_check_or_abort(g->participant, id);
@@ -390,10 +390,10 @@ static void obey(struct group *g,
     case COMMAND_ID_TXNMARK:
         return;
     case COMMAND_ID_TXNCLOSE:
-        a->prepared = participant_close(g->participant, id->node, id->incarnation);
+        a->prepared = participant_close(g->participant, id->node, id->start_number);
         return;
     default:
-        CHECK(participant_end(g->participant, id->node, id->incarnation));
+        CHECK(participant_end(g->participant, id->node, id->start_number));
     }
 }
 
@@ -461,7 +461,7 @@ static void count_record(void *ctx, const struct txn_id *id, const struct bytes 
     struct omap *records = ctx;
     uint8_t key[16];
     put_u32_be(key, id->node);
-    put_u32_be(key + 4, id->incarnation);
+    put_u32_be(key + 4, id->start_number);
     put_u64_be(key + 8, id->sequence);
     if (id->sequence > 0 && value != NULL) {
         omap_put(records, bytes_of(key, sizeof key), NULL);

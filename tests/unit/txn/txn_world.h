@@ -97,10 +97,10 @@ bool router_is_ready(const struct router *r)
     return the_world->is_router_ready;
 }
 
-bool router_hears(const struct router *r, uint32_t node, uint32_t incarnation)
+bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
 {
     (void)r;
-    (void)incarnation;
+    (void)start_number;
     return node == the_world->heard;
 }
 
@@ -162,7 +162,7 @@ void shard_each_prepared(struct shard *s,
     }
     static const uint8_t two[] = {1, 0, 2, 0};
     for (uint64_t i = 1; i <= s->many; i++) {
-        struct txn_id id = {.node = 2, .incarnation = 2, .sequence = i};
+        struct txn_id id = {.node = 2, .start_number = 2, .sequence = i};
         struct txn_record record = {
             .state = TXN_STATE_YES,
             .participant_count = 2,
@@ -335,7 +335,7 @@ static inline void answer_error(struct world *w,
 
 /* ---- the world ------------------------------------------------------------------------------- */
 
-static inline void world_start_as(struct world *w, uint32_t incarnation)
+static inline void world_start_as(struct world *w, uint32_t start_number)
 {
     *w = (struct world){0};
     the_world = w;
@@ -349,7 +349,7 @@ static inline void world_start_as(struct world *w, uint32_t incarnation)
     }
     struct txn_options options = {
         .node = NODE,
-        .incarnation = incarnation,
+        .start_number = start_number,
         .group_count = GROUPS,
         .groups = w->groups,
         .request_timeout_ms = TIMEOUT_MS,

@@ -70,7 +70,7 @@ struct gateway {
     struct router router; /* its cuts are real */
     struct router_group groups[GROUPS + 1];
     struct txn_manager *m; /* NULL: it is dead */
-    uint32_t incarnation;
+    uint32_t start_number;
     uint64_t sequences[GROUPS + 1];
     struct world *world;
 };
@@ -303,7 +303,7 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
     };
     if ((request->command->flags & COMMAND_WRITE) != 0) {
         c.request =
-            (struct request_id){m->gateway, gateway->incarnation, ++gateway->sequences[group]};
+            (struct request_id){m->gateway, gateway->start_number, ++gateway->sequences[group]};
     }
     buf_init(&m->bytes, SIZE_MAX / 2);
     buf_init(&m->reply, SIZE_MAX / 2);
@@ -327,11 +327,11 @@ void router_end_barrier(struct router *r, struct router_request *request)
 }
 
 /* As long as the process lives it is heard. */
-bool router_hears(const struct router *r, uint32_t node, uint32_t incarnation)
+bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
 {
     const struct world *w = container_of(r, const struct gateway, router)->world;
     return node >= 1 && node <= GATEWAYS && w->gateways[node].m != NULL &&
-           w->gateways[node].incarnation == incarnation;
+           w->gateways[node].start_number == start_number;
 }
 
 /* ---- messages and groups --------------------------------------------------------------------- */
@@ -571,7 +571,7 @@ static inline void gateway_start(struct world *w, uint32_t number)
 {
     struct gateway *g = &w->gateways[number];
     g->world = w;
-    g->incarnation++;
+    g->start_number++;
     memset(g->sequences, 0, sizeof g->sequences);
     g->router.options.group_count = GROUPS;
     g->router.part_of_group = mem_alloc_zero((GROUPS + 1) * sizeof g->router.part_of_group[0]);
@@ -580,7 +580,7 @@ static inline void gateway_start(struct world *w, uint32_t number)
     }
     struct txn_options options = {
         .node = number,
-        .incarnation = g->incarnation,
+        .start_number = g->start_number,
         .group_count = GROUPS,
         .groups = g->groups,
         .request_timeout_ms = TIMEOUT_MS,

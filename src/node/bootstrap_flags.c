@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "node/founding.h"
+#include "node/bootstrap.h"
 
 /* One address of the list; it ends at a comma or at the end. */
 static enum status check_address(struct bytes address, struct bytes before, struct error *error)
@@ -35,18 +35,20 @@ static enum status check_address(struct bytes address, struct bytes before, stru
     return STATUS_OK;
 }
 
-enum status founding_parse_list(const char *founders,
-                                const char *own_address,
-                                uint32_t *out_count,
-                                uint32_t *out_number,
-                                struct error *error)
+enum status bootstrap_parse_list(const char *initial_members,
+                                 const char *own_address,
+                                 uint32_t *out_count,
+                                 uint32_t *out_number,
+                                 struct error *error)
 {
     uint32_t count = 0;
     uint32_t number = 0;
-    const char *at = founders;
+    const char *at = initial_members;
     for (;;) {
         struct bytes address = bytes_of(at, strcspn(at, ","));
-        enum status s = check_address(address, bytes_of(founders, (size_t)(at - founders)), error);
+        enum status s = check_address(address,
+                                      bytes_of(initial_members, (size_t)(at - initial_members)),
+                                      error);
         if (s != STATUS_OK) {
             return s;
         }
@@ -59,11 +61,11 @@ enum status founding_parse_list(const char *founders,
             break;
         }
         at++;
-        if (count == IDENTITY_FOUNDERS_MAX) {
+        if (count == IDENTITY_INITIAL_MEMBERS_MAX) {
             return error_set(error,
                              STATUS_INVALID,
                              "--cluster: more than %u founders; more nodes join later",
-                             IDENTITY_FOUNDERS_MAX);
+                             IDENTITY_INITIAL_MEMBERS_MAX);
         }
     }
     if (number == 0) {
@@ -77,28 +79,28 @@ enum status founding_parse_list(const char *founders,
     return STATUS_OK;
 }
 
-void founding_identity(struct identity *out_identity,
-                       const struct founding_flags *flags,
-                       const uint8_t node_id[IDENTITY_ID_BYTES],
-                       const uint8_t new_cluster_id[IDENTITY_ID_BYTES])
+void bootstrap_identity(struct identity *out_identity,
+                        const struct bootstrap_flags *flags,
+                        const uint8_t node_id[IDENTITY_ID_BYTES],
+                        const uint8_t new_cluster_id[IDENTITY_ID_BYTES])
 {
-    const char *founders = flags->founders != NULL ? flags->founders : "";
-    size_t size = strlen(founders);
+    const char *initial_members = flags->initial_members != NULL ? flags->initial_members : "";
+    size_t size = strlen(initial_members);
     ensure(size <= IDENTITY_LIST_BYTES_MAX);
     ensure(identity_id_is_set(node_id));
     *out_identity = (struct identity){
         .number = flags->number,
         .groups = flags->groups,
     };
-    memcpy(out_identity->founders, founders, size);
-    uint32_t count = identity_founder_count(out_identity);
+    memcpy(out_identity->initial_members, initial_members, size);
+    uint32_t count = identity_initial_member_count(out_identity);
     if (flags->groups == 0) {
-        out_identity->groups = count <= FOUNDING_NODES_OF_ONE_GROUP ? 1 : FOUNDING_GROUPS;
+        out_identity->groups = count <= BOOTSTRAP_NODES_OF_ONE_GROUP ? 1 : BOOTSTRAP_GROUPS;
     }
     out_identity->is_formed = count == 1;
     ensure(flags->number >= 1);
     ensure(flags->number <= count);
-    ensure(count <= IDENTITY_FOUNDERS_MAX);
+    ensure(count <= IDENTITY_INITIAL_MEMBERS_MAX);
     memcpy(out_identity->node, node_id, IDENTITY_ID_BYTES);
     memcpy(out_identity->members[flags->number - 1], node_id, IDENTITY_ID_BYTES);
     if (out_identity->is_formed) {
@@ -110,19 +112,20 @@ void founding_identity(struct identity *out_identity,
 /* Characters of a list that fit a message twice. */
 #define LIST_SHOWN 90
 
-enum status founding_check_flags(const struct identity *identity,
-                                 const struct founding_flags *flags,
-                                 struct error *error)
+enum status bootstrap_check_flags(const struct identity *identity,
+                                  const struct bootstrap_flags *flags,
+                                  struct error *error)
 {
-    const char *founders = flags->founders != NULL ? flags->founders : "";
-    if (strcmp(founders, identity->founders) != 0) {
+    const char *initial_members = flags->initial_members != NULL ? flags->initial_members : "";
+    if (strcmp(initial_members, identity->initial_members) != 0) {
         return error_set(error,
                          STATUS_INVALID,
                          "this directory was started with --cluster %.*s, now with %.*s",
                          LIST_SHOWN,
-                         identity->founders[0] != '\0' ? identity->founders : "(none)",
+                         identity->initial_members[0] != '\0' ? identity->initial_members
+                                                              : "(none)",
                          LIST_SHOWN,
-                         founders[0] != '\0' ? founders : "(none)");
+                         initial_members[0] != '\0' ? initial_members : "(none)");
     }
     if (flags->number != identity->number) {
         return error_set(error,

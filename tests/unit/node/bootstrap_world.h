@@ -1,16 +1,16 @@
 /*
- * Founders, their disks and a network that keeps everything: for test_founding.c (what happens) and
- * test_founding_schedules.c (what can happen). Every change of a disk is checked against the
- * promises of founding.h.
+ * Founders, their disks and a network that keeps everything: for test_bootstrap.c (what happens)
+ * and test_bootstrap_schedules.c (what can happen). Every change of a disk is checked against the
+ * promises of bootstrap.h.
  */
-#ifndef UNIT_FOUNDING_WORLD_H
-#define UNIT_FOUNDING_WORLD_H
+#ifndef UNIT_BOOTSTRAP_WORLD_H
+#define UNIT_BOOTSTRAP_WORLD_H
 
 #include <stdio.h>
 
 #include "base/endian.h"
 #include "harness.h"
-#include "node/founding.h"
+#include "node/bootstrap.h"
 
 #define FOUNDERS_MAX 3u
 #define LETTERS_MAX 192u
@@ -28,7 +28,7 @@ enum store_outcome {
 
 struct site {
     struct identity disk; /* what is durable, and what a running process knows */
-    struct founding founding;
+    struct bootstrap bootstrap;
     uint32_t number;
     uint32_t replica_epoch; /* directories so far */
     bool has_directory;
@@ -52,8 +52,8 @@ struct world {
     unsigned refused;
     unsigned warnings;
     unsigned formed;
-    char refusal[FOUNDING_TEXT_BYTES]; /* the last one */
-    char warning[FOUNDING_TEXT_BYTES];
+    char refusal[BOOTSTRAP_TEXT_BYTES]; /* the last one */
+    char warning[BOOTSTRAP_TEXT_BYTES];
     struct letter letters[LETTERS_MAX];
     size_t letter_count;
     uint8_t formed_lists[LISTS_MAX][LIST_BYTES]; /* ever formed, in order */
@@ -112,7 +112,7 @@ static bool is_extinct(const uint8_t *list)
     return true;
 }
 
-/* The promises of founding.h, at the moment a directory forms. */
+/* The promises of bootstrap.h, at the moment a directory forms. */
 static void note_formed(const struct identity *next)
 {
     const uint8_t *list = next->members[0];
@@ -205,7 +205,7 @@ static void on_formed(void *owner)
 {
     const struct site *s = owner;
     CHECK(s->disk.is_formed);
-    CHECK(founding_is_formed(&s->founding));
+    CHECK(bootstrap_is_formed(&s->bootstrap));
     world.formed++;
 }
 
@@ -217,7 +217,7 @@ static void on_refused(void *owner, const char *reason)
     s->is_up = false;
     world.refused++;
     (void)snprintf(world.refusal, sizeof(world.refusal), "%s", reason);
-    CHECK(strlen(reason) + 1 < FOUNDING_TEXT_BYTES);
+    CHECK(strlen(reason) + 1 < BOOTSTRAP_TEXT_BYTES);
     CHECK_EQ(strstr(reason, "older copy") != NULL, world.is_restored);
 }
 
@@ -228,7 +228,7 @@ static void on_warning(void *owner, const char *text)
     (void)snprintf(world.warning, sizeof(world.warning), "%s", text);
 }
 
-static const struct founding_callbacks callbacks = {
+static const struct bootstrap_callbacks callbacks = {
     .store = on_store,
     .send = on_send,
     .formed = on_formed,
@@ -255,12 +255,14 @@ static void start_with(uint32_t number, const char *list, uint32_t groups)
         s->replica_epoch++;
         id[0] = (uint8_t)number;
         put_u32_le(id + 1, s->replica_epoch);
-        struct founding_flags flags = {.founders = list, .number = number, .groups = groups};
-        founding_identity(&s->disk, &flags, id, id);
+        struct bootstrap_flags flags = {.initial_members = list,
+                                        .number = number,
+                                        .groups = groups};
+        bootstrap_identity(&s->disk, &flags, id, id);
         s->has_directory = true;
     }
     s->is_up = true;
-    founding_init(&s->founding, &s->disk, &callbacks, s);
+    bootstrap_init(&s->bootstrap, &s->disk, &callbacks, s);
 }
 
 static void start(uint32_t number)
@@ -288,9 +290,9 @@ static void deliver(const struct letter *letter, uint32_t to)
     if (s->is_up && letter->hello.number != to) {
         bool was_complete = is_complete(&s->disk);
         bool was_formed = s->disk.is_formed;
-        founding_received(&s->founding,
-                          letter->hello.number,
-                          bytes_of(letter->bytes, letter->size));
+        bootstrap_received(&s->bootstrap,
+                           letter->hello.number,
+                           bytes_of(letter->bytes, letter->size));
         met.adopted += was_complete && !was_formed && s->disk.is_formed && letter->bytes[1] == 1;
     }
 }
@@ -304,12 +306,12 @@ static void deliver_judged(const struct letter *letter, uint32_t to)
     }
     const char *reason = NULL;
     struct site *sender = site_of(letter->hello.number);
-    if (founding_judge(&s->founding, &letter->hello, &reason)) {
+    if (bootstrap_judge(&s->bootstrap, &letter->hello, &reason)) {
         deliver(letter, to);
     } else if (sender->is_up &&
                memcmp(sender->disk.node, letter->hello.node_id, IDENTITY_ID_BYTES) == 0) {
         CHECK(reason[0] != '\0');
-        founding_refused(&sender->founding, to, reason);
+        bootstrap_refused(&sender->bootstrap, to, reason);
     }
 }
 
@@ -326,7 +328,7 @@ static void settle(void)
     for (unsigned round = 0; round < 6; round++) {
         for (uint32_t number = 1; number <= world.count; number++) {
             if (site_of(number)->is_up) {
-                founding_tick(&site_of(number)->founding);
+                bootstrap_tick(&site_of(number)->bootstrap);
             }
         }
         for (size_t i = 0; i < world.letter_count; i++) {

@@ -1,15 +1,15 @@
 #include "harness.h"
-#include "node/founding.h"
+#include "node/bootstrap.h"
 
 static struct error error;
 
-static enum status parse(const char *founders,
+static enum status parse(const char *initial_members,
                          const char *own,
                          uint32_t *out_count,
                          uint32_t *out_number)
 {
     error = (struct error){0};
-    return founding_parse_list(founders, own, out_count, out_number, &error);
+    return bootstrap_parse_list(initial_members, own, out_count, out_number, &error);
 }
 
 TEST(lists)
@@ -39,7 +39,7 @@ TEST(lists)
         CHECK(strstr(error.text, "--cluster: ") != NULL);
     }
     CHECK_EQ(parse("a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p", "p", &count, &number), STATUS_OK);
-    CHECK_EQ(count, IDENTITY_FOUNDERS_MAX);
+    CHECK_EQ(count, IDENTITY_INITIAL_MEMBERS_MAX);
     CHECK_EQ(parse("a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q", "p", &count, &number), STATUS_INVALID);
     char longest[IDENTITY_ADDRESS_BYTES_MAX + 2] = "";
     memset(longest, 'x', IDENTITY_ADDRESS_BYTES_MAX);
@@ -54,17 +54,19 @@ static struct identity identity;
 static void start_identity(void)
 {
     static const uint8_t node[IDENTITY_ID_BYTES] = {1};
-    struct founding_flags flags = {.founders = list, .number = 2, .groups = 4};
-    founding_identity(&identity, &flags, node, node);
+    struct bootstrap_flags flags = {.initial_members = list, .number = 2, .groups = 4};
+    bootstrap_identity(&identity, &flags, node, node);
     CHECK(!identity.is_formed);
     CHECK(!identity_id_is_set(identity.cluster));
 }
 
-static enum status check_flags(const char *founders, uint32_t number, uint32_t groups)
+static enum status check_flags(const char *initial_members, uint32_t number, uint32_t groups)
 {
-    struct founding_flags flags = {.founders = founders, .number = number, .groups = groups};
+    struct bootstrap_flags flags = {.initial_members = initial_members,
+                                    .number = number,
+                                    .groups = groups};
     error = (struct error){0};
-    return founding_check_flags(&identity, &flags, &error);
+    return bootstrap_check_flags(&identity, &flags, &error);
 }
 
 TEST(flags_of_an_initialised_directory)
@@ -89,32 +91,32 @@ TEST(groups_that_nobody_asked_for)
 {
     static const uint8_t node[IDENTITY_ID_BYTES] = {1};
     static const struct {
-        const char *founders;
+        const char *initial_members;
         uint32_t groups;
     } cases[] = {{NULL, 1}, {"a:1", 1}, {list, 1}, {"a:1,b:1,c:1,d:1", 16}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct founding_flags flags = {.founders = cases[i].founders, .number = 1};
-        founding_identity(&identity, &flags, node, node);
+        struct bootstrap_flags flags = {.initial_members = cases[i].initial_members, .number = 1};
+        bootstrap_identity(&identity, &flags, node, node);
         CHECK_EQ(identity.groups, cases[i].groups);
     }
 }
 
 TEST(cluster_of_one)
 {
-    static const struct founding_callbacks no_callbacks;
+    static const struct bootstrap_callbacks no_callbacks;
     static const uint8_t node[IDENTITY_ID_BYTES] = {1};
     static const uint8_t cluster[IDENTITY_ID_BYTES] = {2};
     static const char *const lists[] = {NULL, "a:1"};
     for (size_t i = 0; i < 2; i++) {
-        struct founding_flags flags = {.founders = lists[i], .number = 1, .groups = 4};
-        founding_identity(&identity, &flags, node, cluster);
+        struct bootstrap_flags flags = {.initial_members = lists[i], .number = 1, .groups = 4};
+        bootstrap_identity(&identity, &flags, node, cluster);
         CHECK(identity.is_formed);
         CHECK_BYTES(bytes_of(identity.cluster, IDENTITY_ID_BYTES),
                     bytes_of(cluster, sizeof(cluster)));
         error = (struct error){0};
-        CHECK_EQ(founding_check_flags(&identity, &flags, &error), STATUS_OK);
-        struct founding f;
-        founding_init(&f, &identity, &no_callbacks, NULL);
-        CHECK(founding_is_formed(&f));
+        CHECK_EQ(bootstrap_check_flags(&identity, &flags, &error), STATUS_OK);
+        struct bootstrap f;
+        bootstrap_init(&f, &identity, &no_callbacks, NULL);
+        CHECK(bootstrap_is_formed(&f));
     }
 }

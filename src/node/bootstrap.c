@@ -1,4 +1,4 @@
-#include "node/founding.h"
+#include "node/bootstrap.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -22,7 +22,7 @@ enum {
     AT_CLUSTER = AT_LIST + IDENTITY_ID_BYTES,
     AT_MEMBERS = AT_CLUSTER + IDENTITY_ID_BYTES,
 };
-#define MESSAGE_BYTES_MAX (AT_MEMBERS + IDENTITY_FOUNDERS_MAX * IDENTITY_ID_BYTES)
+#define MESSAGE_BYTES_MAX (AT_MEMBERS + IDENTITY_INITIAL_MEMBERS_MAX * IDENTITY_ID_BYTES)
 #define MEMBERS_BYTES(count) ((size_t)(count)*IDENTITY_ID_BYTES)
 
 struct message {
@@ -54,20 +54,20 @@ static void digest(struct bytes bytes, uint8_t out_id[IDENTITY_ID_BYTES])
 }
 
 /* The same on all founders: of the members in order, the list, and the number of groups. */
-static void cluster_id(const struct founding *f, uint8_t out_id[IDENTITY_ID_BYTES])
+static void cluster_id(const struct bootstrap *f, uint8_t out_id[IDENTITY_ID_BYTES])
 {
     struct buf all;
     uint8_t groups[4];
     put_u32_le(groups, f->identity->groups);
     buf_init(&all, MEMBERS_BYTES(f->count) + IDENTITY_LIST_BYTES_MAX + sizeof(groups));
     buf_append(&all, f->identity->members, MEMBERS_BYTES(f->count));
-    buf_append_text(&all, f->identity->founders);
+    buf_append_text(&all, f->identity->initial_members);
     buf_append(&all, groups, sizeof(groups));
     digest(buf_bytes(&all), out_id);
     buf_deinit(&all);
 }
 
-static uint8_t *member_of(struct founding *f, uint32_t number)
+static uint8_t *member_of(struct bootstrap *f, uint32_t number)
 {
     ensure(number >= 1);
     ensure(number <= f->count);
@@ -90,7 +90,7 @@ static bool are_all_set(const uint8_t *members, uint32_t count)
     return true;
 }
 
-static bool is_complete(const struct founding *f)
+static bool is_complete(const struct bootstrap *f)
 {
     return are_all_set(f->identity->members[0], f->count);
 }
@@ -98,11 +98,11 @@ static bool is_complete(const struct founding *f)
 /* ---- messages -------------------------------------------------------------------------------- */
 
 /* Only what is durable is ever said: the identity changes in keep() alone. */
-static void send_to(struct founding *f, uint32_t number)
+static void send_to(struct bootstrap *f, uint32_t number)
 {
     const struct identity *identity = f->identity;
     uint8_t message[MESSAGE_BYTES_MAX] = {0};
-    message[AT_KIND] = MESSAGE_FOUNDING;
+    message[AT_KIND] = MESSAGE_BOOTSTRAP;
     message[AT_IS_FORMED] = identity->is_formed ? 1 : 0;
     message[AT_COUNT] = (uint8_t)f->count;
     put_u32_le(message + AT_GROUPS, identity->groups);
@@ -112,7 +112,7 @@ static void send_to(struct founding *f, uint32_t number)
     f->callbacks->send(f->owner, number, bytes_of(message, AT_MEMBERS + MEMBERS_BYTES(f->count)));
 }
 
-static void send_to_all(struct founding *f)
+static void send_to_all(struct bootstrap *f)
 {
     for (uint32_t number = 1; number <= f->count; number++) {
         if (number != f->identity->number) {
@@ -123,7 +123,7 @@ static void send_to_all(struct founding *f)
 
 static bool decode(struct bytes bytes, uint32_t sender, struct message *out)
 {
-    if (bytes.size < AT_MEMBERS || bytes.data[AT_KIND] != MESSAGE_FOUNDING ||
+    if (bytes.size < AT_MEMBERS || bytes.data[AT_KIND] != MESSAGE_BOOTSTRAP ||
         bytes.data[AT_IS_FORMED] > 1 || bytes.data[AT_ZERO] != 0) {
         return false;
     }
@@ -135,7 +135,7 @@ static bool decode(struct bytes bytes, uint32_t sender, struct message *out)
         .cluster = bytes.data + AT_CLUSTER,
         .members = bytes.data + AT_MEMBERS,
     };
-    if (out->count > IDENTITY_FOUNDERS_MAX ||
+    if (out->count > IDENTITY_INITIAL_MEMBERS_MAX ||
         bytes.size != AT_MEMBERS + MEMBERS_BYTES(out->count) ||
         identity_id_is_set(out->cluster) != out->is_formed ||
         (out->is_formed && !are_all_set(out->members, out->count))) {
@@ -148,7 +148,7 @@ static bool decode(struct bytes bytes, uint32_t sender, struct message *out)
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
 /* Fills reason; always NULL-terminated. */
-__attribute__((format(printf, 2, 3))) static void say(struct founding *f, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void say(struct bootstrap *f, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -156,14 +156,14 @@ __attribute__((format(printf, 2, 3))) static void say(struct founding *f, const 
     va_end(args);
 }
 
-static void stop(struct founding *f)
+static void stop(struct bootstrap *f)
 {
-    ensure(f->state == FOUNDING_STATE_RECORDING);
-    f->state = FOUNDING_STATE_STOPPED;
+    ensure(f->state == BOOTSTRAP_STATE_RECORDING);
+    f->state = BOOTSTRAP_STATE_STOPPED;
     f->callbacks->refused(f->owner, f->reason);
 }
 
-static void warn(struct founding *f, uint32_t number)
+static void warn(struct bootstrap *f, uint32_t number)
 {
     if (!f->is_warned[number - 1]) {
         f->is_warned[number - 1] = true;
@@ -172,9 +172,9 @@ static void warn(struct founding *f, uint32_t number)
 }
 
 /* The only place where the identity changes. False: it has not; or this node is about to halt. */
-static bool keep(struct founding *f, const struct identity *next)
+static bool keep(struct bootstrap *f, const struct identity *next)
 {
-    ensure(f->state == FOUNDING_STATE_RECORDING);
+    ensure(f->state == BOOTSTRAP_STATE_RECORDING);
     ensure(!f->identity->is_formed);
     enum status s = f->callbacks->store(f->owner, next);
     if (s == STATUS_NO_SPACE) {
@@ -182,7 +182,7 @@ static bool keep(struct founding *f, const struct identity *next)
         return false;
     }
     if (s != STATUS_OK) {
-        f->state = FOUNDING_STATE_STOPPED;
+        f->state = BOOTSTRAP_STATE_STOPPED;
         say(f, "DIR/node could not be written");
         return false;
     }
@@ -190,7 +190,7 @@ static bool keep(struct founding *f, const struct identity *next)
     return true;
 }
 
-static void form(struct founding *f)
+static void form(struct bootstrap *f)
 {
     ensure(is_complete(f));
     struct identity next = *f->identity;
@@ -199,7 +199,7 @@ static void form(struct founding *f)
     if (!keep(f, &next)) {
         return;
     }
-    f->state = FOUNDING_STATE_FORMED;
+    f->state = BOOTSTRAP_STATE_FORMED;
     send_to_all(f);
     f->callbacks->formed(f->owner);
 }
@@ -207,7 +207,7 @@ static void form(struct founding *f)
 /* ---- hearing --------------------------------------------------------------------------------- */
 
 /* Rule 5. False: reason is set. */
-static bool is_same_list(struct founding *f, uint32_t number, const struct message *m)
+static bool is_same_list(struct bootstrap *f, uint32_t number, const struct message *m)
 {
     if (m->groups != f->identity->groups) {
         say(f,
@@ -229,7 +229,7 @@ static bool is_same_list(struct founding *f, uint32_t number, const struct messa
 }
 
 /* Rule 3. */
-static void hear_formed(struct founding *f, uint32_t number, const struct message *m)
+static void receive_formed(struct bootstrap *f, uint32_t number, const struct message *m)
 {
     const struct identity *own = f->identity;
     uint8_t id[IDENTITY_ID_BYTES];
@@ -240,7 +240,7 @@ static void hear_formed(struct founding *f, uint32_t number, const struct messag
     if (!is_same_id(id_at(m->members, own->number), own->node)) {
         say(f,
             "founder %" PRIu32 " says that the cluster is formed, and this directory is not part "
-            "of it: " FOUNDING_ADVICE,
+            "of it: " BOOTSTRAP_ADVICE,
             number);
         stop(f);
         return;
@@ -250,7 +250,7 @@ static void hear_formed(struct founding *f, uint32_t number, const struct messag
         !is_same_id(m->cluster, id)) {
         say(f,
             "founder %" PRIu32 " formed the cluster with what this directory no longer knows: it "
-            "was restored from an older copy; " FOUNDING_ADVICE,
+            "was restored from an older copy; " BOOTSTRAP_ADVICE,
             number);
         stop(f);
         return;
@@ -259,7 +259,7 @@ static void hear_formed(struct founding *f, uint32_t number, const struct messag
 }
 
 /* Rule 1. False: nothing more is to be done with this message. */
-static bool record(struct founding *f, uint32_t number, const uint8_t id[IDENTITY_ID_BYTES])
+static bool record(struct bootstrap *f, uint32_t number, const uint8_t id[IDENTITY_ID_BYTES])
 {
     for (uint32_t other = 1; other <= f->count; other++) {
         if (other != number && is_same_id(id, member_of(f, other))) {
@@ -281,7 +281,7 @@ static bool record(struct founding *f, uint32_t number, const uint8_t id[IDENTIT
     return true;
 }
 
-static bool is_contradiction(struct founding *f, const struct message *m, uint32_t number)
+static bool is_contradiction(struct bootstrap *f, const struct message *m, uint32_t number)
 {
     const uint8_t *theirs = id_at(m->members, number);
     const uint8_t *ours = member_of(f, number);
@@ -289,7 +289,7 @@ static bool is_contradiction(struct founding *f, const struct message *m, uint32
 }
 
 /* A number that both have heard with different ids, ours first; 0: none. They can never agree. */
-static uint32_t find_contradiction(struct founding *f, const struct message *m)
+static uint32_t find_contradiction(struct bootstrap *f, const struct message *m)
 {
     if (is_contradiction(f, m, f->identity->number)) {
         return f->identity->number;
@@ -303,10 +303,11 @@ static uint32_t find_contradiction(struct founding *f, const struct message *m)
 }
 
 #define START_OVER                                                                                 \
-    "was emptied; before the cluster is formed empty those of all founders, else " FOUNDING_ADVICE
+    "was emptied; before the cluster is formed empty those of all founders, "                      \
+    "else " BOOTSTRAP_ADVICE
 
 /* Rules 1 and 2. */
-static void hear_new(struct founding *f, uint32_t number, const struct message *m)
+static void receive_new(struct bootstrap *f, uint32_t number, const struct message *m)
 {
     if (!is_same_list(f, number, m)) {
         warn(f, number);
@@ -347,7 +348,7 @@ static void hear_new(struct founding *f, uint32_t number, const struct message *
 }
 
 /* Rule 4. */
-static void answer(struct founding *f, uint32_t number, const struct message *m)
+static void answer(struct bootstrap *f, uint32_t number, const struct message *m)
 {
     if (!is_same_list(f, number, m)) {
         warn(f, number);
@@ -357,35 +358,35 @@ static void answer(struct founding *f, uint32_t number, const struct message *m)
     }
 }
 
-void founding_received(struct founding *f, uint32_t number, struct bytes bytes)
+void bootstrap_received(struct bootstrap *f, uint32_t number, struct bytes bytes)
 {
     struct message m;
-    if (f->state == FOUNDING_STATE_STOPPED || number == 0 || number > f->count ||
+    if (f->state == BOOTSTRAP_STATE_STOPPED || number == 0 || number > f->count ||
         number == f->identity->number) {
         return;
     }
     if (!decode(bytes, number, &m)) {
         say(f, "founder %" PRIu32 " sent a founding message that is not one", number);
         warn(f, number);
-    } else if (f->state == FOUNDING_STATE_FORMED) {
+    } else if (f->state == BOOTSTRAP_STATE_FORMED) {
         answer(f, number, &m);
     } else if (m.is_formed) {
-        hear_formed(f, number, &m);
+        receive_formed(f, number, &m);
     } else {
-        hear_new(f, number, &m);
+        receive_new(f, number, &m);
     }
 }
 
 /* ---- judging --------------------------------------------------------------------------------- */
 
 /* Rule 6. */
-static bool judge_formed(struct founding *f, const struct peer_hello *hello)
+static bool judge_formed(struct bootstrap *f, const struct peer_hello *hello)
 {
     bool is_member = is_same_id(hello->node_id, member_of(f, hello->number));
     if (!identity_id_is_set(hello->cluster_id)) {
         /* A member that crashed before it formed: it may ask, and can only form this cluster. */
         if (!is_member) {
-            say(f, "the cluster is formed; this directory is new: " FOUNDING_ADVICE);
+            say(f, "the cluster is formed; this directory is new: " BOOTSTRAP_ADVICE);
         }
         return is_member;
     }
@@ -401,10 +402,10 @@ static bool judge_formed(struct founding *f, const struct peer_hello *hello)
     return is_member;
 }
 
-bool founding_judge(struct founding *f, const struct peer_hello *hello, const char **out_reason)
+bool bootstrap_judge(struct bootstrap *f, const struct peer_hello *hello, const char **out_reason)
 {
     bool is_good = false;
-    if (f->state == FOUNDING_STATE_STOPPED) {
+    if (f->state == BOOTSTRAP_STATE_STOPPED) {
         *out_reason = "this founder is stopping";
         return false;
     }
@@ -417,7 +418,7 @@ bool founding_judge(struct founding *f, const struct peer_hello *hello, const ch
             f->count);
     } else if (!identity_id_is_set(hello->node_id)) {
         say(f, "founder %" PRIu32 " has no identity", hello->number);
-    } else if (f->state == FOUNDING_STATE_FORMED) {
+    } else if (f->state == BOOTSTRAP_STATE_FORMED) {
         is_good = judge_formed(f, hello);
     } else if (identity_id_is_set(member_of(f, hello->number)) &&
                !is_same_id(hello->node_id, member_of(f, hello->number))) {
@@ -433,13 +434,13 @@ bool founding_judge(struct founding *f, const struct peer_hello *hello, const ch
 static bool is_final(const char *reason)
 {
     size_t size = strlen(reason);
-    size_t end = sizeof(FOUNDING_FINAL) - 1;
-    return size >= end && strcmp(reason + size - end, FOUNDING_FINAL) == 0;
+    size_t end = sizeof(BOOTSTRAP_FINAL) - 1;
+    return size >= end && strcmp(reason + size - end, BOOTSTRAP_FINAL) == 0;
 }
 
-void founding_refused(struct founding *f, uint32_t number, const char *reason)
+void bootstrap_refused(struct bootstrap *f, uint32_t number, const char *reason)
 {
-    if (f->state != FOUNDING_STATE_RECORDING) {
+    if (f->state != BOOTSTRAP_STATE_RECORDING) {
         return;
     }
     say(f, "founder %" PRIu32 " refuses this node: %s", number, reason);
@@ -452,42 +453,42 @@ void founding_refused(struct founding *f, uint32_t number, const char *reason)
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-void founding_init(struct founding *f,
-                   struct identity *identity,
-                   const struct founding_callbacks *callbacks,
-                   void *owner)
+void bootstrap_init(struct bootstrap *f,
+                    struct identity *identity,
+                    const struct bootstrap_callbacks *callbacks,
+                    void *owner)
 {
-    *f = (struct founding){
+    *f = (struct bootstrap){
         .identity = identity,
         .callbacks = callbacks,
         .owner = owner,
-        .state = identity->is_formed ? FOUNDING_STATE_FORMED : FOUNDING_STATE_RECORDING,
-        .count = identity_founder_count(identity),
+        .state = identity->is_formed ? BOOTSTRAP_STATE_FORMED : BOOTSTRAP_STATE_RECORDING,
+        .count = identity_initial_member_count(identity),
     };
-    ensure(f->count <= IDENTITY_FOUNDERS_MAX);
+    ensure(f->count <= IDENTITY_INITIAL_MEMBERS_MAX);
     ensure(is_same_id(member_of(f, identity->number), identity->node));
     if (identity->is_formed) {
         ensure(identity_id_is_set(identity->cluster));
     }
-    digest(bytes_of_text(identity->founders), f->list_digest);
+    digest(bytes_of_text(identity->initial_members), f->list_digest);
     f->has_said[identity->number - 1] = true;
 }
 
-bool founding_is_formed(const struct founding *f)
+bool bootstrap_is_formed(const struct bootstrap *f)
 {
-    return f->state == FOUNDING_STATE_FORMED;
+    return f->state == BOOTSTRAP_STATE_FORMED;
 }
 
-void founding_connected(struct founding *f, uint32_t number)
+void bootstrap_connected(struct bootstrap *f, uint32_t number)
 {
-    if (f->state == FOUNDING_STATE_RECORDING) {
+    if (f->state == BOOTSTRAP_STATE_RECORDING) {
         send_to(f, number);
     }
 }
 
-void founding_tick(struct founding *f)
+void bootstrap_tick(struct bootstrap *f)
 {
-    if (f->state == FOUNDING_STATE_RECORDING) {
+    if (f->state == BOOTSTRAP_STATE_RECORDING) {
         send_to_all(f);
     }
 }

@@ -11,7 +11,7 @@
 
 /* ---- speaking and hearing -------------------------------------------------------------------- */
 
-void node_speak_to(struct node *node, uint32_t number)
+void node_status_send(struct node *node, uint32_t number)
 {
     uint32_t level_newest = node->facts[number - 1].level_newest;
     struct node_message m = {
@@ -31,24 +31,24 @@ void node_speak_to(struct node *node, uint32_t number)
     }
 }
 
-void node_speak(struct node *node)
+void node_status_broadcast(struct node *node)
 {
     node->pace_told_us = node_lead_pace_us(node);
     for (uint32_t n = 1; n <= node->node_count; n++) {
         if (n != node->identity.number) {
-            node_speak_to(node, n);
+            node_status_send(node, n);
         }
     }
 }
 
-enum status node_hear(struct node *node, uint32_t from, struct bytes message)
+enum status node_status_receive(struct node *node, uint32_t from, struct bytes message)
 {
     struct node_message m;
     enum status s = node_message_decode(message, &m);
     if (s == STATUS_OK) {
         ensure(from > 0 && from <= node->node_count);
         uint32_t level = node->facts[from - 1].level;
-        node_fact_hear(&node->facts[from - 1], &m);
+        node_fact_update(&node->facts[from - 1], &m);
         if (node->facts[from - 1].level > level) {
             node_level_update(node);
         }
@@ -56,11 +56,11 @@ enum status node_hear(struct node *node, uint32_t from, struct bytes message)
     return s;
 }
 
-static void speak_due(struct env_timer *timer)
+static void status_due(struct env_timer *timer)
 {
-    struct node *node = container_of(timer, struct node, speak_timer);
+    struct node *node = container_of(timer, struct node, status_timer);
     env_timer_start(node->env, timer, NODE_MESSAGE_EVERY_MS);
-    node_speak(node);
+    node_status_broadcast(node);
 }
 
 /* ---- disk space of a group ------------------------------------------------------------------- */
@@ -68,7 +68,7 @@ static void speak_due(struct env_timer *timer)
 /* Half of the group's voters, or more, are on disks that are full, or spent. */
 static bool are_most(const struct node *node, uint32_t group, bool is_spent)
 {
-    bool is_full[IDENTITY_FOUNDERS_MAX];
+    bool is_full[IDENTITY_INITIAL_MEMBERS_MAX];
     struct engine_config config;
     for (uint32_t n = 0; n < node->node_count; n++) {
         is_full[n] = is_spent ? node->facts[n].is_spent : node->facts[n].is_full;
@@ -147,7 +147,7 @@ static void members_due(struct env_timer *timer)
 {
     struct node *node = container_of(timer, struct node, members_timer);
     env_timer_start(node->env, timer, NODE_MEMBERS_MS);
-    struct node_fact facts[IDENTITY_FOUNDERS_MAX];
+    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX];
     node_all_facts(node, facts);
     for (uint32_t g = 0; g < node_group_count(node) && !node->env->is_halted; g++) {
         if (node->groups[g].replica != NULL && replica_is_leader(node->groups[g].replica)) {
@@ -160,24 +160,24 @@ static void members_due(struct env_timer *timer)
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-void node_talk_init(struct node *node)
+void node_status_init(struct node *node)
 {
-    node->speak_timer.cb = speak_due;
+    node->status_timer.cb = status_due;
     node->members_timer.cb = members_due;
 }
 
-void node_talk_start(struct node *node)
+void node_status_start(struct node *node)
 {
     env_timer_start(node->env, &node->members_timer, NODE_MEMBERS_MS);
     node_level_update(node);
     if (node->node_count > 1) {
-        node_speak(node);
-        env_timer_start(node->env, &node->speak_timer, NODE_MESSAGE_EVERY_MS);
+        node_status_broadcast(node);
+        env_timer_start(node->env, &node->status_timer, NODE_MESSAGE_EVERY_MS);
     }
 }
 
-void node_talk_stop(struct node *node)
+void node_status_stop(struct node *node)
 {
-    env_timer_stop(node->env, &node->speak_timer);
+    env_timer_stop(node->env, &node->status_timer);
     env_timer_stop(node->env, &node->members_timer);
 }

@@ -1,5 +1,5 @@
 #include "consensus/message.h"
-#include "node/founding_world.h"
+#include "node/bootstrap_world.h"
 
 TEST(three_form)
 {
@@ -35,7 +35,7 @@ TEST(three_form)
                 bytes_of(golden, sizeof(golden)));
     crash(1);
     start(1);
-    CHECK(founding_is_formed(&site_of(1)->founding));
+    CHECK(bootstrap_is_formed(&site_of(1)->bootstrap));
     CHECK_EQ(world.formed, 3u);
 }
 
@@ -45,8 +45,8 @@ TEST(two_of_three_wait)
     start(1);
     start(2);
     for (unsigned i = 0; i < 5; i++) {
-        founding_connected(&site_of(1)->founding, 2);
-        founding_tick(&site_of(2)->founding);
+        bootstrap_connected(&site_of(1)->bootstrap, 2);
+        bootstrap_tick(&site_of(2)->bootstrap);
         for (size_t l = 0; l < world.letter_count; l++) {
             deliver_judged(&world.letters[l], 1);
             deliver_judged(&world.letters[l], 2);
@@ -65,7 +65,7 @@ TEST(full_disk_waits)
     start(2);
     world.store_outcome = STORE_FULL;
     for (unsigned i = 0; i < 3; i++) {
-        founding_tick(&site_of(2)->founding);
+        bootstrap_tick(&site_of(2)->bootstrap);
         for (size_t l = 0; l < world.letter_count; l++) {
             deliver_judged(&world.letters[l], 1);
         }
@@ -74,7 +74,7 @@ TEST(full_disk_waits)
     CHECK(!identity_id_is_set(site_of(1)->disk.members[1]));
     CHECK_EQ(formed_count(), 0u);
     world.store_outcome = STORE_GOOD;
-    founding_tick(&site_of(2)->founding);
+    bootstrap_tick(&site_of(2)->bootstrap);
     settle();
     CHECK_EQ(formed_count(), 2u);
     CHECK_EQ(world.refused, 0u);
@@ -86,18 +86,18 @@ TEST(full_disk_when_forming)
     world_init(2);
     start(1);
     start(2);
-    founding_tick(&site_of(2)->founding);
+    bootstrap_tick(&site_of(2)->bootstrap);
     deliver_judged(&world.letters[world.letter_count - 1], 1);
-    founding_tick(&site_of(1)->founding);
+    bootstrap_tick(&site_of(1)->bootstrap);
     deliver_judged(&world.letters[world.letter_count - 1], 2);
-    CHECK(founding_is_formed(&site_of(2)->founding));
+    CHECK(bootstrap_is_formed(&site_of(2)->bootstrap));
     world.store_outcome = STORE_FULL;
-    founding_tick(&site_of(2)->founding);
+    bootstrap_tick(&site_of(2)->bootstrap);
     for (size_t l = 0; l < world.letter_count; l++) {
         deliver_judged(&world.letters[l], 1);
     }
     CHECK(site_of(1)->is_up);
-    CHECK(!founding_is_formed(&site_of(1)->founding));
+    CHECK(!bootstrap_is_formed(&site_of(1)->bootstrap));
     settle();
     CHECK_EQ(formed_count(), 2u);
 }
@@ -120,9 +120,9 @@ TEST(golden_bytes)
 {
     world_init(3);
     start(1);
-    founding_connected(&site_of(1)->founding, 2);
+    bootstrap_connected(&site_of(1)->bootstrap, 2);
     CHECK_EQ(world.letter_count, 1u);
-    CHECK_EQ(golden_message[0], MESSAGE_FOUNDING);
+    CHECK_EQ(golden_message[0], MESSAGE_BOOTSTRAP);
     CHECK_BYTES(bytes_of(world.letters[0].bytes, world.letters[0].size),
                 bytes_of(golden_message, sizeof(golden_message)));
 }
@@ -133,7 +133,7 @@ TEST(broken_messages)
     world_init(3);
     start(1);
     start(2);
-    founding_connected(&site_of(1)->founding, 2);
+    bootstrap_connected(&site_of(1)->bootstrap, 2);
     struct letter good = world.letters[0];
     for (size_t size = 0; size < good.size; size++) {
         struct letter cut = good;
@@ -149,9 +149,9 @@ TEST(broken_messages)
     }
     CHECK_EQ(world.warnings, 1u);
     CHECK_EQ(world.refused, 0u);
-    founding_received(&site_of(2)->founding, 0, bytes_of(good.bytes, good.size));
-    founding_received(&site_of(2)->founding, 2, bytes_of(good.bytes, good.size));
-    founding_received(&site_of(2)->founding, 4, bytes_of(good.bytes, good.size));
+    bootstrap_received(&site_of(2)->bootstrap, 0, bytes_of(good.bytes, good.size));
+    bootstrap_received(&site_of(2)->bootstrap, 2, bytes_of(good.bytes, good.size));
+    bootstrap_received(&site_of(2)->bootstrap, 4, bytes_of(good.bytes, good.size));
     deliver(&good, 2);
     CHECK(identity_id_is_set(site_of(2)->disk.members[0]));
 }
@@ -162,10 +162,10 @@ TEST(other_list_or_groups)
     start(1);
     start_with(2, "a:1,b:1,d:1", 4);
     start_with(3, "a:1,b:1,c:1", 5);
-    founding_tick(&site_of(2)->founding);
+    bootstrap_tick(&site_of(2)->bootstrap);
     deliver_judged(&world.letters[0], 1);
     CHECK(strstr(world.warning, "founder 2 has another --cluster list") != NULL);
-    founding_tick(&site_of(3)->founding);
+    bootstrap_tick(&site_of(3)->bootstrap);
     deliver_judged(&world.letters[1], 1);
     CHECK(strstr(world.warning, "founder 3 has --groups 5, this one 4") != NULL);
     CHECK_EQ(world.warnings, 2u);
@@ -189,7 +189,7 @@ TEST(emptied_before_formed)
     world_init(3);
     start(1);
     start(2);
-    founding_connected(&site_of(1)->founding, 2);
+    bootstrap_connected(&site_of(1)->bootstrap, 2);
     deliver_judged(&world.letters[0], 2);
     wipe(1);
     settle();
@@ -218,7 +218,7 @@ TEST(emptied_after_formed)
     /* Also if its message came through, it learns so. */
     world.letter_count = 0;
     start(3);
-    founding_connected(&site_of(3)->founding, 1);
+    bootstrap_connected(&site_of(3)->bootstrap, 1);
     deliver(&world.letters[0], 1);
     CHECK_EQ(world.letter_count, 2u);
     deliver(&world.letters[1], 3);
@@ -235,7 +235,7 @@ TEST(adopts_while_a_founder_is_down)
     start(3);
     while (formed_count() == 0) {
         for (uint32_t number = 1; number <= 3; number++) {
-            founding_tick(&site_of(number)->founding);
+            bootstrap_tick(&site_of(number)->bootstrap);
         }
         for (size_t i = 0; i < world.letter_count && formed_count() == 0; i++) {
             for (uint32_t number = 1; number <= 3 && formed_count() == 0; number++) {
@@ -249,7 +249,7 @@ TEST(adopts_while_a_founder_is_down)
     crash(other);
     start(other);
     world.letter_count = 0;
-    founding_tick(&site_of(other)->founding);
+    bootstrap_tick(&site_of(other)->bootstrap);
     deliver_judged(&world.letters[0], first);
     deliver_judged(&world.letters[world.letter_count - 1], other);
     CHECK(site_of(other)->disk.is_formed);
@@ -267,7 +267,7 @@ TEST(restored_copy)
     site_of(2)->disk = old;
     world.letter_count = 0;
     start(2);
-    founding_tick(&site_of(2)->founding);
+    bootstrap_tick(&site_of(2)->bootstrap);
     deliver_judged(&world.letters[0], 1);
     CHECK_EQ(world.letter_count, 2u);
     const struct letter *answer = &world.letters[1];
@@ -275,7 +275,7 @@ TEST(restored_copy)
     deliver_judged(answer, 2);
     CHECK_EQ(world.refused, 1u);
     CHECK(!site_of(2)->disk.is_formed);
-    CHECK(!founding_is_formed(&site_of(2)->founding));
+    CHECK(!bootstrap_is_formed(&site_of(2)->bootstrap));
     check_refusal("restored from an older copy");
 }
 
@@ -284,20 +284,20 @@ TEST(only_final_refusals_stop)
 {
     world_init(3);
     start(1);
-    founding_refused(&site_of(1)->founding, 2, "another number of nodes");
+    bootstrap_refused(&site_of(1)->bootstrap, 2, "another number of nodes");
     CHECK(site_of(1)->is_up);
     CHECK_TEXT(world.warning, "founder 2 refuses this node: another number of nodes");
-    founding_refused(&site_of(1)->founding, 3, "use --join, said nobody");
+    bootstrap_refused(&site_of(1)->bootstrap, 3, "use --join, said nobody");
     CHECK_EQ(world.warnings, 2u);
-    founding_refused(&site_of(1)->founding, 3, "this directory is new: use --join");
+    bootstrap_refused(&site_of(1)->bootstrap, 3, "this directory is new: use --join");
     CHECK(!site_of(1)->is_up);
     CHECK_EQ(world.refused, 1u);
     struct peer_hello hello = {.number = 2, .node_id = {1}};
     const char *reason = NULL;
-    CHECK(!founding_judge(&site_of(1)->founding, &hello, &reason));
+    CHECK(!bootstrap_judge(&site_of(1)->bootstrap, &hello, &reason));
     CHECK(strstr(reason, "--join") == NULL);
-    founding_received(&site_of(1)->founding, 2, bytes_of_text("6"));
-    founding_tick(&site_of(1)->founding);
+    bootstrap_received(&site_of(1)->bootstrap, 2, bytes_of_text("6"));
+    bootstrap_tick(&site_of(1)->bootstrap);
     CHECK_EQ(world.letter_count, 0u);
     CHECK_EQ(world.warnings, 2u);
 }
@@ -315,7 +315,7 @@ static bool judge(uint32_t number, uint8_t id, uint8_t cluster_of, const char *s
         memset(hello.cluster_id, cluster_of, IDENTITY_ID_BYTES);
     }
     const char *reason = "";
-    bool is_good = founding_judge(&site_of(1)->founding, &hello, &reason);
+    bool is_good = bootstrap_judge(&site_of(1)->bootstrap, &hello, &reason);
     CHECK(is_good || strstr(reason, says) != NULL);
     CHECK(strlen(reason) <= 200); /* more is cut on the wire */
     return is_good;
@@ -327,7 +327,7 @@ TEST(judge_of_a_formed_founder)
     settle();
     CHECK(judge(2, 2, 1, ""));
     CHECK(judge(2, 2, 0, ""));
-    CHECK(!judge(2, 77, 0, "this directory is new: " FOUNDING_ADVICE));
+    CHECK(!judge(2, 77, 0, "this directory is new: " BOOTSTRAP_ADVICE));
     CHECK(!judge(2, 77, 1, "another identity"));
     CHECK(!judge(2, 3, 1, "another identity"));
     CHECK(!judge(2, 2, 9, "another cluster"));
@@ -344,7 +344,7 @@ TEST(judge_of_a_new_founder)
     start(2);
     CHECK(judge(2, 77, 0, ""));
     CHECK(judge(2, 2, 9, ""));
-    founding_connected(&site_of(2)->founding, 1);
+    bootstrap_connected(&site_of(2)->bootstrap, 1);
     deliver(&world.letters[0], 1);
     CHECK(judge(2, 2, 0, ""));
     CHECK(!judge(2, 77, 0, "founder 2 was heard with another identity before"));
@@ -357,10 +357,10 @@ TEST(late_word_of_an_emptied_founder)
     world_init(3);
     start(1);
     start(2);
-    founding_connected(&site_of(2)->founding, 1);
+    bootstrap_connected(&site_of(2)->bootstrap, 1);
     wipe(2);
     start(2);
-    founding_connected(&site_of(2)->founding, 1);
+    bootstrap_connected(&site_of(2)->bootstrap, 1);
     deliver(&world.letters[1], 1);
     deliver(&world.letters[0], 1);
     CHECK_EQ(world.warnings, 0u);
@@ -372,7 +372,7 @@ TEST(copied_directory)
 {
     world_init(3);
     start(1);
-    founding_connected(&site_of(1)->founding, 2);
+    bootstrap_connected(&site_of(1)->bootstrap, 2);
     struct letter letter = world.letters[0];
     letter.hello.number = 2;
     memcpy(letter.bytes + 56, letter.bytes + 40, IDENTITY_ID_BYTES);

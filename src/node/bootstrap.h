@@ -35,8 +35,8 @@
  * refuse it, and those that had not have not said a complete list, so no list holds the old id. It
  * has not voted: nobody votes before FORMED.
  */
-#ifndef NODE_FOUNDING_H
-#define NODE_FOUNDING_H
+#ifndef NODE_BOOTSTRAP_H
+#define NODE_BOOTSTRAP_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -47,32 +47,32 @@
 #include "peer/peers.h"
 
 /*
- * How often the owner calls founding_tick until the cluster is formed. Whatever got lost, also for
+ * How often the owner calls bootstrap_tick until the cluster is formed. Whatever got lost, also for
  * lack of space, is said again so often: by those that are not formed, and to them by the formed.
  */
-#define FOUNDING_TICK_MS 200u
-#define FOUNDING_TEXT_BYTES 256u
+#define BOOTSTRAP_TICK_MS 200u
+#define BOOTSTRAP_TEXT_BYTES 256u
 /* Ends every refusal that is final: the founder that hears it can never become a member. */
-#define FOUNDING_FINAL "use --join"
+#define BOOTSTRAP_FINAL "use --join"
 /* No version has --join yet: until then only the old directory helps. */
-#define FOUNDING_ADVICE "use the directory it had or, in a later version, " FOUNDING_FINAL
+#define BOOTSTRAP_ADVICE "use the directory it had or, in a later version, " BOOTSTRAP_FINAL
 
 /*
  * Where every node can hold a replica of one group, more would buy nothing, and cost votes for each
  * transaction. With more founders than this the keys are spread over so many groups.
  */
-#define FOUNDING_NODES_OF_ONE_GROUP 3u
-#define FOUNDING_GROUPS 16u
+#define BOOTSTRAP_NODES_OF_ONE_GROUP 3u
+#define BOOTSTRAP_GROUPS 16u
 
 /* What the command line says; a list of one founder is a cluster of one too. */
-struct founding_flags {
-    const char *founders; /* --cluster; NULL: a cluster of one */
-    uint32_t number;      /* ours in it, 1 for a cluster of one */
-    uint32_t groups;      /* 0: not given; as many as the number of founders asks for */
+struct bootstrap_flags {
+    const char *initial_members; /* --cluster; NULL: a cluster of one */
+    uint32_t number;             /* ours in it, 1 for a cluster of one */
+    uint32_t groups;             /* 0: not given; as many as the number of founders asks for */
 };
 
-/* None may call back into this machine, except founding_is_formed. */
-struct founding_callbacks {
+/* None may call back into this machine, except bootstrap_is_formed. */
+struct bootstrap_callbacks {
     /*
      * Makes identity durable before it returns. NO_SPACE: it is certainly not on disk, and the one
      * before is; what was heard counts as lost. Any other failure ends this machine without another
@@ -81,7 +81,7 @@ struct founding_callbacks {
     enum status (*store)(void *owner, const struct identity *identity);
     /* Queues for a founder; losing it is fine. message is borrowed for the call. */
     void (*send)(void *owner, uint32_t number, struct bytes message);
-    /* Once, when this process sees the cluster formed; not if it was formed at founding_init. */
+    /* Once, when this process sees the cluster formed; not if it was formed at bootstrap_init. */
     void (*formed)(void *owner);
     /* Once: this node must stop, it can never become a member. The text says why and what to do. */
     void (*refused)(void *owner, const char *reason);
@@ -89,73 +89,74 @@ struct founding_callbacks {
     void (*warning)(void *owner, const char *text);
 };
 
-enum founding_state {
-    FOUNDING_STATE_RECORDING,
-    FOUNDING_STATE_FORMED,
-    FOUNDING_STATE_STOPPED,
+enum bootstrap_state {
+    BOOTSTRAP_STATE_RECORDING,
+    BOOTSTRAP_STATE_FORMED,
+    BOOTSTRAP_STATE_STOPPED,
 };
 
 /* Caller's memory; holds none of its own. */
-struct founding {
+struct bootstrap {
     /* private */
     struct identity *identity;
-    const struct founding_callbacks *callbacks;
+    const struct bootstrap_callbacks *callbacks;
     void *owner;
-    enum founding_state state;
+    enum bootstrap_state state;
     uint32_t count;
     uint8_t list_digest[IDENTITY_ID_BYTES];
-    bool has_said[IDENTITY_FOUNDERS_MAX]; /* [number - 1] has recorded the list we recorded */
-    bool is_warned[IDENTITY_FOUNDERS_MAX];
-    char reason[FOUNDING_TEXT_BYTES];
+    bool
+        has_said[IDENTITY_INITIAL_MEMBERS_MAX]; /* [number - 1] has recorded the list we recorded */
+    bool is_warned[IDENTITY_INITIAL_MEMBERS_MAX];
+    char reason[BOOTSTRAP_TEXT_BYTES];
 };
 
 /*
  * Reads --cluster: how many founders, and which one own_address is, compared as text. INVALID: too
  * many, too long, empty, given twice, with blanks, or without own_address.
  */
-MUST_CHECK enum status founding_parse_list(const char *founders,
-                                           const char *own_address,
-                                           uint32_t *out_count,
-                                           uint32_t *out_number,
-                                           struct error *error);
+MUST_CHECK enum status bootstrap_parse_list(const char *initial_members,
+                                            const char *own_address,
+                                            uint32_t *out_count,
+                                            uint32_t *out_number,
+                                            struct error *error);
 
 /*
  * The identity of a new directory; the caller stores it before anything else. A cluster of one is
  * formed at once, with the random cluster_id; founders of a larger one ignore cluster_id.
  */
-void founding_identity(struct identity *out_identity,
-                       const struct founding_flags *flags,
-                       const uint8_t node_id[IDENTITY_ID_BYTES],
-                       const uint8_t cluster_id[IDENTITY_ID_BYTES]);
+void bootstrap_identity(struct identity *out_identity,
+                        const struct bootstrap_flags *flags,
+                        const uint8_t node_id[IDENTITY_ID_BYTES],
+                        const uint8_t cluster_id[IDENTITY_ID_BYTES]);
 
 /* INVALID: flags are not those this directory was started with first; the text names both. */
-MUST_CHECK enum status founding_check_flags(const struct identity *identity,
-                                            const struct founding_flags *flags,
-                                            struct error *error);
+MUST_CHECK enum status bootstrap_check_flags(const struct identity *identity,
+                                             const struct bootstrap_flags *flags,
+                                             struct error *error);
 
 /* identity (as stored), callbacks and owner are borrowed for life; no callback is called. */
-void founding_init(struct founding *f,
-                   struct identity *identity,
-                   const struct founding_callbacks *callbacks,
-                   void *owner);
+void bootstrap_init(struct bootstrap *f,
+                    struct identity *identity,
+                    const struct bootstrap_callbacks *callbacks,
+                    void *owner);
 
-bool founding_is_formed(const struct founding *f);
+bool bootstrap_is_formed(const struct bootstrap *f);
 
 /*
  * May it talk to us? False: out_reason, borrowed until the next call here. A founder that is not
  * formed yet is let in by a formed one only as a member, so it can become nothing else.
  */
-bool founding_judge(struct founding *f, const struct peer_hello *hello, const char **out_reason);
+bool bootstrap_judge(struct bootstrap *f, const struct peer_hello *hello, const char **out_reason);
 /* A connection to this founder stands. */
-void founding_connected(struct founding *f, uint32_t number);
-/* A message of kind MESSAGE_FOUNDING. */
-void founding_received(struct founding *f, uint32_t number, struct bytes message);
+void bootstrap_connected(struct bootstrap *f, uint32_t number);
+/* A message of kind MESSAGE_BOOTSTRAP. */
+void bootstrap_received(struct bootstrap *f, uint32_t number, struct bytes message);
 /*
- * This founder refused us. Only a reason that ends in FOUNDING_FINAL ends this machine: others come
- * from a founder that was started wrongly, and the right ones must not stop with it.
+ * This founder refused us. Only a reason that ends in BOOTSTRAP_FINAL ends this machine: others
+ * come from a founder that was started wrongly, and the right ones must not stop with it.
  */
-void founding_refused(struct founding *f, uint32_t number, const char *reason);
-/* Says everything again; every FOUNDING_TICK_MS until formed, harmless later. */
-void founding_tick(struct founding *f);
+void bootstrap_refused(struct bootstrap *f, uint32_t number, const char *reason);
+/* Says everything again; every BOOTSTRAP_TICK_MS until formed, harmless later. */
+void bootstrap_tick(struct bootstrap *f);
 
 #endif

@@ -1,7 +1,7 @@
 /* Any order, any loss, any crash, any emptied directory. */
 #include "base/mem.h"
 #include "base/prng.h"
-#include "node/founding_world.h"
+#include "node/bootstrap_world.h"
 
 static void random_step(struct prng *prng, unsigned wipe_per_mille)
 {
@@ -19,7 +19,7 @@ static void random_step(struct prng *prng, unsigned wipe_per_mille)
     } else if (prng_chance(prng, 30)) {
         crash(number);
     } else if (prng_chance(prng, 200) || world.letter_count == 0) {
-        founding_tick(&s->founding);
+        bootstrap_tick(&s->bootstrap);
     } else {
         size_t from = 0;
         if (world.letter_count > 8 && prng_chance(prng, 700)) {
@@ -107,8 +107,8 @@ static uint64_t fingerprint(void)
             s->is_up,
             s->has_directory,
             s->disk.is_formed,
-            s->is_up && s->founding.has_said[0],
-            s->is_up && s->founding.has_said[1],
+            s->is_up && s->bootstrap.has_said[0],
+            s->is_up && s->bootstrap.has_said[1],
         };
         sum += mix(mix(1, flags, sizeof(flags)), s->disk.members, 2u * IDENTITY_ID_BYTES);
     }
@@ -149,7 +149,7 @@ static bool choose(uint32_t choice)
         }
     } else if (what == 1) {
         if (s->is_up) {
-            founding_tick(&s->founding);
+            bootstrap_tick(&s->bootstrap);
         }
     } else if (what == 2) {
         if (s->has_directory && s->replica_epoch == 1) {
