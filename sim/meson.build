@@ -30,7 +30,7 @@ sim_lib = static_library(
         'orphans.c',
         'pipeline.c',
         'plan.c',
-        'probe.c',
+        'failover.c',
         'run.c',
         'sim_disk.c',
         'sim_engine.c',

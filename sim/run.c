@@ -7,12 +7,12 @@
 #include "base/level.h"
 #include "base/limits.h"
 #include "sim/deals.h"
+#include "sim/failover.h"
 #include "sim/ghosts.h"
 #include "sim/glut.h"
 #include "sim/heavy.h"
 #include "sim/large.h"
 #include "sim/orphans.h"
-#include "sim/probe.h"
 #include "sim/slow_reads.h"
 #include "sim/writers.h"
 
@@ -50,7 +50,7 @@ struct run {
     struct workload workload;
     struct watch watch;
     struct faults faults;
-    struct probe probe;
+    struct failover failover;
     struct glut glut;
     struct deals deals;
     struct orphans orphans;
@@ -203,7 +203,7 @@ static bool is_borne(const struct run *r)
 
 static bool is_probed(const struct run *r)
 {
-    return probe_is_idle(&r->probe) && orphans_is_idle(&r->orphans);
+    return failover_is_idle(&r->failover) && orphans_is_idle(&r->orphans);
 }
 
 static bool is_repaired(const struct run *r)
@@ -372,7 +372,7 @@ static void upgrade(struct run *r)
 
 static void heal(struct run *r)
 {
-    probe_stop(&r->probe);
+    failover_stop(&r->failover);
     orphans_stop(&r->orphans);
     ghosts_stop(&r->ghosts);
     writers_stop(&r->writers);
@@ -546,7 +546,7 @@ static void run_phases(struct run *r)
     writers_start(&r->writers);
     large_start(&r->large);
     if (r->plan.kind == PLAN_FAILOVER && is_running(r)) {
-        probe_start(&r->probe);
+        failover_start(&r->failover);
     } else if (r->plan.kind == PLAN_GATEWAYS && is_running(r)) {
         orphans_start(&r->orphans);
     } else if (r->plan.has_faults) {
@@ -633,7 +633,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     r->deals.owner = r;
     unsigned clients = r->workload.client_count + r->deals.dealer_count;
     faults_init(&r->faults, &r->network, &r->watch, clients, &plan->faults);
-    probe_init(&r->probe, &r->network, &r->watch);
+    failover_init(&r->failover, &r->network, &r->watch);
     glut_init(&r->glut, &r->network);
     orphans_init(&r->orphans, &r->network, &r->watch, &r->deals);
     deaths_init(&r->deaths, &r->network);
@@ -651,7 +651,7 @@ static void run_deinit(struct run *r)
     slow_reads_deinit(&r->slow_reads);
     large_deinit(&r->large);
     heavy_deinit(&r->heavy);
-    probe_deinit(&r->probe);
+    failover_deinit(&r->failover);
     glut_deinit(&r->glut);
     watch_deinit(&r->watch);
     ghosts_deinit(&r->ghosts);
@@ -687,7 +687,7 @@ static struct run_result run_result(const struct run *r)
         .no_space = r->workload.no_space,
         .reads_when_full = r->workload.reads_when_full,
         .deletions_when_full = r->workload.deletions_when_full,
-        .failover_us = r->probe.longest_us,
+        .failover_us = r->failover.longest_us,
         .deals = r->deals.done,
         .deals_changed = r->deals.changed,
         .deals_failed = r->deals.failed,

@@ -4,13 +4,13 @@
  * to get a write through within two seconds of virtual time after a death. The disk stays as it is:
  * three seconds after that came over it, writes must be as fast as ever, through any node.
  */
-#ifndef SIM_PROBE_H
-#define SIM_PROBE_H
+#ifndef SIM_FAILOVER_H
+#define SIM_FAILOVER_H
 
 #include "sim/watch.h"
 
-#define PROBE_LIMIT_US (2 * SECOND_US)
-#define PROBE_DISK_LIMIT_US (3 * SECOND_US)
+#define FAILOVER_LIMIT_US (2 * SECOND_US)
+#define FAILOVER_DISK_LIMIT_US (3 * SECOND_US)
 
 enum harm {
     HARM_DEATH,
@@ -19,9 +19,9 @@ enum harm {
     HARM_COUNT,
 };
 
-struct prober; /* probe.c */
+struct prober; /* failover.c */
 
-struct probe {
+struct failover {
     struct world *world;
     struct sim_network *network;
     const struct watch *watch;
@@ -38,12 +38,12 @@ struct probe {
     bool is_round;
 };
 
-void probe_init(struct probe *p, struct sim_network *network, const struct watch *watch);
-void probe_deinit(struct probe *p);
+void failover_init(struct failover *p, struct sim_network *network, const struct watch *watch);
+void failover_deinit(struct failover *p);
 /* Once all groups are led. */
-void probe_start(struct probe *p);
+void failover_start(struct failover *p);
 /* No more rounds; the current one is finished. */
-void probe_stop(struct probe *p);
-bool probe_is_idle(const struct probe *p);
+void failover_stop(struct failover *p);
+bool failover_is_idle(const struct failover *p);
 
 #endif

@@ -1,4 +1,4 @@
-#include "sim/probe.h"
+#include "sim/failover.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "protocol/resp_reply.h"
 #include "sim/values.h"
 
-#define PURPOSE_PROBE 903u
+#define PURPOSE_FAILOVER 903u
 #define RETRY_US (10 * MS_US)
 #define ROUND_GAP_US_MIN (3 * SECOND_US)
 #define ROUND_GAP_US_MAX (6 * SECOND_US)
@@ -21,13 +21,13 @@
 #define SLOW_JOB_US_MIN (250 * MS_US)
 #define SLOW_JOB_US_MAX (400 * MS_US)
 #define QUICK_US SLOW_JOB_US_MIN
-#define PROBE_CLIENT (SIM_CLIENTS_MAX - 1)
+#define FAILOVER_CLIENT (SIM_CLIENTS_MAX - 1)
 #define INPUT_BYTES_MAX (64u * KIB)
 #define KEY_BYTES 24
 
 /* Writes one key of its group until it is told OK, once in a round. */
 struct prober {
-    struct probe *probe;
+    struct failover *failover;
     uint32_t group;
     char key[KEY_BYTES];
     struct sim_conn *conn;
@@ -44,19 +44,19 @@ static uint32_t group_of_key(const char *key, uint32_t groups)
     return 1 + (uint32_t)slot_of_key(bytes_of_text(key)) * groups / SLOT_COUNT;
 }
 
-void probe_init(struct probe *p, struct sim_network *network, const struct watch *watch)
+void failover_init(struct failover *p, struct sim_network *network, const struct watch *watch)
 {
-    *p = (struct probe){.world = network->world, .network = network, .watch = watch};
-    p->prng = world_prng(p->world, PURPOSE_PROBE);
+    *p = (struct failover){.world = network->world, .network = network, .watch = watch};
+    p->prng = world_prng(p->world, PURPOSE_FAILOVER);
 }
 
-void probe_deinit(struct probe *p)
+void failover_deinit(struct failover *p)
 {
     for (unsigned i = 0; i < p->prober_count; i++) {
         buf_deinit(&p->probers[i].input);
     }
     mem_free(p->probers);
-    *p = (struct probe){0};
+    *p = (struct failover){0};
 }
 
 /* ---- one prober ------------------------------------------------------------------------------ */
@@ -73,12 +73,12 @@ static void fire_try(void *owner, void *item, uint64_t tag)
 static void try_again(struct prober *b)
 {
     b->life++;
-    world_schedule(b->probe->world, RETRY_US, fire_try, b, NULL, b->life);
+    world_schedule(b->failover->world, RETRY_US, fire_try, b, NULL, b->life);
 }
 
 static void prober_finish(struct prober *b)
 {
-    struct probe *p = b->probe;
+    struct failover *p = b->failover;
     uint64_t took_us = p->world->now_us - p->harmed_us;
     b->is_done = true;
     b->life++;
@@ -116,13 +116,13 @@ static void on_read(void *owner, struct bytes bytes)
     }
     bool is_ok = s == STATUS_OK && value.type == RESP_TYPE_SIMPLE;
     if (!is_ok && (s != STATUS_OK || value.type != RESP_TYPE_ERROR)) {
-        world_fail(b->probe->world, "a malformed reply to SET %s", b->key);
+        world_fail(b->failover->world, "a malformed reply to SET %s", b->key);
         return;
     }
     sim_conn_hangup(b->conn);
     b->conn = NULL;
-    bool is_quick = b->probe->world->now_us - b->tried_us < QUICK_US;
-    if (is_ok && (is_quick || b->probe->harm == HARM_DEATH)) {
+    bool is_quick = b->failover->world->now_us - b->tried_us < QUICK_US;
+    if (is_ok && (is_quick || b->failover->harm == HARM_DEATH)) {
         prober_finish(b);
     } else {
         try_again(b);
@@ -145,7 +145,7 @@ static const struct sim_client_events prober_events = {
 /* Through any node that is alive. */
 static void prober_try(struct prober *b)
 {
-    struct probe *p = b->probe;
+    struct failover *p = b->failover;
     unsigned count = p->network->machine_count;
     unsigned node = (unsigned)prng_below(&p->prng, count);
     while (p->harm == HARM_DEATH && p->network->machines[node] == p->victim) {
@@ -154,7 +154,7 @@ static void prober_try(struct prober *b)
     buf_clear(&b->input, 0);
     b->tried_us = p->world->now_us;
     b->conn = sim_connect(p->network,
-                          sim_host_of_client(PROBE_CLIENT),
+                          sim_host_of_client(FAILOVER_CLIENT),
                           p->network->machines[node]->addresses[SIM_PORT_CLIENT],
                           &prober_events,
                           b);
@@ -162,7 +162,7 @@ static void prober_try(struct prober *b)
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
 
-static void create_probers(struct probe *p)
+static void create_probers(struct failover *p)
 {
     uint32_t groups = p->watch->group_count - 1; /* of data: not the metadata group */
     ensure(groups > 0);
@@ -170,7 +170,7 @@ static void create_probers(struct probe *p)
     p->probers = mem_alloc_zero(groups * sizeof p->probers[0]);
     for (uint32_t i = 0; i < groups; i++) {
         struct prober *b = &p->probers[i];
-        b->probe = p;
+        b->failover = p;
         b->group = i + 1;
         buf_init(&b->input, INPUT_BYTES_MAX);
         unsigned number = 0;
@@ -182,7 +182,7 @@ static void create_probers(struct probe *p)
 
 static void fire_round(void *owner, void *item, uint64_t tag);
 
-static void schedule_round(struct probe *p)
+static void schedule_round(struct failover *p)
 {
     uint64_t gap_us = prng_between(&p->prng, ROUND_GAP_US_MIN, ROUND_GAP_US_MAX);
     world_schedule(p->world, gap_us, fire_round, p, NULL, 0);
@@ -191,7 +191,7 @@ static void schedule_round(struct probe *p)
 /* A slow disk recovers by itself. */
 static void fire_release(void *owner, void *item, uint64_t tag)
 {
-    struct probe *p = owner;
+    struct failover *p = owner;
     (void)item;
     (void)tag;
     if (p->harm == HARM_DEATH) {
@@ -205,9 +205,9 @@ static void fire_release(void *owner, void *item, uint64_t tag)
     schedule_round(p);
 }
 
-static uint64_t limit_us(const struct probe *p)
+static uint64_t limit_us(const struct failover *p)
 {
-    return p->harm == HARM_DEATH ? PROBE_LIMIT_US : PROBE_DISK_LIMIT_US;
+    return p->harm == HARM_DEATH ? FAILOVER_LIMIT_US : FAILOVER_DISK_LIMIT_US;
 }
 
 static void fire_limit(void *owner, void *item, uint64_t tag)
@@ -217,7 +217,7 @@ static void fire_limit(void *owner, void *item, uint64_t tag)
         [HARM_FULL_DISK] = "had a full disk",
         [HARM_SLOW_DISK] = "had a slow disk",
     };
-    struct probe *p = owner;
+    struct failover *p = owner;
     (void)item;
     (void)tag;
     for (unsigned i = 0; i < p->prober_count; i++) {
@@ -242,7 +242,7 @@ static void fire_limit(void *owner, void *item, uint64_t tag)
 }
 
 /* It takes a full disk for one that has hardly any room, even for deletions, or some of it. */
-static void harm_victim(struct probe *p)
+static void harm_victim(struct failover *p)
 {
     struct sim_env *e = p->victim;
     uint64_t reserve = e->options.disk_reserve;
@@ -257,7 +257,7 @@ static void harm_victim(struct probe *p)
         sim_env_crowd(e, prng_between(&p->prng, reserve / 6, reserve / 2));
         return;
     case HARM_SLOW_DISK:
-        sim_env_slow_disk(e, PROBE_DISK_LIMIT_US, SLOW_JOB_US_MAX);
+        sim_env_slow_disk(e, FAILOVER_DISK_LIMIT_US, SLOW_JOB_US_MAX);
         e->slow_job_us_min = SLOW_JOB_US_MIN;
         return;
     case HARM_COUNT:
@@ -268,7 +268,7 @@ static void harm_victim(struct probe *p)
 
 static void fire_probers(void *owner, void *item, uint64_t tag)
 {
-    struct probe *p = owner;
+    struct failover *p = owner;
     (void)item;
     (void)tag;
     for (unsigned i = 0; i < p->prober_count; i++) {
@@ -278,7 +278,7 @@ static void fire_probers(void *owner, void *item, uint64_t tag)
 
 static void fire_round(void *owner, void *item, uint64_t tag)
 {
-    struct probe *p = owner;
+    struct failover *p = owner;
     (void)item;
     (void)tag;
     uint32_t group = (uint32_t)prng_below(&p->prng, p->watch->group_count);
@@ -303,19 +303,19 @@ static void fire_round(void *owner, void *item, uint64_t tag)
     world_schedule(p->world, limit_us(p), fire_limit, p, NULL, 0);
 }
 
-void probe_start(struct probe *p)
+void failover_start(struct failover *p)
 {
     create_probers(p);
     p->is_on = true;
     schedule_round(p);
 }
 
-void probe_stop(struct probe *p)
+void failover_stop(struct failover *p)
 {
     p->is_on = false;
 }
 
-bool probe_is_idle(const struct probe *p)
+bool failover_is_idle(const struct failover *p)
 {
     return !p->is_round;
 }
