@@ -1,13 +1,49 @@
-/* Makes a damaged node one that its peers fill again. */
+/* `dougong rebuild` turns a damaged node into an empty one that its peers fill again. */
 #include "main/rebuild.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "adapters/uv/uv_env.h"
 #include "config/options.h"
 #include "main/usage.h"
+#include "node/identity.h"
 #include "node/node.h"
+
+/* Switches to the user who wrote the identity file in the open directory, unless root did. */
+static bool become_owner(int dir)
+{
+    struct stat identity;
+    if (fstatat(dir, IDENTITY_FILE, &identity, AT_SYMLINK_NOFOLLOW) != 0 || identity.st_uid == 0) {
+        return true; /* node_rebuild reports a missing identity. */
+    }
+    return setgroups(0, NULL) == 0 && setgid(identity.st_gid) == 0 && setuid(identity.st_uid) == 0;
+}
+
+/*
+ * A service could not open files that root has made, so root goes on as the node's user. Returns
+ * the path by which that user reaches the data directory, or NULL with errno set.
+ */
+static const char *drop_root(const char *data_dir)
+{
+    int dir = geteuid() == 0 ? open(data_dir, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (dir < 0) {
+        return data_dir;
+    }
+    const char *path = become_owner(dir) ? data_dir : NULL;
+    /* The directories above a container's volume are often closed to all but root. */
+    if (path != NULL && access(path, X_OK) != 0) {
+        path = fchdir(dir) == 0 ? "." : NULL;
+    }
+    (void)close(dir);
+    return path;
+}
 
 int rebuild_run(int arg_count, char **args)
 {
@@ -17,8 +53,16 @@ int rebuild_run(int arg_count, char **args)
         return usage_refuse(&error);
     }
     usage_note_repeated(options.repeated);
+    const char *data_dir = drop_root(options.data);
+    if (data_dir == NULL) {
+        (void)fprintf(stderr,
+                      "dougong: %s: cannot act as its owner: %s\n",
+                      options.data,
+                      strerror(errno));
+        return EXIT_FAILURE;
+    }
     struct uv_env *env = uv_env_create();
-    enum status s = node_rebuild(uv_env_port(env), options.data, &error);
+    enum status s = node_rebuild(uv_env_port(env), data_dir, &error);
     uv_env_destroy(env);
     if (s != STATUS_OK) {
         (void)fprintf(stderr, "dougong: %s\n", error.text);

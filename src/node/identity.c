@@ -227,7 +227,7 @@ enum status identity_load(struct env *env,
                           struct error *error)
 {
     char path[PATH_BYTES];
-    path_of(path, dir, "node");
+    path_of(path, dir, IDENTITY_FILE);
     struct env_file *file = NULL;
     enum status s = env_file_open(env, path, ENV_OPEN_READ, &file);
     if (s == STATUS_NOT_FOUND) {
@@ -256,7 +256,7 @@ static enum status replace(struct env *env, const char *dir, struct bytes bytes)
     char fresh[PATH_BYTES];
     char path[PATH_BYTES];
     path_of(fresh, dir, "node.new");
-    path_of(path, dir, "node");
+    path_of(path, dir, IDENTITY_FILE);
     enum status s = env_file_remove(env, fresh);
     if (s != STATUS_OK && s != STATUS_NOT_FOUND) {
         return s;

@@ -8,6 +8,8 @@
 #include "base/status.h"
 #include "env/env.h"
 
+#define IDENTITY_FILE "node"
+
 #define IDENTITY_ID_BYTES 16u
 /* Of LEVEL_FIRST. Each level has the next one: builds that do not know it refuse the directory. */
 #define IDENTITY_FORMAT 3u

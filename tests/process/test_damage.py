@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 from cluster import Cluster, group_of
-from lib import BINARY, Server, check, check_eq, run, seed, temp_dir, wait_until
+from lib import BINARY, Server, Skipped, check, check_eq, run, seed, temp_dir, wait_until
 from load import Load, info, is_whole
 
 MIB = 1 << 20
@@ -192,6 +192,26 @@ def test_log_of_an_earlier_life():
     cluster.kill_all()
 
 
+def test_rebuild_by_root_leaves_files_to_their_owner():
+    """The second node's directory lies where its owner cannot reach it, as a container's does."""
+    if os.geteuid() != 0:
+        raise Skipped("only root can give files to another user")
+    cluster = Cluster(groups=1)
+    cluster.nodes[1].data += "/hidden"
+    cluster.start().kill_all()
+    for node in cluster.nodes[:2]:
+        subprocess.run(["chown", "-R", "54321:54322", node.data], check=True)
+        status, said = rebuild(node.data)
+        check_eq(status, 0, f"exit status of rebuild ({said})")
+        owners = {(p.stat().st_uid, p.stat().st_gid) for p in Path(node.data).rglob("*")}
+        check_eq(owners, {(54321, 54322)}, "owners of the files")
+    # A node that root ran in another user's directory stays root's.
+    data = cluster.nodes[2].data
+    os.chown(data, 54321, 54322)
+    check_eq(rebuild(data)[0], 0, "exit status of rebuild")
+    check_eq(Path(data, "node").stat().st_uid, 0, "owner of the identity")
+
+
 def files_of(data):
     """But for those that a running node is about to make."""
     return sorted(p for p in Path(data).rglob("*") if p.is_file() and p.suffix != ".new")
@@ -238,6 +258,7 @@ if __name__ == "__main__":
         [
             test_a_damaged_node_is_rebuilt,
             test_log_of_an_earlier_life,
+            test_rebuild_by_root_leaves_files_to_their_owner,
             test_rebuild_is_refused_where_it_would_lose_data,
         ],
         WATCHDOG_SECONDS,
