@@ -9,7 +9,7 @@ PREFIX ?= /usr/local
 
 CONFIGURE_release = CC=gcc meson setup build -Dprograms=node
 # A change low in src/ links 160 programs anew: lld needs a third of the time.
-CONFIGURE_check = CC=clang-14 CC_LD=lld meson setup build/check \
+CONFIGURE_check = CC=clang CC_LD=lld meson setup build/check \
 	-Dprograms=node,sim,unit,fuzz \
 	-Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Dslow_checks=true
 CONFIGURE_sim = CC=gcc meson setup build/sim -Dprograms=sim,node,unit -Dslow_checks=true \
@@ -27,11 +27,13 @@ endef
 
 .DEFAULT_GOAL = help
 .PHONY: help setup build build-check build-sim build-all install run quick test sim soak mutants fuzz \
-	bench fmt lint clean
+	bench fmt lint clean deb package-test
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
 	@echo 'make install              below PREFIX=$(PREFIX)'
+	@echo 'make deb                  a package for this Debian release, in build/'
+	@echo 'make package-test         build, install and run it in a bare Debian (DEBIAN=trixie)'
 	@echo 'make quick                before every commit: at most a minute'
 	@echo 'make test                 all tests: at most 12 minutes on two cores'
 	@echo 'make mutants              plant all defects that some test must catch'
@@ -51,6 +53,7 @@ build: setup
 	$(call build,build,release)
 
 build-check: setup
+	@tools/setup check
 	$(call build,build/check,check)
 
 build-sim: setup
@@ -63,6 +66,14 @@ install: build
 	@meson configure build -Dprefix='$(abspath $(PREFIX))' >build/configure.log
 	@ninja -C build >>build/configure.log || { cat build/configure.log; exit 1; }
 	@meson install -C build --no-rebuild --quiet
+
+deb:
+	@tools/setup deb
+	@tools/build-deb
+
+package-test:
+	@tools/setup package-test
+	@DEBIAN='$(DEBIAN)' tests/package/test_package.py
 
 run: build
 	@exec build/dougong local --nodes 3 --data build/run --port $(PORT)

@@ -22,7 +22,12 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 BINARY = os.environ.get("DOUGONG", str(ROOT / "build/dougong"))
-REDIS = shutil.which("redis-server") or "/usr/bin/redis-server"
+# Where the machine's own Redis is not 7.0, tools/setup has put that version into build/reference.
+REDIS = (
+    shutil.which("redis-server", path=ROOT / "build/reference")
+    or shutil.which("redis-server")
+    or "/usr/bin/redis-server"
+)
 
 START_SECONDS = 20.0
 STOP_SECONDS = 20.0
