@@ -7,13 +7,13 @@
 #include "base/mem.h"
 #include "base/prng.h"
 
-/* Most replies are "+OK", ":1" and the like; they need no memory of their own. */
+/* Most replies are as short as "+OK" or ":1", so they are stored without an allocation. */
 #define REPLY_INLINE_BYTES 16u
 #define RING_FIRST 64u
-/* A ring that became empty is kept up to this many records. */
+/* An empty ring stays allocated if its capacity is at most this. */
 #define RING_KEPT 1024u
 
-/* Values of rows (docs/disk-format.md); their version is that of the group's row. */
+/* The group row's format version also covers these row values (docs/disk-format.md). */
 #define GATEWAY_ROW_BYTES 24u
 
 enum gateway_field {
@@ -23,16 +23,16 @@ enum gateway_field {
     GATEWAY_NEWEST = 16,
 };
 
-/* First byte of a record's row. Append only: numbers are on disk. */
+/* This is the first byte of a record's row. The numbers are on disk: only append to the list. */
 enum record_state {
-    RECORD_DONE = 1, /* its reply follows */
-    RECORD_LOST = 2, /* executed, the reply is lost (DUP-8) */
+    RECORD_DONE = 1, /* The reply follows. */
+    RECORD_LOST = 2, /* The request was executed, but its reply is lost (DUP-8). */
 };
 
 struct record {
     bool is_done;
-    bool is_saved; /* there is a row of it */
-    uint32_t size; /* of the reply; 0: lost */
+    bool is_saved; /* The record has a row. */
+    uint32_t size; /* size of the reply; 0 if it is lost */
     union {
         uint8_t near[REPLY_INLINE_BYTES];
         uint8_t *far; /* if size > REPLY_INLINE_BYTES */
@@ -43,25 +43,25 @@ struct gateway {
     uint32_t node;
     uint32_t start_number;
     uint64_t watermark;
-    uint64_t newest;      /* highest sequence with a record; mark if there is none */
-    uint64_t count;       /* records */
-    uint64_t reply_bytes; /* of far replies */
-    struct record *ring;  /* sequence s stands at s % capacity */
-    size_t capacity;      /* a power of two >= newest - mark, or 0 */
+    uint64_t newest;      /* highest sequence with a record, or the watermark if none */
+    uint64_t count;       /* number of records */
+    uint64_t reply_bytes; /* total size of the separately allocated replies */
+    struct record *ring;  /* indexed by sequence % capacity */
+    size_t capacity;      /* a power of two >= newest - watermark, or 0 */
 
-    /* What its rows say. All of its records' rows lie in saved_watermark+1 … saved_newest. */
+    /* These fields mirror the saved rows, whose sequences are saved_watermark+1 … saved_newest. */
     bool is_saved;
     uint32_t saved_start_number;
     uint64_t saved_watermark;
     uint64_t saved_newest;
-    uint64_t unsaved_first; /* no record below it is without a row; UINT64_MAX: none at all */
+    uint64_t unsaved_first; /* lower bound of the unsaved sequences; UINT64_MAX if none */
 };
 
 struct client_sessions {
-    struct gateway *gateways; /* in order of node */
+    struct gateway *gateways; /* sorted by node */
     size_t count;
     size_t capacity;
-    struct buf row; /* scratch of client_sessions_save */
+    struct buf row; /* scratch for client_sessions_save */
 };
 
 static_assert((CLIENT_SESSION_WINDOW & (CLIENT_SESSION_WINDOW - 1)) == 0,
@@ -98,7 +98,7 @@ static void ring_free(struct gateway *g)
     g->capacity = 0;
 }
 
-/* Records are dropped here and nowhere else but with their incarnation (DUP-3). */
+/* Only a higher acked watermark or a newer start number drops records (DUP-3). */
 static void gateway_raise(struct gateway *g, uint64_t watermark)
 {
     if (watermark <= g->watermark) {
@@ -118,7 +118,7 @@ static void gateway_raise(struct gateway *g, uint64_t watermark)
     ensure(g->newest > watermark || g->reply_bytes == 0);
 }
 
-/* Room for the sequence, which is in the window. */
+/* Grows the ring to hold this sequence, which must be in the window. */
 static void ring_reach(struct gateway *g, uint64_t sequence)
 {
     size_t capacity = g->capacity > 0 ? g->capacity : RING_FIRST;
@@ -145,7 +145,7 @@ static void gateway_deinit(struct gateway *g)
     ring_free(g);
 }
 
-/* A newer incarnation takes the place of the dead one; what the rows say is still about that. */
+/* Resets a restarted gateway. The saved_* fields stay, so that its old rows can be deleted. */
 static void gateway_renew(struct gateway *g, uint32_t start_number)
 {
     gateway_deinit(g);
@@ -167,7 +167,7 @@ static bool is_in_window(const struct gateway *g, uint64_t sequence)
 
 /* ---- gateways -------------------------------------------------------------------------------- */
 
-/* Where the node stands, or would stand. */
+/* Returns the node's position in d->gateways, or the position to insert it at. */
 static size_t gateway_place(const struct client_sessions *d, uint32_t node)
 {
     size_t low = 0;
@@ -237,7 +237,7 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
     *out_reply = (struct bytes){0};
     bool is_anonymous = id->sequence == 0;
     if (is_anonymous && id->node == 0) {
-        return REQUEST_NEW; /* nobody's: no gateway to keep */
+        return REQUEST_NEW; /* The shard's own commands have no gateway. */
     }
     struct gateway *g = gateway_find(d, id->node);
     if (g == NULL) {
@@ -264,8 +264,10 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
     return REQUEST_EXECUTED;
 }
 
-/* The record of a sequence in the window that has none; reply: of at most
- * CLIENT_SESSION_REPLY_BYTES_MAX. */
+/*
+ * Adds a record for a sequence in the window that has none. The reply must not exceed
+ * CLIENT_SESSION_REPLY_BYTES_MAX.
+ */
 static struct record *record_add(struct gateway *g, uint64_t sequence, struct bytes reply)
 {
     ensure(is_in_window(g, sequence));
@@ -323,7 +325,7 @@ static void save_record(const struct saving *s, const struct gateway *g, uint64_
     s->row(s->ctx, g->node, sequence, &value);
 }
 
-/* Sequences have hardly a gap, so each of these is a row, or almost each. */
+/* Deletes the rows of dropped records. Sequences rarely have gaps, so few deletes are wasted. */
 static void delete_rows(const struct saving *s, const struct gateway *g)
 {
     bool is_renewed = g->start_number != g->saved_start_number;
@@ -365,7 +367,8 @@ static void save_gateway(const struct saving *s, struct gateway *g)
         g->saved_watermark = g->watermark;
         g->saved_newest = g->newest;
     }
-    save_records(s, g); /* behind the deletes: sequences of a new incarnation come again */
+    /* This must follow the deletes, because a restarted gateway reuses sequences. */
+    save_records(s, g);
 }
 
 void client_sessions_save(
@@ -396,7 +399,7 @@ static enum status load_gateway(struct client_sessions *d, uint32_t node, struct
     }
     struct gateway *g = gateway_add(d, node, get_u32_le(value.data + GATEWAY_START_NUMBER));
     g->watermark = watermark;
-    g->newest = watermark; /* until its record comes */
+    g->newest = watermark; /* Loading the records raises it. */
     g->is_saved = true;
     g->saved_start_number = g->start_number;
     g->saved_watermark = watermark;

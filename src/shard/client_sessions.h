@@ -1,10 +1,14 @@
 /*
- * Which requests have been executed, with their replies: replicated state of a group, looked at
- * when a command applies (DUP-2). Per gateway node one incarnation counts: a command of a newer one
- * ends all older ones (their process is dead, nobody waits for them any more), so the table is
- * bounded by the gateways' windows.
+ * The client session table records which requests have been executed, with their replies, so that a
+ * retry does not execute twice. Its clients are gateways. The table is replicated state of a group
+ * and is consulted when a command is applied (DUP-2).
  *
- * Sequences of one gateway in one group have no gaps, so records are a ring over mark+1 … newest.
+ * Only the newest start number of each gateway counts. A command with a newer one drops the records
+ * of the older ones, whose processes are dead and wait for nothing. The gateways' windows therefore
+ * bound the size of the table.
+ *
+ * A gateway's sequences in one group have no gaps, so its records form a ring that runs from just
+ * above its acked watermark to its newest sequence.
  */
 #ifndef SHARD_CLIENT_SESSIONS_H
 #define SHARD_CLIENT_SESSIONS_H
@@ -12,7 +16,7 @@
 #include "base/bytes.h"
 #include "shard/entry.h"
 
-/* A gateway keeps fewer requests than this between its mark and its newest one, per group. */
+/* In each group, a gateway's newest sequence is less than this far above its acked watermark. */
 #define CLIENT_SESSION_WINDOW 65536u
 /* Larger replies are remembered as "done, reply lost" (DUP-8). */
 #define CLIENT_SESSION_REPLY_BYTES_MAX (16u * 1024u)
@@ -20,58 +24,63 @@
 struct client_sessions;
 
 enum client_sessions_verdict {
-    REQUEST_NEW,      /* execute it, then client_sessions_remember */
-    REQUEST_EXECUTED, /* executed before: out_reply is the reply it got (empty: lost, DUP-8) */
-    REQUEST_FINISHED, /* at or below the mark, of a dead incarnation, or outside the window: never
-                       * runs
-                       */
+    REQUEST_NEW,      /* Execute the request, then call client_sessions_remember. */
+    REQUEST_EXECUTED, /* out_reply is the earlier reply, or empty if it is lost (DUP-8). */
+    /*
+     * The request must never run: it is at or below the acked watermark, has an old start number,
+     * or lies outside the window.
+     */
+    REQUEST_FINISHED,
 };
 
 struct client_sessions *client_sessions_create(void);
 void client_sessions_destroy(struct client_sessions *d);
 
 /*
- * Raises the gateway's mark (dropping records at or below it), then judges the request. A request
- * with sequence 0 is always NEW and never remembered. out_reply is borrowed until the next call.
+ * Raises the gateway's acked watermark, drops the records at or below it, and classifies the
+ * request. A request with sequence 0 is always NEW and never remembered. out_reply is borrowed
+ * until the next call.
  */
 enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
                                                    const struct request_id *id,
                                                    uint64_t watermark,
                                                    struct bytes *out_reply);
 /*
- * The reply of the request that client_sessions_judge called NEW, before its next call; reply may
- * be of any size. Without it the request leaves no trace, and is NEW again (DUP-5).
+ * Records the reply, of any size, to the request that the last call of client_sessions_judge
+ * classified as NEW. Without this call the request leaves no record and stays NEW (DUP-5).
  */
 void client_sessions_remember(struct client_sessions *d,
                               const struct request_id *id,
                               struct bytes reply);
 
-/* ---- as rows (docs/disk-format.md), so that folds and snapshots have the table ----------------
- */
+/* ---- the table as rows, for write-backs and snapshots (docs/disk-format.md) ------------------ */
 
 /*
- * Says what has changed since the last call, or since client_sessions_load: put or delete (value
- * NULL) of rows of kind DUP; one row may be deleted, then put. Sequence 0: the gateway's own row.
- * Costs as much as there are changes, not as much as the table holds.
+ * Calls row() for each row that changed since the last save or load. A NULL value deletes the row;
+ * the same row may be deleted and then put. Sequence 0 names the gateway's own row. The cost
+ * depends on the number of changes, not on the size of the table.
  */
 void client_sessions_save(
     struct client_sessions *d,
     void (*row)(void *ctx, uint32_t node, uint64_t sequence, const struct bytes *value),
     void *ctx);
-/* The next row, in the order of their keys, into a table that was empty. CORRUPT: not one. */
+/*
+ * Loads one row. Start with an empty table and pass the rows in key order. Returns CORRUPT for an
+ * invalid row and UNSUPPORTED for a row of a newer build.
+ */
 MUST_CHECK enum status client_sessions_load(struct client_sessions *d,
                                             uint32_t node,
                                             uint64_t sequence,
                                             struct bytes value);
-/* Behind the last row. CORRUPT: one is missing. */
+/* Call this after the last row. Returns CORRUPT if a gateway's newest record is missing. */
 MUST_CHECK enum status client_sessions_loaded(const struct client_sessions *d);
 
-/* As many as there are once all is saved. */
+/* Returns the number of rows that the table occupies once it is fully saved. */
 uint64_t client_sessions_rows(const struct client_sessions *d);
 
-/* Memory held, in bytes. */
+/* Returns the memory in use, in bytes. */
 uint64_t client_sessions_memory(const struct client_sessions *d);
-/* The same for the same content: to compare replicas in tests. */
+/* Returns a hash of the content, which tests use to compare replicas. */
 uint64_t client_sessions_hash(const struct client_sessions *d);
 
 #endif

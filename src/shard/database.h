@@ -1,6 +1,6 @@
 /*
- * What a shard knows of one database of its group, beside the rows. Epoch and counters are
- * replicated state: the same on all replicas at the same index.
+ * A shard keeps this metadata for each database of its group. The flush epoch and the counters are
+ * replicated state: they are equal on all replicas at the same log index.
  */
 #ifndef SHARD_DATABASE_H
 #define SHARD_DATABASE_H
@@ -8,15 +8,17 @@
 #include <stdint.h>
 
 struct database {
-    uint32_t epoch;    /* flushes so far: part of the keys of its rows */
-    uint64_t keys;     /* objects, with those that have expired and were not deleted yet */
-    uint64_t expiring; /* of them: those with an expiry, so as many as the expiry index has rows */
-    uint64_t flushed_at; /* operation counter at the last flush; replicated as shard.deletions is */
+    uint32_t epoch;    /* flush epoch, part of every row key of the database */
+    uint64_t keys;     /* number of objects, including expired ones not yet deleted */
+    uint64_t expiring; /* number of objects with an expiry, and so of expiry index rows */
+    /* This is the operation counter at the last flush. It is replicated from LEVEL_DELETIONS on. */
+    uint64_t flushed_at;
 
     /*
-     * Of this replica alone: no row of the expiry index is of an earlier time, or of this time and
-     * an earlier place. Known from the last look at it; without this, each look would pass all rows
-     * deleted since the last fold. The place counts, as many keys may end in the same millisecond.
+     * These fields are a lower bound for the first row of the expiry index. They come from the last
+     * scan of the index and are not replicated. Without them every scan would step over all rows
+     * deleted since the last write-back. Slot and hash matter because many keys can expire in the
+     * same millisecond.
      */
     uint64_t soonest_ms;
     uint16_t soonest_slot;

@@ -7,20 +7,23 @@
 
 #define ROW_BYTES (8u + 4u * DELETIONS_BLOCK)
 
-/* Versions take half the memory as distances from one that is at most so far below them. */
+/* Versions are stored as 32-bit offsets from the block's base, which halves their memory. */
 #define DISTANCE_MAX UINT32_MAX
 
 struct block {
     uint64_t base;
-    uint32_t above[DELETIONS_BLOCK]; /* what was noted last is so far above the base */
+    uint32_t above[DELETIONS_BLOCK]; /* each bucket's version minus `base` */
     uint32_t number;
-    bool is_changed;            /* since the last save: */
-    struct block *next_changed; /* then one of a list */
+    bool is_changed;            /* changed since the last save */
+    struct block *next_changed; /* next in deletions.changed */
 };
 
 struct deletions {
     uint64_t floor;
-    struct block **blocks; /* [DELETIONS_BLOCKS]; NULL, all or one: nothing above the floor */
+    /*
+     * This array of DELETIONS_BLOCKS, and each block in it, is NULL until it rises above the floor.
+     */
+    struct block **blocks;
     uint64_t count;
     struct block *changed;
 };
@@ -61,7 +64,7 @@ static struct block *block_at(const struct deletions *d, size_t number)
     return d->blocks != NULL ? d->blocks[number] : NULL;
 }
 
-/* Groups that never delete anything have no list of blocks: there may be a thousand of them. */
+/* The array is allocated lazily, because there may be a thousand groups that never delete. */
 static struct block *block_add(struct deletions *d, uint32_t number)
 {
     if (d->blocks == NULL) {
@@ -95,7 +98,8 @@ void deletions_note(struct deletions *d, uint32_t hash, uint64_t version)
     }
     if (version - b->base > DISTANCE_MAX) {
         reached("deletions: a block begins anew");
-        memset(b->above, 0, sizeof b->above); /* as if all of its keys had been deleted just now */
+        /* Rebasing acts as if all keys of the block had just been deleted. */
+        memset(b->above, 0, sizeof b->above);
         b->base = version - 1;
     }
     b->above[hash % DELETIONS_BLOCK] = (uint32_t)(version - b->base);

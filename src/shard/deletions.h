@@ -1,10 +1,11 @@
 /*
- * When keys were deleted, by a hash of the key: what tells a key that is absent from one that was
- * there meanwhile (TXN-14, TXN-22). Many keys share a bucket, so the answer may be later than the
- * key's own deletion, never earlier: a transaction too many begins anew, none passes wrongly.
+ * The deletions table records when keys were deleted, by key hash. It distinguishes a key that
+ * stayed absent from one that was created and deleted again (TXN-14, TXN-22). Many keys share a
+ * bucket, so a lookup may return a later deletion than the key's own, but never an earlier one. A
+ * transaction may thus restart needlessly, but never passes wrongly.
  *
- * "When" is a version: of the object that went (ORD-3). Every later object has a higher one, so two
- * equal answers mean that the key was never there in between.
+ * The "time" of a deletion is the version of the deleted object (ORD-3). Every later object has a
+ * higher version, so two equal lookups prove that the key did not exist in between.
  */
 #ifndef SHARD_DELETIONS_H
 #define SHARD_DELETIONS_H
@@ -13,41 +14,44 @@
 #include "base/status.h"
 
 /*
- * Enough that at 10 000 deletions a second in one group a WATCH of 20 ms fails less than once in a
- * thousand times because of others. Append only: places are on disk.
+ * With this many buckets and 10 000 deletions a second in one group, a WATCH of 20 ms fails because
+ * of other keys less than once in a thousand times. Bucket positions are stored on disk and must
+ * not change.
  */
 #define DELETIONS_BUCKETS (1u << 18)
-/* So many buckets are kept, and stored, together: a deletion costs no more than one such row. */
+/* This many buckets are allocated and stored together, so a deletion writes at most one row. */
 #define DELETIONS_BLOCK 32u
-/* Added to the hash of a key for each number of its database. */
+/* This step, multiplied by the database number, is added to the hash of a key. */
 #define DELETIONS_DATABASE_STEP 0x9e3779b1u
 #define DELETIONS_BLOCKS (DELETIONS_BUCKETS / DELETIONS_BLOCK)
 
 struct deletions;
 
-/* Nothing is known of what was deleted up to version `floor`: it stands for all buckets. */
+/* Creates a table in which every bucket starts at `floor`: older deletions are unknown. */
 struct deletions *deletions_create(uint64_t floor);
 void deletions_destroy(struct deletions *d);
 uint64_t deletions_floor(const struct deletions *d);
 
-/* A key with that hash is gone; its last object had that version. */
+/* Records that a key with this hash was deleted while its object had this version. */
 void deletions_note(struct deletions *d, uint32_t hash, uint64_t version);
-/* The highest version noted in the bucket of the hash, or a higher one. */
+/* Returns the highest version recorded in the bucket of the hash, or a higher one. */
 uint64_t deletions_last(const struct deletions *d, uint32_t hash);
 
-/* ---- as rows (docs/disk-format.md), so that folds and snapshots have the table ----------------
- */
+/* ---- the table as rows, for write-backs and snapshots (docs/disk-format.md) ------------------ */
 
-/* Says which blocks have changed since the last call, or since deletions_load. */
+/* Calls row() for each block that changed since the last save or load. */
 void deletions_save(struct deletions *d,
                     void (*row)(void *ctx, uint32_t block, const struct bytes *value),
                     void *ctx);
-/* A row, into a table of the same floor, before anything is noted. CORRUPT: not one. */
+/*
+ * Loads one row. The table must have the floor it was saved with, and no deletions_note may have
+ * come before. Returns CORRUPT for an invalid row.
+ */
 MUST_CHECK enum status deletions_load(struct deletions *d, uint32_t block, struct bytes value);
-/* As many as there are once all is saved. */
+/* Returns the number of rows that the table occupies once it is fully saved. */
 uint64_t deletions_rows(const struct deletions *d);
 
-/* The same for the same content: to compare replicas in tests. */
+/* Returns a hash of the content, which tests use to compare replicas. */
 uint64_t deletions_hash(const struct deletions *d);
 
 #endif

@@ -11,11 +11,11 @@ enum command_field {
     COMMAND_SEMANTICS = 2,
     COMMAND_RESP = 3,
     COMMAND_DATABASE = 4,
-    COMMAND_ZEROS = 5, /* three */
+    COMMAND_ZEROS = 5, /* three bytes */
     COMMAND_ARG_COUNT = 8,
     COMMAND_NODE = 12,
     COMMAND_START_NUMBER = 16,
-    COMMAND_SIZE = 20, /* of the command with its arguments */
+    COMMAND_SIZE = 20, /* size of the command with its arguments */
     COMMAND_SEQUENCE = 24,
     COMMAND_WATERMARK = 32,
 };
@@ -81,7 +81,7 @@ void entry_append(struct buf *out, const struct entry_command *c, const struct b
     buf_extend(out, size);
 }
 
-/* Each lies in memory, and behind it is room for the header of the next one. */
+/* Returns true if the arguments lie in `memory` in order, with space for a header between them. */
 static bool are_apart(const struct buf *memory, const struct bytes *args, size_t count)
 {
     const uint8_t *end = memory->data;
@@ -120,7 +120,7 @@ bool entry_join(struct buf *memory,
     uint8_t *p = memory->data + at;
     put_u32_le(p - ARG_HEADER_BYTES, (uint32_t)args[largest].size);
     p -= ARG_HEADER_BYTES;
-    for (size_t i = largest; i-- > 0;) { /* to the right */
+    for (size_t i = largest; i-- > 0;) { /* Earlier arguments move right. */
         p -= args[i].size;
         memmove(p, args[i].data, args[i].size);
         p -= ARG_HEADER_BYTES;
@@ -128,7 +128,7 @@ bool entry_join(struct buf *memory,
     }
     uint8_t *command = p - ENTRY_COMMAND_HEADER_BYTES;
     p = memory->data + at + args[largest].size;
-    for (size_t i = largest + 1; i < c->arg_count; i++) { /* to the left */
+    for (size_t i = largest + 1; i < c->arg_count; i++) { /* Later arguments move left. */
         memmove(p + ARG_HEADER_BYTES, args[i].data, args[i].size);
         put_u32_le(p, (uint32_t)args[i].size);
         p += ARG_HEADER_BYTES + args[i].size;
@@ -176,7 +176,7 @@ void entry_reader_of(struct bytes commands, struct entry_reader *out_reader)
     };
 }
 
-/* True if count arguments fill these bytes exactly. */
+/* Returns true if `count` arguments fill these bytes exactly. */
 static bool args_fill(struct bytes args, uint32_t count)
 {
     size_t at = 0;
@@ -202,12 +202,12 @@ enum status entry_next(struct entry_reader *r, struct entry_command *out_command
     const uint8_t *p = r->at;
     size_t size = get_u32_le(p + COMMAND_SIZE);
     if (p[COMMAND_ZEROS] != 0 || get_u16_le(p + COMMAND_ZEROS + 1) != 0) {
-        return STATUS_UNSUPPORTED; /* what only a newer build has there must not be overlooked */
+        return STATUS_UNSUPPORTED; /* A field that a newer build added must not be ignored. */
     }
     if (size < ENTRY_COMMAND_HEADER_BYTES || size > left(r)) {
         return STATUS_CORRUPT;
     }
-    /* A wild count is noticed here, before anything is allocated by it. */
+    /* This rejects an absurd count before it is used to size an allocation. */
     uint32_t arg_count = get_u32_le(p + COMMAND_ARG_COUNT);
     struct bytes args = bytes_of(p + ENTRY_COMMAND_HEADER_BYTES, size - ENTRY_COMMAND_HEADER_BYTES);
     if (!args_fill(args, arg_count)) {

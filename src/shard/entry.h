@@ -1,8 +1,8 @@
 /*
- * Bytes of a group's log entries (docs/disk-format.md; golden bytes in
- * tests/unit/shard/test_entry.c). An entry of kind COMMANDS holds all proposals of one loop turn:
- * the time and seed the leader stamped, then the commands, which every replica runs when it applies
- * the entry.
+ * This module encodes and decodes a group's log entries (docs/disk-format.md; golden bytes in
+ * tests/unit/shard/test_entry.c). An entry of kind COMMANDS holds the time and random seed that the
+ * leader stamped on it, followed by the writes that the leader gathered. Every replica runs these
+ * commands when it applies the entry.
  */
 #ifndef SHARD_ENTRY_H
 #define SHARD_ENTRY_H
@@ -10,25 +10,25 @@
 #include "base/bytes.h"
 #include "base/status.h"
 
-/* Append only: numbers are on disk. */
+/* These numbers are stored on disk: only append to the list. */
 enum entry_kind {
     ENTRY_KIND_COMMANDS = 1,
-    ENTRY_KIND_EFFECTS = 2, /* rows computed at a gateway; nobody writes it yet */
+    ENTRY_KIND_EFFECTS = 2, /* reserved for rows computed at a gateway; unused */
 };
 
 #define ENTRY_HEADER_BYTES 24u
 #define ENTRY_COMMAND_HEADER_BYTES 40u
 
 struct entry_header {
-    uint32_t count; /* commands */
+    uint32_t count; /* number of commands */
     uint64_t stamp_ms;
     uint64_t seed;
 };
 
-/* Who asked, once and for all (DUP-1). The group is the one whose log it stands in. */
+/* Identifies a request for all time (DUP-1). The group is implied by the log that holds it. */
 struct request_id {
     uint32_t node;
-    uint32_t start_number; /* of that node: increased and synced at each start */
+    uint32_t start_number; /* incremented and synced each time that node starts */
     uint64_t sequence;
 };
 
@@ -38,29 +38,29 @@ struct entry_command {
     uint8_t resp; /* RESP version of the reply */
     uint8_t database;
     struct request_id request;
-    uint64_t watermark; /* of the gateway: all its sequences up to it are answered (DUP-3) */
-    uint32_t arg_count; /* without the name */
+    uint64_t watermark; /* the gateway's acked watermark (DUP-3) */
+    uint32_t arg_count; /* not counting the command name */
 };
 
-/* Reserves the header in an empty buffer; entry_finish fills it in, where the entry begins. */
+/* entry_start reserves the header in an empty buffer; entry_finish fills it in at `entry`. */
 void entry_start(struct buf *entry);
 void entry_finish(uint8_t *entry, const struct entry_header *h);
 
-/* Bytes that the command and its arguments (without the name) take. */
+/* Returns the encoded size of a command. The arguments do not include the command name. */
 size_t entry_command_size(const struct bytes *args, size_t arg_count);
-/* The same bytes stand in entries and in forwarded requests; out may be any buffer. */
+/* Appends a command to any buffer. Entries and forwarded requests use the same encoding. */
 void entry_append(struct buf *out, const struct entry_command *c, const struct bytes *args);
 /*
- * The same without copying the largest argument: the arguments lie in memory, in order, with some
- * bytes between them. The others are moved next to it; what args says of them is no more. False:
- * there is no room, and nothing was changed. Else the command is there, behind room for the header
- * of an entry.
+ * Encodes a command in place, without copying its largest argument. The arguments must lie in
+ * `memory` in order, with a few bytes between them. The others are moved next to the largest, which
+ * invalidates `args`. On success there is space for an entry header in front of *out_command.
+ * Returns false and changes nothing if space is lacking.
  */
 MUST_CHECK bool entry_join(struct buf *memory,
                            const struct entry_command *c,
                            const struct bytes *args,
                            struct bytes *out_command);
-/* Gives the one command its sequence and the mark of now. */
+/* Overwrites the sequence and the acked watermark of an encoded command. */
 void entry_stamp(uint8_t *command, uint64_t sequence, uint64_t watermark);
 
 struct entry_reader {
@@ -70,16 +70,18 @@ struct entry_reader {
     const uint8_t *end;
 };
 
-/* UNSUPPORTED: of an unknown kind, from a newer version. CORRUPT: not an entry. */
+/* Opens an entry. Returns UNSUPPORTED if a newer build wrote it, CORRUPT if it is invalid. */
 MUST_CHECK enum status entry_read(struct bytes entry, struct entry_reader *out_reader);
-/* Reads commands that stand one after the other without an entry header around them. */
+/* Opens a sequence of encoded commands that has no entry header. */
 void entry_reader_of(struct bytes commands, struct entry_reader *out_reader);
-/* The next command, UNSUPPORTED and CORRUPT as above; its arguments are all there and follow by
- * entry_next_arg, arg_count of them. */
+/*
+ * Reads the next command; errors are as for entry_read. On success all arguments are known to be
+ * present, and the caller must call entry_next_arg arg_count times.
+ */
 MUST_CHECK enum status entry_next(struct entry_reader *r, struct entry_command *out_command);
-/* Borrowed from the entry. */
+/* Reads the next argument, which is borrowed from the entry. */
 MUST_CHECK enum status entry_next_arg(struct entry_reader *r, struct bytes *out_arg);
-/* True behind the last byte. */
+/* Returns true once the last byte has been read. */
 static inline bool entry_is_read(const struct entry_reader *r)
 {
     return r->at == r->end;

@@ -1,26 +1,29 @@
 /*
- * What the leader holds because of key locks (docs/decisions/0016, TXN-3). It lives in this
- * leader's memory and decides only what is not proposed yet (ORD-1).
+ * The lock queue holds the requests that wait for key locks (TXN-3). It lives only in the leader's
+ * memory and decides only what is not proposed yet (ORD-1).
  *
- * No write is proposed on a key that is locked in the applied state, or that a PREPARE proposed and
- * not applied may lock, or before everything an earlier leader proposed is applied. So by the order
- * of the log no entry finds a key locked that it names. Behind a held write wait those of its chain
- * and those that name one of its keys; behind a held read those of its chain.
+ * A write is not proposed while one of its keys is locked in the applied state or may be locked by
+ * an unapplied PREPARE, nor before all entries of earlier leaders are applied. In log order,
+ * therefore, no write finds one of its keys locked. A queued write delays later writes that share
+ * its order token or one of its keys. A queued read delays later reads with its order token.
  */
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
 #include "shard/shard_txn.h"
 
-/* More is refused: requests, and bytes of writes, unless it is the only one. */
+/* Requests beyond these limits are refused, except that a single write may have any size. */
 #define LOCK_QUEUE_WRITES_MAX 4096u
 #define LOCK_QUEUE_READS_MAX 4096u
 #define LOCK_QUEUE_BYTES_MAX (16u * MIB)
-/* What waits is named by database and key, or by one of these and what it is. */
+/* A name is a database number followed by a key, or one of these tags followed by its value. */
 #define NAME_ORDER_TOKEN 0xffu
-#define NAME_DATABASE 0xfeu /* all of it */
+#define NAME_DATABASE 0xfeu /* a whole database */
 #define NAME_SIZE_BYTES 4u
-/* So much older than their arrival may PREPAREs in line count. */
+/*
+ * A PREPARE may claim to be at most this much older than its arrival, so that a gateway with a slow
+ * clock cannot jump the queue.
+ */
 #define LINE_MS 1000u
 
 static struct shard_request *request_of(struct list *link)
@@ -98,7 +101,7 @@ bool shard_may_queue(const struct shard *s)
     return s->lock_queue.is_needed;
 }
 
-/* ---- PREPAREs on their way ------------------------------------------------------------------- */
+/* ---- PREPAREs in flight ---------------------------------------------------------------------- */
 
 struct expecting {
     struct shard *shard;
@@ -124,7 +127,7 @@ static bool expect_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
     return true;
 }
 
-/* Some name is that of the database, or of a key of it. */
+/* Returns true if `names` contains the database or any key in it. */
 static bool has_any_of(struct lock_queue *h, const struct omap *names, uint8_t database)
 {
     struct omap_item item;
@@ -132,7 +135,7 @@ static bool has_any_of(struct lock_queue *h, const struct omap *names, uint8_t d
            (omap_seek(names, bytes_of(&database, 1), &item) && item.key.data[0] == database);
 }
 
-/* Nobody waits for that key. */
+/* Returns true if no queued write waits for this key. */
 static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct lock_queue *h = &((struct shard *)ctx)->lock_queue;
@@ -195,7 +198,10 @@ void lock_queue_settle(struct shard *s, struct proposal *p)
 
 /* ---- writes ---------------------------------------------------------------------------------- */
 
-/* What wants free keys; all others take their chances, or do without (TXN-16). */
+/*
+ * Only ordinary commands, EXEC and pessimistic PREPAREs wait for locks. Other PREPAREs risk a no
+ * vote, and the remaining internal commands need no free keys (TXN-16).
+ */
 static bool may_wait(struct shard *s, const struct command *command)
 {
     struct txn_work work;
@@ -206,8 +212,8 @@ static bool may_wait(struct shard *s, const struct command *command)
         return false;
     }
     enum status status = txn_work_read(s->args.list[1], &work);
-    ensure(status == STATUS_OK); /* shard_txn_check */
-    /* One that comes again must not wait for itself. */
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    /* A repeated PREPARE must not wait for its own locks. */
     return (work.flags & TXN_WAITS_FOR_LOCKS) != 0 &&
            participant_state(s->participant, &work.id) == TXN_STATE_NONE;
 }
@@ -234,8 +240,8 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
 }
 
 /*
- * No key of them is locked, or may be by a PREPARE on its way. Other databases are none of its
- * business: they might never be free.
+ * Returns true if no key of these databases is locked or may be locked by a PREPARE in flight.
+ * Other databases are ignored, because they might never be free.
  */
 static bool are_databases_free(struct shard *s, uint32_t databases)
 {
@@ -274,8 +280,8 @@ static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_writ
 }
 
 /*
- * Of a PREPARE the time at its gateway; 0: it is none. A clock that is slow gives no right to pass
- * everybody: no more than LINE_MS is believed, so who has waited so long is passed by nobody new.
+ * Returns a PREPARE's transaction time, or 0 for any other command. The time is clamped to at most
+ * LINE_MS ago, so that a gateway with a slow clock cannot overtake everything.
  */
 static uint64_t age_of(struct shard *s, const struct command *command)
 {
@@ -284,16 +290,17 @@ static uint64_t age_of(struct shard *s, const struct command *command)
         return 0;
     }
     enum status status = txn_work_read(s->args.list[1], &work);
-    ensure(status == STATUS_OK); /* shard_txn_check */
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     uint64_t wall_ms = env_wall_ms(s->env);
     uint64_t oldest_ms = wall_ms > LINE_MS ? wall_ms - LINE_MS : 1;
     return work.time_ms > oldest_ms ? work.time_ms : oldest_ms;
 }
 
 /*
- * PREPAREs in line stand by their age: an old one has keys of other groups, and has waited for
- * them. By arrival it would wait behind all who want this key alone, and everybody behind it with
- * it. They pass nothing else, and each is alone in its chain.
+ * Adjacent PREPAREs are sorted oldest first, because an old transaction has already waited for keys
+ * in other groups and holds them. In arrival order it would wait for every transaction that wants
+ * only this key, and so would all that wait for its other keys. A PREPARE overtakes only PREPAREs,
+ * and shares its order token with no other request.
  */
 static void stand_in_line(struct lock_queue *h, struct shard_request *r)
 {
@@ -348,7 +355,7 @@ bool lock_queue_write(struct shard *s,
     return true;
 }
 
-/* The command again, into s->args. */
+/* Decodes a queued request into s->args again. */
 static const struct command *read_request(struct shard *s,
                                           const struct shard_request *r,
                                           struct entry_command *out_command)
@@ -357,11 +364,11 @@ static const struct command *read_request(struct shard *s,
     const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
     enum status status = shard_read_command(s, &reader, out_command, &command);
-    ensure(status == STATUS_OK); /* it was read when it came */
+    ensure(status == STATUS_OK); /* It was decoded when it arrived. */
     return command;
 }
 
-/* In their order: each waits on for what is locked, or for one before it. */
+/* Rechecks the writes in order. Each is queued again if a lock or an earlier write blocks it. */
 static void release_writes(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
@@ -377,12 +384,14 @@ static void release_writes(struct shard *s)
         struct shard_request *r = request_of(link);
         struct entry_command c;
         const struct command *command = read_request(s, r, &c);
-        h->is_needed = true; /* as lock_queue_update would say, or nearly so */
+        h->is_needed = true; /* This is conservative; lock_queue_update corrects it later. */
         bool has_room = shard_has_room_for(s, r);
         is_refusing = is_refusing || !has_room;
         if (is_refusing) {
-            /* And all behind it: one that went on waiting could overtake it (ORD-7), as it may be
-               asked for again. */
+            /*
+             * All later writes are refused too. The refused write may be retried, and a write left
+             * in the queue could then overtake it (ORD-7).
+             */
             reached("shard: held write refused, disks are full");
             r->done(r, has_room ? SHARD_REFUSED : shard_without_room(s));
         } else if (must_wait(s, r, command, &c)) {
@@ -406,8 +415,9 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
 }
 
 /*
- * It may not show that an acknowledged transaction is half done. Those that are prepared later it
- * need not show, so it waits for no more than there are when it first comes so far.
+ * A whole-database read must not show an acknowledged transaction as half done. It need not show
+ * transactions prepared later, so it waits only for those that were prepared when it first got
+ * here.
  */
 static bool are_databases_readable(struct shard *s, struct shard_request *r, uint32_t databases)
 {
@@ -474,7 +484,7 @@ bool lock_queue_read(struct shard *s,
     return true;
 }
 
-/* Before all others: they came before them. */
+/* Moves the queued reads to the front of s->reads, because they arrived before the others. */
 static void release_reads(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
@@ -487,7 +497,7 @@ static void release_reads(struct shard *s)
     h->read_count = 0;
 }
 
-/* ---- both ------------------------------------------------------------------------------------ */
+/* ---- writes and reads ------------------------------------------------------------------------ */
 
 void lock_queue_release(struct shard *s)
 {

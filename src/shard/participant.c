@@ -1,7 +1,7 @@
 /*
- * One ordered map holds what the rows hold, under the same keys: node, incarnation, sequence. A
- * second one says which of them have changed since the last save. Two more follow from the records,
- * and are built again from them: who holds the locks, by database and key; and which are prepared.
+ * The map `rows` mirrors the stored rows and has the same keys: node, start number, sequence.
+ * `unsaved` lists the rows that changed since the last save. `locks` and `prepared` are indexes
+ * over the records and are rebuilt on load.
  */
 #include "shard/participant.h"
 
@@ -17,26 +17,26 @@
 #define ROW_KEY_BYTES 16u
 #define WATERMARK_ROW_BYTES 8u
 #define NODE_ROW_BYTES 8u
-/* Among the locks a whole database is named by this bit and its number, without a key. */
+/* In the lock map, a whole database is named by its number with this bit set, and no key. */
 #define LOCK_OF_DATABASE 0x80u
-/* Of one holder of a lock: the key of its row, and whether it is alone. */
+/* A lock holder is stored as the key of its row and one byte that is 1 for an exclusive lock. */
 #define HOLDER_BYTES (ROW_KEY_BYTES + 1u)
 
 enum node_field {
-    NODE_CLOSED = 0, /* incarnations up to it get no first yes */
-    NODE_ENDED = 4,  /* incarnations up to it are finished */
+    NODE_CLOSED = 0, /* Start numbers up to this one get no new yes vote. */
+    NODE_ENDED = 4,  /* Start numbers up to this one are finished. */
 };
 
 struct participant {
     struct omap rows;
-    struct omap unsaved;     /* keys of rows; `fresh`: that the last save did not have; else none */
-    struct blob *fresh;      /* empty */
+    struct omap unsaved;     /* changed row keys → `fresh` if never saved, else NULL */
+    struct blob *fresh;      /* empty marker value */
     struct omap locks;       /* database, key → holders */
-    struct omap prepared;    /* keys of rows; no values */
+    struct omap prepared;    /* row keys of the prepared transactions; no values */
     struct buf *lock_key;    /* scratch */
-    uint64_t prepared_bytes; /* of their records */
+    uint64_t prepared_bytes; /* total size of the prepared records */
     uint32_t database_locks[LIMIT_DATABASES];
-    uint32_t whole_databases; /* that are locked as such, a bit each */
+    uint32_t whole_databases; /* bit mask of the databases locked as a whole */
 };
 
 /* ---- rows ------------------------------------------------------------------------------------ */
@@ -82,7 +82,7 @@ static void row_put(struct participant *p, const struct txn_id *id, struct blob 
     omap_put(&p->rows, name, value);
 }
 
-/* One that came and went between two saves leaves nothing: most do, and this map stays small. */
+/* Most rows are created and dropped between two saves. They leave nothing in `unsaved`. */
 static void row_drop(struct participant *p, struct bytes name)
 {
     struct omap_item item;
@@ -94,7 +94,7 @@ static void row_drop(struct participant *p, struct bytes name)
     omap_remove(&p->rows, name);
 }
 
-/* Removes all rows from first up to and with last; none of them is prepared. */
+/* Removes all rows from first to last, inclusive. None of them may be prepared. */
 static void rows_drop(struct participant *p, const struct txn_id *first, const struct txn_id *last)
 {
     uint8_t key[ROW_KEY_BYTES];
@@ -113,7 +113,7 @@ static bool is_record(const struct txn_id *id)
     return id->sequence > 0;
 }
 
-/* Its bytes were checked when they came in. */
+/* Decoding cannot fail, because records are validated when they enter the table. */
 static struct txn_record record_of(struct bytes value)
 {
     struct txn_record record;
@@ -160,7 +160,7 @@ static struct bytes lock_key(struct buf *scratch, const struct txn_lock *l)
     return buf_bytes(scratch);
 }
 
-/* The holders of just that lock, HOLDER_BYTES each; empty: nobody. */
+/* Returns the holders of exactly this lock, HOLDER_BYTES each, or nothing if it is free. */
 static struct bytes holders_of(const struct participant *p, const struct txn_lock *l)
 {
     struct omap_item item;
@@ -213,7 +213,7 @@ static void unlock(struct participant *p, const struct txn_id *id, const struct 
     size_t size = 0;
     for (size_t i = 0; i < before.size; i += HOLDER_BYTES) {
         if (memcmp(before.data + i, own, sizeof own) != 0) {
-            ensure(size < after->size); /* it is one of them */
+            ensure(size < after->size); /* The transaction must be among the holders. */
             memcpy(after->data + size, before.data + i, HOLDER_BYTES);
             size += HOLDER_BYTES;
         }
@@ -237,7 +237,7 @@ static void each_lock(struct participant *p,
     }
 }
 
-/* It is prepared from here on, */
+/* Takes the transaction's locks and registers it as prepared. */
 static void take_locks(struct participant *p,
                        const struct txn_id *id,
                        const struct txn_record *record)
@@ -248,7 +248,7 @@ static void take_locks(struct participant *p,
     p->prepared_bytes += txn_record_size(record);
 }
 
-/* … and no more. */
+/* Undoes take_locks. */
 static void give_locks_back(struct participant *p,
                             const struct txn_id *id,
                             const struct txn_record *record)
@@ -259,7 +259,10 @@ static void give_locks_back(struct participant *p,
     p->prepared_bytes -= txn_record_size(record);
 }
 
-/* A database goes with no other lock in it, not even to read both: few transactions have one. */
+/*
+ * A database lock conflicts with every other lock in that database, even if both are shared. Few
+ * transactions take one.
+ */
 static bool conflicts(const struct participant *p, const struct txn_lock *l)
 {
     if (l->is_database) {
@@ -414,14 +417,14 @@ void participant_drop_reply(struct participant *p, const struct txn_id *id)
     if (participant_find(p, id, &record) && record.state == TXN_STATE_COMMITTED &&
         record.reply.size > 0) {
         record.reply = (struct bytes){0};
-        put_record(p, id, &record); /* nothing else of it is borrowed from what it replaces */
+        put_record(p, id, &record); /* Nothing else is borrowed from the record being replaced. */
     }
 }
 
 /*
- * The reply of a committed one is kept for a gateway that did not hear its vote, until the mark
- * passes it. Of a large one only that it was executed, as of any command (DUP-8): there may be many
- * of them, and of a dead gateway they stay.
+ * A committed transaction's reply is kept, for a gateway that missed the vote, until the finished
+ * watermark passes it. A large reply is dropped as for any command (DUP-8), because there may be
+ * many, and those of a dead gateway linger.
  */
 static struct bytes kept_reply(struct bytes reply)
 {
@@ -450,9 +453,9 @@ void participant_settle(struct participant *p, const struct txn_id *id, bool is_
     put_record(p, id, &record);
 }
 
-/* ---- marks ----------------------------------------------------------------------------------- */
+/* ---- finished watermarks --------------------------------------------------------------------- */
 
-/* Prepared ones among the rows from first up to and with last. */
+/* Counts the prepared transactions from first to last, inclusive. */
 static uint64_t count_prepared(const struct participant *p,
                                const struct txn_id *first,
                                const struct txn_id *last)
@@ -466,7 +469,7 @@ static uint64_t count_prepared(const struct participant *p,
     while (omap_seek(&p->prepared, row_key(&id, key), &item) &&
            bytes_compare(item.key, bytes_of(end, sizeof end)) <= 0) {
         id = row_id(item.key);
-        id.sequence++; /* at most TXN_SEQUENCE_MAX + 1 */
+        id.sequence++; /* TXN_SEQUENCE_MAX rules out an overflow. */
         count++;
     }
     return count;
@@ -535,7 +538,7 @@ bool participant_end(struct participant *p, uint32_t node, uint32_t start_number
     return true;
 }
 
-/* ---- prepared ones --------------------------------------------------------------------------- */
+/* ---- prepared transactions ------------------------------------------------------------------- */
 
 uint64_t participant_prepared_count(const struct participant *p)
 {
@@ -596,7 +599,7 @@ void participant_save(struct participant *p,
     omap_init(&p->unsaved);
 }
 
-/* True: no lock of the record is there yet that would not go with it. */
+/* Returns true unless the record is prepared and conflicts with a lock already loaded. */
 static bool can_lock(const struct participant *p, const struct txn_record *record)
 {
     return record->state != TXN_STATE_YES ||

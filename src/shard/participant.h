@@ -1,11 +1,11 @@
 /*
- * A group's part in transactions over several groups: votes, outcomes, key locks and marks.
- * Replicated state, changed only where entries apply (TXN-1); the protocol is design 7, with the
- * rules TXN-1 to TXN-13 of the protocol. Knows nothing of values: whoever calls it compares, runs
+ * The participant table holds a group's part in multi-group transactions: votes, outcomes, key
+ * locks and finished watermarks (TXN-1 to TXN-13). It is replicated state and changes only when an
+ * entry is applied (TXN-1). It knows nothing about values: the caller compares versions, runs
  * commands and applies effects.
  *
- * Of each transaction there is at most one record, and its first vote is final (TXN-2). Records of
- * all states stay until their coordinator's mark passes them (TXN-8, TXN-9).
+ * A transaction has at most one record, and its first vote is final (TXN-2). A record in any state
+ * stays until its coordinator's finished watermark passes it (TXN-8, TXN-9).
  */
 #ifndef SHARD_PARTICIPANT_H
 #define SHARD_PARTICIPANT_H
@@ -19,106 +19,119 @@ void participant_destroy(struct participant *p);
 
 /* ---- votes ----------------------------------------------------------------------------------- */
 
-/* What the group has said of it: NONE, a recorded state, or FINISHED. */
+/* Returns the transaction's state in this group: NONE, a recorded state, or FINISHED. */
 enum txn_state participant_state(const struct participant *p, const struct txn_id *id);
-/* The record, unless it is NONE or FINISHED; borrowed until the next change of the table. */
+/* Returns false for NONE and FINISHED. The record is borrowed until the table next changes. */
 bool participant_find(const struct participant *p,
                       const struct txn_id *id,
                       struct txn_record *out_record);
-/* From here on it gets no first yes (TXN-12): its coordinator's process is dead. */
+/* Returns true if the coordinator's process is dead and may get no new yes vote (TXN-12). */
 bool participant_is_closed(const struct participant *p, const struct txn_id *id);
-/* One of these locks (of a record) does not go together with those that are held. */
+/* Returns true if any of these locks, encoded as in a record, conflicts with a granted lock. */
 bool participant_conflicts(const struct participant *p, struct bytes locks, uint32_t lock_count);
 /*
- * The vote on a transaction whose state is NONE. A yes takes its locks: none of them conflicts, no
- * key stands in it twice, and its coordinator is not closed.
+ * Records the vote on a transaction whose state is NONE. A yes takes its locks; it requires that
+ * none of them conflicts, no key appears twice, and the coordinator is not closed.
  */
 void participant_vote(struct participant *p,
                       const struct txn_id *id,
                       const struct txn_record *record);
-/* CHECK (TXN-6): the state, after a tombstone was put where there was none. */
+/* Implements CHECK (TXN-6): writes a tombstone if the state is NONE, then returns the state. */
 enum txn_state participant_check_or_abort(struct participant *p, const struct txn_id *id);
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
 enum participant_outcome {
-    PARTICIPANT_APPLIES,  /* it is prepared: apply its effects, or forget them */
-    PARTICIPANT_REPEATED, /* it is as wanted already, or finished */
-    PARTICIPANT_REFUSES,  /* an abort that comes before PREPARE: leaves a tombstone */
-    PARTICIPANT_VIOLATED, /* contradicts what is recorded (TXN-7): the replica must halt */
+    PARTICIPANT_APPLIES,  /* The transaction is prepared: apply or discard its effects. */
+    PARTICIPANT_REPEATED, /* The transaction already has this outcome, or is finished. */
+    PARTICIPANT_REFUSES,  /* The abort arrived before PREPARE and leaves a tombstone. */
+    PARTICIPANT_VIOLATED, /* The outcome contradicts the record: halt the replica (TXN-7). */
 };
 
-/* What COMMIT (else ABORT) means now; changes nothing. */
+/* Returns what a COMMIT or ABORT would mean now, without changing anything. */
 enum participant_outcome participant_judge(const struct participant *p,
                                            const struct txn_id *id,
                                            bool is_commit);
-/* After APPLIES or REFUSES: records the outcome and releases the locks. */
+/* Records the outcome and releases the locks. Call it only after APPLIES or REFUSES. */
 void participant_settle(struct participant *p, const struct txn_id *id, bool is_commit);
-/* Of a committed one: its coordinator has all replies, nobody will ask for them again. */
+/* Drops the reply of a committed transaction, once its coordinator has all replies. */
 void participant_drop_reply(struct participant *p, const struct txn_id *id);
 
-/* ---- marks ----------------------------------------------------------------------------------- */
+/* ---- finished watermarks --------------------------------------------------------------------- */
 
 /*
- * All of the coordinator's transactions up to sequence `mark` are over everywhere: their records
- * go. False: one of them is prepared here (TXN-10), the replica must halt. A lower mark than before
- * changes nothing.
+ * Raises the coordinator's finished watermark and drops the records up to it. A lower watermark
+ * than before changes nothing. Returns false if one of those transactions is still prepared here;
+ * the replica must then halt (TXN-10).
  */
 MUST_CHECK bool participant_raise(struct participant *p,
                                   uint32_t node,
                                   uint32_t start_number,
                                   uint64_t watermark);
-/* CLOSE (TXN-12) of this and all older incarnations; returns how many of theirs are prepared. */
+/*
+ * Implements CLOSE (TXN-12) for this and all older start numbers of the node. Returns how many of
+ * their transactions are still prepared.
+ */
 uint64_t participant_close(struct participant *p, uint32_t node, uint32_t start_number);
 /*
- * All groups are closed, and nothing is prepared anywhere: forgets these incarnations. False: they
- * are not closed here, or one is prepared; the replica must halt.
+ * Forgets this and all older start numbers of the node, once all groups have closed them and none
+ * has a prepared transaction of theirs. Returns false if that does not hold in this group; the
+ * replica must then halt.
  */
 MUST_CHECK bool participant_end(struct participant *p, uint32_t node, uint32_t start_number);
 
-/* ---- locks and prepared ones ----------------------------------------------------------------- */
+/* ---- locks and prepared transactions --------------------------------------------------------- */
 
-/* Who holds the key, or all of its database: one of them, if it is shared. False: nobody. */
+/*
+ * Finds the transaction that locks the key or its whole database; for a shared lock, one of the
+ * holders. Returns false if the key is not locked. This call takes no lock.
+ */
 bool participant_lock(const struct participant *p,
                       uint8_t database,
                       struct bytes key,
                       struct txn_id *out_id,
                       bool *out_is_exclusive);
-/* Some key of the database is locked, or all of it. */
+/* Returns true if the database, or any key in it, is locked. */
 bool participant_has_locks(const struct participant *p, uint8_t database);
 uint64_t participant_prepared_count(const struct participant *p);
-/* What their records take. */
+/* Returns the total size of the records of prepared transactions. */
 uint64_t participant_prepared_bytes(const struct participant *p);
-/* Of all states; it walks over them. */
+/* Counts the records in all states, in linear time. */
 uint64_t participant_record_count(const struct participant *p);
-/* Calls fn for each that is prepared, by id; fn must not change the table; false ends it. */
+/*
+ * Calls fn for each prepared transaction in id order, until fn returns false. fn must not change
+ * the table.
+ */
 void participant_each_prepared(const struct participant *p,
                                bool (*fn)(void *ctx,
                                           const struct txn_id *id,
                                           const struct txn_record *record),
                                void *ctx);
 
-/* ---- as rows (docs/disk-format.md), so that folds and snapshots have the table ----------------
- */
+/* ---- the table as rows, for write-backs and snapshots (docs/disk-format.md) ------------------ */
 
 /*
- * Says what has changed since the last call, or since participant_load: put or delete (value NULL)
- * of rows of kind TXN. Sequence 0: a coordinator's mark; incarnation 0: what is closed of a node.
+ * Calls row() for each row of kind TXN that changed since the last save or load. A NULL value
+ * deletes the row. Sequence 0 names a coordinator's finished watermark; start number 0 names the
+ * row that says which start numbers of a node are closed.
  */
 void participant_save(struct participant *p,
                       void (*row)(void *ctx, const struct txn_id *id, const struct bytes *value),
                       void *ctx);
-/* The next row, in the order of their keys, into a table that was empty. CORRUPT: not one. */
+/*
+ * Loads one row. Start with an empty table and pass the rows in key order. Returns CORRUPT for an
+ * invalid row and UNSUPPORTED for a row of a newer build.
+ */
 MUST_CHECK enum status participant_load(struct participant *p,
                                         const struct txn_id *id,
                                         struct bytes value);
 
-/* As many as there are once all is saved. */
+/* Returns the number of rows that the table occupies once it is fully saved. */
 uint64_t participant_rows(const struct participant *p);
 
-/* Memory held, in bytes. */
+/* Returns the memory in use, in bytes. */
 uint64_t participant_memory(const struct participant *p);
-/* The same for the same content: to compare replicas in tests. */
+/* Returns a hash of the content, which tests use to compare replicas. */
 uint64_t participant_hash(const struct participant *p);
 
 #endif

@@ -17,7 +17,7 @@ static struct proposal *proposal_of(struct list *link)
     return container_of(link, struct proposal, link);
 }
 
-/* They are the replica's now, or nobody's. */
+/* Releases the entry's bytes once the replica has them or the proposal has failed. */
 static void forget_bytes(struct proposal *p)
 {
     buf_deinit(&p->bytes);
@@ -25,7 +25,7 @@ static void forget_bytes(struct proposal *p)
     p->memory = NULL;
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 struct shard *shard_create(struct env *env,
                            struct store *store,
@@ -150,7 +150,7 @@ static struct proposal *start_proposal(struct shard *s)
     return p;
 }
 
-/* The entry that the next `size` bytes go into, which may write rows of rows_bytes beyond that. */
+/* Returns the proposal for a command of `size` bytes that may write rows_bytes beyond that. */
 static struct proposal *filling(struct shard *s, size_t size, uint64_t rows_bytes)
 {
     struct proposal *p = proposal_of(s->gathered.prev);
@@ -169,8 +169,8 @@ static struct proposal *filling(struct shard *s, size_t size, uint64_t rows_byte
 }
 
 /*
- * A large write whose memory has room for the header in front becomes an entry where it is. Only
- * once: the bytes of an entry that was proposed do not change any more.
+ * A large write becomes an entry in place if its memory has space for the header in front. This
+ * works only once, because the bytes of a proposed entry must never change.
  */
 static bool becomes_entry(const struct shard_request *r)
 {
@@ -205,7 +205,7 @@ void shard_gather_write(struct shard *s,
     s->gathered_bytes += r->bytes.size;
     list_append(&p->writes, &r->link);
     if (command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, command, c)) {
-        size_t argument_bytes = s->args.list[1].size; /* the last of the command */
+        size_t argument_bytes = s->args.list[1].size; /* The argument ends the command. */
         txn_work_forbid_overtaking(p->bytes.data + p->bytes.size - argument_bytes);
     }
 }
@@ -216,7 +216,7 @@ uint64_t shard_gather_own(struct shard *s,
                           const struct bytes *args,
                           size_t count)
 {
-    /* Nobody waits for its reply and twice does no harm: it needs no request id. */
+    /* The command needs no request id: no client waits for it, and running twice is harmless. */
     struct entry_command c = {
         .id = (uint16_t)id,
         .semantics = command_by_id((uint16_t)id)->semantics,
@@ -251,7 +251,7 @@ static void fail_proposals(struct shard *s, struct list *proposals, enum shard_v
     struct list *link = NULL;
     while ((link = list_take_first(&failed)) != NULL) {
         struct proposal *p = proposal_of(link);
-        s->proposal_applied = p->number; /* no read waits for it any more */
+        s->proposal_applied = p->number; /* No read may keep waiting for this proposal. */
         fail_writes(p, verdict);
         lock_queue_settle(s, p);
         forget_bytes(p);
@@ -270,7 +270,7 @@ static size_t size_of(const struct proposal *p)
     return p->memory != NULL ? p->entry_size : p->bytes.size;
 }
 
-/* False: this node does not lead. */
+/* Returns false if this node is not the leader. */
 static bool propose(struct shard *s, struct proposal *p)
 {
     uint64_t now_us = env_now_us(s->env);
@@ -291,7 +291,7 @@ static bool propose(struct shard *s, struct proposal *p)
     s->stats->entries_proposed++;
     p->since_us = now_us;
     s->gathered_bytes -= size - ENTRY_HEADER_BYTES;
-    forget_bytes(p); /* the replica has them */
+    forget_bytes(p);
     list_remove(&p->link);
     list_append(&s->proposed, &p->link);
     return true;
@@ -303,7 +303,7 @@ void shard_flush(struct shard *s)
            replica_has_room(s->replica, size_of(proposal_of(s->gathered.next)))) {
         if (!propose(s, proposal_of(s->gathered.next))) {
             refuse_gathered(s);
-            shard_refuse_reads(s); /* those that wait for an expiry would wait for ever */
+            shard_refuse_reads(s); /* Reads that wait for an expiry would otherwise hang. */
             lock_queue_refuse(s);
             return;
         }
@@ -316,7 +316,7 @@ void shard_flush(struct shard *s)
 
 /* ---- submitting ------------------------------------------------------------------------------ */
 
-/* Looks at the keys only if something is locked, or may be, or waits. */
+/* Keys are decoded only for a PREPARE or while the lock queue is needed. */
 static void submit_write(struct shard *s,
                          struct shard_request *r,
                          const struct command *command,
@@ -326,14 +326,16 @@ static void submit_write(struct shard *s,
         struct entry_reader reader;
         entry_reader_of(r->bytes, &reader);
         enum status status = shard_read_command(s, &reader, c, &command);
-        ensure(status == STATUS_OK); /* encoded or checked by our router */
+        ensure(status == STATUS_OK); /* Our router encoded or validated it. */
     }
     if (!s->lock_queue.is_needed || !lock_queue_write(s, r, command, c)) {
         shard_gather_write(s, r, command, c);
     }
 }
 
-/* An argument that is none, or of a newer version, must not get into the log; then it is answered.
+/*
+ * Keeps invalid, oversized or too new arguments out of the log. Returns false after answering such
+ * a request with an error.
  */
 static bool is_transact_good(struct shard *s, struct shard_request *r)
 {
@@ -382,7 +384,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
         shard_submit_read(s, r);
         return;
     }
-    /* A new leader may not have applied yet what raised the level. */
+    /* A new leader may not have applied the entry that raised the level yet. */
     if (!replica_is_leader(s->replica) || (has_place && s->level < LEVEL_READS)) {
         r->done(r, SHARD_REFUSED);
         return;
@@ -407,7 +409,7 @@ static void on_advanced(void *owner)
 static void on_leadership(void *owner, bool is_leader)
 {
     struct shard *s = owner;
-    /* Also when it is won: should the loss before it not have been told, nothing of it is left. */
+    /* The cleanup also runs on winning leadership, in case the preceding loss went unreported. */
     if (!is_leader) {
         reached("shard: leadership lost");
     }

@@ -1,11 +1,12 @@
 /*
- * One group's state machine on this node: gathers the writes of a loop turn into one log entry,
- * proposes it, applies committed entries, answers reads.
+ * A shard is one group's state machine on this node. It gathers the writes of a turn into one log
+ * entry, proposes it, applies committed entries, and answers reads.
  *
- * A write is answered after its entry is committed and applied. A read is answered after the
- * leadership was confirmed by a quorum asked after its arrival, and everything committed by then is
- * applied (READ-1, READ-2); reads of one chain are answered in the order they came. A read never
- * shows a key that is due by the leader's clock before an entry has decided its end (ORD-5).
+ * A write is answered after its entry is committed and applied. A read is answered once a quorum,
+ * asked after the read arrived, has confirmed the leadership, and everything committed at its
+ * arrival is applied (READ-1, READ-2). Reads with the same order token are answered in arrival
+ * order. A read of a key that is due by the leader's clock waits until an entry has decided the
+ * expiry (ORD-5).
  */
 #ifndef SHARD_SHARD_H
 #define SHARD_SHARD_H
@@ -20,77 +21,90 @@
 #include "shard/view_local.h"
 
 enum shard_verdict {
-    SHARD_DONE,     /* the reply is complete */
-    SHARD_REFUSED,  /* not the leader: it was not proposed by this call, and never will be */
-    SHARD_LOST,     /* a write whose fate this node will not learn: ask again with the same id */
-    SHARD_FULL,     /* a read that did not run: this turn's replies are enough, ask again later */
-    SHARD_NO_SPACE, /* a write: the disks of too many replicas have no room for it; it was not
-                       proposed by this call, and never will be */
+    SHARD_DONE, /* The reply is complete. */
+    /* This submission had no effect and never will, usually because this node is not the leader. */
+    SHARD_REFUSED,
+    SHARD_LOST, /* This node will not learn the write's fate: retry with the same id. */
+    SHARD_FULL, /* The read did not run because the reply budget is used up: retry later. */
+    /*
+     * Too many replicas lack disk space. This submission of the write was not proposed and never
+     * will be.
+     */
+    SHARD_NO_SPACE,
 };
 
-/* What the disks of a group's replicas have room for. */
+/* Says which writes the disks of a group's replicas have space for. */
 enum shard_space {
     SHARD_SPACE_ENOUGH,
-    SHARD_SPACE_TO_FREE, /* deletions, and the end of keys whose time has come */
-    SHARD_SPACE_NONE,    /* no write */
+    SHARD_SPACE_TO_FREE, /* only deletions and expiry */
+    SHARD_SPACE_NONE,    /* no writes at all */
 };
 
-/* Reads answer with at most this much in a loop turn, and one reply more. */
+/* Reads produce at most this many bytes of replies in a turn, plus one more reply. */
 #define SHARD_TURN_REPLY_BYTES (4u * MIB)
 
-/* Caller's memory until done() was called. */
+/* The caller sets the fields above "private", and keeps the request alive until done(). */
 struct shard_request {
-    /* Given: */
-    struct bytes bytes; /* the command by entry_append, its mark current; borrowed until done() */
-    /* What holds them, and ENTRY_HEADER_BYTES in front, if the shard may share it; else NULL. */
-    struct shared *memory;
-    struct buf *reply; /* the reply is appended to it before done() with SHARD_DONE */
-    /* Must not submit: it may come within an entry. */
-    void (*done)(struct shard_request *r, enum shard_verdict verdict);
-    uint64_t order_token; /* given: those of one chain keep their order, whatever one waits for; 0:
-                             none */
     /*
-     * Given; of a read of keys: also a follower may answer it (READ-7). What it cannot answer it
-     * refuses, and all of the chain behind it.
+     * This is the command as entry_append encodes it, with a current acked watermark. It is
+     * borrowed until done().
+     */
+    struct bytes bytes;
+    /*
+     * If not NULL, the shard may share this memory, which holds `bytes` with ENTRY_HEADER_BYTES of
+     * space in front.
+     */
+    struct shared *memory;
+    struct buf *reply; /* receives the reply before done() reports SHARD_DONE */
+    /* This callback must not submit, because it may run in the middle of applying an entry. */
+    void (*done)(struct shard_request *r, enum shard_verdict verdict);
+    /* Requests with the same nonzero token keep their order, whatever one of them waits for. */
+    uint64_t order_token;
+    /*
+     * Allows a follower to answer this read of keys (READ-7). A follower that cannot do so refuses
+     * the read and all later reads with the same order token.
      */
     bool may_follow;
     /* private */
-    struct list link;      /* in a proposal's writes, in shard.reads, .lines or .hold */
-    struct request_id id;  /* of a write */
-    uint64_t index;        /* the entry a write is in; the read point of a read */
-    uint64_t round;        /* of a read: what the replica has to have confirmed; at a follower:
-                              the question for its read point */
-    uint64_t since_us;     /* of a read at a follower: it waits for the next step since then */
-    uint64_t clock_ms;     /* … and the leader's clock, behind its arrival */
-    uint64_t copied_bytes; /* … of large replies that those before it in its chain were given */
-    uint64_t proposal;     /* of a read: it waits for an expiry, proposed with this number */
-    struct read_fetch *fetch; /* of a read: it waits for rows; else NULL */
-    bool has_missed;          /* of a read: rows were not at hand before */
-    struct read_copy *copy;   /* of a read: its reply lacks large values; else NULL */
-    bool is_copied;           /* … and has them now */
-    struct read_line *line;   /* of a read: it stands in it; else NULL */
-    uint64_t vote;            /* of a read of a whole database: it waits for votes up to it */
-    uint64_t age_ms;          /* of a PREPARE that is held: its transaction's time; else 0 */
+    struct list link;     /* in proposal.writes or one of the shard's queues */
+    struct request_id id; /* writes only */
+    uint64_t index;       /* a write's entry, or a read's read index */
+    /*
+     * A read waits for this read round to be confirmed. At a follower, this is the number of the
+     * read-index request.
+     */
+    uint64_t round;
+    uint64_t since_us;        /* follower read: start of the current wait */
+    uint64_t clock_ms;        /* follower read: the leader's clock after the read arrived */
+    uint64_t copied_bytes;    /* follower read: large replies so far for its order token */
+    uint64_t proposal;        /* read: number of the expiry proposal it waits for */
+    struct read_fetch *fetch; /* read: the fetch it waits for, or NULL */
+    bool has_missed;          /* read: has needed a fetch before */
+    struct read_copy *copy;   /* read: the copy of large values it waits for, or NULL */
+    bool is_copied;           /* read: that copy is complete */
+    struct read_line *line;   /* read: the line it waits in, or NULL */
+    uint64_t vote;            /* whole-database read: newest vote whose outcome it awaits */
+    uint64_t age_ms;          /* transaction time of a PREPARE in the lock queue, else 0 */
 };
 
 struct shard_options {
     uint16_t group;
-    /* Slots whose keys are the group's: slot_first <= slot < slot_end. */
+    /* The group owns the keys with slot_first <= slot < slot_end. */
     uint32_t slot_first;
     uint32_t slot_end;
-    /* Who leads has changed, as far as this node knows. May be NULL. */
+    /* This callback runs when this node learns of a change of leader. It may be NULL. */
     void (*leader_changed)(void *owner, uint32_t group);
-    /* Writes that there is no room for are refused. May be NULL: there always is. */
+    /* Reports disk space, so that writes that do not fit are refused. NULL means always enough. */
     enum shard_space (*space)(void *owner, uint32_t group);
     void *owner;
-    /* Keys that are due are deleted unasked while it says so; read each time. NULL: never. */
+    /* Active expiry runs while this flag, read anew each time, is true. NULL disables it. */
     const bool *is_expiring;
-    /* A look for such keys ends after this time, but not before one is found; 0: no limit. */
+    /* An expiry scan stops after this time, once it has found a key. 0 means no limit. */
     uint64_t expiry_look_us;
-    struct snapshots *snapshots; /* NULL: no snapshot is ever sent or taken */
+    struct snapshots *snapshots; /* NULL if snapshots are neither sent nor received */
     /*
-     * The highest level (base/level.h) that this node is to understand: LEVEL_NEWEST, or less, to
-     * behave as an older build. What is above it stops the node with a hint to upgrade.
+     * This is the highest level (base/level.h) that the node understands: LEVEL_NEWEST, or less to
+     * act like an older build. Data of a higher level stops the node with a hint to upgrade.
      */
     unsigned level_newest;
 };
@@ -99,47 +113,59 @@ struct shard_options {
 
 struct shard;
 
-/* Borrows all pointers. */
+/* Creates a shard. It copies the options and borrows all pointers. */
 struct shard *shard_create(struct env *env,
                            struct store *store,
                            struct stats *stats,
                            const struct shard_options *options);
-/* Memory only, when no job of the store runs or env is dead; requests that wait are not answered.
+/*
+ * Frees the shard without answering waiting requests. No store job may be running, unless env is
+ * dead.
  */
 void shard_destroy(struct shard *s);
 
-/* What the replica calls, with the shard as owner; then shard_attach it before anything else. */
+/*
+ * Returns the callbacks for the replica, which take the shard as owner. Call shard_attach with that
+ * replica before any other use of the shard.
+ */
 const struct replica_events *shard_replica_events(void);
 void shard_attach(struct shard *s, struct replica *replica);
 
 /*
- * Runs a command with keys of this group. done() follows, always, possibly from inside this call,
- * unless the node stops first. The arguments were checked by the gateway (command_resolve).
+ * Runs a command whose keys belong to this group. done() is always called, possibly from inside
+ * this call, unless the node stops first. The gateway must have validated the arguments
+ * (command_resolve).
  */
 void shard_submit(struct shard *s, struct shard_request *r);
 
 /*
- * This node follows, and its state is, or will be in a moment, as new as the leader's: a read that
- * may_follow is worth a try.
+ * Returns true if this node is a follower that is up to date or nearly so, which makes it worth
+ * submitting a read with may_follow.
  */
 bool shard_can_follow(const struct shard *s);
 
-/* No timer of it runs any more. */
+/* Stops all timers of the shard for good. */
 void shard_stop(struct shard *s);
 
 /*
- * Reads may stand among writes: given a sequence, they are submitted and go into the log as writes
- * do. By its row: */
+ * Returns true if this kind of command may be a placed read: a read that is given a sequence and
+ * goes into the log like the writes around it.
+ */
 bool shard_can_have_place(const struct command *command);
-/* … and now: the group's level knows such, and all that it reads is at hand here, and short. */
+/*
+ * Returns true if this read may be placed right now: the group's level allows it, and all the rows
+ * it reads are cached here and small.
+ */
 bool shard_gives_place(struct shard *s, struct bytes command);
 
-/* A write submitted now may have to wait for a lock: those behind it could overtake it elsewhere.
+/*
+ * Returns true if a write submitted now might wait in the lock queue, so that later writes to other
+ * groups could overtake it.
  */
 bool shard_may_queue(const struct shard *s);
 /*
- * While this node leads: transactions the group is prepared for, by id, and since when this leader
- * has known. fn must not call the shard.
+ * Calls fn for each prepared transaction in id order, with the time since which this leader has
+ * known it. Does nothing unless this node leads. fn must not call the shard.
  */
 void shard_each_prepared(struct shard *s,
                          void (*fn)(void *ctx,
@@ -148,62 +174,66 @@ void shard_each_prepared(struct shard *s,
                                     uint64_t since_us),
                          void *ctx);
 
-/* Of this replica, leader or not: transactions it is prepared for, and records of any state. */
+/* Counts the prepared transactions and the records in any state on a replica, leader or not. */
 struct shard_txn_counts {
     uint64_t prepared;
     uint64_t records;
 };
 struct shard_txn_counts shard_txn_counts(const struct shard *s);
-/* What this replica, leader or not, has recorded of the transaction. */
+/* Returns the transaction's state as this replica, leader or not, has recorded it. */
 enum txn_state shard_txn_state(const struct shard *s, const struct txn_id *id);
 
-/* Proposes what has gathered; at the end of each loop turn. */
+/* Proposes the gathered writes and resets the reply budget. Call it at the end of a turn. */
 void shard_flush(struct shard *s);
-/* The same without proposing, when the log has enough to do: what may be replied is by turns. */
+/* Replaces shard_flush while the log is busy: it resets the reply budget but proposes nothing. */
 void shard_flush_reads(struct shard *s);
 
 /*
- * All nodes understand this level, and cannot go back behind it: if this node leads the group, and
- * its level is lower, the log is told. Nothing is remembered: ask until shard_level says so.
+ * Proposes this level if this node leads and the group's level is lower. All nodes must understand
+ * the level and be unable to downgrade below it. The call is not remembered: repeat it until
+ * shard_level reports the level.
  */
 void shard_raise_level(struct shard *s, unsigned level);
-/* Of the group, as of what is applied here. */
+/* Returns the group's level as of the last entry applied here. */
 unsigned shard_level(const struct shard *s);
 
 /* ---- state on disk --------------------------------------------------------------------------- */
 
 /*
- * The store closes its overlay (store_options): puts the rows that say how far the group's state
- * goes, and what is kept in memory of it.
+ * Puts the changed head rows, which hold the applied index and the in-memory state. Call it just
+ * before the store closes its write buffer (store_options).
  */
 void shard_write_back_starts(struct shard *s, bool is_sync);
 void shard_written_back(struct shard *s);
 void shard_synced(struct shard *s);
 /*
- * At start, after replay and before store_ready: drops the rows of every other generation of the
- * group. No such generation may be used again before the next fold is in the engine.
+ * Drops the rows of all other generations of the group. Call it at startup, after replay and before
+ * store_ready. None of those generations may be reused until the next write-back has reached the
+ * engine.
  */
 void shard_drop_leftovers(struct shard *s);
 
-/* Appends the ranges (store_drops_append) that flushes have dropped so far, of this generation. */
+/* Appends, with store_drops_append, the ranges that flushes have dropped in this generation. */
 void shard_flushed_rows(const struct shard *s, struct buf *out_drops);
 
 /*
- * Memory that commands and transactions hold here and in the replica. Without the duplicate table:
- * that is state, and does not shrink when clients pause (README).
+ * Returns the memory that commands and transactions use in the shard and its replica. The client
+ * session table is excluded, because it does not shrink when connections are paused (see
+ * README.md).
  */
 uint64_t shard_memory(const struct shard *s);
 
 /*
- * A digest of the group's whole state at the applied index, to compare replicas: rows without their
- * generation. For tests: it reads all of them, blocking. 0: one cannot be read.
+ * Returns a digest of the group's whole state at the applied index, ignoring the generation, or 0
+ * if a row is unreadable. It is meant for tests that compare replicas, and blocks to read every
+ * row.
  */
 uint64_t shard_hash(const struct shard *s);
-/* Keys of a database in this replica's state, however old that is (INFO). */
+/* Returns a database's key counts for INFO, from this replica's possibly stale state. */
 struct view_counts shard_counts(const struct shard *s, uint8_t database);
 /*
- * The string at key in this replica's state, however old that is. False: there is none, or its row
- * is not at hand yet: it is being read, ask again later.
+ * Appends the string at `key` from this replica's possibly stale state. Returns false if the key is
+ * absent or its row is not cached; in the latter case a fetch is running, so ask again later.
  */
 bool shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value);
 

@@ -1,11 +1,11 @@
 /*
- * Rows that entries are going to need. A worker reads one after the other for a single fetch, so on
- * a slow disk an entry of many writes would take as long as all of them together, and the next one
- * as long again. So each row has a fetch of its own here, from when its entry comes into the log:
- * on the leader and on its followers, whose apply would fall behind otherwise.
+ * Read-ahead fetches the rows that entries will need. A worker reads the rows of a single fetch
+ * serially, so on a slow disk an entry would wait for the sum of its reads, and the next entry
+ * would only then begin its own. Here each row gets its own fetch as soon as its entry enters the
+ * log. Followers do the same, or they would fall behind in applying.
  *
- * While all rows are at hand no entry is looked at before it applies. The first one that lacks a
- * row has those behind it looked at, until many of them lacked none.
+ * While all rows are cached, entries are not inspected early. A cache miss turns read-ahead on
+ * until SHARD_AHEAD_COMMANDS commands in a row have had no miss.
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -15,7 +15,8 @@ struct ahead_fetch {
     struct store_fetch fetch;
     struct list link; /* in shard.ahead */
     struct shard *shard;
-    uint32_t hash; /* of the row's key: another one with the same is read when its entry applies */
+    /* This hash identifies the row. A row that collides is read when its entry is applied. */
+    uint32_t hash;
     bool is_awaited;
 };
 
@@ -62,7 +63,7 @@ static struct ahead_fetch *find(struct shard *s, uint32_t hash)
     return NULL;
 }
 
-/* The fetch of the row, which may have begun before; NULL: there are too many. */
+/* Finds or starts the fetch of this row. Returns NULL if there are too many fetches. */
 static struct ahead_fetch *start(struct shard *s, struct bytes row_key)
 {
     uint32_t hash = row_key_hash(row_key);
@@ -102,7 +103,7 @@ static bool read_ahead(void *ctx, uint8_t database, struct bytes key, bool is_wr
         shard_ahead_begin(s);
         (void)start(s, buf_bytes(&s->row_key));
     }
-    return damage == STATUS_OK; /* of damage the entry will tell */
+    return damage == STATUS_OK; /* Damage is reported when the entry is applied. */
 }
 
 void shard_entry_arrived(void *owner, struct bytes entry)
@@ -118,7 +119,7 @@ void shard_entry_arrived(void *owner, struct bytes entry)
         const struct command *command = NULL;
         if (s->ahead_count >= SHARD_AHEAD_MAX ||
             shard_read_command(s, &reader, &c, &command) != STATUS_OK) {
-            return; /* what is wrong with it is told when it applies */
+            return; /* An invalid command is reported when the entry is applied. */
         }
         s->ahead_commands--;
         (void)shard_each_key(s, command, &c, read_ahead, s);

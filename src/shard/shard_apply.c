@@ -1,4 +1,4 @@
-/* Applying committed entries: the same on every replica, and again at every restart. */
+/* This file applies committed entries, with the same result on every replica and every replay. */
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
@@ -6,12 +6,12 @@
 #include "shard/shard_txn.h"
 
 #define SCRATCH_BYTES_KEPT 4096u
-/* How often it is looked whether the store has room again. */
+/* While the store is under pressure, apply polls it at this interval. */
 #define RESUME_MS 1u
 
 /* ---- decoding -------------------------------------------------------------------------------- */
 
-/* What the gateway checked before it sent the command; here it comes from a disk or a peer. */
+/* Repeats the gateway's checks, because the command now comes from a disk or a peer. */
 static enum status check_command(const struct command *command,
                                  const struct entry_command *c,
                                  const struct bytes *args)
@@ -67,14 +67,14 @@ static bool is_same_request(const struct request_id *a, const struct request_id 
     return a->node == b->node && a->start_number == b->start_number && a->sequence == b->sequence;
 }
 
-/* The request whose command this is, if somebody waits for it here. */
+/* Takes the local request that waits for this command. Returns NULL if there is none. */
 static struct shard_request *take_waiting(struct proposal *p, const struct request_id *id)
 {
     if (p == NULL || list_is_empty(&p->writes) || id->sequence == 0) {
         return NULL;
     }
     struct shard_request *r = container_of(p->writes.next, struct shard_request, link);
-    ensure(is_same_request(&r->id, id)); /* the entry is the one that was proposed */
+    ensure(is_same_request(&r->id, id)); /* The entry must be the one we proposed. */
     list_remove(&r->link);
     return r;
 }
@@ -111,16 +111,16 @@ static enum status run(struct shard *s,
     enum command_result result = command->handler(&call);
     if (result == COMMAND_NOT_CACHED) {
         if (s->env->is_halted) {
-            return STATUS_CORRUPT; /* the store has said why */
+            return STATUS_CORRUPT; /* The store has already reported the cause. */
         }
-        ensure(v->damage != STATUS_OK); /* all it reads is at hand: shard_prefetch_entry */
+        ensure(v->damage != STATUS_OK); /* shard_prefetch_entry has cached all rows. */
         return v->damage;
     }
     ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
     return STATUS_OK;
 }
 
-/* TXN-3: an entry that finds a key of it locked. No leader proposes one. */
+/* Returns true if the command meets a locked key (TXN-3). No correct leader proposes that. */
 static bool is_blocked(struct shard *s,
                        const struct command *command,
                        const struct entry_command *c)
@@ -133,8 +133,8 @@ static bool is_blocked(struct shard *s,
 }
 
 /*
- * Runs the command unless it has run before (DUP-2, DUP-3), and writes its reply. Blocked: it has
- * no effect, and leaves no record (DUP-5).
+ * Runs the command unless it has run before (DUP-2, DUP-3), and writes its reply. A command blocked
+ * by a lock has no effect and leaves no record (DUP-5).
  */
 static enum status execute(struct shard *s,
                            const struct command *command,
@@ -186,7 +186,7 @@ static enum status apply_command(struct shard *s, struct entry_reader *reader, s
     bool has_place = shard_has_place(command, &c);
     if ((command->flags & COMMAND_WRITE) == 0 &&
         (!has_place || !shard_can_have_place(command) || s->level < LEVEL_READS)) {
-        return STATUS_CORRUPT; /* no other read is proposed */
+        return STATUS_CORRUPT; /* The only reads in a log are placed reads. */
     }
     if (command->handler == NULL) {
         status = shard_txn_check(s, command, s->args.list[1]);
@@ -204,7 +204,7 @@ static enum status apply_command(struct shard *s, struct entry_reader *reader, s
         if (!s->env->is_halted) {
             shard_halt_damaged(s, status);
         }
-        return status; /* nobody is answered any more */
+        return status; /* The node has halted and answers no more requests. */
     }
     if (r != NULL && has_place) {
         shard_bound_placed(s, reply, before);
@@ -228,7 +228,7 @@ void shard_advance_time(struct shard *s, uint64_t stamp_ms)
     }
 }
 
-/* Our own proposal of that index, unless it came from elsewhere, or leadership went since. */
+/* Takes our proposal for this index. Returns NULL if the entry is from another leadership. */
 static struct proposal *take_proposal(struct shard *s, uint64_t index)
 {
     if (list_is_empty(&s->proposed)) {
@@ -263,8 +263,8 @@ static void on_resume(struct env_timer *timer)
 }
 
 /*
- * OK; or NEED, and replica_resume will be called: the store has to write first what it has, or
- * other events have to have their turn.
+ * Returns NOT_CACHED if the store must write back first or other events need a turn. A timer then
+ * calls replica_resume.
  */
 static enum status wait_for_room(struct shard *s)
 {
@@ -311,7 +311,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     if (p != NULL && status == STATUS_OK) {
         finish_proposal(s, p);
     } else if (p != NULL) {
-        list_append(&s->proposed, &p->link); /* the node halts; shard_destroy frees it */
+        list_append(&s->proposed, &p->link); /* The node halts, and shard_destroy frees p. */
     }
     lock_queue_update(s);
     shard_watch_expiry(s);

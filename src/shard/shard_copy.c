@@ -1,12 +1,13 @@
 /*
- * Reads of large values: a worker copies them into the reply, and the read holds back those of its
- * chain meanwhile. The copy owns its memory: the read may be refused and gone when it ends.
+ * A worker copies large values into the reply of a read. Later reads with the same order token wait
+ * meanwhile. The copy owns its memory, because the read may be refused and freed before the copy
+ * ends.
  */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "shard/shard_internal.h"
 
-/* Large replies are counted apart, so that the others do not wait for one of them. */
+/* Very large replies have a separate budget, so that they do not delay the others. */
 static uint64_t *bytes_under_way(struct shard *s, uint64_t bytes)
 {
     return bytes > SHARD_COPY_BYTES ? &s->copy_large_bytes : &s->copy_bytes;

@@ -1,4 +1,4 @@
-/* Running the commands of a transaction's body, and the reads that coordinators ask for. */
+/* This file runs the commands in a transaction's body, and the reads that coordinators ask for. */
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/level.h"
@@ -21,7 +21,7 @@ void exec_deinit(struct exec *e)
     buf_deinit(&e->replies);
 }
 
-/* What came since `before` is one reply. */
+/* Accounts for the reply that starts at offset `before`. */
 static void take_reply(struct exec *e, size_t before, bool is_error)
 {
     e->reply_count++;
@@ -72,7 +72,7 @@ bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
         enum status status = shard_read_body(s, &reader, &c, &command);
-        ensure(status == STATUS_OK); /* shard_txn_check */
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         size_t before = e->replies.size;
         enum command_result result = run_one(s, e, command, &c);
         if (result == COMMAND_NOT_CACHED) {
@@ -92,8 +92,9 @@ bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
 /* ---- versions -------------------------------------------------------------------------------- */
 
 /*
- * Of an absent key: grows whenever it may have been there meanwhile. Below LEVEL_DELETIONS only
- * this replica says so: enough for looks (TXN-14), not for votes.
+ * Returns an absent key's version, which grows whenever the key may have existed. Below
+ * LEVEL_DELETIONS it is local to this replica, which is enough to validate reads (TXN-14) but not
+ * to vote.
  */
 static uint64_t absent_version(const struct shard *s, struct view_local *view, struct bytes key)
 {
@@ -101,7 +102,7 @@ static uint64_t absent_version(const struct shard *s, struct view_local *view, s
     return TXN_VERSION_ABSENT | agreed | view_local_last_version(view, key);
 }
 
-/* False: NEED. */
+/* Returns false if the view reports NOT_CACHED. */
 static bool version_of(const struct shard *s,
                        struct view_local *view,
                        uint8_t database,
@@ -119,9 +120,10 @@ static bool version_of(const struct shard *s,
 }
 
 /*
- * 0: absent is enough, if the gateway wants to know whether what it computed still holds. What the
- * client itself has decided may rest on a value that came and went (TXN-22): of its watched keys
- * only those answered below LEVEL_DELETIONS have no version, and there no vote depends on it.
+ * Version 0 only requires absence, which is enough for a gateway to validate what it computed. A
+ * client, however, may have acted on a value that came and went (TXN-22). A watched key has version
+ * 0 only if WATCH ran below LEVEL_DELETIONS. While the group stays below that level, absence
+ * passes; once the level has risen, the compare fails.
  */
 static bool differs(const struct shard *s, const struct txn_compare *c, uint64_t version)
 {
@@ -144,7 +146,7 @@ bool exec_compare(struct shard *s,
         struct txn_compare c;
         uint64_t version = 0;
         enum status status = txn_compare_take(&compares, &c);
-        ensure(status == STATUS_OK); /* shard_txn_check */
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         if (!version_of(s, view, c.database, c.key, &version)) {
             return false;
         }
@@ -189,7 +191,7 @@ static bool add_version(void *ctx, uint8_t database, struct bytes key, bool is_w
     return true;
 }
 
-/* What the commands answered, or why they did not. */
+/* Writes the replies of the commands, or the reason why there are none. */
 static void answer_exec(struct shard *s,
                         const struct exec *e,
                         const struct txn_work *work,
@@ -212,7 +214,7 @@ static void answer_exec(struct shard *s,
     exec_answer(s, reply, &answer);
 }
 
-/* Of the commands' keys alone: compares have theirs. */
+/* Adds the versions of the commands' keys only; compares already carry theirs. */
 static bool add_versions(struct shard *s, const struct txn_work *work, struct versions *versions)
 {
     struct txn_work commands = *work;
@@ -232,7 +234,7 @@ static bool read_exec(struct shard *s,
     bool differs = false;
     bool is_watched = false;
     enum status status = txn_work_read(s->args.list[1], &work);
-    ensure(status == STATUS_OK); /* shard_txn_check */
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     if (!exec_compare(s, versions->view, &work, &differs, &is_watched)) {
         return false;
     }
@@ -256,7 +258,7 @@ static bool read_versions(struct shard *s, struct versions *versions, struct buf
     struct txn_key key;
     while (keys.size > 0) {
         enum status status = txn_key_take(&keys, &key);
-        ensure(status == STATUS_OK); /* shard_txn_check */
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         if (!add_version(versions, key.database, key.key, false)) {
             return false;
         }
@@ -269,7 +271,7 @@ static bool read_versions(struct shard *s, struct versions *versions, struct buf
     return true;
 }
 
-/* Appends the key's row, if there is one. */
+/* Appends the key's object, or an empty one if absent. Returns false on NOT_CACHED. */
 static bool add_row(struct view *view, const struct txn_key *key, struct buf *rows)
 {
     struct object object;
@@ -298,7 +300,7 @@ static bool read_rows(struct shard *s, struct versions *versions, struct buf *re
     buf_init(&rows, SIZE_MAX / 2);
     while (keys.size > 0 && is_done && rows.size <= SHARD_TXN_ROWS_BYTES) {
         enum status status = txn_key_take(&keys, &key);
-        ensure(status == STATUS_OK); /* shard_txn_check */
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         is_done = add_row(&versions->view->base, &key, &rows) &&
                   add_version(versions, key.database, key.key, false);
     }

@@ -1,19 +1,19 @@
 /*
- * Active expiry: the leader looks for keys that are due and has the log end them, so that keys
- * nobody asks for do not stay. It decides nothing (ORD-5): the entry carries the time, and each key
- * is looked at when it applies.
+ * Active expiry removes keys that no client asks for: the leader scans the expiry index and
+ * proposes the due keys. The scan decides nothing (ORD-5). The entry carries the time, and each key
+ * is checked again when the entry is applied.
  *
- * It looks ten times a second. Where more is due than one entry takes, it goes on at once: keys end
- * as fast as they can be written.
+ * The leader scans ten times a second. If more keys are due than fit into one entry it continues
+ * sooner, so that keys expire as fast as they can be written.
  */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "data/slot.h"
 #include "shard/shard_internal.h"
 
-/* Keys found due in one look, as one EXPIREDUE. */
+/* Holds the due keys that one scan found, which become one EXPIREDUE. */
 struct due {
-    struct buf keys; /* one behind the other */
+    struct buf keys; /* the keys, concatenated */
     size_t ends[SHARD_EXPIRY_KEYS];
     size_t count;
 };
@@ -21,7 +21,7 @@ struct due {
 /* ---- one row of the index -------------------------------------------------------------------- */
 
 #ifdef DOUGONG_SLOW_CHECKS
-/* The object is there, with that expiry; or its row is not at hand. */
+/* Returns true if the object exists with this expiry, or if its row is not cached. */
 static bool fits_object(struct shard *s,
                         const struct keyspace *space,
                         struct bytes key,
@@ -39,8 +39,8 @@ static bool fits_object(struct shard *s,
 #endif
 
 /*
- * The row at or behind `from`, which then names the next possible one; appends its key to out_key.
- * NOT_FOUND: there is none in the keyspace. NEED: not at hand.
+ * Reads the first index row at or after `from`, appends its key to out_key, and advances `from`
+ * past it. Returns NOT_FOUND at the end of the keyspace, or NOT_CACHED.
  */
 static enum status next_row(struct shard *s,
                             const struct keyspace *space,
@@ -69,7 +69,7 @@ static enum status next_row(struct shard *s,
     return STATUS_OK;
 }
 
-/* Somebody holds a lock on it: it stays until that one is decided. */
+/* A locked key does not expire until its transaction is decided. */
 static bool is_locked(const struct shard *s, uint8_t database, struct bytes key)
 {
     struct txn_id holder;
@@ -80,7 +80,7 @@ static bool is_locked(const struct shard *s, uint8_t database, struct bytes key)
 
 /* ---- one database ---------------------------------------------------------------------------- */
 
-/* Nothing is before the row that was found first; key: of that row, if there is one. */
+/* Remembers the first row that a scan found as the start of the next scan. */
 static void set_soonest(struct database *d, uint64_t expires_ms, struct bytes key)
 {
     d->soonest_ms = expires_ms;
@@ -88,7 +88,10 @@ static void set_soonest(struct database *d, uint64_t expires_ms, struct bytes ke
     d->soonest_hash = expires_ms != UINT64_MAX ? row_key_hash(key) : 0;
 }
 
-/* Applying takes about as long again. A disturbed loop is a leader that falls silent. */
+/*
+ * Returns true once the scan has used up its time. Applying the result takes time too, and a leader
+ * whose loop stalls sends no heartbeats.
+ */
 static bool is_late(const struct shard *s, uint64_t since_us)
 {
     uint64_t look_us = s->options.expiry_look_us;
@@ -96,8 +99,8 @@ static bool is_late(const struct shard *s, uint64_t since_us)
 }
 
 /*
- * Adds keys until one is not due, a limit is met (OK) or a row is not at hand (NEED). CORRUPT:
- * there is none, though some are counted.
+ * Collects keys until one is not due or a limit is reached (OK), or until a row is not cached
+ * (NOT_CACHED). Returns CORRUPT if the index is empty although its counter is not 0.
  */
 static enum status find_due(struct shard *s,
                             const struct keyspace *space,
@@ -107,7 +110,7 @@ static enum status find_due(struct shard *s,
 {
     struct database *d = &s->databases[space->database];
     bool is_first = true;
-    uint32_t locked = 0; /* all of them, where the whole database is */
+    uint32_t locked = 0; /* This needs a limit too: a database lock covers every key. */
     uint64_t since_us = env_now_us(s->env);
     while (due->count < SHARD_EXPIRY_KEYS && due->keys.size < SHARD_EXPIRY_BYTES &&
            ((due->count == 0 && locked < SHARD_EXPIRY_KEYS) || !is_late(s, since_us))) {
@@ -153,7 +156,7 @@ static void propose_due(struct shard *s, uint8_t database, const struct due *due
     mem_free(keys);
 }
 
-/* NEED: the row that `from` names must be read first, and nothing was found. */
+/* Returns NOT_CACHED if no key was found because the row at `from` must be fetched first. */
 static enum status expire_database(struct shard *s, uint8_t database, struct buf *from)
 {
     struct keyspace space = shard_space(s, database);
@@ -165,7 +168,7 @@ static enum status expire_database(struct shard *s, uint8_t database, struct buf
     }
     struct due *due = mem_alloc_zero(sizeof *due);
     buf_init(&due->keys, SHARD_EXPIRY_BYTES + 2u * LIMIT_KEY_BYTES);
-    (void)buf_reserve(&due->keys, 1); /* the empty key has an address, too */
+    (void)buf_reserve(&due->keys, 1); /* Even the empty key needs an address. */
     buf_clear(from, SIZE_MAX);
     row_key_append_expiry_from(from, &space, d->soonest_ms, d->soonest_slot, d->soonest_hash);
     enum status status = find_due(s, &space, now_ms, from, due);
@@ -173,7 +176,7 @@ static enum status expire_database(struct shard *s, uint8_t database, struct buf
         reached("shard: keys due that nobody asked for");
         propose_due(s, database, due);
         if (status == STATUS_NOT_CACHED) {
-            s->is_expiry_behind = true; /* maybe: the next row has to be read first */
+            s->is_expiry_behind = true; /* The row that is not cached may be due too. */
             status = STATUS_OK;
         }
     }
@@ -201,7 +204,7 @@ static bool may_expire(const struct shard *s)
            !shard_is_out_of_space(s);
 }
 
-/* One database a time finds something; each has its turn at being the first. */
+/* Proposes the due keys of at most one database. The databases take turns at being first. */
 static void expire(struct shard *s, bool may_fetch)
 {
     struct buf from;
@@ -233,7 +236,7 @@ void shard_expiry_fetched(struct shard *s)
 {
     s->is_expiry_fetching = false;
     if (may_expire(s)) {
-        expire(s, false); /* what it lacks now is for the next time */
+        expire(s, false); /* Any further fetch waits for the next tick. */
     }
     if (s->is_expiry_watched && s->is_expiry_behind) {
         start_timer(s);
@@ -245,7 +248,7 @@ static void on_tick(struct env_timer *timer)
     struct shard *s = container_of(timer, struct shard, expiry_timer);
     s->is_expiry_watched = false;
     if (!*s->options.is_expiring || shard_is_out_of_space(s)) {
-        s->is_expiry_behind = false; /* there is no hurry */
+        s->is_expiry_behind = false; /* Expiry cannot run, so fast ticks are useless. */
     }
     if (has_expiring(s) && !s->is_stopped && may_expire(s)) {
         expire(s, true);

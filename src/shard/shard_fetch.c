@@ -1,10 +1,10 @@
 /*
- * Rows that are not at hand: a worker of the store reads them, and what needs them waits. A fetch
- * owns all it needs, so a request may be answered (refused) while it is still under way.
+ * When an entry or a read needs rows that are not cached, it waits while a store worker fetches
+ * them. A fetch owns all its memory, so its request may be refused while it runs.
  *
- * First only what is missing is read. Should rows that were at hand have left meanwhile, so that
- * the same entry or read lacks some again, all of it is read: after done() all is at hand until the
- * end of that turn, however small the cache is, so there is progress.
+ * The first fetch reads only the missing rows. If other rows are evicted meanwhile and the same
+ * entry or read misses again, the second fetch reads all its rows. Fetched rows stay cached until
+ * the end of the turn, however small the cache is, which guarantees progress.
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -12,7 +12,7 @@
 
 #define ROW_KEYS_BYTES_KEPT (64u * KIB)
 
-/* ---- probing --------------------------------------------------------------------------------- */
+/* ---- prefetching ----------------------------------------------------------------------------- */
 
 static bool is_lacking_row(struct shard *s, struct bytes row_key, enum status *out_damage)
 {
@@ -32,9 +32,9 @@ bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum s
     return is_lacking_row(s, buf_bytes(&s->row_key), out_damage);
 }
 
-/* Keys that are looked up together, as store_prefetch takes them. */
+/* Collects row keys for one call of store_prefetch. */
 struct gathered_keys {
-    struct shard *shard; /* its row_keys has them */
+    struct shard *shard; /* The keys are in shard->row_keys. */
     unsigned count;
     size_t ends[STORE_PREFETCH_MAX];
 };
@@ -46,7 +46,7 @@ static void gather_start(struct gathered_keys *g, struct shard *s)
     buf_clear(&s->row_keys, ROW_KEYS_BYTES_KEPT);
 }
 
-/* False: there is no room for another one. */
+/* Adds a key. Returns false if the collection is now full. */
 static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct gathered_keys *g = ctx;
@@ -68,9 +68,9 @@ static void gather_end(const struct gathered_keys *g, struct bytes out_keys[STOR
 }
 
 enum prefetch_mode {
-    PREFETCH_MISSING, /* what is not at hand */
+    PREFETCH_MISSING, /* the rows that are not cached */
     PREFETCH_ALL,
-    PREFETCH_BESIDE, /* the same as missing, but for rows that are read beside this fetch */
+    PREFETCH_BESIDE, /* like MISSING, but in parallel read-ahead fetches where possible */
 };
 
 struct prefetch {
@@ -91,7 +91,7 @@ static void prefetch_start(struct prefetch *p,
     gather_start(&p->gathered, s);
 }
 
-/* Looks up what has gathered. */
+/* Looks up the collected keys and adds them to the fetch as the mode requires. */
 static enum status prefetch_gathered(struct prefetch *p)
 {
     struct shard *s = p->gathered.shard;
@@ -120,7 +120,7 @@ static bool prefetch_one(void *ctx, uint8_t database, struct bytes key, bool is_
 
 /* ---- entries --------------------------------------------------------------------------------- */
 
-/* Also says which databases the entry walks over. */
+/* Prefetches the keys of all commands, and reports which databases the entry walks over. */
 static enum status prefetch_commands(struct shard *s,
                                      struct bytes entry,
                                      enum prefetch_mode mode,
@@ -135,7 +135,7 @@ static enum status prefetch_commands(struct shard *s,
         struct entry_command c;
         const struct command *command = NULL;
         if (shard_read_command(s, &reader, &c, &command) != STATUS_OK) {
-            break; /* shard_apply says so, when it comes there */
+            break; /* shard_apply reports the error when it reaches this command. */
         }
         (void)shard_each_key(s, command, &c, prefetch_one, &p);
         status = p.damage;
@@ -160,15 +160,15 @@ static void on_apply_fetched(struct store_fetch *fetch)
     shard_resume_apply(s);
 }
 
-/* True: the fetch has rows, or others that the entry lacks are read beside it. */
+/* Returns true if the entry needs rows from its own fetch or from read-ahead fetches. */
 static bool is_lacking(const struct shard *s)
 {
     return store_fetch_count(&s->apply_fetch) > 0 || s->ahead_awaited > 0;
 }
 
 /*
- * What the entry walks over is fetched before everything else: once it is collected it stays, while
- * other rows may leave again with the end of the turn. True: that is what the fetch is for now.
+ * Keys for a walk are fetched first, because they stay once collected, whereas other rows may be
+ * evicted at the end of the turn. Returns true if apply_fetch is now set up for the walk.
  */
 static bool prefetch_walk(struct shard *s,
                           uint64_t index,
@@ -275,7 +275,7 @@ static enum status add_keys(struct shard *s,
     const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
     enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* encoded or checked by our router */
+    ensure(status == STATUS_OK); /* Our router encoded or validated it. */
     struct prefetch p;
     prefetch_start(&p, s, mode, fetch);
     (void)shard_each_key(s, command, &c, prefetch_one, &p);
@@ -288,7 +288,7 @@ unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_
     struct bytes keys[STORE_PREFETCH_MAX];
     unsigned count = 0;
     if (reads->next->next == reads) {
-        return 1; /* alone it has nothing to wait beside */
+        return 1; /* A single read has no other lookups to overlap with. */
     }
     gather_start(&g, s);
     list_each(link, reads) {
@@ -320,11 +320,12 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
     if (view != NULL && view->is_range) {
         f->fetch.is_seek = true;
         f->fetch.same_bytes = ROW_KEY_SPACE_BYTES;
-        f->fetch.rows_wanted = view->base.range_keys + 1; /* that one tells where to go on */
+        /* The extra row tells the range where to continue. */
+        f->fetch.rows_wanted = view->base.range_keys + 1;
         f->fetch.passed_max = VIEW_LOCAL_PASSED_MAX;
         store_fetch_add(&f->fetch, buf_bytes(&view->row_key));
         if (r->has_missed) {
-            /* Large rows may drive each other out: then it would never get further. */
+            /* Fetch the start of the range too, or large rows could evict each other forever. */
             store_fetch_add(&f->fetch, buf_bytes(&view->range_key));
         }
     } else {
@@ -332,8 +333,8 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
         status =
             add_keys(s, r, has_run && r->has_missed ? PREFETCH_ALL : PREFETCH_MISSING, &f->fetch);
         if (status == STATUS_OK && has_run && store_fetch_count(&f->fetch) == 0) {
-            status =
-                add_keys(s, r, PREFETCH_ALL, &f->fetch); /* a row came to hand by itself just now */
+            /* The missing row has become cached since the read ran. */
+            status = add_keys(s, r, PREFETCH_ALL, &f->fetch);
         }
     }
     if (status != STATUS_OK) {
@@ -361,7 +362,7 @@ void shard_forget_fetch(struct shard_request *r)
 void shard_fetch_row(struct shard *s, struct bytes row_key)
 {
     if (!list_is_empty(&s->fetches)) {
-        return; /* no more than one at a time for nobody */
+        return; /* At most one background fetch runs at a time. */
     }
     struct read_fetch *f = fetch_create(s, NULL);
     store_fetch_add(&f->fetch, row_key);
@@ -372,7 +373,8 @@ void shard_fetch_expiry(struct shard *s, struct bytes from)
 {
     struct read_fetch *f = fetch_create(s, NULL);
     f->is_expiry = true;
-    f->fetch.haste = STORE_HASTE_AHEAD; /* it would fall behind where many read */
+    /* Expiry would otherwise fall behind under heavy read load. */
+    f->fetch.haste = STORE_HASTE_AHEAD;
     f->fetch.is_seek = true;
     f->fetch.same_bytes = ROW_KEY_SPACE_BYTES;
     f->fetch.rows_wanted = SHARD_EXPIRY_KEYS;

@@ -1,23 +1,24 @@
 /*
- * Reads at a follower (READ-7): the leader says how far this replica must be, and by which clock
- * keys are due; the rest happens here. What is the leader's to decide, a key that is due or locked,
- * goes to it, and all behind it of the same chain: a later read must not show an older state.
+ * A follower can answer reads (READ-7). The leader supplies the read index and the clock that
+ * decides which keys are due; the rest happens here. Only the leader can handle a due or locked
+ * key, so such a read is refused. Later reads with the same order token are refused with it,
+ * because a later read must not show an older state.
  *
  *     asking ─(read_index)─► waiting ─(applied)─► DONE
- *        │                      ├─ rows are not at hand, a value is large ─► blocked ─► DONE
+ *        │                      ├─ rows are not cached, a value is large ─► blocked ─► DONE
  *        └──────────────────────┴─ too slow, due, locked ─► REFUSED
  */
 #include "base/assert.h"
 #include "base/level.h"
 #include "shard/shard_internal.h"
 
-/* A read without an answer of the leader after this time goes to whoever leads then, */
+/* Reads are refused if the leader does not supply a read index within this time. */
 #define FOLLOW_ANSWER_MS 100u
-/* and so does one whose read point is not applied so long after the answer: this disk is slow. */
+/* Reads are refused if the read index is not applied within this time, as on a slow disk. */
 #define FOLLOW_APPLY_MS 10u
-/* So long may a worker take. */
+/* Reads are refused if a worker takes longer than this. */
 #define FOLLOW_BLOCKED_MS 500u
-/* Then all reads are the leader's for so long. */
+/* After any of these timeouts, all reads go to the leader for this long. */
 #define FOLLOW_PAUSE_MS 500u
 
 static struct shard_request *request_of(struct list *link)
@@ -53,7 +54,7 @@ static bool is_late(const struct list *reads, uint64_t now_us, uint64_t limit_ms
     return !list_is_empty(reads) && now_us - request_of(reads->next)->since_us >= limit_ms * 1000;
 }
 
-/* While reads wait; it is not moved by each. */
+/* One periodic timer runs while reads wait; it is not restarted for each read. */
 static void watch_time(struct shard *s)
 {
     struct follow *f = &s->follow;
@@ -117,11 +118,11 @@ bool shard_follow(struct shard *s, struct shard_request *r)
 
 enum follow_step {
     FOLLOW_ANSWERED,
-    FOLLOW_REFUSED, /* the leader has to answer */
-    FOLLOW_BLOCKED, /* until a worker has read a row, or copied a value */
+    FOLLOW_REFUSED, /* The leader has to answer. */
+    FOLLOW_BLOCKED, /* A worker must first fetch a row or copy a value. */
 };
 
-/* Locks and values are looked at in the same instant (READ-4). */
+/* Locks and values are checked at the same instant (READ-4). */
 static enum follow_step run(struct shard *s, struct shard_request *r)
 {
     struct entry_reader reader;
@@ -129,7 +130,7 @@ static enum follow_step run(struct shard *s, struct shard_request *r)
     const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
     enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* encoded by our router */
+    ensure(status == STATUS_OK); /* Our router encoded it. */
     if (!lock_queue_permits(s, command, &c)) {
         reached("shard: a follower's read meets a lock");
         return FOLLOW_REFUSED;
@@ -160,7 +161,7 @@ static enum follow_step run(struct shard *s, struct shard_request *r)
     return FOLLOW_BLOCKED;
 }
 
-/* The first link that is not of r's chain, which stands together. */
+/* Returns the first link after r with another order token. Reads with one token are adjacent. */
 static struct list *behind_order_token(const struct list *reads, const struct shard_request *r)
 {
     struct list *link = r->link.next;
@@ -171,7 +172,7 @@ static struct list *behind_order_token(const struct list *reads, const struct sh
     return link;
 }
 
-/* The read, and those behind it that must not overtake it. */
+/* Moves r and the following reads with its order token to the list `to`. */
 static void take_order_token(struct list *reads, struct shard_request *r, struct list *to)
 {
     const struct list *end = behind_order_token(reads, r);
@@ -193,8 +194,9 @@ static void refuse_order_token(struct list *reads, struct shard_request *r)
 }
 
 /*
- * Each large reply has a turn to itself. So that they end somewhere, though their client may take
- * none, the next one of the chain knows how much there was.
+ * Passes the running total of large replies to the next read with the same order token. Each large
+ * reply completes in a turn of its own, so the per-turn budget would not bound them for a client
+ * that does not read.
  */
 static void pass_on(const struct list *reads, const struct shard_request *r)
 {
@@ -205,8 +207,7 @@ static void pass_on(const struct list *reads, const struct shard_request *r)
     }
 }
 
-/* Takes the first read of a chain as far as it gets; it is in reads no more, unless it is blocked
- * there again. */
+/* Answers, refuses or blocks the first read of an order token, which removes it from `reads`. */
 static void answer(struct shard *s, struct list *reads, struct shard_request *r)
 {
     struct follow *f = &s->follow;
@@ -231,7 +232,7 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
     }
 }
 
-/* What workers have brought. Chains go on where they stopped, and may have to stop again. */
+/* Continues the reads whose workers have finished. They may block again. */
 static void run_blocked(struct shard *s)
 {
     struct follow *f = &s->follow;

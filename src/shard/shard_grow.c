@@ -1,20 +1,21 @@
 /*
- * How much more than their own size commands may write: entries, and so turns, end by it (NEED-5).
- * An estimate of the leader, of what is there now; it decides only what goes into one entry.
+ * This file estimates how much commands may write beyond their own size, which bounds the work of
+ * an entry and so of a turn (NEED-5). The leader estimates from its current state; the result only
+ * decides which commands share an entry.
  */
 #include "base/assert.h"
 #include "shard/shard_txn.h"
 
-/* Of the rows that an entry may write, each one that is not at hand counts for so much. */
+/* A row that is not cached is charged so that this many of them fill an entry's budget. */
 #define ENTRY_COLD_ROWS_MAX 8u
 
-/* Of the row at s->row_key, as it is here now. */
+/* Returns the current size of the row at s->row_key. */
 static uint64_t row_bytes(struct shard *s)
 {
     struct blob *row = NULL;
     enum status status = store_get(s->store, buf_bytes(&s->row_key), &row);
     if (status == STATUS_NOT_CACHED) {
-        return LIMIT_ENTRY_ROWS_BYTES / ENTRY_COLD_ROWS_MAX; /* it may be any size */
+        return LIMIT_ENTRY_ROWS_BYTES / ENTRY_COLD_ROWS_MAX; /* The real size is unknown. */
     }
     return status == STATUS_OK ? row->size : 0;
 }
@@ -24,7 +25,7 @@ static bool is_growing(const struct command *command)
     return command->growth_of != NULL || (command->flags & COMMAND_REWRITES) != 0;
 }
 
-/* Of one command that is growing. */
+/* Estimates the bytes written by one command for which is_growing holds. */
 static uint64_t command_rows_bytes(struct shard *s,
                                    const struct command *command,
                                    const struct entry_command *c,
@@ -42,8 +43,8 @@ static uint64_t command_rows_bytes(struct shard *s,
 }
 
 /*
- * Commands of a transaction also write rows that those before them have made: each may be as large
- * as the largest of all.
+ * A command in a transaction may rewrite rows that earlier commands created, so each growing
+ * command is charged as much as the largest of all.
  */
 static uint64_t work_rows_bytes(struct shard *s, const struct txn_work *work)
 {
@@ -56,7 +57,7 @@ static uint64_t work_rows_bytes(struct shard *s, const struct txn_work *work)
     for (uint32_t i = 0; i < work->command_count; i++) {
         const uint8_t *start = reader.at;
         enum status status = shard_read_body(s, &reader, &c, &command);
-        ensure(status == STATUS_OK); /* shard_txn_check */
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         uint64_t own = (uint64_t)(reader.at - start);
         largest = own > largest ? own : largest;
         if (is_growing(command)) {
@@ -76,7 +77,7 @@ bool shard_work_grows(struct shard *s, const struct txn_work *work)
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
         enum status status = shard_read_body(s, &reader, &c, &command);
-        ensure(status == STATUS_OK); /* shard_txn_check */
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         if (is_growing(command)) {
             return true;
         }
@@ -84,7 +85,7 @@ bool shard_work_grows(struct shard *s, const struct txn_work *work)
     return false;
 }
 
-/* Of an internal command, in s->args. */
+/* Estimates the bytes written by the internal command in s->args. */
 static uint64_t transact_rows_bytes(struct shard *s, const struct command *command)
 {
     struct txn_work work;
@@ -95,11 +96,11 @@ static uint64_t transact_rows_bytes(struct shard *s, const struct command *comma
     case COMMAND_ID_EXEC:
     case COMMAND_ID_TXNPREPARE:
         status = txn_work_read(s->args.list[1], &work);
-        ensure(status == STATUS_OK); /* shard_txn_check */
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         return work_rows_bytes(s, &work);
     case COMMAND_ID_TXNCOMMIT:
         status = txn_order_read(s->args.list[1], &order);
-        ensure(status == STATUS_OK); /* shard_txn_check */
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         return participant_find(s->participant, &order.id, &record) ? record.effects.size : 0;
     default:
         return 0;
@@ -113,7 +114,7 @@ uint64_t shard_rows_bytes(struct shard *s, struct bytes write)
     const struct command *command = NULL;
     entry_reader_of(write, &reader);
     enum status status = entry_next(&reader, &c);
-    ensure(status == STATUS_OK); /* encoded or checked by our router */
+    ensure(status == STATUS_OK); /* Our router encoded or validated it. */
     command = command_by_id(c.id);
     if (command->handler != NULL && !is_growing(command)) {
         return 0;

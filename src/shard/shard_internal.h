@@ -1,4 +1,4 @@
-/* What a shard is made of. Inside the room shard only. */
+/* The source files of a shard share these definitions. Include this only within src/shard. */
 #ifndef SHARD_SHARD_INTERNAL_H
 #define SHARD_SHARD_INTERNAL_H
 
@@ -6,126 +6,130 @@
 #include "shard/participant.h"
 #include "shard/shard.h"
 
-/* About ten times a second the leader looks for keys that are due: so often in ms, */
+/* The leader scans for due keys at this interval. */
 #define SHARD_EXPIRY_TICK_MS 100u
-/* and ends at most so many keys of one database, about so many bytes of keys, with one entry. */
+/* One entry expires at most this many keys of one database, and about this many bytes of keys. */
 #define SHARD_EXPIRY_KEYS 1000u
 #define SHARD_EXPIRY_BYTES (256u * KIB)
 /*
- * While more are due than that, the next look follows as soon as the entry has applied, but not
- * before so many times what the last look took: others want the loop, too.
+ * While more keys are due than fit into an entry, the next scan follows once that entry is applied.
+ * To leave the loop to other work, it first rests for this multiple of the last scan's duration.
  */
 #define SHARD_EXPIRY_REST 6u
-/* Rows that are read ahead of entries, or are in line for it, at a time. */
+/* At most this many read-ahead fetches are running or queued at a time. */
 #define SHARD_AHEAD_MAX 256u
-/* They are found by a hash of their key in so many lists. */
+/* The hash table of read-ahead fetches has this many buckets. */
 #define SHARD_AHEAD_BUCKETS 64u
-/* So many commands of entries that arrive are looked at after one lacked a row. */
+/* After a cache miss, rows are prefetched for this many arriving commands. */
 #define SHARD_AHEAD_COMMANDS 4096u
 
-/* One log entry on its way: gathering, full, or proposed and not applied yet. */
+/* A proposal is a log entry that is being filled, is full, or is proposed but not yet applied. */
 struct proposal {
     struct list link;    /* in shard.gathered or shard.proposed */
-    uint64_t number;     /* of this shard's proposals; grows */
-    uint64_t index;      /* once proposed */
-    uint32_t count;      /* commands */
-    uint64_t rows_bytes; /* of rows that they may write, beyond their own size */
+    uint64_t number;     /* increases with each proposal of this shard */
+    uint64_t index;      /* log index, once proposed */
+    uint32_t count;      /* number of commands */
+    uint64_t rows_bytes; /* estimate of what the commands write beyond their own size */
     uint64_t since_us;
-    struct buf bytes;      /* until proposed; or, of one large write, */
-    struct shared *memory; /* what holds the entry, and where */
+    struct buf bytes;      /* the entry until it is proposed, unless `memory` is set */
+    struct shared *memory; /* holds the entry of a single large write, at entry_at */
     size_t entry_at;
     size_t entry_size;
     struct list writes; /* struct shard_request, in entry order */
-    /* Of the PREPAREs in it: keys they may lock, as lock_queue.c names them. */
+    /* These describe the entry's PREPAREs and the keys they may lock, named as in lock_queue.c. */
     uint32_t prepare_count;
     struct buf lock_names;
 };
 
-/* Replies with so many bytes are copied at a time, and one more; larger ones one by one. */
+/*
+ * Workers copy this many bytes of replies at a time, plus one more reply. Replies larger than this
+ * are copied one by one.
+ */
 #define SHARD_COPY_BYTES (16u * MIB)
-/* Chains of reads are found by their number in so many lists. */
+/* The hash table that maps order tokens to read lines has this many buckets. */
 #define SHARD_READ_BUCKETS 256u
 
-/* What became of a read: what it waits for, or the end. */
+/* Says whether a read is finished or what it waits for. */
 enum read_step {
-    READ_WAITS_FOR_WORKER, /* for rows, or the copy of its reply */
-    READ_WAITS_FOR_EXPIRY, /* for an entry that says that a key's time has come */
+    READ_WAITS_FOR_WORKER, /* for a fetch, or for the copy of its reply */
+    READ_WAITS_FOR_EXPIRY, /* for an entry that expires a key */
     READ_WAITS_COUNT,
-    READ_IS_ANSWERED = READ_WAITS_COUNT, /* or refused: done() is next */
-    READ_IS_QUEUED,                      /* for a lock: lock_queue.c has it */
-    READ_IS_FULL, /* enough is being replied: whoever asked knows whether its client takes that */
+    READ_IS_ANSWERED = READ_WAITS_COUNT, /* The reply, possibly an error, is ready. */
+    READ_IS_QUEUED,                      /* The lock queue has taken the read over. */
+    /* The reply budget is used up. Only the caller knows whether its client can take more. */
+    READ_IS_FULL,
 };
 
 /*
- * Reads of one chain whose read point has come: the first waits for something else, and the others
- * for the first.
+ * A line holds reads with the same order token that have reached their read index. The first waits
+ * for a worker or an expiry, and the others wait for the first.
  */
 struct read_line {
-    struct list link;   /* in shard.lines, by what the first waits for */
-    struct list bucket; /* in shard.read_buckets, if it has a chain */
+    struct list link;   /* in shard.lines, by what the first read waits for */
+    struct list bucket; /* in shard.read_buckets, if order_token is not 0 */
     uint64_t order_token;
-    uint64_t copied_bytes; /* of the large replies that its reads were given */
+    uint64_t copied_bytes; /* total size of the large replies given to these reads */
     struct list reads;     /* struct shard_request; never empty between two calls */
 };
 
-/* Rows that a read lacks, on their way from the disk. */
+/* Describes a running fetch of rows that a read needs. */
 struct read_fetch {
     struct store_fetch fetch;
     struct list link; /* in shard.fetches */
     struct shard *shard;
-    struct shard_request *request; /* NULL: it was answered meanwhile, or nobody ever waited */
-    bool is_expiry;                /* of the expiry index: shard_expiry_fetched is called */
+    struct shard_request *request; /* NULL if already answered, or if no request waits */
+    bool is_expiry;                /* reads the expiry index; ends in shard_expiry_fetched */
 };
 
-/* A reply with large values. */
+/* Describes a worker's running copy of large values into a reply. */
 struct read_copy {
     struct store_copy copy;
     struct list link; /* in shard.copies */
     struct shard *shard;
-    struct shard_request *request; /* NULL: it was refused meanwhile */
-    uint64_t bytes;                /* of the reply */
+    struct shard_request *request; /* NULL if the read has been refused */
+    uint64_t bytes;                /* size of the reply */
 };
 
-/* Arguments of one command; they borrow from where it stands. */
+/* Holds the arguments of one command, borrowed from its encoded bytes. */
 struct shard_args {
     struct bytes *list; /* [0] is the name */
     size_t capacity;
 };
 
-/* What waits because of key locks, and why something might have to (lock_queue.c). */
+/* Holds the requests that wait for key locks, and the reasons to wait (lock_queue.c). */
 struct lock_queue {
-    struct list writes;       /* struct shard_request, first come first */
-    struct list reads;        /* the same */
-    struct omap names;        /* keys and chains of the writes */
-    struct omap order_tokens; /* of the reads */
+    struct list writes;       /* struct shard_request, in the order they will be served */
+    struct list reads;        /* struct shard_request, in arrival order */
+    struct omap names;        /* keys, databases and order tokens of the queued writes */
+    struct omap order_tokens; /* order tokens of the queued reads */
     uint32_t write_count;
     uint32_t read_count;
     uint64_t write_bytes;
-    /* Keys that PREPAREs in proposals not applied yet may lock: name → number of the last one. */
+    /* Maps each key that an unapplied PREPARE may lock to the number of the last such proposal. */
     struct omap tail;
-    uint32_t tail_count; /* such PREPAREs */
-    bool is_inheriting;  /* what an earlier leader proposed is not applied yet */
-    bool is_needed;      /* something is or may be locked, or waits: look at keys */
-    bool has_changed;    /* some lock may have gone: look at what waits */
+    uint32_t tail_count; /* number of unapplied PREPAREs */
+    bool is_inheriting;  /* Entries of an earlier leader are not applied yet. */
+    bool is_needed;      /* Keys must be checked: locks exist or are coming, or writes wait. */
+    bool has_changed;    /* A lock may have been released, so the queue must be rechecked. */
     struct buf name;     /* scratch */
 };
 
-/* Reads at a follower (shard_follow.c). */
+/* Holds the reads that wait at a follower (shard_follow.c). */
 struct follow {
-    struct list asking;  /* struct shard_request: without a read point yet, first come first */
-    struct list waiting; /* the same, until that is applied */
-    struct list blocked; /* chains whose first read waits for a worker */
+    struct list asking;  /* struct shard_request without a read index, in arrival order */
+    struct list waiting; /* reads whose read index is not applied yet */
+    struct list blocked; /* reads that wait for a worker, and later ones with their token */
     struct env_timer timer;
-    bool is_timed;      /* it runs */
-    uint64_t resume_us; /* the leader reads until then: this replica was too slow */
+    bool is_timed;      /* The timer is running. */
+    uint64_t resume_us; /* After a timeout, all reads go to the leader until this time. */
 };
 
-/* How far the keys are collected that the next entry walks over (shard_walk.c). */
+/* Tracks the collection of the keys that the next entry walks over (shard_walk.c). */
 struct walk {
-    uint64_t index;   /* of that entry; 0: none */
-    uint8_t database; /* those before it are done */
-    struct buf from;  /* the row to go on with */
-    uint64_t bytes;   /* of keys of that database so far */
+    uint64_t index;   /* index of that entry, or 0 */
+    uint8_t database; /* current database; lower ones are done */
+    struct buf from;  /* row key to continue from */
+    uint64_t bytes;   /* bytes of keys collected from the current database */
 };
 
 struct shard {
@@ -136,105 +140,106 @@ struct shard {
     struct shard_options options;
 
     struct list gathered; /* struct proposal; the last one is still filling */
-    struct list proposed; /* the same, by index */
-    struct list reads;    /* struct shard_request, in order of arrival, until their read point */
-    struct list lines[READ_WAITS_COUNT]; /* struct read_line; of each kind first come first */
+    struct list proposed; /* struct proposal, in index order */
+    struct list reads;    /* struct shard_request short of its read index, in arrival order */
+    struct list lines[READ_WAITS_COUNT]; /* struct read_line, longest waiting first */
     uint32_t line_count;
     struct list read_buckets[SHARD_READ_BUCKETS]; /* struct read_line */
     uint64_t gathered_bytes;
-    uint64_t reply_bytes; /* of reads, in this turn */
+    uint64_t reply_bytes; /* bytes of read replies in this turn */
     uint64_t proposal_last;
-    uint64_t proposal_applied; /* all up to it are applied, or lost */
+    uint64_t proposal_applied; /* All proposals up to this number are applied or lost. */
 
-    /* State of the group, the same on all replicas at the same index. */
-    unsigned level;      /* what may be in its log and rows (base/level.h) */
+    /* The group's state follows. It is equal on all replicas at the same index. */
+    unsigned level;      /* limits what the log and the rows may contain (base/level.h) */
     uint64_t time_ms;    /* group time (ORD-4) */
-    uint64_t stamp_ms;   /* of the entry that applies: its leader's clock; not state */
+    uint64_t stamp_ms;   /* leader's clock in the entry being applied; not state */
     uint64_t operations; /* operation counter (ORD-3) */
     /*
-     * State from LEVEL_DELETIONS on. Below it of this replica alone: where another one knows less,
-     * readers look again (TXN-14), and votes do not depend on it.
+     * This table is replicated from LEVEL_DELETIONS on. Below that level it is local: votes do not
+     * depend on it, and a read-only transaction retries if another replica knows less (TXN-14).
      */
     struct deletions *deletions;
     struct client_sessions *client_sessions;
     struct participant *participant;
-    uint64_t participant_empty_bytes; /* that it takes without any transaction */
+    uint64_t participant_empty_bytes; /* memory use of an empty participant table */
     struct database databases[LIMIT_DATABASES];
 
-    /* Its rows. */
+    /* These fields track the group's rows in the store. */
     uint32_t generation;
-    uint64_t saved_index;      /* as the row of kind GROUP says; 0: there is none */
-    uint64_t write_back_index; /* applied when the fold under way began; 0: nothing to tell */
-    uint64_t sync_index;       /* the same of the sync */
+    uint64_t saved_index;      /* index in the group row, or 0 without one */
+    uint64_t write_back_index; /* applied index when the running write-back began, or 0 */
+    uint64_t sync_index;       /* applied index when the running sync began, or 0 */
 
-    /* Rows that are not at hand. */
-    struct store_fetch apply_fetch; /* of the next entry's keys */
+    /* These fields track work on rows that are not cached, and on large replies. */
+    struct store_fetch apply_fetch; /* fetches the rows of the next entry */
     struct walk walk;
-    uint64_t missed_index; /* of the entry that last met a row that was not at hand */
-    struct list fetches;   /* struct read_fetch */
+    uint64_t missed_index;                  /* index of the last entry that had a cache miss */
+    struct list fetches;                    /* struct read_fetch */
     struct list ahead[SHARD_AHEAD_BUCKETS]; /* struct ahead_fetch */
     uint32_t ahead_count;
-    uint32_t ahead_awaited;    /* of them: those that the next entry waits for */
-    uint32_t ahead_commands;   /* that are still to be looked at when their entries arrive */
-    uint32_t ahead_reads;      /* the same when they are submitted */
+    uint32_t ahead_awaited;    /* read-ahead fetches that the next entry waits for */
+    uint32_t ahead_commands;   /* commands of arriving entries still to prefetch for */
+    uint32_t ahead_reads;      /* submitted reads still to prefetch for */
     struct list copies;        /* struct read_copy */
-    uint64_t copy_bytes;       /* of the replies that are being copied, but for */
-    uint64_t copy_large_bytes; /* those above SHARD_COPY_BYTES */
-    struct command_gaps gaps;  /* scratch: of the read that runs */
+    uint64_t copy_bytes;       /* total of running copies up to SHARD_COPY_BYTES each */
+    uint64_t copy_large_bytes; /* total of larger running copies */
+    struct command_gaps gaps;  /* scratch for the running read */
 
     struct follow follow;
 
-    /* Active expiry. */
-    struct env_timer resume_timer; /* apply waits for the store to have room */
+    /* These fields drive the resumption of apply, and active expiry. */
+    struct env_timer resume_timer; /* runs while apply waits for the store to catch up */
     struct env_timer expiry_timer;
-    uint8_t expiry_database;  /* the first one at the next look */
-    uint64_t expiry_proposal; /* number of the last one: no other before it applied */
-    uint64_t expiry_took_us;  /* the last look */
+    uint8_t expiry_database;  /* database where the next expiry scan starts */
+    uint64_t expiry_proposal; /* last active expiry proposal; only one is in flight */
+    uint64_t expiry_took_us;  /* duration of the last expiry scan */
 
-    uint64_t level_proposal; /* number of the last LEVEL: no other before it applied */
+    uint64_t level_proposal; /* last LEVEL proposal; only one is in flight */
 
-    /* Transactions. */
+    /* These fields serve transactions. */
     struct lock_queue lock_queue;
-    uint64_t vote_last;         /* number of the last yes that applied here; from 1 on */
-    struct omap prepared_since; /* id → when its vote applied here, its number; none: restored */
+    uint64_t vote_last; /* local number of the last yes vote applied; starts at 1 */
+    /* Maps a transaction id to the time and number of its vote. Restored votes are not in it. */
+    struct omap prepared_since;
     uint64_t led_since_us;      /* when leadership was won */
-    struct write_set write_set; /* on apply_view */
+    struct write_set write_set; /* layered over apply_view */
     struct shard_args body_args;
     struct buf answer; /* scratch */
 
     struct buf row_key;  /* scratch */
-    struct buf row_keys; /* the same, of keys that are probed together */
+    struct buf row_keys; /* scratch for keys that are prefetched together */
 
     struct view_local apply_view;
     struct view_local read_view;
-    struct command_lookups lookups; /* of the command that runs */
-    struct buf scratch_reply;       /* of commands nobody here waits for */
-    struct shard_args args;         /* of the command that runs */
+    struct command_lookups lookups; /* hits and misses of the running command */
+    struct buf scratch_reply;       /* takes replies that no local request waits for */
+    struct shard_args args;         /* arguments of the running command */
 
-    /* Of the parts above. */
-    bool is_restored; /* the generation came from restore(), not from a fresh start */
+    /* These flags belong to the groups of fields above. */
+    bool is_restored; /* shard_restore has set the generation. */
     bool is_apply_fetching;
-    bool is_expiry_watched; /* the timer runs: this node leads and some key has an expiry */
+    bool is_expiry_watched; /* The expiry timer runs: this node leads and some key has an expiry. */
     bool is_expiry_fetching;
     bool is_stopped;
-    bool is_expiry_behind; /* it did not get to the end of what is due */
+    bool is_expiry_behind; /* The last expiry scan did not reach all due keys. */
 };
 
-/* Decodes one command into s->args and *out_command, checking it as the gateway should have. */
+/* Decodes one command into s->args and *out_command, repeating the gateway's checks. */
 MUST_CHECK enum status shard_read_command(struct shard *s,
                                           struct entry_reader *reader,
                                           struct entry_command *out_decoded,
                                           const struct command **out_command);
-/* All arguments of the command that the reader is at, checked as its gateway should have. */
+/* Decodes the arguments of the reader's current command, repeating the gateway's checks. */
 MUST_CHECK enum status shard_read_args(struct shard_args *args,
                                        struct entry_reader *reader,
                                        const struct command *command,
                                        const struct entry_command *c);
-/* Group time does not go back (ORD-4). */
+/* Raises group time to stamp_ms. Group time never goes back (ORD-4). */
 void shard_advance_time(struct shard *s, uint64_t stamp_ms);
 /*
- * Proposes a command that nobody asked for, and that does no harm if it comes twice; returns the
- * number of that proposal.
+ * Adds a command of the shard's own to the next entry and returns the proposal's number. The
+ * command must be harmless if it runs twice.
  */
 uint64_t shard_gather_own(struct shard *s,
                           enum command_id id,
@@ -244,25 +249,25 @@ uint64_t shard_gather_own(struct shard *s,
 
 /* ---- shard_space.c --------------------------------------------------------------------------- */
 
-/* Not even a key that is due can be ended. */
+/* Returns true if there is not even space to expire a due key. */
 bool shard_is_out_of_space(const struct shard *s);
-/* The write is one that the disks have room for; it is checked, as far as that goes. */
+/* Returns true if the disks have space for this write, which must already be validated. */
 bool shard_has_room_for(struct shard *s, const struct shard_request *r);
-/* What becomes of it otherwise. */
+/* Returns the verdict for a write that the disks have no space for. */
 enum shard_verdict shard_without_room(const struct shard *s);
 
-/* replica_events.apply */
+/* Implements replica_events.apply. */
 MUST_CHECK enum status shard_apply(void *owner, uint64_t index, struct bytes entry);
 
-/* shard.c */
-/* A write that nothing holds back: into the next entry. A PREPARE is in s->args. */
+/* ---- shard.c --------------------------------------------------------------------------------- */
+/* Adds a write that need not wait to the next entry. A PREPARE must be decoded in s->args. */
 void shard_gather_write(struct shard *s,
                         struct shard_request *r,
                         const struct command *command,
                         const struct entry_command *c);
-/* Halts: rows cannot be read, or are none, or a newer build wrote them. */
+/* Halts the node because a row is unreadable, invalid, or written by a newer build. */
 void shard_halt_damaged(struct shard *s, enum status status);
-/* What to do then; for messages. */
+/* Returns the advice to the operator that goes into the message about such a row. */
 const char *shard_hint(const struct shard *s, enum status status);
 
 static inline struct keyspace shard_space(const struct shard *s, uint8_t database)
@@ -275,136 +280,143 @@ static inline struct keyspace shard_space(const struct shard *s, uint8_t databas
     };
 }
 
-/* INFO counts what was looked up for a client who is answered now. */
+/* Adds the running command's hits and misses to INFO. Call it when its client is answered. */
 static inline void shard_count_lookups(struct shard *s)
 {
     s->stats->keyspace_hits += s->lookups.hits;
     s->stats->keyspace_misses += s->lookups.misses;
 }
 
-/* A read has run, and its client is answered. */
+/* Accounts for the lookups and the reply size of a completed read. */
 static inline void shard_count_read(struct shard *s, size_t reply_bytes)
 {
     shard_count_lookups(s);
     s->reply_bytes += reply_bytes;
 }
 
-/* shard_reads.c */
+/* ---- shard_reads.c --------------------------------------------------------------------------- */
 void shard_reads_init(struct shard *s);
-/* Memory only. */
+/* Frees memory only; no request is answered. */
 void shard_reads_deinit(struct shard *s);
 void shard_submit_read(struct shard *s, struct shard_request *r);
-/* Something was applied or confirmed: answers those that wait for nothing any more. */
+/* Runs the reads that are ready after an entry was applied or a read round was confirmed. */
 void shard_run_reads(struct shard *s);
-/* What a worker did for the read is done. */
+/* Continues a read whose fetch or copy has finished. */
 void shard_resume_read(struct shard *s, struct shard_request *r);
-/* Leadership is gone. */
+/* Refuses the reads in s->reads and in the lines, because leadership has changed. */
 void shard_refuse_reads(struct shard *s);
 
-/* shard_fetch.c */
+/* ---- shard_fetch.c --------------------------------------------------------------------------- */
 /*
- * OK: what the entry's commands read is at hand until the end of this turn. NEED: it is being read,
- * then replica_resume is called. IO, CORRUPT: while nothing is served yet.
+ * Returns OK if all rows that the entry reads are cached until the end of this turn. Returns
+ * NOT_CACHED if they are being fetched; replica_resume is called afterwards. The store reports IO
+ * or CORRUPT only during startup.
  */
 MUST_CHECK enum status shard_prefetch_entry(struct shard *s, uint64_t index, struct bytes entry);
-/* Has rows read that the read lacks, if any; its view says what a range lacks; NULL: not run yet.
+/*
+ * Starts a fetch of the rows that the read lacks, if any. `view` is the view that the read ran on
+ * and says where a range stopped; it is NULL if the read has not run yet.
  */
 void shard_fetch_read(struct shard *s, struct shard_request *r, const struct view_local *view);
-/* The request is going: what is being read for it is for nobody. */
+/* Detaches a request that is about to end from its running fetch. */
 void shard_forget_fetch(struct shard_request *r);
-/* The row of that key is not at hand; its own key is in s->row_key then. */
+/* Returns true if the key's row is not cached. Leaves the row key in s->row_key. */
 bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum status *out_damage);
 /*
- * The first reads of this list run now, up to this round: has the processor fetch what looking for
- * their rows touches. How many these are, or were looked at.
+ * Warms the CPU cache for the lookups of the first reads in the list that are ready to run, up to
+ * this read round. Returns the number of reads covered.
  */
 unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_t round);
-/* Something that an entry waited for has been read. */
+/* Resumes applying if all the fetches that the next entry waits for have finished. */
 void shard_resume_apply(struct shard *s);
-/* Has the first row of the expiry index from there on read; then shard_expiry_fetched. */
+/* Fetches rows of the expiry index starting at `from`, then calls shard_expiry_fetched. */
 void shard_fetch_expiry(struct shard *s, struct bytes from);
-/* Has one row read for nobody: so that it is at hand the next time. */
+/*
+ * Fetches a row in the background so that it is cached next time, unless a read fetch is running.
+ */
 void shard_fetch_row(struct shard *s, struct bytes row_key);
-/* Memory only. */
+/* Frees memory only; no request is answered. */
 void shard_fetch_deinit(struct shard *s);
 
-/* shard_follow.c */
+/* ---- shard_follow.c -------------------------------------------------------------------------- */
 void shard_follow_init(struct shard *s);
-/* False: this node cannot answer the read. */
+/* Queues a read at a follower. Returns false if this node cannot answer it. */
 MUST_CHECK bool shard_follow(struct shard *s, struct shard_request *r);
-/* replica_events.read_index */
+/* Implements replica_events.read_index. */
 void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t clock_ms);
-/* More is applied. */
+/* Runs the follower reads that are ready after an entry was applied or a worker finished. */
 void shard_follow_run(struct shard *s);
-/* All that waits goes to whoever leads. */
+/* Refuses all waiting follower reads, so that the router sends them to the leader. */
 void shard_follow_refuse(struct shard *s);
 
-/* shard_ahead.c */
+/* ---- shard_ahead.c --------------------------------------------------------------------------- */
 void shard_ahead_init(struct shard *s);
-/* An entry lacked rows: for a while those of entries that arrive are read ahead. */
+/* Turns read-ahead on for the next SHARD_AHEAD_COMMANDS commands, after a cache miss. */
 void shard_ahead_begin(struct shard *s);
-/* replica_events.arrived */
+/* Implements replica_events.arrived. */
 void shard_entry_arrived(void *owner, struct bytes entry);
 /*
- * True: the row is being read, and shard_resume_apply is called when it, and all others that this
- * was said of, are at hand. False: there is no room for it.
+ * Makes the next entry wait for a read-ahead fetch of this row, starting one if necessary. Applying
+ * resumes once all awaited rows are cached. Returns false if there are too many fetches.
  */
 MUST_CHECK bool shard_ahead_await(struct shard *s, struct bytes row_key);
-/* Memory only. */
+/* Frees memory only; no request is answered. */
 void shard_ahead_deinit(struct shard *s);
 
-/* shard_walk.c */
+/* ---- shard_walk.c ---------------------------------------------------------------------------- */
 /*
- * OK: apply_view has the keys of these databases, as far as the entry may walk over them, until
- * shard_walk_end. NEED: after a fetch of shard_walk_fetch it goes on. Else: damage.
+ * Collects the keys of these databases into apply_view, as far as the entry may walk over them;
+ * they stay until shard_walk_end. On NOT_CACHED, run the fetch that shard_walk_fetch sets up and
+ * call again. Any other error means damage.
  */
 MUST_CHECK enum status shard_walk_entry(struct shard *s,
                                         uint64_t index,
                                         struct bytes entry,
                                         uint32_t databases);
-/* Adds the row that the last call lacked. */
+/* Sets up a fetch that starts at the row where shard_walk_entry stopped. */
 void shard_walk_fetch(const struct shard *s, struct store_fetch *fetch);
-/* The entry has applied. */
+/* Frees the collected keys after the entry has been applied. */
 void shard_walk_end(struct shard *s);
 
-/* shard_copy.c */
-/* The reply lacks large values (s->gaps): a worker copies them. False: too many are being copied.
+/* ---- shard_copy.c ---------------------------------------------------------------------------- */
+/*
+ * Has a worker copy the large values listed in s->gaps into the reply. Returns false if too much is
+ * being copied already.
  */
 MUST_CHECK bool shard_copy_read(struct shard *s, struct shard_request *r);
-/* The request is going. */
+/* Detaches a request that is about to end from its running copy. */
 void shard_forget_copy(struct shard_request *r);
-/* Memory only. */
+/* Frees memory only; no request is answered. */
 void shard_copy_deinit(struct shard *s);
 
-/* shard_expiry.c */
-/* Active expiry goes on from here, if there is a reason: some key has an expiry, or this node leads
- * now. */
+/* ---- shard_expiry.c -------------------------------------------------------------------------- */
+/* Starts the active expiry timer if this node leads and some key has an expiry. */
 void shard_watch_expiry(struct shard *s);
 void shard_expiry_fetched(struct shard *s);
 
-/* shard_level.c */
-/* The command's row; NULL: a newer build wrote it. */
+/* ---- shard_level.c --------------------------------------------------------------------------- */
+/* Looks the command up in the command table. Returns NULL if a newer build wrote it. */
 const struct command *shard_command(const struct shard *s, const struct entry_command *c);
 /*
- * False: the request is answered, as the group's level does not have its command yet, or one in
- * its body; or it was refused, as that is not certain.
+ * Returns true if the group's level allows the command and every command in its body. Otherwise the
+ * request is finished: with an error reply, or as refused if the level is not yet certain.
  */
 MUST_CHECK bool shard_level_permits(struct shard *s,
                                     struct shard_request *r,
                                     const struct command *command);
-/* The argument of LEVEL. CORRUPT: it is none. UNSUPPORTED: of a newer build. */
+/* Validates the argument of LEVEL. Returns CORRUPT if invalid, UNSUPPORTED if too high. */
 MUST_CHECK enum status shard_level_check(const struct shard *s, struct bytes argument);
-/* The table takes the place of the one there is. */
+/* Replaces the shard's deletions table and takes ownership of the new one. */
 void shard_take_deletions(struct shard *s, struct deletions *deletions);
-/* Applies LEVEL, in s->args and checked. */
+/* Applies the validated LEVEL command in s->args. */
 void shard_level_apply(struct shard *s, struct buf *reply);
 
-/* shard_keys.c */
-/* False: no more. */
+/* ---- shard_keys.c ---------------------------------------------------------------------------- */
+/* The callback returns false to stop the iteration. */
 typedef bool (*shard_key_fn)(void *ctx, uint8_t database, struct bytes key, bool is_written);
 /*
- * Calls fn for each key that the command in s->args names, until fn says false; then false. A key
- * may come several times. Those of TXNCOMMIT are what was prepared.
+ * Calls fn for each key that the command in s->args names. Returns false if fn stopped the
+ * iteration. A key may come several times. The keys of TXNCOMMIT are those of the prepared effects.
  */
 bool shard_each_key(struct shard *s,
                     const struct command *command,
@@ -412,13 +424,13 @@ bool shard_each_key(struct shard *s,
                     shard_key_fn fn,
                     void *ctx);
 
-/* Databases that a command is about as a whole, a bit each. */
+/* These bit masks name the databases that a command uses as a whole. */
 struct shard_databases {
     uint32_t read;    /* counted, or walked over */
-    uint32_t walked;  /* of these: their keys are named */
+    uint32_t walked;  /* the subset of `read` whose keys are listed */
     uint32_t written; /* flushed */
 };
-/* Of the command in s->args, and of all in its body. */
+/* Returns the databases that the command in s->args, including its body, uses as a whole. */
 struct shard_databases shard_databases(struct shard *s,
                                        const struct command *command,
                                        const struct entry_command *c);
@@ -427,99 +439,108 @@ static inline uint32_t shard_any_database(struct shard_databases databases)
     return databases.read | databases.written;
 }
 
-/* shard_grow.c */
+/* ---- shard_grow.c ---------------------------------------------------------------------------- */
 /*
- * Of the rows that a write may make beyond its own size, about: by them entries are filled. s->args
- * are then those of the write, or as they were.
+ * Estimates how many bytes of rows a write may produce beyond its own size, which limits what
+ * shares an entry. It may overwrite s->args with the write's arguments.
  */
 uint64_t shard_rows_bytes(struct shard *s, struct bytes write);
 
-/* shard_exec.c: a read of the internal ones, whose argument was checked */
+/* Runs an internal read command whose argument has been validated (shard_exec.c). */
 enum command_result shard_exec_read(struct shard *s,
                                     const struct command *command,
                                     uint64_t now_ms,
                                     struct buf *reply);
-/* Runs a read, in s->args, on s->read_view; wall_ms: the leader's clock. */
+/* Runs the read in s->args on s->read_view. wall_ms is the leader's clock. */
 enum command_result shard_run_read(struct shard *s,
                                    const struct command *command,
                                    const struct entry_command *c,
                                    uint64_t wall_ms,
                                    struct buf *reply);
 
-/* shard_txn.c */
+/* ---- shard_txn.c ----------------------------------------------------------------------------- */
 /*
- * Applies an internal command of transactions, in s->args and checked, and appends its reply. Else:
- * the replica has been halted, or a row cannot be read.
+ * Applies the validated transaction command in s->args and appends its reply. An error means that
+ * the replica has been halted or that a row is unreadable.
  */
 MUST_CHECK enum status shard_txn_apply(struct shard *s,
                                        const struct command *command,
                                        uint64_t seed,
                                        struct buf *reply);
-/* A write other than of transactions finds a key locked (TXN-3): it must have no effect. */
+/* Returns true if an ordinary command or EXEC meets a lock and so must have no effect (TXN-3). */
 bool shard_txn_blocks(struct shard *s,
                       const struct command *command,
                       const struct entry_command *c);
 
-/* Number of the oldest yes without an outcome; 0: a restored one; UINT64_MAX: there is none. */
+/*
+ * Returns the number of the oldest yes vote without an outcome: 0 if that vote was restored from
+ * rows, UINT64_MAX if there is none.
+ */
 uint64_t shard_txn_oldest_vote(const struct shard *s);
 
-/* lock_queue.c */
+/* ---- lock_queue.c ---------------------------------------------------------------------------- */
 void lock_queue_init(struct shard *s);
-/* Memory only. */
+/* Frees memory only; no request is answered. */
 void lock_queue_deinit(struct shard *s);
-/* True: the write, whose command is in s->args, waits here; or it was refused. */
+/* Returns true if the write, decoded in s->args, was queued or refused; false if it may go on. */
 bool lock_queue_write(struct shard *s,
                       struct shard_request *r,
                       const struct command *command,
                       const struct entry_command *c);
-/* Reads of the chain wait for locks. */
+/* Returns true if a read with this order token is in the lock queue. */
 bool lock_queue_has_order_token(struct shard *s, uint64_t order_token);
-/* True: the read, in s->args and in no list, waits for a lock; or it was refused. */
+/* Returns true if the read was queued or refused. It must be in s->args and in no list. */
 bool lock_queue_read(struct shard *s,
                      struct shard_request *r,
                      const struct command *command,
                      const struct entry_command *c,
                      bool is_locked);
-/* No key of the read, in s->args, is locked against reading in the applied state (READ-4). */
+/* Returns true if no key of the read in s->args is exclusively locked (READ-4). */
 bool lock_queue_permits(struct shard *s,
                         const struct command *command,
                         const struct entry_command *c);
 /*
- * A PREPARE, in s->args, is going into the proposal. False: others wait for a key of it, so it must
- * vote no (TXN-16).
+ * Notes the keys that the PREPARE in s->args may lock, as it joins the proposal. Returns false if
+ * queued writes wait for one of them; the PREPARE must then vote no (TXN-16).
  */
 MUST_CHECK bool lock_queue_expect(struct shard *s,
                                   struct proposal *p,
                                   const struct command *command,
                                   const struct entry_command *c);
-/* The proposal applied, or is lost: its PREPAREs are not to come any more. */
+/* Forgets the expected locks of a proposal that has been applied or lost. */
 void lock_queue_settle(struct shard *s, struct proposal *p);
-/* Locks have changed, or leadership. */
+/* Recomputes is_needed after a change of locks or leadership. */
 void lock_queue_update(struct shard *s);
-/* Has go on what waits for nothing any more. */
+/* Releases the queued requests that no longer have to wait. */
 void lock_queue_release(struct shard *s);
-/* Leadership has changed. */
+/*
+ * On a change of leadership, lock_queue_refuse refuses all queued requests, and lock_queue_inherit
+ * makes a new leader queue writes until its inherited entries are applied.
+ */
 void lock_queue_refuse(struct shard *s);
 void lock_queue_inherit(struct shard *s);
 
-/* shard_state.c: replica_events.restore and is_staged */
+/* Implements replica_events.restore (shard_state.c). */
 MUST_CHECK enum status shard_restore(void *owner,
                                      uint32_t generation,
                                      struct replica_base *out_base,
                                      struct error *error);
 /*
- * Puts the rows of what the entry deleted. Not left to the next fold: after many deletions that
- * would hold up the loop.
+ * Puts the rows of the deletions table that the entry changed. Leaving this to the next write-back
+ * would stall the loop after many deletions.
  */
 void shard_save_deletions(struct shard *s);
 
 /* ---- shard_place.c --------------------------------------------------------------------------- */
 
-/* A read that stands among writes: it has a sequence, like a write. */
+/* Returns true for a placed read, which has a sequence like a write. */
 bool shard_has_place(const struct command *command, const struct entry_command *c);
-/* Its reply is no more: UNKNOWNRESULT of a write; a read only has to be asked again. */
+/* Writes the error for a lost reply: UNKNOWNRESULT for a write, a retryable error for a read. */
 void shard_write_lost(struct buf *reply, const struct command *command, const char *why);
-/* Of such a read, what came since `before`: values that grew meanwhile must not fill the memory. */
+/*
+ * Charges a placed read's reply, which starts at `before`, to the reply budget. Over the budget a
+ * large reply becomes an error, so that values that grew after placement cannot exhaust memory.
+ */
 void shard_bound_placed(struct shard *s, struct buf *reply, size_t before);
 
 #endif

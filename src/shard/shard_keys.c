@@ -1,6 +1,6 @@
 /*
- * Which keys a command names, wherever they stand: among its arguments, or of the internal commands
- * of transactions, in bodies, compares and effects.
+ * This file finds the keys that a command names: in its arguments or, for internal transaction
+ * commands, in bodies, compares and effects. It also validates the arguments of internal commands.
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -27,7 +27,7 @@ enum status shard_read_body(struct shard *s,
     return status == STATUS_OK && !command_is_of_body(command) ? STATUS_CORRUPT : status;
 }
 
-/* Rows for a walk are brought together before its entry applies; a mere read has no entry. */
+/* WALK needs an entry like a write, because its rows are collected just before apply. */
 static bool needs_entry(const struct command *command)
 {
     return (command->flags & COMMAND_WRITE) != 0 || command->id == COMMAND_ID_WALK;
@@ -49,13 +49,13 @@ static enum status check_body(struct shard *s, const struct txn_work *work, bool
     return status;
 }
 
-/* Of gateways; and what runs there has nothing to do with whole databases. */
+/* Rejects a flush in effects from a gateway, which never runs whole-database commands itself. */
 static enum status check_effects(struct bytes effects)
 {
     struct effect e;
     while (effects.size > 0) {
         enum status status = effect_take(&effects, &e);
-        ensure(status == STATUS_OK); /* txn_work_read has looked at them */
+        ensure(status == STATUS_OK); /* txn_work_read has validated the effects. */
         if (e.kind == EFFECT_FLUSH) {
             return STATUS_CORRUPT;
         }
@@ -142,7 +142,10 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/* Of a command with a key spec. A key that may be in another database (COPY, MOVE) is in both. */
+/*
+ * Visits the keys in a command's key spec. A key that may be in another database (COPY, MOVE) is
+ * visited in both.
+ */
 static bool each_argument(const struct command *command,
                           const struct entry_command *c,
                           const struct bytes *args,
@@ -196,7 +199,7 @@ bool shard_each_work_key(struct shard *s, const struct txn_work *work, shard_key
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
         if (shard_read_body(s, &reader, &c, &command) != STATUS_OK) {
-            return true; /* whoever runs it says so */
+            return true; /* shard_txn_check reports the error. */
         }
         if (!each_argument(command, &c, s->body_args.list, fn, ctx)) {
             return false;
@@ -216,7 +219,7 @@ static bool each_asked(struct bytes keys, shard_key_fn fn, void *ctx)
     return true;
 }
 
-/* Those that COMMIT is going to change. */
+/* Visits the keys that a COMMIT is going to change. */
 static bool each_prepared(struct shard *s, struct bytes argument, shard_key_fn fn, void *ctx)
 {
     struct txn_order order;
@@ -283,7 +286,7 @@ struct shard_databases shard_work_databases(struct shard *s, const struct txn_wo
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
         if (shard_read_body(s, &reader, &c, &command) != STATUS_OK) {
-            break; /* whoever runs it says so */
+            break; /* shard_txn_check reports the error. */
         }
         add_databases(command, c.database, &databases);
     }
@@ -301,7 +304,7 @@ struct shard_databases shard_databases(struct shard *s,
     if (!has_body) {
         add_databases(command, c->database, &databases);
     } else if (txn_work_read(s->args.list[1], &work) == STATUS_OK) {
-        databases = shard_work_databases(s, &work); /* effects have no commands */
+        databases = shard_work_databases(s, &work); /* A body of effects yields none. */
     }
     return databases;
 }

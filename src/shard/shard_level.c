@@ -1,7 +1,7 @@
 /*
- * The group's level (base/level.h): part of its state, raised by an entry of its log. So all
- * replicas begin with what the level allows at the same place, and a replica of an older build
- * never meets anything that it does not know.
+ * The group's level (base/level.h) is part of its state and is raised by a log entry. All replicas
+ * therefore start using a level's features at the same index, and a replica of an older build never
+ * meets anything that it does not know.
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -9,7 +9,7 @@
 #include "protocol/resp_writer.h"
 #include "shard/shard_txn.h"
 
-#define LEVEL_BYTES 4u /* the argument of LEVEL */
+#define LEVEL_BYTES 4u /* size of the argument of LEVEL */
 
 /* ---- raising --------------------------------------------------------------------------------- */
 
@@ -46,7 +46,7 @@ void shard_take_deletions(struct shard *s, struct deletions *deletions)
     s->deletions = s->apply_view.deletions = s->read_view.deletions = deletions;
 }
 
-/* What each replica knew of deletions for itself gives way to what all of them know from now on. */
+/* Replaces each replica's local history of deletions with a table that all replicas share. */
 static void begin_deletions(struct shard *s)
 {
     shard_take_deletions(s, deletions_create(s->operations));
@@ -70,7 +70,7 @@ void shard_level_apply(struct shard *s, struct buf *reply)
     s->level = level;
 }
 
-/* ---- commands that need one ------------------------------------------------------------------ */
+/* ---- commands that need a level -------------------------------------------------------------- */
 
 const struct command *shard_command(const struct shard *s, const struct entry_command *c)
 {
@@ -80,20 +80,20 @@ const struct command *shard_command(const struct shard *s, const struct entry_co
     return is_known ? command : NULL;
 }
 
-/* What a group does not have yet. */
+/* Names a command and the level that it requires. */
 struct need {
     const struct command *command;
     unsigned level;
 };
 
-/* Inside a transaction whole databases need more than alone. */
+/* Inside a transaction, whole-database commands require at least LEVEL_READS. */
 static unsigned level_inside(const struct command *command)
 {
     bool is_of_databases = command->policy == COMMAND_ALL_GROUPS;
     return is_of_databases && command->level < LEVEL_READS ? LEVEL_READS : command->level;
 }
 
-/* Of commands one behind the other: *highest becomes the one that needs the highest level. */
+/* Updates *highest with the command in this sequence that requires the highest level. */
 static void find_highest(struct bytes commands, struct need *highest)
 {
     struct entry_reader reader;
@@ -107,12 +107,12 @@ static void find_highest(struct bytes commands, struct need *highest)
         struct bytes arg;
         for (uint32_t i = 0; i < c.arg_count; i++) {
             enum status status = entry_next_arg(&reader, &arg);
-            ensure(status == STATUS_OK); /* entry_next has looked at them */
+            ensure(status == STATUS_OK); /* entry_next has validated the arguments. */
         }
     }
 }
 
-/* The same of a transaction's body. */
+/* Runs find_highest on the body of a transaction command. */
 static void find_highest_inside(struct bytes command, struct need *highest)
 {
     struct entry_reader reader;
@@ -135,7 +135,7 @@ static bool has_body(const struct command *command)
 bool shard_level_permits(struct shard *s, struct shard_request *r, const struct command *command)
 {
     if (s->level >= s->options.level_newest) {
-        return true; /* all that this build knows */
+        return true; /* The group allows everything that this build knows. */
     }
     struct need highest = {.command = command, .level = command->level};
     if (has_body(command)) {
@@ -145,7 +145,7 @@ bool shard_level_permits(struct shard *s, struct shard_request *r, const struct 
         return true;
     }
     if (!replica_is_leader(s->replica) || !replica_is_settled(s->replica)) {
-        /* A higher level may be in the log, and behind it another copy of the command. */
+        /* The log may hold a higher level, followed by another copy of this command. */
         r->done(r, SHARD_REFUSED);
         return false;
     }

@@ -1,20 +1,23 @@
 /*
- * Reads that have a place in the log. A pipeline that goes to and fro between writing and reading
- * would need a round for each change; so short reads stand in the entry with the writes around
- * them. There they see what is before them and nothing behind it, also when another leader has to
- * answer them: their replies are remembered like those of writes.
+ * A placed read is a read that goes into the log. A pipeline that alternates between writes and
+ * reads would need a round trip for each switch, so short reads join the entry of the writes around
+ * them. There they see all earlier commands and no later ones. This holds even if another leader
+ * has to answer them, because their replies are remembered like those of writes.
  */
 #include "base/assert.h"
 #include "base/level.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_txn.h"
 
-/* Of all rows that one reads. Longer replies would not be remembered, and on all replicas made. */
+/*
+ * Limits the total size of the rows of a placed read. Every replica builds the reply, and a long
+ * one would not be remembered.
+ */
 #define PLACED_ROWS_BYTES_MAX (CLIENT_SESSION_REPLY_BYTES_MAX / 4)
 
 bool shard_can_have_place(const struct command *command)
 {
-    /* Those that compute for long would stop all replicas at once. */
+    /* A slow command would stall all replicas at once. */
     return (command->flags & COMMAND_READ) != 0 && (command->flags & COMMAND_FAST) != 0 &&
            command->handler != NULL && command->keys.first != 0;
 }
@@ -54,7 +57,7 @@ bool shard_gives_place(struct shard *s, struct bytes encoded)
     }
     entry_reader_of(encoded, &reader);
     enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* encoded by our router */
+    ensure(status == STATUS_OK); /* Our router encoded it. */
     struct sum sum = {.shard = s};
     return shard_can_have_place(command) && shard_each_key(s, command, &c, add_row, &sum);
 }

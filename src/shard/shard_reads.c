@@ -1,10 +1,10 @@
 /*
- * Reads: what they wait for, and in which order they are answered.
+ * This file decides what reads at the leader wait for, and in which order they are answered.
  *
- * All stand in one queue until their read point has come (READ-1, READ-2): it comes in the order of
- * the reads. Then each runs. One that finds that it has to wait for more, for rows, for an expiry
- * or for a worker's copy, gets a line of its own, in which only reads of its chain wait behind it
- * (ORD-7); those of everybody else pass.
+ * All reads wait in one queue for their read round and read index (READ-1, READ-2), which are
+ * reached in arrival order. Then each read runs. If it has to wait again, for rows, an expiry or a
+ * worker's copy, it starts a line of its own. Only reads with the same order token join that line
+ * (ORD-7); all others pass it.
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -35,8 +35,8 @@ void shard_reads_init(struct shard *s)
 /* ---- one read -------------------------------------------------------------------------------- */
 
 /*
- * The key is due, and the log cannot be told so until there is space: it may neither be shown nor
- * be said to be gone (ORD-5). Reads of other keys go on.
+ * The key is due, but there is no space to log its expiry, so it may be reported neither as present
+ * nor as gone (ORD-5). Reads of other keys continue.
  */
 static void refuse_due(struct shard_request *r)
 {
@@ -47,7 +47,7 @@ static void refuse_due(struct shard_request *r)
                       status_prefix(STATUS_NO_SPACE));
 }
 
-/* What the handler met: a key that is due by the clock, or a row that is not at hand. */
+/* Handles the reason why the handler stopped: a due key, damage, or a row that is not cached. */
 static enum read_step wait_for_view(struct shard *s, struct shard_request *r)
 {
     struct view_local *v = &s->read_view;
@@ -69,7 +69,7 @@ static enum read_step wait_for_view(struct shard *s, struct shard_request *r)
     return READ_WAITS_FOR_WORKER;
 }
 
-/* The handler is through, but large values may be missing in the reply. */
+/* Completes a read whose handler has finished. Large values may still have to be copied. */
 static enum read_step finish(struct shard *s, struct shard_request *r, size_t reply_before)
 {
     if (s->gaps.count == 0) {
@@ -84,7 +84,7 @@ static enum read_step finish(struct shard *s, struct shard_request *r, size_t re
     return READ_IS_FULL;
 }
 
-/* READ-4: locks and values are looked at in the same instant, at the read point or behind it. */
+/* Locks and values are checked at the same instant, at or after the read index (READ-4). */
 static enum read_step run_read(struct shard *s, struct shard_request *r)
 {
     struct entry_reader reader;
@@ -92,7 +92,7 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
     const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
     enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* encoded or checked by our router */
+    ensure(status == STATUS_OK); /* Our router encoded or validated it. */
     if (lock_queue_read(s, r, command, &c, false)) {
         return READ_IS_QUEUED;
     }
@@ -106,14 +106,18 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
     return wait_for_view(s, r);
 }
 
-/* Its read point has come, and nothing of its chain is before it. */
+/* Advances a read that has reached its read index and is not behind another read in a line. */
 static enum read_step answer_read(struct shard *s, struct shard_request *r)
 {
     if (r->is_copied) {
         return READ_IS_ANSWERED;
     }
     if (r->fetch != NULL && lock_queue_has_order_token(s, r->order_token)) {
-        shard_forget_fetch(r); /* it is held behind those (run_read), not in a line before them */
+        /*
+         * run_read must put this read in the lock queue after those with its token. From a line it
+         * would overtake them.
+         */
+        shard_forget_fetch(r);
     }
     if (r->fetch != NULL || r->copy != NULL) {
         return READ_WAITS_FOR_WORKER;
@@ -128,7 +132,10 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
     return s->reply_bytes > SHARD_TURN_REPLY_BYTES ? READ_IS_FULL : run_read(s, r);
 }
 
-/* The same, of one that is in no list: it may be gone when this says that it does not wait. */
+/*
+ * Runs answer_read on a read that is in no list, and calls done() if it has finished. r may be
+ * freed unless the result is one of READ_WAITS_FOR_*.
+ */
 static enum read_step take_read(struct shard *s, struct shard_request *r)
 {
     enum read_step step = answer_read(s, r);
@@ -145,7 +152,7 @@ static struct list *bucket_of(struct shard *s, uint64_t order_token)
     return &s->read_buckets[order_token % SHARD_READ_BUCKETS];
 }
 
-/* Where reads of the chain wait; NULL: none does. */
+/* Returns the line of this order token, or NULL. */
 static struct read_line *find_line(struct shard *s, uint64_t order_token)
 {
     if (s->line_count == 0 || order_token == 0) {
@@ -191,8 +198,9 @@ static void line_end(struct shard *s, struct read_line *line)
 }
 
 /*
- * Goes on with its first read, and those behind it, until one has to wait. Each large reply has a
- * turn to itself: so that they end somewhere, though their client may take none, they are counted.
+ * Runs the line's reads in order until one has to wait. Large replies are counted per line: each
+ * completes in a turn of its own, so the per-turn budget would not bound them for a client that
+ * does not read.
  */
 static void run_line(struct shard *s, struct read_line *line)
 {
@@ -228,7 +236,7 @@ void shard_resume_read(struct shard *s, struct shard_request *r)
     }
 }
 
-/* Proposals only grow, so what waits for the oldest is first. */
+/* Proposal numbers only grow, so the line that waits for the oldest proposal comes first. */
 static void run_expired(struct shard *s)
 {
     struct list *lines = &s->lines[READ_WAITS_FOR_EXPIRY];
@@ -242,15 +250,15 @@ static void run_expired(struct shard *s)
     }
 }
 
-/* ---- all ------------------------------------------------------------------------------------- */
+/* ---- all reads ------------------------------------------------------------------------------- */
 
-/* READ-1, READ-2: the leadership was confirmed, and all that was committed then is applied. */
+/* Returns true once the read round is confirmed and the read index applied (READ-1, READ-2). */
 static bool is_at_read_point(const struct shard *s, const struct shard_request *r)
 {
     return r->round <= replica_confirmed(s->replica) && r->index <= replica_applied(s->replica);
 }
 
-/* While reads lack rows now and then: what this one lacks is read beside what it waits for. */
+/* After recent cache misses, this fetches a read's rows while it is still waiting to run. */
 static void fetch_early(struct shard *s, struct shard_request *r)
 {
     if (s->ahead_reads > 0 && r->fetch == NULL && !r->has_missed) {
@@ -321,7 +329,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
 void shard_flush_reads(struct shard *s)
 {
     s->reply_bytes = 0;
-    run_expired(s); /* should there be no space any more, they wait for nothing */
+    run_expired(s); /* If space has run out, reads would wait for an expiry in vain. */
 }
 
 static void refuse(struct list *reads)

@@ -1,11 +1,12 @@
 /*
- * Which writes there is room for, and what gives room back. When disks are nearly full, deletions
- * still go through: nobody but the operator could make space otherwise.
+ * This file decides which writes the disks have space for, and lists the ranges that can be
+ * reclaimed. Deletions are still accepted on nearly full disks; otherwise only the operator could
+ * free space.
  */
 #include "base/assert.h"
 #include "shard/shard_txn.h"
 
-/* ---- room for writes ------------------------------------------------------------------------- */
+/* ---- space for writes ------------------------------------------------------------------------ */
 
 static enum shard_space space_of(const struct shard *s)
 {
@@ -18,7 +19,7 @@ bool shard_is_out_of_space(const struct shard *s)
     return space_of(s) == SHARD_SPACE_NONE;
 }
 
-/* The command does not make the state larger, by what its words say; a read does neither. */
+/* Returns true if the command, judged by its arguments, cannot grow the state. Reads qualify. */
 static bool only_frees(struct shard *s,
                        const struct command *command,
                        const struct entry_command *c,
@@ -40,7 +41,10 @@ static bool only_frees(struct shard *s,
     return frees;
 }
 
-/* Each command of a transaction. Effects are of commands that write what others have read. */
+/*
+ * Returns true if only_frees holds for every command of a transaction. Effects never qualify,
+ * because they come from commands that write out data read elsewhere.
+ */
 static bool work_only_frees(struct shard *s, struct bytes argument)
 {
     struct txn_work work;
@@ -48,14 +52,14 @@ static bool work_only_frees(struct shard *s, struct bytes argument)
     struct entry_command c;
     const struct command *command = NULL;
     enum status status = txn_work_read(argument, &work);
-    ensure(status == STATUS_OK); /* shard_txn_check */
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     if ((work.flags & TXN_IS_EFFECTS) != 0) {
         return false;
     }
     entry_reader_of(work.body, &reader);
     for (uint32_t i = 0; i < work.command_count; i++) {
         status = shard_read_body(s, &reader, &c, &command);
-        ensure(status == STATUS_OK); /* shard_txn_check */
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         if (!only_frees(s, command, &c, s->body_args.list)) {
             return false;
         }
@@ -67,17 +71,21 @@ bool shard_has_room_for(struct shard *s, const struct shard_request *r)
 {
     enum shard_space space = space_of(s);
     if (space == SHARD_SPACE_ENOUGH) {
-        return true; /* asked for every write */
+        return true; /* This is the fast path, as every write comes through here. */
     }
     struct entry_reader reader;
     struct entry_command c;
     const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
     enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* encoded or checked by our router */
+    ensure(status == STATUS_OK); /* Our router encoded or validated it. */
     bool is_work = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE;
     if (command->handler == NULL && !is_work) {
-        return true; /* outcomes and marks end locks, and rows go with them: they wait for space */
+        /*
+         * Outcomes and finished watermarks free locks and rows, so they wait for space instead of
+         * being refused.
+         */
+        return true;
     }
     return space == SHARD_SPACE_TO_FREE && (is_work ? work_only_frees(s, s->args.list[1])
                                                     : only_frees(s, command, &c, s->args.list));
@@ -87,13 +95,13 @@ enum shard_verdict shard_without_room(const struct shard *s)
 {
     if (replica_is_transferring(s->replica)) {
         reached("shard: write refused until another node leads");
-        return SHARD_REFUSED; /* it is asked again, and that one's disk is better */
+        return SHARD_REFUSED; /* The retry goes to a leader with a better disk. */
     }
     reached("shard: write refused, disks are full");
     return SHARD_NO_SPACE;
 }
 
-/* ---- room that comes back -------------------------------------------------------------------- */
+/* ---- space to reclaim ------------------------------------------------------------------------ */
 
 static void append_flushed(const struct keyspace *now, enum row_kind kind, struct buf *out_drops)
 {

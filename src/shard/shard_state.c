@@ -1,4 +1,6 @@
-/* The group's state as rows: what a fold adds to them, what a start or an install takes from them.
+/*
+ * This file saves the group's in-memory state as head rows at each write-back, and restores it at
+ * startup or after a snapshot is installed.
  */
 #include "base/assert.h"
 #include "base/crc.h"
@@ -11,10 +13,10 @@
 
 /* Head rows are read in pieces of this size. */
 #define HEAD_BYTES (1u * MIB)
-/* A row key of a generation is longer than its generation's name, and shorter than this. */
+/* This is enough for the key of any head row, and so for a generation's prefix. */
 #define HEAD_KEY_BYTES_MAX 64u
 
-/* ---- folds ----------------------------------------------------------------------------------- */
+/* ---- write-backs ----------------------------------------------------------------------------- */
 
 static void put_row(struct shard *s, const struct bytes *value)
 {
@@ -96,7 +98,7 @@ void shard_write_back_starts(struct shard *s, bool is_sync)
 {
     struct replica_base base;
     if (!s->is_restored) {
-        return; /* a fold during replay, before this group's first record */
+        return; /* Replay has not reached this group's first record yet. */
     }
     replica_base(s->replica, &base);
     ensure(base.index >= s->saved_index);
@@ -128,12 +130,12 @@ void shard_synced(struct shard *s)
 
 /* ---- restoring ------------------------------------------------------------------------------- */
 
-/* What the rows of one generation say. */
+/* Collects the state that is loaded from the rows of one generation. */
 struct restoring {
     struct shard *shard;
-    bool is_install;        /* from a snapshot, not from the store at start */
-    struct head_rows heads; /* that were there */
-    struct state_row row;   /* base.index 0: there is none */
+    bool is_install;        /* The rows come from a snapshot, not from the store at startup. */
+    struct head_rows heads; /* head rows found */
+    struct state_row row;   /* the group row; base.index is 0 if there is none */
     struct client_sessions *client_sessions;
     struct participant *participant;
     struct deletions *deletions;
@@ -145,7 +147,7 @@ static bool is_groups(struct bytes row_key)
            row_key.data[ROW_GENERATION_BYTES] == ROW_KIND_GROUP;
 }
 
-/* First of all: it says which build wrote the rows, and so how they are read. */
+/* The group row is loaded first, because its level determines how the other rows are read. */
 static enum status load_group_row(struct restoring *to, struct bytes value)
 {
     enum status status = state_row_decode(value, &to->row);
@@ -153,7 +155,7 @@ static enum status load_group_row(struct restoring *to, struct bytes value)
         return STATUS_UNSUPPORTED;
     }
     if (status == STATUS_OK) {
-        /* Below that level what was deleted before, and when, is not known. */
+        /* Below LEVEL_DELETIONS the history of deletions is not stored. */
         bool is_state = to->row.level >= LEVEL_DELETIONS;
         deletions_destroy(to->deletions);
         to->deletions = deletions_create(is_state ? to->row.deletions_floor : to->row.operations);
@@ -191,7 +193,7 @@ static enum status load_deletions_row(struct restoring *to,
     return status == STATUS_OK ? deletions_load(to->deletions, block, value) : STATUS_CORRUPT;
 }
 
-/* The others, in the order of their keys. */
+/* Loads any other head row. Rows must come in key order. */
 static enum status load_row(struct restoring *to, struct omap_item row)
 {
     struct bytes value = blob_bytes(row.value);
@@ -223,7 +225,7 @@ static enum status load_rows(struct restoring *to, const struct omap *rows)
     return status;
 }
 
-/* The group's row is the last of the head rows, if it is there. */
+/* The group row, if present, is the last of the head rows. */
 static enum status load_last(struct restoring *to, const struct omap *rows)
 {
     struct omap_item last;
@@ -231,7 +233,7 @@ static enum status load_last(struct restoring *to, const struct omap *rows)
     return is_there ? load_group_row(to, blob_bytes(last.value)) : STATUS_OK;
 }
 
-/* At start: from the store, blocking. Rows of the range, in pieces. */
+/* Reads a range from the store in pieces. It blocks, so it is used only at startup. */
 static enum status read_range(struct restoring *to,
                               struct store_range *range,
                               enum status (*load)(struct restoring *to, const struct omap *rows))
@@ -248,7 +250,7 @@ static enum status read_range(struct restoring *to,
     return status;
 }
 
-/* Is there any row of the generation? */
+/* Reports whether the generation has any row. */
 static enum status has_rows(struct shard *s, uint32_t generation, bool *out_has)
 {
     struct omap_item row;
@@ -277,7 +279,7 @@ static enum status read_rows(struct restoring *to, uint32_t generation)
     return read_range(to, &all, load_rows);
 }
 
-/* As many head rows as the group's row says. */
+/* Returns true if the head row counts match those in the group row. */
 static bool is_whole(const struct restoring *to)
 {
     const struct head_rows *there = &to->heads;
@@ -305,7 +307,7 @@ static enum status find_rows(struct restoring *to, uint32_t generation)
         status = read_rows(to, generation);
     }
     if (status == STATUS_OK && to->row.base.index == 0) {
-        /* Rows without the one that says how far they go are nobody's state; objects, too. */
+        /* Without a group row, any other row, even an object, means damage. */
         bool is_any = false;
         status = has_rows(s, generation, &is_any);
         return status == STATUS_OK && (is_any || to->is_install) ? STATUS_CORRUPT : status;
@@ -316,7 +318,7 @@ static enum status find_rows(struct restoring *to, uint32_t generation)
     return status == STATUS_OK && !is_whole(to) ? STATUS_CORRUPT : status;
 }
 
-/* Rows of generations first … last of the group go with the next fold. */
+/* Drops the group's generations from first to last, inclusive, with the next write-back. */
 static void drop_generations(struct shard *s, uint32_t first, uint32_t last)
 {
     struct buf from;
@@ -334,7 +336,9 @@ static void drop_generations(struct shard *s, uint32_t first, uint32_t last)
     buf_deinit(&to);
 }
 
-/* Nobody waits: an install comes to a replica that follows, and has told so. */
+/*
+ * The leader's queues must be empty: only a follower installs, and it has reported stepping down.
+ */
 static void check_idle(const struct shard *s)
 {
     ensure(list_is_empty(&s->gathered));
@@ -398,7 +402,7 @@ enum status shard_restore(void *owner,
     s->generation = generation;
     s->is_restored = true;
     s->saved_index = to.row.base.index;
-    s->write_back_index = 0; /* what is on its way to the disk is about rows of before */
+    s->write_back_index = 0; /* A running write-back or sync covers the previous generation. */
     s->sync_index = 0;
     s->missed_index = 0;
     *out_base = to.row.base;
@@ -408,8 +412,8 @@ enum status shard_restore(void *owner,
 /* ---- leftovers ------------------------------------------------------------------------------- */
 
 /*
- * Whether there are any is not asked: to look for one is to pass over all rows that were dropped
- * before and are not compacted yet.
+ * The ranges are dropped without checking for rows, because a seek would step over all rows that
+ * were dropped earlier and are not compacted yet.
  */
 void shard_drop_leftovers(struct shard *s)
 {
@@ -419,14 +423,14 @@ void shard_drop_leftovers(struct shard *s)
     if (s->generation < UINT32_MAX) {
         drop_generations(s, s->generation + 1, UINT32_MAX);
     }
-    store_write_back_soon(s->store); /* until then each read looks at what is dropped */
+    store_write_back_soon(s->store); /* Until then, every read checks the dropped ranges. */
 }
 
-/* ---- facts ----------------------------------------------------------------------------------- */
+/* ---- inspection ------------------------------------------------------------------------------ */
 
 static uint64_t mix(uint64_t hash, uint64_t value)
 {
-    /* The finalizer of SplitMix64. */
+    /* This is the finalizer of SplitMix64. */
     hash ^= value + 0x9e3779b97f4a7c15u;
     hash = (hash ^ (hash >> 30)) * 0xbf58476d1ce4e5b9u;
     hash = (hash ^ (hash >> 27)) * 0x94d049bb133111ebu;
@@ -438,7 +442,7 @@ static uint64_t mix_bytes(uint64_t hash, struct bytes bytes)
     return mix(hash, ((uint64_t)bytes.size << 32) | crc32c(0, bytes.data, bytes.size));
 }
 
-/* The same whether it is in one piece or not. */
+/* The result is the same whether the row is stored in one piece or two. */
 static uint64_t mix_row(uint64_t hash, const struct blob *row)
 {
     struct bytes head = blob_head(row);
@@ -473,7 +477,8 @@ uint64_t shard_hash(const struct shard *s)
 {
     enum status status = STATUS_OK;
     bool was_starting = s->store->is_starting;
-    s->store->is_starting = true; /* it may block, and damage is not met by serving anybody */
+    /* In this mode the store may block, and returns damage as an error. */
+    s->store->is_starting = true;
     uint64_t hash = mix(mix(mix(s->level, s->time_ms), s->operations),
                         client_sessions_hash(s->client_sessions));
     hash = mix(hash, participant_hash(s->participant));

@@ -1,6 +1,6 @@
 /*
- * The internal commands of transactions where they apply: votes, outcomes, marks
- * (docs/decisions/0016, TXN-1 to TXN-12). The table of votes and locks is participant.c.
+ * This file applies the internal commands of transactions: votes, outcomes and finished watermarks
+ * (TXN-1 to TXN-12, docs/transactions.md). The table of votes and locks is in participant.c.
  */
 #include "shard/shard_txn.h"
 
@@ -12,10 +12,10 @@
 #include "protocol/resp_writer.h"
 
 #define SINCE_KEY_BYTES 16u
-#define SINCE_BYTES 16u /* when, in us; number of the vote */
+#define SINCE_BYTES 16u /* time of the vote in microseconds, then its number */
 #define SINCE_NUMBER 8u
 
-/* ---- since when ------------------------------------------------------------------------------ */
+/* ---- age of votes ---------------------------------------------------------------------------- */
 
 static struct bytes since_key(const struct txn_id *id, uint8_t out_key[SINCE_KEY_BYTES])
 {
@@ -106,7 +106,7 @@ static uint32_t count_replies(struct bytes replies)
     while (replies.size > 0) {
         size_t size = 0;
         enum status status = resp_reply_size(replies, &size);
-        ensure(status == STATUS_OK); /* handlers wrote them */
+        ensure(status == STATUS_OK); /* Our own handlers wrote the replies. */
         replies = bytes_of(replies.data + size, replies.size - size);
         count++;
     }
@@ -125,7 +125,7 @@ static void answer_count(struct shard *s, uint64_t prepared, struct buf *reply)
     exec_answer(s, reply, &answer);
 }
 
-/* As it is recorded, or NONE and FINISHED. */
+/* Answers with the recorded state and replies, or with NONE or FINISHED if there is no record. */
 static void answer_recorded(struct shard *s, const struct txn_id *id, struct buf *reply)
 {
     struct txn_answer answer = {.state = participant_state(s->participant, id)};
@@ -141,7 +141,7 @@ static void answer_recorded(struct shard *s, const struct txn_id *id, struct buf
     exec_answer(s, reply, &answer);
 }
 
-/* Nothing of it was executed, and there is no vote. */
+/* Answers a transaction that is too large. Nothing was executed, and no vote is recorded. */
 static void refuse_size(struct buf *reply)
 {
     resp_write_errorf(reply,
@@ -152,8 +152,7 @@ static void refuse_size(struct buf *reply)
                       SHARD_TXN_RECORD_BYTES);
 }
 
-/* What the protocol forbids has happened: this replica's state, or another's, is not to be trusted.
- */
+/* Halts on a protocol violation: the state of this replica, or of another, cannot be trusted. */
 static enum status violated(struct shard *s, const struct txn_id *id, const char *rule)
 {
     env_halt(s->env,
@@ -175,7 +174,9 @@ static enum status raise_watermark(struct shard *s, const struct txn_id *id, uin
     return violated(s, id, "its coordinator's mark passed one that is prepared (TXN-10)");
 }
 
-/* The view says NEED, though all was at hand: a row is damaged, or the store has halted the node.
+/*
+ * Explains a NOT_CACHED during apply, when all rows are cached: either a row is damaged or the
+ * store has halted the node.
  */
 static enum status damaged(const struct shard *s)
 {
@@ -187,8 +188,9 @@ static enum status damaged(const struct shard *s)
 }
 
 /*
- * ORD-4. No gateway raises group time further above the leader's clock than the bound; else the
- * reply says so. (Not above group time itself: step by step that could be taken anywhere.)
+ * Raises group time to the transaction's time (ORD-4). If that is too far ahead of the leader's
+ * clock, writes an error reply and returns false. The bound is not relative to group time, which
+ * gateways could then push arbitrarily far in small steps.
  */
 static bool take_time(struct shard *s, uint64_t time_ms, struct buf *reply)
 {
@@ -208,7 +210,7 @@ static void begin_view(struct shard *s)
     view_local_begin(&s->apply_view, &space, s->time_ms, 0);
 }
 
-/* On the rows; what a transaction deletes had been there (TXN-22). */
+/* Applies effects to the rows. Every key that they delete counts as having existed (TXN-22). */
 static enum status do_effects(struct shard *s, struct bytes effects)
 {
     s->apply_view.notes_absent = s->level >= LEVEL_DELETIONS;
@@ -217,9 +219,12 @@ static enum status do_effects(struct shard *s, struct bytes effects)
     return status == STATUS_OK ? STATUS_OK : damaged(s);
 }
 
-/* ---- one group alone ------------------------------------------------------------------------- */
+/* ---- single-group transactions --------------------------------------------------------------- */
 
-/* All or nothing: on the overlay first. Strict ones, and those that may turn out too large. */
+/*
+ * Runs the commands on the write set first, so that they can be discarded. Strict transactions need
+ * this, as do those that may turn out too large.
+ */
 static enum status run_apart(struct shard *s,
                              struct exec *e,
                              const struct txn_work *work,
@@ -307,12 +312,12 @@ static enum status apply_exec(struct shard *s,
 
 /* ---- locks of a vote ------------------------------------------------------------------------- */
 
-/* Database and key → a value if it is exclusive, none if it is shared. */
+/* Collects a vote's locks. `map` is keyed by database and key; a value marks an exclusive lock. */
 struct locks {
     struct omap map;
     struct buf name;
-    uint32_t databases; /* locked as a whole, a bit each: no key of them needs its own */
-    uint32_t exclusive; /* of them */
+    uint32_t databases; /* bit mask of the locked databases, whose keys need no locks */
+    uint32_t exclusive; /* the subset of `databases` that is locked exclusively */
 };
 
 static bool add_lock(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -350,7 +355,7 @@ static uint32_t append_database_locks(const struct locks *l, struct buf *out)
     return count;
 }
 
-/* Each key once, the stronger mode (TXN-3). */
+/* Appends one lock per key, in the strongest mode needed (TXN-3). Returns the number of locks. */
 static uint32_t collect_locks(struct shard *s, const struct txn_work *work, struct buf *out)
 {
     struct shard_databases databases = shard_work_databases(s, work);
@@ -386,8 +391,8 @@ static bool is_locked(const struct shard *s, uint8_t database, struct bytes key)
 }
 
 /*
- * A key that has expired, and that somebody holds a lock on who saw it: it stays until that one is
- * decided, and so it can be neither shown nor said to be gone.
+ * Reports whether any of these keys has expired while locked by a transaction that saw it. Until
+ * that transaction is decided, the key may be reported neither as present nor as gone.
  */
 static enum status meets_locked_expiry(struct shard *s, struct bytes locks, bool *out_meets)
 {
@@ -397,7 +402,7 @@ static enum status meets_locked_expiry(struct shard *s, struct bytes locks, bool
         enum status status = txn_lock_take(&locks, &lock);
         ensure(status == STATUS_OK);
         if (lock.is_database || !is_locked(s, lock.database, lock.key)) {
-            continue; /* a database goes with no other lock in it, whatever has expired */
+            continue; /* A database lock conflicts with any other lock in it anyway. */
         }
         view_select(&s->apply_view.base, lock.database);
         status = view_local_has_expired(&s->apply_view, lock.key, out_meets);
@@ -410,14 +415,14 @@ static enum status meets_locked_expiry(struct shard *s, struct bytes locks, bool
 
 /* ---- votes ----------------------------------------------------------------------------------- */
 
-/* A vote under construction. */
+/* Holds a vote under construction. */
 struct vote {
     const struct txn_work *work;
     struct txn_record record;
     struct buf locks;
     uint32_t lock_count;
     struct buf effects;
-    bool is_too_large; /* no vote, then */
+    bool is_too_large; /* If set, no vote is recorded. */
 };
 
 static void give(struct shard *s, struct vote *v, enum txn_state state, struct bytes reply)
@@ -440,7 +445,7 @@ static void give(struct shard *s, struct vote *v, enum txn_state state, struct b
     participant_vote(s->participant, &v->work->id, &v->record);
 }
 
-/* Unless it is too large, or there is no room now beside what is prepared already. */
+/* Votes yes, unless the record is too large by itself or together with those already prepared. */
 static void give_yes(struct shard *s, struct vote *v, const struct exec *e)
 {
     bool is_effects = (v->work->flags & TXN_IS_EFFECTS) != 0;
@@ -457,7 +462,7 @@ static void give_yes(struct shard *s, struct vote *v, const struct exec *e)
     }
 }
 
-/* Nothing stands against it: what would it do, and answer? */
+/* Computes the effects and replies once the lock checks and compares have passed. */
 static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t seed)
 {
     struct exec e;
@@ -502,7 +507,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
     if (status != STATUS_OK) {
         return status;
     }
-    /* Before the compares: on a locked key they say nothing yet (TXN-17). */
+    /* Conflicts come first, because a compare on a locked key is not conclusive (TXN-17). */
     if (meets || participant_conflicts(s->participant, buf_bytes(&v->locks), v->lock_count)) {
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
         return STATUS_OK;
@@ -566,7 +571,7 @@ static enum status apply_prepare(struct shard *s,
         resp_write_error(reply, "ERR the transaction's id has been used for another one");
         return STATUS_OK;
     }
-    answer_recorded(s, &work->id, reply); /* the first vote is final (TXN-2) */
+    answer_recorded(s, &work->id, reply); /* The first vote is final (TXN-2). */
     return STATUS_OK;
 }
 
@@ -578,7 +583,7 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
     bool is_there = participant_find(s->participant, id, &record);
     ensure(is_there && record.state == TXN_STATE_YES);
     begin_view(s);
-    s->apply_view.participant = NULL; /* the locks are its own */
+    s->apply_view.participant = NULL; /* The transaction holds these locks itself. */
     enum status status = do_effects(s, record.effects);
     s->apply_view.participant = s->participant;
     return status;
@@ -636,7 +641,7 @@ static enum status apply_order(struct shard *s, const struct command *command, s
 {
     struct txn_order order;
     enum status status = txn_order_read(s->args.list[1], &order);
-    ensure(status == STATUS_OK); /* shard_txn_check */
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     const struct txn_id *id = &order.id;
     status = raise_watermark(s, id, order.watermark);
     if (status != STATUS_OK) {
@@ -651,7 +656,8 @@ static enum status apply_order(struct shard *s, const struct command *command, s
     case COMMAND_ID_TXNABORT:
         status = apply_outcome(s, id, command->id == COMMAND_ID_TXNCOMMIT, reply);
         if (status == STATUS_OK && command->id == COMMAND_ID_TXNCOMMIT && order.watermark > 0) {
-            participant_drop_reply(s->participant, id); /* only the coordinator names its mark */
+            /* Only the coordinator sends a watermark, and it already has the replies. */
+            participant_drop_reply(s->participant, id);
         }
         return status;
     case COMMAND_ID_TXNMARK:
@@ -665,7 +671,7 @@ static enum status apply_order(struct shard *s, const struct command *command, s
     }
 }
 
-/* ---- all of them ----------------------------------------------------------------------------- */
+/* ---- dispatch -------------------------------------------------------------------------------- */
 
 enum status shard_txn_apply(struct shard *s,
                             const struct command *command,
@@ -677,7 +683,7 @@ enum status shard_txn_apply(struct shard *s,
         return apply_order(s, command, reply);
     }
     enum status status = txn_work_read(s->args.list[1], &work);
-    ensure(status == STATUS_OK); /* shard_txn_check */
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     return command->id == COMMAND_ID_EXEC ? apply_exec(s, &work, seed, reply)
                                           : apply_prepare(s, &work, seed, reply);
 }

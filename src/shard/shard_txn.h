@@ -1,32 +1,39 @@
-/* Transactions in a shard: what its files for them share. Inside the room shard only. */
+/* The shard's transaction code shares these definitions. Include this only within src/shard. */
 #ifndef SHARD_SHARD_TXN_H
 #define SHARD_SHARD_TXN_H
 
 #include "shard/shard_internal.h"
 #include "shard/txn_message.h"
 
-/* A gateway's clock may be ahead of the leader's by so much (ORD-4). */
+/* A gateway's clock may be at most this far ahead of the leader's (ORD-4). */
 #define SHARD_CLOCK_AHEAD_MS 500u
-/* What is kept of a prepared one: effects, replies, locks. Its row must fit into a snapshot. */
+/*
+ * Limits the effects, replies and locks of a prepared transaction, whose row must fit into a
+ * snapshot chunk.
+ */
 #define SHARD_TXN_RECORD_BYTES LIMIT_COMMAND_BYTES
-/* The same of all that are prepared in a group, unless there is but one: each replica has them in
-   memory, and they may come faster than their outcomes. */
+/*
+ * Limits the total size of a group's prepared transactions, unless there is only one. Every replica
+ * keeps them in memory, and they may arrive faster than their outcomes.
+ */
 #define SHARD_TXN_PREPARED_BYTES (2u * LIMIT_COMMAND_BYTES)
-/* One request of them, in an entry. */
+/* Limits the encoded size of one transaction command in an entry. */
 #define SHARD_TXN_REQUEST_BYTES (LIMIT_COMMAND_BYTES + MIB)
-/* What ROWS answers: it must fit into a message between nodes. */
+/* Limits the reply of ROWS, which must fit into a message between nodes. */
 #define SHARD_TXN_ROWS_BYTES (LIMIT_COMMAND_BYTES + LIMIT_VALUE_BYTES / 2u)
-/* Keys that one locks. */
+/* Limits the number of keys that one transaction locks in a group. */
 #define SHARD_TXN_LOCKS LIMIT_COMMAND_KEYS
 
 /* ---- shard_keys.c ---------------------------------------------------------------------------- */
 
-/* CORRUPT: no such argument; UNSUPPORTED: from a newer version. Of an OK one all parts can be read.
+/*
+ * Validates the argument of an internal command. Returns CORRUPT if it is invalid and UNSUPPORTED
+ * if a newer build wrote it. After OK, decoding its parts cannot fail.
  */
 MUST_CHECK enum status shard_txn_check(struct shard *s,
                                        const struct command *command,
                                        struct bytes argument);
-/* The next command of a body, its arguments in s->body_args. */
+/* Decodes the next command of a transaction's body, with its arguments into s->body_args. */
 MUST_CHECK enum status shard_read_body(struct shard *s,
                                        struct entry_reader *reader,
                                        struct entry_command *out_decoded,
@@ -36,34 +43,37 @@ struct shard_databases shard_work_databases(struct shard *s, const struct txn_wo
 
 /* ---- shard_grow.c ---------------------------------------------------------------------------- */
 
-/* Some command may write more than its own size. The same on all replicas. */
+/* Returns true if some command may write more than its own size. All replicas agree on this. */
 bool shard_work_grows(struct shard *s, const struct txn_work *work);
 
 /* ---- shard_exec.c ---------------------------------------------------------------------------- */
 
-/* The commands of one body, run one after the other. Zeroed, then exec_init. */
+/* Holds the state for running the commands of one body in order. exec_init initializes it. */
 struct exec {
-    /* Given: */
+    /* The caller sets these inputs. */
     struct view *view;
     uint64_t now_ms;
     uint64_t seed;
-    struct write_set *write_set; /* the view, if it is one: then what it writes is bounded */
-    /* Taken: */
+    struct write_set *write_set; /* set if the view is a write set; its size is then limited */
+    /* exec_run sets these results. */
     struct command_walked walked;
     struct buf replies;
     uint32_t reply_count;
-    bool is_too_large;    /* some replies were left out: an error stands for each */
-    bool writes_too_much; /* the rest did not run, and nothing of it may count */
-    bool has_failed;      /* some handler answered with an error, this one first: */
+    bool is_too_large;    /* Some replies were replaced by errors because of their size. */
+    bool writes_too_much; /* The run stopped early, and its writes must be discarded. */
+    bool has_failed;      /* A handler failed; the next two fields locate the first error. */
     size_t error_at;
     size_t error_bytes;
 };
 
 void exec_init(struct exec *e, struct view *view, uint64_t now_ms, uint64_t seed);
 void exec_deinit(struct exec *e);
-/* False: the view says NEED. */
+/* Runs the commands of the body. Returns false if the view reports NOT_CACHED. */
 MUST_CHECK bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work);
-/* False: the view says NEED. Else what is not as it is compared with, if anything. */
+/*
+ * Evaluates the compares: reports whether any version differs, and whether that of a watched key
+ * does. Returns false if the view reports NOT_CACHED.
+ */
 MUST_CHECK bool exec_compare(struct shard *s,
                              struct view_local *view,
                              const struct txn_work *work,

@@ -1,12 +1,13 @@
 /*
- * Keys that an entry walks over (WALK, in a transaction's body). They may not be at hand, and while
- * an entry applies nobody can wait for them; so they are collected before, a piece at a time: no
- * other entry of the group applies meanwhile. Then the entry itself keeps them up to date.
+ * This file collects the keys that an entry walks over (WALK in a transaction's body). They may not
+ * be cached, and an entry cannot wait once it has begun to apply. They are therefore collected
+ * beforehand, piece by piece, while no other entry of the group is applied. The entry's own changes
+ * then keep the collection up to date.
  */
 #include "base/assert.h"
 #include "shard/shard_txn.h"
 
-/* Keys that the commands of an entry name: those before the walk may delete them. */
+/* Counts the keys that an entry names, since commands before the walk may delete them. */
 struct named {
     uint64_t keys;
     uint64_t bytes;
@@ -38,7 +39,9 @@ static struct named count_named(struct shard *s, struct bytes entry)
     return named;
 }
 
-/* OK: all of the database is there, or so much that the walk is refused whatever comes before it.
+/*
+ * Returns OK once the whole database is collected, or is known to be so large that the walk is
+ * refused whatever the entry deletes first.
  */
 static enum status collect(struct shard *s, uint8_t database, const struct named *spare)
 {

@@ -1,6 +1,6 @@
 /*
- * One encoding per message: fields that a type does not use are zero or not there, and nothing
- * stands behind the last one.
+ * Each message has exactly one encoding: unused fields are zero or omitted, and trailing bytes are
+ * rejected.
  */
 #include "shard/snapshot_message.h"
 
@@ -19,7 +19,7 @@ enum message_field {
     AT_RECEIVER = 12,
     AT_TYPE = 20,
     AT_FLAGS = 21,
-    AT_ZEROS = 22, /* two */
+    AT_ZEROS = 22, /* two bytes */
     AT_SESSION = 24,
     AT_BODY = 32,
 
@@ -40,7 +40,7 @@ enum message_field {
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
-/* Everything before the body; p is zeros. */
+/* Writes the fields before the body into zeroed memory. */
 static void put_header(uint8_t *p, const struct snapshot_message *m)
 {
     p[AT_KIND] = MESSAGE_SNAPSHOT;
@@ -113,7 +113,7 @@ void snapshot_chunk_add(struct buf *out, struct bytes key, struct bytes value)
     buf_append_bytes(out, value);
 }
 
-/* Of all bytes but its own. */
+/* The checksum covers all bytes of the chunk except the checksum field. */
 static uint32_t chunk_crc(struct bytes chunk)
 {
     uint32_t crc = crc32c(0, chunk.data, AT_CRC);
@@ -132,7 +132,7 @@ void snapshot_chunk_finish(struct buf *out, const struct snapshot_message *m)
 
 /* ---- decoding -------------------------------------------------------------------------------- */
 
-/* Kind, version, type, flags and size, whatever the type. */
+/* Checks what all message types share: kind, version, type, flags and size. */
 static bool frame_is_good(struct bytes bytes)
 {
     const uint8_t *p = bytes.data;
@@ -196,7 +196,7 @@ enum status snapshot_message_decode(struct bytes bytes, struct snapshot_message 
     return STATUS_OK;
 }
 
-/* The row at the beginning of rows, which moves behind it. False: there is no whole one. */
+/* Takes the first row off *rows. Returns false if there is no complete row. */
 static bool take_row(struct bytes *rows, struct bytes *out_key, struct bytes *out_value)
 {
     if (rows->size < ROW_HEADER_BYTES) {

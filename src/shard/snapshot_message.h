@@ -1,6 +1,6 @@
 /*
- * Bytes of the messages that carry a group's state from node to node (docs/protocol.md,
- * "Snapshots"; golden bytes in tests/unit/shard/test_snapshot_message.c).
+ * This module encodes and decodes the messages that carry a group's state between nodes
+ * (docs/protocol.md; golden bytes in tests/unit/shard/test_snapshot_message.c).
  */
 #ifndef SHARD_SNAPSHOT_MESSAGE_H
 #define SHARD_SNAPSHOT_MESSAGE_H
@@ -9,49 +9,52 @@
 #include "consensus/message.h"
 #include "consensus/replica.h"
 
-/* Append only: numbers are on the wire. */
+/* These numbers go over the wire: only append to the list. */
 enum snapshot_type {
-    SNAPSHOT_OFFER = 1,   /* sender: this state can be had */
-    SNAPSHOT_PULL = 2,    /* receiver: send that chunk */
-    SNAPSHOT_CHUNK = 3,   /* sender */
-    SNAPSHOT_STAGED = 4,  /* receiver: all of it is here, and durable */
-    SNAPSHOT_REFUSED = 5, /* receiver: not now, or not needed */
-    SNAPSHOT_ENDED = 6,   /* either: nothing more comes of this session */
-    SNAPSHOT_ALIVE = 7,   /* either: what the other side waits for takes its time */
+    SNAPSHOT_OFFER = 1,   /* The sender offers a state. */
+    SNAPSHOT_PULL = 2,    /* The receiver asks for a chunk. */
+    SNAPSHOT_CHUNK = 3,   /* The sender delivers rows. */
+    SNAPSHOT_STAGED = 4,  /* The receiver has made the whole state durable. */
+    SNAPSHOT_REFUSED = 5, /* The receiver is not ready or does not need the state. */
+    SNAPSHOT_ENDED = 6,   /* Either side ends the transfer. */
+    SNAPSHOT_ALIVE = 7,   /* Either side says that it is still working on its step. */
 };
 
-/* Key, without group and generation, and value of one row: an object, or a prepared transaction. */
+/*
+ * Limits the key (without group and generation) plus the value of one row, which may hold an object
+ * or a prepared transaction.
+ */
 #define SNAPSHOT_ROW_BYTES_MAX (LIMIT_COMMAND_BYTES + 4u * LIMIT_KEY_BYTES)
 
 struct snapshot_message {
     struct message_route route;
     enum snapshot_type type;
-    uint64_t session;         /* of this transfer: random, chosen by the sender */
-    struct replica_base base; /* OFFER; it has a configuration */
-    uint64_t number;          /* PULL, CHUNK: from 0 on */
+    uint64_t session;         /* random id of the transfer, chosen by the sender */
+    struct replica_base base; /* OFFER: always includes a configuration */
+    uint64_t number;          /* PULL, CHUNK: chunk number, starting at 0 */
     bool is_last;             /* CHUNK */
     struct bytes rows;        /* CHUNK: for snapshot_next_row; borrowed from the message */
 };
 
-/* Any type but CHUNK. */
+/* Encodes a message of any type except CHUNK. */
 void snapshot_message_encode(const struct snapshot_message *m, struct buf *out);
 
-/* A CHUNK in an empty buffer: rows in the order of their keys, then the rest of the fields. */
+/* These build a CHUNK: start in an empty buffer, add the rows in key order, then finish. */
 void snapshot_chunk_start(struct buf *out);
 void snapshot_chunk_add(struct buf *out, struct bytes key, struct bytes value);
 void snapshot_chunk_finish(struct buf *out, const struct snapshot_message *m);
 
 /*
- * MALFORMED: not such a message. Of a CHUNK only the header is looked at: snapshot_chunk_check does
- * the rest.
+ * Returns MALFORMED for an invalid message. For a CHUNK it checks only the header;
+ * snapshot_chunk_check checks the rest.
  */
 MUST_CHECK enum status snapshot_message_decode(struct bytes bytes, struct snapshot_message *out);
 /*
- * The whole of a message that snapshot_message_decode called a CHUNK: its checksum, its rows, and
- * that its rows but the last are at most rows_max bytes of keys and values. MALFORMED: it is not.
+ * Validates a message that decoded as a CHUNK: its checksum, its rows, and that the keys and values
+ * of all rows but the last total at most rows_max bytes. Returns MALFORMED otherwise.
  */
 MUST_CHECK enum status snapshot_chunk_check(struct bytes bytes, uint64_t rows_max);
-/* The next row of a checked chunk; false at the end. *rows moves on. */
+/* Takes the next row of a validated chunk and advances *rows. Returns false at the end. */
 bool snapshot_next_row(struct bytes *rows, struct bytes *out_key, struct bytes *out_value);
 
 #endif

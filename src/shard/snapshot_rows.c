@@ -8,7 +8,7 @@
 #define PART_OBJECTS 1u
 #define PART_EXPIRY (PART_OBJECTS + LIMIT_DATABASES)
 
-/* Of a key without group and generation: where kind, database and epoch stand. */
+/* These offsets refer to a key without group and generation, which starts with the row kind. */
 #define KEY_DATABASE 1u
 #define KEY_EPOCH 2u
 #define KEY_SPACE_BYTES (ROW_KEY_SPACE_BYTES - ROW_GENERATION_BYTES)

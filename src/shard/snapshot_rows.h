@@ -1,8 +1,8 @@
 /*
- * The rows of a state on its way, in parts: the head rows, then the objects of each database, then
- * the expiry index of each. The group's row, the last head row, says how many rows each part has,
- * of the head from LEVEL_DELETIONS on. So both sides see it when a store has lost some without a
- * word.
+ * A snapshot travels in parts: the head rows, then each database's objects, then each database's
+ * expiry index. The group row, which is the last head row, says how many rows each part has (for
+ * the head, from LEVEL_DELETIONS on). Both sides count the rows, so they notice if a store has
+ * silently lost some.
  */
 #ifndef SHARD_SNAPSHOT_ROWS_H
 #define SHARD_SNAPSHOT_ROWS_H
@@ -14,23 +14,23 @@
 
 struct snapshot_rows {
     uint32_t epochs[LIMIT_DATABASES];
-    uint64_t missing[SNAPSHOT_PARTS]; /* rows that were not counted yet; of the head none */
-    struct head_rows heads;           /* that were counted, */
-    struct head_rows heads_said;      /* and that there should be, */
-    bool are_heads_said;              /* if the group's row says it */
+    uint64_t missing[SNAPSHOT_PARTS]; /* rows still expected in each part; 0 for the head */
+    struct head_rows heads;           /* head rows counted so far */
+    struct head_rows heads_said;      /* head rows expected */
+    bool are_heads_said;              /* The group row has head row counts. */
 };
 
 void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row);
 /*
- * Counts a row, key: without group and generation. False: it is more than there can be, or of
- * another epoch.
+ * Counts a row, whose key is given without group and generation. Returns false if the row is
+ * invalid, exceeds the expected count, or has another flush epoch.
  */
 MUST_CHECK bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key);
-/* Behind the last head row: all of them were counted. */
+/* Returns true if the head row counts match. Call it after the last head row. */
 bool snapshot_rows_has_head(const struct snapshot_rows *r);
-/* The first part behind `part` of which rows are missing; SNAPSHOT_PARTS: none is. */
+/* Returns the first part after `part` that still expects rows, or SNAPSHOT_PARTS if none does. */
 unsigned snapshot_rows_next(const struct snapshot_rows *r, unsigned part);
-/* Where the rows of a part begin and end. */
+/* Writes the bounds of a part's key range. */
 void snapshot_rows_range(const struct snapshot_rows *r,
                          unsigned part,
                          uint16_t group,

@@ -1,4 +1,4 @@
-/* Transfers of groups' states: who they are for, messages to them, time, the first sync. */
+/* This file routes messages, timer ticks and store syncs to the node's snapshot transfers. */
 #include "shard/snapshots.h"
 
 #include "base/assert.h"
@@ -7,7 +7,7 @@
 
 #define SCRATCH_BYTES_MAX ((size_t)4096)
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 static void on_rate(struct env_timer *timer)
 {
@@ -87,7 +87,7 @@ void snapshots_destroy(struct snapshots *s)
     mem_free(s);
 }
 
-/* Ends what is being taken; what is staged stays. */
+/* Ends the incoming transfers that are not staged yet. */
 static void end_takings(struct snapshots *s)
 {
     struct list *next;
@@ -172,7 +172,7 @@ bool snapshots_say(struct snapshots *s, const struct snapshot_message *m)
     return is_sent;
 }
 
-/* The one that the message is of; NULL: none any more. */
+/* Returns the outgoing transfer that the message belongs to, or NULL if it has ended. */
 static struct sending *find_sending(struct snapshots *s, const struct snapshot_message *m)
 {
     list_each(item, &s->sendings) {
@@ -246,7 +246,7 @@ void snapshots_disconnected(struct snapshots *s, uint32_t node)
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-/* Those that hold a frozen state. */
+/* Counts the outgoing transfers that are not staged yet or are still reading. */
 static unsigned count_sendings(const struct snapshots *s)
 {
     unsigned count = 0;
@@ -306,7 +306,7 @@ void snapshots_synced(struct snapshots *s)
     }
 }
 
-/* ---- what is staged -------------------------------------------------------------------------- */
+/* ---- staged states --------------------------------------------------------------------------- */
 
 bool snapshots_is_staged(const struct snapshots *s,
                          uint16_t group,
@@ -334,6 +334,6 @@ const struct omap *snapshots_take(struct snapshots *s, uint16_t group, uint32_t 
     s->taken = t->head;
     omap_init(&t->head);
     taking_forget(t);
-    snapshots_watch(s); /* frees the rows */
+    snapshots_watch(s); /* The next tick frees the rows. */
     return &s->taken;
 }

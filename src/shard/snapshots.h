@@ -1,11 +1,12 @@
 /*
- * Sends and takes the states of groups: a leader streams the rows of a frozen state of its store to
- * a replica that lacks entries which are gone, in checksummed chunks; the receiver writes them into
- * a staging generation, makes them durable, and says so; then the leader's INSTALL makes that
- * generation the state (LOG-15). One object per node, for all groups.
+ * This module sends and receives snapshots; a node has one instance for all groups. When a replica
+ * needs entries that are gone, the leader streams it the rows of a frozen state of its store, in
+ * checksummed chunks. The receiver writes them into a staging generation, makes them durable and
+ * reports back. The leader's INSTALL then makes that generation the group's state (LOG-15).
  *
- * The receiver pulls chunk by chunk, so a slow one is never flooded; the sender keeps to a rate.
- * Whatever goes wrong ends the transfer: nothing of it is used, and the next one starts over.
+ * The receiver pulls chunk by chunk, so a slow receiver is never flooded, and the sender keeps to a
+ * rate limit. Any failure ends the transfer: none of its rows is used, and the next transfer starts
+ * over.
  *
  *   sender                  receiver
  *   OFFER base         -->  drops an older staging (or REFUSED)
@@ -16,9 +17,9 @@
  *                      <--  STAGED
  *   INSTALL (Raft)     -->
  *
- * Whoever owes the next step says ALIVE while it takes its time; either may say ENDED. An INSTALL
- * may be lost: asked again, the sender repeats the OFFER, which a receiver that still has the state
- * answers with STAGED, and another one with anything else.
+ * The side that owes the next step sends ALIVE while it is busy, and either side may send ENDED. If
+ * an INSTALL is lost and Raft asks again, the sender repeats the OFFER. The receiver answers STAGED
+ * only if it still has the state.
  */
 #ifndef SHARD_SNAPSHOTS_H
 #define SHARD_SNAPSHOTS_H
@@ -28,78 +29,79 @@
 #include "peer/peers.h"
 #include "store/store.h"
 
-#define SNAPSHOT_CHUNK_BYTES (192u * 1024u) /* rows of one chunk, and one row more */
-#define SNAPSHOTS_SENT_MAX 4u               /* at once; more wait for their turn */
+#define SNAPSHOT_CHUNK_BYTES (192u * 1024u) /* A chunk may exceed this by one row. */
+#define SNAPSHOTS_SENT_MAX 4u               /* concurrent transfers; further ones wait */
 #define SNAPSHOTS_TAKEN_MAX 4u
-#define SNAPSHOT_SILENCE_MS 10000u /* nothing from the other side for so long ends it */
-#define SNAPSHOT_ALIVE_MS 2000u    /* whoever owes the next step says so this often */
-#define SNAPSHOT_PAUSE_MS 1000u    /* after a failure nothing is offered to that replica so long */
-#define SNAPSHOT_AGAIN_MS 1000u    /* INSTALL is sent at most this often */
-#define SNAPSHOT_STAGED_MS 60000u  /* a staged state that nobody installs is dropped */
+#define SNAPSHOT_SILENCE_MS 10000u /* A transfer ends after this much silence. */
+#define SNAPSHOT_ALIVE_MS 2000u    /* interval between ALIVE messages */
+#define SNAPSHOT_PAUSE_MS 1000u    /* delay before a new offer after a failure */
+#define SNAPSHOT_AGAIN_MS 1000u    /* minimum interval between INSTALLs */
+#define SNAPSHOT_STAGED_MS 60000u  /* lifetime of a staged state that is not installed */
 #define SNAPSHOT_RATE_DEFAULT (64u * 1024u * 1024u)
 
 struct snapshots;
 
 struct snapshots_options {
-    uint64_t rate;        /* bytes sent a second, of all together; 0: the default */
-    uint64_t chunk_bytes; /* rows of one chunk; at most SNAPSHOT_CHUNK_BYTES, 0: just that */
+    uint64_t rate;        /* bytes per second over all transfers; 0 for the default */
+    uint64_t chunk_bytes; /* at most SNAPSHOT_CHUNK_BYTES; 0 for that maximum */
 };
 
 struct snapshots_stats {
-    uint64_t sent;       /* whole ones, staged by the receiver */
-    uint64_t taken;      /* whole ones, staged */
-    uint64_t sent_bytes; /* of chunks */
+    uint64_t sent;       /* snapshots sent and staged by their receivers */
+    uint64_t taken;      /* snapshots received and staged */
+    uint64_t sent_bytes; /* total size of the chunks sent */
     uint64_t taken_bytes;
-    uint64_t failed;  /* begun, here or from here, and ended before they were staged */
-    uint32_t sending; /* now */
+    uint64_t failed;  /* transfers in either direction that ended before being staged */
+    uint32_t sending; /* transfers running now */
     uint32_t taking;
 };
 
-/* Memory only; borrows all pointers, options is copied. */
+/* Creates the instance without any I/O. It copies the options and borrows all pointers. */
 struct snapshots *snapshots_create(struct env *env,
                                    struct store *store,
                                    struct peers *peers,
                                    const struct snapshots_options *options);
 /*
- * Memory only, before the store's end; after snapshots_stop when no job of it runs, or when env is
- * dead. NULL is fine.
+ * Frees the instance; NULL is allowed. Call it before destroying the store, either after
+ * snapshots_stop once no job is running, or when env is dead.
  */
 void snapshots_destroy(struct snapshots *s);
 /*
- * No transfer goes on or begins from here on; jobs that run end by themselves. What is staged stays
- * so, for an INSTALL that is in the log already.
+ * Ends all transfers and prevents new ones. Running jobs finish by themselves. Staged states are
+ * kept, because an INSTALL may already be in the log.
  */
 void snapshots_stop(struct snapshots *s);
-/* Jobs of it run. */
+/* Returns true while a worker runs a job for a transfer. */
 bool snapshots_is_busy(const struct snapshots *s);
 
-/* A group that is on this node; at creation. */
+/* Registers a group of this node when the group is created. */
 void snapshots_add(struct snapshots *s, uint16_t group, struct replica *r);
 
-/* The disk is full: nothing is taken, what is being taken ends. */
+/* While the disk is full, offers are refused. Incoming transfers end when it becomes full. */
 void snapshots_set_full(struct snapshots *s, bool is_full);
 
 /*
- * Leader: that replica needs the state; nothing happens if it is on its way already. May be called
- * from within replica_events.wants_install: gives the replica no event.
+ * Starts sending the state from this leader to a replica, unless a transfer is already running. It
+ * raises no replica event, so it may be called from replica_events.wants_install.
  */
 void snapshots_offer(struct snapshots *s, uint16_t group, uint64_t replica_id);
-/* A MESSAGE_SNAPSHOT. MALFORMED: not one; nothing of it was used. */
+/* Handles a MESSAGE_SNAPSHOT. Returns MALFORMED, and uses none of it, if it is invalid. */
 MUST_CHECK enum status snapshots_received(struct snapshots *s, uint32_t node, struct bytes message);
 void snapshots_disconnected(struct snapshots *s, uint32_t node);
-/* From the store, for what is being made durable. */
+/* These pass on the store's events, which tell when received rows are durable. */
 void snapshots_write_back_starts(struct snapshots *s, bool is_sync);
 void snapshots_synced(struct snapshots *s);
 
-/* The staged state of the group, if it is exactly this one: its generation. */
+/* Returns true and the generation if the group has a staged state with this index and term. */
 bool snapshots_is_staged(const struct snapshots *s,
                          uint16_t group,
                          uint64_t index,
                          uint64_t term,
                          uint32_t *out_generation);
 /*
- * The staged generation has become the group's state: its head rows, for the shard to load; valid
- * until the next call. NULL: it is not the staged one.
+ * Hands over the head rows of a staged generation that has become the group's state. The shard must
+ * load them at once: the next call or timer tick frees them. Returns NULL if this generation is not
+ * staged.
  */
 const struct omap *snapshots_take(struct snapshots *s, uint16_t group, uint32_t generation);
 

@@ -1,4 +1,4 @@
-/* What snapshots are made of. Inside the room shard only. */
+/* The snapshot source files share these definitions. Include this only within src/shard. */
 #ifndef SHARD_SNAPSHOTS_INTERNAL_H
 #define SHARD_SNAPSHOTS_INTERNAL_H
 
@@ -9,17 +9,20 @@
 #define SNAPSHOTS_TICK_MS 100u
 
 enum sending_state {
-    SENDING_BASE,   /* reads how far the frozen state goes */
-    SENDING_CHUNKS, /* offered: chunks go as they are pulled */
-    SENDING_WAITS,  /* all are sent: the receiver makes them durable */
-    SENDING_STAGED, /* the receiver has it: INSTALL was sent, and is sent again when asked for; then
-                       it takes what follows */
-    SENDING_OVER,   /* nothing is offered to this receiver until until_us; a read may still run */
+    SENDING_BASE,   /* The sender reads the group row of the frozen state. */
+    SENDING_CHUNKS, /* The offer is out, and chunks are sent as they are pulled. */
+    SENDING_WAITS,  /* All chunks are sent, and the receiver is making them durable. */
+    /*
+     * The receiver has the state. INSTALL was sent and is repeated on request; the receiver then
+     * catches up from the log.
+     */
+    SENDING_STAGED,
+    SENDING_OVER, /* This receiver gets no offer before until_us. A read may still be running. */
 };
 
-/* One state on its way from here. */
+/* Describes one outgoing transfer. */
 struct sending {
-    struct list link; /* in snapshots.sendings; the one served last stands last */
+    struct list link; /* in snapshots.sendings, most recently served last */
     struct snapshots *snapshots;
     uint16_t group;
     struct replica *replica;
@@ -30,29 +33,29 @@ struct sending {
     uint32_t generation;
 
     struct store_snapshot *snapshot; /* NULL once nothing more is read from it */
-    struct store_range range;        /* its rows: the next chunk, read ahead, if has_rows */
-    struct snapshot_rows rows;       /* of which the store lacks none, or this node halts */
-    unsigned part;                   /* that the range is in */
-    bool is_reading;                 /* a worker has the range */
+    struct store_range range;        /* holds the rows of the next chunk if has_rows */
+    struct snapshot_rows rows;       /* row counts; a mismatch halts this node */
+    unsigned part;                   /* the part that `range` is in */
+    bool is_reading;                 /* A worker is reading `range`. */
     bool has_rows;
-    uint64_t number;   /* of the next chunk */
-    bool is_pulled;    /* the receiver waits for it */
-    uint64_t heard_us; /* something came from the receiver, or its turn began */
-    uint64_t said_us;  /* something left for it */
-    uint64_t until_us; /* STAGED, OVER: when that ends */
-    uint64_t match;    /* STAGED: so far the receiver has taken what follows the state */
+    uint64_t number;   /* number of the next chunk */
+    bool is_pulled;    /* The receiver has asked for the next chunk. */
+    uint64_t heard_us; /* when the receiver last sent a message or began to owe one */
+    uint64_t said_us;  /* when the last message was sent to the receiver */
+    uint64_t until_us; /* deadline of the states STAGED and OVER */
+    uint64_t match;    /* STAGED: last log index that the receiver has */
 };
 
 enum taking_state {
-    TAKING_CHUNKS, /* waits for the next chunk */
-    TAKING_WRITES, /* a worker writes one */
-    TAKING_SYNCS,  /* all are written: a sync that starts after that */
-    TAKING_READS,  /* reads the head rows */
-    TAKING_STAGED, /* complete and durable */
-    TAKING_OVER,   /* waits for its worker, to be dropped */
+    TAKING_CHUNKS, /* The receiver waits for the next chunk. */
+    TAKING_WRITES, /* A worker is writing a chunk. */
+    TAKING_SYNCS,  /* The receiver waits for a sync that starts after the last write. */
+    TAKING_READS,  /* A worker is reading the head rows. */
+    TAKING_STAGED, /* The state is complete and durable. */
+    TAKING_OVER,   /* The transfer is dropped once its worker has finished. */
 };
 
-/* One state on its way to here. */
+/* Describes one incoming transfer. */
 struct taking {
     struct list link; /* in snapshots.takings */
     struct snapshots *snapshots;
@@ -61,30 +64,30 @@ struct taking {
     uint64_t session;
     struct replica_base base; /* as offered */
     enum taking_state state;
-    uint32_t generation; /* of the rows that are staged */
+    uint32_t generation; /* the staging generation */
     uint16_t group;
 
-    bool has_written; /* there may be rows to drop */
-    bool has_base;    /* the row that says how far the state goes came, and fits */
-    bool is_last;     /* the last chunk came */
+    bool has_written; /* The store may hold rows to drop on failure. */
+    bool has_base;    /* The group row has arrived and matches the offer. */
+    bool is_last;     /* The last chunk has arrived. */
     bool is_sync_started;
-    bool is_working;     /* a worker has the write or the range */
-    uint64_t number;     /* of the next chunk */
-    struct buf last_key; /* of the last row, without generation */
+    bool is_working;     /* A worker is using `write` or `range`. */
+    uint64_t number;     /* number of the next chunk */
+    struct buf last_key; /* key of the last row, without group and generation */
     struct snapshot_rows rows;
     struct store_write write;
-    struct store_range range; /* the head rows */
+    struct store_range range; /* reads the head rows */
     struct omap head;         /* head rows read so far */
 
-    enum snapshot_type unsaid; /* found no room on its way; 0: nothing */
-    uint64_t heard_us;         /* something came from the sender, or its turn began */
-    uint64_t said_us;          /* something left for it */
+    enum snapshot_type unsaid; /* message that could not be sent and needs a retry, or 0 */
+    uint64_t heard_us;         /* when the sender last sent a message or began to owe one */
+    uint64_t said_us;          /* when the last message was sent to the sender */
 };
 
 struct snapshots_group {
-    struct replica *replica;  /* NULL: not on this node */
-    struct taking *taking;    /* the one that counts; NULL: none */
-    uint32_t generation_last; /* of those given to takings */
+    struct replica *replica;  /* NULL if the group is not on this node */
+    struct taking *taking;    /* current incoming transfer, or NULL */
+    uint32_t generation_last; /* highest generation given to an incoming transfer */
 };
 
 struct snapshots {
@@ -93,32 +96,32 @@ struct snapshots {
     struct peers *peers;
     struct snapshots_options options;
     struct snapshots_stats stats;
-    struct snapshots_group *groups; /* by number */
+    struct snapshots_group *groups; /* indexed by group number */
     size_t group_count;
     struct list sendings; /* struct sending */
     struct list takings;  /* struct taking */
     struct buf message;   /* scratch */
     struct omap taken;    /* handed out by snapshots_take */
 
-    uint64_t paid_until_us; /* what was sent so far takes until then, at the rate */
+    uint64_t paid_until_us; /* The bytes sent so far use up the rate limit until this time. */
     struct env_timer tick;
     struct env_timer rate;
     bool is_ticking;
     bool is_stopped;
     bool is_full;
     /*
-     * Ranges dropped at the start of the process, of generations that will be used again, are gone
-     * once a first sync has ended: before, nothing is staged.
+     * Startup drops leftover generations whose numbers will be used again. Those drops are complete
+     * once the first sync has ended, so nothing is staged before then.
      */
     bool is_settling;
     bool is_settled;
 };
 
-/* NULL: not on this node. */
+/* Returns NULL if the group is not on this node. */
 struct snapshots_group *snapshots_group(struct snapshots *s, uint16_t group);
-/* Sends m, of any type but CHUNK. False: not connected, or no room now. */
+/* Sends any message except a CHUNK. Returns false if the peer is disconnected or its queue full. */
 bool snapshots_say(struct snapshots *s, const struct snapshot_message *m);
-/* From now on the timer looks at all transfers, as long as there are any. */
+/* Starts the timer, which checks on all transfers for as long as there are any. */
 void snapshots_watch(struct snapshots *s);
 static inline bool snapshots_is_over(struct snapshots *s, uint64_t since_us, uint32_t ms)
 {
@@ -128,32 +131,32 @@ static inline bool snapshots_is_over(struct snapshots *s, uint64_t since_us, uin
 /* ---- sending --------------------------------------------------------------------------------- */
 
 void sending_start(struct snapshots *s, uint16_t group, struct replica *r, uint64_t receiver);
-/* Again asked for while STAGED. */
+/* Repeats the offer when Raft asks for a snapshot again in state STAGED. */
 void sending_ask(struct sending *x);
-/* A message of its session from its receiver. */
+/* Handles a message from the receiver of this transfer. */
 void sending_receive(struct sending *x, const struct snapshot_message *m);
-/* Sends what was pulled, as far as the rate goes. */
+/* Sends the chunks that were pulled, as far as the rate limit allows. */
 void snapshots_pump(struct snapshots *s);
-/* Time has passed. May free it. */
+/* Handles a timer tick. It may free x. */
 void sending_tick(struct sending *x);
-/* With a pause in ms before the next offer to the same receiver; may free it. */
+/* Ends the transfer and delays the next offer to its receiver by pause_ms. It may free x. */
 void sending_end(struct sending *x, bool tells, uint32_t pause_ms);
-/* Memory only; a read may run in a dead env. */
+/* Frees x without sending anything. A read may be outstanding only if env is dead. */
 void sending_destroy(struct sending *x);
 
-/* ---- taking ---------------------------------------------------------------------------------- */
+/* ---- receiving ------------------------------------------------------------------------------- */
 
-/* An OFFER to the replica that is here; the message's sender was checked. */
+/* Handles an OFFER to the local replica. The caller has verified the sender. */
 void taking_offered(struct snapshots *s, const struct snapshot_message *m);
-/* A message of its session from its sender. MALFORMED: a chunk that is none; it has ended. */
+/* Handles a message from this transfer's sender. A MALFORMED chunk ends the transfer. */
 MUST_CHECK enum status taking_receive(struct taking *t,
                                       const struct snapshot_message *m,
                                       struct bytes bytes);
-/* What was staged before the sync began is durable. May free nothing. */
+/* Continues once the received rows are durable. It must not free any transfer. */
 void taking_synced(struct taking *t);
 void taking_tick(struct taking *t);
 void taking_end(struct taking *t, bool tells);
-/* Its rows have become the group's: forgets it without dropping them. */
+/* Frees the transfer without dropping its rows, as when they have become the group's state. */
 void taking_forget(struct taking *t);
 void taking_destroy(struct taking *t);
 

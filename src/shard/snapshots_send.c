@@ -1,5 +1,5 @@
 /*
- * A state on its way from here: a frozen state of the store, read ahead by one chunk.
+ * The sender of a snapshot reads a frozen state of the store, one chunk ahead of the receiver.
  *
  *   BASE -> CHUNKS -> WAITS -> STAGED -> OVER      and from each to OVER
  */
@@ -9,7 +9,7 @@
 #include "shard/snapshots_internal.h"
 #include "shard/state_row.h"
 
-/* Timers are not finer than this, so what is due this soon leaves now. */
+/* Timers are no finer than this, so a chunk that is due within this time is sent at once. */
 #define RATE_BURST_US 2000u
 
 static void on_range(struct store_range *range);
@@ -39,8 +39,8 @@ static bool say(struct sending *x, enum snapshot_type type)
 /* ---- beginning and end ----------------------------------------------------------------------- */
 
 /*
- * What follows the states that are on their way stays in memory, until the receivers have taken it.
- * Before a base is known it may be any: index 0.
+ * Pins the entries that follow the group's outgoing snapshots until the receivers have them. A
+ * transfer whose base is not known yet pins from index 0.
  */
 static void pin_entries(struct sending *x)
 {
@@ -81,11 +81,11 @@ void sending_start(struct snapshots *s, uint16_t group, struct replica *r, uint6
     x->range.bytes_max = 1;
     row_key_append_group(&x->range.from, group, x->generation);
     row_key_append_group(&x->range.to, group, x->generation);
-    buf_append(&x->range.to, "", 1); /* the first key behind it */
+    buf_append(&x->range.to, "", 1); /* the next possible key */
     read_rows(x);
 }
 
-/* The frozen state; no worker reads it. */
+/* Releases the frozen state. No worker may be reading it. */
 static void close_snapshot(struct sending *x)
 {
     ensure(!x->is_reading);
@@ -104,7 +104,7 @@ void sending_destroy(struct sending *x)
     mem_free(x);
 }
 
-/* It is OVER: frees it when nothing holds it any more. */
+/* Frees a transfer in state OVER once its read has finished and its pause has elapsed. */
 static void free_if_done(struct sending *x)
 {
     if (x->is_reading) {
@@ -122,7 +122,8 @@ void sending_end(struct sending *x, bool tells, uint32_t pause_ms)
     struct snapshots *s = x->snapshots;
     if (x->state < SENDING_STAGED) {
         s->stats.sending--;
-        s->stats.failed += x->number > 0 || x->is_pulled ? 1 : 0; /* an offer alone is nothing */
+        /* An offer that was never accepted does not count as a failure. */
+        s->stats.failed += x->number > 0 || x->is_pulled ? 1 : 0;
     }
     if (tells && x->state != SENDING_OVER && x->state != SENDING_BASE) {
         (void)say(x, SNAPSHOT_ENDED);
@@ -136,7 +137,7 @@ void sending_end(struct sending *x, bool tells, uint32_t pause_ms)
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-/* Without group and generation: the same on all replicas. */
+/* Returns the key without group and generation, which is the same on all replicas. */
 static struct bytes key_of(struct omap_item item)
 {
     ensure(item.key.size > ROW_GENERATION_BYTES && item.value != NULL);
@@ -151,7 +152,7 @@ static void read_part(struct sending *x, unsigned part)
     read_rows(x);
 }
 
-/* How far the frozen state goes. False: it says nothing of that, so there is nothing to send. */
+/* Decodes the frozen state's group row. Returns false if there is no usable state to send. */
 static bool decode_base(struct sending *x)
 {
     struct omap_item item;
@@ -173,7 +174,7 @@ static void offer(struct sending *x)
 {
     struct snapshots *s = x->snapshots;
     if (!decode_base(x)) {
-        /* Nothing was folded yet: the state is in the log and in memory only. */
+        /* Nothing was written back yet, so the state exists only in the log and in memory. */
         reached("snapshots: nothing to send yet");
         store_write_back_soon(s->store);
         sending_end(x, false, 0);
@@ -190,7 +191,7 @@ static void offer(struct sending *x)
     read_part(x, SNAPSHOT_PART_HEAD);
 }
 
-/* SNAP-7. False: the node halts. */
+/* Checks the rows against the expected counts (SNAP-7). Returns false after halting the node. */
 static bool count_rows(struct sending *x)
 {
     const struct omap_node *at = NULL;
@@ -226,7 +227,7 @@ static void read_on(struct sending *x)
     }
 }
 
-/* Rows of the state have been read. */
+/* Handles the rows that a worker has read. */
 static void take_rows(struct sending *x)
 {
     ensure(x->state == SENDING_CHUNKS);
@@ -234,7 +235,7 @@ static void take_rows(struct sending *x)
         return;
     }
     if (x->range.rows.count == 0 && !is_last(x)) {
-        read_on(x); /* only the last chunk may be empty */
+        read_on(x); /* Only the last chunk may be empty. */
         return;
     }
     x->has_rows = true;
@@ -256,7 +257,7 @@ static void on_range(struct store_range *range)
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
 
-/* The rows at hand as a message. */
+/* Encodes the rows in x->range as a CHUNK. */
 static void encode_chunk(const struct sending *x, struct buf *out)
 {
     struct snapshot_message m = message_of(x, SNAPSHOT_CHUNK);
@@ -271,7 +272,7 @@ static void encode_chunk(const struct sending *x, struct buf *out)
     snapshot_chunk_finish(out, &m);
 }
 
-/* False: it found no room on its way; again at the next tick. */
+/* Returns false if the peer's queue did not take the chunk; the next tick retries. */
 static bool send_chunk(struct sending *x)
 {
     struct snapshots *s = x->snapshots;
@@ -292,7 +293,7 @@ static bool send_chunk(struct sending *x)
     return is_sent;
 }
 
-/* Sends the chunk that was pulled, and reads the next one ahead. False: there was no room. */
+/* Sends the pulled chunk and starts reading the next. Returns false if it could not be sent. */
 static bool go_on(struct sending *x)
 {
     if (!send_chunk(x)) {
@@ -332,7 +333,7 @@ void snapshots_pump(struct snapshots *s)
         if (!replica_is_leader(x->replica)) {
             sending_end(x, true, 0);
         } else if (go_on(x)) {
-            /* To the end of the line: all get their share of the rate. */
+            /* Moving to the back gives every transfer its share of the rate. */
             list_remove(&x->link);
             list_append(&s->sendings, &x->link);
         }
@@ -344,7 +345,7 @@ void snapshots_pump(struct snapshots *s)
 static void receive_pull(struct sending *x, uint64_t number)
 {
     if (x->state == SENDING_STAGED) {
-        /* The receiver takes the repeated offer for a new one: it has lost what was staged. */
+        /* The receiver treats the repeated offer as new, so it has lost the staged state. */
         reached("snapshots: staged state lost by the receiver");
         sending_end(x, true, 0);
     } else if (number > x->number) {
@@ -406,8 +407,9 @@ void sending_ask(struct sending *x)
 }
 
 /*
- * The receiver has the state, and takes the entries behind it from the log: that may take as long
- * again. It ends when it has all that is applied here, or has taken nothing for long.
+ * Tracks a receiver that has the state and is catching up from the log, which may take as long as
+ * the snapshot did. The transfer ends when the receiver has every entry applied here, or stalls for
+ * SNAPSHOT_SILENCE_MS.
  */
 static void watch_match(struct sending *x)
 {

@@ -1,6 +1,6 @@
 /*
- * A state on its way to here: into rows of a generation that was never used, so that nothing of it
- * is seen before an INSTALL names it (LOG-15).
+ * The receiver of a snapshot writes the rows into an unused generation, so that none of them is
+ * visible until an INSTALL names that generation (LOG-15).
  *
  *   CHUNKS <-> WRITES -> SYNCS -> READS -> STAGED -> taken     and from each to OVER
  */
@@ -33,7 +33,7 @@ static void say(struct taking *t, enum snapshot_type type)
     if (type != SNAPSHOT_PULL && type != SNAPSHOT_STAGED) {
         return;
     }
-    /* The sender's turn; what finds no room again and again is silence, too. */
+    /* The sender owes the next step. Repeated failures to send count as silence too. */
     if (is_sent || t->unsaid == 0) {
         t->heard_us = t->said_us;
     }
@@ -101,7 +101,7 @@ void taking_forget(struct taking *t)
     taking_destroy(t);
 }
 
-/* It is OVER, and no worker has anything of it: its rows go. */
+/* Drops the rows of a transfer in state OVER and frees it. No worker may be using it. */
 static void drop(struct taking *t)
 {
     if (t->has_written) {
@@ -137,13 +137,13 @@ void taking_end(struct taking *t, bool tells)
 
 /* ---- offers ---------------------------------------------------------------------------------- */
 
-/* Why this offer is not taken; NULL: it is. */
+/* Returns true if this offer should be accepted. */
 static bool is_wanted(struct snapshots *s,
                       const struct snapshots_group *g,
                       const struct snapshot_message *m)
 {
     if (s->is_full) {
-        return false; /* a sync might find no space */
+        return false; /* A sync might run out of space. */
     }
     if (!s->is_settled) {
         reached("snapshots: offered before the first sync");
@@ -195,14 +195,14 @@ static bool is_same_base(const struct replica_base *a, const struct replica_base
     return true;
 }
 
-/* False: the row says another state than the one that was offered. */
+/* Returns true if the group row describes the state that was offered. */
 static bool fits_offer(const struct taking *t, struct bytes group_row, struct state_row *out_row)
 {
     return state_row_decode(group_row, out_row) == STATUS_OK &&
            is_same_base(&out_row->base, &t->base);
 }
 
-/* One row of a chunk into the batch. False: not in order, or not of the state offered. */
+/* Adds a row to the pending write. Returns false if it is out of order or contradicts the offer. */
 static bool take_row(struct taking *t, struct bytes key, struct bytes value, struct buf *full_key)
 {
     static const uint8_t group_key[] = {ROW_KIND_GROUP};
@@ -247,7 +247,7 @@ static bool take_rows(struct taking *t, struct bytes rows)
     return is_good;
 }
 
-/* SNAP-7: of the last chunk. */
+/* Checks after the last chunk that no row is missing (SNAP-7). */
 static bool has_all_rows(const struct taking *t)
 {
     if (!t->has_base) {
@@ -266,11 +266,11 @@ static bool has_all_rows(const struct taking *t)
     return false;
 }
 
-/* All chunks are written. */
+/* Requests a sync once all chunks are written. */
 static void sync_all(struct taking *t)
 {
     t->state = TAKING_SYNCS;
-    t->is_sync_started = false; /* one that runs already may not have the last rows */
+    t->is_sync_started = false; /* A sync that is already running may miss the last rows. */
     t->said_us = env_now_us(t->snapshots->env);
     store_sync_soon(t->snapshots->store);
 }
@@ -298,7 +298,7 @@ static enum status take_chunk(struct taking *t,
                               struct bytes bytes)
 {
     if (m->number < t->number) {
-        return STATUS_OK; /* a copy of one that was taken */
+        return STATUS_OK; /* This chunk has been received before. */
     }
     enum status status = STATUS_OK;
     bool is_good = t->state == TAKING_CHUNKS && m->number == t->number;
@@ -315,7 +315,7 @@ static enum status take_chunk(struct taking *t,
     t->is_last = m->is_last;
     t->snapshots->stats.taken_bytes += bytes.size;
     if (t->write.rows.count == 0) {
-        sync_all(t); /* the last one may be empty */
+        sync_all(t); /* The last chunk may be empty. */
         return STATUS_OK;
     }
     t->state = TAKING_WRITES;
@@ -339,7 +339,7 @@ void taking_synced(struct taking *t)
     store_range_start(t->snapshots->store, &t->range);
 }
 
-/* The store gave back what it was given. */
+/* Returns true if the group row, as read back from the store, matches the offer. */
 static bool head_fits_offer(const struct taking *t)
 {
     struct buf key;
@@ -406,7 +406,7 @@ enum status taking_receive(struct taking *t, const struct snapshot_message *m, s
     unreachable("a message of no type");
 }
 
-/* Nobody installs it any more: the log brought the replica there, or its leader is gone. */
+/* Returns true if no INSTALL will come: the replica caught up by log, or the sender is gone. */
 static bool is_useless(const struct taking *t)
 {
     return !replica_is_installing(t->replica) &&

@@ -3,19 +3,19 @@
 #include "base/assert.h"
 #include "base/endian.h"
 
-#define STATE_ROW_FIRST 2u   /* the version at LEVEL_FIRST, */
-#define STATE_ROW_VERSION 3u /* and from then on: what is in it follows from its level */
-#define STATE_ROW_BYTES 48u  /* then what levels add, databases, the configuration */
+#define STATE_ROW_FIRST 2u   /* format version at LEVEL_FIRST */
+#define STATE_ROW_VERSION 3u /* format version above it; the level determines the fields */
+#define STATE_ROW_BYTES 48u  /* followed by per-level fields, databases, configuration */
 #define DATABASE_BYTES 24u
-/* What LEVEL_DELETIONS adds, and to each database. */
+/* LEVEL_DELETIONS adds this many bytes to the row and to each database. */
 #define DELETIONS_BYTES 32u
 #define DATABASE_DELETIONS_BYTES 8u
 
 enum state_field {
     STATE_VERSION = 0,
-    STATE_DATABASES = 1, /* how many */
-    STATE_LEVEL = 2,     /* of version 2: zero, as the next */
-    STATE_ZEROS = 4,     /* four */
+    STATE_DATABASES = 1, /* number of databases stored */
+    STATE_LEVEL = 2,     /* zero in format version 2 */
+    STATE_ZEROS = 4,     /* four bytes */
     STATE_INDEX = 8,
     STATE_TERM = 16,
     STATE_TIME = 24,
@@ -23,7 +23,7 @@ enum state_field {
     STATE_CONFIG_INDEX = 40,
 };
 
-/* Behind the fields above, from LEVEL_DELETIONS on. A later level adds its own behind them. */
+/* These fields follow the fixed ones from LEVEL_DELETIONS on. Later levels append their own. */
 enum deletions_field {
     DELETIONS_FLOOR = 0,
     DELETIONS_CLIENT_SESSIONS_ROWS = 8,
@@ -33,14 +33,14 @@ enum deletions_field {
 
 enum database_field {
     DATABASE_NUMBER = 0,
-    DATABASE_ZEROS = 1, /* three */
+    DATABASE_ZEROS = 1, /* three bytes */
     DATABASE_EPOCH = 4,
     DATABASE_KEYS = 8,
     DATABASE_EXPIRING = 16,
     DATABASE_FLUSHED = 24, /* from LEVEL_DELETIONS on */
 };
 
-/* What stands between the fixed fields and the databases. */
+/* Returns the size of the per-level fields between the fixed fields and the databases. */
 static size_t added_bytes(unsigned level)
 {
     return level >= LEVEL_DELETIONS ? DELETIONS_BYTES : 0;
@@ -53,7 +53,7 @@ static size_t database_bytes(unsigned level)
 
 /* ---- databases ------------------------------------------------------------------------------- */
 
-/* As at the beginning: nothing is written of it. */
+/* A database that is still in its initial state is not stored. */
 static bool is_untouched(const struct database *d)
 {
     return d->epoch == 0 && d->keys == 0 && d->expiring == 0;
@@ -84,7 +84,7 @@ static uint8_t append_databases(struct buf *out, const struct database *database
     return count;
 }
 
-/* In the order of their numbers, none untouched: equal states have equal bytes. */
+/* Databases must be in ascending order and not untouched, so that equal states have equal bytes. */
 static enum status decode_databases(const uint8_t *p,
                                     uint8_t count,
                                     unsigned level,
@@ -171,7 +171,7 @@ static enum status decode_config(struct bytes bytes, uint64_t index, struct engi
     return STATUS_OK;
 }
 
-/* The parts of changing size: what levels added, databases, configuration. */
+/* Decodes the variable-size parts: per-level fields, databases and configuration. */
 static enum status decode_parts(struct bytes value, struct state_row *row)
 {
     uint8_t count = value.data[STATE_DATABASES];
@@ -192,7 +192,7 @@ static enum status decode_parts(struct bytes value, struct state_row *row)
     return decode_config(config, config_index, &row->base.config);
 }
 
-/* Of which build: that decides how the rest is read. */
+/* Decodes the level, which determines how the rest is read. */
 static enum status decode_level(struct bytes value, unsigned *out_level)
 {
     if (value.size == 0) {

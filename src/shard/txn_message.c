@@ -8,11 +8,11 @@
 #include "protocol/resp_reply.h"
 
 #define ID_BYTES 16u
-#define WORK_BYTES 56u /* then participants, compares, body */
+#define WORK_BYTES 56u /* followed by participants, compares, body */
 #define COMPARE_BYTES 16u
 #define ORDER_BYTES 24u
 #define KEY_BYTES 8u
-#define ANSWER_BYTES 32u /* then replies, versions, rows */
+#define ANSWER_BYTES 32u /* followed by replies, versions, rows */
 #define ROW_BYTES 4u
 #define VERSION_BYTES 8u
 #define PARTICIPANT_BYTES 2u
@@ -53,7 +53,7 @@ enum answer_field {
 
 /* ---- pieces ---------------------------------------------------------------------------------- */
 
-/* False: there are not so many bytes. */
+/* Takes `size` bytes off the front of *rest. Returns false if there are too few. */
 static bool take(struct bytes *rest, uint64_t size, struct bytes *out_bytes)
 {
     if (size > rest->size) {
@@ -157,7 +157,7 @@ void txn_work_append(struct buf *out, const struct txn_work *w)
     buf_append_bytes(out, w->body);
 }
 
-/* As many commands as it says, and nothing else; what they are is the shard's to judge. */
+/* Checks that the body is exactly `count` commands. The shard validates their content. */
 static enum status check_commands(struct bytes body, uint32_t count)
 {
     struct entry_reader reader;
@@ -171,7 +171,7 @@ static enum status check_commands(struct bytes body, uint32_t count)
         }
         for (uint32_t a = 0; a < c.arg_count; a++) {
             status = entry_next_arg(&reader, &arg);
-            ensure(status == STATUS_OK); /* entry_next has looked at them */
+            ensure(status == STATUS_OK); /* entry_next has validated the arguments. */
         }
     }
     return entry_is_read(&reader) ? STATUS_OK : STATUS_MALFORMED;
@@ -323,7 +323,7 @@ void txn_answer_append(struct buf *out, const struct txn_answer *a)
     buf_append_bytes(out, a->rows);
 }
 
-/* As many RESP values as it says, and nothing else. */
+/* Returns true if the bytes are exactly `count` RESP values. */
 static bool are_replies(struct bytes replies, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {

@@ -1,8 +1,8 @@
 /*
- * What coordinators and participants say to each other: the arguments of the internal commands of
- * transactions, and their replies (docs/protocol.md, docs/disk-format.md; golden bytes in
- * tests/unit/shard/test_txn_message.c). Each command has one argument, written here; its reply is
- * one RESP bulk, written here too.
+ * This module encodes and decodes the messages between coordinators and participants: the single
+ * argument of each internal transaction command, and the content of its reply, which is one RESP
+ * bulk (docs/protocol.md, docs/disk-format.md; golden bytes in
+ * tests/unit/shard/test_txn_message.c).
  *
  * All structs borrow from the bytes they were decoded from.
  */
@@ -13,13 +13,13 @@
 #include "shard/txn_record.h"
 
 enum txn_flags {
-    TXN_STRICT = 1u << 0, /* the error of a command is a vote against all of it */
-    TXN_WAITS_FOR_LOCKS =
-        1u << 1,              /* ordered: PREPARE waits for locked keys, instead of voting no */
-    TXN_IS_EFFECTS = 1u << 2, /* `body` is effects (data/effects.h), else commands */
+    TXN_STRICT = 1u << 0, /* An error in any command makes the vote no. */
+    /* The PREPARE is pessimistic: it waits for locked keys instead of voting no. */
+    TXN_WAITS_FOR_LOCKS = 1u << 1,
+    TXN_IS_EFFECTS = 1u << 2, /* `body` holds effects (data/effects.h), not commands. */
     /*
-     * Set by the leader that proposes PREPARE: others wait there for one of its keys, and it must
-     * not overtake them (TXN-16). The vote is no(conflict), if there is none yet.
+     * The leader sets this on a PREPARE when writes in its lock queue wait for one of the keys
+     * (TXN-16). The vote is then no(conflict), unless the group has already voted.
      */
     TXN_MUST_NOT_OVERTAKE = 1u << 3,
 };
@@ -27,14 +27,18 @@ enum txn_flags {
 /* ---- EXEC, EXECREAD, PREPARE ----------------------------------------------------------------- */
 
 /*
- * In the versions that EXECREAD, VERSIONS and ROWS answer: the key is absent. The other bits differ
- * when it may have been there meanwhile: else one that was absent, then there, then absent again
- * would look as if nothing had been, and two looks would agree on what never was (TXN-14).
+ * In a version returned by EXECREAD, VERSIONS or ROWS, this bit means that the key is absent. The
+ * other bits change whenever the key may have existed. Otherwise a key that was created and deleted
+ * between two reads would look unchanged, and they would validate a state that never existed
+ * (TXN-14).
  */
 #define TXN_VERSION_ABSENT (UINT64_C(1) << 63)
-/* All replicas of the group agree on these bits: compares may have them (TXN-22). */
+/*
+ * This bit means that all replicas agree on an absent key's version, so compares may use it
+ * (TXN-22).
+ */
 #define TXN_VERSION_AGREED (UINT64_C(1) << 62)
-/* The version that a compare names. */
+/* Converts a version from a reply into the version to use in a compare. */
 static inline uint64_t txn_version(uint64_t answered)
 {
     bool is_for_reads =
@@ -43,30 +47,32 @@ static inline uint64_t txn_version(uint64_t answered)
 }
 
 /*
- * A key has to have this version when the vote is computed; 0: it has to be absent, and may have
- * been there meanwhile.
+ * A compare requires a key to have this version when the vote is computed. Version 0 requires the
+ * key to be absent, but allows it to have existed in the meantime.
  */
 struct txn_compare {
     uint8_t database;
-    bool is_watched; /* the client's own: a difference is its answer, and no reason to try again */
+    /* The client watches the key, so a mismatch is the final answer and causes no retry. */
+    bool is_watched;
     uint64_t version;
     struct bytes key;
 };
 
 /*
- * `body`: commands one after the other, as entry_append writes them, their request ids zero; or
- * effects. Of EXEC and EXECREAD id, mark and participants are empty.
+ * This is one group's share of a transaction. `body` holds either effects or a sequence of commands
+ * as entry_append writes them, with zero request ids. EXEC and EXECREAD leave id, watermark and
+ * participants empty.
  */
 struct txn_work {
     struct txn_id id;
-    uint64_t watermark; /* of the coordinator's incarnation */
+    uint64_t watermark; /* finished watermark of the coordinator's process */
     uint64_t time_ms;
     unsigned flags;
     uint32_t participant_count;
     uint32_t compare_count;
     uint32_t command_count;    /* 0 with TXN_IS_EFFECTS */
     struct bytes participants; /* as in struct txn_record */
-    struct bytes compares;     /* by txn_compare_take */
+    struct bytes compares;     /* read with txn_compare_take */
     struct bytes body;
 };
 
@@ -74,24 +80,27 @@ void txn_compare_append(struct buf *compares, const struct txn_compare *compare)
 MUST_CHECK enum status txn_compare_take(struct bytes *compares, struct txn_compare *out_compare);
 void txn_work_append(struct buf *out, const struct txn_work *work);
 /*
- * MALFORMED: not such an argument. UNSUPPORTED: one of a newer build. Everything is checked but the
- * commands' own arguments.
+ * Decodes and validates everything except the arguments of the commands in the body. Returns
+ * MALFORMED for invalid bytes and UNSUPPORTED for those of a newer build.
  */
 MUST_CHECK enum status txn_work_read(struct bytes argument, struct txn_work *out_work);
-/* In an argument that txn_work_read takes. */
+/* Sets TXN_MUST_NOT_OVERTAKE in a valid encoded argument. */
 void txn_work_forbid_overtaking(uint8_t *argument);
-/* Of a PREPARE, all but its mark and TXN_MUST_NOT_OVERTAKE: the same for every copy of it (TXN-11).
+/*
+ * Hashes a PREPARE without its id, watermark and TXN_MUST_NOT_OVERTAKE, so that all copies of it
+ * have the same hash (TXN-11).
  */
 uint64_t txn_work_hash(const struct txn_work *work);
 
 /* ---- CHECK, COMMIT, ABORT, MARK, CLOSE, END -------------------------------------------------- */
 
-/* MARK: up to mark. CLOSE, END: incarnations up to that of id. Else: the transaction, and the mark.
+/*
+ * CHECK, COMMIT and ABORT name a transaction and carry a finished watermark. MARK only raises the
+ * watermark. CLOSE and END cover all start numbers up to the one in `id`.
  */
 struct txn_order {
-    struct txn_id id; /* of MARK, CLOSE and END: sequence 0 */
-    uint64_t
-        watermark; /* of the coordinator's incarnation, as far as the sender knows; 0: it doesn't */
+    struct txn_id id;   /* sequence 0 for MARK, CLOSE and END */
+    uint64_t watermark; /* finished watermark of the coordinator's process; 0 if unknown */
 };
 void txn_order_append(struct buf *out, const struct txn_order *order);
 MUST_CHECK enum status txn_order_read(struct bytes argument, struct txn_order *out_order);
@@ -103,31 +112,34 @@ struct txn_key {
     struct bytes key;
 };
 void txn_key_append(struct buf *out, const struct txn_key *key);
-/* Bytes that it appends for a key of that size. */
+/* Returns the number of bytes that txn_key_append writes for a key of this size. */
 uint64_t txn_key_bytes(size_t key_size);
-/* Takes the next one off the front of *keys. */
+/* Takes the next key off the front of *keys. */
 MUST_CHECK enum status txn_key_take(struct bytes *keys, struct txn_key *out_key);
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
 /*
- * Of EXEC, EXECREAD, PREPARE, CHECK, COMMIT and ABORT. EXEC that ran is COMMITTED; one that did not
- * is NO_COMPARE or NO_ERROR.
+ * This is the reply to an internal transaction command. For EXEC the state is COMMITTED if it took
+ * effect, and otherwise NO_COMPARE or NO_ERROR.
  */
 struct txn_answer {
     enum txn_state state;
-    bool is_watched;      /* of NO_COMPARE: the key was the client's own */
-    uint64_t prepared;    /* of CLOSE: how many of these incarnations are prepared here */
-    uint32_t reply_count; /* RESP values in `replies`; of NO_ERROR one: the error */
+    bool is_watched;      /* NO_COMPARE: a key that the client watches differs */
+    uint64_t prepared;    /* CLOSE: prepared transactions of the closed start numbers */
+    uint32_t reply_count; /* RESP values in `replies`; for NO_ERROR just the error */
     struct bytes replies;
-    struct bytes versions; /* of EXECREAD, and of VERSIONS: u64 each, in the order of the keys as
-                              asked; of EXECREAD in the order in which its commands name them */
-    struct bytes rows;     /* of ROWS: by txn_row_take, in the order of the keys */
+    /*
+     * VERSIONS and ROWS return one u64 per key, in request order. EXECREAD returns them in the
+     * order in which its commands name the keys.
+     */
+    struct bytes versions;
+    struct bytes rows; /* ROWS: one per key, in request order; read with txn_row_take */
 };
 void txn_answer_append(struct buf *out, const struct txn_answer *answer);
 MUST_CHECK enum status txn_answer_read(struct bytes reply, struct txn_answer *out_answer);
 
-/* One key as it is: its object as in its row, with its version; empty: there is none. */
+/* Appends a key's object, encoded as in its row and with its version. Empty means absent. */
 void txn_row_append(struct buf *out, struct bytes object);
 MUST_CHECK enum status txn_row_take(struct bytes *rows, struct bytes *out_object);
 

@@ -3,13 +3,13 @@
 #include "base/assert.h"
 #include "base/endian.h"
 
-#define RECORD_BYTES 40u /* then participants, locks, reply, effects */
+#define RECORD_BYTES 40u /* followed by participants, locks, reply, effects */
 #define PARTICIPANT_BYTES 2u
-#define LOCK_BYTES 8u /* then the key */
+#define LOCK_BYTES 8u /* followed by the key */
 
 enum record_field {
     RECORD_STATE = 0,
-    RECORD_ZEROS = 1, /* seven */
+    RECORD_ZEROS = 1, /* seven bytes */
     RECORD_CONTENT = 8,
     RECORD_TIME = 16,
     RECORD_PARTICIPANTS = 24,
@@ -89,7 +89,7 @@ static enum status check_locks(struct bytes locks, uint32_t count)
 
 /* ---- participants ---------------------------------------------------------------------------- */
 
-/* Ascending, so that one set of groups has one form. */
+/* Participants must be in ascending order, so that a set of groups has only one encoding. */
 static bool are_participants(struct bytes participants)
 {
     for (size_t i = PARTICIPANT_BYTES; i < participants.size; i += PARTICIPANT_BYTES) {
@@ -116,7 +116,7 @@ static uint8_t *put(uint8_t *at, struct bytes bytes)
     return at + bytes.size;
 }
 
-/* What a state has and has not. */
+/* Returns true if the record has the fields that its state requires, and none that it forbids. */
 static bool is_consistent(const struct txn_record *r)
 {
     bool is_stored = r->state > TXN_STATE_NONE && r->state < TXN_STATE_FINISHED;
@@ -151,7 +151,7 @@ void txn_record_encode(const struct txn_record *r, uint8_t *out_bytes)
     (void)put(at, r->effects);
 }
 
-/* False: there are not so many. */
+/* Takes `size` bytes off the front of *rest. Returns false if there are too few. */
 static bool take(struct bytes *rest, uint64_t size, struct bytes *out_bytes)
 {
     if (size > rest->size) {

@@ -21,7 +21,10 @@ static bool is_expired(const struct object *o, uint64_t now_ms)
     return o->expires_ms != 0 && o->expires_ms <= now_ms;
 }
 
-/* The store has checked its bytes: one that is no object was not written by this program. */
+/*
+ * Records damage and stops the handler with NOT_CACHED. The store verifies its bytes, so a row that
+ * does not decode was not written by this program.
+ */
 static enum status damaged(struct view_local *v, enum status status)
 {
     v->damage = status;
@@ -34,13 +37,15 @@ static enum status decode(struct view_local *v, const struct blob *row, struct o
     return s == STATUS_OK ? s : damaged(v, s);
 }
 
-/* For deletions: keys of one name in several databases are likely, and not the same. */
+/*
+ * Hashes a key for the deletions table. Databases often share key names, so the number is mixed in.
+ */
 static uint32_t hash_of(const struct view_local *v, struct bytes key)
 {
     return row_key_hash(key) + v->space.database * DELETIONS_DATABASE_STEP;
 }
 
-/* Row of a key, expired or not; leaves its row key in v->row_key. */
+/* Looks up a key's object, expired or not, and leaves its row key in v->row_key. */
 static enum status find(struct view_local *v, struct bytes key, struct object *out_object)
 {
     struct bytes row_key = row_key_of(v, key);
@@ -63,7 +68,7 @@ static enum status find(struct view_local *v, struct bytes key, struct object *o
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
-/* The key's row in the expiry index, if it has one. */
+/* Removes the key's row from the expiry index, if it has one. */
 static void index_remove(struct view_local *v, struct bytes key, uint64_t expires_ms)
 {
     if (expires_ms != 0) {
@@ -93,7 +98,7 @@ static bool is_walked(const struct view_local *v)
     return (v->walked & 1u << v->space.database) != 0;
 }
 
-/* old: the row that is there, expired or not; NULL: none. */
+/* Writes the row at v->row_key. `old` is the existing object, expired or not, or NULL. */
 static void put_row(struct view_local *v,
                     struct bytes key,
                     const struct object *old,
@@ -141,7 +146,7 @@ static void forget_large(struct view_local *v)
     }
 }
 
-/* The store lends a row for a moment only, and its value may be copied later. */
+/* Pins a large row, because the store lends it only briefly and a worker may copy it later. */
 static void pin_large(struct view_local *v)
 {
     if (v->operations != NULL || v->known_row->size < COMMAND_GAP_BYTES_MIN) {
@@ -166,7 +171,7 @@ struct blob *view_local_large(const struct view_local *v, struct bytes bytes)
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/* For a read: by the clock, but not by group time. */
+/* Returns true if this is a read and the object has expired by the leader's clock. */
 static bool is_due(const struct view_local *v, const struct object *o)
 {
     return v->operations == NULL && is_expired(o, v->wall_ms);
@@ -180,12 +185,12 @@ static bool is_locked(const struct view_local *v, struct bytes key)
            participant_lock(v->participant, v->space.database, key, &holder, &is_exclusive);
 }
 
-/* Its time has come, but somebody who saw it is still undecided. */
+/* Handles a due or expired key that an undecided transaction has locked. */
 static enum status meet_locked(struct view_local *v)
 {
     if (v->operations != NULL) {
         reached("shard: an expired key is locked, and stays");
-        return STATUS_NOT_FOUND; /* only EXPIREDUE comes here: it leaves it alone */
+        return STATUS_NOT_FOUND; /* Only EXPIREDUE gets here, and it leaves the key alone. */
     }
     reached("shard: read of an expired key that is locked");
     v->is_locked = true;
@@ -214,7 +219,7 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
     }
     if (has_expired) {
         if (v->operations != NULL) {
-            /* All replicas come here with the same entry and time: the deletion is part of it. */
+            /* All replicas get here with the same entry and time, so all of them delete the key. */
             reached("shard: expired key deleted");
             (*v->operations)++;
             v->stats->keys_expired++;
@@ -268,8 +273,9 @@ static enum status local_delete(struct view *view, struct bytes key)
 _Static_assert(STORE_HEAD_BYTES >= OBJECT_HEADER_BYTES, "walks see what an object is");
 
 /*
- * The row at or behind v->row_key, which then names the one behind it. NOT_FOUND: no more. After
- * *inout_left deleted ones it may be one of them, with is_deleted.
+ * Reads the first row at or after v->row_key and advances v->row_key past it. Returns NOT_FOUND at
+ * the end. After skipping *inout_left deleted rows it may return a deleted one, with
+ * *out_is_deleted set.
  */
 static enum status next_row(struct view_local *v,
                             uint64_t *inout_left,
@@ -297,7 +303,7 @@ static enum status next_row(struct view_local *v,
     return s;
 }
 
-/* The same over rows that were collected before the entry applied. */
+/* Implements local_range over the rows that were collected before the entry was applied. */
 static enum status walk_range(struct view_local *v, view_range_fn fn, void *ctx)
 {
     struct bytes from = buf_bytes(&v->range_key);
@@ -336,7 +342,7 @@ static enum status local_range(struct view *view,
     v->base.is_range_long = false;
     if (v->databases[v->space.database].keys == 0) {
         reached("shard: a walk through a database without keys");
-        return STATUS_OK; /* a worker would look for one behind all that was deleted */
+        return STATUS_OK; /* A seek would make a worker step over all deleted rows. */
     }
     buf_init(&key, ROW_KEY_BYTES_MAX);
     buf_clear(&v->row_key, SIZE_MAX);
@@ -348,7 +354,10 @@ static enum status local_range(struct view *view,
         return walk_range(v, fn, ctx);
     }
     enum status s = STATUS_OK;
-    /* At apply all replicas must see the same: how many deletions were folded differs. */
+    /*
+     * Apply has no limit: replicas must see the same keys, but differ in how many deletions they
+     * have written back.
+     */
     uint64_t left = v->operations != NULL ? UINT64_MAX : VIEW_LOCAL_PASSED_MAX;
     for (bool go_on = true; go_on;) {
         struct object object = {0};
@@ -386,7 +395,7 @@ static void local_count(struct view *view, struct view_counts *out_counts)
     *out_counts = (struct view_counts){.keys = d->keys, .expiring = d->expiring};
 }
 
-/* All rows of that kind of the keyspace. */
+/* Drops all rows of this kind in the selected keyspace. */
 static void drop_rows(struct view_local *v, enum row_kind kind)
 {
     struct keyspace next = v->space;
@@ -399,8 +408,8 @@ static void drop_rows(struct view_local *v, enum row_kind kind)
 }
 
 /*
- * The rows that were are of an epoch nobody asks for again. A database without rows has nothing to
- * drop: what is dropped must be looked at by every read until the next fold.
+ * Starts a new flush epoch, so that the old rows are never looked up again. An empty database is
+ * skipped, because every read must check the dropped ranges until the next write-back.
  */
 static void local_flush(struct view *view)
 {
@@ -418,7 +427,7 @@ static void local_flush(struct view *view)
     }
     store_write_back_soon(v->store);
     if (v->is_walking) {
-        v->walked |= 1u << v->space.database; /* what comes now is of this entry */
+        v->walked |= 1u << v->space.database; /* Only this entry can add rows now. */
     }
     *d = (struct database){
         .epoch = d->epoch + 1,

@@ -1,6 +1,6 @@
 /*
- * The view on the rows of a group held by this node: at apply, where it changes them, and for
- * reads, where it may not.
+ * The local view gives command handlers access to a group's rows on this node. It is writable while
+ * an entry is applied, and read-only for reads.
  */
 #ifndef SHARD_VIEW_LOCAL_H
 #define SHARD_VIEW_LOCAL_H
@@ -13,104 +13,106 @@
 #include "shard/participant.h"
 #include "store/store.h"
 
-/* Deleted rows that a range passes over, at most, before it asks its reader to stop. */
+/* A range steps over at most this many deleted rows before it asks its reader to stop. */
 #define VIEW_LOCAL_PASSED_MAX 8192u
 
 struct view_local {
     struct view base;
     struct store *store;
-    struct database *databases;  /* of the group, by number; only changed at apply */
-    struct deletions *deletions; /* the same */
-    struct keyspace space;       /* of the selected one */
-    uint64_t now_ms;             /* group time: what expires at or before it is gone */
+    struct database *databases;  /* the group's databases; changed only during apply */
+    struct deletions *deletions; /* changed only during apply */
+    struct keyspace space;       /* keyspace of the selected database */
+    uint64_t now_ms;             /* group time; keys that expire at or before it are gone */
 
     /*
-     * Keys locked by transactions: expired ones stay until those are decided (TXN-3), and reads of
-     * them wait: NEED with is_locked. NULL: whoever runs holds the locks.
+     * An expired key that is locked in this table stays until its transaction is decided (TXN-3); a
+     * read of it gets NOT_CACHED with is_locked set. The pointer is NULL while the lock holder's
+     * own effects are applied.
      */
     const struct participant *participant;
     bool is_locked;
 
-    /* At apply. NULL for a read. */
+    /* These two pointers are set in the apply view and NULL in the read view. */
     uint64_t *operations; /* the group's operation counter */
     struct stats *stats;
-    /* What holds the entry that applies, and rows may share; NULL: nothing. */
+    /* If not NULL, this memory holds the entry being applied, and new rows may share it. */
     struct shared *memory;
     /*
-     * What is deleted was there within the transaction that does it, if not before: also the
-     * deletion of a key that is absent is noted.
+     * If set, deleting an absent key is also recorded in the deletions table. In a transaction's
+     * effects, such a deletion means that the key existed within the transaction.
      */
     bool notes_absent;
     /*
-     * Databases flushed since view_local_begin_entry, a bit each: all their rows are of this entry,
-     * so at hand; nobody could fetch them before.
+     * This bit mask names the databases flushed since view_local_begin_entry. Nothing could be
+     * prefetched for their new flush epoch, but this entry wrote all their rows, so a row that is
+     * not cached does not exist.
      */
     uint32_t flushed;
     /*
-     * At apply, where rows may not be at hand: those of the databases that the entry walks over.
-     * They are collected before it applies (shard_walk.c), and it keeps them up to date.
+     * Apply cannot wait for rows, so the databases that an entry walks over are collected
+     * beforehand (shard_walk.c). The entry's own changes keep the collection up to date.
      */
     bool is_walking;
-    uint32_t walked;         /* databases that are complete there, a bit each */
-    struct omap walked_rows; /* values may be cut off */
+    uint32_t walked;         /* bit mask of the databases that are complete in walked_rows */
+    struct omap walked_rows; /* Values may be truncated. */
 
     /*
-     * For a read: the leader's own clock. A key that is due by it, but not by group time, is for
-     * the log to decide: the view answers NEED and leaves the key in due_key (ORD-5).
+     * For a read, wall_ms is the leader's clock. The log must decide about a key that is due by
+     * this clock but not by group time: the view returns NOT_CACHED and sets is_due and due_key
+     * (ORD-5).
      */
     uint64_t wall_ms;
     struct buf due_key;
     bool is_due;
 
     /*
-     * NEED without is_due and is_locked: the row that row_key names is not at hand, or, is_range,
-     * the first one from there on. Or damage is not OK: a row cannot be read, ever, and the node
-     * must halt.
+     * These fields explain a NOT_CACHED without is_due or is_locked. If `damage` is not OK, a row
+     * is permanently unreadable and the node must halt. Otherwise the row at row_key is not cached
+     * or, with is_range, the first row from there on.
      */
     bool is_range;
     enum status damage;
 
     /*
-     * The row looked at last in this command: handlers read a key, then write it, and a look-up
-     * costs more than all the rest. Forgotten with every change, and by view_local_begin.
+     * These fields remember the command's last lookup, because handlers read a key and then write
+     * it, and the lookup dominates the cost. Every change and view_local_begin reset them.
      */
     struct buf known_key;
     enum status known_status;
     struct blob *known_row; /* borrowed from the store */
     bool is_known;
 
-    /* Of a read: references to the large rows it has seen in this command. */
+    /* A read pins the large rows that the current command has seen. */
     struct blob **large;
     size_t large_count;
     size_t large_capacity;
 
-    struct buf row_key;   /* of the key looked at last */
+    struct buf row_key;   /* row key of the last lookup */
     struct buf range_key; /* where the last range began */
     struct buf index_key; /* scratch */
 };
 
-/* databases: LIMIT_DATABASES of them, borrowed; its caller's slots go into base. */
+/* Borrows `databases`, an array of LIMIT_DATABASES. The caller sets the slot range in v->base. */
 void view_local_init(struct view_local *v, struct store *store, struct database *databases);
-/* Before the commands of each entry. */
+/* Call this before the commands of each entry. */
 void view_local_begin_entry(struct view_local *v);
-/* An entry that walks over databases is going to apply; and it has. */
+/* Call these before and after an entry that walks over databases. */
 void view_local_begin_walk(struct view_local *v);
 void view_local_end_walk(struct view_local *v);
-/* Before each command: on which keyspace, at which group time, and for a read the leader's clock.
- */
+/* Sets the keyspace, the group time and, for a read, the leader's clock before each command. */
 void view_local_begin(struct view_local *v,
                       const struct keyspace *space,
                       uint64_t now_ms,
                       uint64_t wall_ms);
-/* The large row that holds these bytes, which a view_get of this command has returned. */
+/* Returns the pinned row that contains these bytes, which view_get returned in this command. */
 struct blob *view_local_large(const struct view_local *v, struct bytes bytes);
-/* The key is there, and its time has come; it is not deleted. NEED as view_get says it. */
+/* Reports whether the key has an expired row, without deleting it. It may return NOT_CACHED. */
 MUST_CHECK enum status view_local_has_expired(struct view_local *v,
                                               struct bytes key,
                                               bool *out_has);
 /*
- * Behind a view_get that did not find the key: its last version, or a higher one of another key.
- * The same later means that it was absent all the time.
+ * For a key that view_get did not find, returns its last version or a higher one of another key. If
+ * a later call returns the same value, the key was absent the whole time.
  */
 uint64_t view_local_last_version(struct view_local *v, struct bytes key);
 void view_local_deinit(struct view_local *v);

@@ -18,7 +18,7 @@
 struct replica {
     struct shard *shard;
     bool is_leader;
-    bool is_sole;                        /* reads need no round */
+    bool is_sole;                        /* Reads need no read round. */
     bool is_full;                        /* no room for another entry */
     struct buf entries[ENTRIES_MAX + 1]; /* by index, from 1 on */
     uint64_t index_last;
@@ -31,7 +31,7 @@ struct replica {
     uint64_t pending_bytes;
     bool is_transferring;
     uint64_t apply_to;     /* what world_apply wants applied */
-    bool is_held;          /* apply() said NEED: it comes again with replica_resume */
+    bool is_held;          /* apply() returned NOT_CACHED; replica_resume retries. */
     unsigned holds;        /* how often so far */
     uint64_t written_back; /* as the shard said last */
     uint64_t synced;

@@ -1,4 +1,4 @@
-/* What must hold of objects, expiry index and counters of a shard_world, whatever happened. */
+/* These checks assert that a shard_world's objects, expiry index and counters are consistent. */
 #ifndef SHARD_SHARD_DATABASES_H
 #define SHARD_SHARD_DATABASES_H
 

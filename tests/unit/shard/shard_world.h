@@ -1,7 +1,4 @@
-/*
- * What the tests of the shard share: one shard on a replica that does what the test says
- * (fake_replica.h).
- */
+/* The shard tests share this fixture: one shard on a scripted replica (fake_replica.h). */
 #ifndef SHARD_SHARD_WORLD_H
 #define SHARD_SHARD_WORLD_H
 
@@ -33,7 +30,7 @@ struct shard_world {
     struct fake_env env;
     struct store store;
     struct store_medium *medium; /* what survives a restart; NULL: nothing */
-    unsigned misses;             /* per mille of look-ups that say NEED */
+    unsigned misses;             /* per mille of lookups that return NOT_CACHED */
     struct stats stats;
     struct replica replica;
     struct snapshots snapshots;
@@ -97,7 +94,7 @@ static inline void world_commit(struct shard_world *w)
     w->replica.index_commit = w->replica.index_last;
 }
 
-/* Applies what is proposed, up to index, or as far as rows are at hand. */
+/* Applies the proposed entries up to index, or until one needs a row that is not cached. */
 static inline void world_apply(struct shard_world *w, uint64_t index)
 {
     struct replica *r = &w->replica;
@@ -114,7 +111,7 @@ static inline void world_apply_all(struct shard_world *w)
     world_apply(w, w->replica.index_last);
 }
 
-/* A quorum answers the round that reads so far wait for. */
+/* A quorum confirms the read round that the reads so far wait for. */
 static inline void world_confirm(struct shard_world *w)
 {
     w->replica.confirmed = w->replica.round++;
@@ -249,7 +246,7 @@ static inline void world_restart(struct shard_world *w)
     world_open(w);
 }
 
-/* misses: per mille of look-ups that say NEED. */
+/* `misses` is the share of lookups, per mille, that return NOT_CACHED. */
 static inline void world_start_missing(struct shard_world *w,
                                        struct store_medium *medium,
                                        unsigned misses)
@@ -285,7 +282,7 @@ static inline void world_stop(struct shard_world *w)
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-/* What it borrowed is gone at once, so that a later look at it is found. */
+/* The borrowed memory is freed at once, so that any later use of it is detected. */
 static inline void on_done(struct shard_request *request, enum shard_verdict verdict)
 {
     struct ask *a = container_of(request, struct ask, request);

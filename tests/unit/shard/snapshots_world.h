@@ -85,7 +85,7 @@ struct world {
     struct list letters;
     struct snapshots_options options;
     bool is_cut[MACHINES + 1]; /* nobody reaches that machine */
-    /* What the leader's rows were at each index that was folded: their digest, 0: never. */
+    /* Holds the digest of the leader's rows at each index that was written back, or else 0. */
     uint32_t digests[INDEX_MAX];
     uint64_t index_last; /* of the leader's state */
     uint64_t sent;       /* letters so far */
@@ -395,7 +395,7 @@ static inline void on_folded(void *owner)
     struct machine *m = owner;
     uint64_t count = 0;
     if (m->number == 1 && m->world->index_last > 0) {
-        /* Nothing is put between a fold's start and its end in these tests. */
+        /* These tests put no rows while a write-back is running. */
         m->world->digests[m->world->index_last] = engine_digest(m, m->replica.generation, &count);
     }
 }
@@ -668,7 +668,7 @@ static inline void world_create(struct world *w)
     }
 }
 
-/* The state moves on by one entry, and is folded. */
+/* Advances the state by one entry and writes it back. */
 static inline void world_change(struct world *w)
 {
     struct machine *m = machine_of(w, 1);

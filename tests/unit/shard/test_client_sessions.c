@@ -1,4 +1,4 @@
-/* The duplicate table, step by step and beside a naive twin (DUP-1 to DUP-3, DUP-8). */
+/* Tests the client session table step by step and against a naive model (DUP-1 to DUP-3, DUP-8). */
 #include "base/mem.h"
 #include "base/prng.h"
 #include "harness.h"
@@ -69,7 +69,7 @@ TEST(judged_only_is_not_remembered)
     client_sessions_destroy(d);
 }
 
-/* DUP-3: at or below the mark nothing executes; above it nothing is forgotten. */
+/* DUP-3: nothing executes at or below the acked watermark, and nothing above it is forgotten. */
 TEST(mark_ends_what_is_at_or_below)
 {
     struct client_sessions *d = client_sessions_create();
@@ -80,9 +80,11 @@ TEST(mark_ends_what_is_at_or_below)
     for (uint64_t s = 1; s <= 10; s++) {
         CHECK_EQ(judge(d, id_of(1, 1, s), 0), s <= 4 ? REQUEST_FINISHED : REQUEST_EXECUTED);
     }
-    CHECK_EQ(judge(d, id_of(1, 1, 6), 3), REQUEST_EXECUTED); /* a mark never goes back */
+    /* The acked watermark never goes back. */
+    CHECK_EQ(judge(d, id_of(1, 1, 6), 3), REQUEST_EXECUTED);
     CHECK_EQ(judge(d, id_of(1, 1, 4), 3), REQUEST_FINISHED);
-    CHECK_EQ(judge(d, id_of(1, 1, 8), 8), REQUEST_FINISHED);   /* its own mark counts first */
+    /* The request's own watermark is applied first. */
+    CHECK_EQ(judge(d, id_of(1, 1, 8), 8), REQUEST_FINISHED);
     CHECK_EQ(judge(d, id_of(1, 1, 11), 20), REQUEST_FINISHED); /* never seen, but given up */
     CHECK_EQ(judge(d, id_of(1, 1, 20), 0), REQUEST_FINISHED);
     execute(d, id_of(1, 1, 21), 0, "reply");
@@ -123,7 +125,7 @@ TEST(newer_incarnation_ends_the_older)
     execute(d, id_of(1, 3, 1), 0, "a reply that needs memory of its own");
     execute(d, id_of(1, 3, 2), 0, "old");
     CHECK_EQ(judge(d, id_of(1, 2, 9), 0), REQUEST_FINISHED);
-    CHECK_EQ(judge(d, id_of(1, 2, 9), 1000), REQUEST_FINISHED); /* nor does its mark count */
+    CHECK_EQ(judge(d, id_of(1, 2, 9), 1000), REQUEST_FINISHED); /* Its watermark is ignored too. */
     check_done(d, id_of(1, 3, 2), 0, "old");
     execute(d, id_of(1, 4, 1), 0, "new");
     check_done(d, id_of(1, 4, 1), 0, "new");
@@ -134,7 +136,7 @@ TEST(newer_incarnation_ends_the_older)
     client_sessions_destroy(d);
 }
 
-/* A newer incarnation is noticed by whatever of it comes first. */
+/* Any request with a newer start number reveals the restart. */
 TEST(incarnation_without_a_sequence)
 {
     struct client_sessions *d = client_sessions_create();
@@ -226,7 +228,7 @@ TEST(memory_is_counted_and_returned)
     client_sessions_destroy(d);
 }
 
-/* Whatever the order in which gateways go and sequences jump, memory follows what is held. */
+/* Memory use follows the records kept, however gateways restart and sequences jump. */
 TEST(memory_of_a_long_life)
 {
     struct client_sessions *d = client_sessions_create();

@@ -1,4 +1,4 @@
-/* The duplicate table as rows: what a save writes, and that a load of it forgets nothing. */
+/* Tests which rows a save of the client session table writes, and that a load restores it all. */
 #include "base/endian.h"
 #include "base/mem.h"
 #include "base/prng.h"
@@ -144,7 +144,7 @@ TEST(save_costs_what_changed)
     save(d, &rows);
     CHECK_EQ(rows.puts, 2u);
     CHECK_EQ(rows.deletes, 3u);
-    CHECK_EQ(judge(d, id_of(1, 1, 5), 4), REQUEST_EXECUTED); /* a mark alone */
+    CHECK_EQ(judge(d, id_of(1, 1, 5), 4), REQUEST_EXECUTED); /* only a watermark */
     save(d, &rows);
     CHECK_EQ(rows.puts, 1u);
     CHECK_EQ(rows.deletes, 1u);
@@ -171,7 +171,7 @@ TEST(late_record_is_saved)
     omap_deinit(&rows.map);
 }
 
-/* DUP-1: nothing of a dead incarnation is left, and its sequences count for the new one. */
+/* DUP-1: no row of an old start number is left, and the new one can reuse its sequences. */
 TEST(renewed_incarnation_deletes_the_older)
 {
     struct rows rows = {0};
@@ -324,7 +324,7 @@ TEST(not_a_gateways_row)
     CHECK_EQ(load_bent_gateway(25, 0, 1), STATUS_CORRUPT);
     CHECK_EQ(load_bent_gateway(0, 0, 1), STATUS_CORRUPT);
     CHECK_EQ(load_bent_gateway(24, 4, 1), STATUS_UNSUPPORTED);
-    CHECK_EQ(load_bent_gateway(24, 8, 9), STATUS_CORRUPT);  /* mark above the newest */
+    CHECK_EQ(load_bent_gateway(24, 8, 9), STATUS_CORRUPT);  /* watermark above the newest */
     CHECK_EQ(load_bent_gateway(24, 18, 1), STATUS_CORRUPT); /* beyond the window */
     struct client_sessions *d = client_sessions_create();
     CHECK_EQ(client_sessions_load(d, 1, 0, bytes_of(good_gateway, 24)), STATUS_OK);
@@ -339,7 +339,8 @@ TEST(not_a_records_row)
     CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of("\x02", 1)),
              STATUS_CORRUPT); /* without its gateway's */
     CHECK_EQ(client_sessions_load(d, 1, 0, bytes_of(good_gateway, 24)), STATUS_OK);
-    CHECK_EQ(client_sessions_load(d, 1, 5, bytes_of("\x02", 1)), STATUS_CORRUPT); /* at the mark */
+    /* This record is at the acked watermark. */
+    CHECK_EQ(client_sessions_load(d, 1, 5, bytes_of("\x02", 1)), STATUS_CORRUPT);
     CHECK_EQ(client_sessions_load(d, 1, 9, bytes_of("\x02", 1)),
              STATUS_CORRUPT); /* above the newest */
     CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of("", 0)), STATUS_CORRUPT);

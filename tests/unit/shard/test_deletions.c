@@ -1,4 +1,4 @@
-/* When keys were deleted, by a hash: never earlier than they were, and the same from its rows. */
+/* Tests that the deletions table never reports too early a version, and survives save and load. */
 #include "base/endian.h"
 #include "base/prng.h"
 #include "harness.h"

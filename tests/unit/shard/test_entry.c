@@ -283,7 +283,7 @@ TEST(no_bare_commands)
     CHECK_EQ(entry_next(&reader, &c), STATUS_CORRUPT);
 }
 
-/* A retry keeps its bytes; only sequence and mark are written anew. */
+/* A retry keeps its bytes; only the sequence and the acked watermark are rewritten. */
 TEST(stamped_with_sequence_and_mark)
 {
     struct buf entry = sample();

@@ -1,4 +1,4 @@
-/* What the leader holds because of key locks, and in which order it goes on (TXN-3, READ-4). */
+/* Tests which requests wait in the lock queue, and in which order they leave (TXN-3, READ-4). */
 #include "txn_world.h"
 
 #define COMMIT COMMAND_ID_TXNCOMMIT
@@ -66,7 +66,7 @@ TEST(writes_do_not_overtake_on_a_key)
     world_stop(&w);
 }
 
-/* ORD-7: behind one that waits wait those of its chain, whatever their keys. */
+/* ORD-7: a queued request delays later ones with its order token, whatever their keys. */
 TEST(writes_of_a_chain_keep_their_order)
 {
     struct shard_world w;
@@ -217,7 +217,7 @@ TEST(flush_waits_for_prepares_of_its_database)
     world_stop(&w);
 }
 
-/* TXN-16: an ordered PREPARE waits in the same queue; all others are answered at once. */
+/* TXN-16: a pessimistic PREPARE waits in the same queue; all others are answered at once. */
 TEST(ordered_prepare_waits)
 {
     struct shard_world w;
@@ -608,7 +608,7 @@ TEST(versions_wait)
 
 /* ---- disks ----------------------------------------------------------------------------------- */
 
-/* ORD-7: what stands behind a refused one in its chain must not be executed later. */
+/* ORD-7: after a refused write, later writes with its order token must not be executed. */
 TEST(full_disks_refuse_all_that_waits)
 {
     struct shard_world w;
@@ -629,7 +629,7 @@ TEST(full_disks_refuse_all_that_waits)
     world_stop(&w);
 }
 
-/* Outcomes and marks free what is held: they are not refused for space; what waited is. */
+/* Outcomes and finished watermarks are not refused for lack of space, but queued writes are. */
 TEST(outcomes_pass_full_disks)
 {
     struct shard_world w;

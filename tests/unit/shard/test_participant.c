@@ -1,4 +1,4 @@
-/* A group's part in transactions: votes, outcomes, locks, marks, and all of it as rows. */
+/* Tests the participant table: votes, outcomes, locks, finished watermarks, and their rows. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -270,7 +270,7 @@ TEST(marks_finish_what_is_over)
     CHECK(participant_raise(p, 7, 1, 2));
     CHECK(participant_raise(p, 7, 1, 1)); /* never downwards */
     CHECK_EQ(state(p, two), TXN_STATE_FINISHED);
-    CHECK_EQ(state(p, id_of(2, 1)), TXN_STATE_NONE); /* another incarnation */
+    CHECK_EQ(state(p, id_of(2, 1)), TXN_STATE_NONE); /* another start number */
     participant_destroy(p);
 }
 

@@ -1,5 +1,6 @@
-/* One group's requests: who is answered when, in which order, and what becomes of them when the
- * leadership goes. */
+/*
+ * Tests when and in which order a shard answers requests, and their fate when leadership is lost.
+ */
 #include <stdio.h>
 
 #include "shard_world.h"
@@ -137,7 +138,7 @@ TEST(entry_full_of_large_rows)
     world_stop(&w);
 }
 
-/* A full window holds entries back; they go in order once there is room. */
+/* Entries wait while the replica's window is full, and are then proposed in order. */
 TEST(full_window_holds_proposals)
 {
     struct shard_world w;
@@ -214,7 +215,7 @@ TEST(read_waits_for_its_round)
     world_turn(&w);
     shard_replica_events()->advanced(w.shard);
     check_reply(&a[0], NULL);
-    /* The round leaves with the next turn's probes: a read behind it waits for the next one. */
+    /* The read round is sent in the next turn. A read that arrives later waits for another one. */
     w.replica.round++;
     ask(&w, &a[1], "GET k");
     w.replica.confirmed = w.replica.round - 1;
@@ -537,7 +538,7 @@ TEST(older_entries_apply_before_new_ones)
     world_stop(&w);
 }
 
-/* A round of the leadership before says nothing about this one. */
+/* A read round of the previous leadership does not confirm this one. */
 TEST(reads_of_two_leaderships)
 {
     struct shard_world w;

@@ -1,4 +1,4 @@
-/* Active expiry: keys that nobody asks for end, too. */
+/* Tests active expiry, which removes keys that no client asks for. */
 #include <stdio.h>
 
 #include "shard_databases.h"
@@ -106,7 +106,7 @@ TEST(a_sooner_key_set_later)
     world_stop(&w);
 }
 
-/* Many keys that end in one millisecond: no look passes what those before it have ended. */
+/* When many keys expire in one millisecond, no scan steps over those already removed. */
 TEST(a_look_begins_where_the_last_one_ended)
 {
     struct shard_world w;
@@ -217,7 +217,7 @@ TEST(full_looks_follow_each_other)
     index = w.replica.index_last;
     fake_env_advance(&w.env, TICK / 2);
     turn(&w);
-    CHECK_EQ(w.replica.index_last, index); /* all is done: the next look has time */
+    CHECK_EQ(w.replica.index_last, index); /* No key is left, so the next scan can wait. */
     CHECK(!w.shard->is_expiry_behind);
     world_stop(&w);
 }
@@ -247,7 +247,7 @@ TEST(a_look_ends_in_time)
     w.shard->options.expiry_look_us = 1;
     fake_env_advance(&w.env, TICK);
     turn(&w);
-    CHECK_EQ(keys(&w), 78u); /* each look ends some key */
+    CHECK_EQ(keys(&w), 78u); /* Each scan expires some key. */
     w.env.base.ops = ops;
     check_databases(&w);
     world_stop(&w);
@@ -389,7 +389,7 @@ TEST(only_the_leader)
     world_stop(&w);
 }
 
-/* The proposal was lost with the leadership: the next leader, or this one again, looks anew. */
+/* The proposal was lost with the leadership, so the next leader, even this node, scans again. */
 TEST(leadership_lost_under_way)
 {
     struct shard_world w;
@@ -442,7 +442,7 @@ TEST(timer_only_while_it_is_of_use)
     world_stop(&w);
 }
 
-/* ---- rows that are not at hand --------------------------------------------------------------- */
+/* ---- rows that are not cached ---------------------------------------------------------------- */
 
 /* The index is read by a worker, for nobody, and looked at again. */
 TEST(index_on_disk)

@@ -1,4 +1,4 @@
-/* Applying entries: once per request, the same on every replica, and nothing that is broken. */
+/* Tests that apply runs each request once, is equal on all replicas, and rejects broken entries. */
 #include <stdio.h>
 
 #include "shard_random.h"
@@ -29,7 +29,7 @@ TEST(retry_gets_the_remembered_reply)
         check_reply(&a, ":1\r\n");
     }
     check_command(&w, "GET n", "$1\r\n2\r\n");
-    /* Another incarnation, or another node, with the same sequence is another request. */
+    /* The same sequence with another start number or node is a different request. */
     id.node++;
     ask_again(&w, &a, "INCR n", id);
     world_settle(&w);
@@ -89,7 +89,7 @@ TEST(copies_under_way_together)
     world_stop(&w);
 }
 
-/* DUP-3: at or below the mark nothing executes, and nobody can say whether it did. */
+/* DUP-3: a request at or below the acked watermark does not execute, and its fate is unknown. */
 TEST(request_below_its_mark)
 {
     struct shard_world w;
@@ -197,7 +197,7 @@ TEST(replicas_come_to_the_same_state)
             CHECK_EQ(shard_replica_events()->apply(twin->shard, index, entry), STATUS_OK);
         }
         if (prng_chance(&prng, 300)) {
-            world_turn(twin); /* rows are folded at other times */
+            world_turn(twin); /* Rows are written back at other times. */
         }
         CHECK_EQ(shard_hash(twin->shard), shard_hash(w->shard));
     }

@@ -1,4 +1,4 @@
-/* Transactions of one group: one entry, no record (TXN-19); and the reads of coordinators. */
+/* Tests single-group transactions (one entry, no record: TXN-19) and the reads of coordinators. */
 #include "txn_world.h"
 
 #define WRONG "-ERR value is not an integer or out of range\r\n"
@@ -193,8 +193,7 @@ TEST(execread_tells_versions)
     world_stop(&w);
 }
 
-/* TXN-14: absent, there, absent again is not the same for two looks; for compares it is (TXN-22).
- */
+/* TXN-14: two reads notice a key that came and went; a compare for absence does not (TXN-22). */
 TEST(absent_keys_tell_what_was_meanwhile)
 {
     static const char *const ends[] = {"DEL k", "FLUSHDB", "RENAME k other", "GETDEL k"};
@@ -431,7 +430,7 @@ TEST(bad_argument_in_an_entry)
     world_stop(&w);
 }
 
-/* ---- rows that are not at hand --------------------------------------------------------------- */
+/* ---- rows that are not cached ---------------------------------------------------------------- */
 
 /* NEED-1: also keys inside bodies, compares, effects and of what COMMIT does are fetched before. */
 TEST(bodies_are_fetched)

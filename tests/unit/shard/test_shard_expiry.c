@@ -1,4 +1,4 @@
-/* When keys end: by what entries say, never by a clock alone (ORD-4, ORD-5). */
+/* Tests that keys expire by the time in entries, never by a clock alone (ORD-4, ORD-5). */
 #include "shard_world.h"
 
 #define OK "+OK\r\n"
@@ -34,7 +34,7 @@ TEST(reader_proposes_the_expiry)
     world_stop(&w);
 }
 
-/* A read waits for its round, its index and its expiry; each of them alone holds it. */
+/* A read waits for its read round, its read index and its expiry; any one of them delays it. */
 TEST(expiry_comes_after_the_round)
 {
     struct shard_world w;

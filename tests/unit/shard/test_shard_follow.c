@@ -172,7 +172,7 @@ TEST(follower_wins_an_election)
     world_stop(&w);
 }
 
-/* A row that is not in memory: its chain waits for it, the others go on. */
+/* A row that is not cached delays only the reads with the same order token. */
 TEST(missing_row_is_read_here)
 {
     struct shard_world w;
@@ -223,7 +223,7 @@ TEST(replies_of_a_turn_are_limited)
     world_stop(&w);
 }
 
-/* A worker copies it. Only what is behind it in its chain waits, and it shows its read point. */
+/* A worker copies the value as of the read index. Only reads with the same order token wait. */
 TEST(large_value_is_copied)
 {
     struct shard_world w;

@@ -1,4 +1,4 @@
-/* Large values: writes become entries where they are, a worker copies reads into their replies. */
+/* Tests large values: a write becomes an entry in place, and a worker copies a read's reply. */
 #include "shard_world.h"
 
 #define LARGE COMMAND_GAP_BYTES_MIN
@@ -183,8 +183,8 @@ TEST(several_values_in_one_reply)
 }
 
 /*
- * ORD-7: what was asked later in a chain is answered later, others do not wait. And the value is
- * that of the read's time.
+ * ORD-7: reads with one order token are answered in order, and others do not wait. The reply has
+ * the value from when the read ran.
  */
 TEST(reads_wait_behind_a_copy)
 {

@@ -1,4 +1,4 @@
-/* The group's level: raised by its log, kept in its state, and what may not be logged below it. */
+/* Tests that the level is raised by the log, is saved, and keeps newer commands out of the log. */
 #include "base/crc.h"
 #include "base/level.h"
 #include "txn_world.h"

@@ -1,4 +1,4 @@
-/* Rows that are not at hand: what waits for them, and that all else goes on as before. */
+/* Tests which requests wait for rows that are not cached, and that all others continue. */
 #include <inttypes.h>
 
 #include "command/scan.h"
@@ -8,9 +8,9 @@
 
 #define OK "+OK\r\n"
 #define NIL "$-1\r\n"
-#define ALL 1000u /* per mille: no row of the engine is ever at hand by itself */
+#define ALL 1000u /* per mille: every row of the engine must be fetched */
 
-/* Everything moves into the engine, and out of overlay and cache. */
+/* Moves all rows into the engine, and out of the write buffer and the cache. */
 static void world_push_out(struct shard_world *w)
 {
     store_write_back_soon(&w->store);
@@ -30,7 +30,7 @@ static unsigned fetches_under_way(struct shard_world *w)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-/* Once a read has lacked something, what the next ones lack is read beside their round. */
+/* After a cache miss, the rows of later reads are fetched during their read round. */
 TEST(fetch_overlaps_the_round)
 {
     struct shard_world w;
@@ -49,7 +49,7 @@ TEST(fetch_overlaps_the_round)
     CHECK_EQ(fetches_under_way(&w), 1u);
     fake_env_run_all(&w.env);
     CHECK_EQ(fetches_under_way(&w), 0u);
-    check_reply(&a, NULL); /* READ-1: its round is not confirmed */
+    check_reply(&a, NULL); /* READ-1: its read round is not confirmed. */
     uint64_t fetches = w.store.stats.fetches;
     world_confirm(&w);
     check_reply(&a, "$1\r\nv\r\n");
@@ -57,7 +57,7 @@ TEST(fetch_overlaps_the_round)
     world_stop(&w);
 }
 
-/* Reads of one chain are answered in their order, but a disk reads for them beside each other. */
+/* Reads with one order token are answered in order, but their rows are fetched in parallel. */
 TEST(reads_behind_a_fetch_are_fetched_beside_it)
 {
     struct shard_world w;
@@ -98,7 +98,7 @@ TEST(confirmed_read_waits_for_its_fetch)
     check_reply(&a[0], NULL);
     fake_env_run_all(&w.env); /* nothing else happens: the fetch wakes it */
     check_reply(&a[0], "$1\r\nv\r\n");
-    /* No round at all: it runs at once, and meets the row that is missing. */
+    /* Without a read round, the read runs at once and meets the missing row. */
     world_push_out(&w);
     w.replica.is_sole = true;
     ask(&w, &a[0], "GET k");
@@ -110,7 +110,7 @@ TEST(confirmed_read_waits_for_its_fetch)
     world_stop(&w);
 }
 
-/* ORD-7: fetches run beside each other, the reads of one chain in the order they came. */
+/* ORD-7: fetches run in parallel, but reads with one order token run in arrival order. */
 TEST(fetching_reads_keep_their_order)
 {
     struct shard_world w;
@@ -120,7 +120,7 @@ TEST(fetching_reads_keep_their_order)
     check_command(&w, "SET a 1", OK);
     check_command(&w, "SET b 2", OK);
     world_push_out(&w);
-    check_command(&w, "SET c 3", OK); /* at hand, in the overlay */
+    check_command(&w, "SET c 3", OK); /* cached in the write buffer */
     w.replica.is_sole = true;
     ask(&w, &a[0], "GET a");
     ask(&w, &a[1], "GET b");
@@ -147,7 +147,7 @@ TEST(reads_of_others_pass_a_fetch)
     world_start_missing(&w, NULL, ALL);
     check_command(&w, "SET cold 1", OK);
     world_push_out(&w);
-    check_command(&w, "SET hot 2", OK); /* at hand, in the overlay */
+    check_command(&w, "SET hot 2", OK); /* cached in the write buffer */
     w.replica.is_sole = true;
     for (unsigned i = 0; i < 2; i++) {
         w.order_token = 1 + i * SHARD_READ_BUCKETS; /* both in one bucket */
@@ -160,7 +160,7 @@ TEST(reads_of_others_pass_a_fetch)
     w.order_token = 0;
     ask(&w, &other[1], "GET hot");
     check_reply(&other[1], "$1\r\n2\r\n");
-    /* Also behind a round, where all of them stand in one queue. */
+    /* The same holds after a read round, for which all reads wait in one queue. */
     w.replica.is_sole = false;
     w.order_token = 1;
     struct ask last;
@@ -183,7 +183,7 @@ TEST(reads_of_others_pass_a_fetch)
     world_stop(&w);
 }
 
-/* All keys of a command at once; those at hand are not read. */
+/* All keys of a command are fetched together, except those that are cached. */
 TEST(all_missing_keys_in_one_fetch)
 {
     struct shard_world w;
@@ -228,7 +228,7 @@ TEST(read_of_more_than_the_cache_ends)
 {
     struct shard_world w;
     struct ask a;
-    world_start_missing(&w, NULL, 500); /* half of the rows are at hand, now and then */
+    world_start_missing(&w, NULL, 500); /* Half of the lookups miss. */
     for (unsigned i = 0; i < 8; i++) {
         char text[RANDOM_TEXT_BYTES];
         (void)snprintf(text, sizeof text, "SET k%u %u", i, i);
@@ -441,7 +441,7 @@ TEST(peek_reads_ahead_for_the_next_one)
 
 /* ---- entries --------------------------------------------------------------------------------- */
 
-/* An entry is applied as a whole, once all it reads is at hand; nothing of it happens before. */
+/* An entry is applied as a whole once all its rows are cached, and has no effect before. */
 TEST(entry_waits_for_all_its_rows)
 {
     struct shard_world w;
@@ -622,8 +622,7 @@ TEST(rows_read_ahead_are_bounded)
     world_stop(&w);
 }
 
-/* Half of the rows are at hand now and then, and none stays: each entry comes through in the end.
- */
+/* Every entry is eventually applied, even if half of the lookups miss and no row stays cached. */
 TEST(entry_of_more_than_the_cache_ends)
 {
     struct shard_world w;

@@ -1,4 +1,4 @@
-/* Reads that stand in the log among the writes of their pipeline. */
+/* Tests placed reads, which go into the log among the writes of their pipeline. */
 #include "base/level.h"
 #include "shard_world.h"
 
@@ -92,7 +92,10 @@ TEST(comes_again_for_a_large_value)
     world_stop(&w);
 }
 
-/* Values that have grown behind the gateway's look: one is told, not as many as were asked for. */
+/*
+ * If values grow after the gateway checked their size, one is returned, not all that were asked
+ * for.
+ */
 TEST(grown_values)
 {
     struct shard_world w;

@@ -1,4 +1,4 @@
-/* The state as rows: folds, restarts, generations, leftovers. */
+/* Tests the state as rows: write-backs, restarts, generations and leftovers. */
 #include "base/endian.h"
 #include "base/level.h"
 #include "shard/state_row.h"
@@ -8,7 +8,7 @@
 #define NIL "$-1\r\n"
 #define TEXT_BYTES 128u
 
-/* ---- folds ----------------------------------------------------------------------------------- */
+/* ---- write-backs ----------------------------------------------------------------------------- */
 
 static void write_back(struct shard_world *w)
 {
@@ -35,7 +35,7 @@ TEST(fold_puts_rows_of_what_changed)
     world_stop(&w);
 }
 
-/* A fold begins within one turn: what was deleted since the last one must not all wait for it. */
+/* A write-back starts within one turn, so saving all deletions must not be left to it. */
 TEST(fold_begins_at_once_after_deletions)
 {
     struct shard_world w;
@@ -54,7 +54,7 @@ TEST(fold_begins_at_once_after_deletions)
     world_stop(&w);
 }
 
-/* What is told is how far the state went when the fold began, not when it ended. */
+/* The replica is told the applied index from the start of the write-back, not from its end. */
 TEST(folded_is_what_went_in)
 {
     struct shard_world w;
@@ -70,7 +70,7 @@ TEST(folded_is_what_went_in)
     CHECK(fake_env_run(&w.env));
     CHECK_EQ(w.replica.written_back, 1u);
     CHECK_EQ(w.replica.synced, 0u);
-    /* A fold beside the sync is not part of it. */
+    /* A write-back that runs during a sync is not covered by that sync. */
     store_flush(&w.store);
     store_write_back_soon(&w.store);
     store_flush(&w.store);
@@ -124,7 +124,7 @@ static void replay(struct shard_world *w, uint64_t base, uint64_t applied)
     r->index_applied = base;
     r->synced = 0;
     world_apply(w, applied);
-    CHECK_EQ(r->index_applied, applied); /* nothing is ever NEED here */
+    CHECK_EQ(r->index_applied, applied); /* Every row is cached here. */
     shard_drop_leftovers(w->shard);
     store_ready(&w->store);
 }
@@ -165,7 +165,8 @@ TEST(restart_from_rows)
     id.sequence = 1;
     ask_again(&w, &a, "SET k again", id);
     world_settle(&w);
-    CHECK(strncmp((const char *)a.reply.data, "-UNKNOWNRESULT", 14) == 0); /* below its mark */
+    /* This request is below its acked watermark. */
+    CHECK(strncmp((const char *)a.reply.data, "-UNKNOWNRESULT", 14) == 0);
     buf_deinit(&a.reply);
     check_command(&w, "MGET n k", "*2\r\n$1\r\n2\r\n$-1\r\n");
     struct store_medium *medium = w.medium;
@@ -396,7 +397,7 @@ TEST(install_switches_the_generation)
     world_stop(&sender);
 }
 
-/* A fold began with rows of before the install: it tells the replica nothing about those behind. */
+/* A write-back that began before the install tells the replica nothing about the new rows. */
 TEST(install_during_a_fold)
 {
     struct shard_world sender;
@@ -578,7 +579,7 @@ TEST(restore_of_rotten_rows)
     for (unsigned i = 0; i < 3; i++) {
         world_turn(&w);
     }
-    CHECK(store_medium_rot(w.medium, 0)); /* the first row: of the duplicate table */
+    CHECK(store_medium_rot(w.medium, 0)); /* The first row belongs to the client session table. */
     crash(&w, 0);
     CHECK_EQ(restore(&w, 0, &base), STATUS_CORRUPT);
     struct store_medium *medium = w.medium;

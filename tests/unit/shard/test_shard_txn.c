@@ -1,4 +1,6 @@
-/* Votes, outcomes and marks of one participant (TXN-1 to TXN-12, TXN-17, TXN-18). */
+/*
+ * Tests a participant's votes, outcomes and finished watermarks (TXN-1 to TXN-12, TXN-17, TXN-18).
+ */
 #include "txn_world.h"
 
 #define COMMIT COMMAND_ID_TXNCOMMIT
@@ -361,7 +363,7 @@ TEST(commit_of_an_expired_key)
     world_stop(&w);
 }
 
-/* ---- marks ----------------------------------------------------------------------------------- */
+/* ---- finished watermarks --------------------------------------------------------------------- */
 
 /* TXN-8: records of what is over stay, so that nothing late is new. */
 TEST(committed_is_remembered)
@@ -377,7 +379,7 @@ TEST(committed_is_remembered)
     world_stop(&w);
 }
 
-/* DUP-8: a large reply is kept with the vote, and not behind the outcome. */
+/* DUP-8: a large reply is kept with the vote, but not after the outcome. */
 TEST(large_replies_are_not_kept)
 {
     struct shard_world w;
@@ -394,7 +396,7 @@ TEST(large_replies_are_not_kept)
     world_stop(&w);
 }
 
-/* TXN-18: until the coordinator itself, who alone names its mark, says that it is committed. */
+/* TXN-18: replies stay until a COMMIT from the coordinator, the only sender of a watermark. */
 TEST(replies_are_kept_for_the_coordinator)
 {
     struct shard_world w;
@@ -413,7 +415,7 @@ TEST(replies_are_kept_for_the_coordinator)
     world_stop(&w);
 }
 
-/* TXN-10: at or below the mark nothing is created any more. */
+/* TXN-10: no record is created at or below the finished watermark. */
 TEST(mark_ends_them)
 {
     struct shard_world w;
@@ -571,7 +573,7 @@ static void fill(struct shard_world *w)
     write_back(w);
 }
 
-/* MOVE-3: what is prepared, tombstones and marks come back from rows. */
+/* MOVE-3: prepared transactions, tombstones and finished watermarks are restored from rows. */
 TEST(restart_with_prepared)
 {
     struct shard_world w;

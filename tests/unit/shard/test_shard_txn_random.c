@@ -1,7 +1,7 @@
 /*
- * Random writes, reads, transactions and changes of leadership: no entry ever meets a locked key,
- * chains keep their order, nothing waits for ever, and a replica that applies the same log comes to
- * the same state.
+ * Runs random writes, reads, transactions and leadership changes. No entry may meet a locked key,
+ * requests with one order token keep their order, nothing waits forever, and a replica that applies
+ * the same log reaches the same state.
  */
 #include <stdio.h>
 
@@ -48,12 +48,12 @@ static struct slot *first_answered(struct bout *b)
     return first;
 }
 
-/* ORD-7: answers of a chain come in its order, and none behind one that was refused. */
+/* ORD-7: requests with one order token are answered in order, and none after a refusal. */
 static void check_answered(struct bout *b, const struct slot *s)
 {
     enum shard_verdict verdict = s->ask.verdict;
     unsigned *no_space = b->no_space[s->order_token];
-    /* What was held behind a write that found no space is asked again. */
+    /* Requests that were queued after a write that found no space are retried. */
     b->is_refusing = verdict == SHARD_NO_SPACE || (b->is_refusing && verdict == SHARD_REFUSED);
     CHECK(verdict == SHARD_DONE || verdict == SHARD_FULL || b->is_refusing || s->is_lost);
     if (s->order_token != 0 && verdict == SHARD_NO_SPACE) {

@@ -1,6 +1,6 @@
 /*
- * TXN-22: a transaction that watches a key which was absent is refused if the key has been there
- * meanwhile, however it went, and not because of what did not touch it.
+ * TXN-22: a transaction that watches an absent key fails if the key has existed in the meantime,
+ * however it was removed. Changes that did not touch the key do not fail it.
  */
 #include <stdio.h>
 

@@ -1,10 +1,10 @@
-/* Whole databases in transactions: walks over keys that are not at hand, flushes, locks, levels. */
+/* Tests whole databases in transactions: walks over uncached keys, flushes, locks and levels. */
 #include <stdio.h>
 
 #include "base/level.h"
 #include "txn_world.h"
 
-#define ALL 1000u /* per mille: no row of the engine is ever at hand by itself */
+#define ALL 1000u /* per mille: every row of the engine must be fetched */
 #define WALK_OF_TWO "*3\r\n:2\r\n$1\r\na\r\n$1\r\nb\r\n"
 
 static void start(struct shard_world *w, unsigned misses)
@@ -15,7 +15,7 @@ static void start(struct shard_world *w, unsigned misses)
     CHECK_EQ(shard_level(w->shard), LEVEL_READS);
 }
 
-/* Everything moves into the engine, and out of overlay and cache. */
+/* Moves all rows into the engine, and out of the write buffer and the cache. */
 static void push_out(struct shard_world *w)
 {
     store_write_back_soon(&w->store);

@@ -1,14 +1,16 @@
-/* A walk in a transaction over more bytes of names than it may look at: they take long to write. */
+/* Tests a transaction's walk over more bytes of keys than allowed. Writing the keys is slow. */
 #include <stdio.h>
 
 #include "base/level.h"
 #include "txn_world.h"
 
-#define ALL 1000u /* per mille: no row of the engine is ever at hand by itself */
+#define ALL 1000u /* per mille: every row of the engine must be fetched */
 #define NAME_BYTES 40000u
 
-/* A walk that is refused depends on the state, and not on what is at hand. The names have a tag:
- * its slot is found at once. */
+/*
+ * Whether a walk is refused depends on the state, not on what is cached. The keys have a hash tag,
+ * so that their slot is quick to compute.
+ */
 TEST(a_walk_over_too_long_names)
 {
     static char text[NAME_BYTES + 64];

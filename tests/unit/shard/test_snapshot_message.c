@@ -1,4 +1,4 @@
-/* Messages that carry a group's state: golden bytes, and what is no such message. */
+/* Tests snapshot messages against golden bytes and invalid input. */
 #include "base/crc.h"
 #include "base/endian.h"
 #include "base/mem.h"
@@ -7,8 +7,8 @@
 
 #define HEADER                                                                                     \
     0x08, 0x01, 0x03, 0x02,                             /* kind, version, group 0x0203 */          \
-        0x02, 0x00, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, /* sender: node 2, life 1 */               \
-        0x03, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00  /* receiver: node 3, life 0 */
+        0x02, 0x00, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, /* sender: node 2, replica epoch 1 */      \
+        0x03, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00  /* receiver: node 3, replica epoch 0 */
 #define SESSION 0x18, 0x17, 0x16, 0x15, 0x14, 0x13, 0x12, 0x11
 
 #define MESSAGE_BYTES 4096u

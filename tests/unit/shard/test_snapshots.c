@@ -1,5 +1,4 @@
-/* Whole transfers between machines: what arrives, how fast, how many at once, and what comes again.
- */
+/* Tests whole transfers between machines: content, rate, concurrency and repeated messages. */
 #include "snapshots_world.h"
 
 /* One letter at a time until this one is the next; false: it never came. */
@@ -192,7 +191,7 @@ TEST(entries_leave_when_the_receiver_has_them)
     world_destroy(&w);
 }
 
-/* Nothing is in the store yet: the fold that is asked for brings the row that is missing. */
+/* The store is still empty. The requested write-back supplies the missing group row. */
 TEST(a_state_that_was_never_folded)
 {
     struct world w;

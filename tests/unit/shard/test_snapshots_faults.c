@@ -266,8 +266,7 @@ struct row {
     uint64_t index;    /* of such a row; 0: 9 */
     uint64_t keys;     /* and what it says of database 1 */
     uint64_t expiring;
-    uint64_t
-        client_sessions; /* rows of the table of duplicates, as it says; 0: it is of LEVEL_FIRST */
+    uint64_t client_sessions; /* client session rows that it claims; 0 for LEVEL_FIRST */
 };
 
 /* Keys of database 1, of an epoch without a zero byte. */
@@ -423,7 +422,7 @@ TEST(a_state_without_all_its_rows)
     }
 }
 
-/* So it does of the head rows: the table of duplicates, transactions, deletions. */
+/* Head rows are counted too: those of client sessions, transactions and deletions. */
 TEST(a_state_without_all_its_head_rows)
 {
     static const struct row whole[] = {{.key = "d1", .value = "x"},

@@ -1,4 +1,4 @@
-/* The row that says how far a group's state goes: its bytes, and everything that is not one. */
+/* Tests the group row against golden bytes and invalid input. */
 #include "base/endian.h"
 #include "harness.h"
 #include "shard/state_row.h"
@@ -87,7 +87,7 @@ static const uint8_t golden_deletions[] = {
     0x0b, 0x0a, 0,    0,    0,    0,    0,    0,       /* operations */
     0x01, 0x07, 0x06, 0x05, 0x04, 0x03, 0x02, 0x01,    /* index of the configuration */
     0x09, 0x0a, 0,    0,    0,    0,    0,    0,       /* floor of the deletions */
-    0x11, 0x10, 0,    0,    0,    0,    0,    0,       /* rows: of the duplicate table */
+    0x11, 0x10, 0,    0,    0,    0,    0,    0,       /* rows: of the client session table */
     0x12, 0,    0,    0,    0,    0,    0,    0,       /* of transactions */
     0x13, 0,    0,    0,    0,    0,    0,    0,       /* of deletions */
     2,    0,    0,    0,    0x04, 0x03, 0x02, 0x01,    /* database, epoch */

@@ -1,4 +1,4 @@
-/* What coordinators and participants say to each other: bytes, and everything that is none. */
+/* Tests the messages of coordinators and participants against golden bytes and invalid input. */
 #include "base/mem.h"
 #include "command/command.h"
 #include "data/effects.h"
@@ -8,8 +8,8 @@
 static const uint8_t groups[] = {3, 0, 16, 1};
 
 static const uint8_t golden_work[] = {
-    7,    0,    0,  0, 2, 0, 0, 0, 9, 0, 0, 0, 0,   0, 0, 0, /* node, incarnation, sequence */
-    8,    0,    0,  0, 0, 0, 0, 0,                           /* mark */
+    7,    0,    0,  0, 2, 0, 0, 0, 9, 0, 0, 0, 0,   0, 0, 0, /* node, start number, sequence */
+    8,    0,    0,  0, 0, 0, 0, 0,                           /* finished watermark */
     0x0b, 0x0a, 0,  0, 0, 0, 0, 0,                           /* time */
     5,    0,    0,  0,                                       /* strict, effects */
     2,    0,    0,  0,                                       /* participants */
@@ -89,7 +89,7 @@ TEST(work_golden_and_back)
     buf_deinit(&out);
 }
 
-/* A copy that was sent later has another mark; everything else makes another content (TXN-11). */
+/* A later copy may have another watermark; any other change alters the content (TXN-11). */
 TEST(hash_is_of_all_but_the_mark)
 {
     struct txn_work work;
@@ -154,7 +154,7 @@ TEST(order_golden_and_back)
     for (size_t size = 0; size < sizeof golden_order; size++) {
         CHECK_EQ(txn_order_read(bytes_of(golden_order, size), &back), STATUS_MALFORMED);
     }
-    out.data[4] = 0; /* no incarnation */
+    out.data[4] = 0; /* no start number */
     CHECK_EQ(txn_order_read(buf_bytes(&out), &back), STATUS_MALFORMED);
     buf_deinit(&out);
 }

@@ -1,4 +1,4 @@
-/* What a group remembers of a transaction: its bytes, and everything that is none. */
+/* Tests transaction records against golden bytes and invalid input. */
 #include "base/endian.h"
 #include "base/mem.h"
 #include "harness.h"

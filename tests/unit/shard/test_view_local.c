@@ -182,7 +182,7 @@ TEST(hash_is_of_the_epoch_that_counts)
     uint64_t hash = shard_hash(w.shard);
     check_databases(&w);
     world_turn(&w);
-    CHECK_EQ(w.store.drops.size, 0u); /* the flush asked for the fold */
+    CHECK_EQ(w.store.drops.size, 0u); /* The flush asked for the write-back. */
     CHECK_EQ(shard_hash(w.shard), hash);
     check_databases(&w);
     world_stop(&w);
@@ -276,6 +276,6 @@ TEST(range_over_many_deleted_keys)
     CHECK_EQ(seen, 2 * HIDDEN + 1); /* behind the limit each deleted key is one to stop at */
     seen = 0;
     CHECK_EQ(view_range(writer(&w, NOW_MS), 0, 0, count_one, &seen), STATUS_OK);
-    CHECK_EQ(seen, 1u); /* another replica may have folded them */
+    CHECK_EQ(seen, 1u); /* Another replica may have written them back. */
     world_stop(&w);
 }

@@ -1,4 +1,4 @@
-/* What the tests of a shard's transactions share: internal commands in, answers out. */
+/* The transaction tests share these helpers, which submit internal commands and decode answers. */
 #ifndef SHARD_TXN_WORLD_H
 #define SHARD_TXN_WORLD_H
 
