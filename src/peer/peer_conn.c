@@ -3,15 +3,15 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-/* Memory of a finished message kept for the next one. */
+/* A reassembly buffer of up to this size is kept for the next message. */
 #define PARTIAL_KEEP_BYTES (64u * 1024u)
-/* A hello, its answer and the first frame; nothing else waits outside the queues. */
+/* Only greetings and control frames wait outside the queues, so this buffer stays small. */
 #define OUT_BYTES_MAX (2u * PEER_GREETING_BYTES_MAX)
 #define SILENT_TICKS_MAX (PEER_SILENCE_MS / PEER_KEEPALIVE_MS)
 
 #define BIT(state) (1u << (state))
 
-/* Which states may follow. */
+/* This table lists the legal state transitions. */
 static const unsigned next_states[PEER_CONN_STATE_COUNT] = {
     [PEER_CONN_DIALLING] = BIT(PEER_CONN_GREETING) | BIT(PEER_CONN_CLOSING),
     [PEER_CONN_GREETING] = BIT(PEER_CONN_PROVING) | BIT(PEER_CONN_CLOSING),
@@ -26,7 +26,7 @@ static void move(struct peer_conn *c, enum peer_conn_state state)
     c->state = state;
 }
 
-/* ---- the end --------------------------------------------------------------------------------- */
+/* ---- closing --------------------------------------------------------------------------------- */
 
 void peer_conn_close(struct peer_conn *c)
 {
@@ -110,7 +110,9 @@ bool peer_conn_write(struct peer_conn *c, struct peer_queue *q, struct buf *scra
     }
     ensure(c->out.size == 0);
     struct peer_chunk chunk;
-    /* The large ones have a frame of each write, as all others pass them. */
+    /*
+     * Each write reserves a frame for PEER_LARGE, which the other classes could starve (PEER-10).
+     */
     bool has_large = peer_queue_peek_class(q, PEER_LARGE, PEER_PAYLOAD_BYTES_MAX, &chunk);
     size_t write_max = PEER_WRITE_BYTES_MAX - (has_large ? PEER_FRAME_BYTES_MAX : 0);
     size_t room = write_max;
@@ -142,7 +144,7 @@ static void on_drained(struct env_conn *port)
 
 /* ---- greetings ------------------------------------------------------------------------------- */
 
-/* The reason goes out if nothing is in its way; what matters is that the connection ends. */
+/* Ends the connection. The reason is sent only if the socket is not blocked. */
 static void refuse(struct peer_conn *c, const char *reason)
 {
     peer_refused_encode(reason, &c->out);
@@ -150,7 +152,7 @@ static void refuse(struct peer_conn *c, const char *reason)
     fail(c, PEER_FAILURE_REFUSED, reason);
 }
 
-/* The next thing begins: a frame, or a greeting that refuses us. */
+/* Prepares to read the next frame, or a refusal in its place. */
 static void want_header(struct peer_conn *c)
 {
     buf_clear(&c->in, PEER_FRAME_BYTES_MAX);
@@ -207,7 +209,7 @@ static void take_refusal(struct peer_conn *c)
     }
 }
 
-/* There is a header at least, or the whole greeting. */
+/* Parses a greeting, of which c->in holds at least the header. */
 static void step_greeting(struct peer_conn *c)
 {
     size_t size = 0;
@@ -255,7 +257,7 @@ static void take_chunk(struct peer_conn *c, enum peer_class class, struct bytes 
     }
 }
 
-/* Header and payload are there, whole and in their place. */
+/* Handles a complete frame whose checksums are valid. */
 static void take_frame(struct peer_conn *c)
 {
     c->received_count++;
@@ -299,7 +301,7 @@ static void step_frame(struct peer_conn *c)
     take_frame(c);
 }
 
-/* In place of the first frame a refusal may come: a greeting. Nothing is both. */
+/* A refusal may arrive instead of the first frame. No bytes are valid as both. */
 static void step_proof(struct peer_conn *c)
 {
     size_t size = 0;
@@ -336,7 +338,7 @@ static void step(struct peer_conn *c)
     unreachable("input in this state");
 }
 
-/* Strangers are told by their first wrong byte: some of them send little and wait. */
+/* Other programs are detected at the first wrong byte, because some send little and then wait. */
 static bool is_stranger(const struct peer_conn *c)
 {
     size_t size = 0;
@@ -381,8 +383,8 @@ static void on_impatient(struct env_timer *timer)
 }
 
 /*
- * Silence is counted in ticks, not read from a clock: after this node itself stood still, one tick
- * fires before the input that waited is read.
+ * Silence is counted in ticks, not by the clock. If this node itself was stalled, only one tick
+ * fires before the pending input is read, so healthy peers are not dropped (PEER-7).
  */
 static void on_tick(struct env_timer *timer)
 {
@@ -401,7 +403,7 @@ static void on_tick(struct env_timer *timer)
     env_timer_start(c->env, &c->timer, PEER_KEEPALIVE_MS);
 }
 
-/* ---- the beginning --------------------------------------------------------------------------- */
+/* ---- setup ----------------------------------------------------------------------------------- */
 
 static void on_connected(struct env_conn *port)
 {

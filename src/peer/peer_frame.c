@@ -6,7 +6,7 @@
 #include "base/crc.h"
 #include "base/endian.h"
 
-/* Where things stand in a greeting; the rest of a hello is numbers in the order below. */
+/* These are the field offsets in a greeting. Only a hello has the fields from AT_ORDER on. */
 enum {
     AT_MAGIC = 0,
     AT_SIZE = 8,
@@ -32,7 +32,7 @@ enum {
 #define MAGIC_BYTES 8u
 static const uint8_t magic[MAGIC_BYTES] = {'D', 'G', 'O', 'N', 'G', 'P', 'E', 'R'};
 
-/* In the byte order of their writer, on purpose: equal only on machines that store them alike. */
+/* These values are written in native format on purpose, to detect machines that differ in it. */
 #define ORDER_MARK 0x01020304u
 static const double float_mark = -123456.789e-12;
 
@@ -83,7 +83,7 @@ static void put_header(uint8_t *at, enum peer_greeting kind, uint16_t min, uint1
     put_u16_le(at + AT_ZERO, 0);
 }
 
-/* Last, as it covers all the rest. */
+/* This must be called last, because the CRC covers the other fields. */
 static void put_size_and_crc(uint8_t *at, size_t size)
 {
     ensure(size <= PEER_GREETING_BYTES_MAX);
@@ -91,7 +91,7 @@ static void put_size_and_crc(uint8_t *at, size_t size)
     put_u32_le(at + AT_CRC, crc32c(0, at + AT_KIND, size - AT_KIND));
 }
 
-/* The CRC does not cover the size, but a CRC over another size is another one. */
+/* The CRC does not cover the size field, but a wrong size changes the range that is checked. */
 static bool is_intact(struct bytes greeting)
 {
     ensure(greeting.size >= PEER_GREETING_HEADER_BYTES);
@@ -215,7 +215,7 @@ static uint32_t header_crc(uint32_t seed, const uint8_t *header)
     return crc32c(seed, header, PEER_FRAME_HEADER_BYTES - 4);
 }
 
-/* The rule for both sides. */
+/* Sender and receiver apply this same check to a frame. */
 static bool is_allowed(uint64_t size, unsigned kind, bool is_last)
 {
     if (kind == PEER_FRAME_CONTROL) {

@@ -1,6 +1,6 @@
 /*
- * Bytes between nodes (docs/protocol.md): greetings, which begin a connection and say who speaks,
- * and frames, which carry everything afterwards. Pure: bytes in, bytes out.
+ * This module encodes and decodes the peer protocol (docs/protocol.md), without any I/O. Greetings
+ * open a connection and identify the nodes, and frames carry everything afterwards.
  */
 #ifndef PEER_PEER_FRAME_H
 #define PEER_PEER_FRAME_H
@@ -13,10 +13,10 @@
 #define PEER_VERSION_MAX 1u
 
 #define PEER_NONCE_BYTES 16u
-/* What every greeting begins with. */
+/* Every greeting begins with a header of this size. */
 #define PEER_GREETING_HEADER_BYTES 24u
 #define PEER_HELLO_BYTES 128u
-/* A newer node may say more; what is behind PEER_HELLO_BYTES is left unread. */
+/* A newer node may send a longer hello. Bytes beyond PEER_HELLO_BYTES are ignored. */
 #define PEER_GREETING_BYTES_MAX 1024u
 #define PEER_REASON_BYTES_MAX 200u
 
@@ -30,20 +30,21 @@ enum peer_greeting {
     PEER_GREETING_REFUSED = 2,
 };
 
-/* A whole hello; peers see only `about`. */
+/* This is a complete hello. Users of peers.h see only `about`. */
 struct peer_intro {
     struct peer_hello about;
-    uint32_t target; /* number of the node spoken to */
-    uint32_t count;  /* nodes, as its writer knows */
+    uint32_t target; /* number of the intended receiver */
+    uint32_t count;  /* number of nodes according to the sender */
     uint16_t version_min;
     uint16_t version_max;
     uint8_t nonce[PEER_NONCE_BYTES];
-    bool is_same_machine; /* decoded only: byte order and floating point are as here */
+    bool is_same_machine; /* Decoding sets this if byte order and float format match ours. */
 };
 
 /*
- * Size and kind of the greeting that begins with these bytes. NEED: more of them are needed, at
- * most PEER_GREETING_HEADER_BYTES. MALFORMED: not a greeting, already from the first wrong byte.
+ * Gets the size and kind of the greeting that begins with these bytes. Returns NOT_CACHED if more
+ * input is needed, at most PEER_GREETING_HEADER_BYTES in all. Returns MALFORMED if this is not a
+ * greeting, as early as the first wrong byte of the magic.
  */
 MUST_CHECK enum status peer_greeting_decode(struct bytes bytes,
                                             size_t *out_size,
@@ -51,14 +52,14 @@ MUST_CHECK enum status peer_greeting_decode(struct bytes bytes,
 
 void peer_hello_encode(const struct peer_intro *intro, uint8_t out[PEER_HELLO_BYTES]);
 /*
- * bytes is a whole greeting of this kind. MALFORMED: damaged. UNSUPPORTED: no version in common;
- * only the versions are set then, as nothing else is known to mean the same.
+ * Decodes a complete hello. Returns MALFORMED if it is damaged. Returns UNSUPPORTED if there is no
+ * common version, and then sets only the versions, as the other fields may have another meaning.
  */
 MUST_CHECK enum status peer_hello_decode(struct bytes bytes, struct peer_intro *out_intro);
 
-/* Appends; the reason is cut to PEER_REASON_BYTES_MAX. */
+/* Appends a refusal to `out`. The reason is truncated to PEER_REASON_BYTES_MAX. */
 void peer_refused_encode(const char *reason, struct buf *out);
-/* The reason as printable ASCII. */
+/* Gets a refusal's reason as printable ASCII, or returns MALFORMED. */
 MUST_CHECK enum status peer_refused_decode(struct bytes bytes,
                                            char out_reason[PEER_REASON_BYTES_MAX + 1]);
 
@@ -69,32 +70,35 @@ enum peer_direction {
     PEER_FROM_ACCEPTER,
 };
 
-/* Frames without payload: that both are there. No class of messages has this number. */
+/* Control frames are empty and serve as handshake proof and keepalive. No class has this number. */
 #define PEER_FRAME_CONTROL 3u
 
 struct peer_frame {
-    uint32_t size; /* of the payload */
+    uint32_t size; /* payload size */
     uint8_t kind;  /* enum peer_class, or PEER_FRAME_CONTROL */
-    bool is_last;  /* of its message */
+    bool is_last;  /* This frame ends its message. */
     uint32_t payload_crc;
 };
 
-/* Both sides' nonces in 64 bits: no two connections have the same, but for chance. */
+/* Derives a 64-bit key from both nonces. Two connections share a key only by chance. */
 uint64_t peer_session_key(const uint8_t dialler[PEER_NONCE_BYTES],
                           const uint8_t accepter[PEER_NONCE_BYTES]);
 /*
- * What the CRCs of this frame begin with. Different for any two frames of one direction that are
- * less than 2^32 apart, so a repeated or left-out one is always seen.
+ * Returns the seed of a frame's CRCs. Seeds differ for any two frames of one direction that are
+ * less than 2^32 apart, so a repeated or missing frame is always detected.
  */
 uint32_t peer_frame_seed(uint64_t key, enum peer_direction direction, uint64_t frame_number);
 
-/* size is 0 for control frames and only for them. */
+/* Encodes a frame header. The payload is empty for control frames and only for them. */
 void peer_frame_encode(uint32_t seed,
                        unsigned kind,
                        bool is_last,
                        struct bytes payload,
                        uint8_t out_header[PEER_FRAME_HEADER_BYTES]);
-/* CORRUPT: a checksum is wrong. MALFORMED: intact, but not allowed. Nothing is believed before. */
+/*
+ * These return CORRUPT for a wrong checksum, which is verified before any field is used. Decoding
+ * returns MALFORMED for a header that is intact but not allowed.
+ */
 MUST_CHECK enum status peer_frame_decode(uint32_t seed,
                                          const uint8_t header[PEER_FRAME_HEADER_BYTES],
                                          struct peer_frame *out_frame);

@@ -7,8 +7,8 @@ struct message {
     struct list link;
     size_t size;
     size_t sent;
-    struct shared *memory; /* of the body; NULL: there is none */
-    struct bytes body;     /* behind data */
+    struct shared *memory; /* owner of the body, or NULL if there is no body */
+    struct bytes body;     /* sent after `data` */
     uint8_t data[];
 };
 
@@ -44,7 +44,10 @@ void peer_queue_clear(struct peer_queue *q)
     ensure(q->memory == 0);
 }
 
-/* Room for the first data_size bytes; NULL: the window is full. */
+/*
+ * Queues a message with space for data_size bytes before `body`. Returns NULL if the window is
+ * full.
+ */
 static struct message *add(struct peer_queue *q,
                            enum peer_class class,
                            size_t data_size,
@@ -103,7 +106,7 @@ bool peer_queue_add_shared(struct peer_queue *q,
     return m != NULL;
 }
 
-/* What is left of the part that is leaving. */
+/* Returns the unsent rest of `data`, or of `body` once `data` is sent. */
 static struct bytes next_bytes(const struct message *m)
 {
     size_t data_size = m->size - m->body.size;

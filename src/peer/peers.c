@@ -7,11 +7,11 @@
 #include "base/mem.h"
 #include "peer/peer_conn.h"
 
-/* Log lines about one node, and about all strangers together, are at least so far apart. */
+/* These are the minimum intervals between log lines about one node, and about invalid input. */
 #define LOG_INTERVAL_US (1000u * 1000u)
 #define STRANGER_LOG_INTERVAL_US (10u * 1000u * 1000u)
 
-/* What was last logged about one matter; said again only when it changes. */
+/* A complaint remembers the last logged reason, so that only a different one is logged again. */
 struct complaint {
     char text[PEER_REASON_BYTES_MAX + 1];
     uint64_t logged_us;
@@ -20,11 +20,11 @@ struct complaint {
 struct peer {
     struct peers *p;
     uint32_t number;
-    struct peer_conn *conn; /* the one that stands, or NULL */
-    struct peer_conn *dial; /* ours that does not stand yet, or NULL */
+    struct peer_conn *conn; /* the established connection, or NULL */
+    struct peer_conn *dial; /* our dialled connection until it is established, or NULL */
     struct peer_queue queue;
     struct env_timer retry;
-    uint64_t retry_ms; /* the next pause */
+    uint64_t retry_ms; /* the next redial delay */
     uint64_t opened_us;
     struct complaint refused_by_us;
     struct complaint refused_us;
@@ -37,14 +37,14 @@ struct peers {
     void *owner;
     uint8_t cluster_id[PEER_ID_BYTES];
     struct env_listener listener;
-    struct env_timer more; /* brings a turn while something can be written */
+    struct env_timer more; /* triggers another turn while more can be written */
     struct list conns;     /* all struct peer_conn */
     struct buf scratch;
-    struct buf *received; /* inside received(): holds the message; NULL: nobody may keep it */
+    struct buf *received; /* inside received(), the buffer that may be kept, or NULL */
     bool is_started;
     bool has_logged_strangers;
     uint64_t strangers_logged_us;
-    uint64_t strangers_count;    /* not logged */
+    uint64_t strangers_count;    /* incidents since the last log line */
     void (*closed)(void *owner); /* not NULL: closing */
     void *closed_owner;
     struct peer peers[]; /* [number - 1] */
@@ -155,9 +155,9 @@ static void dial_later(struct peer *peer)
     env_timer_start(env, &peer->retry, delay_ms);
 }
 
-/* ---- who may speak --------------------------------------------------------------------------- */
+/* ---- admission ------------------------------------------------------------------------------- */
 
-/* What is wrong whoever it is, or NULL. */
+/* Returns why the hello contradicts this node's options, or NULL if it does not. */
 static const char *contradiction(const struct peers *p, const struct peer_conn *c)
 {
     const struct peer_options *o = &p->options;
@@ -202,16 +202,16 @@ static void on_refused(struct peer_conn *c, const char *reason)
 {
     struct peers *p = c->owner;
     if (c->number == 0) {
-        return; /* it did not even say who it is */
+        return; /* The other side never identified itself. */
     }
     struct peer *peer = peer_of(p, c->number);
     complain(peer, &peer->refused_us, "peer_refused_us", reason);
     p->events->refused(p->owner, c->number, reason);
 }
 
-/* ---- standing connections -------------------------------------------------------------------- */
+/* ---- established connections ----------------------------------------------------------------- */
 
-/* The connection is closed already. */
+/* Drops the queue and tells the owner. The connection must be closed already. */
 static void disconnect(struct peer *peer)
 {
     struct peers *p = peer->p;
@@ -233,7 +233,7 @@ static void on_opened(struct peer_conn *c)
         peer_conn_close(peer->conn);
         disconnect(peer);
         if (c->state != PEER_CONN_OPEN) {
-            return; /* closed meanwhile, with everything */
+            return; /* The disconnected() callback called peers_close. */
         }
     }
     peer->conn = c;
@@ -267,8 +267,8 @@ bool peers_keep_received(struct peers *p, struct buf *out_message)
 }
 
 /*
- * A connection that stood and broke is dialled again at once; one that never stood, or fell soon,
- * after a pause, or two nodes that cannot agree would keep each other busy.
+ * A connection that was stable is redialled at once. One that failed early is redialled after a
+ * delay, or else two nodes that cannot agree would keep each other busy.
  */
 static void redial(struct peer *peer, bool has_stood)
 {
@@ -309,7 +309,7 @@ static void on_closed(struct peer_conn *c)
     struct peers *p = c->owner;
     peer_conn_destroy(c);
     if (is_closing(p) && list_is_empty(&p->conns)) {
-        p->closed(p->closed_owner); /* last, as it may destroy p */
+        p->closed(p->closed_owner); /* This comes last because it may destroy p. */
     }
 }
 
@@ -419,7 +419,7 @@ static void on_more(struct env_timer *timer)
     peers_flush(container_of(timer, struct peers, more));
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 struct peers *peers_create(struct env *env,
                            const struct peer_options *options,
@@ -532,7 +532,7 @@ uint64_t peers_message_memory(const struct peers *p)
     return memory;
 }
 
-/* First everything is shut, then it is told: what a callee asks for finds the end of all. */
+/* All connections are closed before the first callback, so that no callback finds one open. */
 void peers_close(struct peers *p, void (*closed)(void *owner), void *owner)
 {
     ensure(!is_closing(p));

@@ -1,7 +1,7 @@
 /*
- * Nodes of one cluster that have only their connections, on a fake network. What each of them is
- * told becomes a line of its events: "+2" node 2 connected, "-2" disconnected, "2 log hello" a
- * message, "refused 2 reason". Big messages are told by their size.
+ * This harness runs only the peer layer of several nodes on a fake network. Each callback adds a
+ * line to its node's events: "+2" when node 2 connects, "-2" when it disconnects, "2 log hello" for
+ * a message, or "refused 2 reason". Big messages are shown by their size.
  */
 #ifndef PEER_PEER_WORLD_H
 #define PEER_PEER_WORLD_H

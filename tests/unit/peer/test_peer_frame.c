@@ -8,7 +8,7 @@
 #define NUMBER 258u
 #define SEED 0x0dd54177u
 
-/* The bytes themselves, computed by other code; as a machine with little-endian numbers writes. */
+/* These golden bytes were computed by another program, for a little-endian machine. */
 static const char golden_hello[] =
     "44474f4e4750455280000000fc33eb4d010001000100000004030201afe77766"
     "f19180be0200000003000000050000004d000000000000008877665500000000"

@@ -1,4 +1,4 @@
-/* What comes from programs that are no nodes, or from nodes that are wrong, damaged or recorded. */
+/* These tests feed a node input from other programs, and wrong, damaged or replayed peer input. */
 #include "base/crc.h"
 #include "base/endian.h"
 #include "peer/peer_frame.h"

@@ -1,4 +1,4 @@
-/* Nodes among themselves; what strangers can do is in test_peer_strangers.c. */
+/* These tests cover well-behaved nodes. test_peer_strangers.c covers invalid input. */
 #include "peer_world.h"
 
 #define BIG_BYTES (5u * MIB)
@@ -12,7 +12,7 @@ static uint8_t *big_message(size_t size)
     return big;
 }
 
-/* ---- talking --------------------------------------------------------------------------------- */
+/* ---- messages -------------------------------------------------------------------------------- */
 
 TEST(two_nodes_talk)
 {
@@ -398,7 +398,7 @@ TEST(a_restarted_node_takes_the_place_of_its_old_connection)
     world_destroy(&w);
 }
 
-/* ---- who may speak --------------------------------------------------------------------------- */
+/* ---- admission ------------------------------------------------------------------------------- */
 
 static void check_dislike(uint32_t judge, uint32_t other)
 {

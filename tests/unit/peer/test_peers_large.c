@@ -1,5 +1,4 @@
-/* Large messages: sent from memory that others share, kept as they came, overtaken by all others.
- */
+/* These tests cover large messages: shared send buffers, kept receive buffers and low priority. */
 #include "peer_world.h"
 
 static struct shared *shared_bytes(size_t size)
