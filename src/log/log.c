@@ -4,7 +4,9 @@
 #include "log/log_internal.h"
 
 #define END_MARKER_IDLE_MS 100u
-/* What may gather behind a slow sync; those who append stop long before (log_pending_bytes). */
+/*
+ * This caps a batch that gathers during a slow sync. Callers stop far earlier (log_pending_bytes).
+ */
 #define BATCH_BYTES_MAX (2048u * MIB)
 #define BATCH_BYTES_KEPT (8u * MIB)
 
@@ -94,7 +96,9 @@ enum status log_open(struct log *log,
     }
     log->synced = (struct log_position){.segment = log->segment.id, .offset = log->offset};
     log->stats.segments = log->segments.count;
-    /* What recovery kept is synced, but only a mark proves it to the next recovery (LOG-6). */
+    /*
+     * The recovered batches are synced, but the next recovery needs an end marker as proof (LOG-6).
+     */
     env_timer_start(env, &log->end_marker_timer, END_MARKER_IDLE_MS);
     return STATUS_OK;
 }
@@ -111,7 +115,7 @@ uint64_t log_append(struct log *log, const struct log_record *record, struct byt
     log_tops_note(log->gathering_tops, log->options.group_count, record);
     log->gathering_has_start = log->gathering_has_start || record->kind == LOG_KIND_GROUP;
     log->gathering_count++;
-    log->gathering_flags = 0; /* a mark that was waiting is not needed any more */
+    log->gathering_flags = 0; /* A batch with records replaces a pending end marker. */
     return log->batch_next;
 }
 
@@ -120,22 +124,23 @@ uint64_t log_pending_bytes(const struct log *log)
     return log_gathering_bytes(log) + (log->write.is_running ? log->writing.size : 0);
 }
 
-/* Room for the seal stays free. */
+/* Every segment must keep room for its seal. */
 static bool fits_in_segment(const struct log *log)
 {
     return log->offset + log->gathering.size + LOG_BATCH_HEADER_BYTES <= log->segment.size;
 }
 
 /*
- * The batch in flight will open the next segment; its number follows that of the seal. Its records
- * were promised the seal's number: durable() of a later batch covers them.
+ * Makes the gathering batch the first of the next segment. The seal takes the number that
+ * log_append returned for its records, and the batch takes the next. That is harmless, because
+ * durable() covers all lower numbers too.
  */
 static void plan_rotation(struct log *log)
 {
     ensure(log->prepared != NULL);
     reached("log: segment rotated");
     log->is_rotating = true;
-    log->batch_next++; /* the seal takes a number */
+    log->batch_next++;
     log->rotated = log->segment;
     log->rotated.id++;
     log->rotated.batch_first = log->batch_next;
@@ -146,7 +151,7 @@ static void plan_rotation(struct log *log)
     log->prepared_bytes = 0;
 }
 
-/* The batch in flight counts for the segment it goes to. */
+/* Adds the batch that is about to be written to the summary of its segment. */
 static void note_batch(struct log *log)
 {
     struct log_segment *segment = log_segments_newest(&log->segments);
@@ -186,7 +191,7 @@ static void start_write(struct log *log)
     env_work_submit(log->env, &log->write.work);
 }
 
-/* LOG-13 */
+/* Asks the owner for the GROUP records of a new segment, once per batch (LOG-13). */
 static void open_segment(struct log *log)
 {
     if (!log->is_opening) {
@@ -195,10 +200,10 @@ static void open_segment(struct log *log)
     }
 }
 
-/* True: the batch that gathers can be written now, at log->offset or at the start of a segment. */
+/* Returns true if the gathering batch can be written now. Plans a rotation if it needs one. */
 static bool has_place(struct log *log)
 {
-    /* A crash may have left the segment without its first batch; an older version, without any. */
+    /* A crash or an older version may have left the newest segment without GROUP records. */
     if (!log_segments_newest(&log->segments)->has_start) {
         open_segment(log);
     }
@@ -206,12 +211,12 @@ static bool has_place(struct log *log)
         return true;
     }
     if (log_files_is_prepared(log)) {
-        open_segment(log); /* the batch grows */
+        open_segment(log); /* This grows the batch, so its size is checked again. */
     }
     if (!log_files_is_prepared(log)) {
         reached("log: waits for the next segment");
         log_files_prepare(log);
-        return false; /* log_flush comes again when it is there */
+        return false; /* log_flush runs again when the segment is ready. */
     }
     plan_rotation(log);
     return true;
@@ -375,7 +380,7 @@ void log_close(struct log *log, void (*closed)(void *owner))
     ensure(log->closed == NULL && closed != NULL);
     log->closed = closed;
     env_timer_stop(log->env, &log->full_timer);
-    log->is_full = false; /* one more try */
+    log->is_full = false; /* Closing makes one more attempt to prepare a segment. */
     (void)log_go_on_closing(log);
 }
 

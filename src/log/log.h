@@ -1,9 +1,9 @@
 /*
- * The write-ahead log of a node, shared by all its groups: records gather during a loop turn and go
- * to disk as one batch, one write and one sync, done by a worker; the next batch gathers meanwhile.
+ * All groups of a node share this write-ahead log. Records gather in memory and go to disk as one
+ * batch, with one write and one sync by a worker. The next batch gathers meanwhile.
  *
- * Batch n+1 is written only after the sync of n returned (LOG-1). Any failed write or sync halts
- * the node, nothing is retried (LOG-16).
+ * Batch n+1 is written only after the sync of batch n has returned (LOG-1). A failed write or sync
+ * halts the node and is never retried (LOG-16).
  */
 #ifndef LOG_LOG_H
 #define LOG_LOG_H
@@ -16,29 +16,29 @@
 #define LOG_SEGMENT_BYTES_MIN 8192u
 
 struct log_options {
-    const char *dir; /* exists; borrowed for the log's life */
+    const char *dir; /* an existing directory; borrowed for the log's lifetime */
     uint64_t segment_bytes;
     uint8_t node_id[LOG_NODE_ID_BYTES];
-    bool must_exist;      /* an empty directory is damage, not a new log */
-    uint32_t group_count; /* groups are numbered below this */
-    uint32_t level;       /* of DIR/node (base/level.h): which kinds of records it may get */
+    bool must_exist;      /* If set, an empty directory means damage, not a new log. */
+    uint32_t group_count; /* upper bound of group numbers, exclusive */
+    uint32_t level;       /* level in DIR/node (base/level.h), which limits the record kinds */
 };
 
 struct log_events {
-    /* Loop: this batch is synced; all batches before it are, too. */
+    /* This batch and all earlier ones are synced. Like the other events, this runs on the loop. */
     void (*durable)(void *owner, uint64_t batch);
     /*
-     * Loop, inside log_flush: the batch that gathers opens a new segment. log_append what every
-     * segment has to hold of every group (LOG-13): it goes into that same batch, behind what has
-     * gathered before. Comes during log_close, too; not for the first segment of a new log. If
-     * nothing of it was appended, it comes again with the next batch.
+     * The gathering batch is about to open a new segment. The owner must log_append a GROUP record
+     * for every group (LOG-13). They join that same batch, after the records already in it. This is
+     * called inside log_flush, also while closing, but not for the first segment of a new log. If
+     * no GROUP record is appended, it is called again for the next batch.
      */
     void (*segment_starts)(void *owner);
-    /* Loop: the next segment is there; what log_is_short held back may go on. */
+    /* The next segment is ready, so records that waited because of log_is_short may be appended. */
     void (*segment_ready)(void *owner);
 };
 
-/* What a worker does to one batch, or to the next segment; owned by it while is_running. */
+/* A job writes a batch, or prepares or removes segments. The worker owns it while is_running. */
 struct log_job {
     struct env_work work;
     struct log *log;
@@ -51,7 +51,7 @@ struct log_stats {
     uint64_t records;
     uint64_t bytes;
     uint64_t end_markers;
-    uint64_t segments; /* in the log now */
+    uint64_t segments; /* current number of segments */
     uint64_t released; /* segments removed since the start */
     uint64_t cut_bytes;
 };
@@ -63,50 +63,51 @@ struct log {
     struct log_options options;
     const struct log_events *events;
     void *owner;
-    struct log_segments segments; /* with the one that the batch in flight opens */
-    uint64_t *gathering_tops;     /* as in struct log_segment, of the batch that gathers */
+    struct log_segments segments; /* including a segment that the batch in flight opens */
+    uint64_t *gathering_tops;     /* each group's highest entry index in the gathering batch */
 
     struct log_job release; /* removes files, oldest first */
-    uint64_t release_to;    /* segments up to this id may go */
-    uint64_t release_from;  /* the job's: which files it removes */
+    uint64_t release_to;    /* highest segment id that may be removed */
+    uint64_t release_from;  /* The running job removes release_from … release_last. */
     uint64_t release_last;
 
-    struct log_segment_header segment; /* the one written to */
+    struct log_segment_header segment; /* the segment being written */
     struct env_file *file;
     uint64_t offset;
 
-    struct buf gathering; /* header room, then records, of batch_next */
+    struct buf gathering; /* batch batch_next: space for its header, then its records */
     uint32_t gathering_count;
     uint32_t gathering_flags;
-    bool is_opening;          /* segment_starts was called for the batch that gathers */
-    bool gathering_has_start; /* it holds GROUP records */
+    bool is_opening;          /* segment_starts was called for the gathering batch. */
+    bool gathering_has_start; /* The gathering batch holds GROUP records. */
     uint64_t batch_next;
     uint64_t expected_bytes;
     struct log_position synced;
 
     struct log_job write;
-    struct buf writing; /* the batch in flight; the worker's while write.is_running */
+    struct buf writing; /* the batch in flight; owned by the worker while write.is_running */
     struct log_batch_header writing_header;
     bool writing_has_start;
-    bool is_rotating; /* the batch in flight goes to the next segment, after a seal */
+    bool is_rotating; /* The batch in flight goes to the next segment, after a seal. */
     struct log_segment_header rotated;
     uint64_t write_started_us;
     uint64_t last_write_us; /* how long the last write and sync took */
 
     struct log_job prepare; /* makes the file of the next segment, full of zeros */
     struct env_file *prepared;
-    uint64_t prepared_bytes; /* its size, also while it is made; 0: there is none */
-    uint64_t prepare_from;   /* the job's: where its zeros begin */
-    bool is_full;            /* no room for it: tried again soon */
+    uint64_t prepared_bytes; /* target size of the prepared file, or 0 if there is none */
+    uint64_t prepare_from;   /* offset from which the running job writes zeros */
+    bool is_full;            /* The disk had no room for that file; full_timer retries. */
     struct env_timer full_timer;
 
     struct env_timer end_marker_timer;
-    bool last_is_end_marker; /* the newest batch holds no records: nothing is left to prove */
+    bool last_is_end_marker; /* The newest batch is empty, so no end marker is needed. */
     void (*closed)(void *owner);
 };
 
 /*
- * Replays what is there through replay, then stands ready to append. Blocking: at start only.
+ * Passes every existing record to `replay`, then opens the log for appending. It blocks, so call it
+ * only at startup. Returns CORRUPT if the log is damaged.
  */
 MUST_CHECK enum status log_open(struct log *log,
                                 struct env *env,
@@ -120,22 +121,22 @@ MUST_CHECK enum status log_open(struct log *log,
 /* Copies the record into the gathering batch and returns that batch's number. */
 uint64_t log_append(struct log *log, const struct log_record *record, struct bytes payload);
 
-/* The number that log_append gives now. */
+/* Returns the number of the gathering batch, which log_append would return now. */
 static inline uint64_t log_batch_gathering(const struct log *log)
 {
     return log->batch_next;
 }
 
-/* True: that batch holds records. */
+/* Returns true if the gathering batch holds records. */
 static inline bool log_is_gathering(const struct log *log)
 {
     return log->gathering_count > 0;
 }
 
-/* For how long a batch is being written and synced, which the next one waits for; 0: none is. */
+/* Returns how long the current write and sync has been running, or 0 if none is. */
 uint64_t log_writing_us(const struct log *log);
 
-/* Bytes of records in that batch so far. */
+/* Returns the bytes of the records in the gathering batch. */
 static inline uint64_t log_gathering_bytes(const struct log *log)
 {
     return log->gathering.size - LOG_BATCH_HEADER_BYTES;
@@ -145,27 +146,27 @@ static inline uint64_t log_gathering_bytes(const struct log *log)
 void log_flush(struct log *log);
 
 /*
- * The end of this segment is near and the next one is not ready: what is left is for small records,
- * so that they need not wait for it. Large ones wait until segment_ready.
+ * Returns true if the segment is nearly full and the next one is not ready, and starts preparing
+ * it. The remaining space is then reserved for small records. Large ones wait for segment_ready.
  */
 bool log_is_short(struct log *log);
 
-/* Of the batch that is being written, or was written last. */
+/* Returns the size of the batch in flight, or else of the last batch written. */
 static inline uint64_t log_writing_bytes(const struct log *log)
 {
     return log->writing.size;
 }
 
-/* Bytes gathered and in flight, not durable yet. */
+/* Returns the bytes that are appended but not durable yet. */
 uint64_t log_pending_bytes(const struct log *log);
 
-/* Its owners have so many bytes more, or less, that they will append when a batch has room. */
+/* Adjusts the number of bytes that the callers intend to append once a batch has room. */
 static inline void log_expect(struct log *log, int64_t bytes)
 {
     log->expected_bytes += (uint64_t)bytes;
 }
 
-/* How much this disk is behind: what is pending, and what is expected. */
+/* Returns the log's backlog: the pending bytes plus the expected bytes. */
 static inline uint64_t log_behind_bytes(const struct log *log)
 {
     return log_pending_bytes(log) + log->expected_bytes;
@@ -175,7 +176,7 @@ static inline uint32_t log_level(const struct log *log)
 {
     return log->options.level;
 }
-/* DIR/node has risen to that level, durably. */
+/* Sets the level. Call it once the new level is durable in DIR/node. */
 static inline void log_set_level(struct log *log, uint32_t level)
 {
     log->options.level = level;
@@ -184,35 +185,38 @@ static inline void log_set_level(struct log *log, uint32_t level)
 /* ---- segments -------------------------------------------------------------------------------- */
 
 /*
- * Number of the newest segment that has its start, durable: those before it may go. And of the
- * oldest one there is.
+ * Returns the id of the newest segment whose GROUP records are durable. Only segments before it may
+ * be released.
  */
 uint64_t log_segment_newest(const struct log *log);
 uint64_t log_segment_oldest(const struct log *log);
-/* The highest index of the group's entries in all segments up to this one; 0: none. */
+/* Returns the highest index of the group's entries in the segments up to this one, or 0. */
 uint64_t log_segment_top(const struct log *log, uint64_t segment, uint16_t group);
 /*
- * The last batch of records in that segment, which is there and not written to any more: whatever
- * log_append gave a higher number stands behind it.
+ * Returns the last batch before the seal of a segment, which must exist and be older than
+ * log_segment_newest. Records for which log_append returned a higher number are in later segments.
  */
 uint64_t log_segment_batch_last(const struct log *log, uint64_t segment);
 /*
- * Nothing in the segments up to this one is needed any more; it is older than the newest. A worker
- * removes the files, oldest first.
+ * Has a worker remove the segments up to this one, oldest first. The segment must be older than
+ * log_segment_newest.
  */
 void log_release(struct log *log, uint64_t segment);
-/* Bytes of all files of the log, with the next segment if it is being made. */
+/* Returns the size of all log files, including the next segment once its preparation has begun. */
 uint64_t log_disk_bytes(const struct log *log);
-/* No room on the disk for the next segment: batches may wait for it. */
+/* Returns true if the disk has no room for the next segment, so that batches may have to wait. */
 bool log_is_full(const struct log *log);
 
 /*
- * Syncs everything and a last mark, closes the files, then calls closed(owner) (owner of log_open).
- * If there is no room for what waits, it is dropped: nothing of it was called durable.
+ * Syncs all records and a final end marker, closes the files, and calls `closed` with the owner
+ * given to log_open. Records for which the disk has no room are dropped, which is safe because they
+ * were never reported durable.
  */
 void log_close(struct log *log, void (*closed)(void *owner));
 
-/* Frees memory only; no env call. After closed(), a failed open, or when the env is dead. */
+/*
+ * Frees memory without calling the env. Call it after closed(), a failed open or the env's death.
+ */
 void log_deinit(struct log *log);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * The files of the log: the next segment is made ahead, those that nobody needs go, oldest first.
- * All of it is done by workers, beside the batches. Making a segment is the one place that may meet
- * a full disk: nothing was promised yet, so it is tried again until there is room.
+ * This file prepares the next segment ahead of time and removes unneeded ones, oldest first.
+ * Workers do both in parallel with batch writes. Only preparation allocates disk space. Nothing
+ * depends on the new file yet, so on a full disk it can simply be retried until there is room.
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -9,15 +9,15 @@
 
 #define ZERO_CHUNK_BYTES (256u * 1024u)
 #define FULL_RETRY_MS 250u
-/* Of a segment, for want of the next one. */
+/* The last quarter of a segment is reserved for small records until the next one is ready. */
 #define SMALL_RECORDS_PART 4u
 
-/* ---- making ---------------------------------------------------------------------------------- */
+/* ---- creating segments ----------------------------------------------------------------------- */
 
 /*
- * Real zeros, not holes: a sync inside them needs no change of the file's map, and a batch needs no
- * room that is not there. Synced piece by piece: a batch that is written meanwhile must not wait
- * behind all of them.
+ * Writes real zeros rather than holes, so that a batch never changes the file's block map or needs
+ * new space. Each chunk is synced separately, so that a concurrent batch does not wait for them
+ * all.
  */
 static enum status fill(struct log *log, struct env_file *file, uint64_t from, uint64_t to)
 {
@@ -37,8 +37,8 @@ static enum status fill(struct log *log, struct env_file *file, uint64_t from, u
 }
 
 /*
- * Makes the file of segment id under its unfinished name, or makes it longer; zeros from `from` to
- * `to`. Failed: it is gone. Worker or start.
+ * Creates or extends the ".new" file of segment `id`, with zeros from `from` to `to`. If the disk
+ * is full, the file is removed. This runs on a worker or at startup.
  */
 static enum status make(struct log *log, uint64_t id, uint64_t from, uint64_t to)
 {
@@ -55,7 +55,7 @@ static enum status make(struct log *log, uint64_t id, uint64_t from, uint64_t to
     if (s == STATUS_NO_SPACE) {
         env_file_close(log->env, log->prepared);
         log->prepared = NULL;
-        /* What is left of it would keep the room from those who could give some back. */
+        /* A partial file would take space from the work that could free some. */
         enum status removed = env_file_remove(log->env, path);
         s = removed == STATUS_OK ? s : removed;
     }
@@ -110,7 +110,7 @@ enum status log_files_first(struct log *log)
 
 /* ---- the next segment ------------------------------------------------------------------------ */
 
-/* With the batch that gathers and a seal. */
+/* Returns the segment size that the gathering batch and a seal need. */
 static uint64_t bytes_needed(const struct log *log)
 {
     return LOG_SEGMENT_HEADER_BYTES + log->gathering.size + LOG_BATCH_HEADER_BYTES;
@@ -131,7 +131,7 @@ void log_files_prepare(struct log *log)
     uint64_t bytes = bytes_needed(log);
     if (bytes > usual) {
         reached("log: segment larger than usual");
-        bytes += usual / 4; /* the batch may grow meanwhile */
+        bytes += usual / 4; /* The batch may grow meanwhile. */
     }
     log->prepare_from = log->prepared != NULL ? log->prepared_bytes : 0;
     log->prepared_bytes = bytes > usual ? bytes : usual;
@@ -142,7 +142,7 @@ void log_files_prepare(struct log *log)
 bool log_is_short(struct log *log)
 {
     if (log->is_rotating) {
-        return false; /* what gathers goes to the next segment */
+        return false; /* The gathering batch already goes to the new segment. */
     }
     uint64_t end =
         log->offset + log->gathering.size + (log->write.is_running ? log->writing.size : 0);
@@ -189,7 +189,7 @@ static void full_due(struct env_timer *t)
     struct log *log = container_of(t, struct log, full_timer);
     log->is_full = false;
     log_files_prepare(log);
-    log->is_full = true; /* until there is one */
+    log->is_full = true; /* The log counts as full until a preparation succeeds. */
 }
 
 /* ---- release --------------------------------------------------------------------------------- */
@@ -220,7 +220,8 @@ uint64_t log_segment_batch_last(const struct log *log, uint64_t segment)
 {
     const struct log_segment *found = log_segments_find(&log->segments, segment);
     ensure(found != NULL && segment < log_segment_newest(log));
-    return found->batch_last - 1; /* the seal's number was promised to what opened the next one */
+    /* The seal's number was given to the records that opened the next segment. */
+    return found->batch_last - 1;
 }
 
 uint64_t log_disk_bytes(const struct log *log)
@@ -254,7 +255,7 @@ void log_release(struct log *log, uint64_t segment)
     start_release(log);
 }
 
-/* Each removal is durable before the next: whatever a crash leaves has no gap. */
+/* Each removal is synced before the next, so that a crash never leaves a gap. */
 static void release_run(struct env_work *w)
 {
     struct log_job *job = container_of(w, struct log_job, work);

@@ -9,8 +9,8 @@ static const uint8_t segment_magic[8] = {'D', 'G', 'O', 'N', 'G', 'L', 'O', 'G'}
 #define RECORD_MAGIC 0x63655244u /* "DRec" */
 
 /*
- * Mixed with the segment's salt: recovery looks for records at every multiple of 8, and a value
- * full of magics would make it compute a CRC at each. Clients do not know the salt.
+ * The magic is mixed with the segment's salt, which clients do not know. Recovery looks for records
+ * at every multiple of 8, and a value full of magics would make it compute a CRC at each.
  */
 static uint32_t record_magic(const struct log_place *place)
 {

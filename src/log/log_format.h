@@ -1,9 +1,9 @@
 /*
- * Bytes of the write-ahead log, described in docs/disk-format.md; golden bytes in
- * tests/unit/log/test_log_format.c. All numbers little-endian, everything aligned to 8 bytes.
+ * This is the byte format of the write-ahead log (docs/disk-format.md), with golden bytes in
+ * tests/unit/log/test_log_format.c. Numbers are little-endian, and everything is 8-byte aligned.
  *
- * Every CRC is seeded with the place it stands in (segment id and salt, offset, batch number), so
- * bytes left over from elsewhere, or sent by a client, never look valid (LOG-9).
+ * The CRCs of batches and records are seeded with segment id, salt and offset, and cover the batch
+ * number. So stale bytes, or bytes sent by a client, never pass as a valid record (LOG-9).
  */
 #ifndef LOG_LOG_FORMAT_H
 #define LOG_LOG_FORMAT_H
@@ -15,33 +15,36 @@
 #include "base/status.h"
 
 #define LOG_FORMAT_VERSION 1u
-#define LOG_SEGMENT_HEADER_BYTES 4096u /* the first batch stands here */
+#define LOG_SEGMENT_HEADER_BYTES 4096u /* also the offset of the first batch */
 #define LOG_BATCH_HEADER_BYTES 48u
 #define LOG_RECORD_HEADER_BYTES 40u
 #define LOG_NODE_ID_BYTES 16u
 
-/* Append only: numbers are on disk. The table in log_format.c says what each may hold. */
+/* These numbers are on disk, so the list is append-only. log_format.c has each kind's traits. */
 enum log_kind {
     LOG_KIND_ENTRY = 1,   /* a Raft log entry of a group, with commands */
-    LOG_KIND_BARRIER = 2, /* the same: first of a new leader */
-    LOG_KIND_CHANGE = 3,  /* the same: a configuration */
-    LOG_KIND_STATE = 4,   /* term and vote of a group; index: the id voted for, 0 none */
-    LOG_KIND_COMMIT = 5,  /* index is known to be committed; term: of the entry there */
-    LOG_KIND_GROUP = 6,   /* term, vote (index), and a payload: a group when a segment began */
-    LOG_KIND_INSTALL = 7, /* the group's log is void, its state a snapshot at (term, index) */
-    /* Copied from a segment that goes; they never truncate (LOG-12). */
+    LOG_KIND_BARRIER = 2, /* a new leader's first entry */
+    LOG_KIND_CHANGE = 3,  /* an entry with a configuration */
+    LOG_KIND_STATE = 4,   /* a group's term and vote; `index` is the id voted for, or 0 */
+    LOG_KIND_COMMIT = 5,  /* index and term of an entry known to be committed */
+    LOG_KIND_GROUP = 6,   /* like STATE, plus a summary of the group for a new segment */
+    LOG_KIND_INSTALL = 7, /* a snapshot at (term, index) that replaces the group's log */
+    /* These are copies of entries from a segment to be removed. They never truncate (LOG-12). */
     LOG_KIND_RELOCATED_ENTRY = 8,
     LOG_KIND_RELOCATED_BARRIER = 9,
     LOG_KIND_RELOCATED_CHANGE = 10,
-    /* An ENTRY in pieces, in order, other records between them. Without the last it is none. */
+    /*
+     * These are the pieces of an ENTRY, in order, possibly with other records between them. The
+     * entry exists only if its last piece does.
+     */
     LOG_KIND_PIECE_FIRST = 11,
     LOG_KIND_PIECE = 12,
     LOG_KIND_PIECE_LAST = 13,
 };
 
 enum log_batch_flags {
-    LOG_BATCH_END_MARKER = 1u, /* no records: proves that the batch before it was synced (LOG-6) */
-    LOG_BATCH_SEAL = 2u,       /* no records: the log goes on in the next segment */
+    LOG_BATCH_END_MARKER = 1u, /* an empty batch that proves the previous sync (LOG-6) */
+    LOG_BATCH_SEAL = 2u,       /* an empty batch that ends a segment with a successor */
 };
 
 struct log_segment_header {
@@ -49,10 +52,10 @@ struct log_segment_header {
     uint64_t batch_first;
     uint64_t salt;
     uint8_t node_id[LOG_NODE_ID_BYTES];
-    uint64_t size; /* of the file when it was made: a shorter one has lost its end */
+    uint64_t size; /* file size at creation; a shorter file was truncated */
 };
 
-/* Where the log stands; the end of the last synced batch in a batch header. */
+/* This is a position in the log. In a batch header it is the end of the last synced batch. */
 struct log_position {
     uint64_t segment;
     uint64_t offset;
@@ -60,7 +63,7 @@ struct log_position {
 
 struct log_batch_header {
     uint64_t number;
-    uint32_t size;  /* bytes of all records behind the header */
+    uint32_t size;  /* bytes of all records after the header */
     uint32_t count; /* records */
     uint32_t flags;
     struct log_position synced;
@@ -73,49 +76,51 @@ struct log_record {
     uint64_t index;
 };
 
-/* The place that seeds the CRCs of one batch and its records. */
+/* These values, together with the offset, seed the CRCs of a batch and its records. */
 struct log_place {
     uint64_t segment;
     uint64_t salt;
 };
 
-/* What a kind is called, and what its records must look like. */
+/* The traits give a record kind's name and the constraints on its records. */
 struct log_kind_traits {
     const char *name;
     bool may_have_payload;
     bool needs_index; /* index > 0 */
-    bool is_entry;    /* index is that of an entry of the group's log */
+    bool is_entry;    /* The record holds a Raft entry or a piece of one. */
 };
 
-/* NULL: unknown, written by a newer version. */
+/* Returns NULL for an unknown kind, which a newer version may have written. */
 const struct log_kind_traits *log_kind_find(uint8_t kind);
 
-/* Bytes of a record with payload_size bytes, padding included. */
+/* Returns the size of a record with this payload size, including header and padding. */
 static inline uint64_t log_record_size(uint64_t payload_size)
 {
     return (LOG_RECORD_HEADER_BYTES + payload_size + 7) & ~(uint64_t)7;
 }
 
 void log_segment_header_encode(const struct log_segment_header *h, uint8_t *out_bytes);
-/* MALFORMED: not a valid header. UNSUPPORTED: of a newer version. */
+/* Returns MALFORMED for an invalid header, and UNSUPPORTED for another format version. */
 enum status log_segment_header_decode(const uint8_t *bytes, struct log_segment_header *out_header);
 
-/* UNSUPPORTED: unknown kind. CORRUPT: not what the kind's traits demand; nobody writes that. */
+/* Returns UNSUPPORTED for an unknown kind, and CORRUPT if the record violates its kind's traits. */
 MUST_CHECK enum status log_record_check(const struct log_record *r, uint64_t payload_size);
 
-/* Appends a record without what depends on its place: magic, CRC and batch number. */
+/* Appends a record. log_batch_seal fills in its magic, CRC and batch number later. */
 void log_record_append(struct buf *batch, const struct log_record *r, struct bytes payload);
 
 /*
- * Completes a batch: `batch` holds LOG_BATCH_HEADER_BYTES of room and then h->count records made by
- * log_record_append. Afterwards these bytes may stand at `offset` of the segment `place` only.
+ * Fills in the header and CRCs of a batch, which holds LOG_BATCH_HEADER_BYTES of space followed by
+ * h->count records from log_record_append. The result is valid only at `offset` in that segment.
  */
 void log_batch_seal(uint8_t *batch,
                     const struct log_batch_header *h,
                     const struct log_place *place,
                     uint64_t offset);
 
-/* Both judge the piece at segment[offset]; size is the size of the segment. False: not valid there.
+/*
+ * These decode the batch header or record at `offset` in a segment of `size` bytes. They return
+ * false if the bytes are not valid at that position.
  */
 bool log_batch_decode(const uint8_t *segment,
                       uint64_t size,

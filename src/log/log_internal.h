@@ -1,4 +1,4 @@
-/* What log.c and log_files.c share. */
+/* These functions are shared by log.c and log_files.c only. */
 #ifndef LOG_LOG_INTERNAL_H
 #define LOG_LOG_INTERNAL_H
 
@@ -7,24 +7,24 @@
 /* ---- log_files.c ----------------------------------------------------------------------------- */
 
 void log_files_init(struct log *log);
-/* Blocking, at start: makes segment 1 of a new log. */
+/* Creates segment 1 of a new log. It blocks and runs only at startup. */
 MUST_CHECK enum status log_files_first(struct log *log);
 /*
- * Worker: the prepared file becomes the segment of this header, under its real name; durable on
- * return (LOG-10).
+ * Writes the header into the prepared file and gives the file its final name. Both are durable on
+ * return (LOG-10). This runs on a worker or at startup.
  */
 MUST_CHECK enum status log_files_publish(struct log *log, const struct log_segment_header *header);
 /*
- * Makes the next segment, with room for the batch that gathers, unless that is under way or done.
- * Calls log_flush when it is there.
+ * Starts preparing the next segment, large enough for the gathering batch, unless that is in
+ * progress or done. log_flush is called when it is ready.
  */
 void log_files_prepare(struct log *log);
-/* True: the next segment is there and has room for the batch that gathers. */
+/* Returns true if the next segment is ready and large enough for the gathering batch. */
 bool log_files_is_prepared(const struct log *log);
 
 /* ---- log.c ----------------------------------------------------------------------------------- */
 
-/* Another job ended: true if closing is under way and took over. */
+/* Continues log_close after a job ends. Returns false if not closing or if a job still runs. */
 bool log_go_on_closing(struct log *log);
 
 #endif

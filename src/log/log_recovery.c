@@ -1,8 +1,8 @@
 /*
- * The cut rule in one place. A batch is written only after the one before it was synced (LOG-1), so
- * any valid piece of a later batch proves that a bad one had been synced: damage, never cut. What
- * is bad, last and unproven had no returned sync, so nothing that depended on it left this node
- * (LOG-5).
+ * This file decides what may be cut off the log. A batch is written only after the previous one was
+ * synced (LOG-1). So any valid part of a later batch proves that a bad batch had been synced, which
+ * means damage. A bad last batch without such proof is taken to be a write whose sync never
+ * returned, so nothing that depended on it has left this node (LOG-5).
  */
 #include "log/log_recovery.h"
 
@@ -28,18 +28,18 @@ struct recovery {
     uint64_t *ids;
     size_t id_count;
     uint64_t batch_expected;
-    uint64_t cannot_remove; /* id of an unfinished segment that resisted; 0 is none */
+    uint64_t cannot_remove; /* id of an unfinished segment that could not be removed, or 0 */
 };
 
-/* One segment in memory. */
+/* This is one segment, read into memory. */
 struct segment {
     struct log_segment_header header;
     struct log_place place;
     uint8_t *bytes;
     uint64_t size;
     uint64_t last;  /* where the last whole batch begins; 0: there is none */
-    uint64_t end;   /* behind the last whole batch */
-    bool is_sealed; /* that batch is a seal */
+    uint64_t end;   /* where the last whole batch ends */
+    bool is_sealed; /* The last whole batch is a seal. */
 };
 
 void log_segment_path(char out_path[LOG_PATH_BYTES],
@@ -69,7 +69,7 @@ static enum status io_failed(struct recovery *r, uint64_t id, const char *what)
 
 /* ---- the list of segments ------------------------------------------------------------------- */
 
-/* The id in a segment's file name; 0 for any other spelling. */
+/* Returns the id in a segment's file name, or 0 if the name is not in the exact format. */
 static uint64_t id_of_name(const char *name, const char *suffix)
 {
     uint64_t id = strtoull(name, NULL, 16);
@@ -107,7 +107,7 @@ static enum status list_segments(struct recovery *r)
         return io_failed(r, r->cannot_remove, "removal of its unfinished file");
     }
     for (size_t i = 1; i < r->id_count; i++) {
-        ensure(r->ids[i] > r->ids[i - 1]); /* the list comes in byte order */
+        ensure(r->ids[i] > r->ids[i - 1]); /* env_dir_list sorts the names. */
         if (r->ids[i] != r->ids[i - 1] + 1) {
             return damaged(r, r->ids[i - 1] + 1, 0, "the segment is missing");
         }
@@ -137,7 +137,7 @@ static enum status read_segment(struct recovery *r, uint64_t id, struct segment 
         }
     }
     if (s == STATUS_OK) {
-        /* Before anything in it is acted on (LOG-8): it may stand in the page cache only. */
+        /* The content may be only in the page cache, so it is synced before use (LOG-8). */
         s = env_file_sync(r->env, file);
     }
     env_file_close(r->env, file);
@@ -177,7 +177,7 @@ static enum status check_header(struct recovery *r, uint64_t id, struct segment 
     return STATUS_OK;
 }
 
-/* True if a whole, valid batch with the expected number starts at offset. */
+/* Returns true if a whole, valid batch with the expected number starts at `offset`. */
 static bool batch_is_whole(const struct segment *seg,
                            uint64_t offset,
                            uint64_t expected,
@@ -227,7 +227,7 @@ typedef enum status (*visit_fn)(struct recovery *r,
                                 const struct log_record *record,
                                 struct bytes payload);
 
-/* Checks one record and counts it in; nobody hears of it yet. */
+/* Validates one record and adds it to the segment's summary, without replaying it yet. */
 static enum status note_record(struct recovery *r,
                                const struct segment *seg,
                                uint64_t offset,
@@ -254,7 +254,7 @@ static enum status deliver_record(struct recovery *r,
     return r->replay(r->replay_ctx, record, payload, r->error);
 }
 
-/* Each record of the batch at *at, which is whole; *at moves behind the batch. */
+/* Visits each record of the validated batch at *at, and advances *at past the batch. */
 static enum status each_record(struct recovery *r,
                                const struct segment *seg,
                                uint64_t *at,
@@ -270,7 +270,7 @@ static enum status each_record(struct recovery *r,
         struct bytes payload;
         bool is_valid =
             log_record_decode(seg->bytes, seg->size, *at, &seg->place, &number, &record, &payload);
-        ensure(is_valid); /* batch_is_whole said so */
+        ensure(is_valid); /* batch_is_whole has checked it. */
         enum status s = visit(r, seg, *at, &record, payload);
         if (s != STATUS_OK) {
             return s;
@@ -280,7 +280,7 @@ static enum status each_record(struct recovery *r,
     return STATUS_OK;
 }
 
-/* Finds the end of what is whole. */
+/* Finds the end of the segment's valid batches. */
 static enum status scan_segment(struct recovery *r, struct segment *seg)
 {
     if (seg->header.batch_first != r->batch_expected) {
@@ -301,8 +301,8 @@ static enum status scan_segment(struct recovery *r, struct segment *seg)
 }
 
 /*
- * Only now, settled: whoever hears of a record may act on it, and no crash from here on can take it
- * away (LOG-8).
+ * Replays a segment's records. The owner may act on them at once, so the segment must already be
+ * repaired and synced (LOG-8).
  */
 static enum status deliver_segment(struct recovery *r, const struct segment *seg)
 {
@@ -325,7 +325,9 @@ static bool rest_is_zero(const struct segment *seg)
     return true;
 }
 
-/* Any valid piece, header or record, of a batch after `number` behind the good part (LOG-4). */
+/*
+ * Searches the rest of the segment for a valid header or record of a batch after `number` (LOG-4).
+ */
 static bool has_later_piece(const struct segment *seg, uint64_t number)
 {
     for (uint64_t at = seg->end; at < seg->size; at += 8) {
@@ -354,10 +356,9 @@ static enum status open_for_writing(struct recovery *r,
 }
 
 /*
- * The newest batch may be one whose sync failed: then the page cache shows it, the disk does not
- * have it, and the kernel holds the pages for clean, so syncing again saves nothing. Writing the
- * same bytes once more does. Only the newest can be meant, as its failure ended the process (LOG-1,
- * LOG-16).
+ * The sync of the newest batch may have failed. The batch is then in the page cache but not on
+ * disk, and the kernel considers its pages clean, so only writing it again makes it durable. No
+ * older batch can be affected, because a failed sync ends the process (LOG-1, LOG-16).
  */
 static enum status rewrite_last_batch(struct recovery *r, const struct segment *seg)
 {
@@ -374,7 +375,7 @@ static enum status rewrite_last_batch(struct recovery *r, const struct segment *
     return s == STATUS_OK ? STATUS_OK : io_failed(r, seg->header.id, "write");
 }
 
-/* Zeros from `end` on, then, if asked, the missing seal at `end`; all synced (LOG-9). */
+/* Zeroes the segment from `end` on, optionally writes the missing seal there, and syncs (LOG-9). */
 static enum status clean_tail(struct recovery *r, const struct segment *seg, bool with_seal)
 {
     struct env_file *file = NULL;
@@ -411,7 +412,7 @@ static enum status clean_tail(struct recovery *r, const struct segment *seg, boo
     return s == STATUS_OK ? STATUS_OK : io_failed(r, seg->header.id, "write");
 }
 
-/* The last segment: what follows the good part is nothing, or torn and may be cut, or damage. */
+/* Checks the rest of the last segment, which is zeros, a torn tail to cut off, or damage. */
 static enum status settle_last(struct recovery *r,
                                const struct segment *seg,
                                struct log_tail *out_tail)
@@ -447,9 +448,9 @@ static enum status settle_last(struct recovery *r,
 }
 
 /*
- * A segment with a successor ends in a seal. The one seal that may be missing or torn is that of
- * the last segment but one while the last is still empty: the crash came between the two (LOG-10).
- * The successor's header knows the seal's number, so a lost batch is not mistaken for it.
+ * A segment with a successor must end in a seal. Only the second-to-last segment may have a missing
+ * or torn seal, and only if the last is empty: the crash interrupted the rotation (LOG-10). The
+ * successor's header implies the seal's number, so a lost batch is not mistaken for a lost seal.
  */
 static enum status settle_inner(struct recovery *r,
                                 const struct segment *seg,
@@ -457,7 +458,7 @@ static enum status settle_inner(struct recovery *r,
 {
     bool next_is_last = next->header.id == r->ids[r->id_count - 1];
     if (seg->is_sealed) {
-        /* The seal is the newest batch as long as nothing stands behind it. */
+        /* If the last segment is empty, the seal is the newest batch. */
         return next_is_last && rest_is_zero(next) ? rewrite_last_batch(r, seg) : STATUS_OK;
     }
     if (!next_is_last || !rest_is_zero(next) || next->header.batch_first != r->batch_expected + 1 ||
@@ -549,7 +550,7 @@ enum status log_recover(struct env *env,
     };
     struct log_tail tail = {.is_empty = true};
     enum status s = list_segments(&r);
-    /* Before anything is written: a seal must find its successor's name durable (LOG-8, LOG-10). */
+    /* A segment's name must be durable before recovery seals its predecessor (LOG-8, LOG-10). */
     if (s == STATUS_OK && env_dir_sync(env, dir) != STATUS_OK) {
         s = error_set(error, STATUS_IO, "%s: sync failed", dir);
     }

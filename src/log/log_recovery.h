@@ -1,6 +1,6 @@
 /*
- * Reading the log at start: which bytes are the log, which are a torn tail that may be cut, and
- * which are damage that must stop the node (LOG-4 to LOG-11 of the protocol rules).
+ * Recovery reads the log at startup. It distinguishes valid batches, a torn tail that may be cut
+ * off, and damage that must stop the node (LOG-4 to LOG-11).
  */
 #ifndef LOG_LOG_RECOVERY_H
 #define LOG_LOG_RECOVERY_H
@@ -10,15 +10,15 @@
 #include "log/log_segments.h"
 
 /*
- * Called for every record in log order, each durable by then; payload is borrowed for the call. Not
- * OK stops recovery.
+ * This is called for every record in log order, once the record is durable. The payload is borrowed
+ * for the call. Any status but OK stops recovery.
  */
 typedef enum status (*log_replay_fn)(void *ctx,
                                      const struct log_record *record,
                                      struct bytes payload,
                                      struct error *error);
 
-/* Where appending goes on. */
+/* The tail is the position at which appending continues. */
 struct log_tail {
     bool is_empty; /* no segment yet */
     struct log_segment_header segment;
@@ -28,10 +28,10 @@ struct log_tail {
 };
 
 /*
- * Replays the log in dir. On STATUS_OK all of it is synced and its newest batch written once more
- * (LOG-8), the tail is clean (LOG-9) and unfinished files are removed. STATUS_CORRUPT: damage; the
- * error names the file and what to do. The log begins with any segment: older ones were released.
- * Adds what there is to segments, which is empty; failed: some of it.
+ * Replays the log in `dir`, which may begin with any segment id. On success the whole log is
+ * synced, its newest batch is rewritten (LOG-8), a torn tail is zeroed (LOG-9) and unfinished files
+ * are removed. Returns CORRUPT on damage, with an error that names the file and says what to do.
+ * `segments` must be empty and receives the segments found, or some of them on failure.
  */
 MUST_CHECK enum status log_recover(struct env *env,
                                    const char *dir,

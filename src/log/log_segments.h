@@ -1,6 +1,6 @@
 /*
- * What is known of each file of the log: its batches, its size, and how far the entries of each
- * group in it go. It says when a file may be released. Rebuilt at start from the records.
+ * This module keeps a summary of each segment: its batches, its size and each group's highest entry
+ * index. The summaries tell when a segment may be released, and are rebuilt at startup.
  */
 #ifndef LOG_LOG_SEGMENTS_H
 #define LOG_LOG_SEGMENTS_H
@@ -10,17 +10,17 @@
 
 #include "log/log_format.h"
 
-/* One file of the log. */
+/* This is the summary of one segment. */
 struct log_segment {
     uint64_t id;
     uint64_t batch_first;
-    uint64_t batch_last; /* the seal, once there is one; batch_first - 1: no batch yet */
-    uint64_t bytes;      /* of the file */
-    bool has_start;      /* durable GROUP records are in it, or it is the first of all */
+    uint64_t batch_last; /* newest batch, counting the seal; batch_first - 1 if empty */
+    uint64_t bytes;      /* file size */
+    bool has_start;      /* The segment has durable GROUP records, or is segment 1. */
     uint64_t *tops;      /* [group_count]: highest index of a group's entries in it; 0: none */
 };
 
-/* Oldest first, ids without gaps. */
+/* The summaries are ordered oldest first, with consecutive ids. */
 struct log_segments {
     /* private */
     struct log_segment *items;
@@ -32,16 +32,16 @@ struct log_segments {
 void log_segments_init(struct log_segments *s, uint32_t group_count);
 void log_segments_deinit(struct log_segments *s);
 
-/* Adds one behind all others; the pointer is good until the next call that adds or drops. */
+/* Appends a summary. The pointer is valid until the next add or drop. */
 struct log_segment *log_segments_add(struct log_segments *s,
                                      const struct log_segment_header *header,
                                      uint64_t bytes);
-/* NULL: there is none, or none with this id. */
+/* These return NULL if there is no such segment. */
 struct log_segment *log_segments_newest(const struct log_segments *s);
 struct log_segment *log_segments_find(const struct log_segments *s, uint64_t id);
-/* Forgets those up to this id; returns how many. */
+/* Drops the summaries up to this id and returns their number. */
 size_t log_segments_drop(struct log_segments *s, uint64_t id_last);
-/* The highest index of the group's entries in those up to this id; 0: none. */
+/* Returns the highest index of the group's entries in the segments up to this id, or 0. */
 uint64_t log_segments_top(const struct log_segments *s, uint64_t id_last, uint16_t group);
 uint64_t log_segments_bytes(const struct log_segments *s);
 

@@ -1,5 +1,4 @@
-/* What the tests of recovery share: a log that was left behind, damaged copies of it, and checks.
- */
+/* The recovery tests share these helpers, which write a log, damage copies of it and check them. */
 #ifndef LOG_LOG_PAIR_H
 #define LOG_LOG_PAIR_H
 

@@ -1,4 +1,4 @@
-/* What the tests of the log share: one log over a fake world, and what was replayed from it. */
+/* The log tests share this harness: one log on a fake env, and the records replayed from it. */
 #ifndef LOG_LOG_WORLD_H
 #define LOG_LOG_WORLD_H
 
@@ -175,7 +175,7 @@ static inline void world_batch(struct log_world *w, const char *text)
     CHECK(w->durable_to >= batch);
 }
 
-/* The mark that an idle log writes. */
+/* Lets the idle log write its end marker. */
 static inline void world_idle(struct log_world *w)
 {
     fake_env_advance(&w->env, 100);

@@ -1,4 +1,6 @@
-/* The log at work: order of writes, syncs and answers; rotation; marks; closing; failing disks. */
+/*
+ * These tests cover the order of writes and syncs, rotation, end markers, closing and disk errors.
+ */
 #include <stdio.h>
 
 #include "log_world.h"
@@ -70,7 +72,7 @@ TEST(must_exist_refuses_an_empty_directory)
     world_deinit(&w);
 }
 
-/* LOG-2: durable() comes behind the sync, never at append or flush. */
+/* LOG-2: durable() comes after the sync, never at append or flush. */
 TEST(write_sync_durable)
 {
     struct log_world w;
@@ -342,7 +344,7 @@ TEST(random_traffic_comes_back)
     world_deinit(&w);
 }
 
-/* ---- marks and closing ----------------------------------------------------------------------- */
+/* ---- end markers and closing ----------------------------------------------------------------- */
 
 TEST(idle_log_writes_one_mark)
 {
@@ -357,7 +359,7 @@ TEST(idle_log_writes_one_mark)
     CHECK_TEXT(fake_env_events(&w.env), "write " ONE " 4192 48\nsync " ONE "\n");
     CHECK_EQ(w.log.stats.end_markers, 1u);
     fake_env_advance(&w.env, 10000);
-    CHECK_EQ(w.env.job_count, 0u); /* a mark needs no mark */
+    CHECK_EQ(w.env.job_count, 0u); /* An end marker needs no end marker. */
     CHECK_EQ(world_append_text(&w, "def"), 3u);
     log_flush(&w.log);
     fake_env_run_all(&w.env);
@@ -383,7 +385,7 @@ TEST(record_replaces_a_waiting_mark)
     start(&w);
     (void)world_append_text(&w, "abc");
     log_flush(&w.log);
-    fake_env_advance(&w.env, 200); /* in flight: no mark now */
+    fake_env_advance(&w.env, 200); /* no end marker while a batch is in flight */
     CHECK_EQ(w.env.job_count, 1u);
     fake_env_run_all(&w.env);
     (void)world_append_text(&w, "def");

@@ -1,4 +1,4 @@
-/* Segments that go, and a disk without room for the next one. */
+/* These tests cover releasing segments, and a disk without room for the next segment. */
 #include "log_pair.h"
 
 static void path_of(char out_path[LOG_PATH_BYTES], uint64_t id)
@@ -229,7 +229,7 @@ TEST(no_room_then_room)
     fake_env_run_all(&w.env); /* nobody flushes again */
     CHECK(!log_is_full(&w.log));
     CHECK(w.durable_to >= waiting);
-    CHECK_EQ(timers_next_due_us(&w.env.timers), w.env.now_us + 100000); /* the mark's */
+    CHECK_EQ(timers_next_due_us(&w.env.timers), w.env.now_us + 100000); /* the end marker's timer */
     uint64_t records = w.index;
     world_die(&w);
     world_open(&w);

@@ -1,4 +1,4 @@
-/* Starting from a damaged log: which bytes behind the good part are cut, which stop the node. */
+/* These tests check which bad bytes recovery cuts off and which stop the node. */
 #include "log_pair.h"
 
 /* ---- the last batch -------------------------------------------------------------------------- */
@@ -116,7 +116,7 @@ TEST(bad_batch_with_a_successor)
     pair_deinit(&p);
 }
 
-/* LOG-6: only the mark of the idle log proves it. */
+/* LOG-6: only the end marker proves that the batch was synced. */
 TEST(bad_batch_with_a_mark)
 {
     struct pair p;

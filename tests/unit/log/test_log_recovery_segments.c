@@ -321,8 +321,8 @@ static void newest_is_written_again(struct pair *p, uint64_t at, uint64_t size)
 }
 
 /*
- * LOG-8: a batch whose sync failed may be in the page cache, held for clean, and not on the disk. A
- * sync alone saves nothing then.
+ * LOG-8: a batch whose sync failed may be in clean pages of the page cache but not on the disk.
+ * Another sync alone does not save it.
  */
 TEST(newest_batch_is_written_again)
 {
@@ -332,7 +332,7 @@ TEST(newest_batch_is_written_again)
     three_batches(&p, ends);
     newest_is_written_again(&p, ends[1], ends[2] - ends[1]);
     world_idle(&p.left);
-    newest_is_written_again(&p, ends[2], LOG_BATCH_HEADER_BYTES); /* the mark */
+    newest_is_written_again(&p, ends[2], LOG_BATCH_HEADER_BYTES); /* the end marker */
     pair_deinit(&p);
 }
 

@@ -1,5 +1,4 @@
-/* What is known of each segment: tops, batches, what stands at its start; the same after a restart.
- */
+/* These tests cover the segment summaries and GROUP records, before and after a restart. */
 #include "log/log_segments.h"
 #include "log_pair.h"
 
@@ -270,7 +269,7 @@ TEST(start_is_made_up_for_after_a_crash)
         CHECK_EQ(p.next.log.segment.id, 2u);
         CHECK_EQ(p.next.groups, 0u);
         CHECK_EQ(log_segment_newest(&p.next.log), 1u); /* must stay until then */
-        world_idle(&p.next);                           /* not even a mark comes before it */
+        world_idle(&p.next);                           /* Not even an end marker comes before it. */
         CHECK_EQ(p.next.starts, 1u);
         CHECK_EQ(log_segment_newest(&p.next.log), 2u);
         check_first_batch(&p.next, 2);
