@@ -1,4 +1,4 @@
-/* The engine: libraft's step core behind our interface. Life, steps, and what a step brings. */
+/* This file puts libraft behind engine.h: startup, and all events except received messages. */
 #include "consensus/engine.h"
 
 #include <assert.h>
@@ -16,12 +16,12 @@
 #define RAFT_STRUCT_BYTES 992u
 
 /*
- * A snapshot is streamed by us, and another one than libraft knows of; it asks for it once more
- * whenever the follower denies to have it. This is for a follower whose answers are not understood
- * so: asking too often costs nothing.
+ * The shard streams a snapshot of its own choice, not the one that libraft knows. libraft asks for
+ * an install again whenever the follower reports that it lacks the snapshot. This timeout covers
+ * followers whose answers libraft does not interpret that way. Asking too often costs nothing.
  */
 #define INSTALL_TIMEOUT_MS 1000u
-/* Who yields stands so many election timeouts later: the others have had two tries by then. */
+/* A yielding member campaigns this many timeouts late, so that the others can try twice first. */
 #define YIELD_ELECTIONS 3u
 
 struct engine *engine_create(const struct engine_options *options,
@@ -124,7 +124,7 @@ static enum status check_start(const struct engine_start *start, struct error *e
     return check_entries(start, error);
 }
 
-/* The configuration in force after the start; false: none, a member that waits to be added. */
+/* Finds the configuration in force at startup. Returns false if the member has none yet. */
 static bool start_config(const struct engine_start *start, struct engine_config *out)
 {
     for (size_t i = start->count; i > 0; i--) {
@@ -152,7 +152,7 @@ static int step_start(struct engine *e, const struct engine_start *start)
     event.start.voted_for = e->raft.voted_for;
     if (start->snapshot_index > 0) {
         engine_config_to_raft(&start->snapshot_config, &metadata.configuration);
-        event.start.metadata = &metadata; /* takes the configuration */
+        event.start.metadata = &metadata; /* libraft takes ownership of the configuration. */
     }
     event.start.start_index = start->first_index;
     event.start.n_entries = (unsigned)start->count;
@@ -258,7 +258,7 @@ enum status engine_persisted(struct engine *e, uint64_t now_ms, uint64_t index)
     if (e->is_halted) {
         return STATUS_CORRUPT;
     }
-    /* A completion of what was overwritten or given up since would be a false acknowledgement. */
+    /* Reporting a write of entries that were removed since would be a false acknowledgement. */
     ensure(index <= e->last_index);
     ensure(!e->raft.snapshot.installing);
     if (index <= e->raft.last_stored) {
@@ -302,7 +302,7 @@ enum status engine_compacted(struct engine *e,
     ensure(index >= ENGINE_SNAPSHOT_INDEX_MIN);
     ensure(index > r->trail.snapshot.index);
     ensure(index <= e->commit);
-    ensure(index <= r->last_stored); /* a restart must not find the log shorter */
+    ensure(index <= r->last_stored); /* A restart must not find a log shorter than the state. */
     ensure(guard_term_of(r, index) == term);
     ensure(engine_config_is_valid(config));
     ensure(config->index > 0 && config->index <= index);
@@ -340,14 +340,14 @@ enum status engine_installed(struct engine *e,
     return engine_tell(e, engine_step(e, &event));
 }
 
-/* ---- what a leader is asked for -------------------------------------------------------------- */
+/* ---- leader operations ----------------------------------------------------------------------- */
 
 static bool can_submit(const struct engine *e)
 {
     return !e->is_halted && e->raft.state == RAFT_LEADER && raft_transferee(&e->raft) == 0;
 }
 
-/* A leader that can_submit(). */
+/* Appends one entry. The caller has checked can_submit(). */
 static enum status submit(struct engine *e, enum engine_entry_kind kind, struct bytes payload)
 {
     struct engine_entry entry = {
@@ -359,10 +359,11 @@ static enum status submit(struct engine *e, enum engine_entry_kind kind, struct 
     void *block = engine_entries_to_raft(&entry, 1, &submitted);
     struct raft_event event = {.type = RAFT_SUBMIT};
     event.submit.entries = &submitted;
-    event.submit.n = 1; /* a CHANGE goes alone (N11), and so does everything else */
+    /* If a SUBMIT of several entries fails midway, libraft's state is inconsistent. */
+    event.submit.n = 1;
     engine_offer(e, &entry, 1, e->last_index + 1);
     int rv = engine_step(e, &event);
-    ensure(rv == 0); /* every reason to refuse was looked at before */
+    ensure(rv == 0); /* The callers have ruled out every reason for a refusal. */
     enum status s = engine_tell(e, rv);
     raft_free(block);
     return s;
@@ -425,7 +426,7 @@ enum status engine_transfer(struct engine *e, uint64_t now_ms, uint64_t target)
     if (target == e->id || guard_role_of(&e->raft, target) != RAFT_VOTER) {
         return STATUS_INVALID;
     }
-    /* Behind, it would get the order too early, ignore it, and the transfer would die silently. */
+    /* A lagging target would get TIMEOUT_NOW too early and ignore it, failing the transfer. */
     if (engine_match(e, target) != e->last_index) {
         return STATUS_BUSY;
     }

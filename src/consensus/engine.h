@@ -1,13 +1,14 @@
 /*
- * One Raft group member as a step machine: events go in, and terms, entries, messages and commits
- * come out through engine_events, during the call. No clock, no random source, no I/O, no threads.
+ * The engine is one member of a Raft group, written as a step machine: the owner feeds it events,
+ * and it reports terms, entries, messages and commits through engine_events during the same call.
+ * It uses no clock, random source, I/O or threads.
  *
- * Behind it: libraft 0.22.1 (cowsql/raft), its raft_step core only, fenced by guards G1-G13 (the
- * table in engine_guards.h says which defect each keeps away). Nothing outside this file's .c and
- * the guards knows libraft, so that the engine can be exchanged.
+ * It wraps the raft_step core of libraft 0.22.1 (cowsql/raft). Guards G1 to G13 (engine_guards.h)
+ * work around the defects of that version. Only the engine*.c files use libraft, so the library can
+ * be replaced.
  *
- * Algorithm: Ongaro, "Consensus: Bridging Theory and Practice" (Raft with pre-vote, single-server
- * membership changes, leadership transfer).
+ * The algorithm is Raft with pre-vote, single-server membership changes and leadership transfer, as
+ * in Ongaro, "Consensus: Bridging Theory and Practice".
  */
 #ifndef CONSENSUS_ENGINE_H
 #define CONSENSUS_ENGINE_H
@@ -20,40 +21,42 @@
 
 #define ENGINE_MEMBERS_MAX 16u
 /*
- * No snapshot ends before this: libraft takes entry 1 for present if a snapshot ends with it, and a
- * follower without any entry would never get one.
+ * A snapshot never ends below this index. If a snapshot ends with entry 1, libraft treats that
+ * entry as still present, and a follower with an empty log would never be sent the snapshot.
  */
 #define ENGINE_SNAPSHOT_INDEX_MIN 2u
 
 struct engine;
 
-/* Append only: numbers are on disk and on the wire. */
+/* These numbers are on disk and on the wire, so the list is append-only. */
 enum engine_entry_kind {
     ENGINE_ENTRY_COMMAND = 1, /* for the state machine */
-    ENGINE_ENTRY_BARRIER = 2, /* a new leader's first entry, no payload of ours */
-    ENGINE_ENTRY_CHANGE = 3,  /* payload: a configuration, by engine_config_encode */
+    ENGINE_ENTRY_BARRIER = 2, /* a new leader's first entry; it has no payload */
+    ENGINE_ENTRY_CHANGE = 3,  /* a configuration, encoded by engine_config_encode */
 };
 
 struct engine_entry {
     uint64_t term;
     enum engine_entry_kind kind;
-    /* Borrowed for the call. Without data, but with a size: it is not here (replica_pull.c); the
-       engine never looks at it. */
+    /*
+     * The payload is borrowed for the call. A size with NULL data means that the message only named
+     * the payload (replica_pull.c). The engine never reads the payload of a command.
+     */
     struct bytes payload;
 };
 
 struct engine_member {
-    uint64_t id; /* > 0; a replica that is added again gets a new one (MOVE-1) */
+    uint64_t id; /* positive; a replica that is added again gets a new id (MOVE-1) */
     bool is_voter;
 };
 
 struct engine_config {
-    uint64_t index; /* of the CHANGE entry that holds it */
+    uint64_t index; /* index of the CHANGE entry that holds this configuration */
     unsigned count;
-    struct engine_member members[ENGINE_MEMBERS_MAX]; /* order matters: changes keep it */
+    struct engine_member members[ENGINE_MEMBERS_MAX]; /* A change must keep the members' order. */
 };
 
-/* Append only: numbers are on the wire. */
+/* These numbers are on the wire, so the list is append-only. */
 enum engine_message_type {
     ENGINE_APPEND = 1,
     ENGINE_APPEND_RESULT = 2,
@@ -65,7 +68,7 @@ enum engine_message_type {
 
 struct engine_message {
     enum engine_message_type type;
-    uint64_t peer; /* sent: the receiver; received: the sender */
+    uint64_t peer; /* the receiver of an outgoing message, the sender of an incoming one */
     uint64_t term;
     union {
         struct {
@@ -73,7 +76,10 @@ struct engine_message {
             uint64_t prev_term;
             uint64_t commit;
             uint32_t count;
-            /* Sent: NULL, load prev_index+1 … +count from the own log, now. Received: set. */
+            /*
+             * This is set in incoming messages. In outgoing messages it is NULL, and the owner must
+             * load the `count` entries after prev_index from its log at once.
+             */
             const struct engine_entry *entries;
         } append;
         struct {
@@ -93,7 +99,8 @@ struct engine_message {
         struct {
             uint64_t last_index;
             uint64_t last_term;
-            struct engine_config config; /* as of last_index; sent: to be filled by the caller */
+            /* This is the configuration at last_index. The owner sets it when sending. */
+            struct engine_config config;
         } install;
         struct {
             uint64_t last_index;
@@ -109,27 +116,26 @@ enum engine_role {
 };
 
 /*
- * What a step brings about, called in this order of cause: hard_state before any message or entry
- * that depends on it. A callback may ask the engine about its state, but give it no event.
+ * These callbacks report the effects of a step in causal order: hard_state comes before any message
+ * or entry that depends on it. A callback may query the engine but must not feed it an event.
  */
 struct engine_events {
-    /* Must be durable before any message of this or a later step leaves (LOG-2). */
+    /* Term and vote must be durable before a message of this or a later step is sent (LOG-2). */
     void (*hard_state)(void *owner, uint64_t term, uint64_t vote);
     /*
-     * Truncate the own log at index, if it is longer, then append these and write them. In-flight
-     * writes at or above index are void: clamp what is reported to engine_persisted (LOG-14).
+     * The owner must remove its entries from `index` on, then append and write these. Writes in
+     * flight at or above `index` are void and must not be reported to engine_persisted (LOG-14).
      */
     void (*append)(void *owner, uint64_t index, const struct engine_entry *entries, uint32_t count);
-    /* May leave at once but for hard_state; m is borrowed. */
+    /* The message may be sent as soon as term and vote are durable. `m` is borrowed. */
     void (*send)(void *owner, const struct engine_message *m);
-    /* Grows only; everything up to index may be applied (up to the own log's durable end, LOG-3).
-     */
+    /* The commit index rose. Entries up to it may be applied once durable locally (LOG-3). */
     void (*commit)(void *owner, uint64_t index);
-    /* Leader: the entries up to engine_last_index() now are its read barrier (READ-2). */
+    /* The role changed. A new leader's reads must wait for engine_last_index() (READ-2). */
     void (*role)(void *owner, enum engine_role role);
     /*
-     * The log is void; state up to last_index has to be fetched, made durable together with an
-     * empty log, then engine_installed called. Cancel all completions of earlier writes.
+     * A snapshot replaces the log. The owner must ignore completions of earlier writes, make the
+     * state up to last_index durable together with an empty log, and then call engine_installed.
      */
     void (*install)(void *owner,
                     uint64_t last_index,
@@ -139,21 +145,21 @@ struct engine_events {
 
 struct engine_options {
     uint64_t id;
-    uint32_t election_timeout_ms; /* random in [1, 2] times this */
+    uint32_t election_timeout_ms; /* The actual timeout is random, from 1 to 2 times this. */
     uint32_t heartbeat_ms;
     uint32_t max_inflight; /* entries sent and not acknowledged, per follower */
     uint32_t seed;
 };
 
-/* What is durable, read back at start. */
+/* This is the durable Raft state as it was read back at startup. */
 struct engine_start {
     uint64_t term;
     uint64_t vote;
-    /* The newest snapshot; snapshot_index 0: none. */
+    /* These fields describe the newest snapshot. snapshot_index is 0 if there is none. */
     uint64_t snapshot_index;
     uint64_t snapshot_term;
     struct engine_config snapshot_config;
-    /* The log: first_index is 1 without a snapshot. Payloads matter only for CHANGE. */
+    /* Without a snapshot, first_index is 1. Only the payloads of CHANGE entries are read. */
     uint64_t first_index;
     const struct engine_entry *entries;
     size_t count;
@@ -165,9 +171,9 @@ struct engine *engine_create(const struct engine_options *options,
 void engine_destroy(struct engine *e);
 
 /*
- * Before all others, once. An empty log without snapshot is a member that waits to be added. Guard
- * G4 lets a sole voter begin a new term here, so hard_state may come at once.
- * now_ms is monotonic everywhere. CORRUPT: what was read back cannot be.
+ * Starts the engine. Call it once, before any event. A member with neither log nor snapshot waits
+ * to be added by a leader. A sole voter begins a new term here (G4), so hard_state may be called at
+ * once. Here and below, now_ms is monotonic time. Returns CORRUPT if `start` is inconsistent.
  */
 MUST_CHECK enum status engine_start(struct engine *e,
                                     uint64_t now_ms,
@@ -175,57 +181,63 @@ MUST_CHECK enum status engine_start(struct engine *e,
                                     struct error *error);
 
 /*
- * Events. CORRUPT from any of them: this member's state contradicts the group's; the caller halts.
- * A message that makes no sense is dropped, and so is a result from a peer outside the
- * configuration; its requests are not, for the own log may not name the peer yet.
+ * The following functions feed events to the engine. If any returns CORRUPT, this member's state
+ * contradicts the group's and the caller must halt.
+ *
+ * engine_receive drops invalid messages, and results from peers outside the configuration. It
+ * accepts requests from such peers, because the local log may not name them yet.
  */
 MUST_CHECK enum status engine_receive(struct engine *e,
                                       uint64_t now_ms,
                                       const struct engine_message *m);
-/* When now_ms >= engine_due_ms(e). */
+/* Handles timeouts. Call it when now_ms >= engine_due_ms(e). */
 MUST_CHECK enum status engine_tick(struct engine *e, uint64_t now_ms);
 uint64_t engine_due_ms(const struct engine *e);
-/* index: durable, of the log content that is current now. At or below an earlier one: ignored. */
+/* Reports that the log's current content is durable up to `index`. A stale index is ignored. */
 MUST_CHECK enum status engine_persisted(struct engine *e, uint64_t now_ms, uint64_t index);
-/* BUSY: not the leader, or handing over; nothing happened. Else append() was called with it. */
+/*
+ * Proposes a command and calls append() with it. Returns BUSY, and does nothing, if this member is
+ * not the leader or is transferring leadership.
+ */
 MUST_CHECK enum status engine_propose(struct engine *e,
                                       uint64_t now_ms,
                                       struct bytes payload,
                                       uint64_t *out_index);
-/* For every CHANGE entry, when it is applied (committed), also again after a restart. */
+/* Call this whenever a committed CHANGE entry is applied, including after a restart. */
 MUST_CHECK enum status engine_config_applied(struct engine *e,
                                              uint64_t now_ms,
                                              uint64_t index,
                                              struct bytes payload);
 /*
- * Proposes a configuration that differs in one member from the current one; its index is ignored.
- * BUSY: not the leader, or another change, promotion or transfer is under way, or no entry of the
- * leader's own term is committed yet (G11; it proposes a barrier if there is none): try again.
- * INVALID: more than one difference or none, or fewer than two voters would be left of two or more
- * (G4).
+ * Proposes a configuration that differs from the current one in one member. Its index is ignored.
+ *
+ * Returns BUSY, meaning try again, if this member is not the leader, if a change, promotion or
+ * transfer is in progress, or if no entry of the current term is committed yet (G11; the engine
+ * proposes a barrier if the term has no entry). Returns INVALID unless there is exactly one
+ * difference, or if the change would go from two voters to one (G4).
  */
 MUST_CHECK enum status engine_change(struct engine *e,
                                      uint64_t now_ms,
                                      const struct engine_config *config,
                                      uint64_t *out_index);
 /*
- * Moves leadership; pause proposals first and wait until engine_match(target) is the last index.
- * BUSY: it is not, or this is not the leader, or a transfer goes on. INVALID: target has no vote.
- * There is no event for a transfer that failed: after an election timeout, at most, the leader is
- * not handing over any more, and takes proposals again.
+ * Transfers leadership. The caller first stops proposing and waits until engine_match(target) is
+ * the last index. Returns BUSY if the target lags, this member is not the leader, or a transfer is
+ * in progress, and INVALID if the target is not another voter. A failed transfer has no callback:
+ * after at most an election timeout the leader accepts proposals again.
  */
 MUST_CHECK enum status engine_transfer(struct engine *e, uint64_t now_ms, uint64_t target);
 bool engine_is_transferring(const struct engine *e);
 /*
- * A follower that yields lets others lead: it votes for whoever stands as soon as the leader has
- * been silent for the shortest election timeout, and stands itself when all others have had their
- * turn. Leaders and candidates go on as they are.
+ * A yielding follower lets others lead. It is willing to vote as soon as the leader has been silent
+ * for the shortest election timeout, and campaigns only after the others have had their chance. The
+ * setting does not affect leaders and candidates.
  */
 void engine_set_yielding(struct engine *e, bool is_yielding);
 /*
- * A durable local snapshot at index >= ENGINE_SNAPSHOT_INDEX_MIN, applied and durable in the log.
- * The log keeps `trailing` entries before it, at least those that may be in flight (G3):
- * engine_log_offset.
+ * Reports a local snapshot at index >= ENGINE_SNAPSHOT_INDEX_MIN. That entry must be applied, and
+ * durable in the log. The engine keeps `trailing` entries up to it, and at least as many as may be
+ * in flight (G3). engine_log_offset then tells which entries the owner may drop.
  */
 MUST_CHECK enum status engine_compacted(struct engine *e,
                                         uint64_t now_ms,
@@ -245,17 +257,17 @@ uint64_t engine_vote(const struct engine *e);
 uint64_t engine_leader(const struct engine *e); /* 0: unknown */
 uint64_t engine_commit_index(const struct engine *e);
 uint64_t engine_last_index(const struct engine *e);
-uint64_t engine_log_offset(const struct engine *e); /* entries at or below it are not needed */
-uint64_t engine_match(const struct engine *e, uint64_t peer); /* leader only */
-/* The configuration in force (committed or not), as votes are counted; no members: none yet. */
+uint64_t engine_log_offset(const struct engine *e); /* Entries up to this index may be dropped. */
+uint64_t engine_match(const struct engine *e, uint64_t peer); /* 0 unless this member leads */
+/* Gets the configuration in force, committed or not. It has no members if there is none yet. */
 void engine_config(const struct engine *e, struct engine_config *out_config);
-/* Received messages that were dropped because no correct peer sends them, or not to us now. */
+/* Returns how many received messages were dropped as invalid or irrelevant to this member. */
 uint64_t engine_dropped(const struct engine *e);
 
 /*
- * Bytes of a CHANGE entry: members only, its index is the entry's. Encoding needs 1 to
- * ENGINE_MEMBERS_MAX different members with a voter among them; decoding checks that (MALFORMED)
- * and leaves index 0.
+ * These functions encode and decode the payload of a CHANGE entry. It holds only the members, so
+ * decoding leaves the index 0. A configuration must have 1 to ENGINE_MEMBERS_MAX distinct members,
+ * at least one of them a voter. Encoding asserts this, and decoding returns MALFORMED otherwise.
  */
 void engine_config_encode(const struct engine_config *config, struct buf *out);
 MUST_CHECK enum status engine_config_decode(struct bytes payload, struct engine_config *out_config);

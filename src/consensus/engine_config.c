@@ -1,4 +1,4 @@
-/* Configurations: our bytes, which are on disk and on the wire, and libraft's struct and bytes. */
+/* This file converts configurations between our disk and wire format and libraft's forms. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "consensus/engine_internal.h"
 
-/* version, count, then per member: id (8), flags (1) */
+/* The encoding is a version byte, a count byte, and per member an 8-byte id and a flag byte. */
 #define CONFIG_VERSION 1u
 #define CONFIG_HEADER_BYTES 2u
 #define CONFIG_MEMBER_BYTES 9u
@@ -102,7 +102,7 @@ void engine_config_to_raft(const struct engine_config *config, struct raft_confi
     for (unsigned i = 0; i < config->count; i++) {
         char address[ENGINE_ADDRESS_BYTES];
         engine_address(config->members[i].id, address);
-        /* Members without a vote are stand-bys, which get entries; spares would not. */
+        /* Learners map to libraft's stand-bys, which receive entries. Its spares do not. */
         int role = config->members[i].is_voter ? RAFT_VOTER : RAFT_STANDBY;
         int rv = raft_configuration_add(out, config->members[i].id, address, role);
         ensure(rv == 0);
@@ -121,7 +121,7 @@ void engine_config_from_raft(const struct raft_configuration *config,
     }
 }
 
-/* libraft's bytes of a CHANGE entry's configuration; raft_free. */
+/* Converts a CHANGE payload to libraft's encoding. The caller frees the result with raft_free. */
 static struct raft_buffer raft_encode(struct bytes payload)
 {
     struct engine_config config;
@@ -157,7 +157,7 @@ void *engine_entries_to_raft(const struct engine_entry *entries,
             raft_free(encoded.base);
         }
     }
-    /* The block is where it stays only now. */
+    /* The pointers are set last, because the block may have moved while it grew. */
     size_t at = 0;
     for (size_t i = 0; i < count; i++) {
         out[i].batch = block;

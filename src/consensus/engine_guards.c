@@ -27,9 +27,10 @@ int guard_role_of(const struct raft *r, uint64_t id)
 }
 
 /*
- * N1: a follower takes a configuration to be at the index of the first new entry of the message. It
- * is never marked committed, and when it is truncated the server goes on voting and leading with a
- * configuration that is not in its log. So a CHANGE must be the first entry of its RECEIVE.
+ * G1: a libraft follower assumes that a configuration is at the index of the message's first new
+ * entry. If it is not, it is never marked committed, and after a truncation the member keeps voting
+ * and leading by a configuration that is not in its log. So a CHANGE must come first in its
+ * RECEIVE.
  */
 uint32_t guard_g1_piece(const struct engine_entry *entries, uint32_t count)
 {
@@ -41,8 +42,8 @@ uint32_t guard_g1_piece(const struct engine_entry *entries, uint32_t count)
 }
 
 /*
- * N2: the answer to a request of a lower term carries a last_log_index that was never set. Should
- * the sender lead again in the newer term, it takes the number for an acknowledgement.
+ * G2: libraft answers a request of a lower term with an uninitialized last_log_index. If the sender
+ * becomes leader of the newer term, it mistakes that number for an acknowledgement.
  */
 void guard_g2_result(uint64_t request_term, struct raft_append_entries_result *result)
 {
@@ -52,8 +53,8 @@ void guard_g2_result(uint64_t request_term, struct raft_append_entries_result *r
 }
 
 /*
- * N3: entries below the compaction point look as if they were missing and are appended once more,
- * behind the log's end. What a snapshot holds is committed, so a leader of this term has the same.
+ * G3: libraft treats entries below the compaction point as missing and appends them again at the
+ * end of the log. Skipping them is safe: they are committed, so the leader has the same entries.
  */
 void guard_g3_append(const struct raft *r, struct engine_message *m)
 {
@@ -70,7 +71,7 @@ void guard_g3_append(const struct raft *r, struct engine_message *m)
     m->append.prev_term = r->trail.snapshot.term;
 }
 
-/* N3 again: what may still be under way must not start below the compaction point. */
+/* G3: an append that may still be in flight must not start below the compaction point. */
 uint32_t guard_g3_trailing(uint32_t trailing, uint32_t max_inflight)
 {
     uint32_t at_least = max_inflight + ENGINE_TRAILING_SLACK;
@@ -87,8 +88,8 @@ static unsigned voter_count(const struct engine_config *config)
 }
 
 /*
- * N4: a sole voter leads without a new term. After a crash that lost its newest entries it gives
- * the same index and term to other content than a member without vote may already hold.
+ * G4: libraft lets a sole voter lead without a new term. After a crash that lost its newest
+ * entries, it would reuse an index and term under which a learner already holds other content.
  */
 bool guard_g4_is_sole_voter(const struct engine_config *config, uint64_t id)
 {
@@ -99,16 +100,16 @@ bool guard_g4_is_sole_voter(const struct engine_config *config, uint64_t id)
     return is_voter && voter_count(config) == 1;
 }
 
-/* N4 again: from two voters to one, and both may lead in one term. */
+/* G4: after a change from two voters to one, both could lead in the same term. */
 bool guard_g4_leaves_voters(const struct engine_config *from, const struct engine_config *to)
 {
     return voter_count(to) >= 2 || voter_count(from) < 2;
 }
 
 /*
- * N5: a second configuration that arrives before the first was applied here: the one to roll back
- * to is then one too old. Where our log matches at or behind the first, the leader has it too, and
- * it proposed the second only after the first was committed.
+ * G5: if a second configuration arrives before the first was applied here, libraft would roll back
+ * one configuration too far. Reporting the first as committed is safe: if our log matches at or
+ * after it, the leader has it too, and a leader proposes a change only after the last one commits.
  */
 uint64_t guard_g5_committed(const struct raft *r, const struct engine_message *m)
 {
@@ -123,7 +124,7 @@ uint64_t guard_g5_committed(const struct raft *r, const struct engine_message *m
     return is_change && is_behind && matches ? pending : 0;
 }
 
-/* N6: an append that ends below a follower's commit index takes that index back. */
+/* G6: libraft lowers a follower's commit index if an append ends below it. */
 uint64_t guard_g6_commit(const struct raft *r, const struct engine_message *m)
 {
     if (m->append.prev_index + m->append.count < r->commit_index) {
@@ -132,7 +133,7 @@ uint64_t guard_g6_commit(const struct raft *r, const struct engine_message *m)
     return m->append.commit;
 }
 
-/* N7: a server without a vote never forgets its leader, and so refuses all others for ever. */
+/* G7: a libraft learner never forgets its leader, and so refuses all candidates forever. */
 bool guard_g7_forgets_leader(const struct raft *r, uint64_t now_ms)
 {
     return r->state == RAFT_FOLLOWER && guard_role_of(r, r->id) != RAFT_VOTER &&
@@ -140,9 +141,9 @@ bool guard_g7_forgets_leader(const struct raft *r, uint64_t now_ms)
 }
 
 /*
- * N7: a server that does not know yet that it is a voter refuses its vote. With its promotion not
- * committed, the leader lost and one more voter down, nobody ever leads again. Raft's rule asks for
- * the term, the vote and the log only: who is a voter is the candidate's business.
+ * G7: in libraft, a member that does not know of its promotion yet refuses to vote. If the leader
+ * is lost before the promotion commits and another voter is down, no leader is ever elected. Raft's
+ * rule checks only term, vote and log: it is up to the candidate to decide whose votes count.
  */
 bool guard_g7_grants(const struct raft *r, const struct engine_message *m, bool had_leader)
 {
@@ -167,8 +168,8 @@ bool guard_g7_grants(const struct raft *r, const struct engine_message *m, bool 
 }
 
 /*
- * N8: a refused pre-vote hides the higher term of the one who refused. One of two with the longer
- * log and the lower term, the other the reverse: no leader for ever.
+ * G8: libraft refuses a pre-vote without revealing its own higher term. If one of two live members
+ * has the longer log and the other has the higher term, neither is ever elected.
  */
 void guard_g8_result(const struct raft *r, struct raft_request_vote_result *result)
 {
@@ -178,8 +179,8 @@ void guard_g8_result(const struct raft *r, struct raft_request_vote_result *resu
 }
 
 /*
- * N9: a late rejection of what has been acknowledged since takes the next index to or below the
- * match index; the count of entries in flight underflows, and the follower gets no more entries.
+ * G9: a late rejection of entries that have since been acknowledged lowers the next index to the
+ * match index or below. The count of entries in flight underflows, and the follower gets no more.
  */
 void guard_g9_result(const struct raft *r, struct engine_message *m)
 {
@@ -193,16 +194,16 @@ void guard_g9_result(const struct raft *r, struct engine_message *m)
     }
 }
 
-/* N10: unless this server is a candidate, vote results are read through the wrong union member. */
+/* G10: unless it is a candidate, libraft handles vote results through the wrong union member. */
 bool guard_g10_wants_votes(const struct raft *r)
 {
     return r->state == RAFT_CANDIDATE;
 }
 
 /*
- * Not of the list N1-N10: a leader may propose a configuration before it committed an entry of its
- * own term. With single-server changes two leaders of consecutive terms then may use majorities
- * that do not meet, and a committed entry is lost (Ongaro, raft-dev of 2015-07-10).
+ * G11: libraft lets a leader propose a configuration before it has committed an entry of its own
+ * term. With single-server changes, the leaders of two consecutive terms can then use disjoint
+ * majorities, and a committed entry is lost (Ongaro, raft-dev, 2015-07-10).
  */
 bool guard_g11_may_change(const struct raft *r)
 {
@@ -211,11 +212,11 @@ bool guard_g11_may_change(const struct raft *r)
 }
 
 /*
- * Not of the list N1-N10: at each of its time-outs a leader takes everybody for unreachable who has
- * not answered since the time-out before, and sends him no more than a message per heartbeat. The
- * time-outs come as heartbeats to single followers fall due; with one follower slow or dead they
- * fall due at different times, and the healthy ones are slowed down again and again. What the
- * library says it wants is an election time-out without an answer.
+ * G12: at each timeout a libraft leader treats every follower that has not answered since the
+ * previous timeout as unreachable, and limits it to one message per heartbeat. A timeout occurs
+ * whenever any follower's heartbeat is due. With one slow or dead follower these times drift apart,
+ * and the healthy followers are throttled repeatedly. The library's stated intent is a whole
+ * election timeout without an answer.
  */
 uint64_t guard_g12_contact_since(const struct raft *r, uint64_t leads_since_ms, uint64_t now_ms)
 {
@@ -223,16 +224,16 @@ uint64_t guard_g12_contact_since(const struct raft *r, uint64_t leads_since_ms, 
     uint64_t window_ms = r->election_timeout;
     uint64_t since_ms = now_ms > window_ms ? now_ms - window_ms : 0;
     if (since_ms > r->election_timer_start) {
-        since_ms = r->election_timer_start; /* we slept, and that is no silence of theirs */
+        since_ms = r->election_timer_start; /* The leader was stalled, not the followers. */
     }
     return since_ms > leads_since_ms ? since_ms : leads_since_ms;
 }
 
 /*
- * Not of the list N1-N10: a candidate stands again as it stood before. One that a leader had handed
- * over to (it may disrupt a leader, and asks for votes at once), or that had won its pre-vote, and
- * is then cut off, begins a new term with each time-out; when it is back it deposes a leader that
- * everybody else follows. Whoever was not elected asks first whether it would be.
+ * G13: a libraft candidate repeats its campaign in the same mode. If it won its pre-vote or is the
+ * target of a transfer (which skips the pre-vote and may disrupt a leader), and is then cut off, it
+ * raises its term at every timeout. On its return it deposes a healthy leader. So a candidate that
+ * was not elected must begin again with a pre-vote.
  */
 void guard_g13_stand_again(struct raft *r)
 {

@@ -1,10 +1,10 @@
 /*
- * libraft 0.22.1 is not safe bare. Each guard is one function that keeps one of its defects away;
- * tests/unit/consensus/test_engine_guards.c fails without it, tests/mutants/engine_g*.mutant plants
- * its absence. The table, with what each defect costs, is in README.md.
+ * libraft 0.22.1 is not safe to use as it is. Each guard works around one of its defects, which is
+ * described in engine_guards.c and docs/rules.md. tests/mutants/engine_g*.mutant remove the guards
+ * one by one, and tests/unit/consensus/test_engine_guards.c must then fail.
  *
- * The guards know struct raft and messages only, no engine. They read fields of struct raft that
- * have no getter; so the version is pinned (engine.c).
+ * The guards depend only on struct raft and messages, not on struct engine. They read fields that
+ * have no getter, which is one reason why engine.c demands an exact version.
  */
 #ifndef CONSENSUS_ENGINE_GUARDS_H
 #define CONSENSUS_ENGINE_GUARDS_H
@@ -13,46 +13,46 @@
 
 #include "consensus/engine.h"
 
-/* G3: entries kept before a snapshot beyond those that can be in flight. */
+/* Compaction keeps this many entries in addition to those that may be in flight (G3). */
 #define ENGINE_TRAILING_SLACK 16u
 
-/* Term of the entry at index, or of the snapshot's last; 0: not known here. */
+/* Returns the term of a log entry or of the snapshot's last entry, or 0 if it is unknown. */
 uint64_t guard_term_of(const struct raft *r, uint64_t index);
-/* Role of id in the configuration in force; -1: not in it. */
+/* Returns the role of `id` in the configuration in force, or -1 if it is not a member. */
 int guard_role_of(const struct raft *r, uint64_t id);
 
-/* How many of the entries (count > 0) may be in one RECEIVE. */
+/* Returns how many leading entries (count > 0) may be delivered in one RECEIVE event. */
 uint32_t guard_g1_piece(const struct engine_entry *entries, uint32_t count);
-/* result answers a request of request_term. */
+/* Corrects an outgoing result that answers a request of request_term. */
 void guard_g2_result(uint64_t request_term, struct raft_append_entries_result *result);
-/* m: an append of the current or a higher term; entries that are compacted here are taken off. */
+/* Strips locally compacted entries from `m`, an append of the current or a higher term. */
 void guard_g3_append(const struct raft *r, struct engine_message *m);
-/* How many entries before its index a snapshot leaves in the log. */
+/* Returns how many entries up to a snapshot's index must stay in the log. */
 uint32_t guard_g3_trailing(uint32_t trailing, uint32_t max_inflight);
-/* Would this server lead without asking anybody? Then it must begin a new term first. */
+/* Returns true if this member would lead without an election, so it must begin a new term. */
 bool guard_g4_is_sole_voter(const struct engine_config *config, uint64_t id);
-/* May `to` follow `from`? */
+/* Returns false if the change would go from two or more voters to fewer than two. */
 bool guard_g4_leaves_voters(const struct engine_config *from, const struct engine_config *to);
-/* The index of the configuration to be called committed before piece m is delivered; 0: none. */
+/* Returns the index of the configuration to report as committed before `m` is delivered, or 0. */
 uint64_t guard_g5_committed(const struct raft *r, const struct engine_message *m);
-/* The commit index to deliver with an append of count entries after prev_index. */
+/* Returns the commit index to deliver to libraft with the append `m`. */
 uint64_t guard_g6_commit(const struct raft *r, const struct engine_message *m);
-/* Before a TIMEOUT: whether a follower without a vote is to forget its leader after it. */
+/* Tells, before a TIMEOUT event, whether a learner must forget its leader after that event. */
 bool guard_g7_forgets_leader(const struct raft *r, uint64_t now_ms);
 /*
- * After a RECEIVE of this vote request, which libraft refused: whether it is to be granted.
- * had_leader: as of before the RECEIVE.
+ * Returns true if the vote request `m`, which libraft just refused, must be granted after all.
+ * had_leader tells whether this member knew a leader before the request was delivered.
  */
 bool guard_g7_grants(const struct raft *r, const struct engine_message *m, bool had_leader);
 void guard_g8_result(const struct raft *r, struct raft_request_vote_result *result);
-/* Of an APPEND_RESULT to a leader. */
+/* Neutralizes a stale rejection in an APPEND_RESULT before the leader sees it. */
 void guard_g9_result(const struct raft *r, struct engine_message *m);
 bool guard_g10_wants_votes(const struct raft *r);
-/* Leader: may it propose a configuration? */
+/* Returns true if the leader may propose a configuration. */
 bool guard_g11_may_change(const struct raft *r);
-/* Before a leader's TIMEOUT: a follower that answered since then is in contact. */
+/* Returns the time since which a follower must have answered to count as reachable at a TIMEOUT. */
 uint64_t guard_g12_contact_since(const struct raft *r, uint64_t leads_since_ms, uint64_t now_ms);
-/* Before a TIMEOUT that is due: a candidate begins as if nobody had handed over to it. */
+/* Sends a candidate back to an ordinary pre-vote. Call it before a TIMEOUT that is due. */
 void guard_g13_stand_again(struct raft *r);
 
 #endif

@@ -1,5 +1,4 @@
-/* libraft's memory comes from base/mem, which never fails: its out-of-memory paths are not tested.
- */
+/* libraft's out-of-memory paths are untested, so it allocates from base/mem, which never fails. */
 #include <stdalign.h>
 #include <stddef.h>
 

@@ -1,13 +1,13 @@
-/* Messages: what a correct peer can have sent, and libraft's form of them. */
+/* This file validates Raft messages and converts them to and from libraft's form. */
 
 #include "base/assert.h"
 #include "consensus/engine_internal.h"
 
-/* Versions of libraft's messages that its handlers look at. */
+/* libraft's handlers decide by these message versions which fields are present. */
 #define RAFT_VOTE_RESULT_VERSION 2u /* > 1: has pre_vote */
 #define RAFT_VOTE_VERSION 2u        /* > 1: has disrupt_leader and pre_vote */
 
-/* In decimal digits; not by printf, as libraft wants it of every message that comes. */
+/* This avoids printf because it runs for every received message. */
 void engine_address(uint64_t id, char out[ENGINE_ADDRESS_BYTES])
 {
     char digits[ENGINE_ADDRESS_BYTES];
@@ -57,7 +57,7 @@ static bool append_is_sane(const struct engine_message *m)
         }
         term = entry->term;
     }
-    /* The founders' configuration is every group's first entry. */
+    /* Entry 1 of every group is the configuration of its initial members. */
     return prev > 0 || m->append.count == 0 || m->append.entries[0].kind == ENGINE_ENTRY_CHANGE;
 }
 

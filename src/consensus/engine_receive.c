@@ -1,10 +1,10 @@
-/* Received messages: what is dropped, what halts, and how the rest reaches libraft. */
+/* This file decides whether a received message is dropped, halts the member or reaches libraft. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/engine_guards.h"
 #include "consensus/engine_internal.h"
 
-/* Whether m, of a correct peer, means anything to this member now. */
+/* Returns true if the valid message `m` is relevant to this member in its current state. */
 static bool is_wanted(const struct engine *e, const struct engine_message *m)
 {
     const struct raft *r = &e->raft;
@@ -13,10 +13,12 @@ static bool is_wanted(const struct engine *e, const struct engine_message *m)
     switch (m->type) {
     case ENGINE_APPEND:
     case ENGINE_INSTALL:
-        /* Our log may not name the leader yet. A second leader of our own term is no stranger. */
+        /*
+         * Our log may not name the leader yet, but a non-member cannot lead the term that we lead.
+         */
         return is_member || r->state != RAFT_LEADER || m->term != r->current_term;
     case ENGINE_VOTE:
-        return true; /* nor may it name the candidate */
+        return true; /* Our log may not name the candidate yet. */
     case ENGINE_APPEND_RESULT:
         return is_member;
     case ENGINE_VOTE_RESULT:
@@ -28,7 +30,7 @@ static bool is_wanted(const struct engine *e, const struct engine_message *m)
     return false;
 }
 
-/* m denies what this member holds to be committed, or leads in a term that this member leads. */
+/* Returns true if `m` contradicts a committed entry, or claims a term that this member leads. */
 static bool contradicts(const struct engine *e, const struct engine_message *m)
 {
     const struct raft *r = &e->raft;
@@ -58,7 +60,7 @@ static bool contradicts(const struct engine *e, const struct engine_message *m)
     }
 }
 
-/* Puts right what this step answers to m. */
+/* Applies the guards to the answers that libraft has just produced for `m`. */
 static void guard_answers(struct engine *e, const struct engine_message *m, bool had_leader)
 {
     if (!engine_has(e, RAFT_UPDATE_MESSAGES)) {
@@ -108,7 +110,7 @@ static enum status commit_config(struct engine *e, uint64_t index)
     return engine_tell(e, engine_step(e, &event));
 }
 
-/* m: at most one CHANGE, its first entry. */
+/* Delivers an append in which only the first entry may be a CHANGE (G1). */
 static enum status receive_piece(struct engine *e, const struct engine_message *m)
 {
     uint64_t pending = guard_g5_committed(&e->raft, m);
@@ -134,7 +136,7 @@ static enum status receive_piece(struct engine *e, const struct engine_message *
     int rv = step_receive(e, m, &message);
     enum status s = engine_tell(e, rv);
     if (rv == 0 && engine_has(e, RAFT_UPDATE_ENTRIES)) {
-        raft_free(block); /* else libraft did */
+        raft_free(block); /* In the other cases libraft has freed it. */
     }
     mem_free(entries);
     return s;
@@ -160,7 +162,7 @@ static enum status receive_append(struct engine *e, const struct engine_message 
         rest.append.prev_term = rest.append.entries[taken - 1].term;
         rest.append.entries += taken;
         rest.append.count -= taken;
-        /* Refused or ignored: so would be the rest. */
+        /* If libraft refused or ignored this part, it would do the same with the rest. */
         if (e->raft.snapshot.installing ||
             guard_term_of(&e->raft, rest.append.prev_index) != rest.append.prev_term) {
             return STATUS_OK;
@@ -177,7 +179,7 @@ static enum status receive_install(struct engine *e, const struct engine_message
     struct raft_configuration configuration;
     engine_config_to_raft(&m->install.config, &configuration);
     message.install_snapshot.conf = configuration;
-    /* While another install goes on, libraft drops the message and frees nothing (N12). */
+    /* While another install is in progress, libraft drops the message without freeing it. */
     bool is_ours = e->raft.snapshot.installing && m->term >= e->raft.current_term;
     enum status s = engine_tell(e, step_receive(e, m, &message));
     if (is_ours && s == STATUS_OK) {

@@ -1,4 +1,4 @@
-/* One step of libraft, and what it brings, told to the owner in order of cause. */
+/* This file runs one libraft step and reports its effects to the owner in causal order. */
 #include "base/assert.h"
 #include "consensus/engine_internal.h"
 
@@ -47,8 +47,8 @@ static void tell_entries(struct engine *e)
     uint64_t index = e->update.entries.index;
     uint32_t count = e->update.entries.n;
     ensure(count > 0);
-    ensure(index > e->commit);          /* what is committed stays */
-    ensure(index <= e->last_index + 1); /* no gap */
+    ensure(index > e->commit);          /* Committed entries are never replaced. */
+    ensure(index <= e->last_index + 1); /* The log has no gaps. */
     e->last_index = index + count - 1;
     if (e->update.entries.batch == &e->raft.barrier) {
         ensure(count == 1);
@@ -75,7 +75,7 @@ static void tell_messages(struct engine *e)
     for (unsigned i = 0; i < e->update.messages.n; i++) {
         const struct raft_message *from = &e->update.messages.batch[i];
         if (from->server_id == 0) {
-            continue; /* an answer to a leader that was forgotten (G7) */
+            continue; /* This answers a leader that was forgotten (G7). */
         }
         struct engine_message m;
         engine_message_from_raft(from, &m);
@@ -88,7 +88,7 @@ static void tell_commit(struct engine *e)
     uint64_t commit = e->raft.commit_index;
     ensure(commit >= e->raft_commit);
     e->raft_commit = commit;
-    /* During an install libraft may be ahead of what there is. */
+    /* During an install, libraft's commit index may be ahead of the local state. */
     if (commit <= e->commit || e->raft.snapshot.installing) {
         return;
     }

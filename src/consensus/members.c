@@ -41,9 +41,9 @@ static unsigned voters_of(const struct engine_config *config)
 }
 
 /*
- * That node has begun anew: this replica never answers again. It goes before the new one votes:
- * until then the majority needs the same living voters as with it, afterwards fewer; and should the
- * node be lost once more meanwhile, no second dead voter is left behind.
+ * Returns true if the replica's node was rebuilt, so that this replica will never answer again.
+ * Such a voter is removed before its successor is promoted. That never raises the number of live
+ * voters that a majority needs, and dead voters do not pile up if the node is lost again meanwhile.
  */
 static bool is_dead(const uint64_t *wished, unsigned count, uint64_t id)
 {
@@ -82,7 +82,7 @@ static enum members_step add(const struct engine_config *now,
     return MEMBERS_CHANGE;
 }
 
-/* The first member that is not wished and may go before new ones are there; count: none. */
+/* Finds the first unwanted member that can go before others are added, or returns now->count. */
 static unsigned find_spare(const struct engine_config *now, const uint64_t *wished, unsigned count)
 {
     bool has_spare_voter = voters_of(now) > 2;
@@ -125,8 +125,8 @@ static uint64_t find_missing(const struct engine_config *now,
 }
 
 /*
- * Wished learners, after the others were found to be members. From a single voter two learners
- * catch up before one is promoted: two voters have no spare (MOVE-6).
+ * Promotes a learner, once all desired replicas are members. A sole voter with several learners
+ * waits until two have caught up, because a group of two voters tolerates no failure (MOVE-6).
  */
 static enum members_step promote(const struct engine_config *now,
                                  bool (*has_caught_up)(void *ctx, uint64_t id),

@@ -1,6 +1,6 @@
 /*
- * One encoding per message: fields that a type does not use are zero, and there is nothing behind
- * the last one. So whatever decodes, encodes to the same bytes again.
+ * Every message has exactly one encoding: unused fields are zero and no bytes follow the last
+ * field. So any message that decodes encodes to the same bytes again.
  */
 #include "consensus/message.h"
 
@@ -14,7 +14,7 @@
 #define READ_ROUND_ITEM_BYTES 26u
 #define READ_INDEX_HEADER_BYTES 24u
 #define READ_INDEX_ITEM_BYTES 42u
-/* A list of entries that a large message needed is not kept beyond this. */
+/* An entry array that grew beyond this size is freed when a smaller message arrives. */
 #define ENTRIES_KEPT 4096u
 
 enum message_field {
@@ -38,7 +38,7 @@ enum message_field {
     AT_RESULT_LAST_INDEX = 40,
     AT_RESULT_END = 48,
 
-    /* Of VOTE, INSTALL and TIMEOUT_NOW. */
+    /* VOTE, INSTALL and TIMEOUT_NOW share these offsets. */
     AT_LAST_INDEX = 32,
     AT_LAST_TERM = 40,
     AT_LAST_END = 48,
@@ -55,7 +55,7 @@ enum entry_field {
 };
 
 enum entry_flags {
-    ENTRY_IS_ABSENT = 1u, /* its payload does not follow: the receiver asks for it in pieces */
+    ENTRY_IS_ABSENT = 1u, /* The payload is left out, and the receiver fetches it in pieces. */
 };
 
 enum piece_field {
@@ -78,7 +78,7 @@ enum message_flags {
 enum read_round_field {
     READ_ROUND_COUNT = 4,
     READ_ROUND_NUMBER = 8,
-    READ_INDEX_CLOCK = 16, /* of a READ_INDEX_RESULT, which begins like a probe */
+    READ_INDEX_CLOCK = 16, /* only in READ_INDEX_RESULT, which extends this header */
 };
 
 enum read_round_item_field {
@@ -86,7 +86,7 @@ enum read_round_item_field {
     ITEM_RECEIVER = 8,
     ITEM_TERM = 16,
     ITEM_GROUP = 24,
-    ITEM_INDEX = 26, /* of a READ_INDEX_RESULT */
+    ITEM_INDEX = 26, /* only in READ_INDEX_RESULT */
     ITEM_INDEX_TERM = 34,
 };
 
@@ -116,7 +116,7 @@ static void put_last(uint8_t *p, uint64_t index, uint64_t term)
     put_u64_le(p + AT_LAST_TERM, term);
 }
 
-/* Everything of fixed size; p is zeros. */
+/* Writes the fixed-size fields into `p`, which is zeroed. */
 static void put_fixed(uint8_t *p, const struct engine_message *m)
 {
     switch (m->type) {
@@ -202,7 +202,7 @@ void message_entries_deinit(struct message_entries *e)
     *e = (struct message_entries){0};
 }
 
-/* Room for count entries, and for one of none: a decoded append always has a list. */
+/* Reserves room for `count` entries and at least one, so that a decoded array is never NULL. */
 static void entries_reserve(struct message_entries *e, size_t count)
 {
     if (e->items == NULL || count > e->capacity ||
@@ -213,7 +213,7 @@ static void entries_reserve(struct message_entries *e, size_t count)
     }
 }
 
-/* The entry at *at of bytes, which moves behind it. */
+/* Decodes the entry at offset *at and advances *at past it. */
 static enum status decode_entry(struct bytes bytes, size_t *at, struct engine_entry *out_entry)
 {
     if (bytes.size - *at < ENTRY_HEADER_BYTES) {
@@ -249,7 +249,7 @@ static enum status decode_append(struct bytes bytes,
     m->append.commit = get_u64_le(p + AT_COMMIT);
     m->append.count = get_u32_le(p + AT_COUNT);
     bool is_padded = get_u32_le(p + AT_COUNT + 4) == 0;
-    /* Before anything is allocated by the count: each entry takes bytes. */
+    /* The count is checked against the message size before it determines an allocation. */
     if (!is_padded || m->append.count > (bytes.size - AT_ENTRIES) / ENTRY_HEADER_BYTES) {
         return STATUS_MALFORMED;
     }
@@ -310,7 +310,7 @@ static enum status decode_body(struct bytes bytes,
     unreachable("a message of no type");
 }
 
-/* Kind, version, type, flags and size, whatever the type. */
+/* Checks the parts that all types share: kind, version, type, flags and size. */
 static bool frame_is_good(struct bytes bytes)
 {
     const uint8_t *p = bytes.data;
@@ -407,7 +407,7 @@ enum status message_piece_decode(struct bytes bytes,
     return STATUS_OK;
 }
 
-/* ---- probes ---------------------------------------------------------------------------------- */
+/* ---- read rounds ----------------------------------------------------------------------------- */
 
 static bool is_read_round(uint8_t kind)
 {
@@ -442,7 +442,7 @@ static struct message_read_round_item get_item(const uint8_t *p)
     };
 }
 
-/* A header, and as many items as it says: nothing else. */
+/* Returns true if the bytes are a header followed by exactly as many items as it announces. */
 static bool has_items(struct bytes bytes, size_t header_bytes, size_t item_bytes)
 {
     if (bytes.size < header_bytes) {
@@ -487,7 +487,7 @@ struct message_read_round_item message_read_round_item(struct bytes bytes, uint3
     return get_item(bytes.data + at);
 }
 
-/* ---- how far followers must be to answer reads ----------------------------------------------- */
+/* ---- read indexes for followers -------------------------------------------------------------- */
 
 void message_read_index_encode(uint64_t number,
                                uint64_t clock_ms,

@@ -1,29 +1,29 @@
 /*
- * Bytes of consensus messages between nodes (docs/protocol.md; golden bytes in
- * tests/unit/consensus/test_message.c). The first byte of every peer message is its kind.
+ * This module encodes and decodes the consensus messages between nodes. The format is described in
+ * docs/protocol.md, and tests/unit/consensus/test_message.c has golden bytes.
  */
 #ifndef CONSENSUS_MESSAGE_H
 #define CONSENSUS_MESSAGE_H
 
 #include "consensus/engine.h"
 
-/* First byte of every message between nodes. Append only. */
+/* The kind is the first byte of every message between nodes. The list is append-only. */
 enum message_kind {
-    MESSAGE_RAFT = 1,       /* this room: one engine_message of one group */
-    MESSAGE_READ_ROUND = 2, /* this room: a ReadIndex probe of many groups */
+    MESSAGE_RAFT = 1,       /* consensus: one engine_message of one group */
+    MESSAGE_READ_ROUND = 2, /* consensus: a read round for several groups */
     MESSAGE_READ_ROUND_RESULT = 3,
     MESSAGE_REQUESTS = 4,  /* router: forwarded commands */
     MESSAGE_REPLIES = 5,   /* router */
-    MESSAGE_BOOTSTRAP = 6, /* node: founders that are not formed yet */
-    MESSAGE_NODE = 7,      /* node: what a node says of itself: life, whether its disk is full */
-    MESSAGE_SNAPSHOT = 8,  /* shard: the state of a group on its way */
-    MESSAGE_PIECE = 9,     /* this room: a piece of a large entry, or the wish for it */
-    /* This room, from LEVEL_READS on: how far must followers be to answer reads? */
+    MESSAGE_BOOTSTRAP = 6, /* node: bootstrap among the initial members */
+    MESSAGE_NODE = 7,      /* node: node status, such as replica epoch and a full disk */
+    MESSAGE_SNAPSHOT = 8,  /* shard: transfer of a group's state */
+    MESSAGE_PIECE = 9,     /* consensus: a piece of a large entry, or a request for it */
+    /* From LEVEL_READS on, followers ask their leader for a read index (read_index.h). */
     MESSAGE_READ_INDEX = 10,
     MESSAGE_READ_INDEX_RESULT = 11,
 };
 
-/* Frames carry (group, sender, receiver); a frame for another receiver is dropped (MOVE-1). */
+/* A message names its group and both replica ids. Any other replica drops it (MOVE-1). */
 struct message_route {
     uint16_t group;
     uint64_t sender;
@@ -31,14 +31,14 @@ struct message_route {
 };
 
 /*
- * A RAFT message; of an append m->append.entries must be set (loaded by the caller). A payload
- * without data stays where it is, only its size goes: for receivers from LEVEL_PIECES on.
+ * Appends a MESSAGE_RAFT to `out`. For an append, the caller must have set m->append.entries. If a
+ * payload's data is NULL, only its size is sent, which needs a receiver that knows LEVEL_PIECES.
  */
 void message_encode(const struct message_route *route,
                     const struct engine_message *m,
                     struct buf *out);
 
-/* Entries of a decoded append; reused from message to message. */
+/* This array holds the entries of a decoded append and is reused from message to message. */
 struct message_entries {
     struct engine_entry *items;
     size_t capacity;
@@ -46,15 +46,15 @@ struct message_entries {
 void message_entries_deinit(struct message_entries *e);
 
 /*
- * MALFORMED: not such a message. out->peer is the sender; entries and payloads are borrowed from
- * bytes and from `entries`.
+ * Decodes a MESSAGE_RAFT, or returns MALFORMED. out->peer is the sender. The entries point into
+ * `entries`, and their payloads into `bytes`.
  */
 MUST_CHECK enum status message_decode(struct bytes bytes,
                                       struct message_route *out_route,
                                       struct engine_message *out,
                                       struct message_entries *entries);
 
-/* Bytes of an entry's payload, from offset on; or the wish for them, then without data. */
+/* A piece is a byte range of an entry's payload. With NULL data it is a request for that range. */
 struct message_piece {
     uint64_t term;
     uint64_t index;
@@ -65,14 +65,14 @@ struct message_piece {
 void message_piece_encode(const struct message_route *route,
                           const struct message_piece *piece,
                           struct buf *out);
-/* Borrows bytes. */
+/* Decodes a MESSAGE_PIECE, or returns MALFORMED. The piece points into `bytes`. */
 MUST_CHECK enum status message_piece_decode(struct bytes bytes,
                                             struct message_route *out_route,
                                             struct message_piece *out_piece);
 
 /*
- * A probe asks: is your term in these groups still this one? A READ_INDEX has the same bytes: in
- * this term I follow you; how far must I be to answer reads?
+ * In a read round, an item asks a voter whether the group is still in this term. In a READ_INDEX
+ * request, it says that the sender follows the receiver in this term and wants a read index.
  */
 struct message_read_round_item {
     uint16_t group;
@@ -81,7 +81,7 @@ struct message_read_round_item {
     uint64_t term;
 };
 
-/* count items follow the round; a result echoes round and the items that were confirmed. */
+/* Encodes a round number and `count` items. A result echoes the number and the confirmed items. */
 void message_read_round_encode(enum message_kind kind,
                                uint64_t round,
                                const struct message_read_round_item *items,
@@ -90,16 +90,16 @@ void message_read_round_encode(enum message_kind kind,
 MUST_CHECK enum status message_read_round_decode(struct bytes bytes,
                                                  uint64_t *out_round,
                                                  uint32_t *out_count);
-/* i < count; after a good message_read_round_decode of the same bytes. */
+/* Returns item i < count of a message that message_read_round_decode has accepted. */
 struct message_read_round_item message_read_round_item(struct bytes bytes, uint32_t i);
 
-/* One group's answer to a READ_INDEX. */
+/* This is the answer to a READ_INDEX request for one group. */
 struct message_read_index_item {
-    struct message_read_round_item question; /* as it came */
-    uint64_t index;                          /* of an entry that is committed, */
-    uint64_t term;                           /* and its term */
+    struct message_read_round_item question; /* the item of the request, unchanged */
+    uint64_t index;                          /* index of a committed entry */
+    uint64_t term;                           /* term of that entry */
 };
-/* clock_ms: the leader's wall clock; number: of the question. */
+/* Encodes the answer to request `number`. clock_ms is the leader's wall clock. */
 void message_read_index_encode(uint64_t number,
                                uint64_t clock_ms,
                                const struct message_read_index_item *items,
@@ -109,7 +109,7 @@ MUST_CHECK enum status message_read_index_decode(struct bytes bytes,
                                                  uint64_t *out_number,
                                                  uint64_t *out_clock_ms,
                                                  uint32_t *out_count);
-/* i < count; after a good message_read_index_decode of the same bytes. */
+/* Returns item i < count of a message that message_read_index_decode has accepted. */
 struct message_read_index_item message_read_index_item(struct bytes bytes, uint32_t i);
 
 #endif

@@ -10,22 +10,22 @@ struct read_index {
     struct env *env;
     struct peers *peers;
     struct read_index_group *by_number[LIMIT_GROUPS + 1];
-    struct list wanted; /* struct read_index_group with reads since the last question */
-    uint64_t next;      /* the question that is sent next */
+    struct list wanted; /* groups (struct read_index_group) with reads since the last request */
+    uint64_t next;      /* number of the next request */
     struct message_read_round_item questions[LIMIT_GROUPS + 1]; /* scratch */
     struct message_read_index_item answers[LIMIT_GROUPS + 1];   /* scratch */
     struct buf message;                                         /* scratch */
 };
 
-/* Of a follower, which waits at the leader. */
+/* A question is a follower's read-index request that waits at the leader. */
 struct question {
     struct list link; /* in read_index_group.waiting */
     struct message_read_round_item item;
     uint64_t number;
-    uint64_t round; /* that has to be confirmed first; 0: none */
+    uint64_t round; /* read round that must be confirmed first, or 0 */
 };
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 struct read_index *read_index_create(struct env *env, struct peers *peers)
 {
@@ -70,7 +70,9 @@ void read_index_reset(struct read_index_group *g)
     }
 }
 
-/* The next process of that node begins to count anew: an answer to this one would be none to it. */
+/*
+ * A restarted node numbers its requests from 1 again and could mistake a late answer for a new one.
+ */
 void read_index_disconnected(struct read_index *x, uint32_t number)
 {
     for (size_t i = 0; i <= LIMIT_GROUPS; i++) {
@@ -97,8 +99,8 @@ uint64_t read_index_ask(struct read_index *x, struct read_index_group *g)
 }
 
 /*
- * The term is that of this moment, and on disk: no later leader can have had this replica's vote
- * before, so neither before any of the reads arrived.
+ * The request carries the current, durable term. That proves that this replica had not voted for a
+ * later leader when any of the reads arrived.
  */
 static void ask_leader(struct read_index *x, struct read_index_group *g, uint32_t *count)
 {
@@ -112,7 +114,7 @@ static void ask_leader(struct read_index *x, struct read_index_group *g, uint32_
     };
 }
 
-/* One message with all groups that this node leads. */
+/* Sends node `number` one request for all groups with new reads that it leads. */
 static void ask_node(struct read_index *x, uint32_t number)
 {
     uint32_t count = 0;
@@ -128,7 +130,7 @@ static void ask_node(struct read_index *x, uint32_t number)
         }
     }
     if (count == 0) {
-        return; /* nobody leads any more, or a vote is being written: nothing can be said (LOG-2) */
+        return; /* No leader is known, or term and vote are not durable yet (LOG-2). */
     }
     buf_clear(&x->message, 4096);
     message_read_round_encode(MESSAGE_READ_INDEX, x->next, x->questions, count, &x->message);
@@ -163,9 +165,9 @@ static void send_answers(struct read_index *x, uint32_t number, uint64_t questio
 }
 
 /*
- * Whoever asks follows this leader in its term, or did when it sent the question, behind the
- * arrival of its reads: if the two are a majority of the voters in force, no later leader had been
- * elected by then.
+ * Returns true if the request alone confirms leadership. Its sender was still in this leader's term
+ * after its reads arrived. If the two are a majority of the voters in force, no later leader can
+ * have been elected by then.
  */
 static bool is_proof(const struct read_index_group *g, uint64_t sender)
 {
@@ -198,7 +200,7 @@ static void keep(struct read_index_group *g,
     g->waiting_count++;
 }
 
-/* True: *out_answer is the answer. False: none is due now, or ever. */
+/* Fills *out_answer and returns true, or returns false if the request was queued or dropped. */
 static bool answer(struct read_index_group *g,
                    uint64_t number,
                    const struct message_read_round_item *item,
@@ -272,7 +274,7 @@ void read_index_advanced(struct read_index *x, struct read_index_group *g)
     }
 }
 
-/* ---- being answered -------------------------------------------------------------------------- */
+/* ---- receiving answers ----------------------------------------------------------------------- */
 
 static enum status take_answers(struct read_index *x, uint32_t number, struct bytes message)
 {

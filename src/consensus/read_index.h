@@ -1,11 +1,12 @@
 /*
- * Read indexes for followers, shared by all groups of the node (READ-7). A follower asks its leader
- * how far it must be to answer reads itself: one message a turn and leader, for all groups and for
- * all reads that arrived before it is sent. The leader answers once a majority has proved that it
- * still leads: itself and the sender, if they are one, else a round (read_rounds.h). An answer
- * counts for its question and all before it.
+ * This module lets followers answer reads (READ-7). A follower asks its leader for a read index,
+ * the entry that it must have applied first. One request per turn and leader covers all groups of
+ * the node and all reads that arrived before it is sent. The leader answers once a majority has
+ * confirmed its leadership. If leader and sender form a majority, the request itself is the
+ * confirmation. Otherwise the leader runs a read round (read_rounds.h). An answer also counts for
+ * all earlier requests.
  *
- * Nothing is asked twice: who waits for an answer in vain asks the leader to read.
+ * Requests are never repeated. If no answer comes, the read goes to the leader instead.
  */
 #ifndef CONSENSUS_READ_INDEX_H
 #define CONSENSUS_READ_INDEX_H
@@ -14,45 +15,45 @@
 #include "env/env.h"
 #include "peer/peers.h"
 
-/* Questions about one group that wait here for a round; more are dropped. */
+/* At most this many requests per group wait at the leader. Further requests are dropped. */
 #define READ_INDEX_WAITING_MAX 256u
 
 struct read_index;
 struct replica;
 
-/* One group's part; inside its replica. */
+/* This is the per-group state, embedded in the group's replica. */
 struct read_index_group {
     /* private */
     struct replica *replica;
     struct list wanted;  /* in read_index.wanted */
-    uint64_t leader;     /* replica id: who was asked last */
-    uint64_t asked;      /* newest question */
-    uint64_t answered;   /* newest that was answered */
-    struct list waiting; /* struct question: of followers, oldest first */
+    uint64_t leader;     /* id of the replica that was asked last */
+    uint64_t asked;      /* number of the newest request sent */
+    uint64_t answered;   /* number of the newest request answered */
+    struct list waiting; /* followers' requests (struct question), oldest first */
     uint32_t waiting_count;
 };
 
 struct read_index *read_index_create(struct env *env, struct peers *peers);
-/* Memory only. NULL is fine. */
+/* Frees memory without calling the env. Accepts NULL. */
 void read_index_destroy(struct read_index *x);
 
 void read_index_add(struct read_index *x, struct read_index_group *g, struct replica *replica);
-/* Leadership began or ended here, or the replica stops: questions of others are void. */
+/* Drops the group's pending requests. Call it when leadership begins or ends, or at a stop. */
 void read_index_reset(struct read_index_group *g);
 
-/* Follower: a read arrived. Returns the question that replica_read_index_told will answer. */
+/* Registers a read at a follower. Returns the number of the request that will cover it. */
 uint64_t read_index_ask(struct read_index *x, struct read_index_group *g);
-/* Leader: a round was confirmed, or an entry committed: answers what waited for it. */
+/* Answers waiting requests at the leader, after a round was confirmed or an entry committed. */
 void read_index_advanced(struct read_index *x, struct read_index_group *g);
 
-/* Sends the questions of this turn. */
+/* Sends the requests of this turn. */
 void read_index_flush(struct read_index *x);
-/* A MESSAGE_READ_INDEX or MESSAGE_READ_INDEX_RESULT. MALFORMED: not one. */
+/* Handles a MESSAGE_READ_INDEX or MESSAGE_READ_INDEX_RESULT, or returns MALFORMED. */
 MUST_CHECK enum status read_index_received(struct read_index *x,
                                            uint32_t number,
                                            struct bytes message);
 
-/* The connection to that node is gone, and what it asked with it. */
+/* Drops the waiting requests of a node whose connection has ended. */
 void read_index_disconnected(struct read_index *x, uint32_t number);
 
 #endif

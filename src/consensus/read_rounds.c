@@ -11,11 +11,12 @@ struct read_rounds {
     struct peers *peers;
     struct list groups; /* struct round_group */
     struct round_group *by_number[LIMIT_GROUPS + 1];
-    struct list wanted; /* those with reads since the last round was sent */
+    struct list wanted; /* groups with reads since their last round was sent */
     uint64_t next;      /* the round that is sent next */
     struct env_timer again;
-    bool is_again_started; /* not moved by later rounds: they may ask about other groups */
-    uint64_t again_round;  /* the newest that it is about */
+    /* Later rounds do not restart the timer, as they may be for other groups. */
+    bool is_again_started;
+    uint64_t again_round;                  /* newest round that the retry timer covers */
     struct message_read_round_item *items; /* scratch */
     size_t item_count;
     size_t item_capacity;
@@ -27,7 +28,7 @@ static struct round_group *group_of(struct list *link)
     return container_of(link, struct round_group, link);
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 static void want(struct read_rounds *r, struct round_group *g)
 {
@@ -37,8 +38,8 @@ static void want(struct read_rounds *r, struct round_group *g)
 }
 
 /*
- * What reads still wait for is asked about once more, in the round that this turn sends, if it was
- * sent up to this round. True: some was sent since.
+ * Schedules a retry in this turn for each group whose reads still wait and whose last round is not
+ * newer than `round`. Returns true if some group waits for a newer round.
  */
 static bool ask_again(struct read_rounds *r, uint64_t round)
 {
@@ -145,7 +146,7 @@ static uint64_t answered(const struct round_group *g, uint64_t id)
     return 0;
 }
 
-/* How many of the voters, this replica left out, answered later than that one. */
+/* Counts the other voters that answered a newer round than member `than`. Ties go by position. */
 static unsigned count_newer(const struct round_group *g,
                             const struct engine_config *config,
                             unsigned than)
@@ -161,7 +162,7 @@ static unsigned count_newer(const struct round_group *g,
     return newer;
 }
 
-/* So many answers make a majority. */
+/* Returns how many answers from other voters complete a majority. */
 static unsigned count_needed(const struct round_group *g, const struct engine_config *config)
 {
     unsigned voters = 0;
@@ -175,8 +176,8 @@ static unsigned count_needed(const struct round_group *g, const struct engine_co
 }
 
 /*
- * Only as many as make a majority, those that answered last: each question costs its node a turn.
- * The first round, and one that comes because answers are missing, asks everybody.
+ * Asks only as many voters as a majority needs, preferring those that answered most recently,
+ * because each request costs its receiver a turn. The first round and retries ask all voters.
  */
 static void add_voters(struct read_rounds *r, const struct round_group *g, bool is_everybody)
 {
@@ -208,13 +209,13 @@ static void send_items(struct read_rounds *r,
     buf_clear(&r->message, 4096);
     message_read_round_encode(kind, round, items, count, &r->message);
     struct bytes part = buf_bytes(&r->message);
-    /* Not sent: asked again in a moment, like an answer that got lost. */
+    /* If the send fails, the retry timer treats it like a lost answer. */
     if (!peers_send(r->peers, number, PEER_URGENT, &part, 1)) {
         reached("consensus: probe not sent");
     }
 }
 
-/* One message per node: its items are moved to the front of what is left. */
+/* Groups the items by receiving node, in place, and sends one message per node. */
 static void send_by_node(struct read_rounds *r)
 {
     size_t from = 0;
@@ -255,7 +256,7 @@ void read_rounds_flush(struct read_rounds *r)
         g->sent = r->next;
     }
     if (!is_any) {
-        start_again(r); /* the answers that they wait for may be lost */
+        start_again(r); /* The answers to the rounds in flight may be lost. */
         return;
     }
     send_by_node(r);
@@ -265,11 +266,11 @@ void read_rounds_flush(struct read_rounds *r)
 
 void read_rounds_connected(struct read_rounds *r, uint32_t number)
 {
-    (void)number; /* which groups it belongs to does not matter: a probe too many does no harm */
+    (void)number; /* All groups retry, because an extra round does no harm. */
     (void)ask_again(r, UINT64_MAX);
 }
 
-/* ---- answering, and being answered ----------------------------------------------------------- */
+/* ---- sending and receiving answers ----------------------------------------------------------- */
 
 static struct round_group *find(struct read_rounds *r, uint16_t group)
 {
@@ -315,7 +316,7 @@ static void note_answer(struct round_group *g, uint64_t id, uint64_t round)
     }
 }
 
-/* The newest round that a majority of the voters in force has answered, this replica included. */
+/* Returns the newest round that a majority of the voters in force, counting this one, answered. */
 static uint64_t quorum_round(const struct round_group *g)
 {
     struct engine_config config;
@@ -350,11 +351,12 @@ static void take_answer(struct read_rounds *r,
         if (g == NULL || item.term == 0 || item.sender != replica_id(g->replica) ||
             replica_node(item.receiver) != number || !replica_is_leader(g->replica) ||
             item.term != replica_durable_term(g->replica) || round >= r->next) {
-            continue; /* of another term, or nothing that was asked */
+            continue; /* The answer is for another term or replica, or for an unsent round. */
         }
         note_answer(g, item.receiver, round);
         uint64_t confirmed = quorum_round(g);
-        confirmed = confirmed < r->next ? confirmed : r->next - 1; /* no other voters */
+        /* For a sole voter, quorum_round returns UINT64_MAX. */
+        confirmed = confirmed < r->next ? confirmed : r->next - 1;
         if (confirmed > g->confirmed) {
             g->confirmed = confirmed;
             replica_read_rounds_advanced(g->replica);

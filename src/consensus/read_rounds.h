@@ -1,7 +1,8 @@
 /*
- * ReadIndex rounds, shared by all groups of the node: at the end of each turn one message per peer
- * asks about all groups that have new reads. An answer to round n counts for n and all before it:
- * it was given after n was sent, so after every read that waits for n arrived (READ-1, READ-3).
+ * A leader confirms by a read round that it still leads before it answers reads (Raft's ReadIndex).
+ * All groups of the node share the rounds: at the end of a turn, one message per peer covers all
+ * groups with new reads. An answer to round n also counts for earlier rounds, because it was given
+ * after every read that waits for any of them arrived (READ-1, READ-3).
  */
 #ifndef CONSENSUS_READ_ROUNDS_H
 #define CONSENSUS_READ_ROUNDS_H
@@ -10,48 +11,48 @@
 #include "env/env.h"
 #include "peer/peers.h"
 
-/* If a majority takes longer than this, everybody is asked again. */
+/* If a majority takes longer than this to answer, all voters are asked again. */
 #define READ_ROUNDS_AGAIN_MS 10u
 
 struct read_rounds;
 struct replica;
 
-/* One group's part; inside its replica. */
+/* This is the per-group state, embedded in the group's replica. */
 struct round_group {
     /* private */
-    struct list link;   /* in rounds.groups */
-    struct list wanted; /* in rounds.wanted */
+    struct list link;   /* in read_rounds.groups */
+    struct list wanted; /* in read_rounds.wanted */
     struct replica *replica;
     uint64_t asked;     /* newest round that reads wait for */
-    uint64_t sent;      /* newest that asked about the group; 0: the next one asks everybody */
-    uint64_t confirmed; /* a quorum answered this round or a later one */
+    uint64_t sent;      /* newest round sent for this group; if 0, the next asks all voters */
+    uint64_t confirmed; /* newest round that a majority has confirmed */
     unsigned count;
     struct {
         uint64_t id;
-        uint64_t round; /* newest that it answered */
+        uint64_t round; /* newest round that this voter answered */
     } answers[ENGINE_MEMBERS_MAX];
 };
 
 struct read_rounds *read_rounds_create(struct env *env, struct peers *peers);
-/* Memory only. NULL is fine. */
+/* Frees memory without calling the env. Accepts NULL. */
 void read_rounds_destroy(struct read_rounds *r);
 
 void read_rounds_add(struct read_rounds *r, struct round_group *g, struct replica *replica);
-/* Leadership began or ended: answers so far mean nothing. */
+/* Forgets all rounds and answers of the group. Call it when leadership begins or ends. */
 void read_rounds_reset(struct round_group *g);
-/* A read arrived: returns the round that has to be confirmed for it. */
+/* Registers a new read and returns the round that must be confirmed for it. */
 uint64_t read_rounds_ask(struct read_rounds *r, struct round_group *g);
 
 /*
- * Sends the probes of this turn. Reads of a group that come while a round about it is under way
- * gather for the next one: it leaves with the answer to the last.
+ * Sends this turn's round. A group has one round in flight at a time. Reads that arrive meanwhile
+ * share the next round, which is sent once the previous one is confirmed.
  */
 void read_rounds_flush(struct read_rounds *r);
-/* A MESSAGE_READ_ROUND or MESSAGE_READ_ROUND_RESULT. MALFORMED: not one. */
+/* Handles a MESSAGE_READ_ROUND or MESSAGE_READ_ROUND_RESULT, or returns MALFORMED. */
 MUST_CHECK enum status read_rounds_received(struct read_rounds *r,
                                             uint32_t number,
                                             struct bytes message);
-/* A new connection to that node: what was asked may be lost, ask again. */
+/* Repeats open rounds after a node connects, since they may be lost with its old connection. */
 void read_rounds_connected(struct read_rounds *r, uint32_t number);
 
 #endif

@@ -8,29 +8,31 @@
 #include "consensus/replica_internal.h"
 
 /*
- * Beyond this many entries, or bytes, not applied yet, proposals gather in the shard instead: more
- * would not be sent (INFLIGHT_ENTRIES_MAX).
+ * Once this many entries or bytes are unapplied, the shard collects writes instead of proposing
+ * them. More entries would not be sent to the followers anyway (INFLIGHT_ENTRIES_MAX).
  */
 #define WINDOW_ENTRIES INFLIGHT_ENTRIES_MAX
 #define WINDOW_BYTES (64u * MIB)
 /*
- * While the node's log has more to write, no group adds entries: many windows together would burst
- * a batch, and libraft counts what is in flight to a follower in entries, not in bytes.
+ * Groups stop adding entries while the log's backlog exceeds this. The windows of many groups
+ * together could overflow a batch, and libraft limits only the number of entries in flight.
  */
 #define LOG_BYTES_MAX (128u * MIB)
-/* One write and sync takes about so much of entries: a slow disk has done it within an election
-   time-out. */
+/*
+ * A batch takes about this many bytes of entries, which a slow disk syncs within an election
+ * timeout.
+ */
 #define BATCH_BYTES (3u * MIB)
 #define PIECE_BYTES (128u * KIB)
 #define PULL_BYTES (256u * KIB)
-/* Fits in one frame. */
+/* A piece of this size fits in one frame. */
 #define PULL_PIECE_BYTES (248u * KIB)
-/* After a slow sync of term and vote nobody stands again for twice as long, but not longer. */
+/* This caps the campaign delay after a slow sync of term and vote, in election timeouts. */
 #define QUIET_ELECTIONS_MAX 16u
-/* A learner that is not further behind than what may be under way may vote. */
+/* A learner may be promoted when it lags by no more than the entries that could be in flight. */
 #define CAUGHT_UP_ENTRIES (2u * WINDOW_ENTRIES)
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 struct replica *replica_create(struct env *env,
                                struct log *log,
@@ -108,7 +110,7 @@ void replica_stop(struct replica *r)
     env_timer_stop(r->env, &r->timer);
 }
 
-/* The first start: entry 1 is the founders' configuration, the same on all of them. */
+/* On the first start, every initial member writes the same configuration as entry 1. */
 static void bootstrap(struct replica *r, const struct engine_config *initial_members)
 {
     struct buf payload;
@@ -121,12 +123,12 @@ static void bootstrap(struct replica *r, const struct engine_config *initial_mem
     replica_expect_log(r, replica_entry(r, 1));
     replica_log_entries(r);
     ensure(r->index_logged == 1);
-    /* Nothing leaves before it is durable; so a crash before that starts over. */
+    /* No message is sent until entry 1 is durable, so after an earlier crash it is safe to redo. */
     r->state_batch = replica_entry(r, 1)->batch;
     buf_deinit(&payload);
 }
 
-/* The engine's log begins with what is in memory; all of the state counts as its snapshot. */
+/* Starts the engine with the entries in memory, and the written-back state as its snapshot. */
 static enum status start_engine(struct replica *r, struct error *error)
 {
     struct engine_options options = {
@@ -180,7 +182,7 @@ enum status replica_start(struct replica *r,
                          (unsigned)r->options.group,
                          r->term);
     }
-    r->index_durable = r->entry_last; /* recovery synced what it read (LOG-8) */
+    r->index_durable = r->entry_last; /* Recovery has synced all that it read (LOG-8). */
     r->index_logged = r->entry_last;
     if (is_empty && initial_members != NULL) {
         bootstrap(r, initial_members);
@@ -194,7 +196,7 @@ enum status replica_start(struct replica *r,
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* How long it took says how long a vote takes: nobody stands again before. */
+/* Other voters may sync as slowly, so the next campaign waits two to three times this sync. */
 static void note_state_sync(struct replica *r)
 {
     uint64_t took_ms = replica_now_ms(r) - r->state_since_ms;
@@ -217,7 +219,7 @@ static void end_install(struct replica *r)
 void replica_durable(struct replica *r, uint64_t batch)
 {
     if (r->engine == NULL) {
-        return; /* another group's batch, while this one is not started */
+        return; /* The batch is from other groups, as this one has not started. */
     }
     ensure(batch >= r->batch_durable);
     bool was_durable = replica_state_is_durable(r);
@@ -230,7 +232,7 @@ void replica_durable(struct replica *r, uint64_t batch)
         if (r->install_batch <= batch) {
             end_install(r);
         }
-        return; /* no entry before it, and none behind it yet */
+        return; /* Older entries are void, and there are no newer ones yet. */
     }
     if (r->logged_bytes > 0 && r->batch_piece <= batch) {
         r->log_since_ms = replica_now_ms(r);
@@ -250,8 +252,9 @@ void replica_durable(struct replica *r, uint64_t batch)
 }
 
 /*
- * While other groups wait to add large entries, one that has nothing waiting still adds a small
- * one: its turn comes with the next batch. What the log already has is a limit for all.
+ * While other groups have large entries waiting for the log, a group with nothing waiting may still
+ * add a small entry, which joins the next batch. The limit on bytes already appended binds all
+ * groups.
  */
 static bool log_has_room(const struct replica *r, uint64_t bytes)
 {
@@ -271,7 +274,7 @@ static uint64_t payload_bytes(const struct engine_message *m)
     return bytes;
 }
 
-/* An append without its entries is a heartbeat; the leader sends them again. */
+/* A refused append is treated as a heartbeat, and the leader sends its entries again. */
 bool replica_takes_entries(const struct replica *r, uint64_t bytes)
 {
     if (r->is_full) {
@@ -290,7 +293,7 @@ void replica_receive(struct replica *r,
                      const struct engine_message *m)
 {
     if (r->is_stopped || r->engine == NULL || route->receiver != r->options.id) {
-        return; /* for another life of this replica (MOVE-1) */
+        return; /* A message for another replica epoch must not count for this one (MOVE-1). */
     }
     if (m->type == ENGINE_APPEND) {
         struct engine_message fits = *m;
@@ -343,7 +346,7 @@ static bool has_caught_up(void *ctx, uint64_t id)
     return match > 0 && match + CAUGHT_UP_ENTRIES >= r->entry_last;
 }
 
-/* The configuration in force is committed and applied: the next step may build on it. */
+/* Returns true if the configuration is committed and applied, so the next change may follow. */
 static bool is_settled_config(const struct replica *r, const struct engine_config *config)
 {
     return config->index == r->change_points[r->change_point_count - 1].config.index;
@@ -361,7 +364,7 @@ enum status replica_set_members(struct replica *r,
     }
     engine_config(r->engine, &now);
     if (!is_settled_config(r, &now)) {
-        return STATUS_OK; /* a change is under way */
+        return STATUS_OK; /* A change is in progress. */
     }
     struct engine_config next = {0};
     enum members_step step = members_next(&now, ids, count, has_caught_up, r, &next);
@@ -371,19 +374,19 @@ enum status replica_set_members(struct replica *r,
     }
     uint64_t index = 0;
     enum status s = engine_change(r->engine, replica_now_ms(r), &next, &index);
-    ensure(s != STATUS_INVALID); /* members_next knows what the engine takes */
+    ensure(s != STATUS_INVALID); /* members_next only makes changes that the engine accepts. */
     replica_settle(r, s == STATUS_BUSY ? STATUS_OK : s);
     return STATUS_OK;
 }
 
-/* ---- who leads ------------------------------------------------------------------------------- */
+/* ---- leadership ------------------------------------------------------------------------------ */
 
 void replica_set_yielding(struct replica *r, bool is_yielding)
 {
     if (r->engine != NULL && r->is_yielding != is_yielding) {
         r->is_yielding = is_yielding;
         engine_set_yielding(r->engine, is_yielding);
-        replica_settle(r, STATUS_OK); /* its time may come sooner */
+        replica_settle(r, STATUS_OK); /* The election timer may now be due earlier. */
     }
 }
 
@@ -430,7 +433,7 @@ void replica_read_rounds_advanced(struct replica *r)
     r->events->advanced(r->owner);
 }
 
-/* ---- facts ----------------------------------------------------------------------------------- */
+/* ---- getters --------------------------------------------------------------------------------- */
 
 bool replica_is_leader(const struct replica *r)
 {
@@ -479,7 +482,8 @@ uint64_t replica_pending_count(const struct replica *r)
 {
     uint64_t first = r->index_applied + 1;
     first = first > r->entry_first ? first : r->entry_first;
-    return r->entry_last >= first ? r->entry_last - first + 1 : 0; /* an install is ahead of it */
+    /* During an install, the log begins beyond the applied index. */
+    return r->entry_last >= first ? r->entry_last - first + 1 : 0;
 }
 
 uint64_t replica_pending_bytes(const struct replica *r)
@@ -493,7 +497,7 @@ bool replica_has_room(const struct replica *r, uint64_t bytes)
         return false;
     }
     if (replica_is_sole_voter(r)) {
-        return true; /* no follower lags; all groups of a turn go, or none (node.c) */
+        return true; /* No voter can lag, and all groups must propose in the same turn (node.c). */
     }
     return r->entry_last - r->index_applied < WINDOW_ENTRIES && r->pending_bytes < WINDOW_BYTES &&
            log_has_room(r, bytes);

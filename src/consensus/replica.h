@@ -1,11 +1,12 @@
 /*
- * One group's replica on this node: wires the engine to the node's log and to the peers.
+ * A replica is this node's member of one group. It connects the engine to the node's write-ahead
+ * log and to the peers.
  *
- * - Entries go to the log and to the followers at the same time; the leader counts itself when its
- *   own sync returned. Messages that depend on a term or vote wait for that record's sync (LOG-2).
- * - Entries are applied in order, once, when committed and durable here (LOG-3).
- * - The newest commit index goes to the log with the entries, so that a restart applies at once
- * what was known to be committed.
+ * - Entries go to the log and to the followers at the same time. The leader counts itself once its
+ *   own sync has returned. Messages wait until the term and vote are synced (LOG-2).
+ * - Entries are applied once, in order, when they are committed and durable here (LOG-3).
+ * - The newest commit index is logged with the entries, so that a restart can apply them without
+ *   waiting for a leader.
  */
 #ifndef CONSENSUS_REPLICA_H
 #define CONSENSUS_REPLICA_H
@@ -22,7 +23,7 @@
 
 struct replica;
 
-/* How far a state goes: the last entry in it, and the last configuration at or below it. */
+/* A base identifies a state by its last entry and the last configuration at or below that entry. */
 struct replica_base {
     uint64_t index; /* 0: an empty state */
     uint64_t term;
@@ -31,52 +32,54 @@ struct replica_base {
 
 struct replica_events {
     /*
-     * The next committed entry with a command; in order, each index once per process. NEED: rows
-     * are being read, and nothing of the entry was done; it comes again after replica_resume.
+     * Applies the next committed command entry. Each index is applied once per process, in order.
+     * NOT_CACHED means that rows are being loaded and the entry had no effect yet. The replica then
+     * repeats the call after replica_resume.
      */
     enum status (*apply)(void *owner, uint64_t index, struct bytes entry);
     /*
-     * An entry with a command came into the log: likely it will be applied, and what it needs can
-     * be read until then. Must not call the replica. May be NULL.
+     * A command entry was appended and will probably be applied, so the owner may prefetch its
+     * rows. The callback must not call the replica. It may be NULL.
      */
     void (*arrived)(void *owner, struct bytes entry);
     /*
-     * The rows of this generation are the group's state from here on: load what of it is kept in
-     * memory, and say how far it goes (index 0: there are no rows of it). During replay, where it
-     * may block, and after an install, for a generation that is_staged named.
+     * The rows of this generation become the group's state. The owner loads the parts that it keeps
+     * in memory and fills out_base, with index 0 if the generation has no rows. This is called
+     * during replay, where it may block, and after an install, with the generation from is_staged.
      */
     enum status (*restore)(void *owner,
                            uint32_t generation,
                            struct replica_base *out_base,
                            struct error *error);
-    /* True: exactly this state is here, complete and durable, in *out_generation. */
+    /* Returns true and sets *out_generation if exactly this state is complete and durable here. */
     bool (*is_staged)(void *owner, uint64_t index, uint64_t term, uint32_t *out_generation);
-    /* Leader: that replica lacks entries which are gone here. Comes again, often, until it has
-     * them.
+    /*
+     * That follower needs entries which this leader has dropped, so it needs a snapshot. The call
+     * is repeated often until the follower has caught up.
      */
     void (*wants_install)(void *owner, uint64_t replica_id);
-    /* After a batch of apply(), or when reads may have become ready: look at what waits. */
+    /* Entries were applied or a read round was confirmed, so waiting requests may be ready. */
     void (*advanced)(void *owner);
-    /* Leadership was won or lost, or its term changed: what was proposed before may be lost. */
+    /* Leadership was won or lost, or its term changed. Earlier proposals may be lost. */
     void (*leadership)(void *owner, bool is_leader);
-    /* Who leads, as far as this node knows, has changed. */
+    /* The result of replica_leader has changed. */
     void (*leader_changed)(void *owner);
     /*
-     * Follower: the answer to this question of replica_ask_index, and to all before it. Their reads
-     * may be answered when replica_applied() >= index; clock_ms: the leader's wall clock.
+     * The leader answered this request of replica_ask_index, and with it all earlier ones. Their
+     * reads may run once replica_applied() >= index. clock_ms is the leader's wall clock.
      */
     void (*read_index)(void *owner, uint64_t question, uint64_t index, uint64_t clock_ms);
 };
 
 struct replica_options {
     uint16_t group;
-    uint64_t id; /* of this replica in the group: replica_id_of */
+    uint64_t id; /* this replica's id, from replica_id_of */
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;
-    uint64_t trailing_bytes; /* applied entries kept in memory for slow followers; 0: the default */
-    uint64_t payload_bytes;  /* applied entries kept at all, however few they are; 0: the default */
-    uint64_t log_bytes_max;  /* no entries are added while the log writes more; 0: the default */
-    uint64_t pinned_bytes;   /* replica_pin_entries: it ends above so many; 0: the default */
+    uint64_t trailing_bytes; /* applied entries kept for slow followers; 0: the default */
+    uint64_t payload_bytes;  /* cap on written-back payloads that G3 would keep; 0: the default */
+    uint64_t log_bytes_max;  /* log backlog above which no entries are added; 0: the default */
+    uint64_t pinned_bytes;   /* memory above which pinned entries are dropped; 0: the default */
 };
 
 #define REPLICA_TRAILING_BYTES_DEFAULT (4u * MIB)
@@ -85,7 +88,7 @@ struct replica_options {
 #define REPLICA_PINNED_BYTES_DEFAULT (64u * MIB)
 #define REPLICA_PIN_NONE UINT64_MAX
 
-/* Borrows all pointers. owner is that of the events. */
+/* Creates a replica. It copies `options` and borrows the rest. `owner` is passed to the events. */
 struct replica *replica_create(struct env *env,
                                struct log *log,
                                struct peers *peers,
@@ -94,160 +97,174 @@ struct replica *replica_create(struct env *env,
                                const struct replica_options *options,
                                const struct replica_events *events,
                                void *owner);
-/* Memory only. */
+/* Frees memory without calling the env. Accepts NULL. */
 void replica_destroy(struct replica *r);
 
-/* One record of this group from the log at start, in order. */
+/* Replays one log record of this group at startup. Records must come in log order. */
 MUST_CHECK enum status replica_replay(struct replica *r,
                                       const struct log_record *record,
                                       struct bytes payload,
                                       struct error *error);
 /*
- * After replay. founders: the first configuration, the same on all members (used if the log is
- * empty); it becomes entry 1. NULL: this replica is no founder; with an empty log it waits until a
- * leader adds it (MOVE-1). CORRUPT: log and state do not fit together.
+ * Starts the replica after replay. If the log is empty, initial_members becomes entry 1, so it must
+ * be the same on all members. Pass NULL if this replica is not an initial member: with an empty log
+ * it then waits for a leader to add it (MOVE-1). Returns CORRUPT if log and state do not match.
  */
 MUST_CHECK enum status replica_start(struct replica *r,
                                      const struct engine_config *initial_members,
                                      struct error *error);
-/* No elections and no messages from here on; for a clean stop. */
+/* Stops elections and messages, for a clean shutdown. */
 void replica_stop(struct replica *r);
 
 /* ---- state, log and memory ------------------------------------------------------------------- */
 
-/* How far the applied state goes. */
+/* Gets the base of the applied state. */
 void replica_base(const struct replica *r, struct replica_base *out_base);
-/* What apply() lacked is at hand. */
+/* Resumes applying once the rows that apply() lacked are cached. */
 void replica_resume(struct replica *r);
-/* The state up to index is in the store: snapshots have it, entries leave the memory. */
+/*
+ * Reports that the state up to `index` is written back, so its entries may be dropped from memory.
+ */
 void replica_written_back(struct replica *r, uint64_t index);
 /*
- * While a snapshot of the state at index travels: the entries from index on stay in memory (that
- * one for its term), or whoever gets the state would need another one at once. REPLICA_PIN_NONE:
- * none travels. When the group's entries take more memory than options.pinned_bytes, no more is
- * kept than without it. Gives no event.
+ * Pins the entries from `index` on in memory while a snapshot at `index` is being sent. Otherwise
+ * the receiver would need another snapshot at once. Entry `index` itself is needed for its term.
+ * REPLICA_PIN_NONE removes the pin. The pin is ignored while the group's entries take more memory
+ * than options.pinned_bytes. This function calls no event.
  */
 void replica_pin_entries(struct replica *r, uint64_t index);
-/* The state up to index is durable: a restart begins there, the log before it may go. */
+/*
+ * Reports that the state up to `index` is durable, so a restart does not need the log up to there.
+ */
 void replica_synced(struct replica *r, uint64_t index);
 uint64_t replica_synced_index(const struct replica *r);
-/* Appends the record that each segment of the log has of each group (LOG-13). */
+/* Appends the GROUP record that every segment must hold for every group (LOG-13). */
 void replica_log_group(struct replica *r);
 /*
- * Appends copies of the live entries above replica_synced_index that stand in batches up to this
- * one (LOG-12). False: one of them is not in memory any more; try again after the next sync.
+ * Appends copies of the live entries above replica_synced_index that are in batches up to
+ * batch_last (LOG-12). Returns false if such an entry is no longer in memory or only partly logged,
+ * or if an install is in progress. The caller then tries again after the next sync.
  */
 bool replica_relocate(struct replica *r, uint64_t batch_last);
-/* True: entries of a leader are not taken, nor proposed; the disk is full. Heartbeats go on. */
+/* While the disk is full, the replica neither accepts nor proposes entries. Heartbeats continue. */
 void replica_set_full(struct replica *r, bool is_full);
-/* Leader: base is now on that replica, staged. False: not the leader any more. */
+/*
+ * Tells a follower to install `base`, which it has staged. Returns false unless this replica leads.
+ */
 bool replica_send_install(struct replica *r, uint64_t replica_id, const struct replica_base *base);
-/* An INSTALL is in the log and restore() for it is still to come: the staged rows must stay. */
+/*
+ * Returns true between logging an INSTALL and its restore(). The staged rows must stay till then.
+ */
 bool replica_is_installing(const struct replica *r);
-/* The generation of the rows that are the state. */
+/* Returns the generation whose rows are the group's current state. */
 uint32_t replica_generation(const struct replica *r);
 
 /* ---- members --------------------------------------------------------------------------------- */
 
 /*
- * Leader: one step from the configuration in force towards these replicas, each of another node
- * (members.h says which), if one can be taken now. Call it now and then, until it says true: they
- * are the members, all voters. INVALID: no step leads there safely.
+ * On the leader, takes one step towards these members (members.h) if a step is possible now. The
+ * ids must belong to different nodes. Call it periodically until *out_is_done reports that they are
+ * the members and all vote. Returns INVALID if no safe step leads there.
  */
 MUST_CHECK enum status replica_set_members(struct replica *r,
                                            const uint64_t *ids,
                                            unsigned count,
                                            bool *out_is_done);
 
-/* ---- who leads ------------------------------------------------------------------------------- */
+/* ---- leadership ------------------------------------------------------------------------------ */
 
 /*
- * Leader: hands the leadership over to that replica, as soon as it has the whole log. Until then,
- * or until an election time-out has passed in vain, nothing is proposed (replica_has_room). False:
- * it does not lead, or hands over already, or that replica has no vote.
+ * Transfers leadership to that replica as soon as it has the whole log. Nothing is proposed until
+ * the transfer succeeds or times out (replica_has_room). Returns false if this replica does not
+ * lead, a transfer is in progress, or the target is not a voter.
  */
 bool replica_transfer(struct replica *r, uint64_t replica_id);
 bool replica_is_transferring(const struct replica *r);
-/* This replica stands for election after all others only; it still votes, and may be elected. */
+/* A yielding replica campaigns only after all others. It still votes and can still be elected. */
 void replica_set_yielding(struct replica *r, bool is_yielding);
-/* Leader: that replica is known to have all entries up to this one, durably; else 0. */
+/* Returns the index up to which that replica's log is known to be durable, or 0 on a non-leader. */
 uint64_t replica_match(const struct replica *r, uint64_t replica_id);
-/* Entries are on their way to this disk; the group waits for it alone: the others have them. */
+/*
+ * replica_is_writing is true while any entry is not durable here. replica_awaits_disk is true if
+ * the others have already committed such an entry, so that only this disk delays applying it.
+ */
 bool replica_is_writing(const struct replica *r);
 bool replica_awaits_disk(const struct replica *r);
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* From the log: everything up to this batch is durable. */
+/* The log reports that all batches up to this one are durable. */
 void replica_durable(struct replica *r, uint64_t batch);
-/* From the log: its next segment is ready. */
+/* The log reports that its next segment is ready. */
 void replica_segment_ready(struct replica *r);
-/* A MESSAGE_RAFT of this group, decoded. */
+/* Handles a decoded MESSAGE_RAFT for this group. */
 void replica_receive(struct replica *r,
                      const struct message_route *route,
                      const struct engine_message *m);
-/* A MESSAGE_PIECE of this group, decoded. */
+/* Handles a decoded MESSAGE_PIECE for this group. */
 void replica_receive_piece(struct replica *r,
                            const struct message_route *route,
                            const struct message_piece *piece);
 
 /*
- * Proposes one entry; 0: not the leader, nothing happened. Else its index. It is copied, or shares
- * the memory that holds it (may be NULL), whose bytes must not change any more.
+ * Proposes one entry and returns its index. Returns 0 and does nothing if the replica does not
+ * lead, is transferring leadership or has a full disk. If `memory` holds the entry, the replica
+ * takes a reference and the bytes must not change any more. If it is NULL, the entry is copied.
  */
 uint64_t replica_propose(struct replica *r, struct bytes entry, struct shared *memory);
-/* What holds the bytes of that entry, inside apply(); NULL: nobody may share them. */
+/* Inside apply(), returns the shared memory that holds the entry, or NULL if it is not shared. */
 struct shared *replica_entry_memory(const struct replica *r, uint64_t index);
 
 /*
- * A read that arrived now: true, and it may be answered when replica_confirmed() >= *out_round and
- * replica_applied() >= *out_index, as long as leadership() was not called since. False: not the
- * leader.
+ * Registers a read that has just arrived, or returns false if this replica does not lead. The read
+ * may run once replica_confirmed() >= *out_round and replica_applied() >= *out_index, provided that
+ * leadership() has not been called in between.
  */
 bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_round);
 uint64_t replica_confirmed(const struct replica *r);
 uint64_t replica_applied(const struct replica *r);
 
 /*
- * Follower: a read that arrived now. Returns the question that the event read_index will answer, or
- * that nobody ever answers. 0: the leader cannot be asked, or entries do not come in here.
+ * Registers a read that has just arrived at a follower. Returns the request number that the
+ * read_index event will answer, although the answer may never come. Returns 0 if the leader cannot
+ * be asked or this replica is not accepting entries.
  */
 uint64_t replica_ask_index(struct replica *r);
-/* replica_ask_index would not return 0. */
+/* Returns true if replica_ask_index would not return 0. */
 bool replica_can_ask_index(const struct replica *r);
 
 bool replica_is_leader(const struct replica *r);
-/* Leader: all that was in its log when it became one, and its own first entry, are applied. */
+/* Returns true if this replica leads and has applied the entries it inherited and any barrier. */
 bool replica_is_settled(const struct replica *r);
 uint64_t replica_term(const struct replica *r);
 uint64_t replica_leader(const struct replica *r); /* replica id; 0: unknown */
 uint64_t replica_last_index(const struct replica *r);
 uint64_t replica_commit_index(const struct replica *r);
-/* Entries kept in memory, in bytes. */
+/* Returns the bytes of memory that the entries take. */
 uint64_t replica_memory(const struct replica *r);
-/* Entries proposed or received and not applied yet: how many, and the bytes of their payloads. */
+/* These return the number and the payload bytes of the entries that are not applied yet. */
 uint64_t replica_pending_count(const struct replica *r);
 uint64_t replica_pending_bytes(const struct replica *r);
-/* True: an entry of so many bytes may be proposed, and the window to the followers stays short. */
+/* Returns true if an entry of this size may be proposed without building up a long backlog. */
 bool replica_has_room(const struct replica *r, uint64_t bytes);
-/* The configuration in force. */
+/* Gets the configuration in force. */
 void replica_config(const struct replica *r, struct engine_config *out_config);
 
-/* For read_rounds.c: what a probe asks, and what an answer brings. */
+/* The following functions are for read_rounds.c. */
 uint16_t replica_group(const struct replica *r);
 uint64_t replica_id(const struct replica *r);
-/* The term, if its record is durable here; else 0: it may not be spoken of yet (LOG-2). */
+/* Returns the term, or 0 while it is not durable and so must not appear in a message (LOG-2). */
 uint64_t replica_durable_term(const struct replica *r);
-/* More rounds are confirmed. */
+/* Reports that a newer read round is confirmed. */
 void replica_read_rounds_advanced(struct replica *r);
 
-/* For read_index.c. */
+/* The following functions are for read_index.c. */
 /*
- * Leader: the newest entry that is known to be committed, and its term. False: it does not lead, or
- * what was in its log when it was elected is not committed yet (READ-2).
+ * Gets the index and term of the newest committed entry. Returns false if this replica does not
+ * lead, or if the entries that it had when it was elected are not all committed yet (READ-2).
  */
 bool replica_read_point(const struct replica *r, uint64_t *out_index, uint64_t *out_term);
-/* Follower: the leader's answer. */
+/* Gives a follower its leader's answer to a read-index request. */
 void replica_read_index_told(struct replica *r,
                              uint64_t question,
                              uint64_t index,
@@ -255,8 +272,8 @@ void replica_read_index_told(struct replica *r,
                              uint64_t clock_ms);
 
 /*
- * Replica ids: the node's number, and how often that node has begun anew without what it knew: a
- * replica that comes back so is another one (MOVE-1).
+ * A replica id combines the node number with the replica epoch, which counts how often the node was
+ * rebuilt. A node that returns without its data is therefore a different replica (MOVE-1).
  */
 static inline uint32_t replica_node(uint64_t replica_id)
 {

@@ -1,4 +1,4 @@
-/* The entries of a group that are in memory, and their way to the engine and to apply(). */
+/* This file keeps a group's entries in memory and passes them to the engine and to apply(). */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/replica_internal.h"
@@ -23,7 +23,7 @@ struct kept_entry *replica_entry(const struct replica *r, uint64_t index)
     return slot(r, index);
 }
 
-/* Room for entries first … last, which hold those that are there. */
+/* Grows the ring to hold the range first … last, which includes all current entries. */
 static void make_room(struct replica *r, uint64_t first, uint64_t last)
 {
     uint64_t capacity = r->entry_capacity == 0 ? RING_MIN : r->entry_capacity;
@@ -170,7 +170,7 @@ static enum status apply_one(struct replica *r, uint64_t index)
 {
     const struct kept_entry *e = replica_entry(r, index);
     if (e->kind == ENGINE_ENTRY_COMMAND) {
-        r->is_waiting = true; /* ended by replica_resume, be it inside */
+        r->is_waiting = true; /* This is set first, as apply() may call replica_resume itself. */
         enum status s = r->events->apply(r->owner, index, bytes_of(e->payload, e->size));
         if (s == STATUS_NOT_CACHED) {
             reached("consensus: apply waits for rows");

@@ -1,6 +1,6 @@
 /*
- * Reads at followers (READ-7): what a leader's answer says of this replica's log, and what this
- * replica says when it leads.
+ * This file is the replica's part of reads at followers (READ-7): the leader chooses a read index,
+ * and the follower learns from it how much of its own log is committed.
  */
 #include "base/assert.h"
 #include "consensus/replica_internal.h"
@@ -43,8 +43,9 @@ void replica_read_index_told(struct replica *r,
 }
 
 /*
- * Index and term name an entry and all before it. One that a leader has said to be committed may
- * not be here yet, or an older one in its place: then the answer says nothing so far.
+ * An index and term identify an entry and all entries before it. The entry that the leader named
+ * may not have arrived yet, or a stale entry may be in its place. The answer counts only once both
+ * match.
  */
 uint64_t replica_known_commit(const struct replica *r)
 {
@@ -59,7 +60,7 @@ bool replica_read_point(const struct replica *r, uint64_t *out_index, uint64_t *
 {
     uint64_t index = replica_commit_index(r);
     if (!replica_is_leader(r) || index < r->barrier) {
-        return false; /* what an earlier leader has acknowledged may be beyond it (READ-2) */
+        return false; /* An earlier leader may have acknowledged later entries (READ-2). */
     }
     struct replica_base base;
     replica_base(r, &base);

@@ -1,4 +1,4 @@
-/* A snapshot takes the place of the log (LOG-15). */
+/* This file replaces a lagging follower's log and state with a snapshot (LOG-15). */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -24,7 +24,7 @@ bool replica_send_install(struct replica *r, uint64_t replica_id, const struct r
                 .config = base->config,
             },
     };
-    (void)replica_send(r, &m); /* lost: the engine wants an install again */
+    (void)replica_send(r, &m); /* If the message is lost, the engine asks for an install again. */
     return true;
 }
 
@@ -36,8 +36,8 @@ bool replica_is_installing(const struct replica *r)
 /* ---- received -------------------------------------------------------------------------------- */
 
 /*
- * The log is void. Writes of its entries that are in flight find no entry to make durable (LOG-14);
- * what apply() waits for is not needed any more.
+ * The whole log is discarded, so writes in flight find no entry to make durable (LOG-14). An entry
+ * that was waiting for rows no longer needs to be applied.
  */
 void replica_install_begin(struct replica *r,
                            uint64_t index,
@@ -46,7 +46,10 @@ void replica_install_begin(struct replica *r,
 {
     ensure(!r->is_installing);
     if (index <= r->index_applied) {
-        /* A restart forgets what is committed, the log does not: a peer has lost what it had. */
+        /*
+         * A peer has lost committed entries. The engine may not notice, because after a restart its
+         * commit index can be below the applied index.
+         */
         env_halt(r->env,
                  "group %u: entry %" PRIu64 " is applied here, and a snapshot replaces it",
                  (unsigned)r->options.group,

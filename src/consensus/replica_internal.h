@@ -1,4 +1,4 @@
-/* What a replica is made of. Inside the room consensus only. */
+/* This header holds the replica's state and internal functions. Only this room may include it. */
 #ifndef CONSENSUS_REPLICA_INTERNAL_H
 #define CONSENSUS_REPLICA_INTERNAL_H
 
@@ -7,66 +7,69 @@
 #include "consensus/replica.h"
 
 /*
- * Entries sent and not acknowledged, per follower; one entry is a loop turn's proposals. Guard G3
- * keeps as many in memory whatever their size, so not more than a pipeline needs.
+ * This limits the unacknowledged entries per follower, where an entry holds at least a turn's
+ * writes. G3 keeps as many entries in memory, so the limit is no higher than pipelining needs.
  */
 #define INFLIGHT_ENTRIES_MAX 64u
 #define REPLICA_SCRATCH_BYTES_KEPT (2u * MIB)
 #define INITIAL_MEMBERS_TERM 1u
 
-/* One entry of the group's log. */
+/* This is one entry of the group's Raft log, in memory. */
 struct kept_entry {
     uint64_t term;
-    /* Of the node's log: the newest that holds it, and where its first piece is; 0: it was there at
-       the start. */
+    /*
+     * These are the batches that hold the end and the beginning of the entry's newest copy in the
+     * write-ahead log. Both are 0 for an entry that was replayed at startup.
+     */
     uint64_t batch;
     uint64_t batch_first;
     uint8_t *payload;
-    struct shared *memory; /* that holds the payload; NULL: it is a block of its own */
+    struct shared *memory; /* owner of the payload, or NULL if the entry owns it */
     uint32_t size;
     uint8_t kind; /* enum engine_entry_kind */
 };
 
-/* A message that depends on a term or vote which is not durable yet (LOG-2). */
+/* A deferred message waits for the term and vote that it depends on to be durable (LOG-2). */
 struct deferred_message {
     struct list link;
-    uint64_t batch; /* leaves when this one is synced */
+    uint64_t batch; /* the batch that must be synced first */
     uint32_t node;
     enum peer_class class;
     struct buf bytes;
 };
 
-/* A copied entry that was read below all others, and not next to them (LOG-12). */
+/* Replay sets a relocated entry aside while a gap separates it from the later entries (LOG-12). */
 struct aside_entry {
     uint64_t index;
     struct kept_entry entry;
 };
 
-/* The payload of an entry on its way here, in pieces (replica_pull.c). */
+/* A pull is the fetch of one large payload in pieces (replica_pull.c). */
 struct pull {
-    uint64_t index; /* 0: none is missing */
+    uint64_t index; /* index of the entry, or 0 if nothing is being fetched */
     uint64_t term;
-    uint64_t prev_term;   /* of the entry before it */
-    uint64_t leader;      /* replica id: who is asked for it, */
-    uint64_t leader_term; /* and when it led */
-    struct buf bytes;     /* so far */
+    uint64_t prev_term;   /* term of the preceding entry */
+    uint64_t leader;      /* id of the replica that is asked for the pieces */
+    uint64_t leader_term; /* term in which that replica sent the append */
+    struct buf bytes;     /* the payload received so far */
     uint32_t size;
-    uint32_t asked; /* bytes up to there were asked for */
+    uint32_t asked; /* offset up to which pieces were requested */
     uint64_t heard_ms;
-    struct list waiting; /* struct waiting_append: from that entry on, up to this one */
+    struct list waiting; /* struct waiting_append, for entries index … waiting_last */
     uint64_t waiting_last;
     uint64_t waiting_bytes;
 };
 
-/* What is needed while the log is read. */
+/* This state is needed only while the log is replayed. */
 struct replay {
-    bool is_restored;          /* events.restore was called: the generation is known */
-    bool is_placed;            /* an entry was read: the next ones are contiguous */
-    uint64_t index_restored;   /* how far the state went that was found */
-    struct aside_entry *aside; /* by index */
+    bool is_restored; /* events.restore was called, so the generation is known. */
+    /* An entry or INSTALL was read, so no later entry may leave a gap. */
+    bool is_placed;
+    uint64_t index_restored;   /* last index of the state found in the store */
+    struct aside_entry *aside; /* sorted by index */
     size_t aside_count;
     size_t aside_capacity;
-    /* The pieces so far of an entry; piece_index 0: none. */
+    /* These fields collect the pieces of one entry. piece_index is 0 between entries. */
     uint64_t piece_index;
     uint64_t piece_term;
     struct buf pieces;
@@ -74,11 +77,11 @@ struct replay {
 
 enum transfer_state {
     TRANSFER_NONE,
-    TRANSFER_WAITING, /* until the target has the whole log */
-    TRANSFER_ORDERED, /* it was told to stand for election */
+    TRANSFER_WAITING, /* The target does not have the whole log yet. */
+    TRANSFER_ORDERED, /* The target was told to campaign. */
 };
 
-/* The leadership on its way to another replica (replica_transfer.c). */
+/* This is the state of a leadership transfer (replica_transfer.c). */
 struct transfer {
     enum transfer_state state;
     uint64_t target;
@@ -97,60 +100,60 @@ struct replica {
 
     struct engine *engine; /* NULL before replica_start */
 
-    /* Entries first … last, in memory; none: last is first - 1. A ring, by index. */
+    /* This ring holds the entries entry_first … entry_last. If it is empty, last is first - 1. */
     struct kept_entry *entries;
     uint64_t entry_first;
     uint64_t entry_last;
     uint64_t entry_capacity; /* a power of two */
-    uint64_t payload_first;  /* older ones, which the store has, are without their payload */
+    uint64_t payload_first;  /* Entries below this index have dropped their payloads. */
     uint64_t kept_bytes;
     struct replay replay;
     struct pull pull;
-    uint32_t pull_bytes;       /* larger payloads are fetched by the followers, */
-    uint32_t pull_piece_bytes; /* with so much in a message */
-    struct shared *given;      /* during a step: memory that its entries may share */
+    uint32_t pull_bytes;       /* size above which followers fetch a payload */
+    uint32_t pull_piece_bytes; /* payload bytes per message of such a fetch */
+    struct shared *given;      /* memory that the entries of the current step may share */
 
-    uint64_t term; /* as far as the log was told */
+    uint64_t term; /* newest term appended to the log */
     uint64_t vote;
-    uint64_t state_batch;    /* of the newest record of term and vote */
+    uint64_t state_batch;    /* batch of the newest record of term and vote */
     uint64_t state_since_ms; /* when that record was written */
-    uint64_t quiet_until_ms; /* no candidacy before: votes take as long as our own record took */
+    uint64_t quiet_until_ms; /* earliest time for the next campaign */
     uint64_t batch_durable;
-    uint64_t index_durable;  /* LOG-3, LOG-14 */
-    uint64_t log_since_ms;   /* the log moved on, or began to have something of ours */
-    uint64_t log_bytes_max;  /* while the node's log is behind by more, no entries are added */
-    uint64_t batch_bytes;    /* of entries that gather for one sync, about */
-    uint64_t piece_bytes;    /* what a group adds to each batch, however full that is */
-    uint64_t index_logged;   /* entries up to here were handed to the node's log */
-    uint64_t unlogged_bytes; /* of those behind it */
-    uint32_t logged_bytes;   /* of the next one, in pieces */
-    uint64_t batch_piece;    /* of the last piece */
-    uint64_t batch_crowded;  /* the last full one that this group added to */
+    uint64_t index_durable;  /* last entry that is durable here (LOG-3, LOG-14) */
+    uint64_t log_since_ms;   /* when our pending log writes began or last progressed */
+    uint64_t log_bytes_max;  /* log backlog above which no entries are added */
+    uint64_t batch_bytes;    /* approximate size at which a batch is full */
+    uint64_t piece_bytes;    /* bytes that a group may add even to a full batch */
+    uint64_t index_logged;   /* last entry completely appended to the node's log */
+    uint64_t unlogged_bytes; /* payload bytes of the entries after index_logged */
+    uint32_t logged_bytes;   /* bytes of the next entry already logged as pieces */
+    uint64_t batch_piece;    /* batch of the newest piece */
+    uint64_t batch_crowded;  /* last full batch that this group added to */
     uint64_t index_commit;
-    uint64_t index_commit_noted; /* in the log */
+    uint64_t index_commit_noted; /* newest commit index recorded in the log */
     uint64_t index_applied;
-    uint64_t index_config;       /* CHANGE entries up to here were reported back to the engine */
-    uint64_t index_written_back; /* the store has the state up to here */
-    uint64_t index_compacted;    /* the engine was told so */
-    uint64_t index_pinned;       /* entries from it on stay in memory, if they are not too many */
-    uint64_t index_fetched;      /* the same, while a follower fetches this one */
-    uint64_t fetched_ms;         /* when it last asked */
+    uint64_t index_config;       /* The engine knows the applied CHANGEs up to here. */
+    uint64_t index_written_back; /* last index written back to the store */
+    uint64_t index_compacted;    /* last index passed to engine_compacted */
+    uint64_t index_pinned;       /* first entry pinned for a snapshot */
+    uint64_t index_fetched;      /* entry pinned because a follower is fetching it */
+    uint64_t fetched_ms;         /* time of the last request for that entry */
     uint64_t pending_bytes;
-    bool is_waiting; /* apply() lacks rows: replica_resume */
-    bool is_full;    /* the disk is */
+    bool is_waiting; /* apply() lacks rows until replica_resume. */
+    bool is_full;    /* The disk is full. */
     bool is_yielding;
 
     uint32_t generation;
     /*
-     * Where the applied term or configuration changed, oldest first: each holds from its index on.
-     * The first one is at or below the durable state, and what the engine was told of.
+     * Change points record where the applied term or configuration changed, oldest first. Each is
+     * valid from its index on. The first is at or below both the durable state and index_config.
      */
     struct replica_base *change_points;
     size_t change_point_count;
     size_t change_point_capacity;
     struct replica_base synced;
 
-    /* A snapshot takes the place of the log: until its record is durable. */
+    /* An install is in progress from the time its record is appended until that is durable. */
     bool is_installing;
     uint32_t install_generation;
     uint64_t install_batch;
@@ -163,7 +166,7 @@ struct replica {
     uint64_t leader_told;
     struct round_group round;
     struct read_index_group questions;
-    /* Follower: a leader said that this entry is committed; 0: none did. */
+    /* This is the newest entry that a leader named as a read index, or 0. It is committed. */
     uint64_t told_index;
     uint64_t told_term;
     struct transfer transfer;
@@ -193,20 +196,20 @@ static inline bool replica_state_is_durable(const struct replica *r)
 struct kept_entry *replica_entry(const struct replica *r, uint64_t index);
 bool replica_has_entry(const struct replica *r, uint64_t index);
 void replica_keep(struct replica *r, uint64_t term, uint8_t kind, struct bytes payload);
-/* Takes the entry in front of the others, or as the only one, at index. */
+/* Inserts an entry just before the first one, or as the only one, and takes over its payload. */
 void replica_keep_front(struct replica *r, uint64_t index, const struct kept_entry *entry);
 void replica_free_payload(struct kept_entry *e);
-/* Entries from index on are replaced: their writes in flight prove nothing any more (LOG-14). */
+/* Removes the entries from `index` on. Their writes in flight no longer count (LOG-14). */
 void replica_truncate(struct replica *r, uint64_t index);
-/* Entries up to index, which are applied, leave the memory. */
+/* Drops the entries up to `index`, which must be applied, from memory. */
 void replica_drop(struct replica *r, uint64_t index);
-/* Payloads of entries before index, which are applied, leave it; what they were of stays. */
+/* Drops the payloads of the applied entries before `index` but keeps their terms and kinds. */
 void replica_drop_payloads(struct replica *r, uint64_t index);
-/* No entry is left; the next one is at index. */
+/* Removes all entries. The next entry will have this index. */
 void replica_void(struct replica *r, uint64_t index);
 /* Fills r->loaded with count entries from index `from` on; payloads are borrowed. */
 void replica_load(struct replica *r, uint64_t from, uint32_t count);
-/* Applies what is kept, in order, up to index. NEED: not all of it, rows are missing. */
+/* Applies entries in order up to `index`. Returns NOT_CACHED if it stops early for lack of rows. */
 MUST_CHECK enum status replica_apply_up_to(struct replica *r, uint64_t index);
 
 /* ---- replica_log.c: the group's records in the node's log ------------------------------------ */
@@ -217,75 +220,79 @@ uint64_t replica_log_record(struct replica *r,
                             uint64_t index,
                             struct bytes payload);
 void replica_log_state(struct replica *r, uint64_t term, uint64_t vote);
-/* With the entries goes what is known to be committed: a restart applies that at once. */
+/* Logs the commit index if it has risen, so that a restart can apply up to it at once. */
 void replica_log_commit(struct replica *r);
-/* Hands kept entries to the node's log, as far as there is room: again when a batch is durable. */
+/*
+ * Appends unlogged entries to the log as far as they fit. Call it again after each durable batch.
+ */
 void replica_log_entries(struct replica *r);
-/* The newest entry is to be logged. */
+/* Counts a new entry as waiting to be logged. */
 void replica_expect_log(struct replica *r, const struct kept_entry *e);
-/* The newest entry is going; its writes, if there were any, prove nothing (LOG-14). */
+/* Undoes the log bookkeeping for the newest entry, which is being removed (LOG-14). */
 void replica_forget_unlogged(struct replica *r, uint64_t index);
-/* The log gets a copy of an entry that it has (LOG-12). */
+/* Appends a relocated copy of a durable entry (LOG-12). */
 void replica_log_copy(struct replica *r, uint64_t index);
 
-/* ---- replica_state.c: what is applied, folded, durable --------------------------------------- */
+/* ---- replica_state.c: applied, written-back and durable state -------------------------------- */
 
-/* The state is this one; nothing before it is known. */
+/* Resets the applied state to `base` and forgets all earlier change points. */
 void replica_state_begin(struct replica *r, const struct replica_base *base);
-/* Entry index is about to count as applied. CORRUPT: it is no configuration. */
+/* Records the term and configuration of an entry being applied. A bad CHANGE returns CORRUPT. */
 MUST_CHECK enum status replica_state_advance(struct replica *r,
                                              uint64_t index,
                                              const struct kept_entry *e);
-/* The state at index, which is applied and not below what is durable. */
+/* Gets the base at `index`, which must lie between the durable and the applied index. */
 void replica_state_at(const struct replica *r, uint64_t index, struct replica_base *out_base);
-/* Whether the engine may be told of a fold, and telling it. */
+/* Compaction reports a write-back to the engine and drops the entries that it no longer needs. */
 bool replica_can_compact(const struct replica *r);
 MUST_CHECK enum status replica_compact(struct replica *r);
-/* While the log is read: what is in the store, beyond what followers may lack. */
+/* During replay, drops entries up to `index` from memory, except a tail for lagging followers. */
 void replica_drop_trailing(struct replica *r, uint64_t index);
 
-/* ---- replica_install.c: a snapshot in the log's place ---------------------------------------- */
+/* ---- replica_install.c: snapshot installs ---------------------------------------------------- */
 
 void replica_install_begin(struct replica *r,
                            uint64_t index,
                            uint64_t term,
                            const struct engine_config *config);
-/* Its record is durable. */
+/* Completes the install once its record is durable. */
 MUST_CHECK enum status replica_install_end(struct replica *r, struct error *error);
 
 /* ---- replica_follow.c: reads at followers ---------------------------------------------------- */
 
-/* By the engine, or by a leader's answer. */
+/* Returns the highest index known to be committed, from the engine or from a read index. */
 uint64_t replica_known_commit(const struct replica *r);
 
 /* ---- replica_pull.c: large entries from a leader --------------------------------------------- */
 
 void replica_pull_init(struct replica *r);
-/* Nothing is missing any more. Memory only. */
+/* Abandons the current fetch and frees its memory, without calling the env. */
 void replica_pull_reset(struct replica *r);
-/* The entry before the first one that a follower fetches from here now: an append of that names its
-   term. REPLICA_PIN_NONE: there is none. */
+/*
+ * Returns the first index to pin for followers that are fetching from here, or REPLICA_PIN_NONE.
+ * That is the entry before the lowest fetched one, because an append needs its term.
+ */
 uint64_t replica_pull_first(struct replica *r);
-/* An append of a leader, for this replica. */
+/* Handles an append addressed to this replica, and fetches any payloads that it leaves out. */
 void replica_pull_append(struct replica *r,
                          const struct message_route *route,
                          const struct engine_message *m);
 
-/* False: the disk is full, or the log is behind. */
+/* Returns false if the disk is full or the log's backlog is too large. */
 bool replica_takes_entries(const struct replica *r, uint64_t bytes);
 
-/* ---- replica_transfer.c: the leadership goes to another replica ------------------------------ */
+/* ---- replica_transfer.c: leadership transfer ------------------------------------------------- */
 
 /* Ends a transfer that succeeded or that took too long. */
 void replica_transfer_check(struct replica *r);
-/* The target has the whole log: it may be told to stand for election, by the second function. */
+/* Once the target has the whole log, replica_order_transfer tells it to campaign. */
 bool replica_can_order_transfer(const struct replica *r);
 MUST_CHECK enum status replica_order_transfer(struct replica *r);
 
 /* ---- replica_records.c: bytes of GROUP and INSTALL records ----------------------------------- */
 
 #define GROUP_RECORD_VERSION 1u
-#define GROUP_RECORD_BYTES 40u /* and the configuration, if there is one */
+#define GROUP_RECORD_BYTES 40u /* size without the optional configuration */
 
 struct group_record {
     uint32_t generation;
@@ -294,23 +301,26 @@ struct group_record {
 };
 
 void group_record_encode(const struct group_record *g, struct buf *out);
-/* MALFORMED: not one. UNSUPPORTED: of a newer version. */
+/* Returns MALFORMED for invalid bytes, and UNSUPPORTED for a record of a newer version. */
 MUST_CHECK enum status group_record_decode(struct bytes payload, struct group_record *out_record);
 
 /* ---- replica_replay.c ------------------------------------------------------------------------ */
 
-/* The log has been read: entries, state and bounds fit together. */
+/* Finishes replay. Returns CORRUPT if the entries and the stored state do not fit together. */
 MUST_CHECK enum status replica_replay_end(struct replica *r, struct error *error);
-/* What replay_end has not taken over. */
+/* Frees the temporary state of replay. */
 void replica_replay_deinit(struct replica *r);
 
-/* ---- replica_step.c: the engine's steps, and what they bring --------------------------------- */
+/* ---- replica_step.c: effects of the engine's steps ------------------------------------------- */
 
 extern const struct engine_events replica_engine_events;
 
-/* After every step of the engine: what it decided becomes visible, until nothing is left. */
+/*
+ * Acts on the engine's decisions until nothing is left to do. Call it after every step with the
+ * step's status. A status other than OK halts the node.
+ */
 void replica_settle(struct replica *r, enum status status);
-/* False: it was dropped, and Raft repeats what matters. */
+/* Sends or defers a message. Returns false if it was dropped, in which case Raft retries. */
 bool replica_send(struct replica *r, const struct engine_message *m);
 void replica_send_deferred(struct replica *r);
 void replica_deferred_destroy(struct deferred_message *h);

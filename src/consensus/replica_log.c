@@ -1,8 +1,8 @@
 /*
- * A group's records on their way to the node's log, which all groups share. Entries go there in
- * order, but no more of them with one sync than it takes in a short time: a vote, or a small entry
- * of another group, never waits behind a large one. What has no room yet stays here, and a large
- * entry goes in pieces. An entry counts when all of it is durable.
+ * This file appends a group's records to the write-ahead log that all groups share. Entries go
+ * there in order, but a batch takes only as much as can be synced quickly, so that a vote or
+ * another group's small entry never waits long for a large one. The rest waits for later batches,
+ * and a large entry is logged in pieces. An entry counts as durable only when all its pieces are.
  */
 #include "base/assert.h"
 #include "consensus/replica_internal.h"
@@ -56,8 +56,8 @@ static enum log_kind log_kind_of(uint8_t kind)
 }
 
 /*
- * How much may join the batch that gathers; 0: nothing before the next one. Each group has a little
- * in every batch, so none waits for ever for others that write much.
+ * Returns how many bytes this group may still add to the gathering batch. Every group gets a small
+ * share of every batch, so that busy groups cannot starve it.
  */
 static uint64_t room_in_batch(const struct replica *r)
 {
@@ -70,8 +70,8 @@ static uint64_t room_in_batch(const struct replica *r)
 }
 
 /*
- * In a cluster of one the writes of a connection to several groups rely on standing in one batch
- * (router_stream.c), and no election is near.
+ * A sole voter logs entries whole and at once. In a one-node cluster, a connection's writes to
+ * several groups must share a batch (router_stream.c), and a long sync cannot cause an election.
  */
 static bool goes_at_once(const struct replica *r)
 {
@@ -86,7 +86,7 @@ static enum log_kind piece_kind(const struct replica *r, bool is_last)
     return is_last ? LOG_KIND_PIECE_LAST : LOG_KIND_PIECE;
 }
 
-/* Hands over the entry, or its next piece, of at most room bytes if it can be cut. */
+/* Appends the entry or its next piece. If the entry can be split, at most `room` bytes go. */
 static void log_next(struct replica *r, struct kept_entry *e, uint64_t room)
 {
     uint64_t index = r->index_logged + 1;
@@ -158,7 +158,7 @@ void replica_forget_unlogged(struct replica *r, uint64_t index)
         return;
     }
     if (index == r->index_logged + 1) {
-        r->logged_bytes = 0; /* pieces without a last one are no entry */
+        r->logged_bytes = 0; /* Replay ignores pieces that lack their last piece. */
     }
     uint64_t size = replica_entry(r, index)->size;
     r->unlogged_bytes -= size;

@@ -1,38 +1,38 @@
 /*
- * Large entries on their way here. An append names them, and their payloads are fetched from
- * whoever sent it, in pieces, a few at a time. So no heartbeat, vote or entry of another group
- * waits long behind them, an append may be repeated at little cost, and what has come stays good
- * under the next leader: index and term name the content.
+ * This file fetches large entries. An append only names such an entry, and the follower requests
+ * the payload from the sender, a few pieces at a time. So heartbeats, votes and other groups'
+ * entries never queue for long, and repeating an append is cheap. Received pieces stay valid under
+ * a new leader, because index and term identify the content.
  *
- * Until a payload is whole, the appends from that entry on wait here, in order, and their leader
- * hears that all before it is there.
+ * Until the payload is complete, appends from that entry on wait here in order, and the follower
+ * acknowledges only the entries before it.
  */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/replica_internal.h"
 
-/* So many pieces may have been asked for and not have come. */
+/* At most this many requests for pieces are outstanding. */
 #define PIECES_ASKED_MAX 4u
-/* Wishes and pieces may be lost: after so long without any they are repeated. */
+/* Requests and pieces can be lost, so requests are repeated after this long without a piece. */
 #define SILENCE_MS 1000u
-/* Appends that wait; the leader repeats what does not fit. */
+/* This limits the appends that wait for a payload. The leader resends those that do not fit. */
 #define WAITING_BYTES_MAX (4u * MIB)
 
 struct waiting_append {
     struct list link;
-    struct buf bytes; /* as it is sent, from the missing entry on */
+    struct buf bytes; /* the encoded append, without entries before the missing one */
 };
 
-/* ---- what is here ---------------------------------------------------------------------------- */
+/* ---- finding missing payloads ---------------------------------------------------------------- */
 
-/* What is applied is the same everywhere. */
+/* Applied entries are the same on all replicas, so their terms need no check. */
 static bool is_here(const struct replica *r, uint64_t index, uint64_t term)
 {
     return index <= r->index_applied ||
            (replica_has_entry(r, index) && replica_entry(r, index)->term == term);
 }
 
-/* The first entry whose payload is neither in the message nor here; count: none. */
+/* Returns the position of the first payload that is neither in `m` nor local, or the count. */
 static uint32_t find_missing(const struct replica *r, const struct engine_message *m)
 {
     uint32_t i = 0;
@@ -78,7 +78,7 @@ static void ask(struct replica *r)
             .bytes = bytes_of(NULL, left < r->pull_piece_bytes ? left : r->pull_piece_bytes),
         };
         if (!send_piece(r, p->leader, PEER_LOG, &wish)) {
-            return; /* the next append after some silence tries again */
+            return; /* The next append after SILENCE_MS triggers a retry. */
         }
         p->asked += (uint32_t)wish.bytes.size;
     }
@@ -95,13 +95,13 @@ static void ask_again(struct replica *r)
     }
 }
 
-/* What the store has, the memory may have no more: first payloads go, then whole entries. */
+/* Returns true if the entry or its payload was dropped from memory after a write-back. */
 static bool has_left(const struct replica *r, uint64_t index)
 {
     return index < r->payload_first || index < r->entry_first;
 }
 
-/* Whoever fetches an entry and lost it half way would need all of the state instead. */
+/* Pins an entry that is being fetched. If it were dropped, the follower would need a snapshot. */
 static void note_fetched(struct replica *r, uint64_t index)
 {
     if (index - 1 <= replica_pull_first(r)) {
@@ -116,7 +116,7 @@ uint64_t replica_pull_first(struct replica *r)
     return is_fetched ? r->index_fetched - 1 : REPLICA_PIN_NONE;
 }
 
-/* Whoever has the entry may give it; a leader whose memory it has left offers its state. */
+/* Any replica that has the entry may serve it. A leader that has dropped it offers a snapshot. */
 static void serve(struct replica *r, uint64_t receiver, const struct message_piece *wish)
 {
     if (replica_has_entry(r, wish->index) && replica_entry(r, wish->index)->term != wish->term) {
@@ -135,7 +135,7 @@ static void serve(struct replica *r, uint64_t receiver, const struct message_pie
     const struct kept_entry *e = replica_entry(r, wish->index);
     if (wish->bytes.size > r->pull_piece_bytes || wish->offset > e->size ||
         wish->bytes.size > e->size - wish->offset) {
-        return; /* nobody asks so */
+        return; /* No correct follower requests such a range. */
     }
     note_fetched(r, wish->index);
     struct message_piece piece = *wish;
@@ -170,7 +170,7 @@ void replica_pull_reset(struct replica *r)
     replica_pull_init(r);
 }
 
-/* Only what goes on where the last one ends: the leader repeats the rest. */
+/* Queues an append only if it continues the queued ones. The leader resends the others. */
 static void put_waiting(struct replica *r,
                         const struct message_route *route,
                         const struct engine_message *m)
@@ -182,7 +182,7 @@ static void put_waiting(struct replica *r,
     }
     struct waiting_append *w = mem_alloc(sizeof *w);
     struct engine_message copy = *m;
-    copy.peer = route->receiver; /* as its encoding wants it */
+    copy.peer = route->receiver; /* message_encode expects the receiver here. */
     buf_init(&w->bytes, PEER_MESSAGE_BYTES_MAX);
     message_encode(route, &copy, &w->bytes);
     list_append(&p->waiting, &w->link);
@@ -197,7 +197,8 @@ static void deliver(struct replica *r, const struct engine_message *m)
     replica_settle(r, engine_receive(r->engine, replica_now_ms(r), m));
 }
 
-/* m goes on behind an entry that is missing: its leader lives, and all before that entry is here.
+/*
+ * Delivers `m` as a heartbeat that ends just before the missing entry, to show the leader is alive.
  */
 static void deliver_sign(struct replica *r, const struct engine_message *m)
 {
@@ -209,7 +210,7 @@ static void deliver_sign(struct replica *r, const struct engine_message *m)
     deliver(r, &sign);
 }
 
-/* Entry i of m is missing, and all before it is here. */
+/* Starts or continues fetching entry i of `m`. All earlier entries are present. */
 static void begin(struct replica *r,
                   const struct message_route *route,
                   const struct engine_message *m,
@@ -221,7 +222,7 @@ static void begin(struct replica *r,
     bool is_same = p->index == index && p->term == e->term && p->size == e->payload.size;
     if (is_same && p->leader_term == m->term) {
         reached("consensus: entries before the missing one repeated");
-        ask_again(r); /* what was asked for is on its way */
+        ask_again(r); /* The fetch is already running. */
         return;
     }
     if (!is_same) {
@@ -267,7 +268,7 @@ static void take_append(struct replica *r,
     bool is_whole = missing == m->append.count;
     deliver(r, &part);
     if (is_whole && m->term > p->leader_term && r->entry_last >= p->index) {
-        replica_pull_reset(r); /* this leader's log goes another way */
+        replica_pull_reset(r); /* The new leader has replaced the entry being fetched. */
     }
     uint64_t prev_term = missing > 0 ? m->append.entries[missing - 1].term : m->append.prev_term;
     bool is_accepted = !r->env->is_halted && !r->is_installing && m->term == r->term &&
@@ -278,8 +279,8 @@ static void take_append(struct replica *r,
 }
 
 /*
- * Once the payload is whole, and there is room for it, what waited for it goes on, maybe up to the
- * next one that is missing.
+ * Once the payload is complete and the log has room for it, delivers the waiting appends. They may
+ * start the fetch of another payload.
  */
 static void finish(struct replica *r)
 {
@@ -320,7 +321,7 @@ void replica_pull_append(struct replica *r,
                          const struct engine_message *m)
 {
     take_append(r, route, m);
-    finish(r); /* there may be room again */
+    finish(r); /* A complete payload may have been waiting for room. */
 }
 
 void replica_receive_piece(struct replica *r,
@@ -329,7 +330,7 @@ void replica_receive_piece(struct replica *r,
 {
     struct pull *p = &r->pull;
     if (r->is_stopped || r->engine == NULL || route->receiver != r->options.id) {
-        return; /* for another life of this replica (MOVE-1) */
+        return; /* A message for another replica epoch must not count for this one (MOVE-1). */
     }
     if (piece->bytes.data == NULL) {
         serve(r, route->sender, piece);

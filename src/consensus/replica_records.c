@@ -1,10 +1,10 @@
-/* Bytes of the payloads of GROUP and INSTALL records (docs/disk-format.md). */
+/* This file encodes and decodes the payloads of GROUP and INSTALL records (docs/disk-format.md). */
 #include "base/assert.h"
 #include "base/endian.h"
 #include "consensus/replica_internal.h"
 
 enum {
-    AT_VERSION = 0, /* and three zero bytes */
+    AT_VERSION = 0, /* followed by three zero bytes */
     AT_GENERATION = 4,
     AT_REPLICA_ID = 8,
     AT_INDEX = 16,

@@ -1,6 +1,6 @@
 /*
- * A group's records, read from the log at start. The log may begin anywhere: its older segments are
- * gone, as the state reaches behind them, or copies of what they held come later (LOG-12).
+ * This file replays a group's log records at startup. The log may begin at any point, because old
+ * segments are removed once the stored state covers their entries or these were copied (LOG-12).
  */
 #include <inttypes.h>
 
@@ -24,14 +24,16 @@ static enum status contradiction(struct replica *r,
                      r->term);
 }
 
-/* No record of the term was read yet: it may stand behind the first records of the oldest segment.
+/*
+ * Any term passes while r->term is 0, as the oldest segment may have entries before its GROUP
+ * record.
  */
 static bool is_of_known_term(const struct replica *r, const struct log_record *record)
 {
     return record->term > 0 && (r->term == 0 || record->term <= r->term);
 }
 
-/* ---- copies that were read below all others -------------------------------------------------- */
+/* ---- relocated entries that are set aside ---------------------------------------------------- */
 
 static void aside_remove_from(struct replica *r, size_t from)
 {
@@ -40,7 +42,7 @@ static void aside_remove_from(struct replica *r, size_t from)
     }
 }
 
-/* Where the copy of this index stands, or would. */
+/* Returns the position at which the copy with this index is, or would be inserted. */
 static size_t aside_find(const struct replica *r, uint64_t index)
 {
     size_t i = r->replay.aside_count;
@@ -55,7 +57,7 @@ static void aside_put(struct replica *r, uint64_t index, const struct kept_entry
     struct replay *p = &r->replay;
     size_t at = aside_find(r, index);
     if (at < p->aside_count && p->aside[at].index == index) {
-        mem_free(p->aside[at].entry.payload); /* the later copy is of what was live later */
+        mem_free(p->aside[at].entry.payload); /* The later copy supersedes the earlier one. */
         p->aside[at].entry = *entry;
         return;
     }
@@ -68,7 +70,7 @@ static void aside_put(struct replica *r, uint64_t index, const struct kept_entry
     p->aside_count++;
 }
 
-/* Copies that have come to stand right in front of the entries join them. */
+/* Moves copies into the ring once no gap separates them from its first entry. */
 static void aside_merge(struct replica *r)
 {
     struct replay *p = &r->replay;
@@ -83,15 +85,15 @@ void replica_replay_deinit(struct replica *r)
 {
     aside_remove_from(r, 0);
     mem_free(r->replay.aside);
-    buf_deinit(&r->replay.pieces); /* without a last one they are no entry */
+    buf_deinit(&r->replay.pieces); /* Pieces without a last piece are not an entry. */
     r->replay = (struct replay){0};
 }
 
 /* ---- state ----------------------------------------------------------------------------------- */
 
 /*
- * In the oldest segment records of the batch that began it may stand before the GROUP record that
- * says which generation counts: they wait for that. Only a founder's first one needs none.
+ * Recognizes the first record of an initial member, which implies generation 0. In any other log,
+ * records that precede the oldest segment's GROUP record wait for it to name the generation.
  */
 static bool is_bootstrap(const struct log_record *record)
 {
@@ -99,7 +101,7 @@ static bool is_bootstrap(const struct log_record *record)
            record->index == 0;
 }
 
-/* What is known to be committed, as far as there is no gap. */
+/* Applies the entries known to be committed, unless a gap separates them from the state. */
 static enum status apply_known(struct replica *r, struct error *error)
 {
     uint64_t last = r->index_commit_noted < r->entry_last ? r->index_commit_noted : r->entry_last;
@@ -109,7 +111,7 @@ static enum status apply_known(struct replica *r, struct error *error)
     }
     enum status s = replica_apply_up_to(r, last);
     if (s != STATUS_OK) {
-        ensure(s != STATUS_NOT_CACHED); /* reading blocks here */
+        ensure(s != STATUS_NOT_CACHED); /* The store reads synchronously during replay. */
         return error_set(error,
                          s,
                          "group %u: entry %" PRIu64 " cannot be applied: %s",
@@ -120,7 +122,7 @@ static enum status apply_known(struct replica *r, struct error *error)
     return STATUS_OK;
 }
 
-/* The folds so far count as much as the state that was found. */
+/* Entries written back during replay can be dropped just like those in the restored state. */
 static void drop_old(struct replica *r)
 {
     replica_drop_trailing(r, r->index_written_back);
@@ -195,8 +197,8 @@ static enum status replay_entry(struct replica *r,
 }
 
 /*
- * A crash may have cut the last pieces off, then the entry was never written. The first ones may
- * have gone with their segment: the state has that entry, or a copy comes later.
+ * If a crash cut off the last pieces, the entry counts as never written. If the first pieces were
+ * removed with their segment, the state includes the entry or a copy follows.
  */
 static enum status replay_piece(struct replica *r,
                                 const struct log_record *record,
@@ -246,7 +248,7 @@ static enum status replay_copy(struct replica *r,
         return contradiction(r, record, error);
     }
     if (index <= r->index_applied) {
-        return STATUS_OK; /* the state has it */
+        return STATUS_OK; /* The state already includes this entry. */
     }
     struct kept_entry e = {
         .term = record->term,
@@ -331,7 +333,7 @@ static enum status replay_group(struct replica *r,
     return replay_state(r, record, error);
 }
 
-/* LOG-15: everything before it is void. */
+/* An INSTALL record voids all earlier entries of the group (LOG-15). */
 static enum status replay_install(struct replica *r,
                                   const struct log_record *record,
                                   struct bytes payload,
@@ -396,7 +398,7 @@ enum status replica_replay(struct replica *r,
     return contradiction(r, record, error);
 }
 
-/* ---- the end --------------------------------------------------------------------------------- */
+/* ---- end of replay --------------------------------------------------------------------------- */
 
 static enum status does_not_fit(struct replica *r, struct error *error)
 {

@@ -1,6 +1,6 @@
 /*
- * How far the state goes: applied, folded into the store, durable there. What is folded leaves the
- * memory, what is durable leaves the log (LOG-12, LOG-13).
+ * This file tracks how far the state is applied, written back to the store, and durable there.
+ * Entries may leave memory after the write-back, and the log once that is durable (LOG-12, LOG-13).
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -47,7 +47,7 @@ enum status replica_state_advance(struct replica *r, uint64_t index, const struc
     return STATUS_OK;
 }
 
-/* The last mark at or below index. */
+/* Returns the position of the last change point at or below `index`. */
 static size_t change_point_at(const struct replica *r, uint64_t index)
 {
     size_t i = r->change_point_count;
@@ -80,9 +80,9 @@ uint64_t replica_synced_index(const struct replica *r)
     return r->synced.index;
 }
 
-/* ---- folded: entries leave the memory -------------------------------------------------------- */
+/* ---- after a write-back: dropping entries from memory ---------------------------------------- */
 
-/* How many entries up to index are kept for followers that lag. */
+/* Returns how many entries up to `index` to keep for lagging followers. */
 static uint32_t trailing_before(const struct replica *r, uint64_t index)
 {
     uint32_t count = 0;
@@ -97,7 +97,7 @@ static uint32_t trailing_before(const struct replica *r, uint64_t index)
     return count;
 }
 
-/* How many of them a snapshot on its way needs, or a follower that fetches one of them. */
+/* Returns how many entries up to `index` are pinned by a snapshot or a fetching follower. */
 static uint32_t held_before(struct replica *r, uint64_t index)
 {
     uint64_t count = r->entry_last + 1 - r->entry_first;
@@ -121,8 +121,8 @@ void replica_pin_entries(struct replica *r, uint64_t index)
 }
 
 /*
- * The engine demands as many entries as may be in flight, whatever their size (G3); it needs their
- * terms. Of the payloads only so many bytes stay, but the newest one and what is held in any case.
+ * The engine keeps as many entries as may be in flight, whatever their size (G3), but needs only
+ * their terms. So payloads beyond a byte limit are dropped, except the newest and the pinned ones.
  */
 static void drop_payloads(struct replica *r, uint64_t index, uint32_t held)
 {
@@ -139,7 +139,10 @@ static void drop_payloads(struct replica *r, uint64_t index, uint32_t held)
     replica_drop_payloads(r, first);
 }
 
-/* The engine hears of it behind the configurations, and of nothing that it holds for open. */
+/*
+ * Compaction must not pass index_config: up to there the engine knows the entries to be committed
+ * and has been told about their configurations.
+ */
 static uint64_t compact_to(const struct replica *r)
 {
     return r->index_written_back < r->index_config ? r->index_written_back : r->index_config;
@@ -188,7 +191,7 @@ void replica_written_back(struct replica *r, uint64_t index)
 {
     ensure(index <= r->index_applied);
     if (r->is_installing || index <= r->index_written_back) {
-        return; /* of the state before an install, or nothing new */
+        return; /* The write-back is of a state being replaced, or adds nothing. */
     }
     r->index_written_back = index;
     if (r->engine == NULL) {
@@ -198,9 +201,9 @@ void replica_written_back(struct replica *r, uint64_t index)
     replica_settle(r, STATUS_OK);
 }
 
-/* ---- durable: the log may go ----------------------------------------------------------------- */
+/* ---- after a sync of the store: releasing the log -------------------------------------------- */
 
-/* Marks of what is durable, and behind what the engine was not told of yet. */
+/* Drops change points that a later one supersedes at both the durable index and index_config. */
 static void forget_change_points(struct replica *r)
 {
     size_t past = 0;
@@ -226,8 +229,8 @@ void replica_synced(struct replica *r, uint64_t index)
 }
 
 /*
- * Behind an INSTALL record that is not durable yet: where the log is read as far as this record,
- * that one was read before.
+ * During an install the record describes the new state, although the INSTALL record is not durable
+ * yet. That is safe because any replay that reaches this record has passed the INSTALL record.
  */
 void replica_log_group(struct replica *r)
 {
@@ -246,14 +249,14 @@ void replica_log_group(struct replica *r)
 bool replica_relocate(struct replica *r, uint64_t batch_last)
 {
     if (r->is_installing) {
-        return false; /* a crash may still bring back the log before it */
+        return false; /* After a crash, the log before the install may still be needed. */
     }
     uint64_t first = r->synced.index + 1;
     if (first <= r->entry_last && (first < r->entry_first || first < r->payload_first)) {
         reached("consensus: entry to be copied has left the memory");
         return false;
     }
-    /* What is not durable yet stands in newer segments, but for the first pieces of an entry. */
+    /* Entries that are not durable are in newer segments, except perhaps for their first pieces. */
     uint64_t next = r->index_durable + 1;
     bool has_pieces = next <= r->index_logged || (next <= r->entry_last && r->logged_bytes > 0);
     if (has_pieces && replica_entry(r, next)->batch_first <= batch_last) {

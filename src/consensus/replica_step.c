@@ -1,4 +1,4 @@
-/* The engine's steps: what it asks for, and what becomes visible after each. */
+/* This file implements the engine's callbacks and timer, and acts on the outcome of each step. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -7,11 +7,11 @@
 
 /* One append message takes entries up to this size, or a single larger one. */
 #define APPEND_BYTES_MAX (1u * MIB)
-/* A leader whose own log stands still for so many election time-outs, at least, falls silent. */
+/* A leader stops its heartbeats when its log makes no progress for the longer of these times. */
 #define STUCK_ELECTIONS 3u
 #define STUCK_MS_MIN 3000u
 
-/* ---- what the engine asks for ---------------------------------------------------------------- */
+/* ---- engine callbacks ------------------------------------------------------------------------ */
 
 static void on_hard_state(void *owner, uint64_t term, uint64_t vote)
 {
@@ -28,7 +28,10 @@ static void on_append(void *owner,
     struct replica *r = owner;
     ensure(index > 0 && index <= r->entry_last + 1);
     if (index <= r->index_applied) {
-        /* A restart forgets what is committed, the log does not: a peer has lost what it had. */
+        /*
+         * A peer has lost committed entries. The engine may not notice, because after a restart its
+         * commit index can be below the applied index.
+         */
         env_halt(r->env,
                  "group %u: entry %" PRIu64 " is applied here, and a leader replaces it",
                  (unsigned)r->options.group,
@@ -64,12 +67,11 @@ static enum peer_class class_of(enum engine_message_type type)
     case ENGINE_APPEND:
     case ENGINE_APPEND_RESULT:
     case ENGINE_INSTALL:
-        return PEER_LOG; /* one class, so that a heartbeat never passes entries of its group */
+        return PEER_LOG; /* Sharing a class keeps heartbeats from overtaking entries. */
     }
     unreachable("a message of no type");
 }
 
-/* False: it was dropped, and Raft repeats what matters. */
 bool replica_send(struct replica *r, const struct engine_message *m)
 {
     struct message_route route = {
@@ -126,7 +128,7 @@ void replica_send_deferred(struct replica *r)
     }
 }
 
-/* What an append carries of the entry: a large payload the follower asks for. */
+/* Returns the payload to put in an append. It has only a size if the follower is to fetch it. */
 static struct bytes carried_payload(const struct replica *r, uint64_t peer, uint64_t index)
 {
     const struct kept_entry *e = replica_entry(r, index);
@@ -135,7 +137,7 @@ static struct bytes carried_payload(const struct replica *r, uint64_t peer, uint
     return bytes_of(is_carried ? e->payload : NULL, e->size);
 }
 
-/* The entries of one append, cut into messages of bounded size: in order, that is the same. */
+/* Sends one append as consecutive messages of bounded size, which is equivalent for Raft. */
 static void send_append(struct replica *r, const struct engine_message *m)
 {
     struct engine_message part = *m;
@@ -143,7 +145,7 @@ static void send_append(struct replica *r, const struct engine_message *m)
     if (m->append.count > 0 && m->append.prev_index + 1 < r->payload_first) {
         reached("consensus: entry to be sent is without its payload");
         r->events->wants_install(r->owner, m->peer);
-        last = m->append.prev_index; /* a heartbeat: it may take long until there is an install */
+        last = m->append.prev_index; /* Send a heartbeat, as the snapshot may take a long time. */
     }
     do {
         uint64_t first = part.append.prev_index + 1;
@@ -165,7 +167,7 @@ static void send_append(struct replica *r, const struct engine_message *m)
         part.append.count = count;
         part.append.entries = r->loaded;
         if (!replica_send(r, &part)) {
-            return; /* behind a gap the rest would only be refused */
+            return; /* After a gap the follower would reject the rest. */
         }
         part.append.prev_index += count;
         if (part.append.prev_index < last) {
@@ -183,7 +185,7 @@ static void on_send(void *owner, const struct engine_message *m)
     if (m->type == ENGINE_APPEND) {
         send_append(r, m);
     } else if (m->type == ENGINE_INSTALL) {
-        /* What it names is in the store; it is sent when the rows have arrived (LOG-15). */
+        /* The INSTALL message is sent only after the follower has staged the rows (LOG-15). */
         r->events->wants_install(r->owner, m->peer);
     } else {
         (void)replica_send(r, m);
@@ -238,7 +240,7 @@ bool replica_is_sole_voter(const struct replica *r)
 
 /* ---- time ------------------------------------------------------------------------------------ */
 
-/* The timer is moved only to an earlier time: every append moves the deadline, few reach it. */
+/* The timer is only ever moved earlier: each append extends the deadline, but it rarely expires. */
 static void arm_timer(struct replica *r)
 {
     uint64_t due_ms = engine_due_ms(r->engine);
@@ -251,8 +253,8 @@ static void arm_timer(struct replica *r)
 }
 
 /*
- * A disk that hangs gives no error: the others go on committing, this leader applies nothing
- * (LOG-3) and answers nobody. Without its heartbeats they elect one that can.
+ * A hung disk reports no error. The followers keep committing, but this leader can neither apply
+ * (LOG-3) nor answer clients. Once it stops its heartbeats, they elect a leader that can.
  */
 static bool is_stuck(struct replica *r)
 {
@@ -263,8 +265,8 @@ static bool is_stuck(struct replica *r)
 }
 
 /*
- * A vote is worth nothing before it is durable. Where a sync takes longer than an election time-out
- * a new term would begin before the votes of the last one can leave, for ever.
+ * A vote is sent only when it is durable. If syncs take longer than an election timeout, campaigns
+ * must wait, or each new term would begin before the votes of the previous one were sent.
  */
 static bool is_election_slow(struct replica *r)
 {
@@ -316,14 +318,16 @@ static void tell_leadership(struct replica *r)
     }
 }
 
-/* Those that are committed and applied, as far as the engine knows the first. */
+/*
+ * Returns true if applied entries up to the engine's commit index remain to be checked for CHANGEs.
+ */
 static bool has_configs(const struct replica *r)
 {
     return !r->is_installing && r->index_config < r->index_applied &&
            r->index_config < r->index_commit;
 }
 
-/* Tells the engine about committed configurations; each may bring about more. */
+/* Reports committed configurations to the engine. Each report is a step with its own effects. */
 static enum status report_configs(struct replica *r)
 {
     enum status s = STATUS_OK;
@@ -338,7 +342,7 @@ static enum status report_configs(struct replica *r)
     return s;
 }
 
-/* Committed, and durable here (LOG-3). */
+/* Returns the last index that is both committed and durable here (LOG-3). */
 static uint64_t index_ready(const struct replica *r)
 {
     uint64_t commit = replica_known_commit(r);
@@ -364,7 +368,7 @@ void replica_settle(struct replica *r, enum status status)
 {
     if (r->is_settling) {
         ensure(status == STATUS_OK);
-        return; /* the loop below sees what this step brought */
+        return; /* The outer call's loop handles the effects of this step. */
     }
     r->is_settling = true;
     uint64_t applied = r->index_applied;
@@ -401,7 +405,7 @@ void replica_settle(struct replica *r, enum status status)
 
 void replica_resume(struct replica *r)
 {
-    if (r->is_waiting) { /* not, if an install has ended the wait */
+    if (r->is_waiting) { /* An install may have ended the wait already. */
         r->is_waiting = false;
         replica_settle(r, STATUS_OK);
     }

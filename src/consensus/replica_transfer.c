@@ -1,12 +1,12 @@
 /*
- * The leadership on its way to another replica, which must have the whole log first:
+ * This file transfers leadership to another replica, which must have the whole log first.
  *
- *     state    what happens                                 then
- *     NONE     replica_transfer                             WAITING: nothing is proposed any more
- *     WAITING  the other one's log is as long as this one   ORDERED: it stands for election
- *     WAITING  an election time-out passes                  NONE: this one goes on leading
- *     ORDERED  the engine gives up, after the same time     NONE
- *     any      this replica does not lead any more          NONE
+ *     state    event                                   next state
+ *     NONE     replica_transfer is called              WAITING: proposals stop
+ *     WAITING  the target has the whole log            ORDERED: the target campaigns
+ *     WAITING  an election timeout passes              NONE: this replica keeps leading
+ *     ORDERED  the engine gives up, after as long      NONE
+ *     any      this replica no longer leads            NONE
  */
 #include "base/assert.h"
 #include "consensus/replica_internal.h"
@@ -75,6 +75,6 @@ enum status replica_order_transfer(struct replica *r)
 {
     enum status s = engine_transfer(r->engine, replica_now_ms(r), r->transfer.target);
     r->transfer.state = s == STATUS_OK ? TRANSFER_ORDERED : TRANSFER_NONE;
-    /* The target may have lost its vote meanwhile. */
+    /* The target may no longer be a voter. */
     return s == STATUS_INVALID || s == STATUS_BUSY ? STATUS_OK : s;
 }

@@ -43,7 +43,7 @@ bool group_has_voter(const struct engine_config *config, uint64_t id)
     return false;
 }
 
-/* ---- promises -------------------------------------------------------------------------------- */
+/* ---- invariants ------------------------------------------------------------------------------ */
 
 /* m leads in term: it must hold what was known to be committed in a lower one. */
 static void check_complete(struct group_member *m, uint64_t index)
@@ -180,7 +180,7 @@ void group_check(struct group *g, struct group_member *m)
     }
 }
 
-/* ---- what engines say ------------------------------------------------------------------------ */
+/* ---- engine callbacks ------------------------------------------------------------------------ */
 
 static void on_hard_state(void *owner, uint64_t term, uint64_t vote)
 {
@@ -364,7 +364,7 @@ static void after_step(struct group_member *m)
     group_check(m->group, m);
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void group_start(struct group *g, uint64_t id)
 {

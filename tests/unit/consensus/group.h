@@ -1,7 +1,7 @@
 /*
- * A Raft group in one process, for tests: engines, each with a log, a disk that keeps a prefix of
- * what was written when it crashes, and packets that go where and when the test says. After every
- * step the group looks at what Raft promises; the first broken promise is kept in `failure`.
+ * This harness runs a Raft group in one process. Each engine has a log and a disk that keeps a
+ * prefix of its writes in a crash, and the test controls the delivery of packets. Raft's invariants
+ * are checked after every step, and the first violation is kept in `failure`.
  */
 #ifndef UNIT_CONSENSUS_GROUP_H
 #define UNIT_CONSENSUS_GROUP_H

@@ -1,4 +1,4 @@
-/* What the tests of messages between nodes share: the route of most samples, and their bytes. */
+/* The message tests share this sample route and these helpers for bytes. */
 #ifndef CONSENSUS_MESSAGE_BYTES_H
 #define CONSENSUS_MESSAGE_BYTES_H
 

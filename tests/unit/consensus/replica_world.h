@@ -1,7 +1,7 @@
 /*
- * What the tests of the replica share: up to three nodes in one process, each with a real log on a
- * fake disk, real rounds and one real replica; the connections between them are the test's. Nothing
- * is synced and nothing arrives before the test says so.
+ * The replica tests share this harness of up to three nodes in one process. Each has a real log on
+ * a fake disk, real read rounds and one real replica. The connections are fakes. Nothing is synced
+ * or delivered until the test says so.
  */
 #ifndef UNIT_CONSENSUS_REPLICA_WORLD_H
 #define UNIT_CONSENSUS_REPLICA_WORLD_H
@@ -63,7 +63,7 @@ struct node {
     bool is_starved;          /* until replica_resume */
     unsigned need_calls;
     uint32_t life;
-    /* The store: closed, not taken; taken, gone after a power cut; there for good. */
+    /* These are the store's stages: being written back, written back but volatile, and durable. */
     struct state writing_back;
     struct state written_back;
     struct state synced;
@@ -79,8 +79,8 @@ struct node {
     unsigned leadership_calls;
     unsigned leader_calls;
     unsigned advanced_calls;
-    uint64_t answered; /* question of this follower, by its leader, */
-    uint64_t point;    /* and how far reads have to see */
+    uint64_t answered; /* this follower's newest answered request */
+    uint64_t point;    /* the read index in that answer */
 };
 
 struct world {
@@ -277,7 +277,7 @@ static inline void state_clear(struct state *s)
     s->text.size = 0;
 }
 
-/* The store closes its overlay, takes it, and makes it durable. */
+/* The store closes its write buffer, writes it back, and makes it durable. */
 static inline void fold_begin(struct node *n)
 {
     state_put(&n->writing_back, n);
@@ -376,7 +376,7 @@ static const struct replica_events world_events = {
     .read_index = on_read_index,
 };
 
-/* ---- a node's life --------------------------------------------------------------------------- */
+/* ---- a node's lifecycle ---------------------------------------------------------------------- */
 
 static inline enum status on_replay(void *ctx,
                                     const struct log_record *record,

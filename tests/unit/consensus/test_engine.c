@@ -233,7 +233,7 @@ TEST(a_member_far_behind_installs)
     finish(&g);
 }
 
-/* N12: libraft neither takes nor frees what a second INSTALL brings. */
+/* libraft neither takes over nor frees the content of a second INSTALL. */
 TEST(an_install_during_an_install_leaks_nothing)
 {
     struct group g;

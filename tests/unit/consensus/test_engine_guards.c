@@ -1,6 +1,6 @@
 /*
- * One history per guard of engine_guards.h that ends differently without it; the defect each keeps
- * away is described at the guard. tests/mutants/engine_g*.mutant switch them off one by one.
+ * Each test is a scenario that ends differently without one guard. engine_guards.c describes the
+ * defects, and tests/mutants/engine_g*.mutant disable the guards one by one.
  */
 #include "consensus/engine_guards.h"
 #include "group.c"

@@ -328,7 +328,7 @@ static void heal(struct world *w)
     }
 }
 
-/* The leader's log ends at or behind `index`, and all of its members have applied all of it. */
+/* The leader's log reaches at least `index`, and all members have applied all of it. */
 static bool is_together(struct world *w, uint64_t index)
 {
     struct group *g = &w->group;

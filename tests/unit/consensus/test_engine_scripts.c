@@ -1,6 +1,6 @@
 /*
- * Histories in which libraft, or an earlier version of it, lost acknowledged entries or never had a
- * leader again. Each is played step by step; group.c looks at Raft's promises meanwhile.
+ * In these scenarios libraft, or an earlier version of it, lost acknowledged entries or never
+ * elected a leader again. Each is played step by step while group.c checks Raft's invariants.
  */
 #include "base/assert.h"
 #include "group.c"
@@ -59,7 +59,7 @@ static bool finds_leader(struct group *g, unsigned rounds)
     return false;
 }
 
-/* A, defect S1: a stale tail of the follower's log is not a match. */
+/* A: a stale tail of the follower's log is not a match. */
 TEST(a_stale_tail_is_not_acknowledged)
 {
     struct group g;
@@ -154,7 +154,7 @@ TEST(b_old_terms_are_not_counted)
     finish(&g);
 }
 
-/* C, defect S3: an append of the old leader's completes under the new one. */
+/* C: the write of an old leader's append completes under the new leader. */
 TEST(c_old_append_is_not_acknowledged_to_the_new_leader)
 {
     struct group g;
@@ -202,7 +202,7 @@ static void __attribute__((noinline)) soil_stack(void)
     }
 }
 
-/* D, defect N2: the answer to an old leader acknowledges what it finds on the stack. */
+/* D (G2): the answer to an old leader acknowledges an uninitialized index. */
 TEST(d_old_leader_learns_no_number)
 {
     struct group g;
@@ -229,7 +229,7 @@ TEST(d_old_leader_learns_no_number)
     finish(&g);
 }
 
-/* E, defect N4: a sole voter loses its newest entry, which a stand-by has, and writes another. */
+/* E (G4): a sole voter loses its newest entry, which a learner has, and writes another. */
 TEST(e_sole_voter_begins_a_new_term)
 {
     struct group g;
@@ -260,7 +260,7 @@ TEST(e_sole_voter_begins_a_new_term)
     finish(&g);
 }
 
-/* F, defect N3: a duplicate that starts below the compaction point. */
+/* F (G3): a duplicate append starts below the compaction point. */
 TEST(f_duplicate_below_the_compaction_point)
 {
     struct group g;
@@ -303,7 +303,7 @@ TEST(f_duplicate_below_the_compaction_point)
     finish(&g);
 }
 
-/* G, defect N8: the longer log at the lower term, the shorter at the higher. */
+/* G (G8): one member has the longer log, and the other has the higher term. */
 TEST(g_refused_pre_vote_tells_the_term)
 {
     struct group g;
@@ -331,7 +331,7 @@ TEST(g_refused_pre_vote_tells_the_term)
     finish(&g);
 }
 
-/* H, defect N7: a promotion is on one follower, the leader is lost, the promoted knows nothing. */
+/* H (G7): the leader is lost when a promotion has reached one follower but not the promoted one. */
 TEST(h_promoted_member_votes_before_it_knows)
 {
     struct group g;

@@ -1,4 +1,4 @@
-/* Steps from one configuration to another: each safe, and always an end. */
+/* These tests check that every membership step is safe and that the steps always terminate. */
 #include "base/mem.h"
 #include "consensus/engine_internal.h"
 #include "consensus/members.h"
@@ -51,7 +51,7 @@ static void check_is(const struct engine_config *config, const uint64_t *ids, un
     }
 }
 
-/* Node 3 began anew: the replica that it was goes, the new one learns, then votes. */
+/* Node 3 was rebuilt. Its old replica is removed, and the new one is added, then promoted. */
 TEST(a_replaced_replica)
 {
     const uint64_t old[] = {1, 2, 3};
@@ -74,7 +74,7 @@ TEST(a_replaced_replica)
     CHECK_EQ(members_next(&now, wished, 3, caught_up, NULL, &next), MEMBERS_DONE);
 }
 
-/* However often nodes begin anew, dead voters are no half of all: the living can always decide. */
+/* However often nodes are rebuilt, the live voters remain a majority. */
 TEST(a_node_that_begins_anew_again_and_again)
 {
     const uint64_t old[] = {1, 2, 3};
@@ -91,7 +91,7 @@ TEST(a_node_that_begins_anew_again_and_again)
     }
 }
 
-/* It began anew once more before its first new replica voted: both earlier ones go first. */
+/* The node was rebuilt again before its new replica voted. Both earlier replicas go first. */
 TEST(earlier_lives_go_first)
 {
     const uint64_t now_ids[] = {1, 2, 3, ID(3, 1)};
@@ -159,7 +159,7 @@ struct walked {
     unsigned count;
 };
 
-/* A 1, then four bits for each member in its order: node, life, and whether it votes. */
+/* The number is a 1, then four bits per member: node, replica epoch, and whether it votes. */
 static uint64_t number_of(const struct engine_config *config)
 {
     uint64_t number = 1;
@@ -240,8 +240,10 @@ static void walk_behind(const struct engine_config *from, const uint64_t *wished
     }
 }
 
-/* Four nodes, each with no replica, or one or both of two lives, as voter or learner: 9 states per
- * node, (none, learner, voter) of life 0 and of life 1. */
+/*
+ * Each of four nodes has 9 states: its replicas of replica epochs 0 and 1 are each absent, a
+ * learner or a voter.
+ */
 static struct engine_config config_of_code(unsigned code)
 {
     struct engine_config config = {.index = 1};

@@ -549,7 +549,7 @@ TEST(random_garbage)
     }
 }
 
-/* ---- probes ---------------------------------------------------------------------------------- */
+/* ---- read rounds ----------------------------------------------------------------------------- */
 
 static struct buf probe_sample(enum message_kind kind, uint32_t count)
 {
@@ -663,7 +663,7 @@ TEST(read_indexes_golden_and_back)
     CHECK_EQ(item.term, 7u);
     buf_deinit(&bytes);
     bytes = probe_sample(MESSAGE_READ_INDEX, 2);
-    bytes.data[0] = MESSAGE_READ_ROUND; /* all else is a probe's */
+    bytes.data[0] = MESSAGE_READ_ROUND; /* The rest is the same as in a read round. */
     put_u64_le(bytes.data + 8, 0x5152535455565758);
     check_hex(buf_bytes(&bytes), golden_probe);
     buf_deinit(&bytes);

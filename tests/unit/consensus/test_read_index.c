@@ -1,5 +1,7 @@
-/* READ-7: when a leader may tell a follower how far it must be, and which answers a follower takes.
- * The replicas and the connections are the test's. */
+/*
+ * These tests check when a leader may give out a read index and which answers a follower accepts
+ * (READ-7). Replicas and connections are fakes.
+ */
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -306,7 +308,7 @@ TEST(question_confirms_the_term)
     }
 }
 
-/* Whoever has no vote proves nothing: the question waits for a round that is sent behind it. */
+/* A learner's request proves nothing, so it waits for a read round that is sent after it. */
 TEST(learner_waits_for_a_round)
 {
     struct index_world w;
@@ -333,7 +335,7 @@ TEST(learner_waits_for_a_round)
     world_stop(&w);
 }
 
-/* Another life of the voter's node is another replica (MOVE-1). */
+/* The voter's node in another replica epoch is another replica (MOVE-1). */
 TEST(earlier_life_proves_nothing)
 {
     struct index_world w;
@@ -435,7 +437,7 @@ TEST(answers_that_count)
         .term = 6,
     };
     struct message_read_index_item bent = good;
-    bent.question.sender = 3; /* an earlier life of this replica asked that */
+    bent.question.sender = 3; /* asked in an earlier replica epoch */
     receive_answer(&w, 2, first, &bent);
     bent = good;
     bent.question.receiver = 3; /* nobody asked it */

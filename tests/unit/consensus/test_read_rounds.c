@@ -1,5 +1,7 @@
-/* ReadIndex rounds: who is asked, whose answer counts, and what is asked again. The replicas and
- * the connections are the test's. */
+/*
+ * These tests check which voters a read round asks, which answers count, and when a round is
+ * retried. Replicas and connections are fakes.
+ */
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -238,7 +240,7 @@ TEST(other_voters_are_asked_once_per_turn)
     forget_sent(&w);
     read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u);
-    CHECK(ask(&w, 0) > round); /* behind the flush: not what was sent before it */
+    CHECK(ask(&w, 0) > round); /* A read after the flush needs a new round. */
     read_rounds_flush(w.rounds);
     CHECK_EQ(w.peers.count, 0u); /* one round at a time: what comes meanwhile gathers */
     answer(&w, 2, 0, round);
@@ -381,8 +383,7 @@ TEST(answer_counts_backwards_only)
     world_stop(&w);
 }
 
-/* MOVE-1: node 3 in its second life is asked and heard; this node in an earlier life is not asked.
- */
+/* MOVE-1: node 3 is asked and counted in its new replica epoch. This node's old replica is not. */
 TEST(replicas_of_later_lives)
 {
     struct rounds_world w;
@@ -408,7 +409,7 @@ TEST(replicas_of_later_lives)
     receive(&w, 3, MESSAGE_READ_ROUND_RESULT, round, &item, 1);
     CHECK_EQ(confirmed(&w, 0), round);
     forget_sent(&w);
-    item.sender = replica_id_of(2, 4); /* it asks, in its fifth life */
+    item.sender = replica_id_of(2, 4); /* It asks in a later replica epoch. */
     item.receiver = SELF;
     receive(&w, 3, MESSAGE_READ_ROUND, round, &item, 1);
     CHECK_EQ(w.peers.count, 0u);
@@ -436,7 +437,7 @@ TEST(answers_that_do_not_count)
     bent.term = 0;
     receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &bent, 1);
     bent = good;
-    bent.sender = 3; /* the probe of an earlier life of this replica (MOVE-1) */
+    bent.sender = 3; /* a round of an earlier replica epoch (MOVE-1) */
     receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &bent, 1);
     bent = good;
     bent.group = 99;
@@ -578,7 +579,7 @@ TEST(refused_probe_is_sent_again)
     world_stop(&w);
 }
 
-/* Another group reads all the time: a lost probe is sent again all the same. */
+/* A lost round is repeated even while another group reads all the time. */
 TEST(lost_probe_beside_busy_groups)
 {
     struct rounds_world w;
@@ -661,7 +662,8 @@ TEST(probe_is_answered)
         {.group = 8, .sender = 2, .receiver = SELF, .term = 7},
         {.group = 8, .sender = 2, .receiver = SELF, .term = 6},
         {.group = 8, .sender = 3, .receiver = SELF, .term = 7}, /* not node 2's */
-        {.group = 8, .sender = 2, .receiver = 4, .term = 7},    /* an earlier life (MOVE-1) */
+        /* An earlier replica epoch (MOVE-1). */
+        {.group = 8, .sender = 2, .receiver = 4, .term = 7},
         {.group = 9, .sender = 2, .receiver = SELF, .term = 7},
         {.group = UINT16_MAX, .sender = 2, .receiver = SELF, .term = 7},
     };

@@ -1,4 +1,4 @@
-/* One replica, alone and as a member: what is durable before what is said. */
+/* These tests check that a replica, alone or in a group, syncs before it sends or applies. */
 #include "replica_world.h"
 
 /* ---- alone ----------------------------------------------------------------------------------- */
@@ -133,7 +133,7 @@ TEST(failed_apply_halts)
 
 /* ---- elections ------------------------------------------------------------------------------- */
 
-/* Before the founding records are synced nothing leaves: a crash would start over. */
+/* Nothing is sent before the bootstrap records are synced, since a crash would start over. */
 TEST(nothing_leaves_before_the_founding_is_synced)
 {
     struct world *w = world_create(3, SEGMENT_BYTES);
@@ -163,7 +163,7 @@ static struct world *world_before_the_vote(void)
     deliver_to(w, 2);
     packets_drop_all(w);
     fake_env_advance(&w->nodes[1].env, 2 * ELECTION_MS + 1);
-    node_sync(&w->nodes[1]); /* the log's mark of an idle time */
+    node_sync(&w->nodes[1]); /* the end marker of the idle log */
     deliver_to(w, 2);
     return w;
 }
@@ -340,7 +340,7 @@ TEST(stopped_replica_is_silent)
     world_destroy(w);
 }
 
-/* Also what was held for a sync stays here. */
+/* Messages that were deferred for a sync are not sent either. */
 TEST(stopped_replica_keeps_what_it_held)
 {
     struct world *w = world_before_the_vote();

@@ -333,7 +333,7 @@ TEST(deposed_leader_confirms_nothing)
     w->is_cut[old->number] = false;
     read_rounds_flush(old->rounds);
     for (uint32_t i = 1; i <= 3; i++) {
-        deliver_to(w, i); /* its probes arrive, in a term that is over */
+        deliver_to(w, i); /* Its read round arrives in a term that is over. */
     }
     CHECK(replica_confirmed(old->replica) < round);
     world_calm(w);

@@ -1,4 +1,4 @@
-/* Entries on their way to the node's log: large ones in pieces, a little with each sync. */
+/* These tests check how entries reach the log: large ones in pieces, a little with each sync. */
 #include "replica_world.h"
 
 #define PIECE 4u

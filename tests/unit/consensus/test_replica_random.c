@@ -1,8 +1,9 @@
 /*
- * Three replicas under random delays, losses and crashes. What one applied, nobody ever
- * contradicts; whatever a node says is true of its disk at that moment; no read is too old. With
- * states: they are folded and synced at random, segments of the log go, followers that lag get
- * snapshots, apply waits for rows, disks are full, and a node comes back with nothing.
+ * Three replicas run under random delays, losses and crashes. No replica may contradict an applied
+ * entry, every message must be backed by its sender's disk, and no read may be stale.
+ *
+ * In the runs with states, these are also written back and synced at random, segments are released,
+ * lagging followers get snapshots, apply waits for rows, disks fill up, and nodes are rebuilt.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,7 +42,7 @@ struct chaos {
     unsigned restarts;
     unsigned checked;
     bool has_states;
-    unsigned fold_steps[NODES_MAX + 1]; /* of a fold under way */
+    unsigned fold_steps[NODES_MAX + 1]; /* of the write-back in progress */
     bool is_settled;                    /* the leader's members are those that are wished */
     unsigned replaced;
     unsigned transfers;

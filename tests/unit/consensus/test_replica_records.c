@@ -5,7 +5,7 @@
 static const uint8_t golden[] = {
     1,    0,    0, 0,                /* version */
     7,    0,    0, 0,                /* generation */
-    3,    0,    2, 0, 0, 0, 0, 0,    /* replica: node 3, life 2 */
+    3,    0,    2, 0, 0, 0, 0, 0,    /* replica: node 3, replica epoch 2 */
     0x39, 0x30, 0, 0, 0, 0, 0, 0,    /* index */
     0x0a, 0,    0, 0, 0, 0, 0, 0,    /* term */
     0x11, 0,    0, 0, 0, 0, 0, 0,    /* index of the configuration */

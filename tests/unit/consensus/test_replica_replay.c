@@ -111,7 +111,7 @@ TEST(replay_refuses_a_second_vote)
     world_destroy(r.world);
 }
 
-/* A term and a vote without the founders' entry: founding anew would forget them. */
+/* A term and vote without entry 1 are refused, because a new bootstrap would forget them. */
 TEST(start_refuses_terms_without_entries)
 {
     struct replay_world r;
@@ -122,7 +122,7 @@ TEST(start_refuses_terms_without_entries)
     world_destroy(r.world);
 }
 
-/* The first batch was cut behind its first record (LOG-11): founding starts over. */
+/* The log ends after its first record (LOG-11), so the bootstrap starts over. */
 TEST(start_after_a_torn_founding)
 {
     struct replay_world r;
@@ -464,7 +464,7 @@ TEST(replay_refuses_groups_that_contradict)
     } cases[] = {
         {LOG_KIND_GROUP, 4, 1, {4, 1, base_of(8, 2)}},       /* another generation */
         {LOG_KIND_GROUP, 4, 1, {3, 1, base_of(7, 2)}},       /* durable no more */
-        {LOG_KIND_GROUP, 4, 1, {3, 0x10001, base_of(8, 2)}}, /* another life's */
+        {LOG_KIND_GROUP, 4, 1, {3, 0x10001, base_of(8, 2)}}, /* another replica epoch */
         {LOG_KIND_GROUP, 3, 1, {3, 1, base_of(8, 2)}},       /* an older term */
         {LOG_KIND_GROUP, 4, 2, {3, 1, base_of(8, 2)}},       /* another vote */
         {LOG_KIND_INSTALL, 4, 40, {5, 1, base_of(41, 4)}},   /* of two minds */
@@ -541,7 +541,7 @@ TEST(replay_keeps_little_of_what_is_in_the_state)
     world_destroy(r.world);
 }
 
-/* No founder: it waits until somebody adds it, also after a restart with a term of others. */
+/* A replica that is no initial member waits to be added, even if it restarts with a term. */
 TEST(start_of_a_replica_that_waits)
 {
     struct replay_world r;

@@ -1,4 +1,4 @@
-/* What is folded leaves the memory, what is durable the log, and a snapshot takes their place. */
+/* These tests cover dropping entries from memory and from the log, and installing snapshots. */
 #include <stdio.h>
 
 #include "replica_world.h"
@@ -20,7 +20,7 @@ static void propose_many(struct world *w, struct node *leader, unsigned count)
     world_settle(w);
 }
 
-/* ---- folded, synced -------------------------------------------------------------------------- */
+/* ---- written back, synced -------------------------------------------------------------------- */
 
 TEST(folded_entries_leave_the_memory)
 {
@@ -30,7 +30,7 @@ TEST(folded_entries_leave_the_memory)
     propose_many(w, leader, MANY);
     world_calm(w);
     uint64_t last = replica_last_index(r);
-    CHECK_EQ(r->entry_first, 1u); /* nothing was folded */
+    CHECK_EQ(r->entry_first, 1u); /* nothing was written back */
     r->options.trailing_bytes = 1;
     fold_begin(leader);
     propose_many(w, leader, 10);
@@ -317,7 +317,7 @@ static void pass_time(struct world *w, uint64_t ms)
     }
 }
 
-/* One is cut off until the leader has folded more than it keeps; then it is back. */
+/* A follower is cut off until the leader has written back more than it keeps, then returns. */
 static struct world *world_with_one_behind(struct node **out_leader, struct node **out_behind)
 {
     struct world *w = world_with_leader(out_leader);
@@ -329,7 +329,7 @@ static struct world *world_with_one_behind(struct node **out_leader, struct node
     leader->replica->options.trailing_bytes = 1;
     propose_many(w, leader, MANY);
     fold_all(leader);
-    propose_many(w, leader, 10); /* and some that were not folded */
+    propose_many(w, leader, 10); /* and some that were not written back */
     leader->wanted = 0;
     w->is_cut[behind->number] = false;
     for (unsigned i = 0; i < 10 && leader->wanted == 0; i++) {
@@ -638,7 +638,8 @@ TEST(node_without_anything_is_another_member)
     node_replace(lost);
     CHECK_EQ(replica_id(lost->replica), replica_id_of(lost->number, 1));
     world_calm(w);
-    CHECK_EQ(replica_last_index(lost->replica), 0u); /* what is for its earlier life is not taken */
+    /* Messages for its old replica epoch are dropped. */
+    CHECK_EQ(replica_last_index(lost->replica), 0u);
     for (unsigned i = 0; !is_done || i == 0; i++) {
         CHECK(i < 100);
         set_members(w, leader, &is_done);
@@ -654,7 +655,7 @@ TEST(node_without_anything_is_another_member)
     replica_config(lost->replica, &config);
     CHECK_EQ(config.count, 3u);
     check_equal(w, lost, leader);
-    /* It votes, and may lead: nothing is sent to its own earlier life. */
+    /* It votes and may lead, and sends nothing to its own earlier replica. */
     w->is_cut[leader->number] = true;
     struct node *new = world_elect(w);
     CHECK(propose(new, "x") > 0);
@@ -663,7 +664,7 @@ TEST(node_without_anything_is_another_member)
     world_destroy(w);
 }
 
-/* Its earlier life is still a member when it leads: that one shares its node number. */
+/* When it leads, its earlier replica, which has the same node number, is still a member. */
 TEST(leader_sends_nothing_to_itself)
 {
     struct node *leader = NULL;
