@@ -10,10 +10,10 @@ unsigned env_crew_size(enum env_crew crew)
 {
     static const unsigned sizes[ENV_CREW_COUNT] = {
         [ENV_CREW_STORE] = 4,
-        /* A batch, the next segment and the removal of old ones: none waits for the others. */
+        /* Writing a batch, preparing a segment and removing old ones each get a worker. */
         [ENV_CREW_LOG] = 3,
         [ENV_CREW_APPLY] = ENV_CREW_SIZE_MAX,
-        [ENV_CREW_READ] = ENV_CREW_SIZE_MAX, /* disks are fastest when asked for much at once */
+        [ENV_CREW_READ] = ENV_CREW_SIZE_MAX, /* Disks are fastest with many parallel reads. */
     };
     ensure(crew < ENV_CREW_COUNT);
     return sizes[crew];

@@ -1,12 +1,13 @@
 /*
- * The only way out of the deterministic core: clocks, random numbers, timers, sockets, files,
- * worker threads, log lines, and the end of the process. One loop thread owns all state of a node;
- * every callback runs on it, except env_work.run.
+ * The deterministic core reaches the outside world only through this interface: clocks, random
+ * numbers, timers, sockets, files, worker threads, log lines, and ending the process. One loop
+ * thread owns all state of a node; every callback runs on it, except env_work.run.
  *
- * Two bodies: adapters/uv (libuv, real time) and sim (virtual time, one seed, faults).
+ * There are two implementations: adapters/uv (libuv, real time) and sim (virtual time, one seed,
+ * injected faults).
  *
- * A completion never fires before the submitting call has returned, fires exactly once, and always
- * fires, unless the node halts.
+ * A completion never fires before the submitting call has returned. It fires exactly once, unless
+ * the node halts.
  */
 #ifndef ENV_ENV_H
 #define ENV_ENV_H
@@ -23,7 +24,10 @@ struct env;
 
 /* ---- timers ---------------------------------------------------------------------------------- */
 
-/* One shot. Caller's memory, zero-initialised with cb set; may be started again, also inside cb. */
+/*
+ * A timer fires once per start and may be restarted, even from inside cb. The caller owns the
+ * memory, zero-initialises it and sets cb.
+ */
 struct env_timer {
     void (*cb)(struct env_timer *timer);
     /* private */
@@ -36,24 +40,25 @@ struct env_timer {
 /* ---- workers --------------------------------------------------------------------------------- */
 
 /*
- * Who does a job: each crew has workers of its own, so that no job ever waits for those of another
- * crew, however many they are and however long they take.
+ * A crew is a pool of worker threads. Each job names its crew and never waits for the jobs of
+ * another crew, however many or slow they are.
  */
 enum env_crew {
-    ENV_CREW_STORE, /* folds of the store, and whatever else nobody waits for at once */
-    ENV_CREW_LOG,   /* the log: all writes and all votes wait for it */
+    ENV_CREW_STORE, /* write-backs of the store, and other background work */
+    ENV_CREW_LOG,   /* log I/O, which all writes and votes wait for */
     ENV_CREW_APPLY, /* rows that committed entries need */
     ENV_CREW_READ,  /* rows that readers need */
     ENV_CREW_COUNT,
 };
 
 #define ENV_CREW_SIZE_MAX 8u
-/* How many jobs of a crew run at once; the others wait, first come first. */
+/* Returns how many jobs of a crew run at once. The others wait in FIFO order. */
 unsigned env_crew_size(enum env_crew crew);
 
 /*
- * A closed job: run() is called once on some worker thread and may use only what w owns and the
- * file calls below; done() follows on the loop. Caller's memory until done() was called.
+ * A job is self-contained: run() is called once on a worker thread and may use only what w owns and
+ * the file calls below. Then done() runs on the loop. The caller owns the memory and keeps it alive
+ * until done().
  */
 struct env_work {
     void (*run)(struct env_work *w);
@@ -65,42 +70,45 @@ struct env_work {
 
 /* ---- sockets --------------------------------------------------------------------------------- */
 
-/* A byte stream. Belongs to the adapter from accept or connect until closed() was called. */
+/* A connection is a byte stream. The adapter owns it, from accept or connect until closed(). */
 struct env_conn {
     const struct env_conn_events *events; /* set inside accepted(), or by env_connect */
-    void *owner;                          /* the same */
+    void *owner;                          /* set together with events */
     /* private */
     struct env *env;
 };
 
 struct env_conn_events {
     /*
-     * Of env_connect only: the peer accepted; write may be called from now on. If it does not, or
-     * nobody listens, ended() comes instead. NULL for accepted connections.
+     * The peer has accepted an env_connect, so env_conn_write may now be called. If the connection
+     * cannot be made, ended() comes instead. This is NULL for accepted connections.
      */
     void (*connected)(struct env_conn *conn);
-    /* Bytes arrived; borrowed for the call. The callee may close the connection. */
+    /* Bytes have arrived and are borrowed for the call. The callee may close the connection. */
     void (*read)(struct env_conn *conn, struct bytes bytes);
-    /* The peer sends no more; it may still read. Without broken(), also a connection that broke. */
+    /* The peer will send nothing more but may still read. If broken is NULL, this callback also
+     * reports a broken connection. */
     void (*ended)(struct env_conn *conn);
     /*
-     * The connection was reset, or a write to it failed: nobody is there any more. Comes at once,
-     * also while it is paused or after ended(); what had arrived and was not read is lost. The last
-     * callback but closed(). NULL: ended() is early enough.
+     * The connection was reset, or a write to it failed. This is reported at once, even while the
+     * connection is paused or after ended(); unread input is lost. Only closed() follows. Leave it
+     * NULL if ended() is early enough.
      */
     void (*broken)(struct env_conn *conn);
-    /* All output taken by a env_conn_write that returned false has left; write again. */
+    /* The output of an env_conn_write that returned false has been sent; writing may resume. */
     void (*drained)(struct env_conn *conn);
-    /* After env_conn_close: last callback, conn is gone after it. */
+    /* This is the last callback and follows env_conn_close. conn is invalid afterwards. */
     void (*closed)(struct env_conn *conn);
 };
 
-/* Caller's memory for the life of env. */
+/* The caller owns a listener and keeps it alive as long as the env. */
 struct env_listener {
-    /* A connection arrived; must set conn->events and ->owner. peer is "host:port", borrowed. */
+    /* A connection has arrived. The callee must set conn->events and conn->owner. peer is a
+     * borrowed "host:port". */
     void (*accepted)(struct env_listener *listener, struct env_conn *conn, const char *peer);
     void *owner;
-    bool is_reserved; /* the node's own: goes on accepting when clients have taken all files */
+    /* A reserved listener keeps accepting when clients have used up the file descriptors. */
+    bool is_reserved;
 };
 
 /* ---- files ----------------------------------------------------------------------------------- */
@@ -182,13 +190,16 @@ struct env_ops {
 /* Adapters put this first in their own struct and set ops. */
 struct env {
     const struct env_ops *ops;
-    /* Called once after each batch of events, before the loop waits again. Set by the node. */
+    /* The loop calls this after each batch of events, before it waits again. The node sets it. */
     void (*turn)(void *owner);
     void *turn_owner;
     bool is_halted; /* set by env_halt; only the simulator returns from it */
 };
 
-/* Monotonic time, microseconds; goes on in suspend. Wall clock: milliseconds since 1970. */
+/*
+ * env_now_us returns monotonic microseconds and keeps counting during suspend. env_wall_ms returns
+ * wall-clock milliseconds since 1970.
+ */
 static inline uint64_t env_now_us(struct env *env)
 {
     return env->ops->now_us(env);
@@ -199,13 +210,13 @@ static inline uint64_t env_wall_ms(struct env *env)
     return env->ops->wall_ms(env);
 }
 
-/* 64 unpredictable bits (predictable from the seed in the simulator). */
+/* Returns 64 unpredictable bits. The simulator derives them from its seed. */
 static inline uint64_t env_random(struct env *env)
 {
     return env->ops->random(env);
 }
 
-/* Starting an active timer moves it. Timers due at the same time fire in the order started. */
+/* Starting an active timer reschedules it. Timers due at the same time fire in start order. */
 static inline void env_timer_start(struct env *env, struct env_timer *timer, uint64_t delay_ms)
 {
     env->ops->timer_start(env, timer, delay_ms);
@@ -233,8 +244,8 @@ MUST_CHECK static inline enum status env_listen(struct env *env,
 /*
  * Starts a connection to "host:port"; never fails at once. Exactly one of connected() and ended()
  * follows, never from inside this call, unless env_conn_close is called first. A name that cannot
- * be resolved or an address that does not answer (within a bounded time) is an ended(). Also after
- * ended() the connection must be closed.
+ * be resolved or an address that does not answer (within a bounded time) results in ended(). Even
+ * then the connection must be closed.
  */
 static inline struct env_conn *env_connect(struct env *env,
                                            const char *address,
@@ -245,21 +256,22 @@ static inline struct env_conn *env_connect(struct env *env,
 }
 
 /*
- * Takes all bytes (copying what the socket does not). True: all gone. False: wait for drained()
- * before the next write; what is buffered below is never more than the bytes of one call.
+ * Accepts all bytes and copies those that the socket does not take. Returns true if the socket took
+ * everything. Otherwise the caller must wait for drained() before writing again, so the adapter
+ * never buffers more than one call's bytes.
  */
 static inline bool env_conn_write(struct env_conn *conn, struct bytes bytes)
 {
     return conn->env->ops->conn_write(conn, bytes);
 }
 
-/* Of a write that waits for drained(): what the socket did not take yet. Else 0. */
+/* Returns how many bytes of the last write the socket has not taken yet. */
 static inline size_t env_conn_unsent(struct env_conn *conn)
 {
     return conn->env->ops->conn_unsent(conn);
 }
 
-/* Stop and go on with read(); a paused connection notices no ended(). Idempotent. */
+/* These stop and resume read(), and are idempotent. A paused connection gets no ended(). */
 static inline void env_conn_pause(struct env_conn *conn)
 {
     conn->env->ops->conn_pause(conn);
@@ -280,10 +292,10 @@ static inline void env_conn_close(struct env_conn *conn)
 }
 
 /*
- * Files and directories. Blocking: at start, inside env_work.run, or on the loop as long as the
- * node serves nobody. Thread-safe for different files. Any error but NOT_FOUND, EXISTS, BUSY and
- * NO_SPACE is STATUS_IO. Nothing is durable before file_sync of the file, and no creation, rename
- * or removal before dir_sync of its directory.
+ * The file and directory calls block. Use them only at startup, inside env_work.run, or on the loop
+ * while the node serves no clients. They are thread-safe for different files. Any error other than
+ * NOT_FOUND, EXISTS, BUSY and NO_SPACE is STATUS_IO. Data is not durable before file_sync, and a
+ * creation, rename or removal is not durable before dir_sync of its directory.
  */
 MUST_CHECK static inline enum status env_dir_create(struct env *env, const char *path)
 {
@@ -295,7 +307,7 @@ MUST_CHECK static inline enum status env_dir_sync(struct env *env, const char *p
     return env->ops->dir_sync(env, path);
 }
 
-/* Calls each for the names of all files in path, in byte order. */
+/* Calls each() with the name of every file in path, in byte order. */
 MUST_CHECK static inline enum status env_dir_list(struct env *env,
                                                   const char *path,
                                                   void (*each)(void *ctx, const char *name),
@@ -304,7 +316,7 @@ MUST_CHECK static inline enum status env_dir_list(struct env *env,
     return env->ops->dir_list(env, path, each, ctx);
 }
 
-/* Holds path for this process until it ends; STATUS_BUSY if another one does. */
+/* Locks path until this process ends. Returns STATUS_BUSY if another process has the lock. */
 MUST_CHECK static inline enum status env_dir_lock(struct env *env, const char *path)
 {
     return env->ops->dir_lock(env, path);
@@ -325,7 +337,7 @@ MUST_CHECK static inline enum status env_file_size(struct env *env,
     return env->ops->file_size(env, file, out_size);
 }
 
-/* Reads until size or the end of the file. */
+/* Reads size bytes, or fewer if the file ends first. */
 MUST_CHECK static inline enum status env_file_read(struct env *env,
                                                    struct env_file *file,
                                                    uint64_t offset,
@@ -336,7 +348,7 @@ MUST_CHECK static inline enum status env_file_read(struct env *env,
     return env->ops->file_read(env, file, offset, data, size, out_read);
 }
 
-/* All or an error; may extend the file. */
+/* Writes all bytes or returns an error. The write may extend the file. */
 MUST_CHECK static inline enum status env_file_write(struct env *env,
                                                     struct env_file *file,
                                                     uint64_t offset,
@@ -371,7 +383,7 @@ MUST_CHECK static inline enum status env_file_remove(struct env *env, const char
     return env->ops->file_remove(env, path);
 }
 
-/* Bytes that can still be written to the disk that holds the directory, and its size. */
+/* Reports the available and the total bytes of the disk that holds the directory. */
 MUST_CHECK static inline enum status env_dir_space(struct env *env,
                                                    const char *path,
                                                    uint64_t *out_free,
@@ -380,13 +392,14 @@ MUST_CHECK static inline enum status env_dir_space(struct env *env,
     return env->ops->dir_space(env, path, out_free, out_total);
 }
 
-/* One event per line: "event key=value …". Loop thread only. */
+/* Logs one event as one line, "event key=value …". Call it on the loop thread only. */
 void env_log(struct env *env, enum env_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /*
- * This node is wrong or its disk is: stop at once, answer nobody. The real body never returns; the
- * simulator marks the node dead, so code after it just returns. Loop thread only.
+ * Stops the node at once, without further replies, because its state or its disk cannot be trusted.
+ * The real adapter never returns. The simulator marks the node dead and does return, so the caller
+ * must then just return too. Call it on the loop thread only.
  */
 void env_halt(struct env *env, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

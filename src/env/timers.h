@@ -1,6 +1,7 @@
 /*
- * The timers of one env, in order of their time, then of their start. Both adapters use it, so that
- * ties are broken alike in simulation and in real life. A sorted list: a node has few timers.
+ * This list orders the timers of one env by due time, then by start order. Both adapters use it, so
+ * that ties are broken the same way in simulation and in production. A sorted list is enough
+ * because a node has few timers.
  */
 #ifndef ENV_TIMERS_H
 #define ENV_TIMERS_H
@@ -15,7 +16,7 @@ struct timers {
 void timers_init(struct timers *t);
 void timers_start(struct timers *t, struct env_timer *timer, uint64_t due_us);
 void timers_stop(struct timers *t, struct env_timer *timer);
-/* Time of the soonest timer; UINT64_MAX if there is none. */
+/* Returns when the next timer is due, or UINT64_MAX if none is active. */
 uint64_t timers_next_due_us(const struct timers *t);
 /* Calls the callbacks of all timers that were due and active at the call. */
 void timers_fire(struct timers *t, uint64_t now_us);

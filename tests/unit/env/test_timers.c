@@ -72,7 +72,7 @@ TEST(start_again_moves)
     begin();
     timers_start(&timers, &timer[0], 10);
     timers_start(&timers, &timer[1], 10);
-    timers_start(&timers, &timer[0], 10); /* now behind 1 */
+    timers_start(&timers, &timer[0], 10); /* now after timer 1 */
     timers_fire(&timers, 10);
     CHECK_TEXT(fired, "10");
     timers_start(&timers, &timer[0], 20);
