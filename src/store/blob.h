@@ -1,7 +1,7 @@
 /*
- * An immutable, reference-counted value. Loop thread only; a worker may read it while the loop
- * holds a reference. A large one may be *joined*: its end is a part of memory that others share, so
- * that it need not be copied.
+ * A blob is an immutable, reference-counted value. It belongs to the loop thread; a worker may read
+ * it while the loop holds a reference. To avoid a copy, a large blob may be *joined*: it stores
+ * only its head, and the rest points into shared memory.
  */
 #ifndef STORE_BLOB_H
 #define STORE_BLOB_H
@@ -12,38 +12,39 @@
 struct blob {
     uint32_t refs;
     uint32_t is_joined : 1;
-    uint32_t size : 31; /* of all */
-    uint8_t data[];     /* or struct blob_join */
+    uint32_t size : 31; /* total, including the rest of a joined blob */
+    uint8_t data[];     /* the bytes, or a struct blob_join */
 };
 
 struct blob_join {
     struct shared *memory;
-    struct bytes rest; /* in it */
+    struct bytes rest; /* points into `memory` */
     uint8_t head[];
 };
 
-/* Of one that is joined. */
+/* b must be joined. */
 static inline const struct blob_join *blob_join_of(const struct blob *b)
 {
     return (const void *)b->data;
 }
 
-/* One reference for the caller; the bytes are for the caller to fill before anybody else sees it.
- */
+/* Returns a blob with one reference. The caller fills in the bytes before sharing it. */
 struct blob *blob_create(size_t size);
-/* The same of head_size bytes that *out_head names, with rest, which lies in memory, behind them.
+/*
+ * Returns a joined blob: head_size bytes that the caller fills in at *out_head, followed by rest,
+ * which must lie in memory. The blob adds its own reference to memory.
  */
 struct blob *blob_create_joined(size_t head_size,
                                 struct bytes rest,
                                 struct shared *memory,
                                 uint8_t **out_head);
 struct blob *blob_ref(struct blob *b);
-/* A reference to b, or a copy in one piece if it is joined. */
+/* Returns a new reference to b, or a contiguous copy if b is joined. */
 struct blob *blob_flat(struct blob *b);
-/* Frees it with the last reference. NULL is fine. */
+/* Drops a reference and frees the blob with the last one. b may be NULL. */
 void blob_unref(struct blob *b);
 
-/* The beginning, of one that is joined: its head; and what is behind that. */
+/* A value is blob_head followed by blob_rest. The rest is empty unless the blob is joined. */
 static inline struct bytes blob_head(const struct blob *b)
 {
     if (!b->is_joined) {
@@ -57,14 +58,14 @@ static inline struct bytes blob_rest(const struct blob *b)
     return b->is_joined ? blob_join_of(b)->rest : bytes_of(NULL, 0);
 }
 
-/* Whether bytes lie in it, as it returned them. */
+/* Returns true if bytes point into the blob. For a joined blob only the rest counts. */
 static inline bool blob_holds(const struct blob *b, struct bytes bytes)
 {
     struct bytes whole = b->is_joined ? blob_rest(b) : blob_head(b);
     return bytes.data >= whole.data && bytes.data + bytes.size <= whole.data + whole.size;
 }
 
-/* Of one that is not joined: those of a range that an engine has read never are. */
+/* b must not be joined. Blobs from an engine's range read never are. */
 static inline struct bytes blob_bytes(const struct blob *b)
 {
     ensure(!b->is_joined);

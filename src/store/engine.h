@@ -1,12 +1,13 @@
 /*
- * What the store needs of a key-value engine. Two bodies, kept equal by one conformance suite and a
- * random comparison: RocksDB (engine_rocks.c, the only file that includes rocksdb/c.h) and rows in
- * memory (engine_mem.c), which models RocksDB's durability for the simulator.
+ * This is the interface between the store and a key-value engine. There are two implementations,
+ * kept equivalent by one conformance suite and a randomised test: RocksDB (engine_rocks.c, the only
+ * file that includes rocksdb/c.h) and the mem engine (engine_mem.c), which models RocksDB's
+ * durability for the simulator.
  *
- * "Worker" calls may run beside each other and beside the loop's calls; at most one fold runs at a
- * time, and at most one sync. (The mem engine has no locks: its worker calls must run on the loop's
- * thread, as they do in the simulator and in unit tests, unless neither snapshots nor a medium are
- * used.)
+ * Each call is labelled with the thread it runs on. "Worker" calls may run concurrently with each
+ * other and with "Loop" calls, but at most one write-back and one sync run at a time. The mem
+ * engine has no locks: if snapshots or a medium are used, its worker calls must run on the loop
+ * thread, as they do in the simulator and in unit tests.
  */
 #ifndef STORE_ENGINE_H
 #define STORE_ENGINE_H
@@ -18,34 +19,35 @@
 struct store_engine;
 struct store_engine_snapshot;
 
-/* Ranges [from, to) to drop, then rows to write (NULL: delete), as one atomic batch. */
+/* An engine batch atomically drops ranges [from, to), then writes rows. A NULL value deletes. */
 struct store_batch {
     struct omap *rows;
     struct bytes drops; /* pairs: u32 size, from, u32 size, to; little-endian */
 };
 
-/* What a walk over many rows sees of a value. */
+/* A scan over many rows may see only this many bytes of each value, the value's head. */
 #define STORE_HEAD_BYTES 64u
-/* Keys and whole values: all of them must be read for their heads. */
+/* read_heads stops after this many bytes. Whole values count, as they are read in full. */
 #define STORE_HEADS_READ_BYTES (4u * MIB)
 
 struct store_engine_ops {
-    bool may_miss; /* get and seek may say NEED; the store keeps a cache of rows then */
+    /* If set, get and seek may return NOT_CACHED, and the store keeps a row cache. */
+    bool may_miss;
     /*
-     * Loop, without I/O: OK, NOT_FOUND, NEED, IO, CORRUPT. *out_value is a new reference for the
-     * caller.
+     * Loop: looks up a key without I/O. Returns OK, NOT_FOUND, NOT_CACHED, IO or CORRUPT. The
+     * caller owns the new reference in *out_value.
      */
     enum status (*get)(struct store_engine *e, struct bytes key, struct blob **out_value);
-    /* Loop, without I/O: the first row with a key >= from, appended to out_key. */
+    /* Loop: finds the first row with key >= from without I/O, and appends its key to out_key. */
     enum status (*seek)(struct store_engine *e,
                         struct bytes from,
                         struct buf *out_key,
                         struct blob **out_value);
-    /* Worker: get with I/O; never NEED. */
+    /* Worker: works like get, but may do I/O and never returns NOT_CACHED. */
     enum status (*read)(struct store_engine *e, struct bytes key, struct blob **out_value);
     /*
-     * Worker: rows of [from, to) into out_rows until their bytes reach bytes_max, but at least one.
-     * snapshot may be NULL; an empty `to` is the end of all rows.
+     * Worker: reads rows of [from, to) into out_rows until their size reaches bytes_max, but at
+     * least one row. snapshot may be NULL. An empty `to` means no upper bound.
      */
     enum status (*read_range)(struct store_engine *e,
                               struct store_engine_snapshot *snapshot,
@@ -55,10 +57,10 @@ struct store_engine_ops {
                               struct omap *out_rows,
                               bool *out_is_end);
     /*
-     * Worker: rows of [from, to) as they are now, each at least with the first STORE_HEAD_BYTES of
-     * its value: until there are rows_max, or STORE_HEADS_READ_BYTES were read, but at least one.
-     * Rows of the keys in hidden (store_keys_append), which are sorted, are passed over as long as
-     * not so much was read.
+     * Worker: reads the current rows of [from, to), each with at least the first STORE_HEAD_BYTES
+     * of its value. Stops after rows_max rows or STORE_HEADS_READ_BYTES, but not before the first
+     * row. Keys in the sorted list `hidden` (store_keys_append) are skipped until that byte limit
+     * is reached.
      */
     enum status (*read_heads)(struct store_engine *e,
                               struct bytes from,
@@ -67,30 +69,30 @@ struct store_engine_ops {
                               uint64_t rows_max,
                               struct omap *out_rows,
                               bool *out_is_end);
-    /* Worker. Changes nothing in the batch. */
+    /* Worker: writes the batch without modifying it. */
     enum status (*write)(struct store_engine *e, const struct store_batch *batch);
     /*
-     * Loop, after each write, before anything else is done with its rows. Unless may_miss, it may
-     * take rows out of the batch. NULL: nothing to do.
+     * Loop: is called after each write, before anything else is done with the batch's rows. An
+     * engine without may_miss may move rows out of the batch. This may be NULL.
      */
     void (*written)(struct store_engine *e, const struct store_batch *batch);
-    /* Worker: all writes that returned before are durable when it returns. */
+    /* Worker: makes all writes that have already returned durable. */
     enum status (*sync)(struct store_engine *e);
     /*
-     * Worker: has the engine give back, bit by bit and by itself, the room of rows that were
-     * deleted or overwritten before the last sync. True: nothing is left to give back. Called again
-     * until then; whoever stops calling it ends it soon. drops: ranges as in store_batch, dropped
-     * durably, of which no snapshot has rows. NULL: the engine needs no such call.
+     * Worker: asks the engine to free, gradually and in the background, the space of rows deleted
+     * or overwritten before the last sync. Call it repeatedly until it returns true, meaning that
+     * nothing is left to free; the work ends soon after the calls stop. drops lists ranges (as in
+     * store_batch) that are durably dropped and have no rows in any snapshot. This is NULL if the
+     * engine needs no compaction.
      */
     bool (*compact)(struct store_engine *e, struct bytes drops);
-    /* Loop. A snapshot has all writes that were handed to written(), and maybe the one under way.
-     */
+    /* Loop: opens a snapshot of all writes passed to written(), and maybe the one in progress. */
     struct store_engine_snapshot *(*snapshot_open)(struct store_engine *e);
     void (*snapshot_close)(struct store_engine *e, struct store_engine_snapshot *snapshot);
     uint64_t (*disk_bytes)(struct store_engine *e);
-    /* Loop: bytes it has in memory. */
+    /* Loop: returns the engine's memory use in bytes. */
     uint64_t (*memory)(struct store_engine *e);
-    /* Any thread: what went wrong first; borrowed for the engine's life. */
+    /* Any thread: returns the text of the first failure, valid as long as the engine. */
     const char *(*failure)(struct store_engine *e);
     void (*destroy)(struct store_engine *e);
 };
@@ -99,12 +101,12 @@ struct store_engine {
     const struct store_engine_ops *ops;
 };
 
-/* Adds a key to a list of them: u32 size, bytes; little-endian. */
+/* Appends a key to a key list, as a little-endian u32 size followed by the bytes. */
 void store_keys_append(struct buf *keys, struct bytes key);
-/* The next one; *at starts at 0. False: that was the last. */
+/* Reads the next key of a list; *at starts at 0. Returns false when no key is left. */
 bool store_keys_next(struct bytes keys, size_t *at, struct bytes *out_key);
 
-/* Where somebody who passes over rows in their order stands in a sorted list of keys. */
+/* This cursor advances through a sorted key list while the caller visits rows in key order. */
 struct store_keys_cursor {
     struct bytes keys;
     size_t at;
@@ -113,50 +115,57 @@ struct store_keys_cursor {
     bool is_end;
 };
 
-/* True: the key of this row is one of them. */
+/* Returns true if key is in the list. Successive calls must pass ascending keys. */
 bool store_keys_have(struct store_keys_cursor *c, struct bytes key);
 
 /* Adds a pair to store_batch.drops. */
 void store_drops_append(struct buf *drops, struct bytes from, struct bytes to);
-/* The next pair of store_batch.drops; *at starts at 0. False: that was the last. */
+/* Reads the next range of store_batch.drops; *at starts at 0. Returns false at the end. */
 bool store_drops_next(struct bytes drops, size_t *at, struct bytes *out_from, struct bytes *out_to);
 
 /*
- * What survives of a mem engine: the simulator's disk of one machine. Rows of completed syncs, and
- * the batches written since.
+ * A medium is the simulated disk of a mem engine and outlives the engine. It holds the rows of
+ * completed syncs and the batches written since.
  */
 struct store_medium;
 struct store_medium *store_medium_create(void);
 void store_medium_destroy(struct store_medium *m);
-/* Batches written since the last completed sync. */
+/* Returns the number of batches written since the last completed sync. */
 size_t store_medium_pending(const struct store_medium *m);
-/* After a crash: only the first `keep` of these survive; they count as synced then. */
+/* Simulates a crash: only the first `keep` pending batches survive, and now count as synced. */
 void store_medium_crash(struct store_medium *m, size_t keep);
 void store_medium_wipe(struct store_medium *m);
-/* Flips a bit of the nth row (modulo their number): reading it says CORRUPT. False: no rows. */
+/*
+ * Damages the nth row (modulo the row count), so that reading it returns CORRUPT. Returns false if
+ * there are no rows.
+ */
 bool store_medium_rot(struct store_medium *m, uint64_t nth);
 uint64_t store_medium_bytes(const struct store_medium *m);
-/* Writes that would make it larger fail with IO from here on. 0: no limit. */
+/* Makes writes fail with IO if they would grow the medium beyond bytes_max (0: no limit). */
 void store_medium_limit(struct store_medium *m, uint64_t bytes_max);
 
-/* medium NULL: nothing survives. Borrowed for the engine's life. */
+/* medium is borrowed for the engine's lifetime. If it is NULL, no row outlives the engine. */
 struct store_engine *store_engine_mem_create(struct store_medium *medium);
-/* From here on, and before store_init: this many of 1000 rows are not at hand (NEED), by chance. */
+/* Makes per_mille of 1000 lookups return NOT_CACHED at random. Call it before store_init. */
 void store_engine_mem_miss(struct store_engine *e, uint64_t seed, unsigned per_mille);
 
-/* Files that tables may keep open: the more, the seldomer a table is opened anew. */
+/* These bound the number of open table files. With more, tables are reopened less often. */
 #define STORE_FILES_MIN 32u
 #define STORE_FILES_MAX 512u
 
 struct store_rocks_options {
     const char *dir;      /* created if missing; its parent exists */
-    uint64_t cache_bytes; /* of blocks, index and filters, and of what is not written out yet */
-    uint64_t table_bytes; /* of a compacted table; 0: what fits room_bytes */
-    uint64_t room_bytes;  /* a compaction finds so much at least, if possible; 0: any */
-    uint32_t open_files;  /* of tables, and some more while they are compacted; 0: the most */
+    uint64_t cache_bytes; /* for data, index and filter blocks, and for memtables */
+    uint64_t table_bytes; /* size of a compacted table; 0: derived from room_bytes */
+    uint64_t room_bytes;  /* free space that a compaction should fit into; 0: no limit */
+    /* This many tables stay open, plus a few during compaction. 0 means STORE_FILES_MAX. */
+    uint32_t open_files;
 };
 
-/* Blocking. CORRUPT: damage; IO: cannot be opened. The error names what RocksDB said. */
+/*
+ * Opens RocksDB and blocks while doing so. Returns CORRUPT for damage, NO_SPACE for a full disk and
+ * IO for other failures. The error quotes RocksDB's message.
+ */
 MUST_CHECK enum status store_engine_rocks_create(const struct store_rocks_options *options,
                                                  struct store_engine **out_engine,
                                                  struct error *error);

@@ -1,6 +1,7 @@
 /*
- * The engine without a disk: one ordered map, and for the simulator a medium that keeps what a
- * crash leaves of a real engine: rows of completed syncs and a prefix of the batches since.
+ * The mem engine keeps all rows in one ordered map. For the simulator it also writes to a medium,
+ * which keeps what a real engine would have after a crash: the rows of completed syncs and a prefix
+ * of the later batches.
  */
 #include "base/assert.h"
 #include "base/list.h"
@@ -18,7 +19,7 @@ struct medium_batch {
 
 struct store_medium {
     struct omap rows;   /* synced */
-    struct omap rotten; /* keys of `rows` whose checksum does not fit */
+    struct omap rotten; /* keys of `rows` with a simulated checksum mismatch */
     struct list pending;
     size_t pending_count;
     uint64_t bytes_max; /* 0: no limit */
@@ -93,7 +94,7 @@ bool store_medium_rot(struct store_medium *m, uint64_t nth)
     return true;
 }
 
-/* Adds copies of the batch's references; rows of the batch win over drops. */
+/* Applies the drops and then the rows, so rows win. The batch keeps its own references. */
 static void apply(struct omap *rows, struct omap *rotten, struct omap *batch, struct bytes drops)
 {
     struct bytes from;
@@ -152,7 +153,7 @@ static enum status medium_append(struct store_medium *m, const struct store_batc
     return STATUS_OK;
 }
 
-/* A later batch that is not synced yet has written the row anew, or dropped it. */
+/* Returns true if a batch that is not synced yet has overwritten or dropped the row. */
 static bool is_rewritten(const struct store_medium *m, struct bytes key)
 {
     list_each(link, &m->pending) {
@@ -176,7 +177,7 @@ static bool is_rewritten(const struct store_medium *m, struct bytes key)
 
 struct store_engine_snapshot {
     struct list link;  /* in engine_mem.snapshots */
-    struct omap older; /* what rows were when it was opened, of those changed since; NULL: none */
+    struct omap older; /* old values of rows changed since opening; NULL: did not exist */
 };
 
 struct engine_mem {
@@ -245,7 +246,7 @@ static enum status mem_seek(struct store_engine *base,
     return STATUS_OK;
 }
 
-/* The first row with a key >= *next, as the snapshot has it. *next goes behind it. */
+/* Finds the snapshot's first row with a key >= *next, and advances *next past it. */
 static bool frozen_next(const struct engine_mem *e,
                         const struct store_engine_snapshot *snapshot,
                         struct buf *next,
@@ -265,7 +266,7 @@ static bool frozen_next(const struct engine_mem *e,
         buf_clear(next, SIZE_MAX);
         buf_append_bytes(next, out_item->key);
         buf_append(next, "", 1);
-        if (out_item->value != NULL) { /* else it came later than the snapshot */
+        if (out_item->value != NULL) { /* NULL means that the row is newer than the snapshot. */
             return true;
         }
     }
@@ -329,7 +330,7 @@ static enum status mem_read_range(struct store_engine *base,
                      out_is_end);
 }
 
-/* Whole values cost nothing here. */
+/* Returns whole values, because sharing them costs nothing in this engine. */
 static enum status mem_read_heads(struct store_engine *base,
                                   struct bytes from,
                                   struct bytes to,
@@ -355,7 +356,7 @@ static enum status mem_write(struct store_engine *base, const struct store_batch
     return e->medium != NULL ? medium_append(e->medium, batch) : STATUS_OK;
 }
 
-/* Each snapshot keeps what the row was, unless a later change has done so before. */
+/* Saves the row's old value in each snapshot that has not saved one yet. */
 static void keep_older(struct engine_mem *e, struct bytes key, struct blob *value)
 {
     list_each(link, &e->snapshots) {
@@ -388,7 +389,7 @@ static void keep_all_older(struct engine_mem *e, const struct store_batch *batch
     }
 }
 
-/* What is read from here is in one piece, as from a disk. */
+/* Replaces joined values with contiguous copies, as a disk would return them. */
 static void flatten(struct omap *rows)
 {
     const struct omap_node *at = NULL;

@@ -1,7 +1,7 @@
 /*
- * The engine on disk: RocksDB without its write-ahead log, one column family. What a batch writes
- * is in memory until a memtable is written out, as a whole and in order, so that a crash leaves a
- * prefix of the batches.
+ * The disk engine is RocksDB with one column family and its write-ahead log turned off. A batch
+ * stays in memory until its memtable is flushed. Memtables are flushed whole and in order, so a
+ * crash leaves a prefix of the batches.
  */
 #include <stdatomic.h>
 #include <stdio.h>
@@ -22,28 +22,28 @@
 #define BLOOM_BITS_PER_KEY 10.0
 #define BACKGROUND_JOBS 2
 #define MEMTABLES_MAX 3
-/* One part in so many of the memory is for the memtable that is written to. */
+/* The active memtable gets 1/MEMTABLE_SHARE of the engine's memory. */
 #define MEMTABLE_SHARE 8u
 #define MEMTABLE_BYTES_MIN (1u * MIB)
 #define MEMTABLE_BYTES_MAX (64u * MIB)
-/* The room that a compaction finds is about so many tables; and RocksDB's own sizes. */
+/* Tables are sized so that about this many fit into room_bytes, up to RocksDB's default size. */
 #define ROOM_TABLES 16u
 #define TABLE_BYTES_MIN (1u * MIB)
 #define TABLE_BYTES_MAX (64u * MIB)
 #define LEVEL_BASE_TABLES 4u
-/* RocksDB's own log of warnings: at most so many files of so many bytes. */
+/* RocksDB starts a new manifest file when the current one reaches this size. */
 #define MANIFEST_BYTES (16u * MIB)
 /*
- * RocksDB keeps a log of messages in its directory, and dies of an assertion when two of them could
- * not be written (a full disk). Above this level come only those of its start.
+ * RocksDB keeps a message log in its directory, and fails an assertion when two messages could not
+ * be written (on a full disk). At this log level it writes only its startup messages.
  */
 #define INFO_LOG_HEADERS 5
-/* What the system says of it (strerror), somewhere in the text of RocksDB. */
+/* A full disk is recognised by this strerror text inside RocksDB's message. */
 #define NO_SPACE_TEXT "No space left on device"
 #define BYTES_PER_SYNC (1u * MIB)
-/* A compaction asks the disk for so much at once: block by block a slow one would hold up folds. */
+/* Compactions read this much at once; block by block, a slow disk would delay write-backs. */
 #define READ_AHEAD_BYTES (2u * MIB)
-/* What is in memory answers on the loop, all else says NEED (rocksdb::kBlockCacheTier). */
+/* With rocksdb::kBlockCacheTier, a read that would need I/O fails, which we map to NOT_CACHED. */
 #define READ_TIER_MEMORY 1
 
 enum failure_state {
@@ -56,12 +56,12 @@ struct engine_rocks {
     struct store_engine base;
     rocksdb_t *db;
     rocksdb_options_t *options;
-    rocksdb_readoptions_t *read_memory; /* loop */
-    rocksdb_readoptions_t *read_all;    /* worker */
+    rocksdb_readoptions_t *read_memory; /* for the loop */
+    rocksdb_readoptions_t *read_all;    /* for workers */
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
     _Atomic int failure_state;
-    char failure[FAILURE_BYTES]; /* the first one; not changed after FAILURE_SET */
+    char failure[FAILURE_BYTES]; /* the first final failure; constant after FAILURE_SET */
 };
 
 /* ---- errors ---------------------------------------------------------------------------------- */
@@ -87,13 +87,13 @@ static enum status status_from_rocks(const char *failure)
     return starts_with(failure, "Corruption") ? STATUS_CORRUPT : STATUS_IO;
 }
 
-/* A failure that halts the node; the others end by themselves. */
+/* A final failure halts the node. The other failures are temporary. */
 static bool is_final(enum status status)
 {
     return status != STATUS_NOT_CACHED && status != STATUS_NO_SPACE;
 }
 
-/* Frees the text, and keeps it if it is the first final failure. NULL: all is well. */
+/* Maps RocksDB's error text (NULL: OK) to a status and frees it. Saves the first final failure. */
 static enum status settle(struct engine_rocks *e, char *failure)
 {
     if (failure == NULL) {
@@ -152,8 +152,9 @@ static enum status get(struct engine_rocks *e,
 }
 
 /*
- * Asked without I/O about a key of a table that is not open at the moment, RocksDB says OK and
- * gives no bytes: the key may exist (MarkKeyMayExist). So what seems empty is for a worker to read.
+ * If a read without I/O reaches a table that is not open, RocksDB returns OK with an empty value,
+ * meaning that the key may exist (MarkKeyMayExist). So a worker must re-read every value that looks
+ * empty.
  */
 static enum status rocks_get(struct store_engine *base, struct bytes key, struct blob **out_value)
 {
@@ -198,8 +199,8 @@ static struct blob *iterator_value(const rocksdb_iterator_t *it, size_t size_max
 }
 
 /*
- * A worker seeks. An iterator without I/O that has met a block that is not in memory forgets this
- * when it then meets a dropped range, and passes over rows (fixed in RocksDB 8.5.2,
+ * All seeks are left to workers. An iterator without I/O forgets that it missed an uncached block
+ * when it next meets a dropped range, and silently skips rows (fixed in RocksDB 8.5.2,
  * facebook/rocksdb#11786).
  */
 static enum status rocks_seek(struct store_engine *base,
@@ -220,21 +221,23 @@ static const rocksdb_snapshot_t *snapshot_of(struct store_engine_snapshot *snaps
 }
 
 /*
- * A range is read with two iterators over one state. One that heeds dropped ranges ends without a
- * word, or passes over rows, when it cannot open or read the next table of a sorted run (until
- * RocksDB 8.5.2). One that does not heed them reports all such errors, but shows rows that were
- * dropped and not compacted yet. So the second says which rows there may be and the first which of
- * them are still there; where they differ the row itself is asked for.
+ * A range is read with two iterators over one snapshot. `it` honours dropped ranges, but ends
+ * silently or skips rows when it cannot open or read the next table of a sorted run (before RocksDB
+ * 8.5.2). `all` ignores dropped ranges and reports every such error, but shows dropped rows that
+ * are not compacted yet. So `all` lists the candidates and `it` confirms them. Where they disagree,
+ * a point lookup decides.
  */
 struct range_reader {
-    rocksdb_readoptions_t *options; /* heed dropped ranges */
+    rocksdb_readoptions_t *options; /* honour dropped ranges */
     rocksdb_readoptions_t *options_all;
-    rocksdb_iterator_t *it; /* NULL until there is a row: deleted ones before it are passed once */
+    /* This is created at the first row, so leading deletions are scanned only once. */
+    rocksdb_iterator_t *it;
     rocksdb_iterator_t *all;
-    bool is_taken;  /* the row that `it` stands at: a large value is not unpacked too early */
-    bool is_behind; /* rows were passed over since */
-    size_t value_bytes_max; /* of each value: the rest is cut off */
-    uint64_t bytes;         /* of keys and whole values, so far */
+    /* The row at `it` was consumed. Advancing is delayed to avoid unpacking a large value early. */
+    bool is_taken;
+    bool is_behind;         /* `it` must seek again, because hidden rows were skipped. */
+    size_t value_bytes_max; /* length at which values are truncated */
+    uint64_t bytes;         /* size of the keys and whole values read so far */
 };
 
 static rocksdb_readoptions_t *range_options(const rocksdb_snapshot_t *snapshot,
@@ -278,7 +281,7 @@ static void reader_deinit(struct range_reader *r)
     rocksdb_readoptions_destroy(r->options_all);
 }
 
-/* The row that `all` stands at, unless it was dropped. */
+/* Adds the current row of `all` to out_rows, unless the row was dropped. */
 static enum status reader_take(struct range_reader *r,
                                struct engine_rocks *e,
                                struct omap *out_rows)
@@ -305,18 +308,18 @@ static enum status reader_take(struct range_reader *r,
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
-/* How far a range is read, at most, but at least one row. */
+/* These limits end a range read, but never before its first row. */
 struct reach {
     uint64_t rows;
     uint64_t bytes;
-    size_t value_bytes;  /* of each value */
-    struct bytes hidden; /* keys of rows that are passed over */
-    bool tells_end;      /* also when it was far enough: the next row is looked at for that */
+    size_t value_bytes;  /* length at which values are truncated */
+    struct bytes hidden; /* keys of the rows to skip */
+    bool tells_end; /* If set, the read peeks past the limit to see whether the range has ended. */
 };
 
 /*
- * RocksDB counts each comparison of keys for whoever asks its thread: nobody does, and counting
- * takes as long as comparing. It is set for each thread.
+ * Turns off RocksDB's performance counters, a per-thread setting. We never read them, and counting
+ * a key comparison takes as long as the comparison.
  */
 static void count_nothing(void)
 {
@@ -419,7 +422,7 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
     for (size_t at = 0; store_drops_next(batch->drops, &at, &from, &to);) {
         rocksdb_writebatch_delete_range(b, chars(from), from.size, chars(to), to.size);
     }
-    struct omap_item *items = omap_items(batch->rows); /* neighbours are written faster */
+    struct omap_item *items = omap_items(batch->rows); /* Sorted rows are written faster. */
     for (size_t i = 0; i < batch->rows->count; i++) {
         if (items[i].value == NULL) {
             rocksdb_writebatch_delete(b, chars(items[i].key), items[i].key.size);
@@ -454,8 +457,8 @@ static unsigned files_at(struct engine_rocks *e, int level)
 }
 
 /*
- * Tables with nothing else go at once. The drop itself may have been in one of them: it is said
- * again, for what is left in others.
+ * Deletes the table files that lie entirely inside the dropped ranges. One of them may have held
+ * the range deletion itself, so that is written again to cover the rows left in other tables.
  */
 static void remove_tables(struct engine_rocks *e, struct bytes drops)
 {
@@ -473,9 +476,9 @@ static void remove_tables(struct engine_rocks *e, struct bytes drops)
 }
 
 /*
- * What is deleted takes room until its deletion has sunk to the last level. RocksDB is told to
- * compact all files above that one, and does so in its own threads, a few at a time. Where there is
- * only the first level, which holds little, it must be asked to do it at once.
+ * A deleted row takes space until its deletion has reached the last LSM level. We suggest that
+ * RocksDB compact all files above that level, which it does in its own threads, a few at a time. If
+ * only level 0 exists, which is small, it needs a blocking compaction instead.
  */
 static bool rocks_compact(struct store_engine *base, struct bytes drops)
 {
@@ -500,7 +503,7 @@ static bool rocks_compact(struct store_engine *base, struct bytes drops)
     }
     char *failure = NULL;
     rocksdb_suggest_compact_range(e->db, NULL, 0, NULL, 0, &failure);
-    (void)settle(e, failure); /* what cannot be read is found by the compaction, too */
+    (void)settle(e, failure); /* The compaction itself will report unreadable data. */
     return false;
 }
 
@@ -537,8 +540,9 @@ static uint64_t rocks_memory(struct store_engine *base)
 /* ---- opening and closing --------------------------------------------------------------------- */
 
 /*
- * In as many parts, each with a lock, as keep CACHE_PART_BYTES: RocksDB's own choice are parts of
- * 512 KiB, where a block with a large value finds no room and is unpacked for each reader.
+ * Splits the block cache into as many separately locked parts as possible, each of at least
+ * CACHE_PART_BYTES. RocksDB's default parts can be as small as 512 KiB; a block with a large value
+ * would not fit and would be decompressed for every reader.
  */
 static rocksdb_cache_t *cache_create(uint64_t bytes)
 {
@@ -572,9 +576,10 @@ static void set_tables(rocksdb_options_t *options, uint64_t cache_bytes)
 }
 
 /*
- * A compaction writes all that it reads anew before the old tables go, and once RocksDB has met a
- * full disk it begins none that may not have the room: so its steps must fit what is free then. A
- * table, and about ten times as much below it; or the first level, and all of the next one.
+ * A compaction writes all its output before it deletes its input, and after a full disk RocksDB
+ * starts no compaction that might not fit. So each step must fit into the space that is free then.
+ * A step covers one table and about ten times as much in the LSM level below, or level 0 and all of
+ * the next level.
  */
 static void set_steps(rocksdb_options_t *options, uint64_t room_bytes)
 {
@@ -597,7 +602,7 @@ static void set_memory(rocksdb_options_t *options, uint64_t cache_bytes, uint64_
     memtable = memtable > MEMTABLE_BYTES_MAX ? MEMTABLE_BYTES_MAX : memtable;
     rocksdb_options_set_write_buffer_size(options, (size_t)memtable);
     rocksdb_options_set_max_write_buffer_number(options, MEMTABLES_MAX);
-    /* As a rule one memtable takes writes and one is written out. */
+    /* Usually one memtable takes writes while a second one is being flushed. */
     set_tables(options, bytes - 2 * memtable);
 }
 

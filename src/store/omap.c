@@ -9,15 +9,15 @@
 #include "base/endian.h"
 #include "base/mem.h"
 
-/* A hash table pays from here on; below, the tree has few levels. */
+/* The hash table is built above this many rows. With fewer, the tree is shallow enough. */
 #define INDEX_ROWS_MIN 16u
 #define BUCKETS_FIRST 32u
-/* Where one of so many rows, or more, waits for its place, all are ordered anew. */
+/* If more than 1/REBUILD_PART of the rows are waiting, omap_order rebuilds the whole tree. */
 #define REBUILD_PART 8u
-/* More than there are levels in any tree. */
+/* This exceeds the depth of any tree that build() can produce. */
 #define BRANCHES_MAX 66u
 
-/* Others that wait for their place. */
+/* These links form the list of waiting rows. */
 struct neighbours {
     struct omap_node *next;
     struct omap_node *previous;
@@ -28,7 +28,7 @@ struct omap_node {
         RB_ENTRY(omap_node) link;
         struct neighbours beside; /* while is_waiting */
     };
-    struct omap_node *chain; /* of its bucket */
+    struct omap_node *chain; /* next node in the hash bucket */
     uint64_t hash;
     struct blob *value;
     uint32_t key_size;
@@ -101,7 +101,7 @@ static void index_grow(struct omap *m)
     mem_free(old);
 }
 
-/* Until now the tree alone answered, so it has all of them. */
+/* Builds the hash table from the tree, which holds all nodes as long as there is no table. */
 static void index_begin(struct omap *m)
 {
     ensure(m->waiting == NULL);
@@ -112,7 +112,7 @@ static void index_begin(struct omap *m)
     }
 }
 
-/* After n came in. */
+/* n must already be in the tree or on the waiting list, and be counted. */
 static void index_add(struct omap *m, struct omap_node *n)
 {
     if (m->bucket_count > 0) {
@@ -121,7 +121,7 @@ static void index_add(struct omap *m, struct omap_node *n)
         }
         chain_add(m, n);
     } else if (m->count > INDEX_ROWS_MIN) {
-        index_begin(m); /* with n */
+        index_begin(m); /* This also adds n. */
     }
 }
 
@@ -138,9 +138,9 @@ static void index_remove(struct omap *m, const struct omap_node *n)
     *at = n->chain;
 }
 
-/* ---- rows that wait for their place ---------------------------------------------------------- */
+/* ---- waiting rows ---------------------------------------------------------------------------- */
 
-/* The first bytes of a key as a number that is never larger for a smaller key. */
+/* Returns the eight key bytes at offset `at`, zero-padded, as a number that sorts like them. */
 static uint64_t number_at(struct bytes key, size_t at)
 {
     uint8_t first[8] = {0};
@@ -186,8 +186,7 @@ static void wait_remove(struct omap *m, struct omap_node *n)
     n->is_waiting = false;
 }
 
-/* A node and what most comparisons need of it, or each would fetch two keys from all over memory.
- */
+/* This sort record holds the first 16 key bytes, so most comparisons need not touch the nodes. */
 struct place {
     uint64_t first;
     uint64_t second;
@@ -213,7 +212,7 @@ static int compare_places(const void *left, const void *right)
     return compare(a->node, b->node);
 }
 
-/* Nodes in the tree, before count others that are in places. */
+/* Merges the tree's nodes with the sorted places into a sorted array, which the caller frees. */
 static struct omap_node **merge(struct omap *m, const struct place *places, size_t count)
 {
     struct omap_node **nodes = mem_alloc((m->count + 1) * sizeof(struct omap_node *));
@@ -227,7 +226,7 @@ static struct omap_node **merge(struct omap *m, const struct place *places, size
     return nodes;
 }
 
-/* Nodes in order that have no place yet, and what is to point to the one in their middle. */
+/* A branch is a subtree still to be built: its sorted nodes, and the link to its future root. */
 struct branch {
     struct omap_node **nodes;
     size_t count;
@@ -237,8 +236,8 @@ struct branch {
 };
 
 /*
- * A tree of these nodes, which are in order. Only its last level may have gaps, so all ways down
- * pass the same number of black nodes if those of that level are red.
+ * Builds a balanced tree from sorted nodes. Only the deepest level can have gaps, so colouring that
+ * level red gives every path the same number of black nodes.
  */
 static void build(struct omap *m, struct omap_node **nodes)
 {
@@ -272,7 +271,7 @@ static void build(struct omap *m, struct omap_node **nodes)
     }
 }
 
-/* All that is there is ordered anew, which takes no search. */
+/* Rebuilds the whole tree by merging, which needs no searches. */
 static void rebuild(struct omap *m, const struct place *places, size_t count)
 {
     struct omap_node **nodes = merge(m, places, count);
@@ -280,7 +279,7 @@ static void rebuild(struct omap *m, const struct place *places, size_t count)
     mem_free(nodes);
 }
 
-/* Neighbours one after the other: their way down the tree is nearly the same. */
+/* Inserts in key order, so consecutive insertions follow nearly the same path down the tree. */
 static void insert(struct omap *m, const struct place *places, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -312,7 +311,7 @@ void omap_order(struct omap *m, struct bytes from)
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-/* The first node with a key >= from, looked up without a probe node. */
+/* Returns the first node with a key >= from. RB_NFIND would need a dummy node for the key. */
 static struct omap_node *seek(const struct omap *m, struct bytes from)
 {
     struct omap_node *n = m->root;
@@ -374,7 +373,7 @@ void omap_init(struct omap *m)
     *m = (struct omap){0};
 }
 
-/* Some node, those that wait first; NULL: there is none. */
+/* Returns an arbitrary node, preferring waiting ones, or NULL if the map is empty. */
 static struct omap_node *any(struct omap *m)
 {
     return m->waiting != NULL ? m->waiting : RB_MIN(tree, tree_of(m));
@@ -392,7 +391,7 @@ void omap_deinit(struct omap *m)
     ensure(m->count == 0 && m->bytes == 0);
 }
 
-/* Takes the reference. */
+/* Takes over the reference to value. */
 static void replace_value(struct omap *m, struct omap_node *n, struct blob *value)
 {
     m->bytes -= item_bytes(n);
@@ -401,7 +400,7 @@ static void replace_value(struct omap *m, struct omap_node *n, struct blob *valu
     m->bytes += item_bytes(n);
 }
 
-/* Takes the node, whose key is not there. */
+/* Takes ownership of n, whose key must not be in the map. */
 static void add_node(struct omap *m, struct omap_node *n, bool may_wait)
 {
     n->is_waiting = false;
@@ -543,7 +542,7 @@ bool omap_last(const struct omap *m, struct omap_item *out_item)
 
 bool omap_next(const struct omap *m, const struct omap_node **at, struct omap_item *out_item)
 {
-    /* The macros know no const; neither of these two writes. */
+    /* The tree macros do not accept const, but RB_MIN and RB_NEXT only read. */
     struct omap_node *n = (struct omap_node *)(uintptr_t)*at;
     struct tree tree = {.rbh_root = m->root};
     ensure(n != NULL || m->waiting == NULL);
@@ -556,7 +555,7 @@ bool omap_next(const struct omap *m, const struct omap_node **at, struct omap_it
     return true;
 }
 
-/* By the hash table if there is one: only the tree is changed by whoever orders the rows. */
+/* Uses the hash table if there is one, because a concurrent omap_order may change the tree. */
 static void collect(const struct omap *m, struct place *out_places)
 {
     size_t count = 0;
@@ -605,7 +604,7 @@ static void remove_node(struct omap *m, struct omap_node *n)
     node_destroy(n);
 }
 
-/* Of those that wait each is looked at: less than a place in the tree would cost it. */
+/* Waiting rows are checked one by one, which is cheaper than inserting them into the tree. */
 void omap_remove_range(struct omap *m, struct bytes from, struct bytes to)
 {
     struct omap_node *next = NULL;
@@ -631,7 +630,7 @@ void omap_merge(struct omap *m, struct omap *from)
             node_destroy(n);
         } else {
             n->hash = omap_hash(key_of(n), m->seed);
-            add_node(m, n, false); /* the node moves as it is */
+            add_node(m, n, false); /* The node is moved, not copied. */
         }
     }
 }

@@ -1,12 +1,12 @@
 /*
- * Ordered map from bytes to blobs: a red-black tree (libbsd's sys/tree.h), and a hash table over
- * the same nodes for the look-up of one key. Keys compare like memcmp, a prefix first. A NULL value
- * is a value: the overlay marks deletions with it. Readers on several threads are fine as long as
- * nobody writes.
+ * An omap is an ordered map from bytes to blobs: a red-black tree (libbsd's sys/tree.h), plus a
+ * hash table over the same nodes for point lookups. Keys compare like memcmp, and a prefix sorts
+ * first. NULL is a valid value; the write buffer uses it for deletions. Several threads may read as
+ * long as none writes.
  *
- * The way down a tree of many rows costs more than all else that a write does, and few rows are
- * ever asked for their neighbours. So whoever writes much may leave rows *waiting* for their place
- * (omap_put_later); before anything that goes by the order he has them placed (omap_order).
+ * Descending a large tree costs more than the rest of a write, and few rows are ever visited in
+ * order. So omap_put_later may leave a row *waiting*: in the hash table, but not in the tree yet.
+ * Call omap_order before any operation that depends on key order.
  */
 #ifndef STORE_OMAP_H
 #define STORE_OMAP_H
@@ -19,13 +19,13 @@ struct omap {
     struct omap_node *root;
     uint64_t count;
     uint64_t bytes; /* keys and values, without the overhead of nodes */
-    uint64_t seed;  /* of the hashes; set it while the map is empty */
+    uint64_t seed;  /* hash seed; set it while the map is empty */
     /* private */
     struct omap_node **buckets; /* none while there are few rows */
     size_t bucket_count;
     struct omap_node *waiting; /* not in the tree yet */
     uint64_t waiting_count;
-    uint64_t waiting_last; /* none of them begins with more than these eight bytes */
+    uint64_t waiting_last; /* upper bound of the first eight key bytes of waiting rows */
 };
 
 struct omap_item {
@@ -33,26 +33,26 @@ struct omap_item {
     struct blob *value; /* borrowed until it is replaced */
 };
 
-/* Of keys, values, nodes and hash table, in bytes. */
+/* Returns the bytes used by keys, values, nodes and the hash table. */
 uint64_t omap_memory(const struct omap *m);
 
-/* With this seed in the map, omap_get_hashed finds what omap_get finds. */
+/* Computes the hash for omap_get_hashed. seed must be the map's seed. */
 uint64_t omap_hash(struct bytes key, uint64_t seed);
 
 void omap_init(struct omap *m);
 void omap_deinit(struct omap *m);
-/* Copies the key, takes the reference; replaces what is there. */
+/* Inserts or replaces a row. Copies the key and takes over the reference to value. */
 void omap_put(struct omap *m, struct bytes key, struct blob *value);
-/* The same, but a new row may wait for its place. */
+/* Works like omap_put, but may leave a new row waiting. */
 void omap_put_later(struct omap *m, struct bytes key, struct blob *value);
 /*
- * From here on, until the next omap_put_later, omap_seek and omap_next know all rows from `from`
- * on; an empty `from`: all rows.
+ * Makes all rows with a key >= from visible to omap_seek and omap_next, until the next
+ * omap_put_later. An empty `from` covers all rows.
  */
 void omap_order(struct omap *m, struct bytes from);
 /*
- * All items in order, an array of m->count for mem_free; also of rows that wait, and while another
- * thread orders the map.
+ * Returns a sorted array of all m->count items, including waiting rows; the caller frees it with
+ * mem_free. This is safe while another thread runs omap_order.
  */
 struct omap_item *omap_items(const struct omap *m);
 /* Nothing happens if the key is not there. */
@@ -63,14 +63,13 @@ bool omap_get_hashed(const struct omap *m,
                      uint64_t hash,
                      struct omap_item *out_item);
 /*
- * Has the processor fetch what the next step of looking for a key with this hash will touch:
- * memory of many keys comes as fast as that of one. Steps 0, 1, 2, in this order, and then
- * omap_get_hashed.
+ * Prefetches into the CPU cache what one step of a lookup will touch, so that the memory latency of
+ * many keys overlaps. Call it with steps 0, 1 and 2 in order, then call omap_get_hashed.
  */
 void omap_prefetch(const struct omap *m, uint64_t hash, unsigned step);
-/* The first item with a key >= from. */
+/* Finds the first item with a key >= from. */
 bool omap_seek(const struct omap *m, struct bytes from, struct omap_item *out_item);
-/* The same, and omap_next goes on behind it with *at. */
+/* Works like omap_seek, and sets *at so that omap_next continues after the item. */
 bool omap_seek_at(const struct omap *m,
                   struct bytes from,
                   const struct omap_node **at,
@@ -78,7 +77,7 @@ bool omap_seek_at(const struct omap *m,
 bool omap_last(const struct omap *m, struct omap_item *out_item);
 /* Walks in order: *at is NULL before the first item; nothing may be removed meanwhile. */
 bool omap_next(const struct omap *m, const struct omap_node **at, struct omap_item *out_item);
-/* Takes some item out: key appended to out_key, the value's reference given to the caller. */
+/* Removes an arbitrary item, appends its key to out_key and hands its reference to the caller. */
 bool omap_take(struct omap *m, struct buf *out_key, struct blob **out_value);
 /* Removes all items with from <= key < to. */
 void omap_remove_range(struct omap *m, struct bytes from, struct bytes to);

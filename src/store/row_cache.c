@@ -5,14 +5,14 @@
 #include "store/omap.h"
 
 /*
- * The table is made for as many rows of this size as fit, so that it need not grow: moving hundreds
- * of thousands of rows takes long. Memory of buckets that are never used is never touched.
+ * The table is sized up front for a cache full of rows of this size, because rehashing hundreds of
+ * thousands of rows would stall the loop. The memory of unused buckets is never touched.
  */
 #define ROW_BYTES_EXPECTED 256u
 #define BUCKETS_MIN 64u
-/* Only much smaller rows make it grow. */
+/* The table grows at this load, which only much smaller rows can reach. */
 #define ROWS_PER_BUCKET_MAX 4u
-/* The newest part of the rows is near the front: they came there behind fewer others. */
+/* A row is near the front until count/NEAR_PART rows have been put in front of it. */
 #define NEAR_PART 8u
 
 struct row_cache_entry {
@@ -25,7 +25,7 @@ struct row_cache_entry {
     uint8_t key[];
 };
 
-/* What the heap adds to each of the two blocks of a row. */
+/* The allocator adds this much to each of a row's two allocations. */
 #define BLOCK_OVERHEAD_BYTES 16u
 
 static uint64_t entry_bytes(const struct row_cache_entry *e)
@@ -39,7 +39,7 @@ static struct row_cache_entry **bucket_of(const struct row_cache *c, uint64_t ha
     return &c->buckets[hash & (c->bucket_count - 1)];
 }
 
-/* The link that points to the entry, or NULL. */
+/* Returns the link that points to the key's cache entry, or NULL. */
 static struct row_cache_entry **find(const struct row_cache *c, struct bytes key, uint64_t hash)
 {
     if (c->count == 0) {
@@ -88,7 +88,7 @@ static void place_first(struct row_cache *c, struct row_cache_entry *e)
     list_insert_before(c->used.next, &e->link);
 }
 
-/* Takes the entry out by the link that points to it. */
+/* Unlinks and frees the cache entry that *at points to. */
 static void entry_destroy(struct row_cache *c, struct row_cache_entry **at)
 {
     struct row_cache_entry *e = *at;
@@ -124,7 +124,7 @@ void row_cache_deinit(struct row_cache *c)
     c->bucket_count = 0;
 }
 
-/* Who still is near the front stays there: moving it touches memory of three others. */
+/* A row near the front is not moved, because a move touches the memory of three other rows. */
 static void use(struct row_cache *c, struct row_cache_entry *e)
 {
     if (c->places - e->placed > c->count / NEAR_PART) {

@@ -1,4 +1,4 @@
-/* Rows: the overlay, then the cache, then the engine. */
+/* This file has writes, and point reads through write buffer, row cache and engine. */
 #include "store/store.h"
 
 #include "base/assert.h"
@@ -78,7 +78,7 @@ void store_fail(struct store *s, const char *what)
 
 /* ---- writes ---------------------------------------------------------------------------------- */
 
-/* Rows that are only sought, such as indexes, get their place in the order at once. */
+/* Rows that only seeks read, such as indexes, go into the tree at once. */
 static void write_buffer(struct store *s, struct bytes key, struct blob *value)
 {
     if (s->options.is_read == NULL || s->options.is_read(key)) {
@@ -101,7 +101,7 @@ uint64_t store_waiting_bytes(const struct store *s)
     uint64_t bytes = s->active.bytes + s->writing_back.bytes;
     uint64_t largest =
         s->active_largest > s->writing_back_largest ? s->active_largest : s->writing_back_largest;
-    return bytes > largest ? bytes - largest : 0; /* it may be gone already */
+    return bytes > largest ? bytes - largest : 0; /* The largest value may already be gone. */
 }
 
 bool store_is_pressed(const struct store *s)
@@ -150,7 +150,7 @@ static enum status answer(struct blob *value, struct blob **out_value)
     return STATUS_OK;
 }
 
-/* What the engine has at hand, or before store_ready what it has. Goes into the cache. */
+/* Reads from the engine's memory (before store_ready also from disk) and caches the result. */
 static enum status get_behind(struct store *s, struct bytes key, struct blob **out_value)
 {
     struct blob *value = NULL;
@@ -160,9 +160,9 @@ static enum status get_behind(struct store *s, struct bytes key, struct blob **o
     }
     if (status == STATUS_OK || status == STATUS_NOT_FOUND) {
         if (s->has_cache) {
-            row_cache_put(&s->cache, key, value); /* NULL: there is none */
+            row_cache_put(&s->cache, key, value); /* NULL records that the row is absent. */
         } else if (value != NULL) {
-            ensure(value->refs > 1); /* the engine keeps it */
+            ensure(value->refs > 1); /* The engine keeps its own reference. */
             blob_unref(value);
         }
         return answer(value, out_value);
@@ -174,7 +174,7 @@ static enum status get_behind(struct store *s, struct bytes key, struct blob **o
     return status;
 }
 
-/* The overlay: true if it knows of the key, and *out_value is NULL if that row is gone. */
+/* Returns true if the write buffer knows the key. *out_value is NULL if deleted or dropped. */
 static bool get_overlaid(struct store *s, struct bytes key, uint64_t hash, struct blob **out_value)
 {
     struct omap_item item = {0};
@@ -223,7 +223,7 @@ void store_prefetch(const struct store *s, const struct bytes *keys, unsigned co
     }
 }
 
-/* ---- figures --------------------------------------------------------------------------------- */
+/* ---- statistics ------------------------------------------------------------------------------ */
 
 bool store_is_busy(const struct store *s)
 {

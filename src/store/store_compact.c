@@ -1,4 +1,4 @@
-/* Room that deleted rows still take in the engine. */
+/* This file frees the disk space that deleted rows still occupy in the engine. */
 #include "base/assert.h"
 #include "store/store_internal.h"
 

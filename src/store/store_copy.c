@@ -1,4 +1,4 @@
-/* Large values on their way into replies: a worker copies them. */
+/* A worker copies large values into replies, so that the copy does not stall the loop. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "store/store_internal.h"
@@ -6,7 +6,7 @@
 struct store_copied {
     size_t at;
     struct bytes bytes;
-    struct blob *row; /* a reference */
+    struct blob *row; /* an owned reference that keeps `bytes` alive */
 };
 
 void store_copy_add(struct store_copy *c, size_t at, struct bytes bytes, struct blob *row)

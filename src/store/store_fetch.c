@@ -1,13 +1,14 @@
-/* Rows that a worker reads for the loop. */
+/* Workers read the rows that are not cached, so that the loop never waits for the disk. */
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "store/store_internal.h"
 
 /*
- * A seek reads so many rows ahead, as it may have to pass over some that the overlay has deleted.
- * Where these were not enough the worker takes the keys of deleted rows along (hidden). Where that
- * was not enough either, as behind dropped ranges, it reads many times more: so it takes few turns.
+ * A seek reads ahead, because the write buffer may have deleted the first rows. If it has deleted
+ * all of them, the next job gets a list of deleted keys to skip (hidden). If that is still not
+ * enough, as with dropped ranges, each further job reads ROWS_AHEAD_GROWTH times as many rows, so a
+ * seek needs few turns.
  */
 #define ROWS_AHEAD_MIN 64u
 #define ROWS_AHEAD_MAX 4096u
@@ -28,7 +29,6 @@ size_t store_fetch_count(const struct store_fetch *f)
     return f->count;
 }
 
-/* Keys that no worker has read yet. */
 static bool has_more(const struct store_fetch *f)
 {
     return f->keys_read < f->keys.size;
@@ -84,7 +84,7 @@ static void fetch_run(struct env_work *w)
     struct store_fetch *f = container_of(w, struct store_fetch, work);
     f->status = STATUS_OK;
     if (!f->store->has_cache) {
-        return; /* all is at hand */
+        return; /* All rows are in memory anyway. */
     }
     for (unsigned i = 0; i < STORE_READ_KEYS_MAX && has_more(f) && f->status == STATUS_OK; i++) {
         struct bytes key = next_key(f, &f->keys_read);
@@ -123,7 +123,7 @@ static void take_newer(struct store_fetch *f)
     buf_deinit(&key);
 }
 
-/* Into the cache, but for rows that are there: those are as new, and may be borrowed. */
+/* Caches the fetched rows. A row that is already cached stays: it is as new and may be borrowed. */
 static void keep_rows(struct store_fetch *f)
 {
     struct store *s = f->store;
@@ -146,7 +146,7 @@ static uint64_t clamp_ahead(uint64_t rows)
     return rows < ROWS_AHEAD_MAX ? rows : ROWS_AHEAD_MAX;
 }
 
-/* True if each seek finds its row with what was read; else the worker has to go on somewhere. */
+/* Returns true if the rows read answer every seek. Otherwise adds the keys to continue from. */
 static bool keep_seen(struct store_fetch *f)
 {
     struct store *s = f->store;
@@ -178,7 +178,7 @@ static bool keep_seen(struct store_fetch *f)
     return f->keys.size == size;
 }
 
-/* ---- turns ----------------------------------------------------------------------------------- */
+/* ---- queueing -------------------------------------------------------------------------------- */
 
 static const uint32_t running_max[STORE_HASTE_COUNT] = {
     [STORE_HASTE_NONE] = STORE_READS_MAX,
@@ -186,7 +186,10 @@ static const uint32_t running_max[STORE_HASTE_COUNT] = {
     [STORE_HASTE_APPLY] = UINT32_MAX,
 };
 
-/* Only now, as many may wait for their turn. If several seeks go on they do so near each other. */
+/*
+ * The list of hidden keys is built only at submission, because many fetches may be queued. One list
+ * serves all seeks of a fetch, as they continue close to each other.
+ */
 static void take_hidden(struct store_fetch *f)
 {
     size_t at = f->keys_read;
@@ -216,7 +219,7 @@ static void start_queued(struct store *s, enum store_haste haste)
     }
 }
 
-/* Its next piece, as soon as it is its turn. */
+/* Queues the next piece of the fetch. */
 static void enqueue(struct store_fetch *f)
 {
     list_append(&f->store->queues[f->haste], &f->queued);
@@ -234,7 +237,7 @@ static bool is_complete(struct store_fetch *f)
     if (f->is_stale) {
         reached("store: a fold overtakes a seek");
         store_seen_destroy_all(&f->found);
-        f->keys.size = f->keys_given; /* what it had to pass over is deleted in the engine now */
+        f->keys.size = f->keys_given; /* The skipped rows are now deleted in the engine. */
         f->keys_read = 0;
         f->is_stale = false;
         list_remove(&f->link);

@@ -1,13 +1,13 @@
-/* What the files of the store share; nobody else includes it. */
+/* This header is private to the files of the store. */
 #ifndef STORE_STORE_INTERNAL_H
 #define STORE_STORE_INTERNAL_H
 
 #include "store/store.h"
 
 /*
- * What the engine holds from `from` up to the last of these rows, or to the end of those that begin
- * with its first same_bytes bytes: read by a worker for a seek, at hand until the end of the loop
- * turn.
+ * A worker read these engine rows ahead for a seek. They cover the keys from `from` to the last row
+ * or, if is_end, to the end of the prefix (the first same_bytes bytes of `from`). They stay
+ * available until the end of the turn.
  */
 struct store_seen {
     struct list link; /* in store.seen or store_fetch.found */
@@ -18,13 +18,13 @@ struct store_seen {
 };
 
 void store_seen_destroy_all(struct list *seen);
-/* Appends the first key behind all that begin with this name; nothing: there is none. */
+/* Appends the smallest key after all keys with the prefix `name`, or nothing if none exists. */
 void store_append_end(struct buf *out, struct bytes name);
 
 /*
- * Appends the keys of deleted rows of the overlay from this one on: until one was not deleted,
- * there are keys_max (0: any number), or many bytes. As long as no fold ends, a worker need not
- * read what they hide.
+ * Appends the keys of consecutive deletions in the write buffer, starting at `from`. Stops at the
+ * first live row, after keys_max keys (0: no limit), or at a size limit. A worker may skip these
+ * keys as long as no write-back completes.
  */
 void store_append_hidden(struct store *s,
                          struct bytes from,
@@ -32,19 +32,19 @@ void store_append_hidden(struct store *s,
                          uint64_t keys_max,
                          struct buf *keys);
 
-/* Halts with what the engine said. */
+/* Halts the node with the engine's error text. */
 void store_fail(struct store *s, const char *what);
 /* True if the key lies in one of the ranges; *out_to is the end of that range. */
 bool store_is_dropped(const struct buf *drops, struct bytes key, struct bytes *out_to);
-/* For each fetch under way: rows of `folding` are newer than what its worker may have read. */
+/* Tells running fetches that the rows in `writing_back` supersede what their workers read. */
 void store_fetches_written_back(struct store *s);
-/* Closes those whose last reader never came back. */
+/* Destroys all remaining snapshots, including those whose range read never completed. */
 void store_snapshots_drop(struct store *s);
-/* Something failed for lack of space: store_flush tries it again, after a while. */
+/* Schedules a retry by store_flush, after an operation has failed on a full disk. */
 void store_wait_for_space(struct store *s);
-/* Those that failed so begin anew. */
+/* Resubmits the direct writes that failed on a full disk. */
 void store_writes_retry(struct store *s);
-/* Set up the jobs of folding and syncing, and of compacting. */
+/* These set up the jobs for write-back and sync, and for compaction. */
 void store_write_back_init(struct store *s);
 void store_compact_init(struct store *s);
 

@@ -1,4 +1,4 @@
-/* Keys one behind the other in one piece of memory, for workers: u32 size, bytes; little-endian. */
+/* A key list packs keys into one buffer for a worker: a little-endian u32 size, then the bytes. */
 #include "base/assert.h"
 #include "base/endian.h"
 #include "store/engine.h"

@@ -1,4 +1,4 @@
-/* Whole ranges for snapshots of groups: read from a frozen state, written behind the overlay. */
+/* Group snapshots move whole ranges: read from a frozen state, written directly to the engine. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "store/store_internal.h"
@@ -136,7 +136,7 @@ void store_range_deinit(struct store_range *r)
     omap_deinit(&r->rows);
 }
 
-/* ---- writes behind the overlay --------------------------------------------------------------- */
+/* ---- direct writes --------------------------------------------------------------------------- */
 
 void store_write_init(struct store_write *w)
 {
@@ -170,7 +170,7 @@ static void write_done(struct env_work *work)
     const struct omap_node *at = NULL;
     struct omap_item item;
     while (s->has_cache && omap_next(&w->rows, &at, &item)) {
-        row_cache_remove(&s->cache, item.key); /* it may have said that there is no such row */
+        row_cache_remove(&s->cache, item.key); /* The cache may list the row as absent. */
     }
     struct store_batch batch = {.rows = &w->rows};
     if (s->engine->ops->written != NULL) {

@@ -1,14 +1,14 @@
-/* The first row from a key on, over the overlay and the engine. */
+/* A seek finds the first row at or after a key by merging the write buffer with the engine. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "store/store_internal.h"
 
 /*
- * Deletions that one seek passes, and no fold has taken yet, before it asks for one: behind that
- * the engine has them, and a worker passes over them instead of the loop.
+ * A seek that skips this many buffered deletions requests a write-back. Once the engine has the
+ * deletions, a worker skips them instead of the loop.
  */
 #define WRITE_BACK_PASSED_MIN 1024u
-/* Keys of deleted rows that a worker takes along. */
+/* This limits the list of deleted keys that a worker is given to skip. */
 #define HIDDEN_BYTES_MAX (512u * KIB)
 
 void store_seen_destroy_all(struct list *seen)
@@ -38,15 +38,15 @@ static bool begins_with(struct bytes key, struct bytes name)
     return key.size >= name.size && bytes_equal(bytes_of(key.data, name.size), name);
 }
 
-/* The first row of the engine behind some place, and how to come to the next one. */
+/* This is a cursor over the engine's rows. */
 struct behind {
-    enum status status; /* OK, NOT_FOUND, NEED; at the start also damage */
+    enum status status; /* OK, NOT_FOUND, NOT_CACHED; before store_ready also IO or CORRUPT */
     struct omap_item item;
-    const struct store_seen *seen; /* where the item stands; NULL: it is held */
+    const struct store_seen *seen; /* the read-ahead that holds item; NULL: item is pinned */
     const struct omap_node *at;
 };
 
-/* True if what workers read in this turn says it: OK or NOT_FOUND. */
+/* Returns true, with b->status OK or NOT_FOUND, if this turn's read-ahead answers the seek. */
 static bool seek_seen(struct store *s, struct bytes from, struct bytes name, struct behind *b)
 {
     list_each(link, &s->seen) {
@@ -66,8 +66,9 @@ static bool seek_seen(struct store *s, struct bytes from, struct bytes name, str
 }
 
 /*
- * Keeps the row until the end of the turn. A row held already is the same, or is overlaid by what
- * was folded meanwhile; but where nothing says NEED, folded rows leave the overlay at once.
+ * Pins the row until the end of the turn. A row that is already pinned stays: it is either
+ * unchanged, or hidden by a newer row that is still in `writing_back`. Without a row cache it must
+ * be replaced, because written-back rows then leave the write buffer at once.
  */
 static void pin(struct store *s, struct bytes key, struct blob *value, struct omap_item *out_item)
 {
@@ -80,7 +81,7 @@ static void pin(struct store *s, struct bytes key, struct blob *value, struct om
     ensure(is_found);
 }
 
-/* Before store_ready: reads it here and now. */
+/* Seeks with blocking I/O, which is allowed only before store_ready. */
 static enum status seek_blocking(struct store *s,
                                  struct bytes from,
                                  struct bytes name,
@@ -133,7 +134,7 @@ static void seek_engine(struct store *s, struct bytes from, struct bytes name, s
     buf_deinit(&key);
 }
 
-/* Rows of dropped ranges are still in the engine; they are passed over. */
+/* Skips rows of dropped ranges that are still in the engine. */
 static void pass_dropped(struct store *s, struct bytes name, struct behind *b)
 {
     struct bytes from;
@@ -157,7 +158,7 @@ static void seek_behind(struct store *s, struct bytes from, struct bytes name, s
 static void next_behind(struct store *s, struct bytes name, struct behind *b)
 {
     if (b->seen == NULL || !omap_next(&b->seen->rows, &b->at, &b->item)) {
-        /* The next possible key is this one and a zero byte. */
+        /* The next possible key is this key followed by a zero byte. */
         buf_clear(&s->key, SIZE_MAX);
         buf_append_bytes(&s->key, b->item.key);
         buf_append(&s->key, "", 1);
@@ -166,12 +167,12 @@ static void next_behind(struct store *s, struct bytes name, struct behind *b)
     pass_dropped(s, name, b);
 }
 
-/* ---- the overlay ----------------------------------------------------------------------------- */
+/* ---- the write buffer ------------------------------------------------------------------------ */
 
-/* A place in one of its maps. */
+/* This is a cursor over one of the write buffer's two maps. */
 struct before {
     const struct omap *rows;
-    const struct buf *drops; /* ranges that hide rows of it */
+    const struct buf *drops; /* ranges that hide rows of this map */
     const struct omap_node *at;
     struct omap_item item;
     bool is_end;
@@ -185,7 +186,7 @@ static void seek_before(struct before *b, struct bytes from)
     }
 }
 
-/* Behind this key, should it stand there: true. */
+/* If the cursor is at key, advances it and returns true. */
 static bool pass_before(struct before *b, struct bytes key)
 {
     struct bytes from;
@@ -199,7 +200,7 @@ static bool pass_before(struct before *b, struct bytes key)
     return true;
 }
 
-/* Both maps, the newer one first. */
+/* This cursor covers both maps; `active` has the newer rows. */
 struct write_buffer {
     struct before active;
     struct before writing_back;
@@ -225,7 +226,7 @@ static void take_first(const struct omap_item *item, bool is_there, struct omap_
     }
 }
 
-/* No key: there is none. */
+/* Returns the smaller of the two current items. Its key is NULL if both maps are exhausted. */
 static struct omap_item first_of(const struct write_buffer *o)
 {
     struct omap_item first = {0};
@@ -234,11 +235,11 @@ static struct omap_item first_of(const struct write_buffer *o)
     return first;
 }
 
-/* ---- all together ---------------------------------------------------------------------------- */
+/* ---- merging --------------------------------------------------------------------------------- */
 
 /*
- * The newest of three sources wins among equal keys. They are walked side by side: behind a hundred
- * thousand deletions this costs as many steps, not as many searches.
+ * For equal keys the newest of the three sources wins. The cursors advance together, so skipping a
+ * deletion costs one step and not a search.
  */
 enum status store_step(struct store *s,
                        struct bytes from,

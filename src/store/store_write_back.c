@@ -1,12 +1,12 @@
-/* Folding the overlay into the engine, and making it durable. */
+/* This file writes the write buffer back to the engine and makes the result durable. */
 #include "base/assert.h"
 #include "store/store_internal.h"
 
-/* Rows that move from `folding` into the cache in one turn: well below a millisecond. */
+/* Each turn moves this many rows from `writing_back` to the cache, in well under a millisecond. */
 #define RETIRE_ROWS 512u
-/* The same when somebody waits for the next fold. */
+/* A turn moves this many rows instead when the next write-back is urgent. */
 #define RETIRE_ROWS_HURRIED 4096u
-/* How soon what failed for lack of space is tried again. */
+/* An operation that failed on a full disk is retried after this delay. */
 #define RETRY_US (200u * 1000u)
 
 static struct store_batch batch_of(struct store *s)
@@ -15,7 +15,7 @@ static struct store_batch batch_of(struct store *s)
                                 .drops = buf_bytes(&s->writing_back_drops)};
 }
 
-/* ---- one fold -------------------------------------------------------------------------------- */
+/* ---- one write-back -------------------------------------------------------------------------- */
 
 static bool is_beyond(const struct store *s, uint64_t times)
 {
@@ -24,7 +24,7 @@ static bool is_beyond(const struct store *s, uint64_t times)
             s->active.bytes >= times * s->options.write_back_bytes);
 }
 
-/* Closes the overlay. */
+/* Freezes `active` as `writing_back`, and continues with an empty `active`. */
 static void start_write_back(struct store *s, bool is_sync)
 {
     ensure(!s->is_writing_back);
@@ -35,7 +35,7 @@ static void start_write_back(struct store *s, bool is_sync)
     }
     reached("store: overlay folded");
     s->is_write_back_wanted = false;
-    struct omap emptied = s->writing_back; /* its hash table serves again */
+    struct omap emptied = s->writing_back; /* Its hash table is reused. */
     s->writing_back = s->active;
     s->active = emptied;
     s->writing_back_largest = s->active_largest;
@@ -53,7 +53,7 @@ static void write_back_run(struct env_work *w)
     s->write_back_status = s->engine->ops->write(s->engine, &batch);
 }
 
-/* The engine has it. From here on `folding` is a copy that answers until it has moved. */
+/* The engine has the batch. `writing_back` keeps serving reads until its rows are retired. */
 static void write_back_ends(struct store *s)
 {
     struct store_batch batch = batch_of(s);
@@ -87,12 +87,12 @@ static void write_back_done(struct env_work *w)
     write_back_ends(s);
 }
 
-/* ---- after a fold ---------------------------------------------------------------------------- */
+/* ---- after a write-back ---------------------------------------------------------------------- */
 
 /*
- * Into the cache; but a deletion only takes out what the cache had. Remembering each row that once
- * was would fill it with what nobody asks for: queues of keys, and every reply that a fold has
- * found in the duplicate table and the next one has not. Nor has it what is only written.
+ * Moves a row into the cache, unless store_get never reads it. A deletion only removes the cached
+ * row. Caching deletions would fill the cache with keys that are never read again, such as consumed
+ * queue items and short-lived replies of the client session table.
  */
 static void retire_row(struct store *s, struct bytes key, struct blob *value)
 {
@@ -106,7 +106,7 @@ static void retire_row(struct store *s, struct bytes key, struct blob *value)
     }
 }
 
-/* Moves rows that the engine has out of the overlay. */
+/* Moves up to rows_max written-back rows out of the write buffer. */
 static void retire(struct store *s, uint64_t rows_max)
 {
     struct blob *value = NULL;
@@ -117,7 +117,7 @@ static void retire(struct store *s, uint64_t rows_max)
     }
 }
 
-/* What was borrowed in this turn ends here. */
+/* Releases the rows that callers could borrow during this turn. */
 static void end_turn(struct store *s)
 {
     s->turn_bytes = 0;
@@ -139,7 +139,7 @@ void store_wait_for_space(struct store *s)
     s->retry_us = env_now_us(s->env) + RETRY_US;
 }
 
-/* A batch that failed is not there in part, and what was not made durable is still in memory. */
+/* Retrying is safe: a failed batch wrote nothing, and a failed sync leaves its data in memory. */
 static void retry(struct store *s)
 {
     if (env_now_us(s->env) < s->retry_us) {

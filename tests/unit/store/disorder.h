@@ -1,6 +1,6 @@
 /*
- * For tests with random operations on a store: values that follow from a number, and jobs that run
- * and end in any order.
+ * These helpers serve randomised store tests: values derived from a number, and jobs that run and
+ * complete in any order.
  */
 #ifndef UNIT_STORE_DISORDER_H
 #define UNIT_STORE_DISORDER_H
@@ -21,7 +21,7 @@ static inline struct blob *value_of(uint64_t number)
     return b;
 }
 
-/* What a seek gives may be cut off behind its head. */
+/* A seek may return only the head of a value. */
 static inline void check_head(const struct blob *b, uint64_t number)
 {
     struct blob *expected = value_of(number);

@@ -1,4 +1,4 @@
-/* Engines for tests: each kind can be opened at a place, crash there, and be opened again. */
+/* These helpers let a test open each kind of engine, crash it and reopen it. */
 #ifndef UNIT_STORE_ENGINES_H
 #define UNIT_STORE_ENGINES_H
 
@@ -17,8 +17,8 @@
 #define PLACE_PATH_BYTES 512u
 
 enum engine_kind {
-    ENGINE_MEM,      /* always at hand */
-    ENGINE_MEM_MISS, /* half of all look-ups say NEED */
+    ENGINE_MEM,      /* always cached */
+    ENGINE_MEM_MISS, /* half of all lookups return NOT_CACHED */
     ENGINE_ROCKS,
     ENGINE_KINDS,
 };

@@ -1,4 +1,4 @@
-/* Values in one piece, and joined ones. */
+/* These tests cover contiguous and joined blobs. */
 #include "harness.h"
 #include "store/blob.h"
 

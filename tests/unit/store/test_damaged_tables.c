@@ -1,15 +1,15 @@
 /*
- * A byte flips anywhere in any table of a store of many: a range read gives all rows, or an error.
- * A sorted run of several tables is where an iterator has to go from one to the next.
+ * With a byte flipped in any table of a store, a range read must return all rows or an error. The
+ * store has a sorted run of several tables, so iterators must cross from one to the next.
  */
 #include "engines.h"
 
 #define RUN_TABLES_MIN 6u
-#define TABLE_BYTES 8192u /* two or three blocks of rows, and what stands behind them */
+#define TABLE_BYTES 8192u /* two or three blocks of rows, plus the table's metadata */
 #define VALUE_BYTES 400u
 #define ROWS 210u
 #define PIECE_BYTES 3000u /* and all at once: an iterator goes from table to table */
-/* Blocks of rows have 4 KiB; behind them stand small ones: filter, index, properties, footer. */
+/* Blocks of rows have 4 KiB; after them come small ones: filter, index, properties, footer. */
 #define STEP_IN_ROWS 1500
 #define STEP_BEHIND 60
 #define BEHIND_BYTES 1700

@@ -1,4 +1,4 @@
-/* What every engine must do, over each of them. */
+/* This conformance suite runs against every engine. */
 #include "engines.h"
 
 static struct blob *blob_of(const char *text)

@@ -1,4 +1,4 @@
-/* RocksDB alone: damaged files, more data than memory, what it refuses. */
+/* These tests are specific to RocksDB: damaged files, more data than memory, and failures. */
 #include "engines.h"
 #include "fake_env.h"
 #include "store/store.h"
@@ -172,7 +172,7 @@ TEST(directory_in_use_or_absent_is_io)
     place_deinit(&place);
 }
 
-/* ---- what is at hand ------------------------------------------------------------------------- */
+/* ---- reads without I/O ----------------------------------------------------------------------- */
 
 /*
  * Without I/O nothing is known by an empty answer: RocksDB gives it also for a key of a table that
@@ -198,7 +198,7 @@ TEST(empty_row_is_for_a_worker)
     place_deinit(&place);
 }
 
-/* What an iterator without I/O finds behind a dropped range need not be the first row. */
+/* What an iterator without I/O finds after a dropped range need not be the first row. */
 TEST(seeks_are_for_a_worker)
 {
     struct place place;
@@ -308,7 +308,7 @@ TEST(data_larger_than_the_caches)
     place_deinit(&place);
 }
 
-/* ---- room that comes back -------------------------------------------------------------------- */
+/* ---- reclaiming space ------------------------------------------------------------------------ */
 
 #define COMPACT_LOOKS 2000u /* 10 ms each */
 

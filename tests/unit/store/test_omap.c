@@ -176,7 +176,7 @@ TEST(take_first_and_remove_range)
     omap_deinit(&m);
 }
 
-/* Rows that wait for their place are there for everybody who does not go by the order. */
+/* Waiting rows are visible to every operation that does not depend on key order. */
 TEST(rows_that_wait_agree_with_the_others)
 {
     struct omap later;
@@ -223,7 +223,7 @@ TEST(rows_that_wait_agree_with_the_others)
     omap_deinit(&now);
 }
 
-/* Who seeks behind all that wait leaves them where they are. */
+/* A seek that starts after all waiting rows leaves them waiting. */
 TEST(only_rows_that_matter_are_ordered)
 {
     struct omap m;

@@ -1,4 +1,4 @@
-/* The overlay and the engine behind it: the order of what happens, rule by rule. */
+/* These tests check, rule by rule, how the write buffer and the engine work together. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -129,7 +129,7 @@ static void check_seek(struct world *w, const char *from)
 
 /* ---- tests ----------------------------------------------------------------------------------- */
 
-/* A whole walk by seek, while one fold is in flight and newer writes stand in front of it. */
+/* Seeks walk all rows while a write-back is in flight and newer writes hide some of its rows. */
 TEST(walk_over_three_layers)
 {
     struct world w;
@@ -142,7 +142,7 @@ TEST(walk_over_three_layers)
     drop(&w, "b");
     put(&w, "c", 4);
     put(&w, "e", 5);
-    store_flush(&w.store); /* folding: -b c e */
+    store_flush(&w.store); /* writing_back: -b c e */
     CHECK(store_is_busy(&w.store));
     drop(&w, "e");
     put(&w, "b", 6);
@@ -184,7 +184,7 @@ TEST(fold_waits_for_rows_and_for_the_last_fold)
     world_deinit(&w);
 }
 
-/* ---- rows that are not at hand --------------------------------------------------------------- */
+/* ---- rows that are not cached ---------------------------------------------------------------- */
 
 static void note_done(struct store_fetch *f)
 {
@@ -192,7 +192,7 @@ static void note_done(struct store_fetch *f)
     fake_env_note(&w->env, "fetched");
 }
 
-/* No row is at hand but what a worker has read. */
+/* Only rows that a worker has read are cached. */
 static void missing_init(struct world *w, uint64_t cache_bytes)
 {
     *w = (struct world){0};
@@ -250,7 +250,7 @@ TEST(fetched_rows_stay_for_the_turn)
     world_deinit(&w);
 }
 
-/* The worker reads before a fold that ends before the fetch: the older row must not stay. */
+/* A write-back completes between a fetch's read and its done(). The older row must not stay. */
 TEST(fold_overtakes_a_fetch)
 {
     struct world w;
@@ -325,8 +325,7 @@ TEST(fetched_seek_passes_deleted_rows)
     world_deinit(&w);
 }
 
-/* A worker reads nothing behind the range that is asked for: there may be very much, all deleted.
- */
+/* A worker must not read past the requested range, where there may be many deleted rows. */
 TEST(seek_ends_with_its_range)
 {
     struct world w;
@@ -405,7 +404,7 @@ TEST(rows_that_nobody_reads_are_not_cached)
     world_deinit(&w);
 }
 
-/* A turn moves only so many rows; they answer meanwhile, and the next fold waits. */
+/* A turn retires a limited number of rows. The rest stay readable; the next write-back waits. */
 TEST(rows_retire_step_by_step)
 {
     struct world w;
@@ -434,7 +433,7 @@ TEST(rows_retire_step_by_step)
     world_deinit(&w);
 }
 
-/* ---- folds and syncs ------------------------------------------------------------------------- */
+/* ---- write-backs and syncs ------------------------------------------------------------------- */
 
 static void note_fold_starts(void *owner, bool is_sync)
 {
@@ -502,7 +501,7 @@ TEST(sync_asked_again_comes_once_more)
     put(&w, "b", 1);
     put(&w, "c", 1);
     store_flush(&w.store);
-    store_sync_soon(&w.store); /* this fold has begun without it */
+    store_sync_soon(&w.store); /* this write-back has begun without it */
     store_flush(&w.store);
     CHECK(fake_env_run(&w.env));
     store_flush(&w.store);
@@ -587,7 +586,7 @@ TEST(dropped_rows_do_not_survive_a_fold_in_flight)
     store_medium_destroy(medium);
 }
 
-/* ---- rows behind the overlay ----------------------------------------------------------------- */
+/* ---- direct writes --------------------------------------------------------------------------- */
 
 static void note_range(struct store_range *r)
 {

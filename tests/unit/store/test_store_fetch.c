@@ -1,4 +1,4 @@
-/* Whose turn it is when many want rows that are not at hand, and how far a worker reads ahead. */
+/* These tests cover how fetches of uncached rows queue, and how far a worker reads ahead. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -17,7 +17,7 @@ static void note_done(struct store_fetch *f)
     fake_env_note(&container_of(f, struct world, fetch)->env, "fetched");
 }
 
-/* No row is at hand but what a worker has read, until the end of the turn. */
+/* Only rows that a worker has read are cached, and only until the end of the turn. */
 static void world_init(struct world *w)
 {
     *w = (struct world){.fetch = {.done = note_done}};
@@ -57,7 +57,7 @@ static enum status get(struct world *w, const char *key, struct blob **out_value
     return store_get(&w->store, bytes_of_text(key), out_value);
 }
 
-/* ---- turns of fetches ------------------------------------------------------------------------ */
+/* ---- queueing of fetches --------------------------------------------------------------------- */
 
 struct reader {
     struct store_fetch fetch;
@@ -84,7 +84,7 @@ static const struct env_work *last_job(const struct world *w)
     return w->env.jobs[w->env.job_count - 1];
 }
 
-/* Any number of readers cost so many workers and no more; whoever a write waits for is not one. */
+/* Readers share a fixed number of jobs. A fetch that a write waits for is exempt. */
 TEST(readers_wait_in_order_and_writes_do_not)
 {
     struct world w;
@@ -111,7 +111,7 @@ TEST(readers_wait_in_order_and_writes_do_not)
     world_deinit(&w);
 }
 
-/* Between two pieces others have their turn, and a fold may end: what it wrote is what counts. */
+/* Between two pieces other fetches run, and a write-back may complete; its rows must win. */
 TEST(long_fetch_is_read_in_pieces)
 {
     struct world w;
@@ -137,7 +137,7 @@ TEST(long_fetch_is_read_in_pieces)
     struct env_work *piece = w.env.jobs[0];
     w.env.jobs[0] = w.env.jobs[1];
     w.env.job_count = 1;
-    CHECK(fake_env_run(&w.env)); /* the fold */
+    CHECK(fake_env_run(&w.env)); /* the write-back */
     store_flush(&w.store);
     struct blob *value = NULL;
     CHECK_EQ(get(&w, "first", &value), STATUS_NOT_CACHED);
@@ -151,7 +151,7 @@ TEST(long_fetch_is_read_in_pieces)
     world_deinit(&w);
 }
 
-/* Rows 00000 to 19999 are in the engine; in the overlay all but the last are deleted. */
+/* Rows 00000 to 19999 are in the engine; in the write buffer all but the last are deleted. */
 static void delete_many(struct world *w)
 {
     char key[16];
@@ -187,7 +187,7 @@ TEST(seek_behind_many_deleted_rows_takes_few_rounds)
     world_init(&w);
     delete_many(&w);
     CHECK(fetch_first(&w, 0) < 10);
-    CHECK(w.store.is_write_back_wanted); /* behind that workers pass the deletions, not the loop */
+    CHECK(w.store.is_write_back_wanted); /* Afterwards workers skip the deletions, not the loop. */
     struct omap_item item;
     CHECK_EQ(store_seek(&w.store, bytes_of_text("0"), 0, &item), STATUS_OK);
     CHECK_BYTES(item.key, bytes_of_text("19999"));

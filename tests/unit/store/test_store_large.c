@@ -1,4 +1,4 @@
-/* Large values: joined to the memory that they came in, and copied by a worker. */
+/* These tests cover large values: joined to the memory they arrived in, and copied by a worker. */
 #include "fake_env.h"
 #include "harness.h"
 #include "store/store.h"
@@ -14,7 +14,7 @@ static void ignore_fetch(struct store_fetch *f)
     (void)f;
 }
 
-/* No row is at hand but what is cached, or a worker has read. */
+/* The engine always misses, so rows come only from the row cache or from a worker. */
 static void world_init(struct world *w)
 {
     struct store_options options = {.write_back_rows = 100, .cache_bytes = 100000};
@@ -32,7 +32,7 @@ static void world_deinit(struct world *w)
     fake_env_deinit(&w->env);
 }
 
-/* In the overlay, while it is folded, in the cache, and read from the engine. */
+/* The value is read from the write buffer, during write-back, from the cache and the engine. */
 TEST(joined_rows_through_fold_and_cache)
 {
     struct world w;
@@ -52,7 +52,7 @@ TEST(joined_rows_through_fold_and_cache)
         CHECK_BYTES(blob_head(found), bytes_of_text("head"));
         CHECK_BYTES(blob_rest(found), bytes_of_text("value"));
         store_write_back_soon(&w.store);
-        store_flush(&w.store); /* folded; then moved into the cache */
+        store_flush(&w.store); /* written back, then cached */
         if (step == 1) {
             fake_env_run_all(&w.env);
             store_flush(&w.store);

@@ -1,8 +1,8 @@
 /*
- * Random operations on a store over each engine, against sorted arrays that know nothing of either:
- * reads and fetches at any moment, folds and syncs whose jobs run and end in any order, drops,
- * snapshots, and crashes after which the engine must hold the state of some fold, none older than
- * the last sync.
+ * This test runs random operations on a store over each engine and compares with a model of sorted
+ * arrays. It mixes reads, fetches, drops, snapshots, and write-backs and syncs whose jobs complete
+ * in any order. After a crash the engine must hold the state of some write-back no older than the
+ * last sync.
  */
 #include "disorder.h"
 #include "engines.h"
@@ -13,7 +13,7 @@
 #define STATES_MAX 4096u
 #define FETCHES 4u
 #define FETCH_KEYS 3u
-#define MARK "~" /* the row that write_back_starts puts: the number of the fold */
+#define MARK "~" /* the row in which write_back_starts numbers the write-back */
 #define WRONG_VALUE UINT64_MAX
 
 struct model_row {
@@ -41,7 +41,7 @@ struct world {
     struct place place;
     struct store store;
     struct model model;
-    struct model *states; /* at each fold */
+    struct model *states; /* at each write-back */
     size_t state_count;
     size_t syncing; /* the state that a sync under way is to make durable */
     size_t synced;
@@ -224,7 +224,7 @@ static void add_rows(struct model *m, const struct omap *rows)
     }
 }
 
-/* The state of the fold whose number is in it; nothing before the first fold. */
+/* The rows must match the write-back whose number they hold, and be empty before the first one. */
 static size_t check_state(struct world *w, const struct model *found)
 {
     if (!model_has(found, MARK)) {
@@ -267,7 +267,7 @@ static void start_snapshot(struct world *w)
     store_range_start(&w->store, &w->range);
 }
 
-/* ---- folds and syncs ------------------------------------------------------------------------- */
+/* ---- write-backs and syncs ------------------------------------------------------------------- */
 
 static void write_back_starts(void *owner, bool is_sync)
 {
@@ -291,7 +291,7 @@ static void synced(void *owner)
     w->syncing = 0;
 }
 
-/* ---- life and death -------------------------------------------------------------------------- */
+/* ---- starts and crashes ---------------------------------------------------------------------- */
 
 static void world_open(struct world *w)
 {
@@ -343,7 +343,7 @@ static void world_crash(struct world *w)
     size_t write_back = check_state(w, &found);
     CHECK(write_back >= w->synced);
     w->model = found;
-    if (w->generation > 'B') { /* drops may be lost with the folds they were part of */
+    if (w->generation > 'B') { /* Drops may be lost together with their write-backs. */
         char to[2] = {(char)(w->generation - 1), '\0'};
         store_drop(&w->store, bytes_of_text("A"), bytes_of_text(to));
         for (char c = 'A'; c < to[0]; c++) {

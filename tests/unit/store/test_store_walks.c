@@ -1,7 +1,8 @@
 /*
- * Walks through thousands of rows that come and go in bulk, against an array of what is there.
- * Seeks have to pass over more deleted rows than a worker reads ahead, so it gets lists of those
- * that the overlay hides; meanwhile folds end, rows leave the overlay, and generations are dropped.
+ * This test scans thousands of rows that are written and deleted in bulk, and compares with an
+ * array. Seeks must skip more deleted rows than a worker reads ahead, so the worker gets lists of
+ * the keys that the write buffer hides. Meanwhile write-backs complete, rows leave the write
+ * buffer, and generations are dropped.
  */
 #include "disorder.h"
 #include "engines.h"
@@ -36,7 +37,7 @@ struct world {
     struct prng prng;
     uint64_t needs;
     uint64_t short_walks; /* that ended at a deleted row */
-    uint64_t long_seeks;  /* for which a worker had to go on behind deleted rows */
+    uint64_t long_seeks;  /* for which a worker had to continue after deleted rows */
 };
 
 /* ---- the model ------------------------------------------------------------------------------- */
@@ -212,7 +213,7 @@ static void run_world(enum engine_kind kind, uint64_t seed, uint64_t steps)
     prng_init(&w->prng, seed);
     place_init(&w->place, kind);
     fake_env_init(&w->env);
-    /* More rows than leave the overlay in one turn: they answer for a while after their fold. */
+    /* One turn cannot retire this many rows, so they serve reads for a while after write-back. */
     struct store_options options = {.write_back_rows = 3000};
     store_init(&w->store, &w->env.base, &options, place_open(&w->place));
     store_ready(&w->store);
