@@ -11,7 +11,7 @@
 #include "base/endian.h"
 #include "consensus/message.h"
 
-/* Bytes of a message: docs/protocol.md, "Founders". */
+/* These are the byte offsets in a bootstrap message; see docs/protocol.md. */
 enum {
     AT_KIND = 0,
     AT_IS_FORMED = 1,
@@ -41,7 +41,7 @@ static bool is_same_id(const uint8_t a[IDENTITY_ID_BYTES], const uint8_t b[IDENT
     return memcmp(a, b, IDENTITY_ID_BYTES) == 0;
 }
 
-/* 128 bits of XXH3, big-endian; never zeros, which stand for no id. */
+/* Computes 128 bits of XXH3, big-endian. The result is never all zeros, which means "no id". */
 static void digest(struct bytes bytes, uint8_t out_id[IDENTITY_ID_BYTES])
 {
     XXH128_canonical_t canonical;
@@ -53,7 +53,7 @@ static void digest(struct bytes bytes, uint8_t out_id[IDENTITY_ID_BYTES])
     }
 }
 
-/* The same on all founders: of the members in order, the list, and the number of groups. */
+/* Hashes the node ids, the address list and the group count, so all members get the same id. */
 static void cluster_id(const struct bootstrap *f, uint8_t out_id[IDENTITY_ID_BYTES])
 {
     struct buf all;
@@ -74,7 +74,7 @@ static uint8_t *member_of(struct bootstrap *f, uint32_t number)
     return f->identity->members[number - 1];
 }
 
-/* members: ids one after the other. */
+/* members is a packed array of node ids. */
 static const uint8_t *id_at(const uint8_t *members, uint32_t number)
 {
     return members + MEMBERS_BYTES(number - 1);
@@ -97,7 +97,7 @@ static bool is_complete(const struct bootstrap *f)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
-/* Only what is durable is ever said: the identity changes in keep() alone. */
+/* A message holds only durable state, because only keep() changes the identity. */
 static void send_to(struct bootstrap *f, uint32_t number)
 {
     const struct identity *identity = f->identity;
@@ -141,13 +141,13 @@ static bool decode(struct bytes bytes, uint32_t sender, struct message *out)
         (out->is_formed && !are_all_set(out->members, out->count))) {
         return false;
     }
-    /* In a list of another length the sender's number means nothing to us. */
+    /* The sender must name its own id, unless its list is too short to have its number. */
     return sender > out->count || identity_id_is_set(id_at(out->members, sender));
 }
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
-/* Fills reason; always NULL-terminated. */
+/* Formats f->reason, which is always NUL-terminated. */
 __attribute__((format(printf, 2, 3))) static void say(struct bootstrap *f, const char *format, ...)
 {
     va_list args;
@@ -171,7 +171,7 @@ static void warn(struct bootstrap *f, uint32_t number)
     }
 }
 
-/* The only place where the identity changes. False: it has not; or this node is about to halt. */
+/* Only this function changes the identity. Returns false on a full disk or if the node halts. */
 static bool keep(struct bootstrap *f, const struct identity *next)
 {
     ensure(f->state == BOOTSTRAP_STATE_RECORDING);
@@ -204,9 +204,9 @@ static void form(struct bootstrap *f)
     f->callbacks->formed(f->owner);
 }
 
-/* ---- hearing --------------------------------------------------------------------------------- */
+/* ---- receiving ------------------------------------------------------------------------------- */
 
-/* Rule 5. False: reason is set. */
+/* Checks rule 5 of bootstrap.h. Sets f->reason if it returns false. */
 static bool is_same_list(struct bootstrap *f, uint32_t number, const struct message *m)
 {
     if (m->groups != f->identity->groups) {
@@ -228,7 +228,7 @@ static bool is_same_list(struct bootstrap *f, uint32_t number, const struct mess
     return true;
 }
 
-/* Rule 3. */
+/* Handles a message from a formed member (rule 3). */
 static void receive_formed(struct bootstrap *f, uint32_t number, const struct message *m)
 {
     const struct identity *own = f->identity;
@@ -258,7 +258,7 @@ static void receive_formed(struct bootstrap *f, uint32_t number, const struct me
     form(f);
 }
 
-/* Rule 1. False: nothing more is to be done with this message. */
+/* Records a member's id (rule 1). Returns false if the message must be ignored. */
 static bool record(struct bootstrap *f, uint32_t number, const uint8_t id[IDENTITY_ID_BYTES])
 {
     for (uint32_t other = 1; other <= f->count; other++) {
@@ -288,7 +288,10 @@ static bool is_contradiction(struct bootstrap *f, const struct message *m, uint3
     return identity_id_is_set(theirs) && identity_id_is_set(ours) && !is_same_id(theirs, ours);
 }
 
-/* A number that both have heard with different ids, ours first; 0: none. They can never agree. */
+/*
+ * Returns a node number for which we and the sender recorded different ids, preferring our own, or
+ * 0 if there is none. Two such members can never agree.
+ */
 static uint32_t find_contradiction(struct bootstrap *f, const struct message *m)
 {
     if (is_contradiction(f, m, f->identity->number)) {
@@ -306,7 +309,7 @@ static uint32_t find_contradiction(struct bootstrap *f, const struct message *m)
     "was emptied; before the cluster is formed empty those of all founders, "                      \
     "else " BOOTSTRAP_ADVICE
 
-/* Rules 1 and 2. */
+/* Handles a message from a member that is not formed (rules 1 and 2). */
 static void receive_new(struct bootstrap *f, uint32_t number, const struct message *m)
 {
     if (!is_same_list(f, number, m)) {
@@ -347,7 +350,7 @@ static void receive_new(struct bootstrap *f, uint32_t number, const struct messa
     form(f);
 }
 
-/* Rule 4. */
+/* Handles a message once this node is formed (rule 4). */
 static void answer(struct bootstrap *f, uint32_t number, const struct message *m)
 {
     if (!is_same_list(f, number, m)) {
@@ -377,14 +380,14 @@ void bootstrap_received(struct bootstrap *f, uint32_t number, struct bytes bytes
     }
 }
 
-/* ---- judging --------------------------------------------------------------------------------- */
+/* ---- admitting peers ------------------------------------------------------------------------- */
 
-/* Rule 6. */
+/* A formed node admits only the members on its list (rule 6). */
 static bool judge_formed(struct bootstrap *f, const struct peer_hello *hello)
 {
     bool is_member = is_same_id(hello->node_id, member_of(f, hello->number));
     if (!identity_id_is_set(hello->cluster_id)) {
-        /* A member that crashed before it formed: it may ask, and can only form this cluster. */
+        /* A member that crashed before forming is admitted: it can form only this cluster. */
         if (!is_member) {
             say(f, "the cluster is formed; this directory is new: " BOOTSTRAP_ADVICE);
         }
@@ -451,7 +454,7 @@ void bootstrap_refused(struct bootstrap *f, uint32_t number, const char *reason)
     }
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void bootstrap_init(struct bootstrap *f,
                     struct identity *identity,

@@ -1,10 +1,10 @@
-/* What the command line says about founders: read, kept in a new identity, and compared with it. */
+/* This file parses the bootstrap options, puts them in a new identity and checks them later. */
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "node/bootstrap.h"
 
-/* One address of the list; it ends at a comma or at the end. */
+/* Validates one address of the --cluster list. */
 static enum status check_address(struct bytes address, struct bytes before, struct error *error)
 {
     if (address.size == 0 || address.size > IDENTITY_ADDRESS_BYTES_MAX) {
@@ -18,7 +18,7 @@ static enum status check_address(struct bytes address, struct bytes before, stru
             return error_set(error, STATUS_INVALID, "--cluster: blank or unprintable character");
         }
     }
-    /* before: the list up to here, every address with its comma. */
+    /* `before` holds the preceding addresses, each followed by its comma. */
     for (size_t at = 0; at < before.size;) {
         const uint8_t *comma = memchr(before.data + at, ',', before.size - at);
         ensure(comma != NULL);
@@ -109,7 +109,7 @@ void bootstrap_identity(struct identity *out_identity,
     }
 }
 
-/* Characters of a list that fit a message twice. */
+/* A list is truncated to this many characters, so that two fit into one error message. */
 #define LIST_SHOWN 90
 
 enum status bootstrap_check_flags(const struct identity *identity,

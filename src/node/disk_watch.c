@@ -9,16 +9,16 @@
 
 #define CHUNK_BYTES (256u * KIB)
 #define FILE_NAME "reserve"
-/* A look begins at once when this part of the reserve was written since the last one. */
+/* A check starts early once 1/WRITTEN_PART of the reserve was written since the last one. */
 #define WRITTEN_PART 8u
-/* The same when the disk is full: the second mark must be seen in time. */
+/* A full disk is checked sooner, so that the spent threshold is noticed in time. */
 #define WRITTEN_PART_FULL 32u
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
 enum level {
     LEVEL_SPENT,
-    LEVEL_SCARCE, /* so that SPENT does not flutter */
+    LEVEL_SCARCE, /* hysteresis band just above the spent threshold */
     LEVEL_LOW,
     LEVEL_BETWEEN,
     LEVEL_HIGH,
@@ -26,8 +26,8 @@ enum level {
 };
 
 /*
- * Making the file must not bring the disk back below the reserve: neither state would last. Below
- * it the file goes, so its bytes are as good as free.
+ * Creating the reserve file must not push the disk below the reserve again, or the state would
+ * flap. Below the reserve the file gets deleted, so its bytes count as free.
  */
 static enum level level_of(const struct disk_look *look)
 {
@@ -115,7 +115,7 @@ static void path_of(const struct disk_watch *w, char out_path[DISK_PATH_BYTES])
     ensure(size > 0 && (unsigned)size < DISK_PATH_BYTES);
 }
 
-/* From its end on: what an earlier process did not finish is finished. */
+/* Appends zeros up to the full size, which also completes a file left by an earlier process. */
 static enum status fill(struct disk_watch *w, struct env_file *file)
 {
     uint64_t size = 0;
@@ -164,7 +164,7 @@ static enum status make_file(struct disk_watch *w)
     return released == STATUS_OK ? s : released;
 }
 
-/* The file of an earlier process counts if it is whole; half of one is of no use. */
+/* Keeps the reserve file of an earlier process if it is complete, and deletes it otherwise. */
 static enum status find_file(struct disk_watch *w)
 {
     char path[DISK_PATH_BYTES];
@@ -184,9 +184,9 @@ static enum status find_file(struct disk_watch *w)
     return s == STATUS_OK && !w->look.has_file ? release_file(w) : s;
 }
 
-/* ---- looking --------------------------------------------------------------------------------- */
+/* ---- checking -------------------------------------------------------------------------------- */
 
-/* may_reserve: else the file may only go. */
+/* Without may_reserve, the check may delete the reserve file but does not create it. */
 static void look(struct disk_watch *w, bool may_reserve)
 {
     w->next = w->from;
@@ -242,7 +242,7 @@ static void move(struct disk_watch *w, enum disk_state next)
     }
 }
 
-/* On the loop: takes over what a look found. */
+/* Publishes the result of a check. It runs on the loop. */
 static void take_look(struct disk_watch *w)
 {
     w->free = w->look.free;
@@ -280,7 +280,7 @@ static void look_done(struct env_work *work)
         return;
     }
     if (w->is_again) {
-        begin_look(w); /* what was seen is older than what is known */
+        begin_look(w); /* This result is stale: a write has failed since the check began. */
         return;
     }
     env_timer_start(w->env, &w->timer, DISK_WATCH_MS);
@@ -292,7 +292,7 @@ static void timer_due(struct env_timer *timer)
     begin_look(container_of(timer, struct disk_watch, timer));
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void disk_watch_init(struct disk_watch *w,
                      struct env *env,

@@ -10,7 +10,7 @@
 #include "base/level.h"
 
 #define PATH_BYTES 512u
-#define FILE_BYTES_MAX 8192u /* a full list, all members, and the rest */
+#define FILE_BYTES_MAX 8192u /* enough for the longest list and all other fields */
 #define HEX_BYTES (2u * IDENTITY_ID_BYTES + 1u)
 #define NO_LIST "-"
 
@@ -91,7 +91,7 @@ static enum status damaged(const char *path, struct error *error)
                      path);
 }
 
-/* What was read has to be what would be written, to the byte: that covers checksum and numbers. */
+/* Printing the identity must reproduce the text exactly. This verifies checksum and numbers. */
 static bool is_exact(const struct identity *identity, unsigned format, const char *text)
 {
     struct buf exact;
@@ -102,7 +102,7 @@ static bool is_exact(const struct identity *identity, unsigned format, const cha
     return is_same;
 }
 
-/* The lines up to the members; out_size: where these begin. */
+/* Parses the lines before the members. *out_size is the offset of the first member line. */
 static bool parse_head(const char *text, struct identity *out, int *out_size)
 {
     char node[HEX_BYTES] = "";
@@ -128,13 +128,13 @@ static bool parse_head(const char *text, struct identity *out, int *out_size)
            from_hex(cluster, out->cluster);
 }
 
-/* Format 2 had no life, and no levels yet. */
+/* Format 2 predates levels and counts as LEVEL_FIRST. */
 static uint32_t level_of(unsigned format)
 {
     return format > IDENTITY_FORMAT ? format - IDENTITY_FORMAT : LEVEL_FIRST;
 }
 
-/* The lines behind the members. */
+/* Parses the lines after the members. */
 static bool parse_tail(const char *text, unsigned format, struct identity *out)
 {
     unsigned has_log = 0;
@@ -173,7 +173,7 @@ static bool parse_rest(const char *text, unsigned format, struct identity *out)
     return parse_tail(text, format, out);
 }
 
-/* What nobody writes, with however good a checksum. */
+/* Rejects combinations of fields that no node writes, even if the checksum is valid. */
 static bool is_consistent(const struct identity *identity)
 {
     uint32_t count = identity_initial_member_count(identity);
@@ -248,8 +248,8 @@ enum status identity_load(struct env *env,
 }
 
 /*
- * A new file under another name, synced, then renamed over the old one, then the name synced.
- * NO_SPACE: the old one still stands.
+ * Writes and syncs a temporary file, renames it over DIR/node, and syncs the directory. NO_SPACE
+ * guarantees that the old file is still in place.
  */
 static enum status replace(struct env *env, const char *dir, struct bytes bytes)
 {
@@ -278,7 +278,7 @@ static enum status replace(struct env *env, const char *dir, struct bytes bytes)
         return s;
     }
     s = env_dir_sync(env, dir);
-    return s == STATUS_NO_SPACE ? STATUS_IO : s; /* which one stands is not known */
+    return s == STATUS_NO_SPACE ? STATUS_IO : s; /* Either file could be the durable one now. */
 }
 
 enum status identity_store(struct env *env,

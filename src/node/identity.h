@@ -1,6 +1,6 @@
 /*
- * Who this node is, in DIR/node: a text file with a checksum, replaced as a whole. It is written,
- * and synced, before the node does anything that others could see (MOVE-2).
+ * A node's identity is kept in DIR/node, a text file with a checksum that is replaced atomically.
+ * It is synced before the node does anything that other nodes could see (MOVE-2).
  */
 #ifndef NODE_IDENTITY_H
 #define NODE_IDENTITY_H
@@ -11,44 +11,46 @@
 #define IDENTITY_FILE "node"
 
 #define IDENTITY_ID_BYTES 16u
-/* Of LEVEL_FIRST. Each level has the next one: builds that do not know it refuse the directory. */
+/* This is the format at LEVEL_FIRST. Each level adds one, so older builds refuse the directory. */
 #define IDENTITY_FORMAT 3u
-/* The one before that, without a life: it is read, and replaced at the next store. */
+/* This older format can still be read. The next identity_store replaces it. */
 #define IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH 2u
 #define IDENTITY_INITIAL_MEMBERS_MAX 16u
 #define IDENTITY_ADDRESS_BYTES_MAX 255u
-/* Addresses with the commas between them. */
+/* This limits the address list, including its commas. */
 #define IDENTITY_LIST_BYTES_MAX 4095u
 
 struct identity {
     uint8_t node[IDENTITY_ID_BYTES]; /* random, made at the first start */
-    uint32_t number;                 /* 1 … founders */
-    char
-        initial_members[IDENTITY_LIST_BYTES_MAX + 1]; /* --cluster as given; "": a cluster of one */
-    uint32_t groups;                                  /* data groups of the cluster */
-    bool is_formed;                                   /* members and cluster never change again */
+    uint32_t number;                 /* position among the initial members, from 1 */
+    char initial_members[IDENTITY_LIST_BYTES_MAX + 1]; /* --cluster as given, or "" */
+    uint32_t groups;                                   /* data groups of the cluster */
+    bool is_formed;                     /* Once this is set, members and cluster never change. */
     uint8_t cluster[IDENTITY_ID_BYTES]; /* the same on all members; zeros until formed */
-    /* [number - 1] node id of each founder, ours too; zeros: not heard yet, or no such founder. */
+    /* Element [number - 1] is that initial member's node id, ours included; zeros if unknown. */
     uint8_t members[IDENTITY_INITIAL_MEMBERS_MAX][IDENTITY_ID_BYTES];
-    uint32_t start_number; /* starts so far; never repeats (DUP-1, TXN-11) */
-    uint32_t
-        replica_epoch; /* how often log and state were given up: in its replicas' ids (MOVE-1) */
-    bool has_log;      /* a log was created: an empty log directory is damage */
-    uint32_t level;    /* enum level: this directory is for builds that understand it; only grows */
+    uint32_t start_number;  /* starts so far; never repeats (DUP-1, TXN-11) */
+    uint32_t replica_epoch; /* number of rebuilds; part of the replica ids (MOVE-1) */
+    bool has_log;           /* A log was created, so an empty log directory means damage. */
+    /* Only builds that understand this enum level may open the directory. It never falls. */
+    uint32_t level;
 };
 
 /* An id of zeros stands for none. */
 bool identity_id_is_set(const uint8_t id[IDENTITY_ID_BYTES]);
-/* Entries of the list; 1 for a cluster of one. */
+/* Returns the number of addresses in the list, or 1 for a cluster of one. */
 uint32_t identity_initial_member_count(const struct identity *identity);
 
-/* NOT_FOUND: a new directory. UNSUPPORTED: of another version, or a level above level_newest. */
+/*
+ * Reads DIR/node. Returns NOT_FOUND for a new directory, CORRUPT for a damaged file, and
+ * UNSUPPORTED for a format that is too old or a level above level_newest.
+ */
 MUST_CHECK enum status identity_load(struct env *env,
                                      const char *dir,
                                      uint32_t level_newest,
                                      struct identity *out_identity,
                                      struct error *error);
-/* Durable on return; also for a worker, one at a time. */
+/* Replaces DIR/node durably. A worker may call it too, but calls must not overlap. */
 MUST_CHECK enum status identity_store(struct env *env,
                                       const char *dir,
                                       const struct identity *identity,

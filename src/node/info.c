@@ -1,4 +1,4 @@
-/* INFO: Redis' fields that clients read, with what is true here, and our own beside them. */
+/* INFO gives the Redis fields that clients read, with values true for Dougong, and our own. */
 #include "node/info.h"
 
 #include <inttypes.h>
@@ -11,7 +11,7 @@
 #define SECOND_US 1000000u
 #define DAY_SECONDS 86400u
 #define ARCH_BITS (8u * (unsigned)sizeof(void *))
-/* Ids that Redis shows have so many hexadecimal digits; ours are shorter and end with zeros. */
+/* Redis ids have this many hexadecimal digits. Ours are shorter and are padded with zeros. */
 #define ID_DIGITS 40u
 
 static uint64_t uptime_s(const struct node *node)
@@ -37,7 +37,7 @@ static void write_id(struct buf *out, const char *name, const uint8_t *id)
     buf_printf(out, "%0*d\r\n", (int)(ID_DIGITS - 2 * IDENTITY_ID_BYTES), 0);
 }
 
-/* "1.48M" */
+/* Writes a size in the form "1.48M". */
 static void write_human(struct buf *out, const char *name, uint64_t bytes)
 {
     static const char units[] = "BKMGTP";
@@ -50,7 +50,7 @@ static void write_human(struct buf *out, const char *name, uint64_t bytes)
     buf_printf(out, "%s:%.*f%c\r\n", name, unit == 0 ? 0 : 2, value, units[unit]);
 }
 
-/* name and name_human. */
+/* Writes the two fields NAME and NAME_human. */
 static void write_bytes(struct buf *out, const char *name, uint64_t bytes)
 {
     char human[64];
@@ -98,25 +98,25 @@ static void write_clients(struct node *node, struct buf *out)
     buf_printf(out, "monitors:%" PRIu64 "\r\n", counts.monitors);
 }
 
-/* "12.34%" */
+/* Writes a ratio in the form "12.34%". */
 static void write_percent(struct buf *out, const char *name, uint64_t part, uint64_t whole)
 {
     buf_printf(out, "%s:%.2f%%\r\n", name, whole > 0 ? 100.0 * (double)part / (double)whole : 0);
 }
 
-/* The table of the row cache: made as large as it may get, and touched as rows come. */
+/* The row cache's hash table is allocated at full size, but touched only as rows arrive. */
 static uint64_t memory_of_tables(const struct node *node)
 {
     return node->store.cache.bucket_count * sizeof(void *);
 }
 
-/* Rows and blocks. */
+/* Returns the memory of rows and engine blocks. */
 static uint64_t memory_of_data(struct node *node)
 {
     return store_memory(&node->store) - memory_of_tables(node) + store_engine_memory(&node->store);
 }
 
-/* All that the node knows of: with buffers and entries. */
+/* Returns all memory that the node accounts for, including buffers and entries. */
 static uint64_t memory_used(struct node *node)
 {
     return memory_of_data(node) + memory_of_tables(node) + server_memory(&node->server) +
@@ -130,7 +130,7 @@ void info_start(struct node *node)
     node->startup_bytes = resident > used ? resident - used : 0;
 }
 
-/* What was never touched is not resident, and not used. */
+/* Untouched memory does not count as used, so used_memory is capped at the resident size. */
 static void write_redis_memory(struct node *node, struct buf *out)
 {
     struct node_process process = process_of(node);
@@ -211,7 +211,7 @@ static void write_snapshots(struct node *node, struct buf *out)
     buf_printf(out, "snapshots_taking:%" PRIu32 "\r\n", stats.snapshots_taking);
 }
 
-/* Redis' words for: all that was acknowledged is on disk. */
+/* These fields say in Redis' terms that every acknowledged write is on disk. */
 static void write_saves(struct node *node, struct buf *out)
 {
     uint64_t now_s = node->admin.wall_us(node->admin.owner) / SECOND_US;
@@ -303,7 +303,7 @@ static void write_stages(struct node *node, struct buf *out)
     stats_each(&node->stats, skip_counter, write_stage, out);
 }
 
-/* Every node takes writes; replicas of groups are our own matter, not clients'. */
+/* Every node accepts writes, so it appears as a master. Replication is hidden from clients. */
 static void write_redis_replication(struct node *node, struct buf *out)
 {
     static const uint8_t none[IDENTITY_ID_BYTES];
@@ -332,7 +332,8 @@ static void write_replication(struct node *node, struct buf *out)
     write_redis_replication(node, out);
     buf_printf(out, "groups_led:%u\r\n", leads);
     buf_printf(out, "groups_here:%u\r\n", here);
-    buf_printf(out, "groups_voting:%u\r\n", votes); /* fewer than here: a replica catches up */
+    /* This is less than groups_here while a replica catches up. */
+    buf_printf(out, "groups_voting:%u\r\n", votes);
 }
 
 static void write_seconds(struct buf *out, const char *name, uint64_t time_us)
@@ -379,7 +380,7 @@ static void write_errors(struct node *node, struct buf *out)
 
 static void write_cluster(struct node *node, struct buf *out)
 {
-    buf_printf(out, "cluster_enabled:0\r\n"); /* no client has to know where keys are */
+    buf_printf(out, "cluster_enabled:0\r\n"); /* Clients need not know where keys are. */
     buf_printf(out, "node:%" PRIu32 "\r\n", node->identity.number);
     buf_printf(out, "life:%" PRIu32 "\r\n", node->identity.replica_epoch);
     buf_printf(out, "nodes:%" PRIu32 "\r\n", node->node_count);
@@ -410,7 +411,7 @@ static void write_transactions(struct node *node, struct buf *out)
     }
 }
 
-/* Of the groups that have a replica here, which is all of them if there are up to three nodes. */
+/* Counts only the groups with a replica here. With up to three nodes, that is all of them. */
 static void write_keyspace(struct node *node, struct buf *out)
 {
     for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
@@ -433,7 +434,7 @@ static const struct {
     const char *name;
     const char *title;
     void (*write)(struct node *node, struct buf *out);
-    bool is_extra; /* only if it is named, or all are */
+    bool is_extra; /* The section appears only when named, or with "all" or "everything". */
 } sections[] = {
     {"server", "Server", write_server, false},
     {"clients", "Clients", write_clients, false},

@@ -1,10 +1,10 @@
-/* The text of INFO. */
+/* This module produces the reply text of INFO. */
 #ifndef NODE_INFO_H
 #define NODE_INFO_H
 
 #include "node/node_internal.h"
 
-/* At the end of the start: what the process takes by then beyond data is called its own. */
+/* Call this at the end of startup. Resident memory not accounted for becomes the baseline. */
 void info_start(struct node *node);
 
 /*

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-/* "get", "config|set" */
+/* Writes a name such as "get" or "config|set". */
 static void write_name(struct buf *out, const struct command *command)
 {
     if (command->container != NULL) {

@@ -1,11 +1,11 @@
-/* What INFO says of each command: how often, how long, how it ended. */
+/* This module writes INFO's statistics for each command: calls, durations and failures. */
 #ifndef NODE_INFO_COMMANDS_H
 #define NODE_INFO_COMMANDS_H
 
 #include "base/bytes.h"
 #include "command/command_stats.h"
 
-/* The sections commandstats and latencystats, in Redis' form. */
+/* These write the sections commandstats and latencystats in Redis' format. */
 void info_write_commands(const struct command_stats *stats, struct buf *out);
 void info_write_latencies(const struct command_stats *stats, struct buf *out);
 

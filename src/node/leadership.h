@@ -1,12 +1,12 @@
 /*
- * Who should lead a group, by the disks of its voters. Pure.
+ * These pure functions choose a group's leader by the health of the voters' disks.
  *
- *   this leader's disk   a voter's disk   then
- *   SOUND                any              it stays
- *   SLOW                 SOUND            that one leads
- *   FULL                 SOUND, SLOW      that one leads: it takes writes
- *   SPENT                a better one     that one leads: it takes deletions, at least
- *   any                  as bad, worse    it stays: nothing would be won, and they would take turns
+ *   leader's disk   a voter's disk   decision
+ *   SOUND           any              stay
+ *   SLOW            SOUND            hand over
+ *   FULL            SOUND, SLOW      hand over: that voter accepts writes
+ *   SPENT           a better one     hand over: that voter accepts at least deletions
+ *   any             as bad, worse    stay: there is no gain, and leadership would bounce
  */
 #ifndef NODE_LEADERSHIP_H
 #define NODE_LEADERSHIP_H
@@ -14,32 +14,32 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The best first. */
+/* The values are ordered from best to worst. */
 enum disk_health {
     DISK_HEALTH_SOUND,
     DISK_HEALTH_SLOW,  /* much slower than the others' */
     DISK_HEALTH_FULL,  /* only deletions are written */
-    DISK_HEALTH_SPENT, /* nothing is */
+    DISK_HEALTH_SPENT, /* nothing is written */
 };
 
-/* Whoever lacks more entries than that would hold up all writes until it has them. */
+/* A handover to a voter that lacks more entries would stall all writes while it catches up. */
 #define LEADERSHIP_BEHIND_MAX 64u
 
-/* Another voter of the group. */
+/* This describes one of the group's other voters. */
 struct leadership_voter {
     uint64_t id;
     enum disk_health health;
-    bool is_able;    /* connected, and of a build that others may hand over to */
+    bool is_able;    /* connected, and running a build that can take over safely */
     uint64_t behind; /* entries that it may lack */
 };
 
-/* A voter that is able has a better disk: let it stand for election first. */
+/* Returns true if an able voter has a better disk and should stand for election first. */
 bool leadership_should_yield(enum disk_health own,
                              const struct leadership_voter *others,
                              unsigned count);
 /*
- * The voter that the leader should hand over to; 0: none, it stays. Of those with the best disks
- * the one that lacks least; of equals another one for each group.
+ * Returns the voter to hand over to, or 0 to stay. The best disk wins, then the fewest missing
+ * entries. Ties are broken by group number, which spreads groups over nodes.
  */
 uint64_t leadership_heir(enum disk_health own,
                          const struct leadership_voter *others,

@@ -1,22 +1,26 @@
 /*
- * What is known of the levels of a cluster's nodes (base/level.h), from what they say of
- * themselves: pure functions on facts of all nodes, our own among them.
+ * These pure functions derive the cluster's level (base/level.h) from the status that nodes report.
+ * `facts` covers all nodes, including this one.
  */
 #ifndef NODE_LEVELS_H
 #define NODE_LEVELS_H
 
 #include "node/node_message.h"
 
-/* The cluster stands at the level: all nodes had written it down, also who was not heard since. */
+/*
+ * Raises all facts to a level that the cluster has reached. Every node had stored that level,
+ * including nodes that have not reported since.
+ */
 void levels_reached(struct node_fact *facts, uint32_t count, uint32_t level);
 /*
- * The highest level that every node can be given: it understands it, as far as it is connected; of
- * one that is away it is what its DIR/node says, for it may come back with an older build.
+ * Returns the highest level that every node understands. A connected node counts with its build's
+ * level. A disconnected node counts with the level in its DIR/node, because it may return with an
+ * older build.
  */
 uint32_t levels_understood(const struct node_fact *facts, uint32_t count);
-/* The highest level that stands in every DIR/node: no node can go back behind it. */
+/* Returns the highest level that every DIR/node has. No node can be downgraded below it. */
 uint32_t levels_confirmed(const struct node_fact *facts, uint32_t count);
-/* The node keeps the cluster below the level. */
+/* Returns true if this node keeps the cluster below the level. */
 bool levels_holds_back(const struct node_fact *fact, uint32_t level);
 
 #endif

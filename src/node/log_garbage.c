@@ -24,18 +24,16 @@ void log_garbage_set_pending(struct log_garbage *g, uint64_t bytes)
 }
 
 /*
- * Closed segments that stay in a short log: one, if what is pending may fill more than the newest
- * one. What one segment has would not fit behind what the other one has then, and to copy them in
- * turn would never end.
+ * Returns how many closed segments stay even with is_short: one, if the pending entries and their
+ * copies may overflow a segment. Otherwise each copy would close another segment with pending
+ * entries, and copying would never end.
  */
 static uint64_t closed_least(const struct log_garbage *g)
 {
     return g->is_short && 2 * g->pending_bytes > g->segment_bytes ? 1 : 0;
 }
 
-/*
- * Counts files, because one that holds a large batch may be longer than all others may be together.
- */
+/* Segments are counted too, because one with a large batch can exceed the byte limit by itself. */
 bool log_garbage_is_long(const struct log_garbage *g, uint64_t disk_bytes, bool was_long)
 {
     uint64_t segments = g->port->newest(g->owner) - g->port->oldest(g->owner) + 1;
@@ -43,13 +41,13 @@ bool log_garbage_is_long(const struct log_garbage *g, uint64_t disk_bytes, bool 
     uint64_t pending = 2 * g->pending_bytes;
     uint64_t bytes = (closed + LOG_GARBAGE_SEGMENTS_OPEN) * g->segment_bytes + pending;
     bool is_long = segments > closed + pending / g->segment_bytes + 1 || disk_bytes > bytes;
-    /* Nobody waits for what does not go: maybe the pending entries need others to be committed. */
+    /* Never wait for segments that must stay: pending entries may need new entries to commit. */
     return is_long && segments > 1 + closed_least(g);
 }
 
 static uint64_t oldest(const struct log_garbage *g)
 {
-    /* The files go in a worker: what was given up does not count any more. */
+    /* A worker deletes the files later, so released segments may still exist. They do not count. */
     uint64_t there = g->port->oldest(g->owner);
     return there > g->released ? there : g->released + 1;
 }
@@ -93,7 +91,7 @@ void log_garbage_sync_began(struct log_garbage *g)
     g->newest_at_sync = g->port->newest(g->owner);
 }
 
-/* The segments that no group needs, oldest first; out of the others copies are made. */
+/* Returns the highest segment, at most `last`, up to which no group needs any entry. */
 static uint64_t covered_up_to(const struct log_garbage *g, uint64_t last)
 {
     uint64_t covered = oldest(g) - 1;
@@ -109,7 +107,8 @@ void log_garbage_synced(struct log_garbage *g)
     uint64_t last = g->newest_at_sync - 1;
     g->newest_at_sync = 0;
     if (g->state == LOG_GARBAGE_COPYING) {
-        return; /* these segments go when the copies are durable; the next sync sees the rest */
+        /* The copied segments go once the copies are durable; the next sync handles the rest. */
+        return;
     }
     g->state = LOG_GARBAGE_IDLE;
     uint64_t covered = covered_up_to(g, last);

@@ -1,16 +1,16 @@
 /*
- * When segments of the log may go (LOG-12, LOG-13), as a step-shaped machine: the owner tells what
- * happened, and the port does what is decided.
+ * This state machine decides when log segments may be removed (LOG-12, LOG-13). The owner reports
+ * events, and the port carries out the decisions.
  *
- * A segment may go when each group's highest entry in it is part of that group's durable state.
- * Every sync of the store settles that for the segments that were older than the newest one when
- * the sync began. A group that lags behind (it has no majority, so it applies nothing) must not
- * hold up the log of all others: its entries that are still needed are copied into the newest
- * segment, and the old ones go when the copies are durable.
+ * A segment may be removed when each group's highest entry in it is part of that group's durable
+ * state. Each sync of the store decides this for the segments that were closed when the sync began.
+ * A lagging group (without a majority it applies nothing) must not keep the shared log from
+ * shrinking. So the entries it still needs are copied into the newest segment, and the old segments
+ * are removed once the copies are durable.
  *
- * What is not applied yet cannot leave the log, however often it is copied. So it does not count
- * where the log is found to be too long: entries that wait until the log is shorter could be the
- * very ones that end this.
+ * *Pending* entries, those not applied yet, cannot leave the log however often they are copied.
+ * They therefore do not count towards the log being too long: the new entries that a long log
+ * blocks may be the very ones needed to commit them.
  *
  *     IDLE ─more than segments_max closed segments─► SYNCING ─synced─► IDLE
  *                                                      └─synced, but a group lags─► COPYING ─► IDLE
@@ -21,17 +21,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Segments of the log are numbered without gaps. Everything on the loop. */
+/* Segments are numbered without gaps. All callbacks run on the loop. */
 struct log_garbage_port {
-    uint64_t (*newest)(void *owner); /* the one that is written to */
+    uint64_t (*newest)(void *owner); /* the segment being written */
     uint64_t (*oldest)(void *owner);
-    /* Of each group, in all segments up to this one: nothing is left that its state lacks. */
+    /* Returns true if the groups' durable state covers all entries up to and in this segment. */
     bool (*is_covered)(void *owner, uint64_t segment);
-    /* Appends copies of what is. False: not possible now; after another sync it may be. */
+    /* Appends copies of the uncovered entries. Returns false if that must wait for another sync. */
     bool (*copy)(void *owner, uint64_t segment);
-    /* The batch that holds what was copied; 0: nothing waits to be written, so nothing was. */
+    /* Returns the batch that holds the copies, or 0 if none is gathering, so nothing was copied. */
     uint64_t (*batch)(void *owner);
-    /* The state of all groups is to become durable; log_garbage_sync_began and _synced follow. */
+    /* Requests a sync of the store. log_garbage_sync_began and log_garbage_synced follow. */
     void (*sync)(void *owner);
     void (*release)(void *owner, uint64_t segment);
 };
@@ -50,17 +50,18 @@ struct log_garbage {
     uint64_t segments_max;
     uint64_t segment_bytes;
     uint64_t pending_bytes;
-    bool is_short;           /* no closed segment is kept longer than it has to be */
-    bool is_waiting;         /* until the next tick: copies were not possible */
-    uint64_t newest_at_sync; /* of the sync under way; 0: none */
-    uint64_t released;       /* segments up to this one were given up */
-    uint64_t copied;         /* COPYING: they may go, too, when this batch is durable */
+    bool is_short;           /* Closed segments are removed as early as possible. */
+    bool is_waiting;         /* Copying failed and is retried after the next tick. */
+    uint64_t newest_at_sync; /* newest segment when the running sync began; 0: no sync */
+    uint64_t released;       /* highest segment released */
+    uint64_t copied;         /* COPYING: highest segment to release after copies_batch */
     uint64_t copies_batch;
 };
 
 /*
- * The log is long, and entries wait, when it has more than so many times segments_max closed
- * segments, or takes more than these and two more: the one written to, and the next one.
+ * The log is *long*, and new entries must wait, when it has more than LOG_GARBAGE_LONG times
+ * segments_max closed segments. It is also long when it takes more bytes than those plus two open
+ * segments, the current and the next.
  */
 #define LOG_GARBAGE_LONG 3u
 #define LOG_GARBAGE_SEGMENTS_OPEN 2u
@@ -70,22 +71,23 @@ void log_garbage_init(struct log_garbage *g,
                       uint64_t segment_bytes,
                       const struct log_garbage_port *port,
                       void *owner);
-/* What the entries that no group has applied take in the log. */
+/* Reports how many bytes of the log hold entries that are not applied yet. */
 void log_garbage_set_pending(struct log_garbage *g, uint64_t bytes);
 /*
- * Of the files, disk_bytes in all. Once it was long it must be down to segments_max, so that it
- * does not flutter. Twice what is pending may be there on top: it, and its copies.
+ * Returns true if the log, whose files total disk_bytes, is long. To avoid flapping, a long log
+ * stays long until it is down to segments_max. Twice the pending bytes are allowed on top, for the
+ * entries and their copies.
  */
 bool log_garbage_is_long(const struct log_garbage *g, uint64_t disk_bytes, bool was_long);
-/* Each turn of the loop: asks for a sync if the log has grown too long. */
+/* Requests a sync if there are too many closed segments. Call it every turn. */
 void log_garbage_flush(struct log_garbage *g);
-/* Now and then: what was not possible is tried again. */
+/* Allows a failed copy to be retried. Call it periodically. */
 void log_garbage_tick(struct log_garbage *g);
-/* True: the disk is full, or the log is long: every closed segment is one too many. */
+/* Set is_short while the disk is full or the log is long, to remove all closed segments early. */
 void log_garbage_set_short(struct log_garbage *g, bool is_short);
-/* What is appended to the log from here on is not part of this sync. */
+/* Reports that a sync has begun. It does not cover anything appended to the log from now on. */
 void log_garbage_sync_began(struct log_garbage *g);
-/* The owner's groups know by now how far their durable state goes. */
+/* Reports that the sync has completed. The groups must already know their new synced indexes. */
 void log_garbage_synced(struct log_garbage *g);
 void log_garbage_durable(struct log_garbage *g, uint64_t batch);
 

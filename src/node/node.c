@@ -59,7 +59,7 @@ static void close_all(struct node *node)
     log_close(&node->log, on_log_closed);
 }
 
-/* Once, unless it is of no use, or there is no room for it: the log has everything, too. */
+/* The final sync is skipped if it is useless or the disk is full; the log has everything anyway. */
 static void begin_last_sync(struct node *node)
 {
     move(node, NODE_STATE_SYNCING);
@@ -80,8 +80,8 @@ static bool is_disk_at_rest(const struct node *node)
 }
 
 /*
- * Goes on with stopping as far as it can now. What other nodes asked of this one is not waited for:
- * they ask the next leader.
+ * Advances the shutdown as far as possible. It does not wait for requests from other nodes, which
+ * will retry with the next leader.
  */
 static void go_on_stopping(struct node *node)
 {
@@ -112,24 +112,24 @@ static uint64_t memory_below_router(const struct node *node)
 }
 
 /*
- * All groups or none: in a cluster of one the writes of a connection to several groups rely on
- * standing in one batch of the log (router_stream.c).
+ * The answer holds for all groups: in a cluster of one, a connection's writes to several groups
+ * rely on landing in the same log batch (router_stream.c).
  *
- * Nothing is committed before this node has synced it, and one batch is synced at a time. So what
- * comes meanwhile gathers for the next one, and goes to the followers with it: an entry for each
- * turn would cost every node more than what stands in it.
+ * A leader completes no write before it has synced it, and only one batch is synced at a time. So
+ * writes that arrive meanwhile gather for the next batch and go to the followers with it. With an
+ * entry per turn, every node would spend more on overhead than on the contents.
  */
 static bool may_propose(const struct node *node)
 {
     uint64_t writing_us = log_writing_us(&node->log);
     if (writing_us > 0 && writing_us < NODE_GATHER_US_MAX) {
-        return false; /* the end of that batch brings the next turn */
+        return false; /* The end of that batch triggers another turn. */
     }
     if (log_pending_bytes(&node->log) >= node_log_bytes_max(node)) {
         reached("node: entries wait for the log");
-        return false; /* its next batch brings the next turn */
+        return false; /* The log's next batch triggers another turn. */
     }
-    return !node->is_behind; /* the end of a fold or sync brings it */
+    return !node->is_behind; /* The end of a write-back or sync triggers another turn. */
 }
 
 static void flush_shards(struct node *node)
@@ -203,8 +203,8 @@ static void warn_bootstrap_waits(struct node *node, const char *text)
 }
 
 /*
- * On the loop, but nobody is served yet, so nobody waits behind the disk. On a full disk the old
- * identity stands; what was heard is told again, and then there may be space.
+ * This blocks the loop, which is harmless because no client is served yet. On a full disk the old
+ * identity stays; the other members resend their messages, and by then there may be space.
  */
 static enum status bootstrap_store(void *owner, const struct identity *identity)
 {
@@ -223,7 +223,7 @@ static void bootstrap_send(void *owner, uint32_t number, struct bytes message)
 {
     struct node *node = owner;
     if (!peers_send(node->peers, number, PEER_URGENT, &message, 1)) {
-        reached("node: founding message dropped"); /* the timer repeats it */
+        reached("node: founding message dropped"); /* The timer resends it. */
     }
 }
 
@@ -294,7 +294,7 @@ struct node *node_create(struct env *env, const struct node_options *options)
     return node;
 }
 
-/* The founders' addresses as a list. */
+/* Splits the list of initial members into node->addresses. */
 static void cut_addresses(struct node *node)
 {
     node->node_count = identity_initial_member_count(&node->identity);
@@ -315,7 +315,8 @@ static void create_members(struct node *node)
         .self = node->identity.number,
         .count = node->node_count,
         .addresses = node->addresses,
-        .start_number = node->identity.start_number + 1, /* that of this start */
+        /* The start number is raised only later. */
+        .start_number = node->identity.start_number + 1,
         .level_newest = node_level_newest(node),
     };
     memcpy(options.node_id, node->identity.node, PEER_ID_BYTES);
@@ -346,7 +347,7 @@ static void create_router(struct node *node)
     node->router = router_create(node->env, node->peers, &node->stats, &options);
 }
 
-/* Behind raise_start_number: its ids are of this start alone (TXN-11). */
+/* This must follow raise_start_number, so that transaction ids never repeat (TXN-11). */
 static void create_txn(struct node *node)
 {
     struct txn_options options = {
@@ -377,7 +378,7 @@ static enum status start_server(struct node *node, struct error *error)
     return server_start(&node->server, error);
 }
 
-/* This start is one that never was before, on disk, before anybody hears of it. */
+/* Makes a new start number durable before any other node can see it (NODE-2). */
 static enum status raise_start_number(struct node *node, struct error *error)
 {
     node->identity.start_number++;
@@ -427,7 +428,8 @@ enum status node_start(struct node *node, struct error *error)
     } else {
         env_timer_start(node->env, &node->bootstrap_timer, BOOTSTRAP_TICK_MS);
     }
-    log_flush(&node->log); /* what the groups began with; no event may come for a while */
+    /* Write the groups' first records now, as no event may trigger a turn for a while. */
+    log_flush(&node->log);
     env_log(node->env,
             node->log.stats.cut_bytes > 0 ? ENV_LEVEL_WARNING : ENV_LEVEL_INFO,
             "ready listen=%s node=%" PRIu32 "/%" PRIu32 " incarnation=%" PRIu32
@@ -441,17 +443,17 @@ enum status node_start(struct node *node, struct error *error)
     return STATUS_OK;
 }
 
-/* ---- the end --------------------------------------------------------------------------------- */
+/* ---- stopping -------------------------------------------------------------------------------- */
 
 void node_stop(struct node *node, void (*stopped)(void *owner), void *owner)
 {
     if (node->state != NODE_STATE_RUNNING) {
-        return; /* asked before */
+        return; /* The node is already stopping, or never started. */
     }
     node->stopped = stopped;
     node->stopped_owner = owner;
     server_stop(&node->server);
-    move(node, NODE_STATE_DRAINING); /* the end of this turn goes on */
+    move(node, NODE_STATE_DRAINING); /* go_on_stopping continues at the end of this turn. */
 }
 
 void node_destroy(struct node *node)
@@ -459,7 +461,8 @@ void node_destroy(struct node *node)
     if (node == NULL) {
         return;
     }
-    node_destroy_groups(node); /* before those whose requests their lists hold */
+    /* Groups go first, because their lists hold requests that the modules below own. */
+    node_destroy_groups(node);
     router_destroy(node->router);
     txn_destroy(node->txn);
     if (node->server.env != NULL) {
@@ -467,7 +470,8 @@ void node_destroy(struct node *node)
     }
     read_index_destroy(node->read_index);
     read_rounds_destroy(node->rounds);
-    snapshots_destroy(node->snapshots); /* what it holds of the store goes first */
+    /* This must precede store_deinit, as it holds resources of the store. */
+    snapshots_destroy(node->snapshots);
     peers_destroy(node->peers);
     node_announce_deinit(node);
     message_entries_deinit(&node->entries);

@@ -1,6 +1,6 @@
 /*
- * One whole node: identity, log, store, shards and the client server, wired over one env. The same
- * code runs as a process (main, on libuv) and in the simulator.
+ * A node wires identity, log, store, shards and the client server together over one env. The same
+ * code runs as a process (src/main, on libuv) and in the simulator.
  */
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
@@ -17,36 +17,37 @@
 struct node;
 struct store_engine;
 
-/* What INFO shows of the process that the node runs in. */
+/* INFO shows these facts about the process that runs the node. */
 struct node_process {
     int64_t id;
     char os[NODE_OS_BYTES];      /* "Linux 6.1.0 x86_64" */
     uint64_t machine_bytes;      /* memory of the machine */
     uint64_t resident_bytes;     /* memory of the process */
-    uint64_t resident_bytes_max; /* since its start */
+    uint64_t resident_bytes_max; /* peak since the process started */
     uint64_t user_us;            /* processor time of all threads */
     uint64_t system_us;
 };
 
 struct node_options {
     const char *data_dir;           /* created if missing (not its parents) */
-    const char *listen;             /* "host:port" for clients, as others are told */
-    const char *const *listen_also; /* more of them, then NULL; or NULL */
+    const char *listen;             /* "host:port" for clients, as announced to other nodes */
+    const char *const *listen_also; /* further addresses, NULL-terminated; may be NULL */
     uint64_t log_segment_bytes;     /* 0: the default */
-    uint32_t log_segments; /* more than these make the state durable, then go; 0: default */
-    uint64_t store_write_back_rows;  /* rows gathered before the store takes them; 0: the default */
-    uint64_t store_write_back_bytes; /* or bytes; 0: the default */
+    uint32_t log_segments; /* closed segments kept before a sync frees them; 0: the default */
+    uint64_t store_write_back_rows;  /* rows that trigger a write-back; 0: the default */
+    uint64_t store_write_back_bytes; /* bytes that trigger a write-back; 0: the default */
     uint64_t cache_memory;           /* for rows and blocks of the store; 0: the default */
-    uint32_t store_files;            /* that the store's tables may keep open; 0: the default */
+    uint32_t store_files;            /* limit of open table files; 0: the default */
     uint64_t buffer_memory;          /* for input, replies and proposals; 0: the default */
-    uint64_t trailing_bytes; /* of a group's entries, kept for slow followers; 0: the default */
-    uint64_t payload_bytes;  /* of those, kept at all; 0: by buffer_memory and groups */
-    uint64_t snapshot_rate;  /* bytes a second; 0: the default */
+    uint64_t trailing_bytes;         /* entries kept per group for slow followers; 0: the default */
+    /* This caps a group's applied entries in memory. 0 derives it from buffer_memory and groups. */
+    uint64_t payload_bytes;
+    uint64_t snapshot_rate;        /* bytes a second; 0: the default */
     uint64_t snapshot_chunk_bytes; /* 0: the default */
     uint64_t disk_reserve;         /* writes are refused when less is free; 0: the default */
     /*
-     * Opens the engine of the store; NULL: RocksDB in DIR/store. Called once by node_start, after
-     * DIR is locked.
+     * node_start calls this once, after locking DIR, to open the store's engine. NULL selects
+     * RocksDB in DIR/store.
      */
     enum status (*open_engine)(void *ctx,
                                const char *data_dir,
@@ -54,29 +55,30 @@ struct node_options {
                                struct error *error);
     void *open_engine_ctx;
     /*
-     * What the engine holds does not outlive the process: the state is rebuilt from the log, which
-     * is never freed; entries stay in memory, and no snapshots are sent or taken.
+     * A volatile engine loses its rows when the process ends. The state is then rebuilt from the
+     * log, which is never freed; entries stay in memory, and no snapshots are sent or received.
      */
     bool is_store_volatile;
-    /* A static set of founders; NULL: a cluster of one, which opens no peer port. */
+    /* `cluster` lists the initial members. NULL means a cluster of one, without a peer port. */
     const char *cluster;          /* peer addresses "h:p,h:p,…", the same list on each node */
-    const char *peer_listen;      /* our own peer address, one of them */
+    const char *peer_listen;      /* this node's address in that list */
     uint32_t groups;              /* data groups, at the first start; 0: the default */
-    uint32_t election_timeout_ms; /* 0: the default; a follower waits one to two of these */
+    uint32_t election_timeout_ms; /* 0: the default; a follower waits 1 to 2 times this long */
     uint32_t request_timeout_ms;  /* 0: the default */
-    /* NULL: nothing is known of the process (INFO). */
+    /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
-    /* A client said SHUTDOWN: calls node_stop. At the end of a turn. NULL: it is refused. */
+    /* This runs at the end of a turn in which a client sent SHUTDOWN, and should call node_stop. If
+     * it is NULL, SHUTDOWN is refused. */
     void (*stop_wanted)(void *owner);
     void *stop_wanted_owner;
-    bool is_expiry_off; /* keys that are due stay until somebody asks for them */
-    /* So many of the newest levels are unknown to this node, as to an older build: for tests. */
+    bool is_expiry_off; /* Expired keys are removed only when they are accessed. */
+    /* Tests imitate an older build by hiding this many of the newest levels from the node. */
     uint32_t levels_unknown;
 };
 
-/* What this node knows of one of its groups, for tests and tools. */
+/* This is a node's view of one group, for tests and tools. */
 struct node_group {
-    bool is_here; /* a replica of it is on this node; else nothing below is set */
+    bool is_here; /* This node has a replica; otherwise no other field is set. */
     bool is_leader;
     uint64_t term;
     uint32_t leader; /* node number; 0: unknown */
@@ -85,84 +87,85 @@ struct node_group {
     uint64_t applied_index;
     uint64_t synced_index; /* the state up to here is durable without the log */
     uint64_t replica_id;
-    bool is_voter;   /* this replica votes, by the configuration in force as it knows it */
-    uint32_t voters; /* in that configuration */
+    bool is_voter;   /* This replica is a voter in its current configuration. */
+    uint32_t voters; /* number of voters in the current configuration */
     uint32_t learners;
-    uint64_t prepared;    /* transactions over groups whose outcome is open here */
-    uint64_t txn_records; /* of transactions, in any state */
-    uint32_t level;       /* that its log has raised it to (enum level) */
-    /* It votes by a committed configuration, and no other replica comes or goes. */
+    uint64_t prepared;    /* cross-group transactions whose outcome is unknown here */
+    uint64_t txn_records; /* transaction records in any state */
+    uint32_t level;       /* enum level that the group's log has reached */
+    /* This replica votes in a committed configuration that has the intended number of replicas. */
     bool is_settled;
 };
 
-/* What a node did with its disk since the start, for tests and tools. */
+/* These figures describe a node's disk activity since it started, for tests and tools. */
 struct node_disk_stats {
-    uint64_t segments; /* of the log, now */
+    uint64_t segments; /* current number of log segments */
     uint64_t segments_released;
     uint64_t snapshots_sent;
     uint64_t snapshots_taken;
     uint64_t snapshots_failed;
-    uint32_t snapshots_sending; /* now */
+    uint32_t snapshots_sending; /* in progress now, like snapshots_taking */
     uint32_t snapshots_taking;
 };
 
-/* Allocates only; no env call. The options' strings are borrowed for the node's life. */
+/* Only allocates and makes no env call. The strings in options must outlive the node. */
 struct node *node_create(struct env *env, const struct node_options *options);
 
 /*
- * Opens DIR, replays the log, listens. Blocking file calls, so call it before the loop runs. On
- * error (hint in the text) the node may only be destroyed.
+ * Opens DIR, replays the log and starts listening. It blocks on file calls, so call it before the
+ * loop runs. After an error, whose text says what to do, the node may only be destroyed.
  */
 MUST_CHECK enum status node_start(struct node *node, struct error *error);
 
 /*
- * Closes the listener's connections, syncs the log and its end mark; then stopped(owner) is called
- * on the loop. Commands without an answer by then get none.
+ * Stops reading client input, answers the accepted commands, closes the connections, and syncs the
+ * log with its end marker. Then stopped(owner) is called on the loop. Commands without a reply by
+ * then get none.
  */
 void node_stop(struct node *node, void (*stopped)(void *owner), void *owner);
 
-/* Groups of the cluster, with the metadata group; 0 before it is formed. */
+/* Returns the number of groups including the metadata group, or 0 until the cluster is formed. */
 uint32_t node_group_count(const struct node *node);
 void node_group(const struct node *node, uint32_t group, struct node_group *out_group);
-/* Of a group led here: transactions it is prepared for that this node coordinates; slow. */
+/* Counts the transactions of `coordinator` that are prepared in a group led here. It is slow. */
 uint64_t node_group_prepared_of(const struct node *node, uint32_t group, uint32_t coordinator);
-/* What the replica here has recorded of a transaction; NONE, too, where there is no replica. */
+/* Returns the local replica's record of a transaction, or NONE without a record or a replica. */
 enum txn_state node_group_txn_state(const struct node *node,
                                     uint32_t group,
                                     const struct txn_id *id);
-/* Transactions over groups that this node coordinates, for tests; see txn_each_own. */
+/* Visits the cross-group transactions that this node coordinates, for tests; see txn_each_own. */
 void node_each_txn(const struct node *node,
                    void (*fn)(void *ctx, const struct txn_shown *shown),
                    void *ctx);
-/* What all nodes of the cluster understand, and every group here has (enum level). */
+/* Returns the enum level that all nodes have confirmed and all local groups have reached. */
 uint32_t node_level(const struct node *node);
-/* Zeros before the start. */
+/* All figures are zero before node_start. */
 void node_disk_stats(const struct node *node, struct node_disk_stats *out_stats);
-/* Segments of the log there are now. */
+/* Returns the current number of log segments. */
 uint64_t node_log_segments(const struct node *node);
-/* Writes are refused for lack of disk space, but for deletions. */
+/* Returns true if the disk is so full that writes other than deletions are refused. */
 bool node_is_out_of_space(const struct node *node);
-/* Deletions, too. */
+/* Returns true if the disk is so full that even deletions are refused. */
 bool node_is_spent(const struct node *node);
-/* Snapshots of groups taken from others since the start. */
+/* Returns the number of group snapshots received from other nodes since the start. */
 uint64_t node_snapshots_taken(const struct node *node);
-/* Reads of clients answered here since the start while another node led their group. */
+/* Returns the number of client reads that this node has answered as a follower. */
 uint64_t node_reads_followed(const struct node *node);
 /*
- * For a node that does not run, whose log or store is damaged: moves both aside (DIR/damaged.N) and
- * makes what starts next another replica, which the other nodes fill (LOG-7, MOVE-1). Blocking.
- * INVALID: a cluster of one has nobody to be filled from, and of two the other one is no majority.
- * After an error, and after a crash, it may be called again; until it is done the node refuses to
- * start, or is as it was.
+ * Repairs a stopped node whose log or store is damaged. Moves both to DIR/damaged.N and raises the
+ * replica epoch, so that the node restarts with new replicas, which the other nodes fill (LOG-7,
+ * MOVE-1). The call blocks. It returns INVALID with fewer than three nodes, because the remaining
+ * nodes are then no majority. It may be repeated after an error or a crash; until it has completed,
+ * the node is either unchanged or refuses to start.
  */
 MUST_CHECK enum status node_rebuild(struct env *env, const char *data_dir, struct error *error);
 
-/* Of a group that is here: digest of rows, duplicates and clocks at applied_index. Slow. */
+/* Hashes a local shard's rows, client session table and clocks at applied_index. It is slow. */
 uint64_t node_group_hash(const struct node *node, uint32_t group);
 
 /*
- * Frees the memory; calls no env function. For a node that never started, was stopped, or whose env
- * is dead (after a halt or a simulated crash: no callback may follow). NULL is fine.
+ * Frees the memory and calls no env function. The node must be unstarted or stopped, or its env
+ * must be dead (after a halt or a simulated crash), so that no callback follows. node may be NULL.
  */
 void node_destroy(struct node *node);
 

@@ -1,4 +1,4 @@
-/* What commands may ask of the node: its settings, its clock, its end. */
+/* This file gives commands access to the node: settings, clock, statistics and shutdown. */
 #include "node/node_internal.h"
 
 #define MILLISECOND_US 1000u
@@ -9,7 +9,7 @@ static uint64_t wall_us(void *owner)
     return env_wall_ms(node->env) * MILLISECOND_US;
 }
 
-/* A majority of a group's replicas has what was acknowledged; the leader is one of them. */
+/* An acknowledged write is on a majority of replicas. Returns that number minus the leader. */
 static uint32_t acknowledged_replicas(void *owner)
 {
     const struct node *node = owner;
@@ -53,7 +53,7 @@ static void reset_stats(void *owner)
     command_stats_reset(&node->server.command_stats);
 }
 
-/* The command runs inside the server, which cannot be stopped from there. */
+/* SHUTDOWN runs inside the server, which cannot stop itself there, so the stop is deferred. */
 static bool want_stop(void *owner)
 {
     struct node *node = owner;

@@ -1,6 +1,6 @@
 /*
- * What every node says about itself, as rows of the metadata group: where clients find it. Written
- * again at each start; read from this node's replica, so what a tool shows may be a moment old.
+ * At each start, a node publishes its client address as a key in the metadata group. Lookups read
+ * the local replica, so the address that a tool shows may be slightly stale.
  */
 #include <inttypes.h>
 

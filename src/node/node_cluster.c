@@ -1,4 +1,4 @@
-/* What DOUGONG's subcommands show of the cluster, as this node sees it. */
+/* This file answers the DOUGONG subcommands with this node's view of the cluster. */
 #include <inttypes.h>
 #include <stdio.h>
 

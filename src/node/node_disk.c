@@ -1,7 +1,7 @@
 /*
- * What of a node is durable where, and how much space is left: passes the store's folds and syncs
- * on to the groups, frees the log behind them, and takes no more entries when the disk has no room
- * for any, or when the log grows faster than it can be freed.
+ * This file connects the store, the log and the disk watch. It tells the groups about write-backs
+ * and syncs, and frees the log after a sync. It also stops accepting entries when the disk has no
+ * space, or when the log grows faster than it can be freed.
  */
 #include <inttypes.h>
 
@@ -22,8 +22,9 @@ uint64_t node_entries_bytes(const struct node *node)
 }
 
 /*
- * On a full disk. Where this node leads, or most disks are full, only deletions come. Other groups
- * go on growing: half of the reserve is not for them, or nobody could delete anything here.
+ * Decides whether a replica accepts entries on a full disk. If this node leads the group, or most
+ * of its disks are full, only deletions arrive. Other groups keep growing and must leave half of
+ * the reserve, or no space would remain for deletions (NODE-14).
  */
 static bool takes_entries(struct node *node, uint32_t group)
 {
@@ -35,7 +36,7 @@ static bool takes_entries(struct node *node, uint32_t group)
            replica_is_leader(r) || node_are_most_full(node, group);
 }
 
-/* Leaders are not asked to propose (flush_shards) or refuse; followers take nothing. */
+/* Tells followers whether to accept entries. Leaders wait in flush_shards or refuse writes. */
 static void tell_replicas(struct node *node)
 {
     bool is_full = disk_watch_is_full(&node->disk) || node->is_behind;
@@ -64,7 +65,7 @@ void node_write_back_starts(void *owner, bool is_sync)
         if (node->groups[g].shard != NULL &&
             replica_applied(node->groups[g].replica) >= ENGINE_SNAPSHOT_INDEX_MIN) {
             shard_write_back_starts(node->groups[g].shard, is_lasting);
-        } /* else the log keeps what little there is */
+        } /* Otherwise the group's few entries just stay in the log. */
     }
     if (is_lasting) {
         log_garbage_sync_began(&node->garbage);
@@ -76,7 +77,7 @@ void node_written_back(void *owner)
 {
     struct node *node = owner;
     if (!node_store_lasts(node)) {
-        return; /* entries stay: no snapshot can stand for them */
+        return; /* Entries stay in memory, because no snapshot can replace them. */
     }
     for (uint32_t g = 0; g < node_groups(node); g++) {
         if (node->groups[g].shard != NULL) {
@@ -90,7 +91,7 @@ void node_synced(void *owner)
 {
     struct node *node = owner;
     if (!node_store_lasts(node)) {
-        return; /* a restart finds nothing of it */
+        return; /* A volatile store does not survive a restart. */
     }
     for (uint32_t g = 0; g < node_groups(node); g++) {
         if (node->groups[g].shard != NULL) {
@@ -104,7 +105,7 @@ void node_synced(void *owner)
     node->is_synced = node->is_last_sync;
 }
 
-/* ---- garbage of the log ---------------------------------------------------------------------- */
+/* ---- freeing the log ------------------------------------------------------------------------- */
 
 static uint64_t garbage_newest(void *owner)
 {
@@ -123,7 +124,7 @@ static bool garbage_is_covered(void *owner, uint64_t segment)
     struct node *node = owner;
     for (uint32_t g = 0; g < node_groups(node); g++) {
         uint64_t top = log_segment_top(&node->log, segment, (uint16_t)g);
-        /* No records are of a group that is not here: replay refuses them. */
+        /* top > 0 implies a local replica, because replay rejects records of other groups. */
         if (top > 0 && top > replica_synced_index(node->groups[g].replica)) {
             return false;
         }
@@ -175,8 +176,8 @@ static const struct log_garbage_port garbage_port = {
 };
 
 /*
- * Before the groups are started there is nothing to say of them; the log asks again with the next
- * batch, as long as the newest segment has no such records.
+ * Writes each group's record into a new segment. Before the groups have started there is nothing to
+ * write; the log calls again with each batch until the newest segment has these records.
  */
 void node_segment_starts(void *owner)
 {
@@ -204,13 +205,13 @@ static void on_disk_changed(void *owner)
     node_lead_update(node);
 }
 
-/* Closed segments that are kept: as asked, but on a small disk a part of it. */
+/* Returns how many closed segments to keep: the configured number, or fewer on a small disk. */
 static uint64_t segments_max(const struct node *node)
 {
     uint64_t asked =
         node->options.log_segments > 0 ? node->options.log_segments : NODE_LOG_SEGMENTS_DEFAULT;
     if (node->disk.total == 0) {
-        return asked; /* nobody knows how large it is */
+        return asked; /* The size of the disk is unknown. */
     }
     uint64_t room = node->disk.total / NODE_LOG_DISK_PART / node->options.log_segment_bytes;
     room = room > 0 ? room : 1;
@@ -223,7 +224,7 @@ uint64_t node_disk_room(const struct node *node)
     return node->disk.reserve > usual ? node->disk.reserve : usual;
 }
 
-/* On a small disk: the next segment, made ahead, must not take what the reserve gave back. */
+/* Shrinks segments on a small disk, so that a preallocated one cannot use up the freed reserve. */
 static void limit_segment_bytes(struct node *node)
 {
     uint64_t of_disk = node->disk.total / NODE_LOG_SEGMENT_DISK_PART;
@@ -240,7 +241,7 @@ uint64_t node_log_bytes_max(const struct node *node)
 {
     uint64_t segment = node->options.log_segment_bytes;
     uint64_t most = node->disk.reserve / NODE_LOG_BYTES_RESERVE_PART;
-    most = most > segment ? most : segment; /* who asks for next to no reserve still writes */
+    most = most > segment ? most : segment; /* Even a tiny reserve must allow writes. */
     return node->disk.total > 0 && most < NODE_LOG_BYTES_MAX ? most : NODE_LOG_BYTES_MAX;
 }
 
@@ -272,7 +273,7 @@ void node_disk_start(struct node *node)
     disk_watch_start(&node->disk);
 }
 
-/* What no sync frees: entries without a majority yet, or which wait for rows. */
+/* Returns the log bytes that no sync can free: entries that wait for a majority or for rows. */
 static uint64_t pending_bytes(const struct node *node)
 {
     uint64_t bytes = 0;
@@ -290,7 +291,7 @@ static bool is_log_long(const struct node *node)
     return log_garbage_is_long(&node->garbage, log_disk_bytes(&node->log), node->is_behind);
 }
 
-/* Rows that wait for a fold. At half of it one is due in any case, so it always gets smaller. */
+/* Even at half the limit a write-back is already due, so a large write buffer always shrinks. */
 static bool is_write_buffer_large(const struct node *node)
 {
     const struct store *s = &node->store;
@@ -299,7 +300,7 @@ static bool is_write_buffer_large(const struct node *node)
            s->active.count + s->writing_back.count > s->options.write_back_rows * times;
 }
 
-/* With a distance between on and off, so that it does not flutter. */
+/* Both conditions have hysteresis, so that is_behind does not flap. */
 static void check_behind(struct node *node)
 {
     bool is_behind = node_store_lasts(node) && (is_log_long(node) || is_write_buffer_large(node));
@@ -318,8 +319,8 @@ void node_disk_before_flush(struct node *node)
 }
 
 /*
- * A sync that fails halts the node. On a full disk it begins only right after a look that found
- * room for it; else the log goes on without it, as far as there is room.
+ * A sync needs disk space. On a full disk it starts only right after a check, once NODE_SYNC_LOOKS
+ * checks in a row have found enough. Until then the log keeps growing as far as space allows.
  */
 static bool has_room_to_sync(struct node *node)
 {
@@ -335,7 +336,7 @@ static bool has_room_to_sync(struct node *node)
     return !is_full || (is_fresh && node->looks_with_room >= NODE_SYNC_LOOKS);
 }
 
-/* How much entries in memory may grow between two folds. */
+/* Returns by how many bytes the entries in memory may grow between two write-backs. */
 static uint64_t entries_growth(const struct node *node)
 {
     uint64_t share = node->options.buffer_memory / NODE_ENTRIES_PART;
@@ -388,7 +389,7 @@ bool node_is_spent(const struct node *node)
     return disk_watch_is_spent(&node->disk);
 }
 
-/* ---- facts ----------------------------------------------------------------------------------- */
+/* ---- statistics ------------------------------------------------------------------------------ */
 
 uint64_t node_log_segments(const struct node *node)
 {

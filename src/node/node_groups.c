@@ -1,4 +1,4 @@
-/* The groups of a node, and the messages between nodes. */
+/* This file creates a node's groups and dispatches the messages from other nodes. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -9,7 +9,7 @@
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
-/* Founders take turns: group g begins on the nodes behind node g, as many as there are replicas. */
+/* Placement is round-robin: group g gets consecutive nodes, starting at node g + 1. */
 static void place(const struct node *node, uint32_t group, struct router_group *out_group)
 {
     uint32_t most = group == NODE_GROUP_METADATA ? NODE_METADATA_REPLICAS : NODE_REPLICAS;
@@ -20,7 +20,7 @@ static void place(const struct node *node, uint32_t group, struct router_group *
     }
 }
 
-/* The node holds a replica of the group. */
+/* Returns true if node `number` has a replica of the group. */
 static bool holds(const struct router_group *group, uint32_t number)
 {
     for (uint32_t i = 0; i < group->node_count; i++) {
@@ -39,7 +39,7 @@ static void on_leader_changed(void *owner, uint32_t group)
     }
 }
 
-/* Applied entries that a group keeps in memory: all groups a part of the buffers' memory. */
+/* Limits a group's applied entries in memory. All groups share a fraction of buffer_memory. */
 static uint64_t payload_bytes(const struct node *node)
 {
     if (node->options.payload_bytes > 0) {
@@ -52,7 +52,7 @@ static uint64_t payload_bytes(const struct node *node)
     return share > NODE_ENTRIES_BYTES_MIN ? share : NODE_ENTRIES_BYTES_MIN;
 }
 
-/* Entries that a group keeps behind a state that it sends. */
+/* Limits the entries that a group pins while it sends a snapshot. */
 static uint64_t pinned_bytes(const struct node *node)
 {
     uint64_t share = node->options.buffer_memory / NODE_PINNED_PART / node->identity.groups;
@@ -95,7 +95,7 @@ static void create_group(struct node *node, uint16_t number, struct router_group
         .id = replica_id_of(node->identity.number, node->identity.replica_epoch),
         .election_timeout_ms = election_ms,
         .heartbeat_ms = election_ms / NODE_HEARTBEATS,
-        .log_bytes_max = 2 * node_log_bytes_max(node), /* followers are behind their leaders */
+        .log_bytes_max = 2 * node_log_bytes_max(node), /* Followers lag, so they get more. */
         .trailing_bytes = trailing_bytes(node),
         .payload_bytes = payload_bytes(node),
         .pinned_bytes = pinned_bytes(node),
@@ -140,7 +140,7 @@ void node_destroy_groups(struct node *node)
     node->leads_since_ms = NULL;
 }
 
-/* The same on every founder, all in their first life: it becomes entry 1 of the group's log. */
+/* Builds entry 1 of the group's log. It is the same on all nodes and uses replica epoch 0. */
 static void initial_members_of(const struct router_group *group, struct engine_config *out_config)
 {
     *out_config = (struct engine_config){.index = 1, .count = group->node_count};
@@ -174,7 +174,7 @@ enum status node_start_groups(struct node *node, struct error *error)
         }
     }
     node_finish_store(node);
-    node->has_started_groups = true; /* until then it serves nobody */
+    node->has_started_groups = true; /* The node serves no requests before this point. */
     return STATUS_OK;
 }
 
@@ -274,7 +274,7 @@ uint64_t node_group_hash(const struct node *node, uint32_t number)
 
 /* ---- messages between nodes ------------------------------------------------------------------ */
 
-/* Until groups move their nodes are known: nobody else is heard, not even with a vote. */
+/* Placement is fixed, so messages from nodes outside the group are rejected, even votes. */
 static bool is_known(const struct node *node, uint32_t from, const struct message_route *route)
 {
     return replica_node(route->sender) == from && route->group < node_groups(node) &&
@@ -312,7 +312,7 @@ static enum status receive_piece(struct node *node, uint32_t from, struct bytes 
 static enum status receive_snapshot(struct node *node, uint32_t from, struct bytes message)
 {
     if (node->snapshots == NULL) {
-        return STATUS_OK; /* a volatile store holds none */
+        return STATUS_OK; /* A volatile store takes no snapshots. */
     }
     return snapshots_received(node->snapshots, from, message);
 }
@@ -328,7 +328,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return STATUS_OK;
     }
     if (!node->has_started_groups) {
-        return STATUS_OK; /* not a member yet: nothing is answered, nobody gets a vote */
+        return STATUS_OK; /* Before the cluster is formed, the node neither replies nor votes. */
     }
     switch (kind) {
     case MESSAGE_RAFT:

@@ -1,4 +1,4 @@
-/* What a node is made of. Inside the room node only. */
+/* This header defines struct node and is private to src/node. */
 #ifndef NODE_NODE_INTERNAL_H
 #define NODE_NODE_INTERNAL_H
 
@@ -25,80 +25,83 @@
 #include "txn/txn.h"
 
 #define NODE_PATH_BYTES 400u
-/* A group's founders, unless there are fewer nodes. */
+/* A group has this many replicas, unless there are fewer nodes. */
 #define NODE_REPLICAS 3u
 #define NODE_METADATA_REPLICAS 5u
 #define NODE_ELECTION_TIMEOUT_MS_DEFAULT 300u
-/* Looking for keys that have expired takes all groups together so long, ten times a second. */
+/* All groups share this time budget for finding expired keys, ten times a second. */
 #define NODE_EXPIRY_LOOKS_US 10000u
-/* Heartbeats per election time-out: a few may be late without anybody standing for election. */
+/* With this many heartbeats per election timeout, a few can be late without an election. */
 #define NODE_HEARTBEATS 5u
 /*
- * While the log holds this much that is not durable, or this part of the reserve, entries wait:
- * what is under way when a disk gets full must leave something for deletions.
+ * New entries wait while the log has this many unsynced bytes, or this fraction of the reserve. The
+ * writes in flight when a disk fills up must leave space for deletions. (Each *_PART constant is a
+ * divisor: 8 means one eighth.)
  */
 #define NODE_LOG_BYTES_MAX (64u * MIB)
 #define NODE_LOG_BYTES_RESERVE_PART 8u
-/* So long entries gather while the log writes. Behind a disk that hangs they go to the followers.
- */
+/* Writes gather at most this long during a log write, so followers get them if the disk hangs. */
 #define NODE_GATHER_US_MAX (100u * 1000u)
-/* Closed segments of the log from which on the state is made durable, so that they can go. */
+/* With more closed segments than this, the store is synced so that they can be removed. */
 #define NODE_LOG_SEGMENTS_DEFAULT 8u
-/* All of them are at most this part of the disk. */
+/* The closed segments that are kept take at most this fraction of the disk. */
 #define NODE_LOG_DISK_PART 8u
-/* On a full disk nothing is synced unless this part of the reserve is free. */
+/* On a full disk, a sync starts only if this fraction of the reserve is free. */
 #define NODE_SYNC_RESERVE_PART 16u
-/* Followers of groups that go on growing leave this part of it alone. */
+/* Followers of groups that keep growing leave this fraction of the reserve free. */
 #define NODE_GROWTH_RESERVE_PART 2u
-/* A sync also waits for so many looks (DISK_WATCH_MS). */
+/* On a full disk, a sync waits until this many consecutive disk checks have found space. */
 #define NODE_SYNC_LOOKS 8u
 /*
- * A segment is at most this part of the disk, and this part of the reserve, unless it is small: the
- * next one, made when the second mark (disk_watch.h) is near, leaves room for a sync, which frees
- * others.
+ * A segment is limited to these fractions of the disk and of the reserve, but the limit is at least
+ * NODE_LOG_SEGMENT_BYTES_SMALL. A segment allocated near the spent threshold (disk_watch.h) then
+ * leaves space for the sync that frees older ones.
  */
 #define NODE_LOG_SEGMENT_DISK_PART 64u
 #define NODE_LOG_SEGMENT_RESERVE_PART 8u
 #define NODE_LOG_SEGMENT_BYTES_SMALL ((uint64_t)MIB)
-/* A fold is due when its rows are this part of the cache, at the latest. */
+/* A write-back is due when the write buffer reaches this fraction of cache_memory. */
 #define NODE_WRITE_BACK_PART 8u
-/* Rows that wait for a fold: this many times what a fold takes, then entries wait, too. */
+/* New entries wait when the write buffer holds this many times the size of a write-back. */
 #define NODE_WRITE_BUFFER_LONG 4u
 /*
- * The store is folded when the entries kept in memory have grown since the last fold by a part of
- * the buffers' memory (NODE_ENTRIES_PART) within these bounds: those that it holds may leave.
+ * A write-back is requested when the entries in memory have grown by buffer_memory /
+ * NODE_ENTRIES_PART, within these bounds, since the last one. Written-back entries can then be
+ * freed.
  */
 #define NODE_ENTRIES_GROWTH_MIN (32u * MIB)
 #define NODE_ENTRIES_GROWTH_MAX (64u * MIB)
-/* Entries that are applied and kept for followers: this part of the buffers' memory, but of each
- * group at least so many bytes. */
+/*
+ * Applied entries kept for followers may use this fraction of buffer_memory, but each group gets at
+ * least NODE_ENTRIES_BYTES_MIN.
+ */
 #define NODE_ENTRIES_PART 4u
 #define NODE_ENTRIES_BYTES_MIN (256u * KIB)
 /*
- * Behind a state on its way to another node all entries stay, up to this part of the buffers'
- * memory: with more that node would have to begin anew. So what a cluster can write while it fills
- * a node does not depend on its number of groups.
+ * While a snapshot is being sent, all later entries are pinned, up to this fraction of
+ * buffer_memory; beyond that the receiver must start over. The groups share this budget, so how
+ * much a cluster can write while it fills a node does not depend on the number of groups.
  */
 #define NODE_PINNED_PART 2u
-/* Half for rows, half for blocks of the engine. */
+/* Half of cache_memory is for the row cache and half for the engine. */
 #define NODE_CACHE_MEMORY_DEFAULT (2u * STORE_CACHE_BYTES_DEFAULT)
-/* How often a leader compares the members of its groups with what the nodes say of themselves. */
+/* At this interval, a leader compares its groups' members with the nodes' replica epochs. */
 #define NODE_MEMBERS_MS 200u
-/* Who has come to lead, or could not hand over, leads for so long before it tries to. */
+/* A leader waits this long after its election, or a failed handover, before it hands over. */
 #define NODE_LEAD_MS_MIN 2000u
 #define NODE_HINT_BYTES (NODE_PATH_BYTES + 64u)
-/* Of what is damaged, in a message that has room for the hint, too. */
+/* A description of damage is truncated to this length, so that the hint still fits after it. */
 #define NODE_DAMAGE_BYTES 300
 #define NODE_REASON_BYTES 128u
-/* The metadata group: one row a node, "node:N". */
+/* The metadata group has one key per node, "node:N". */
 #define NODE_GROUP_METADATA 0u
 
 enum node_state {
     NODE_STATE_CREATED,
     NODE_STATE_RUNNING,
-    NODE_STATE_DRAINING, /* no more input; waits until all that was taken is answered */
-    NODE_STATE_SYNCING, /* the state is made durable, so that the next start has little to replay */
-    NODE_STATE_CLOSING, /* connections and log are being closed */
+    NODE_STATE_DRAINING, /* Input has stopped; accepted commands are being answered. */
+    NODE_STATE_SYNCING,  /* The store is synced so that the next start has little to replay. */
+    NODE_STATE_CLOSING,  /* Connections and the log are being closed. */
     NODE_STATE_STOPPED,
 };
 
@@ -108,20 +111,20 @@ enum reclaim_state {
     RECLAIM_COMPACTING,
 };
 
-/* node_reclaim.c */
+/* This is the state of node_reclaim.c. */
 struct reclaim {
     enum reclaim_state state;
-    bool is_unknown;        /* what was deleted before the start, and takes room yet */
-    bool is_full;           /* the disk, at the last look, */
-    uint64_t looks_alike;   /* and at so many before it */
-    uint64_t looks;         /* of the disk watch, seen */
-    uint64_t bytes_deleted; /* as the statistics had it when this began */
+    bool is_unknown;        /* Rows deleted before this start may still take space. */
+    bool is_full;           /* The disk was full at the last check. */
+    uint64_t looks_alike;   /* consecutive earlier checks with the same is_full */
+    uint64_t looks;         /* disk_watch.looks as last seen */
+    uint64_t bytes_deleted; /* stats.bytes_deleted when reclaiming last began */
     uint64_t databases_flushed;
-    uint64_t syncs;   /* from so many syncs of the store on, all that was deleted is in its files */
-    struct buf drops; /* whole ranges of it */
+    uint64_t syncs;   /* sync count at which all deletions are in the engine's files */
+    struct buf drops; /* key ranges of flushed databases */
 };
 
-/* What this node tells the others about itself, in the metadata group. */
+/* This is the request that publishes the node's client address in the metadata group. */
 struct announcement {
     struct router_request request;
     struct router_stream stream;
@@ -132,7 +135,7 @@ struct announcement {
     bool is_under_way;
 };
 
-/* The next level on its way into DIR/node; a worker's until is_under_way is false. */
+/* This job writes a new level to DIR/node. A worker owns it while is_under_way is set. */
 struct level_write {
     struct env_work work;
     struct env *env;
@@ -148,49 +151,51 @@ struct node {
     struct node_options options;
     struct settings settings; /* what CONFIG SET changes */
     struct command_admin admin;
-    bool is_stop_wanted; /* by SHUTDOWN */
+    bool is_stop_wanted; /* set by SHUTDOWN */
     enum node_state state;
     uint32_t node_count;
-    unsigned looks_with_room; /* one after the other, on a full disk */
+    unsigned looks_with_room; /* consecutive checks of a full disk with space for a sync */
     bool is_store_open;
     bool has_started_groups;
     bool is_members_warned;
     bool is_bootstrap_warned;
-    bool is_behind;    /* entries wait until segments have gone, or rows are folded */
-    bool is_full_told; /* replicas and log know that the disk is full, or the log behind */
-    bool is_last_sync; /* the sync under way began in SYNCING, */
-    bool is_synced;    /* and has ended */
+    bool is_behind;    /* New entries wait until the log or the write buffer has shrunk. */
+    bool is_full_told; /* Replicas and log_garbage were told of a full disk or is_behind. */
+    bool is_last_sync; /* The running sync began in NODE_STATE_SYNCING. */
+    bool is_synced;    /* The final sync has completed. */
     bool is_log_closed;
     bool is_peers_closed;
     char log_dir[NODE_PATH_BYTES + 8];
     struct identity identity;
     struct stats stats;
-    struct rates rates; /* of some of them */
+    struct rates rates; /* per-second rates of some of the stats */
     struct log log;
     struct store store;
     struct snapshots *snapshots; /* NULL: the store is volatile */
     char damage_hint[NODE_HINT_BYTES];
     struct disk_watch disk;
     struct disk_pace pace;
-    uint64_t pace_told_us; /* node_lead_pace_us when all others were told */
+    uint64_t pace_told_us; /* node_lead_pace_us at the last status broadcast */
     struct log_garbage garbage;
     struct reclaim reclaim;
     uint64_t disk_looks_seen;
-    uint64_t log_bytes_seen; /* of the log, by the disk watch */
-    uint64_t entries_bytes;  /* kept in memory after the last fold, or less now */
+    uint64_t log_bytes_seen; /* log bytes already reported to the disk watch */
+    uint64_t entries_bytes;  /* lowest node_entries_bytes since the last write-back */
 
     struct bootstrap bootstrap;
     struct env_timer bootstrap_timer;
-    char *address_text; /* identity.founders, cut at its commas */
+    char *address_text; /* copy of identity.initial_members, split at its commas */
     const char *addresses[IDENTITY_INITIAL_MEMBERS_MAX];
-    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX]; /* [number - 1] what the others said */
-    uint32_t level; /* that all nodes have confirmed, as far as known here */
+    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX]; /* status of node [number - 1] */
+    uint32_t level; /* highest level known to be confirmed by all nodes */
     struct level_write level_write;
     char level_reason[NODE_REASON_BYTES];
     struct env_timer status_timer;
     struct env_timer members_timer;
     struct env_timer lead_timer;
-    uint64_t *leads_since_ms; /* [group] or has tried to hand over since then; 0: does not lead */
+    /* This holds, per group, when the node began to lead or last tried to hand over; 0 if it is not
+     * the leader. */
+    uint64_t *leads_since_ms;
     struct peers *peers;
     struct read_rounds *rounds;
     struct read_index *read_index;
@@ -209,7 +214,7 @@ struct node {
 
 /* node_groups.c: groups and messages between nodes. */
 void node_create_groups(struct node *node);
-/* The cluster is formed: the replicas begin to vote. */
+/* Starts the replicas, which may then vote. Call it once the cluster is formed. */
 MUST_CHECK enum status node_start_groups(struct node *node, struct error *error);
 void node_destroy_groups(struct node *node);
 const struct peer_events *node_peer_events(void);
@@ -218,59 +223,59 @@ static inline uint32_t node_groups(const struct node *node)
     return node->groups == NULL ? 0 : node->identity.groups + 1;
 }
 
-/* The smallest slot that router_group_of_slot gives to the group; behind the last one: SLOT_COUNT.
- */
+/* Returns a group's first slot, as in router_group_of_slot, or SLOT_COUNT for groups + 1. */
 uint32_t node_first_slot(uint32_t groups, uint32_t group);
 
 /* node_start.c */
-/* True: a restart finds what the store has made durable. */
+/* Returns true if the store's synced state survives a restart. */
 static inline bool node_store_lasts(const struct node *node)
 {
     return !node->options.is_store_volatile;
 }
 MUST_CHECK enum status node_open_dir(struct node *node, struct error *error);
-/* CORRUPT: what to do is added to the text. Gives s back. */
+/* Appends advice for the operator to the error if s is CORRUPT. Returns s. */
 enum status node_add_hint(struct node *node, enum status s, struct error *error);
 MUST_CHECK enum status node_open_store(struct node *node, struct error *error);
 void node_finish_store(struct node *node);
 MUST_CHECK enum status node_open_log(struct node *node, struct error *error);
 MUST_CHECK enum status node_store_identity(struct node *node, struct error *error);
 
-/* node_disk.c: what is durable, what of the log may go, how much space is left. */
-/* NO_SPACE: not even a start has room. */
+/* node_disk.c and node_reclaim.c: durability, freeing the log, and disk space. */
+/* Returns NO_SPACE if the disk is too full even to start. */
 MUST_CHECK enum status node_disk_init(struct node *node, struct error *error);
-/* The disk is looked at, and the log is freed, from here on. */
+/* Starts the periodic disk checks and tells the replicas the state of the disk. */
 void node_disk_start(struct node *node);
-/* At the end of each turn, before and after the log's flush. */
+/* These two run in every turn, before and after log_flush. */
 void node_disk_before_flush(struct node *node);
 void node_disk_flush(struct node *node);
 void node_disk_durable(struct node *node, uint64_t batch);
 void node_disk_stop(struct node *node);
 void node_reclaim_init(struct node *node);
-/* Each turn in which the disk has room for a sync. */
+/* Advances the reclaiming of space. Call it in each turn in which a sync has enough space. */
 void node_reclaim(struct node *node);
-/* The statistics are about to begin anew: what they say was deleted is not forgotten. */
+/* Call this before the statistics are reset, so that the deletions counted so far are not lost. */
 void node_reclaim_recount(struct node *node);
 uint64_t node_log_bytes_max(const struct node *node);
 /*
- * What steps of the log and the store are cut for: the reserve, or the usual one if less was asked
- * for. A large disk is not for files of a megabyte, however little of it is kept free.
+ * Returns the free space that segments and compaction steps are sized for: the larger of the
+ * configured and the default reserve. A small reserve should not force megabyte-sized files on a
+ * large disk.
  */
 uint64_t node_disk_room(const struct node *node);
-/* Entries that the replicas keep in memory. */
+/* Returns the bytes of the entries that the replicas keep in memory. */
 uint64_t node_entries_bytes(const struct node *node);
 bool node_disk_is_busy(const struct node *node);
 void node_segment_starts(void *owner);
-/* store_options.write_back_starts, .folded, .synced */
+/* These implement store_options.write_back_starts, .written_back and .synced. */
 void node_write_back_starts(void *owner, bool is_sync);
 void node_written_back(void *owner);
 void node_synced(void *owner);
 
-/* node_status.c: what nodes say of themselves, and what follows from it. */
+/* node_status.c: the node status exchange and the decisions based on it. */
 void node_status_init(struct node *node);
 void node_status_start(struct node *node);
 void node_status_stop(struct node *node);
-/* To all, or to one that has just connected. */
+/* These send this node's status to all other nodes, or to one. */
 void node_status_broadcast(struct node *node);
 void node_status_send(struct node *node, uint32_t number);
 MUST_CHECK enum status node_status_receive(struct node *node, uint32_t from, struct bytes message);
@@ -278,11 +283,11 @@ MUST_CHECK enum status node_status_receive(struct node *node, uint32_t from, str
 /* node_lead.c: a leader with a bad disk hands over. */
 void node_lead_start(struct node *node);
 void node_lead_stop(struct node *node);
-/* The disk has changed: does what can be done now. */
+/* Decides for each group whether to yield or hand over. Call it when the disk's health changes. */
 void node_lead_update(struct node *node);
-/* The log has finished a write. */
+/* Records the duration of the log write that has just completed. */
 void node_lead_wrote(struct node *node);
-/* What a small write of the log takes, about; 0: not known. */
+/* Returns the average duration of a small log write, or 0 if it is unknown. */
 uint64_t node_lead_pace_us(const struct node *node);
 
 /* node_level.c */
@@ -290,22 +295,22 @@ static inline uint32_t node_level_newest(const struct node *node)
 {
     return LEVEL_NEWEST - node->options.levels_unknown;
 }
-/* What is known of all nodes, this one among them. */
+/* Collects the known status of all nodes, including this one. */
 void node_all_facts(const struct node *node,
                     struct node_fact out_facts[IDENTITY_INITIAL_MEMBERS_MAX]);
-/* Does what can be done now for the cluster's level to rise. Whenever something was heard. */
+/* Takes the next possible steps to raise the cluster's level. Call it when a status changes. */
 void node_level_update(struct node *node);
-/* All nodes are there and understand more than the cluster has: it will have that soon. */
+/* Returns true if all nodes understand a higher level than the cluster has, so it will rise. */
 bool node_level_rises(const struct node *node);
-/* False: its build does not understand what this cluster says. */
+/* Returns false, with a reason, if the peer's build does not understand the cluster's level. */
 bool node_level_judge(struct node *node, const struct peer_hello *hello, const char **out_reason);
-/* The nodes that keep the cluster from the newest level that this one understands; how many. */
+/* Lists the nodes that keep the cluster below this build's newest level; returns their count. */
 uint32_t node_level_holders(const struct node *node,
                             uint32_t out_nodes[IDENTITY_INITIAL_MEMBERS_MAX]);
 
-/* shard_options.space */
+/* This implements shard_options.space. */
 enum shard_space node_group_space(void *owner, uint32_t group);
-/* The disks of the group's replicas: its leader takes deletions only. */
+/* Returns true if at least half of the group's voters have full disks, so it only deletes. */
 bool node_are_most_full(const struct node *node, uint32_t group);
 
 /* node_cluster.c: command_server.cluster */
@@ -317,18 +322,18 @@ void node_write_cluster(void *owner,
 
 /* node_admin.c: command_server.admin */
 void node_admin_init(struct node *node);
-/* At the end of each turn: what SHUTDOWN asked for. */
+/* Carries out a pending SHUTDOWN. Call it at the end of each turn. */
 void node_admin_flush(struct node *node);
-/* At the end of each turn, and before rates are read. */
+/* Updates the rates. Call it at the end of each turn and before reading them. */
 void node_note_rates(struct node *node);
-/* Log entries applied here, of all groups. */
+/* Returns the sum of the applied indexes of all local replicas. */
 uint64_t node_applied_entries(const struct node *node);
 
 /* node_announce.c */
 void node_announce_init(struct node *node);
 void node_announce(struct node *node);
 void node_announce_deinit(struct node *node);
-/* The client address of a node as the metadata group has it here; "" if it is not known. */
+/* Appends a node's client address from the local metadata replica, or nothing if it is unknown. */
 void node_client_address(struct node *node, uint32_t number, struct buf *out);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * A leader whose disk is full, or much slower than the others', holds up all writes of its groups:
- * it hands them over to a voter with a better disk, and lets others stand for election first as
- * long as that is so (leadership.h).
+ * A leader whose disk is full, or much slower than the others', stalls all writes of its groups. So
+ * it hands the groups over to a voter with a better disk, and lets other nodes stand for election
+ * first until its disk recovers (leadership.h).
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -21,7 +21,7 @@ static enum disk_health own_health(const struct node *node)
     return node->pace.is_slow ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
 }
 
-/* A node that does not lead does not call its disk slow; but it would be no gain either. */
+/* A follower does not detect that its disk is slow, so its pace is compared with ours instead. */
 static bool is_as_slow(const struct node *node, const struct node_fact *f)
 {
     return node->pace.is_slow && f->pace_us * DISK_PACE_SOUND > node->pace_told_us;
@@ -39,8 +39,8 @@ static enum disk_health health_of(const struct node *node, const struct node_fac
 }
 
 /*
- * Older builds disrupt leaders for ever if they are cut off while they take over (guard G13). And
- * the disk of a node that says no pace yet may be of any kind: it has only just connected.
+ * An older build that is cut off while taking over disrupts leaders forever (guard G13). A node
+ * that has reported no pace yet has only just connected, so its disk could be in any state.
  */
 static bool is_able(const struct node_fact *f)
 {
@@ -90,7 +90,7 @@ static void check_group(struct node *node, uint32_t group, enum disk_health own)
     if (heir == 0 || now_ms - *since_ms < NODE_LEAD_MS_MIN) {
         return;
     }
-    *since_ms = now_ms; /* should it fail, it is not tried again at once */
+    *since_ms = now_ms; /* A failed handover is not retried at once. */
     if (replica_transfer(r, heir)) {
         env_log(node->env,
                 ENV_LEVEL_INFO,
@@ -114,8 +114,9 @@ void node_lead_update(struct node *node)
 /* ---- the disk's pace ------------------------------------------------------------------------- */
 
 /*
- * Of groups that this node leads: a follower's disk holds up nobody. Where the store or the log is
- * behind, no group proposes anything, so all that comes waits for this disk.
+ * Returns true if `does` holds for a group that this node leads; a follower's disk delays no write.
+ * If the node is behind while the log is writing, every led group counts: none may propose, so all
+ * new writes wait for this disk.
  */
 static bool does_any(const struct node *node, bool (*does)(const struct replica *r))
 {
@@ -136,7 +137,7 @@ static int compare_paces(const void *left, const void *right)
     return a < b ? -1 : a > b;
 }
 
-/* At least half of the others are not slower. 0: none is known. */
+/* Returns the upper median of the other nodes' paces, or 0 if none is known. */
 static uint64_t pace_of_others(const struct node *node)
 {
     uint64_t paces[IDENTITY_INITIAL_MEMBERS_MAX];
@@ -163,8 +164,8 @@ uint64_t node_lead_pace_us(const struct node *node)
 }
 
 /*
- * They compare it with their own: what is twice as much, or half, is news, but for fast disks. All
- * else they hear within a second.
+ * Other nodes compare our pace with theirs, so it is sent at once when it has doubled or halved,
+ * unless the disk is fast either way. Smaller changes go out with the next periodic status.
  */
 static bool is_news(const struct node *node)
 {

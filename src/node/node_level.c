@@ -1,11 +1,11 @@
 /*
- * The cluster's level rises (base/level.h):
+ * This file raises the cluster's level (base/level.h) in two steps:
  *
- *     all nodes understand a higher one ─► each writes it into DIR/node, and says so
- *     all nodes have said so ─► the leader of each group has an entry of its log say it
+ *     all nodes understand a higher level ─► each writes it to DIR/node and reports it
+ *     all nodes have reported it ─► each group's leader records it in an entry
  *
- * Each step follows from what is durable and what was heard, so any node goes on where another one
- * stopped, and whatever is done twice changes nothing.
+ * Each step is idempotent and depends only on durable state and reported status, so any node can
+ * continue where another one stopped.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -42,7 +42,7 @@ static void write_done(struct env_work *work)
     struct node *node = container_of(w, struct node, level_write);
     w->is_under_way = false;
     if (w->status == STATUS_NO_SPACE) {
-        reached("node: no space to write down the level"); /* the timer tries again */
+        reached("node: no space to write down the level"); /* The timer retries. */
         return;
     }
     if (w->status != STATUS_OK) {
@@ -59,7 +59,7 @@ static void write_done(struct env_work *work)
     node_level_update(node);
 }
 
-/* Nothing else changes the identity of a node that is a member. */
+/* Writing a copy is safe, because nothing else changes the identity of a running, formed node. */
 static void write_level(struct node *node, uint32_t level)
 {
     struct level_write *w = &node->level_write;
@@ -76,7 +76,7 @@ static void write_level(struct node *node, uint32_t level)
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
-/* A group that has it says that all nodes had confirmed it, also if they are away now. */
+/* A group's level proves that all nodes confirmed it, even those that are disconnected now. */
 static uint32_t level_of_groups(const struct node *node)
 {
     uint32_t highest = LEVEL_FIRST;
@@ -117,7 +117,7 @@ bool node_level_rises(const struct node *node)
     return node_level(node) < levels_understood(facts, node->node_count);
 }
 
-/* ---- all together ---------------------------------------------------------------------------- */
+/* ---- raising the level ----------------------------------------------------------------------- */
 
 void node_level_update(struct node *node)
 {

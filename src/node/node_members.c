@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 
-/* The node's replica of the newest life in the configuration; 0 if it is no member. */
+/* Returns the node's replica with the highest replica epoch in the configuration, or 0. */
 static uint64_t member_of(const struct engine_config *config, uint32_t node)
 {
     uint64_t newest = 0;
@@ -14,8 +14,9 @@ static uint64_t member_of(const struct engine_config *config, uint32_t node)
 }
 
 /*
- * The replica of its newest life that is known. 0: nothing is. Its earlier replica may have been
- * removed just before a leader died, and no life may be made up for it: the next leader hears it.
+ * Returns the node's replica with the highest known replica epoch, or 0 if none is known. That
+ * happens if a leader removed the old replica and then died. The next leader must not guess an
+ * epoch; it waits for the node's status.
  */
 static uint64_t newest_of(const struct engine_config *now,
                           uint32_t node,

@@ -1,4 +1,4 @@
-/* Which replicas a group should have, by what its nodes say of themselves. Pure. */
+/* These pure functions decide from the nodes' status which replicas a group should have. */
 #ifndef NODE_NODE_MEMBERS_H
 #define NODE_NODE_MEMBERS_H
 
@@ -6,9 +6,9 @@
 #include "node/node_message.h"
 
 /*
- * One replica on each of the nodes, of the newest life that is known: the higher of what
- * facts[node - 1] heard and of what the configuration has. A node that was not heard yet stays what
- * it is: a member, or none. out_ids has room for count. True: the configuration differs.
+ * Computes the desired replica ids: one per node, with the higher of the replica epoch in
+ * facts[node - 1] and the one in the configuration. A node that has not reported yet stays as it
+ * is, member or not. out_ids needs space for count ids. Returns true if the configuration differs.
  */
 bool node_members_wished(const struct engine_config *now,
                          const uint32_t *nodes,
@@ -16,7 +16,10 @@ bool node_members_wished(const struct engine_config *now,
                          const struct node_fact *facts,
                          uint64_t *out_ids,
                          unsigned *out_count);
-/* More than half of the voters have space; is_full[node - 1] of node_count. No voters: true. */
+/*
+ * Returns true if a majority of the voters has disk space, or if there are no voters. is_full has
+ * node_count elements, indexed by node number - 1.
+ */
 bool node_members_have_space(const struct engine_config *now,
                              const bool *is_full,
                              unsigned node_count);

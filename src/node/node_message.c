@@ -5,20 +5,20 @@
 #include "base/level.h"
 #include "consensus/message.h"
 
-/* Of the second byte. An older build looks at the first flag only. */
+/* These describe byte 1 of the message. Older builds read only FLAG_FULL. */
 enum {
     FLAG_FULL = 1u,
     LEVEL_SHIFT = 1u,
 };
 
-/* Of the two bytes behind it, in which an older build wants zeros. */
+/* These describe bytes 2 and 3, which older builds require to be zero. */
 enum {
     FLAG_SPENT = 1u,
     FLAG_SLOW = 2u,
     PACE_SHIFT = 2u,
 };
 
-/* In units, a part of one counts as one; 0: not known. */
+/* Rounds up to whole units, so that only an unknown pace is encoded as 0. */
 static uint16_t pace_encode(uint64_t us)
 {
     us = us < NODE_MESSAGE_PACE_US_MAX ? us : NODE_MESSAGE_PACE_US_MAX;
@@ -56,11 +56,11 @@ void node_fact_update(struct node_fact *f, const struct node_message *m)
 {
     f->is_heard = true;
     f->is_full = m->is_full;
-    /* The first released build takes no entries as soon as its disk is full. */
+    /* A build below LEVEL_DELETIONS accepts no entries as soon as its disk is full. */
     f->is_spent = m->is_spent || (m->is_full && f->level_newest < LEVEL_DELETIONS);
     f->is_slow = m->is_slow;
     f->pace_us = m->pace_us;
-    /* A lower one is a copy of its directory from before: it stays what it was. */
+    /* A lower value comes from an old copy of the node's directory and is ignored. */
     f->replica_epoch = m->replica_epoch > f->replica_epoch ? m->replica_epoch : f->replica_epoch;
     f->level = m->level > f->level ? m->level : f->level;
 }

@@ -1,6 +1,6 @@
 /*
- * What a node says of itself to the others, on connect, on change and every second (MESSAGE_NODE;
- * docs/protocol.md), and what is known of the others by it.
+ * A node sends its status to the others on connect, on change and every second (MESSAGE_NODE,
+ * docs/protocol.md). This module encodes that message and tracks what each node has reported.
  */
 #ifndef NODE_NODE_MESSAGE_H
 #define NODE_NODE_MESSAGE_H
@@ -14,38 +14,39 @@
 #define NODE_MESSAGE_BYTES 8u
 #define NODE_MESSAGE_EVERY_MS 1000u
 
-/* What a node says. */
 struct node_message {
-    bool is_full;  /* its disk: only what frees space may still be written */
-    bool is_spent; /* not even that: it takes no entries. For LEVEL_DELETIONS and above */
-    /* These two (disk_pace.h) are for LEVEL_READS and above. */
-    bool is_slow;           /* its disk, compared to the others' */
-    uint64_t pace_us;       /* what a write of its log takes, about; 0: not known */
-    uint32_t replica_epoch; /* newest; in the ids of its replicas (MOVE-1) */
-    uint32_t level;         /* in its DIR/node: it can never go back to a build that knows less */
+    bool is_full; /* The sender's disk accepts only writes that free space. */
+    /* The sender accepts no entries at all. Only peers from LEVEL_DELETIONS on are told. */
+    bool is_spent;
+    /* The next two fields (disk_pace.h) are sent only to peers from LEVEL_READS on. */
+    bool is_slow;           /* The sender's disk is much slower than the others'. */
+    uint64_t pace_us;       /* average duration of a small log write; 0: unknown */
+    uint32_t replica_epoch; /* part of the sender's replica ids (MOVE-1) */
+    uint32_t level;         /* level in the sender's DIR/node, which rules out older builds */
 };
 
-/* Seven bits have room for it. */
+/* The message has seven bits for the level. */
 #define NODE_MESSAGE_LEVEL_MAX 127u
 
-/* The unit in which a pace is told, and the longest one: a longer one is told as that. */
+/* A pace is sent in this unit and capped at this maximum. */
 #define NODE_MESSAGE_PACE_US 100u
 #define NODE_MESSAGE_PACE_US_MAX ((uint64_t)0x3fff * NODE_MESSAGE_PACE_US)
 
 void node_message_encode(const struct node_message *m, uint8_t out_bytes[NODE_MESSAGE_BYTES]);
-/* Flags that are not known are skipped: they come from a newer node. */
+/* Returns MALFORMED only for a wrong size or kind, so values from newer builds are accepted. */
 MUST_CHECK enum status node_message_decode(struct bytes message, struct node_message *out_message);
 
-/* What was heard of a node. */
+/* This is the last known status of a node. */
 struct node_fact {
-    uint64_t pace_us; /* these four are 0 when it is not connected: what it said is old */
+    /* The first four fields go stale, so they are cleared when the node disconnects. */
+    uint64_t pace_us;
     bool is_full;
     bool is_spent;
     bool is_slow;
-    bool is_heard;          /* in this process; else life is 0 */
-    uint32_t replica_epoch; /* the newest ever heard */
-    uint32_t level;         /* the highest one ever heard: its DIR/node has at least that */
-    uint32_t level_newest;  /* of the build that is connected now; else 0 */
+    bool is_heard;          /* This process has received a status; else replica_epoch is 0. */
+    uint32_t replica_epoch; /* highest ever reported */
+    uint32_t level;         /* highest ever reported; the node's DIR/node has at least this */
+    uint32_t level_newest;  /* newest level of the connected build; 0 if disconnected */
 };
 
 void node_fact_update(struct node_fact *f, const struct node_message *m);

@@ -1,19 +1,19 @@
 /*
- * Brings room back on a full disk. What clients delete takes as much as before until the engine
- * compacts it, and by itself it would do so only behind new writes, which are refused.
+ * This file reclaims space on a full disk. Deleted rows take space until the engine compacts them,
+ * and on its own it compacts only after new writes, which a full disk refuses.
  *
  *     IDLE ─enough was deleted─► SYNCING ─the deletions are in the engine's files─► COMPACTING
- *       ▲                                                     nothing is left to give back │
+ *       ▲                                                       nothing is left to reclaim │
  *       └─────────────────────────────────────────────────────────────────────────────────◄┘
  */
 #include "base/assert.h"
 #include "node/node_internal.h"
 
-/* Less than this part of the reserve would not bring writes back: the disk stays full. */
+/* Reclaiming less than 1/DELETED_PART of the reserve would leave the disk full anyway. */
 #define DELETED_PART 8u
-/* Looks at the disk: so long it goes on when writes are back, */
+/* Compaction continues for this many disk checks after writes are accepted again. */
 #define LOOKS_WITH_SPACE_MAX (60000u / DISK_WATCH_MS)
-/* and so long a full disk waits for clients to delete something, should nobody know what was. */
+/* Deletions from before the start are unknown, so this many checks of a full disk trigger a run. */
 #define LOOKS_UNKNOWN (2000u / DISK_WATCH_MS)
 
 void node_reclaim_init(struct node *node)
@@ -44,7 +44,7 @@ static void begin(struct node *node)
     r->is_unknown = false;
     r->bytes_deleted = node->stats.bytes_deleted;
     r->databases_flushed = node->stats.databases_flushed;
-    /* One that is under way may have begun before the last deletion. */
+    /* A running sync does not count, as it may have begun before the last deletion. */
     r->syncs = node->store.stats.syncs + (node->store.is_syncing ? 2 : 1);
     store_sync_soon(&node->store);
     for (uint32_t g = 0; g < node_groups(node); g++) {
@@ -55,9 +55,9 @@ static void begin(struct node *node)
 }
 
 /*
- * For a while also when writes are back, or the disk would soon be full again. But where clients
- * write all the time something is always left, and to have the engine take each write down at once
- * would write the whole store anew, again and again: the rest waits until the disk is full.
+ * Compaction continues for a while after writes resume, or the disk would soon be full again. But
+ * under constant writes it never finishes, and pushing each write to the last LSM level would
+ * rewrite the store over and over. So the rest waits until the disk is full again.
  */
 static bool is_all_back(struct node *node)
 {

@@ -1,4 +1,4 @@
-/* Opening what is on disk: directory, identity, store, log. Blocking, before the loop runs. */
+/* This file opens the directory, identity, store and log. It blocks, before the loop runs. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 
 /* ---- the directory --------------------------------------------------------------------------- */
 
-/* The directory that holds path: what must be synced for path itself to be durable. */
+/* Finds the parent directory, which must be synced for the name `path` to be durable. */
 static void parent_of(const char *path, char out_parent[NODE_PATH_BYTES + 8])
 {
     size_t size = strlen(path);
@@ -29,8 +29,9 @@ static void parent_of(const char *path, char out_parent[NODE_PATH_BYTES + 8])
 }
 
 /*
- * The name is durable on return. Also if the directory was there: the start that made it may have
- * died before it could say so, and all that is promised stands below that name.
+ * Creates a directory and makes its name durable. The parent is synced even if the directory
+ * exists: the process that created it may have died before syncing, and all durable data depends on
+ * that name.
  */
 static enum status create_dir(struct node *node, const char *path, struct error *error)
 {
@@ -105,7 +106,7 @@ static enum status open_identity(struct node *node, struct error *error)
     return node_store_identity(node, error);
 }
 
-/* With two nodes, the other one alone could never take this one in again (rebuild.c). */
+/* A rebuild needs at least three nodes, so that the others are a majority (rebuild.c). */
 static void set_damage_hint(struct node *node)
 {
     bool can_rebuild = identity_initial_member_count(&node->identity) > 2;
@@ -126,7 +127,7 @@ enum status node_add_hint(struct node *node, enum status s, struct error *error)
     return s;
 }
 
-/* Makes this process the only one on DIR, and this start one that never was before. */
+/* Creates and locks DIR (NODE-1), and loads or creates the identity. */
 enum status node_open_dir(struct node *node, struct error *error)
 {
     const char *dir = node->options.data_dir;
@@ -146,7 +147,8 @@ enum status node_open_dir(struct node *node, struct error *error)
                                           : "%s: cannot lock the directory",
                          dir);
     }
-    s = node_disk_init(node, error); /* may give room for the identity and the store */
+    /* This comes first, as deleting the reserve file may make space for identity and store. */
+    s = node_disk_init(node, error);
     if (s == STATUS_OK) {
         s = open_identity(node, error);
     }
@@ -179,8 +181,9 @@ static enum status open_engine(struct node *node,
 }
 
 /*
- * What waits for a fold is in memory several times: as rows, as entries, and in the engine's batch.
- * So a small cache goes with small folds, or they would need more than the cache.
+ * Data that waits for a write-back is in memory three times: as rows, as entries and in the
+ * engine's batch. So a small cache gets small write-backs, which would otherwise use more memory
+ * than the cache.
  */
 static uint64_t write_back_bytes(const struct node_options *o)
 {
@@ -207,7 +210,7 @@ enum status node_open_store(struct node *node, struct error *error)
         .write_back_rows =
             is_on_disk ? bytes / STORE_WRITE_BACK_ROW_BYTES : STORE_WRITE_BACK_ROWS_MEM,
         .write_back_bytes = bytes,
-        .cache_bytes = is_on_disk ? o->cache_memory / 2 : 0, /* else all rows are at hand */
+        .cache_bytes = is_on_disk ? o->cache_memory / 2 : 0, /* The mem engine needs no cache. */
         .is_read = row_key_is_object,
         .write_back_starts = node_write_back_starts,
         .written_back = node_written_back,
@@ -219,12 +222,12 @@ enum status node_open_store(struct node *node, struct error *error)
         o->store_write_back_rows > 0 ? o->store_write_back_rows : options.write_back_rows;
     store_init(&node->store, node->env, &options, engine);
     node->is_store_open = true;
-    /* The engine's own directory is new, perhaps: nobody else makes its name durable. */
+    /* The engine may have just created its directory, and does not make that name durable. */
     s = env_dir_sync(node->env, o->data_dir);
     return s == STATUS_OK ? s : error_set(error, s, "%s: cannot sync the directory", o->data_dir);
 }
 
-/* The groups know their states: what stands in the store of others goes. */
+/* Each group now knows its generation, so the rows of other generations are dropped. */
 void node_finish_store(struct node *node)
 {
     for (uint32_t g = 0; g < node_groups(node); g++) {
@@ -282,7 +285,7 @@ static enum status replay(void *ctx,
     return s == STATUS_OK ? s : error_set(error, s, "the store could not be written");
 }
 
-/* The log of an earlier life must not come back as that of this one (MOVE-1). */
+/* Mixes the replica epoch into the id, so that a log from before a rebuild is refused (MOVE-1). */
 static void log_owner(const struct identity *identity, uint8_t out_id[LOG_NODE_ID_BYTES])
 {
     static_assert(LOG_NODE_ID_BYTES == IDENTITY_ID_BYTES, "the id of the node, but for the life");

@@ -1,7 +1,7 @@
 /*
- * What nodes say of themselves (MESSAGE_NODE), and what follows from it: a leader whose disk or
- * whose followers' disks are full takes no writes but those that free space, and one whose group
- * has the replica of a node that has begun anew replaces it by the new one (MOVE-1).
+ * This file runs the node status exchange (MESSAGE_NODE) and acts on it. A leader accepts only
+ * writes that free space if its own disk, or at least half of its voters' disks, are full. A leader
+ * also replaces the old replica of a rebuilt node with the new one (MOVE-1).
  */
 #include <inttypes.h>
 
@@ -9,7 +9,7 @@
 #include "node/node_internal.h"
 #include "node/node_members.h"
 
-/* ---- speaking and hearing -------------------------------------------------------------------- */
+/* ---- sending and receiving ------------------------------------------------------------------- */
 
 void node_status_send(struct node *node, uint32_t number)
 {
@@ -27,7 +27,7 @@ void node_status_send(struct node *node, uint32_t number)
     struct bytes part = bytes_of(bytes, sizeof bytes);
     if (peers_is_connected(node->peers, number) &&
         !peers_send(node->peers, number, PEER_URGENT, &part, 1)) {
-        reached("node: own facts dropped"); /* the timer repeats them */
+        reached("node: own facts dropped"); /* The timer resends the status. */
     }
 }
 
@@ -65,7 +65,7 @@ static void status_due(struct env_timer *timer)
 
 /* ---- disk space of a group ------------------------------------------------------------------- */
 
-/* Half of the group's voters, or more, are on disks that are full, or spent. */
+/* Returns true if at least half of the group's voters have full (or, if is_spent, spent) disks. */
 static bool are_most(const struct node *node, uint32_t group, bool is_spent)
 {
     bool is_full[IDENTITY_INITIAL_MEMBERS_MAX];
@@ -97,13 +97,14 @@ enum shard_space node_group_space(void *owner, uint32_t group)
 {
     const struct node *node = owner;
     if (!is_any_full(node)) {
-        return SHARD_SPACE_ENOUGH; /* asked for every write */
+        return SHARD_SPACE_ENOUGH; /* This fast path runs for every write. */
     }
     if (node_is_spent(node) || are_most(node, group, true)) {
-        return SHARD_SPACE_NONE; /* should nobody take over, it would wait here in vain */
+        /* Refuse even during a handover: if that failed, the write would have waited in vain. */
+        return SHARD_SPACE_NONE;
     }
     if (replica_is_transferring(node->groups[group].replica)) {
-        return SHARD_SPACE_ENOUGH; /* it waits here, and is written by the next leader */
+        return SHARD_SPACE_ENOUGH; /* The write waits here and goes to the next leader. */
     }
     return node_is_out_of_space(node) || are_most(node, group, false) ? SHARD_SPACE_TO_FREE
                                                                       : SHARD_SPACE_ENOUGH;
@@ -158,7 +159,7 @@ static void members_due(struct env_timer *timer)
     log_garbage_tick(&node->garbage);
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void node_status_init(struct node *node)
 {

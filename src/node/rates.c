@@ -7,7 +7,7 @@
 #define PLACES (RATES_STEPS + 1)
 #define SECOND_US 1000000u
 
-/* Steps in which nothing was noted had nothing. */
+/* Clears the steps since the last note, in which the node was idle. */
 static void advance(struct rates *r, uint64_t step)
 {
     uint64_t count = step - r->step;

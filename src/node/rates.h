@@ -1,6 +1,6 @@
 /*
- * How much a node has done a second lately, for INFO: over 1.6 seconds, as Redis does it. Totals
- * are noted at the end of each turn, so nothing wakes an idle node for it.
+ * This module computes the per-second rates in INFO, over the last 1.6 seconds as Redis does.
+ * Totals are recorded at the end of each turn, so no timer has to wake an idle node.
  */
 #ifndef NODE_RATES_H
 #define NODE_RATES_H
@@ -17,17 +17,17 @@ enum rate {
     RATE_COUNT
 };
 
-/* All zeros: nothing was noted. */
+/* A zeroed struct is a valid empty state. */
 struct rates {
     /* private */
-    uint64_t step; /* of the clock: the one that fills, at its place in `done` */
+    uint64_t step; /* current time step; modulo the ring size, its index in `done` */
     uint64_t totals[RATE_COUNT];
     uint64_t done[RATES_STEPS + 1][RATE_COUNT];
 };
 
-/* What there is of each now, and never less than before. */
+/* Records the current totals, which must never decrease. */
 void rates_note(struct rates *r, uint64_t now_us, const uint64_t totals[RATE_COUNT]);
-/* Of the last whole steps before the last note. */
+/* Returns the rate over the RATES_STEPS complete steps before the last rates_note. */
 uint64_t rates_per_second(const struct rates *r, enum rate rate);
 
 #endif

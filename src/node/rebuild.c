@@ -1,14 +1,16 @@
 /*
- * Gives up what a damaged node knew, so that it comes back as another replica (LOG-7, MOVE-1).
+ * A rebuild sets a damaged node's data aside, so that it returns with new replicas (LOG-7, MOVE-1).
+ * Each step is durable before the next begins:
  *
- * 1. DIR/log goes to DIR/damaged.N, durably: a start under the old life finds no log although it
- *    had one, and refuses (NODE-3).
- * 2. DIR/store follows, durably.
- * 3. The identity with the next life, and without a log, is durable: what starts from here on is
- *    the new replica.
+ * 1. DIR/log moves to DIR/damaged.N. A start with the old replica epoch now finds its log missing
+ *    and fails (NODE-3).
+ * 2. DIR/store moves there too.
+ * 3. The identity is stored with the next replica epoch and without has_log. From now on the node
+ *    starts with new replicas.
  *
- * A crash anywhere leaves the whole node as it was, or one that refuses to start until this is done
- * again, or the new one. A directory moves by one rename: half a log could look like a whole one.
+ * After a crash at any point, the node is unchanged, or refuses to start until the rebuild is
+ * repeated, or is fully rebuilt. Each directory moves in a single rename, because half a log could
+ * look like a whole one.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,7 +22,7 @@
 
 #define PATH_BYTES 512u
 #define DAMAGED_MAX 1000u
-/* With two, the other one alone is no majority: it can never take this one in again. */
+/* With two nodes, the other one alone is no majority and could never add the new replicas. */
 #define INITIAL_MEMBERS_MIN 3u
 
 static void join(char out_path[PATH_BYTES], const char *dir, const char *name)
@@ -52,7 +54,7 @@ static enum status open_identity(struct env *env,
     if (strlen(dir) + strlen("/damaged.1000/store") >= PATH_BYTES) {
         return error_set(error, STATUS_INVALID, "the path of the data directory is too long");
     }
-    /* First, so that nothing is left in a directory that is no node's. */
+    /* Load before locking, so that nothing is created in a directory that belongs to no node. */
     enum status s = identity_load(env, dir, LEVEL_NEWEST, out_identity, error);
     if (s == STATUS_NOT_FOUND) {
         return error_set(error, s, "%s has no file named node: it is not a node's directory", dir);
@@ -68,11 +70,12 @@ static enum status open_identity(struct env *env,
                                           : "%s: cannot lock the directory",
                          dir);
     }
-    s = identity_load(env, dir, LEVEL_NEWEST, out_identity, error); /* nobody changes it any more */
+    /* Load again, now that the lock keeps the identity from changing. */
+    s = identity_load(env, dir, LEVEL_NEWEST, out_identity, error);
     return s == STATUS_OK ? check(out_identity, dir, error) : s;
 }
 
-/* A directory of its own for each time, so that nothing is ever overwritten. */
+/* Each rebuild gets its own directory, so that nothing is ever overwritten. */
 static enum status make_aside(struct env *env,
                               const char *dir,
                               char out_aside[PATH_BYTES],
@@ -91,7 +94,7 @@ static enum status make_aside(struct env *env,
     return s == STATUS_OK ? s : error_set(error, s, "%s: cannot make the directory", out_aside);
 }
 
-/* Durable on return. A directory that is not there was moved before, or never made. */
+/* The move is durable on return. A missing directory was moved earlier or never created. */
 static enum status move_aside(struct env *env,
                               const char *dir,
                               const char *aside,
@@ -132,8 +135,8 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
     if (s != STATUS_OK) {
         return s;
     }
-    /* Before the cluster is formed nobody votes (NODE-5): there is nothing that could be forgotten,
-     * and the founders are those of the first life. */
+    /* An unformed node has not voted (NODE-5), so it has nothing to forget. It keeps replica epoch
+     * 0, which the groups' initial configurations name. */
     identity.replica_epoch += identity.is_formed ? 1 : 0;
     identity.has_log = false;
     s = identity_store(env, data_dir, &identity, error);

@@ -1,4 +1,4 @@
-/* The version of this program; meson.build says the same, and a test compares them. */
+/* This version must match the one in meson.build; a test compares them. */
 #ifndef NODE_VERSION_H
 #define NODE_VERSION_H
 

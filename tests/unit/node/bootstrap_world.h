@@ -1,7 +1,7 @@
 /*
- * Founders, their disks and a network that keeps everything: for test_bootstrap.c (what happens)
- * and test_bootstrap_schedules.c (what can happen). Every change of a disk is checked against the
- * promises of bootstrap.h.
+ * This model has initial members, their disks, and a network that keeps every message.
+ * test_bootstrap.c uses it for scenarios and test_bootstrap_schedules.c to explore schedules. Every
+ * change to a disk is checked against the guarantees of bootstrap.h.
  */
 #ifndef UNIT_BOOTSTRAP_WORLD_H
 #define UNIT_BOOTSTRAP_WORLD_H

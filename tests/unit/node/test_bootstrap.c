@@ -14,7 +14,8 @@ TEST(three_form)
         CHECK_BYTES(bytes_of(site_of(number)->disk.cluster, IDENTITY_ID_BYTES),
                     bytes_of(site_of(1)->disk.cluster, IDENTITY_ID_BYTES));
     }
-    /* By xxhsum -H2 of ids, list and groups: the same for every version that founds together. */
+    /* This is xxhsum -H2 of ids, list and groups. Versions that bootstrap together must agree on
+     * it. */
     static const uint8_t golden[IDENTITY_ID_BYTES] = {0xdb,
                                                       0x77,
                                                       0x3a,
@@ -57,7 +58,7 @@ TEST(two_of_three_wait)
     CHECK_EQ(formed_count(), 3u);
 }
 
-/* A founder whose disk is full hears, but says nothing of it; it is told again. */
+/* A member with a full disk does not report what it could not record; the others resend it. */
 TEST(full_disk_waits)
 {
     world_init(2);
@@ -80,7 +81,7 @@ TEST(full_disk_waits)
     CHECK_EQ(world.refused, 0u);
 }
 
-/* The other one has formed by then: it goes on telling. */
+/* The other member has formed by then and keeps answering. */
 TEST(full_disk_when_forming)
 {
     world_init(2);
@@ -105,7 +106,7 @@ TEST(full_disk_when_forming)
 /* The list's digest is by xxhsum -H2. */
 /* clang-format off */
 static const uint8_t golden_message[] = {
-    6, 0, 3, 0,                                     /* kind, not formed, founders */
+    6, 0, 3, 0,                                     /* kind, not formed, member count */
     4, 0, 0, 0,                                     /* groups */
     0x5f, 0x60, 0xbb, 0xda, 0x05, 0x78, 0x5a, 0x86, /* digest of the list */
     0xee, 0x33, 0xd6, 0xcd, 0x80, 0x82, 0xeb, 0xb1,
@@ -279,7 +280,7 @@ TEST(restored_copy)
     check_refusal("restored from an older copy");
 }
 
-/* Who is refused for another founder's mistake goes on. */
+/* A node that is refused because of another member's mistake keeps running. */
 TEST(only_final_refusals_stop)
 {
     world_init(3);
@@ -351,7 +352,7 @@ TEST(judge_of_a_new_founder)
     CHECK(!judge(2, 77, 9, "founder 2 was heard with another identity before"));
 }
 
-/* Behind a judge that knew nothing yet: neither recorded nor worth a word. */
+/* The sender was admitted before any id was known. It is neither recorded nor warned about. */
 TEST(late_word_of_an_emptied_founder)
 {
     world_init(3);

@@ -1,4 +1,4 @@
-/* Any order, any loss, any crash, any emptied directory. */
+/* Bootstrap must be safe under any message order, loss, crash or emptied directory. */
 #include "base/mem.h"
 #include "base/prng.h"
 #include "node/bootstrap_world.h"
@@ -74,9 +74,9 @@ TEST(random_with_emptied_directories)
 }
 
 /*
- * Every schedule of two founders, each emptied at most once, up to a number of steps: start, tick,
- * crash, emptied, and any message ever sent arriving, with each outcome of the store. Nobody
- * judges, so more may happen than on real connections.
+ * Explores every schedule of two initial members, each emptied at most once, up to a step limit. A
+ * step is a start, tick, crash, emptying, or the delivery of any message ever sent, with each
+ * outcome of storing. bootstrap_judge is skipped, so more can happen than on real connections.
  */
 #define STEPS_MAX 200u
 #define SEEN_SLOTS (1u << 20)

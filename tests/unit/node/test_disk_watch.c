@@ -206,7 +206,7 @@ TEST(half_a_file)
     end();
 }
 
-/* Much was written: the next look comes at once; little: it does not. */
+/* Writing a lot triggers a check at once; writing a little does not. */
 TEST(looks_sooner)
 {
     begin(1024u * KIB, RESERVE);
@@ -224,19 +224,19 @@ TEST(looks_sooner)
     end();
 }
 
-/* Who writes knows better than a look that was begun before. */
+/* A failed write overrides a check that began earlier. */
 TEST(failing_writer)
 {
     begin(1024u * KIB, RESERVE);
     disk_watch_start(&watch);
     fake_env_run_all(&env);
-    fake_env_advance(&env, DISK_WATCH_MS); /* a look has begun */
+    fake_env_advance(&env, DISK_WATCH_MS); /* a check has begun */
     disk_watch_set_failing(&watch, true);
     CHECK(is_full && disk_watch_is_spent(&watch));
     CHECK_EQ(changes, 1u);
     fake_env_run_all(&env);
     look();
-    CHECK(is_full && disk_watch_is_spent(&watch)); /* although a look finds enough */
+    CHECK(is_full && disk_watch_is_spent(&watch)); /* although a check finds enough */
     disk_watch_set_failing(&watch, false);
     look();
     CHECK(!is_full && has_reserve());

@@ -113,7 +113,7 @@ TEST(golden_and_back)
     fake_env_deinit(&env);
 }
 
-/* It is read as the first life, and becomes today's format with the next store. */
+/* The old format is read as replica epoch 0 and is upgraded by the next identity_store. */
 TEST(format_without_life)
 {
     struct identity in = sample();
@@ -130,7 +130,7 @@ TEST(format_without_life)
     out = (struct identity){0};
     CHECK_EQ(load(&out), STATUS_OK);
     check_same(&in, &out);
-    /* With a life in it, it is no file of that format. */
+    /* A file of the old format must not have a replica epoch. */
     buf_clear(file(), SIZE_MAX);
     buf_append_text(file(), golden);
     file()->data[strlen("dougong ")] = '2';
@@ -138,7 +138,7 @@ TEST(format_without_life)
     fake_env_deinit(&env);
 }
 
-/* As many and as long addresses as there may be, nobody heard yet. */
+/* The list has the most and longest addresses allowed, and no other member is recorded yet. */
 TEST(largest)
 {
     struct identity in = sample();

@@ -29,7 +29,7 @@ TEST(who_is_away_counts_with_its_directory)
     CHECK_EQ(levels_confirmed(facts, 3), 1u);
 }
 
-/* Where the cluster stands says more of a node that is away than what this process has heard. */
+/* For a disconnected node, the cluster's level overrides a lower level that it last reported. */
 TEST(a_level_that_was_reached)
 {
     struct node_fact facts[] = {fact(2, 2), fact(0, 0), fact(1, 3)};

@@ -130,7 +130,7 @@ TEST(sync_when_too_long)
     CHECK_EQ(l.syncs, 2u);
 }
 
-/* Whoever asked for it, a sync frees what it covers. */
+/* A sync frees the segments it covers, whatever triggered it. */
 TEST(any_sync_frees)
 {
     begin(10);
@@ -214,8 +214,8 @@ TEST(copies_not_possible)
 }
 
 /*
- * What stands there of the group was overwritten, or is void behind a snapshot. There is no batch
- * to wait for, and on a full disk, or of an idle node, none may come for long.
+ * The group's entries there were overwritten, or superseded by a snapshot. There is no batch to
+ * wait for, and on a full disk or an idle node none may come for a long time.
  */
 TEST(nothing_to_copy)
 {

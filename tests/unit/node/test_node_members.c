@@ -40,7 +40,7 @@ TEST(nothing_to_do)
     CHECK_EQ(ids[2], 1u);
 }
 
-/* Node 3 has begun anew: its replica is another one until the old one is gone and it votes. */
+/* Node 3 was rebuilt. The configuration differs until only its new replica is there and votes. */
 TEST(another_life)
 {
     struct node_fact facts[] = {heard(0), heard(0), heard(2)};
@@ -65,7 +65,7 @@ TEST(another_life)
     }
 }
 
-/* A new leader may not have heard of a node yet that is being replaced: it does not go back. */
+/* A new leader without the status of a node that is being replaced does not undo the change. */
 TEST(older_life_is_never_wished)
 {
     struct engine_member members[] = {member(1, 0, true),
@@ -95,7 +95,7 @@ TEST(no_life_is_made_up)
     struct node_fact facts[] = {heard(0), unheard, unheard};
     CHECK_EQ(node_members_wished(&now, nodes, 3, facts, ids, &count), false);
     CHECK_EQ(count, 2u);
-    CHECK_EQ(ids[0], 2u); /* a member that is not heard stays one */
+    CHECK_EQ(ids[0], 2u); /* A member that has not reported stays a member. */
     CHECK_EQ(ids[1], 1u);
     facts[2] = heard(2);
     CHECK_EQ(node_members_wished(&now, nodes, 3, facts, ids, &count), true);

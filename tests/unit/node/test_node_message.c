@@ -146,8 +146,7 @@ TEST(levels_heard)
     CHECK_EQ(f.level_newest, 0u);
 }
 
-/* A directory that was restored from a copy says an older life: its replicas are not the members.
- */
+/* A directory restored from a copy reports an older replica epoch, which must be ignored. */
 TEST(newest_life_counts)
 {
     struct node_fact f = {0};
@@ -160,7 +159,7 @@ TEST(newest_life_counts)
     CHECK_EQ(f.is_full, false);
     node_fact_update(&f, &(struct node_message){.replica_epoch = 4, .is_full = true});
     CHECK_EQ(f.replica_epoch, 4u);
-    /* A node that is away holds nobody up; its life is not forgotten. */
+    /* A disconnected node blocks no writes, but its replica epoch is remembered. */
     node_fact_disconnect(&f);
     CHECK_EQ(f.replica_epoch, 4u);
     CHECK_EQ(f.is_full, false);

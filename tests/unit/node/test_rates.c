@@ -1,4 +1,4 @@
-/* What INFO says of the last 1.6 seconds. */
+/* These tests cover the per-second rates that INFO computes over the last 1.6 seconds. */
 #include "harness.h"
 #include "node/rates.h"
 

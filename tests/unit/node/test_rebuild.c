@@ -61,7 +61,7 @@ static void begin(const struct identity *identity)
     fake_env_forget(&env);
 }
 
-/* The log goes first and the new life comes last, each durable before the next. */
+/* The log moves first and the new replica epoch comes last, each step durable before the next. */
 TEST(order)
 {
     struct identity in = initial_member("a:1,b:1,c:1", true);
@@ -159,7 +159,7 @@ TEST(nobody_to_be_filled_from)
     }
 }
 
-/* It has not voted yet, and the founders' first configuration names its first life. */
+/* The node has not voted yet, and the initial configurations name its replica epoch 0. */
 TEST(before_it_is_formed)
 {
     struct identity in = initial_member("a:1,b:1,c:1", false);
