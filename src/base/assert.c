@@ -3,7 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The linker provides the bounds of the section; weak, because a program may have no mark. */
+/*
+ * The linker provides the bounds of the section. The symbols are weak because a program may have no
+ * coverage points.
+ */
 extern struct coverage_point __start_coverage_points[] __attribute__((weak));
 extern struct coverage_point __stop_coverage_points[] __attribute__((weak));
 

@@ -1,6 +1,6 @@
 /*
- * Assertions that stay on in every build, and marks for rare states.
- * Never assert on bytes that came from outside: return STATUS_MALFORMED or STATUS_CORRUPT.
+ * Assertions that stay on in every build, and coverage points for rare states. Never assert on
+ * bytes that came from outside: return STATUS_MALFORMED or STATUS_CORRUPT instead.
  */
 #ifndef BASE_ASSERT_H
 #define BASE_ASSERT_H
@@ -10,7 +10,7 @@
 #define ensure(condition)                                                                          \
     ((condition) ? (void)0 : assert_fail(#condition, __FILE__, __LINE__, __func__))
 
-/* Costly checks: on in the simulator and in debug builds. */
+/* ensure_slow is for expensive checks. The build option slow_checks turns it on. */
 #ifdef DOUGONG_SLOW_CHECKS
 #define ensure_slow(condition) ensure(condition)
 #else
@@ -19,12 +19,13 @@
 
 #define unreachable(why) assert_fail("unreachable: " why, __FILE__, __LINE__, __func__)
 
-/* Prints the broken promise and aborts. */
+/* Prints the failed assertion and aborts. */
 _Noreturn void assert_fail(const char *what, const char *file, int line, const char *function);
 
 /*
- * reached("log: segment rotated") marks a rare state. The simulator lists the marks that no run
- * reached, so a fault schedule that stopped exercising one is noticed. Costs one increment.
+ * reached("log: segment rotated") declares a coverage point: a rare state that tests should hit.
+ * The simulator lists the points that no run reached, which reveals a fault schedule that has
+ * stopped exercising one. A point costs one increment.
  */
 struct coverage_point {
     const char *what;
@@ -38,7 +39,7 @@ struct coverage_point {
         point_.count++;                                                                            \
     } while (0)
 
-/* Calls fn for each mark compiled into this program. */
+/* Calls fn for each coverage point compiled into this program. */
 void reached_each(void (*fn)(void *ctx, const struct coverage_point *point), void *ctx);
 
 #endif

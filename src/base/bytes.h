@@ -1,6 +1,6 @@
 /*
- * struct bytes: a borrowed view of memory, never stored past the call it was given to.
- * struct buf: an owned, growing byte buffer, created with its maximum.
+ * Byte strings. A struct bytes is a borrowed view of memory, which a callee must not keep after the
+ * call. A struct buf is an owned, growable buffer whose maximum size is set at creation.
  */
 #ifndef BASE_BYTES_H
 #define BASE_BYTES_H
@@ -27,24 +27,28 @@ static inline struct bytes bytes_of_text(const char *text)
 
 bool bytes_equal(struct bytes a, struct bytes b);
 bool bytes_equal_text(struct bytes a, const char *text);
-/* ASCII letters compare without case; text must be lower case. */
+/* Compares while ignoring ASCII case. text must be lower case. */
 bool bytes_equal_nocase(struct bytes a, const char *text);
 /* Like memcmp; a prefix sorts first. */
 int bytes_compare(struct bytes a, struct bytes b);
-/* Decimal integer with the strictness of Redis: no sign '+', no blanks, no leading zeros. */
+/* Parses a decimal integer as strictly as Redis does: no '+', no spaces, no leading zeros. */
 bool bytes_to_i64(struct bytes a, int64_t *out_value);
 
 struct buf {
     uint8_t *data;
     size_t size;
     size_t capacity;
-    size_t head;     /* bytes of its memory in front of data */
-    size_t size_max; /* ensure()d: callers test buf_room() before appending outside input */
+    size_t head; /* allocated bytes before data (see buf_skip_front) */
+    /* Exceeding size_max aborts, so check buf_room() before appending outside input. */
+    size_t size_max;
 };
 
 void buf_init(struct buf *b, size_t size_max);
 void buf_deinit(struct buf *b);
-/* Keeps the memory for the next use unless it is larger than keep_max bytes. */
+/*
+ * Empties the buffer. Its memory is kept for reuse, unless it exceeds keep_max bytes or
+ * buf_skip_front was used on it.
+ */
 void buf_clear(struct buf *b, size_t keep_max);
 static inline size_t buf_room(const struct buf *b)
 {
@@ -54,7 +58,7 @@ static inline struct bytes buf_bytes(const struct buf *b)
 {
     return bytes_of(b->data, b->size);
 }
-/* Makes room for size more bytes and returns where they go; size grows by buf_extend. */
+/* Makes room for size more bytes and returns their address. Call buf_extend after writing them. */
 uint8_t *buf_reserve(struct buf *b, size_t size);
 static inline void buf_extend(struct buf *b, size_t size)
 {
@@ -66,9 +70,9 @@ void buf_append_text(struct buf *b, const char *text);
 void buf_printf(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Removes size bytes from the front, moving the rest down. */
 void buf_drop_front(struct buf *b, size_t size);
-/* The same without moving anything: the memory stays as large as it is. */
+/* Removes size bytes from the front without moving the rest. The skipped bytes stay allocated. */
 void buf_skip_front(struct buf *b, size_t size);
-/* to takes the memory of from, which is empty afterwards. */
+/* Transfers the memory of `from` to `to`, whose old contents are freed. `from` is left empty. */
 void buf_move(struct buf *to, struct buf *from);
 
 #endif

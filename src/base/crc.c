@@ -7,7 +7,7 @@
 
 uint32_t crc32c(uint32_t seed, const void *data, size_t size)
 {
-    /* The library works on the inverted register, takes an int and forgot a const. */
+    /* ISA-L works on the inverted register, and takes an int length and a non-const pointer. */
     uint32_t state = ~seed;
     unsigned char *at = (unsigned char *)(uintptr_t)data;
     while (size > 0) {
@@ -21,6 +21,6 @@ uint32_t crc32c(uint32_t seed, const void *data, size_t size)
 
 uint64_t crc64_jones(uint64_t seed, const void *data, size_t size)
 {
-    /* The library inverts the register before and after. */
+    /* ISA-L inverts the register on entry and on exit, but Redis does not. */
     return ~crc64_jones_refl(~seed, data, size);
 }

@@ -1,4 +1,7 @@
-/* Fixed byte orders: little for disk and wire records, big where bytes must sort like numbers. */
+/*
+ * Fixed byte orders. Disk and wire records are little-endian. Big-endian is used where the bytes
+ * must sort like the numbers.
+ */
 #ifndef BASE_ENDIAN_H
 #define BASE_ENDIAN_H
 

@@ -11,7 +11,7 @@ static uint8_t fold(const struct matcher *m, uint8_t byte)
     return m->is_nocase && is_upper ? (uint8_t)(byte + ('a' - 'A')) : byte;
 }
 
-/* As Redis compares them where char is signed. */
+/* Compares the bytes as signed, as Redis does on platforms where char is signed. */
 static bool is_between(uint8_t byte, uint8_t a, uint8_t b)
 {
     int8_t low = (int8_t)a;
@@ -20,7 +20,7 @@ static bool is_between(uint8_t byte, uint8_t a, uint8_t b)
     return low <= high ? low <= value && value <= high : high <= value && value <= low;
 }
 
-/* The set whose inside begins at *at, which is moved behind its end. */
+/* Tests byte against the set whose contents start at *at, and advances *at past the set. */
 static bool is_in_set(const struct matcher *m, size_t *at, uint8_t byte)
 {
     const uint8_t *p = m->pattern.data;
@@ -31,7 +31,7 @@ static bool is_in_set(const struct matcher *m, size_t *at, uint8_t byte)
     i += is_negated ? 1 : 0;
     while (i < end && p[i] != ']') {
         if (p[i] == '\\' && end - i >= 2) {
-            is_found |= p[i + 1] == byte; /* with its case, also without case: as Redis */
+            is_found |= p[i + 1] == byte; /* always case-sensitive, as in Redis */
             i += 2;
         } else if (end - i >= 3 && p[i + 1] == '-') {
             is_found |= is_between(fold(m, byte), fold(m, p[i]), fold(m, p[i + 2]));
@@ -45,7 +45,7 @@ static bool is_in_set(const struct matcher *m, size_t *at, uint8_t byte)
     return is_found != is_negated;
 }
 
-/* One byte against what stands at *at, not a star; moves *at behind it. */
+/* Tests byte against the pattern element at *at (not a star), and advances *at past it. */
 static bool is_match(const struct matcher *m, size_t *at, uint8_t byte)
 {
     const uint8_t *p = m->pattern.data;
@@ -68,15 +68,15 @@ static bool is_star(const struct matcher *m, size_t at)
 }
 
 /*
- * Only the last star passed is ever tried again, one byte further: what an earlier one took was the
- * least possible, and taking more could not help those behind it.
+ * On a mismatch, only the most recent star is retried, with one more byte. Earlier stars matched as
+ * little as possible, and letting them match more could not help the rest of the pattern.
  */
 static bool matches(const struct matcher *m, struct bytes text)
 {
     size_t at = 0;
     size_t i = 0;
-    size_t star_at = SIZE_MAX; /* behind the last star; SIZE_MAX: none so far */
-    size_t star_i = 0;         /* where what it takes ends */
+    size_t star_at = SIZE_MAX; /* pattern position after the last star, or SIZE_MAX */
+    size_t star_i = 0;         /* text position where that star's match ends */
     while (i < text.size) {
         if (is_star(m, at)) {
             star_at = ++at;

@@ -30,7 +30,7 @@ static inline bool list_is_empty(const struct list *l)
     return l->next == l;
 }
 
-/* Puts l before `at`: at the end, if `at` is the head. */
+/* Inserts l before `at`. If `at` is the head, l becomes the last link. */
 static inline void list_insert_before(struct list *at, struct list *l)
 {
     l->prev = at->prev;
@@ -51,7 +51,7 @@ static inline void list_remove(struct list *l)
     list_init(l);
 }
 
-/* First link, unlinked; NULL if empty. */
+/* Unlinks and returns the first link, or returns NULL if the list is empty. */
 static inline struct list *list_take_first(struct list *head)
 {
     if (list_is_empty(head)) {

@@ -1,6 +1,6 @@
 /*
- * Heap memory. Running out of it ends the process (no half-tested recovery); admission control
- * keeps clients and peers from getting there. mem_free(NULL) does nothing.
+ * Heap allocation. Running out of memory aborts the process, because recovery paths would be poorly
+ * tested. Admission control keeps clients and peers from causing that. mem_free(NULL) does nothing.
  */
 #ifndef BASE_MEM_H
 #define BASE_MEM_H

@@ -14,13 +14,13 @@ struct prng {
 
 void prng_init(struct prng *p, uint64_t seed);
 uint64_t prng_next(struct prng *p);
-/* Uniform in [0, limit); limit > 0. */
+/* Returns a uniform value in [0, limit). limit must not be 0. */
 uint64_t prng_below(struct prng *p, uint64_t limit);
-/* Uniform in [low, high]. */
+/* Returns a uniform value in [low, high]. */
 uint64_t prng_between(struct prng *p, uint64_t low, uint64_t high);
-/* True with probability per_mille / 1000. */
+/* Returns true with probability per_mille / 1000. */
 bool prng_chance(struct prng *p, unsigned per_mille);
-/* One step of splitmix64: a good mix of a seed and a number. */
+/* Runs one step of splitmix64. Use it to mix a seed with a number. */
 uint64_t prng_mix(uint64_t x);
 
 #endif

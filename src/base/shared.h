@@ -1,6 +1,6 @@
 /*
- * Memory with several owners, so that large values are passed on and not copied. Loop thread only;
- * a worker may read it while the loop holds a reference.
+ * Reference-counted memory, so that large values can be passed on without copying. Only the loop
+ * thread may use these functions. A worker may read the memory while the loop holds a reference.
  */
 #ifndef BASE_SHARED_H
 #define BASE_SHARED_H
@@ -9,17 +9,17 @@
 
 struct shared {
     uint32_t refs;
-    bool is_sealed; /* what it holds does not change any more */
+    bool is_sealed; /* the contents no longer change */
     struct buf buf;
 };
 
-/* One reference for the caller. Takes the memory of buf, which is empty afterwards. */
+/* Takes over the memory of buf, which is left empty. The caller owns the one reference. */
 struct shared *shared_create(struct buf *buf);
 struct shared *shared_ref(struct shared *s);
-/* Frees it with the last reference. NULL is fine. */
+/* Drops a reference, and frees s if it was the last. s may be NULL. */
 void shared_unref(struct shared *s);
 
-/* Whether bytes lie in it; not in NULL. */
+/* Returns true if bytes is not empty and lies inside s. s may be NULL. */
 static inline bool shared_holds(const struct shared *s, struct bytes bytes)
 {
     return s != NULL && bytes.size > 0 && bytes.data >= s->buf.data &&

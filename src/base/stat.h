@@ -1,12 +1,13 @@
-/* Counters and histograms of a node, all declared in stat.def. Plain data of the loop thread. */
+/*
+ * A node's counters and histograms, all declared in stat.def. Only the loop thread uses this data.
+ */
 #ifndef BASE_STAT_H
 #define BASE_STAT_H
 
 #include <stdint.h>
 
-#define STAT_BUCKETS                                                                               \
-    40u /* bucket b counts values in [2^(b-1), 2^b) microseconds; bucket 0 is 0                    \
-         */
+/* Bucket b counts values in [2^(b-1), 2^b) microseconds. Bucket 0 counts the value 0. */
+#define STAT_BUCKETS 40u
 
 struct stat_stage {
     uint64_t count;
@@ -24,10 +25,10 @@ struct stats {
 };
 
 void stat_stage_add(struct stat_stage *s, uint64_t value_us);
-/* Upper bound of the bucket in which the per_mille-th value lies; 0 if there is none. */
+/* Returns an upper bound for the given quantile, taken from its bucket, or 0 if s is empty. */
 uint64_t stat_stage_quantile(const struct stat_stage *s, unsigned per_mille);
 
-/* Calls the functions for every row of stat.def, in its order. */
+/* Calls counter or stage for each statistic, in the order of stat.def. */
 void stats_each(const struct stats *s,
                 void (*counter)(void *ctx, const char *name, uint64_t value),
                 void (*stage)(void *ctx, const char *name, const struct stat_stage *stage),

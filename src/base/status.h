@@ -1,7 +1,7 @@
 /*
- * Results of fallible functions. Outputs are untouched unless the status is STATUS_OK.
- * Cold paths (start, config, files) also fill a struct error, wrapped outward:
- * "open log: segment 40: checksum mismatch".
+ * Results of functions that can fail. Outputs are untouched unless the status is STATUS_OK. Cold
+ * paths (startup, configuration, files) also fill in a struct error, to which each caller prepends
+ * its context: "open log: segment 40: checksum mismatch".
  */
 #ifndef BASE_STATUS_H
 #define BASE_STATUS_H
@@ -33,11 +33,13 @@ struct error {
     char text[1024];
 };
 
-/* Replaces what e says. Returns code, so that `return error_set(...)` reads well. e may be NULL. */
+/*
+ * Sets the code and text of e, which may be NULL. Returns code, to allow `return error_set(...)`.
+ */
 enum status error_set(struct error *e, enum status code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Puts "<text>: " in front of what e says and returns code, which e takes too. e may be NULL. */
+/* Prepends "<text>: " to the text of e and sets its code. Returns code. e may be NULL. */
 enum status error_wrap(struct error *e, enum status code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

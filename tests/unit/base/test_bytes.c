@@ -176,7 +176,7 @@ TEST(buf_clear_keeps_only_small_memory)
     buf_deinit(&b);
 }
 
-/* The memory stays where it is, and what is in front of the bytes is freed with it. */
+/* Skipping does not move the memory, and the skipped bytes are freed with the rest. */
 TEST(buf_skips_from_the_front)
 {
     struct buf b;

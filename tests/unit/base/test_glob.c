@@ -6,7 +6,7 @@ static bool matches(const char *pattern, const char *text)
     return glob_matches(bytes_of_text(pattern), bytes_of_text(text));
 }
 
-/* What KEYS of Redis 7.0.15 says. */
+/* The expected results come from KEYS in Redis 7.0.15. */
 TEST(as_redis)
 {
     static const struct {

@@ -1,7 +1,7 @@
 #include "base/shared.h"
 #include "harness.h"
 
-/* Leaks and early ends are the sanitizer's to find. */
+/* The sanitizer detects leaks and premature frees. */
 TEST(memory_lives_as_long_as_its_last_owner)
 {
     struct buf b;
