@@ -4,7 +4,7 @@
 #include "base/endian.h"
 #include "base/limits.h"
 
-#define EFFECT_BYTES 12u /* then the key, and of PUT the object */
+#define EFFECT_BYTES 12u /* header size; the key follows, then for PUT the object */
 
 enum effect_field {
     EFFECT_AT_KIND = 0,
@@ -38,7 +38,7 @@ void effect_append(struct buf *out, const struct effect *e)
     buf_extend(out, EFFECT_BYTES + key_bytes + object_bytes);
 }
 
-/* What a kind has and has not. */
+/* Checks that the key and object sizes are valid for this kind of effect. */
 static bool is_consistent(enum effect_kind kind, uint64_t key_bytes, uint64_t object_bytes)
 {
     switch (kind) {
@@ -107,7 +107,8 @@ static enum status apply_one(const struct effect *e, struct view *view)
         return view_put(view, e->key, &e->object);
     case EFFECT_DELETE:
         status = view_delete(view, e->key);
-        return status == STATUS_NOT_FOUND ? STATUS_OK : status; /* due meanwhile, and gone so */
+        /* The key may have expired since the transaction was prepared. */
+        return status == STATUS_NOT_FOUND ? STATUS_OK : status;
     case EFFECT_FLUSH:
         view_flush(view);
         return STATUS_OK;
@@ -121,7 +122,7 @@ enum status effects_apply(struct bytes effects, struct view *view)
     while (effects.size > 0 && status == STATUS_OK) {
         struct effect e;
         status = effect_take(&effects, &e);
-        ensure(status == STATUS_OK); /* they were checked when they came in */
+        ensure(status == STATUS_OK); /* effects are checked on arrival */
         status = apply_one(&e, view);
     }
     return status;

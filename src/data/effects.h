@@ -1,41 +1,43 @@
 /*
- * What a transaction does to its keys in one group, as bytes (docs/disk-format.md; golden bytes in
- * tests/unit/data/test_effects.c): computed where it is prepared, done where its outcome applies.
+ * Effects are the serialized changes that a transaction makes to its keys in one group. They are
+ * computed at prepare and applied at commit. The format is in docs/disk-format.md, with golden
+ * bytes in tests/unit/data/test_effects.c.
  */
 #ifndef DATA_EFFECTS_H
 #define DATA_EFFECTS_H
 
 #include "data/view.h"
 
-/* Append only: numbers are on disk. */
+/* These numbers are stored on disk, so only append to them. */
 enum effect_kind {
     EFFECT_PUT = 1,
     EFFECT_DELETE = 2,
-    EFFECT_FLUSH = 3, /* the whole database; before all others of it */
+    EFFECT_FLUSH = 3, /* empties a database; precedes its other effects */
 };
 
-/* Versions are assigned where the effects are done (TXN-18); until then all are this. */
+/* Versions are assigned when effects are applied (TXN-18). Until then they have this value. */
 #define EFFECT_VERSION 1u
 
 struct effect {
     enum effect_kind kind;
     uint8_t database;
-    struct bytes key;     /* not of FLUSH */
-    struct object object; /* of PUT: type, expiry and value; versions are the view's to set */
+    struct bytes key;     /* unused for FLUSH */
+    struct object object; /* for PUT: type, expiry and value (the view sets the versions) */
 };
 
 void effect_append(struct buf *out, const struct effect *effect);
 /*
- * Takes the next one off the front of *effects, borrowing from it. MALFORMED: there is none.
- * UNSUPPORTED: one of a newer build.
+ * Removes the first effect from *effects. The result borrows from those bytes. Returns MALFORMED if
+ * they do not start with a valid effect, and UNSUPPORTED if a newer build wrote it.
  */
 MUST_CHECK enum status effect_take(struct bytes *effects, struct effect *out_effect);
-/* OK: effect_take takes all of it, one by one. Else what it says of the first that is none. */
+/* Returns OK if all effects are valid, or else the first error of effect_take. */
 MUST_CHECK enum status effects_check(struct bytes effects);
 
 /*
- * Does them. All keys are at hand, and nobody but this transaction has changed them since it was
- * prepared. NEED: damage, the view says which; the replica must halt.
+ * Applies effects that passed effects_check. All their keys must be cached, and unchanged by others
+ * since the transaction was prepared. NOT_CACHED therefore means damaged data: the view has the
+ * details, and the replica must halt.
  */
 MUST_CHECK enum status effects_apply(struct bytes effects, struct view *view);
 

@@ -99,7 +99,7 @@ static struct keyspace space_of(const uint8_t *row_key)
     };
 }
 
-/* The client's key, which begins behind `at` bytes of the row's. */
+/* Unescapes the client's key, which starts at offset `at` of row_key. */
 static enum status take_escaped(struct bytes row_key, size_t at, struct buf *out_key)
 {
     const uint8_t *p = row_key.data;
@@ -279,13 +279,13 @@ enum status row_key_decode_deletions(struct bytes row_key, uint32_t *out_block)
 
 /* ---- objects --------------------------------------------------------------------------------- */
 
-/* A smaller value is copied. */
+/* Values below this size are copied rather than shared. */
 #define OBJECT_SHARED_BYTES_MIN (256u * KIB)
 
 enum object_field {
-    OBJECT_TYPE = 0, /* > 0 */
+    OBJECT_TYPE = 0, /* never 0 */
     OBJECT_ENCODING = 1,
-    OBJECT_ZEROS = 2, /* six */
+    OBJECT_ZEROS = 2, /* six bytes */
     OBJECT_VERSION = 8,
     OBJECT_CREATED_VERSION = 16,
     OBJECT_EXPIRY = 24,
@@ -317,7 +317,7 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
     }
     static const uint8_t known[OBJECT_VERSION] = {OBJECT_TYPE_STRING, OBJECT_ENCODING_RAW};
     if (memcmp(bytes.data, known, sizeof known) != 0) {
-        return STATUS_UNSUPPORTED; /* type, encoding, or what only a newer build has there */
+        return STATUS_UNSUPPORTED; /* a newer build's type, encoding or reserved bytes */
     }
     *out_object = (struct object){
         .type = OBJECT_TYPE_STRING,
@@ -329,7 +329,7 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
     return STATUS_OK;
 }
 
-/* The row keeps all of the memory: it must be most of that. */
+/* Sharing pins the whole allocation, so the value must fill at least half of it. */
 static bool may_share(const struct object *o, const struct shared *memory)
 {
     return o->value.size >= OBJECT_SHARED_BYTES_MIN && shared_holds(memory, o->value) &&

@@ -1,9 +1,11 @@
 /*
- * Rows in the store: the bytes of their keys and values (docs/disk-format.md; golden bytes in
- * tests/unit/data/test_row.c). Keys sort by group, generation, kind, database, epoch, slot, hash,
- * then by the client's key, so a SCAN cursor is slot + hash and a slot is one range. Beside each
- * object that has an expiry stands a row of the expiry index, sorted by that time before the slot:
- * the keys of a database that end soonest come first.
+ * The encoding of row keys and values in the store. The format is in docs/disk-format.md, with
+ * golden bytes in tests/unit/data/test_row.c.
+ *
+ * Object rows sort by group, generation, kind, database, flush epoch, slot, hash and finally the
+ * client's key. A slot is therefore one contiguous range, and slot + hash can serve as a SCAN
+ * cursor. Each object with an expiry also has a row in the expiry index. There the expiry time
+ * precedes the slot, so the keys of a database that expire soonest come first.
  */
 #ifndef DATA_ROW_H
 #define DATA_ROW_H
@@ -14,38 +16,44 @@
 #include "store/blob.h"
 
 enum row_kind {
-    /* Head rows: what a replica keeps of its group in memory, as of the last fold. */
-    ROW_KIND_CLIENT_SESSION = 'd', /* per gateway, and per request that has been executed */
-    ROW_KIND_TXN = 'e', /* per transaction that is not over everywhere; marks of coordinators */
-    ROW_KIND_DELETIONS = 'f', /* when keys were deleted, many to a row */
-    ROW_KIND_GROUP = 'g',     /* one: how far the state goes, clocks, counters */
-    /* All others sort behind the head rows. */
-    ROW_KIND_OBJECT = 'o', /* one per client key: what it is, and a string's bytes */
-    ROW_KIND_EXPIRY = 't', /* one per client key with an expiry: nothing but its key */
+    /* Head rows save the group state that a replica keeps in memory, as of the last write-back. */
+    ROW_KIND_CLIENT_SESSION = 'd', /* one per gateway and one per executed request */
+    ROW_KIND_TXN = 'e',            /* unfinished transactions, and finished watermarks */
+    ROW_KIND_DELETIONS = 'f',      /* when keys were deleted, many per row */
+    ROW_KIND_GROUP = 'g',          /* a single row: applied position, clocks, counters */
+    /* All other kinds sort after the head rows. */
+    ROW_KIND_OBJECT = 'o', /* one per client key: its metadata and string value */
+    ROW_KIND_EXPIRY = 't', /* one per client key with an expiry; the value is empty */
 };
 
-/* Every row key begins with these: group, generation. What follows is the same on all replicas. */
+/* Every row key starts with group and generation. The rest is the same on all replicas. */
 #define ROW_GROUP_BYTES 2u
 #define ROW_GENERATION_BYTES 6u
 
-/* Which part of the store a group's database is. */
+/* Identifies the part of the store that holds one database of one group. */
 struct keyspace {
     uint16_t group;
-    uint32_t generation; /* of the group's state on this node (snapshot installs) */
+    uint32_t generation; /* local to this node; changes when a snapshot is installed */
     uint8_t database;
-    uint32_t epoch; /* flushes of the database so far */
+    uint32_t epoch; /* flush epoch: how often the database has been flushed */
 };
 
 #define ROW_KEY_PREFIX_BYTES 18u
 
 /* Appends the row key of an object. */
 void row_key_append(struct buf *out, const struct keyspace *space, struct bytes key);
-/* The fixed part only: the beginning of all rows of the keyspace at or behind this place. */
+/*
+ * Appends only the fixed-size part of an object's row key. This is the lower bound of all object
+ * rows of the keyspace at or after slot and hash.
+ */
 void row_key_append_prefix(struct buf *out,
                            const struct keyspace *space,
                            uint16_t slot,
                            uint32_t hash);
-/* Reverse of row_key_append; appends the client's key to out_key. MALFORMED: not such a row. */
+/*
+ * Reverses row_key_append and appends the client's key to out_key. Returns MALFORMED if row_key is
+ * not the key of an object row.
+ */
 MUST_CHECK enum status row_key_decode(struct bytes row_key,
                                       struct keyspace *out_space,
                                       struct buf *out_key);
@@ -53,38 +61,42 @@ bool row_key_is_object(struct bytes row_key);
 uint32_t row_key_hash(struct bytes key);
 
 #define ROW_KEY_EXPIRY_PREFIX_BYTES 26u
-/* The longest row key: of the expiry index, where each byte of the client's key is escaped. */
+/* The longest row key is an expiry index key in which every byte of the client's key is escaped. */
 #define ROW_KEY_BYTES_MAX (ROW_KEY_EXPIRY_PREFIX_BYTES + 2u * LIMIT_KEY_BYTES + 2u)
 
-/* Appends the key of a row of the expiry index; its value is empty. */
+/* Appends the key of an expiry index row. Such a row has an empty value. */
 void row_key_append_expiry(struct buf *out,
                            const struct keyspace *space,
                            uint64_t expires_ms,
                            struct bytes key);
-/* The beginning of all rows of the index whose keys end at that time and at or behind that place;
-   those that end later follow. */
+/* Appends the lower bound of the expiry index rows at or after (expires_ms, slot, hash). */
 void row_key_append_expiry_from(struct buf *out,
                                 const struct keyspace *space,
                                 uint64_t expires_ms,
                                 uint16_t slot,
                                 uint32_t hash);
-/* Reverse of row_key_append_expiry; appends the client's key to out_key. MALFORMED: not such a row.
+/*
+ * Reverses row_key_append_expiry and appends the client's key to out_key. Returns MALFORMED if
+ * row_key is not the key of an expiry index row.
  */
 MUST_CHECK enum status row_key_decode_expiry(struct bytes row_key,
                                              struct keyspace *out_space,
                                              uint64_t *out_expires_ms,
                                              struct buf *out_key);
 
-/* Group, generation, kind, database, epoch: what all rows of one kind of a keyspace begin with. */
+/*
+ * All rows of one kind in a keyspace share a prefix: group, generation, kind, database and flush
+ * epoch.
+ */
 #define ROW_KEY_SPACE_BYTES 12u
 void row_key_append_space(struct buf *out, const struct keyspace *space, enum row_kind kind);
 
-/* Group and generation alone: the beginning of all its rows. */
+/* Appends the prefix shared by all rows of one generation of a group. */
 void row_key_append_generation(struct buf *out, uint16_t group, uint32_t generation);
-/* The key of the row of kind GROUP; the first key behind the head rows. */
+/* These append the key of the GROUP row, and the first key after the head rows, respectively. */
 void row_key_append_group(struct buf *out, uint16_t group, uint32_t generation);
 void row_key_append_head_end(struct buf *out, uint16_t group, uint32_t generation);
-/* Rows of kind DUP: sequence 0 is the gateway's own row. */
+/* These encode and decode keys of the client session table. Sequence 0 is the gateway's own row. */
 void row_key_append_client_sessions(struct buf *out,
                                     uint16_t group,
                                     uint32_t generation,
@@ -93,7 +105,10 @@ void row_key_append_client_sessions(struct buf *out,
 MUST_CHECK enum status row_key_decode_client_sessions(struct bytes row_key,
                                                       uint32_t *out_node,
                                                       uint64_t *out_sequence);
-/* Rows of kind TXN: sequence 0 is the incarnation's mark, incarnation 0 the node's own row. */
+/*
+ * These encode and decode keys of TXN rows. Sequence 0 holds the finished watermark for that start
+ * number, and start number 0 is the node's own row.
+ */
 void row_key_append_txn(struct buf *out,
                         uint16_t group,
                         uint32_t generation,
@@ -105,11 +120,11 @@ MUST_CHECK enum status row_key_decode_txn(struct bytes row_key,
                                           uint32_t *out_start_number,
                                           uint64_t *out_sequence);
 
-/* Rows of kind DELETIONS. */
+/* These encode and decode keys of DELETIONS rows. */
 void row_key_append_deletions(struct buf *out, uint16_t group, uint32_t generation, uint32_t block);
 MUST_CHECK enum status row_key_decode_deletions(struct bytes row_key, uint32_t *out_block);
 
-/* Append only: numbers are on disk. */
+/* These numbers are stored on disk, so only append to them. */
 enum object_type {
     OBJECT_TYPE_STRING = 1,
 };
@@ -117,9 +132,9 @@ enum object_type {
 struct object {
     enum object_type type;
     uint64_t version;         /* the group's operation counter at the last change (ORD-3) */
-    uint64_t created_version; /* the same at the creation of the key */
-    uint64_t expires_ms;      /* since 1970, group time; 0: never */
-    struct bytes value;       /* of a string: its bytes */
+    uint64_t created_version; /* that counter when the key was created */
+    uint64_t expires_ms;      /* group time since 1970, or 0 for no expiry */
+    struct bytes value;       /* the bytes of a string */
 };
 
 #define OBJECT_HEADER_BYTES 32u
@@ -131,13 +146,18 @@ static inline size_t object_size(const struct object *o)
 
 /* Writes object_size(o) bytes. */
 void object_encode(const struct object *o, uint8_t *out_bytes);
-/* The value borrows from bytes. CORRUPT: no object. UNSUPPORTED: one of a newer build. */
+/*
+ * Decodes an object, whose value borrows from bytes. Returns CORRUPT if the bytes are not an
+ * object, and UNSUPPORTED if a newer build wrote them.
+ */
 MUST_CHECK enum status object_decode(struct bytes bytes, struct object *out_object);
 
-/* A row with these bytes; a large value is shared with the memory that holds it, if there is one.
+/*
+ * Encodes o as a new row value, which the caller owns. A large value that lies in `memory` (which
+ * may be NULL) is shared instead of copied.
  */
 struct blob *object_row(const struct object *o, struct shared *memory);
-/* The value borrows from the row. Results as above. */
+/* Like object_decode, for a row value. The object's value borrows from the row. */
 MUST_CHECK enum status object_of_row(const struct blob *row, struct object *out_object);
 
 #endif

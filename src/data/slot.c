@@ -1,6 +1,8 @@
 #include "data/slot.h"
 
-/* Polynomial 0x1021, no reflection, start 0: what each value of the leading byte adds. */
+/*
+ * This table holds the CRC of each byte value (polynomial 0x1021, not reflected, initial value 0).
+ */
 /* clang-format off */
 static const uint16_t crc16_byte[256] = {
     0x0000, 0x1021, 0x2042, 0x3063, 0x4084, 0x50a5, 0x60c6, 0x70e7,
@@ -36,7 +38,7 @@ static const uint16_t crc16_byte[256] = {
     0xef1f, 0xff3e, 0xcf5d, 0xdf7c, 0xaf9b, 0xbfba, 0x8fd9, 0x9ff8,
     0x6e17, 0x7e36, 0x4e55, 0x5e74, 0x2e93, 0x3eb2, 0x0ed1, 0x1ef0,
 };
-/* The same, one byte later. */
+/* This table holds the CRC of each byte value followed by a zero byte. */
 static const uint16_t crc16_earlier[256] = {
     0x0000, 0x3331, 0x6662, 0x5553, 0xccc4, 0xfff5, 0xaaa6, 0x9997,
     0x89a9, 0xba98, 0xefcb, 0xdcfa, 0x456d, 0x765c, 0x230f, 0x103e,
@@ -80,7 +82,8 @@ static uint16_t crc16(struct bytes b)
     if (b.size % 2 == 1) {
         crc = crc16_byte[b.data[i++]];
     }
-    for (; i < b.size; i += 2) { /* two at a time: neither waits for the other */
+    /* Each step takes two bytes, because the CPU can do the two lookups in parallel. */
+    for (; i < b.size; i += 2) {
         crc = crc16_earlier[(crc >> 8) ^ b.data[i]] ^ crc16_byte[(crc & 0xff) ^ b.data[i + 1]];
     }
     return crc;

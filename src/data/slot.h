@@ -1,6 +1,6 @@
 /*
- * key → slot, as every cluster client computes it: CRC16 (XMODEM) mod 16384, of the part between
- * the first '{' and the next '}' if there is something between them, else of the whole key.
+ * Maps a key to its slot as Redis Cluster clients do: CRC16 (XMODEM) mod 16384. If there is
+ * anything between the first '{' and the next '}', only that part of the key is hashed.
  */
 #ifndef DATA_SLOT_H
 #define DATA_SLOT_H

@@ -1,10 +1,12 @@
 /*
- * What a command handler sees of the keys: an interface with several bodies (design 5b.2). Handlers
- * never learn which one they run on. Today there is the local one, in shard.
+ * A view is the interface through which a command handler reads and writes keys. The handler does
+ * not know which implementation it runs on: shard/view_local.c, data/write_set.c or
+ * txn/view_recorded.c.
  *
- * Every call may answer STATUS_NOT_CACHED: the row is not at hand, or its expiry must be decided
- * first. The handler then returns COMMAND_NOT_CACHED at once and is run again from its start later;
- * nothing it did so far took effect, so a handler must have read all it reads before it writes.
+ * Any call that returns a status may return STATUS_NOT_CACHED: the row is not cached, or its expiry
+ * must be decided first. The handler must then return COMMAND_NOT_CACHED at once, and is rerun from
+ * the start later. It must not have changed anything by then, so a handler does all its reads
+ * before its first write.
  */
 #ifndef DATA_VIEW_H
 #define DATA_VIEW_H
@@ -13,16 +15,16 @@
 
 struct view;
 
-/* Keys of one database, as far as this view has them. Expired ones count until they are deleted. */
+/* Counts the keys of one database in this view. Expired keys count until they are deleted. */
 struct view_counts {
     uint64_t keys;
-    uint64_t expiring; /* of them: those with an expiry */
+    uint64_t expiring; /* keys that have an expiry */
 };
 
 /*
- * Called for each key; key and object are borrowed for the call. False stops the range. object
- * NULL: the key has expired; it is not to be seen, only counted, as there may be any number of
- * them in a row.
+ * view_range calls this for each key, and stops if it returns false. key and object are valid only
+ * during the call. object is NULL for an expired key. The callback must not reveal such a key, but
+ * should count it to bound its work, because any number of them may follow each other.
  */
 typedef bool (*view_range_fn)(void *ctx, struct bytes key, const struct object *object);
 
@@ -38,16 +40,24 @@ struct view_ops {
 
 struct view {
     const struct view_ops *ops;
-    /* Slots whose keys it may have: slot_first <= slot < slot_end. */
+    /* The view covers the slots with slot_first <= slot < slot_end. */
     uint32_t slot_first;
     uint32_t slot_end;
-    /* Keys that the handler is going to look at with view_range, about: read ahead for it. */
+    /*
+     * The handler sets this read-ahead hint to the number of keys it expects view_range to visit.
+     */
     uint32_t range_keys;
-    /* view_range has passed over so much that who can go on later should stop at this key. */
+    /*
+     * view_range sets this when it has passed so many rows that a resumable caller should stop at
+     * the current key.
+     */
     bool is_range_long;
 };
 
-/* OK, NOT_FOUND (also: expired), NEED. The value is borrowed until the next put or delete. */
+/*
+ * Returns OK, NOT_FOUND (also for an expired key) or NOT_CACHED. The value is borrowed until the
+ * next put or delete.
+ */
 MUST_CHECK static inline enum status view_get(struct view *v,
                                               struct bytes key,
                                               struct object *out_object)
@@ -56,9 +66,9 @@ MUST_CHECK static inline enum status view_get(struct view *v,
 }
 
 /*
- * Keys of the database from slot and hash on, in row order, but for those that a transaction has
- * put itself; their values may be cut off. TOO_LARGE: at apply, more than LIMIT_MULTI_WALK_…
- * allows.
+ * Visits the keys of the database in row order, starting at slot and hash. Keys written by the
+ * running transaction come last, out of order. Values may be truncated. During apply, returns
+ * TOO_LARGE if the range exceeds the LIMIT_MULTI_WALK_* limits.
  */
 MUST_CHECK static inline enum status view_range(struct view *v,
                                                 uint16_t slot,
@@ -69,7 +79,7 @@ MUST_CHECK static inline enum status view_range(struct view *v,
     return v->ops->range(v, slot, hash, fn, ctx);
 }
 
-/* Sets type, expiry and value; version and incarnation are the view's to set. */
+/* Stores the object's type, expiry and value. The view assigns version and created version. */
 MUST_CHECK static inline enum status view_put(struct view *v,
                                               struct bytes key,
                                               const struct object *object)
@@ -77,13 +87,13 @@ MUST_CHECK static inline enum status view_put(struct view *v,
     return v->ops->put(v, key, object);
 }
 
-/* OK, or NOT_FOUND: there was nothing to delete. */
+/* Deletes the key. Returns NOT_FOUND if it did not exist. */
 MUST_CHECK static inline enum status view_delete(struct view *v, struct bytes key)
 {
     return v->ops->delete (v, key);
 }
 
-/* From here on all calls are about this database; at first it is the command's own. */
+/* Selects the database for later calls. Initially the command's own database is selected. */
 static inline void view_select(struct view *v, uint8_t database)
 {
     v->ops->select(v, database);

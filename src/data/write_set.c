@@ -26,7 +26,7 @@ static struct object decode(const struct blob *blob)
 {
     struct object object;
     enum status status = object_decode(blob_bytes(blob), &object);
-    ensure(status == STATUS_OK); /* it was encoded here */
+    ensure(status == STATUS_OK); /* write_set_put encoded it */
     return object;
 }
 
@@ -44,7 +44,7 @@ static enum status write_set_get(struct view *view, struct bytes key, struct obj
     return is_flushed(v) ? STATUS_NOT_FOUND : view_get(v->below, key, out_object);
 }
 
-/* Counts what takes the place of the key's object, either of them NULL if there is none. */
+/* Updates the key counts when `after` replaces `before`. NULL means that the key is absent. */
 static void count_change(struct write_set *v,
                          const struct object *before,
                          const struct object *after)
@@ -79,7 +79,8 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     row.created_version = EFFECT_VERSION;
     struct blob *blob = blob_create(object_size(&row));
     v->written_bytes += object_size(&row);
-    object_encode(&row, blob->data); /* before the old one goes: it may borrow from that */
+    /* Encode before replacing the old row, because the value may borrow from it. */
+    object_encode(&row, blob->data);
     omap_put(&v->rows, row_key(v, key), blob);
     return STATUS_OK;
 }
@@ -122,7 +123,8 @@ static void write_set_flush(struct view *view)
     struct omap_item item;
     bool is_there = omap_seek_at(&v->rows, bytes_of(&v->database, 1), &at, &item);
     while (is_there && item.key.data[0] == v->database) {
-        omap_put(&v->rows, item.key, NULL); /* deleted: it may have been there only here (TXN-22) */
+        /* Record a deletion, because the key may have existed only in this write set (TXN-22). */
+        omap_put(&v->rows, item.key, NULL);
         is_there = omap_next(&v->rows, &at, &item);
     }
     v->flushed |= 1u << v->database;
@@ -139,7 +141,7 @@ struct walk {
     bool is_stopped;
 };
 
-/* A key of the view below, unless it was changed here. */
+/* Passes on a key of the underlying view, unless the write set has changed it. */
 static bool on_below(void *ctx, struct bytes key, const struct object *object)
 {
     struct walk *w = ctx;
@@ -156,7 +158,10 @@ static bool is_from(struct bytes key, uint16_t slot, uint32_t hash)
     return own > slot || (own == slot && row_key_hash(key) >= hash);
 }
 
-/* Keys that were put here come last, in another order: nobody goes on from one of them. */
+/*
+ * Keys put in the write set come last and not in row order. That is safe because a transaction
+ * never resumes a range.
+ */
 static enum status write_set_range(struct view *view,
                                    uint16_t slot,
                                    uint32_t hash,

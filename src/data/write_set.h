@@ -1,6 +1,7 @@
 /*
- * A view whose changes stay apart from the one below it: what a transaction would do, seen by its
- * own later commands, and by nobody else until it is decided (design 5b.2).
+ * A write set is a view that collects a transaction's changes without applying them to the
+ * underlying view. The transaction's later commands see the changes, but nothing else does until it
+ * commits.
  */
 #ifndef DATA_WRITE_SET_H
 #define DATA_WRITE_SET_H
@@ -11,31 +12,40 @@
 
 struct write_set {
     struct view base;
-    /* Given before commands run; 0: never. What is put and is due by it was deleted. */
+    /*
+     * The owner sets this before commands run. Putting an object that has expired by now_ms deletes
+     * the key instead. 0 turns that off.
+     */
     uint64_t now_ms;
-    /* Given: it is among the effects even if nothing was there before, as a deletion (TXN-22). */
+    /*
+     * If the owner sets this, putting an expired object yields a deletion effect even if the key
+     * did not exist (TXN-22).
+     */
     bool says_due;
-    uint64_t written_bytes; /* taken: of all rows put so far, also of those replaced since */
+    uint64_t written_bytes; /* total size of all rows put, including replaced ones */
     /* private */
     struct view *below;
-    uint8_t database; /* the one selected */
-    struct omap rows; /* database, key → object; NULL: deleted */
+    uint8_t database; /* the selected database */
+    struct omap rows; /* (database, key) → object, or NULL if deleted */
     struct buf row_key;
-    uint32_t flushed; /* databases, a bit each: of them nothing below is seen */
+    uint32_t flushed; /* one bit per flushed database, whose keys in `below` are hidden */
     struct {
-        int64_t keys; /* to be added to what the view below counts, or to nothing, if flushed */
+        int64_t keys; /* relative to the count in `below`, or to 0 after a flush */
         int64_t expiring;
     } added[LIMIT_DATABASES];
 };
 
-/* below: borrowed, and never changed through this view, though it may delete what has expired. */
+/*
+ * `below` is borrowed. The write set never writes to it, but a read may make it delete an expired
+ * key.
+ */
 void write_set_init(struct write_set *v, struct view *below);
 void write_set_deinit(struct write_set *v);
 /* Forgets all changes. */
 void write_set_clear(struct write_set *v);
-/* Appends what has been changed, each key once. */
+/* Appends the changes as effects: the flushes first, then one effect per changed key. */
 void write_set_effects(const struct write_set *v, struct buf *out_effects);
-/* Memory that the changes take, in bytes: more than their effects would. */
+/* Returns the memory used by the changes, in bytes. Their effects are smaller than that. */
 uint64_t write_set_bytes(const struct write_set *v);
 
 #endif

@@ -1,4 +1,4 @@
-/* What a transaction does, as bytes: their form, and everything that is none of them. */
+/* Tests the encoding of a transaction's effects, and the rejection of invalid bytes. */
 #include "base/mem.h"
 #include "data/effects.h"
 #include "harness.h"
@@ -9,7 +9,7 @@ static const uint8_t golden[] = {
     'k', 'k',                                /* the key */
     1,   0,   0, 0, 0, 0, 0, 0,              /* a string, as it is */
     1,   0,   0, 0, 0, 0, 0, 0,              /* no version yet */
-    1,   0,   0, 0, 0, 0, 0, 0,              /* no incarnation yet */
+    1,   0,   0, 0, 0, 0, 0, 0,              /* no created version yet */
     8,   7,   6, 5, 4, 3, 2, 1,              /* expires */
     'v', 'w',                                /* the value */
     2,   0,   0, 0, 1, 0, 0, 0, 0,  0, 0, 0, /* delete in database 0 */

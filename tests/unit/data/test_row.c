@@ -23,7 +23,7 @@ static struct buf row_of(const struct keyspace *s, struct bytes key)
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/* Group, generation, kind, database, epoch, slot, hash, the key with its zero escaped, the end. */
+/* Group, generation, kind, database, flush epoch, slot, hash, the escaped key, the terminator. */
 TEST(row_key_golden)
 {
     static const uint8_t golden[] = {0x00, 0x01, 0x01, 0x02, 0x03, 0x04, 'o',  0x03,
@@ -40,7 +40,7 @@ TEST(row_key_golden)
     buf_deinit(&row);
 }
 
-/* Group, generation, kind, database, epoch, expiry, slot, hash, the key as in an object's row. */
+/* Group, generation, kind, database, flush epoch, expiry, slot, hash, the escaped key. */
 TEST(expiry_row_key_golden)
 {
     static const uint8_t golden[] = {0x00, 0x01, 0x01, 0x02, 0x03, 0x04, 't',  0x03,
@@ -100,7 +100,7 @@ static void check_decodes(struct bytes row, const struct keyspace *s, struct byt
     buf_deinit(&key_back);
 }
 
-/* DATA-1: back again, never two alike, and in the order of slot, hash, key. */
+/* DATA-1: row keys round-trip, are unique, and sort by slot, hash and key. */
 TEST(random_keys)
 {
     struct prng prng;
@@ -315,7 +315,7 @@ TEST(txn_key_golden_and_back)
     buf_deinit(&key);
 }
 
-/* A gateway's own row before its others, those of the table before the group's, objects last. */
+/* A gateway's own row sorts before its requests, then comes the group's row, then the objects. */
 TEST(head_rows_come_first)
 {
     struct buf keys[9];
@@ -369,7 +369,7 @@ TEST(object_golden_and_back)
     CHECK_BYTES(back.value, o.value);
 }
 
-/* A value of half the memory at least, and of 256 KiB, stays where it is. */
+/* A value is shared if it has at least 256 KiB and fills at least half of its memory. */
 static void check_object_row(size_t before, size_t size, bool is_shared)
 {
     struct buf b;
@@ -435,7 +435,7 @@ TEST(object_without_value_and_not_an_object)
     CHECK_EQ(object_decode(bytes_of(bytes, sizeof bytes), &back), STATUS_CORRUPT);
 }
 
-/* Another type or encoding, or anything where there are zeros: this node is to be upgraded. */
+/* An unknown type or encoding, or nonzero reserved bytes, mean that this node needs an upgrade. */
 TEST(object_of_a_newer_build)
 {
     struct object o = {.type = OBJECT_TYPE_STRING, .version = 1, .created_version = 1};
@@ -466,8 +466,7 @@ static void check_decodes_expiry(struct bytes row, uint64_t expires_ms, struct b
     buf_deinit(&key_back);
 }
 
-/* The sooner a key ends the earlier it stands, whatever it is called; and all behind the objects.
- */
+/* Index rows sort by expiry time regardless of the key, and after all objects. */
 TEST(expiry_rows_sort_by_time)
 {
     struct prng prng;
@@ -505,7 +504,7 @@ TEST(not_an_expiry_row)
         CHECK_EQ(s, STATUS_MALFORMED);
         CHECK_EQ(expires_ms, 0u);
     }
-    row.data[28] = 0x01; /* behind the zero: neither a zero nor the end */
+    row.data[28] = 0x01; /* an invalid byte after the zero */
     CHECK_EQ(row_key_decode_expiry(buf_bytes(&row), &back, &expires_ms, &key), STATUS_MALFORMED);
     row.data[28] = 0xff;
     CHECK_EQ(row_key_decode_expiry(buf_bytes(&row), &back, &expires_ms, &key), STATUS_OK);
