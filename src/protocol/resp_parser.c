@@ -7,12 +7,15 @@
 #include "base/mem.h"
 
 #define ARGS_FIRST 16u
-/* What a connection keeps between commands. */
+/* A connection keeps at most this much memory between commands. */
 #define ARGS_KEPT_MAX 64u
 #define SCRATCH_KEPT_MAX ((size_t)KIB)
-/* Redis refuses a line without an end only when more than this has come: the end may be next. */
+/*
+ * Like Redis, the parser rejects an unterminated line only once it is longer than this, because the
+ * next byte may still end it.
+ */
 #define LINE_END_OFFSET_MAX ((size_t)LIMIT_INLINE_BYTES)
-/* The end of the line is inside the line that splits into words, so one more byte. */
+/* An inline request reserves scratch space for its line and the terminator. */
 #define SCRATCH_BYTES_MAX (LINE_END_OFFSET_MAX + 1)
 
 enum line {
@@ -56,7 +59,7 @@ static enum resp_parse fail(struct resp_parser *p, const char *text)
     return RESP_PARSE_ERROR;
 }
 
-/* PROTO-3: the array grows with the arguments that have come, never with what was claimed. */
+/* PROTO-3: the array grows with the arguments received, never with the count the client claimed. */
 static void args_add(struct resp_parser *p, struct bytes arg)
 {
     if (p->args_count == p->args_capacity) {
@@ -67,7 +70,7 @@ static void args_add(struct resp_parser *p, struct bytes arg)
     p->args[p->args_count++] = arg;
 }
 
-/* PROTO-4: what a large command needed is given back when a small one, or nothing, follows it. */
+/* PROTO-4: a large command's array is freed when a small command, or no input, follows. */
 static void args_shrink(struct resp_parser *p, size_t count)
 {
     ensure(p->args_count == 0);
@@ -121,7 +124,7 @@ static bool is_blank(uint8_t c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-/* Vertical tabs and form feeds are blanks between words, but do not end one: so Redis has it. */
+/* As in Redis, vertical tabs and form feeds are skipped between words but do not end a word. */
 static bool ends_word(uint8_t c)
 {
     return c == ' ' || c == '\n' || c == '\r' || c == '\t';
@@ -154,7 +157,7 @@ static uint8_t escaped_byte(uint8_t c)
     }
 }
 
-/* Splitting one line: at moves through it, words are unquoted to the end of scratch. */
+/* Holds the state of splitting an inline request. Unquoted words are appended to scratch. */
 struct split {
     const uint8_t *at;
     const uint8_t *end;
@@ -167,7 +170,10 @@ static void split_put(struct split *s, uint8_t c)
     s->scratch->data[s->scratch->size++] = c;
 }
 
-/* After an opening '"'. False: no closing quote, or something other than a blank behind it. */
+/*
+ * Reads the text after an opening double quote. Returns false if the closing quote is missing or is
+ * followed by something other than whitespace.
+ */
 static bool split_double_quoted(struct split *s)
 {
     while (s->at < s->end && *s->at != '"') {
@@ -194,7 +200,7 @@ static bool split_double_quoted(struct split *s)
     return s->at == s->end || is_blank(*s->at);
 }
 
-/* After an opening "'": only \' is an escape. */
+/* Like split_double_quoted, for single quotes. The only escape is \'. */
 static bool split_single_quoted(struct split *s)
 {
     while (s->at < s->end && *s->at != '\'') {
@@ -210,7 +216,7 @@ static bool split_single_quoted(struct split *s)
     return s->at == s->end || is_blank(*s->at);
 }
 
-/* A quote may open inside a word and then ends it. */
+/* A quote may open in the middle of a word. The closing quote then ends the word. */
 static bool split_word(struct split *s, struct bytes *out_word)
 {
     size_t first = s->scratch->size;
@@ -239,7 +245,7 @@ static enum resp_parse next_inline(struct resp_parser *p, struct bytes input, si
         break;
     }
 
-    /* No word is longer unquoted than quoted, so the words do not move while scratch fills. */
+    /* Unquoting never lengthens a word, so after this reservation scratch does not move. */
     buf_reserve(&p->scratch, line_end + 1);
     struct split s = {.at = input.data, .end = input.data + line_end, .scratch = &p->scratch};
     for (;;) {
@@ -260,8 +266,9 @@ static enum resp_parse next_inline(struct resp_parser *p, struct bytes input, si
 }
 
 /*
- * The number of the header line at p->offset. Like Redis it takes any byte after the CR for the LF.
- * What is no number reads as one above every limit. LINE_FOUND: p->offset is behind the line.
+ * Reads the header line at p->offset, and on LINE_FOUND advances past it. As in Redis, any byte
+ * after the CR is accepted as the LF. An invalid number reads as INT64_MAX, which exceeds every
+ * limit.
  */
 static enum line header_read(struct resp_parser *p,
                              struct bytes input,
@@ -341,7 +348,7 @@ static enum resp_parse next_bulk_header(struct resp_parser *p, struct bytes inpu
     return RESP_PARSE_COMMAND;
 }
 
-/* Like Redis it steps over the two bytes behind the body without looking at them. */
+/* As in Redis, the two bytes after the body are skipped without being checked. */
 static enum resp_parse next_bulk_body(struct resp_parser *p, struct bytes input)
 {
     if (input.size - p->offset < p->bulk_size + 2) {
@@ -355,7 +362,8 @@ static enum resp_parse next_bulk_body(struct resp_parser *p, struct bytes input)
     return RESP_PARSE_COMMAND;
 }
 
-/* The parts of a multi-bulk request say COMMAND when they are complete; here they are put together.
+/*
+ * Parses a multi-bulk request part by part. Each helper returns COMMAND once its part is complete.
  */
 static enum resp_parse next_multibulk(struct resp_parser *p, struct bytes input, size_t *out_used)
 {

@@ -1,7 +1,7 @@
 /*
- * Reads the requests of one client: multi-bulk and inline commands of RESP, as Redis 7.0 reads
- * them. A pure machine: it keeps offsets, never bytes of the input, and goes on where the last call
- * stopped, so a request costs the same in one piece or in a thousand.
+ * Parses one client's requests, both multi-bulk and inline, as Redis 7.0 does. The parser does no
+ * I/O. It keeps offsets into the input instead of copies and resumes where the last call stopped,
+ * so a request costs the same whether it arrives in one piece or in a thousand.
  */
 #ifndef PROTOCOL_RESP_PARSER_H
 #define PROTOCOL_RESP_PARSER_H
@@ -12,7 +12,10 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 
-/* An unfinished request never holds more input: arguments, a frame around each, one long header. */
+/*
+ * An incomplete request occupies at most this much input: the arguments, the framing of each, and
+ * one long header.
+ */
 #define RESP_REQUEST_BYTES_MAX                                                                     \
     ((size_t)LIMIT_COMMAND_BYTES + (size_t)14 * LIMIT_ARGUMENTS + (size_t)2 * LIMIT_INLINE_BYTES)
 
@@ -35,10 +38,10 @@ struct resp_parser {
     /* private */
     enum resp_parser_state state;
     char error[64];
-    size_t offset;        /* where the element under way begins */
-    size_t scanned;       /* bytes already searched for its line end, counted from the start */
-    size_t seen;          /* input size of the last call that wanted more */
-    size_t bulk_size;     /* BULK_BODY: what its header said */
+    size_t offset;        /* start of the element being parsed */
+    size_t scanned;       /* input offset up to which its line end has been searched for */
+    size_t seen;          /* input size at the previous call */
+    size_t bulk_size;     /* in state BULK_BODY, the size given in the header */
     size_t command_bytes; /* sum of the argument sizes so far */
     size_t args_left;
     size_t args_count;
@@ -51,13 +54,14 @@ void resp_parser_init(struct resp_parser *p);
 void resp_parser_deinit(struct resp_parser *p);
 
 /*
- * input: all unconsumed bytes, beginning with the first byte of the command under way (the same
- * beginning on each call until COMMAND is returned; the memory may have moved meanwhile, and the
- * input never shrinks).
- * COMMAND: *out_args and *out_count borrow from the input, or from the parser, until the next call;
- * the caller drops *out_used bytes. A request without words (`*0`, `*-1`, a blank line) is a
- * COMMAND with a count of 0. MORE: outputs are untouched; call again when more bytes have come.
- * ERROR: outputs are untouched; the stream cannot be read on, and every later call says ERROR.
+ * Parses the next request. input holds all unconsumed bytes, starting at the first byte of the
+ * current request. Until COMMAND is returned, each call must pass the same bytes again, followed by
+ * any new ones. Their address may change.
+ *
+ * COMMAND: *out_args borrows from the input or the parser until the next call. The caller drops
+ * *out_used bytes. An empty request (`*0`, `*-1`, a blank line) has an *out_count of 0.
+ * MORE: the outputs are untouched. Call again when more bytes have arrived.
+ * ERROR: the outputs are untouched. The stream is unusable, and every later call returns ERROR.
  */
 enum resp_parse resp_parser_next(struct resp_parser *p,
                                  struct bytes input,
@@ -65,16 +69,21 @@ enum resp_parse resp_parser_next(struct resp_parser *p,
                                  const struct bytes **out_args,
                                  size_t *out_count);
 
-/* After ERROR: the text that follows "-ERR " in the reply, without CR or LF. Borrowed from p. */
+/*
+ * After ERROR, returns the text to send after "-ERR ". It has no CR or LF and is borrowed from p.
+ */
 const char *resp_parser_error(const struct resp_parser *p);
 
 /*
- * After MORE: how many bytes beyond the last input are known to be needed; 0 if unknown. It is what
- * the client claims (up to LIMIT_VALUE_BYTES): reserve a bounded part of it, never all at once.
+ * After MORE, returns how many more bytes are known to be needed, or 0 if that is unknown. The
+ * number is only the client's claim (up to LIMIT_VALUE_BYTES), so never reserve all of it at once.
  */
 size_t resp_parser_wanted(const struct resp_parser *p);
 
-/* Heap bytes it holds beside the input: up to three times what a request of empty words is long. */
+/*
+ * Returns the parser's heap usage, excluding the input. For a request made of empty arguments it is
+ * several times the size of the request.
+ */
 size_t resp_parser_memory(const struct resp_parser *p);
 
 #endif

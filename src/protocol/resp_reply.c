@@ -8,7 +8,7 @@
 
 #define DOUBLE_TEXT_BYTES_MAX 64u
 
-/* A value, and where in the input the next one begins. */
+/* Holds the input and the offset of its next unread byte. */
 struct reading {
     struct bytes input;
     size_t offset;
@@ -39,7 +39,7 @@ static enum status read_line(struct reading *r, struct bytes *out_line)
     return STATUS_OK;
 }
 
-/* The bytes that a length line announced, and their CRLF; "-1" is null where that is allowed. */
+/* Reads the body announced by a length line, and its CRLF. A length of -1 means null. */
 static enum status read_framed(struct reading *r,
                                struct bytes line,
                                bool may_be_null,
@@ -95,7 +95,7 @@ static enum status read_double(struct bytes line, double *out_number)
     memcpy(text, line.data, line.size);
     bool is_word = bytes_equal_text(line, "inf") || bytes_equal_text(line, "-inf") ||
                    bytes_equal_text(line, "nan");
-    /* strtod takes more than RESP has: blanks, hexadecimal, other words. */
+    /* strtod accepts more than RESP allows: whitespace, hexadecimal and other words. */
     if (!is_word && strspn(text, "0123456789+-.eE") != line.size) {
         return STATUS_MALFORMED;
     }
@@ -154,7 +154,9 @@ static bool type_of(uint8_t type_byte, enum resp_type *out_type)
     return true;
 }
 
-/* The value whose first line is given, without its mark. Zeroed before: *out. */
+/*
+ * Reads a value, given its first line without the type byte. *out must be zero except for its type.
+ */
 static enum status read_value(struct reading *r, struct bytes line, struct resp_value *out)
 {
     out->text = line;
@@ -226,7 +228,7 @@ enum status resp_value_read(struct bytes *inout_rest, struct resp_value *out)
 
 enum status resp_reply_size(struct bytes input, size_t *out_size)
 {
-    /* left[i]: values that the aggregate i levels down still lacks; left[0]: the reply itself. */
+    /* left[i] counts the values still to be read at depth i. Depth 0 is the reply itself. */
     int64_t left[RESP_REPLY_LEVELS_MAX + 1] = {1};
     size_t level = 0;
     struct bytes rest = input;

@@ -1,7 +1,8 @@
 /*
- * Reads replies: for clients, tests and the simulator. Strict, as these readers are here to find
- * our own mistakes: every CRLF is checked. All types of RESP2 and RESP3 are known but attributes
- * ("|") and streamed values ("$?", "*?"), which are malformed here: we never send them.
+ * Parses replies, for the router, transactions, the command-line tools and tests. It is strict and
+ * checks every CRLF, so that it exposes our own mistakes. It knows all RESP2 and RESP3 types except
+ * attributes ("|") and streamed values ("$?", "*?"). We never send those, so they count as
+ * malformed.
  */
 #ifndef PROTOCOL_RESP_REPLY_H
 #define PROTOCOL_RESP_REPLY_H
@@ -14,7 +15,7 @@
 #include "base/limits.h"
 #include "base/status.h"
 
-/* An array within an array is two levels. Deeper replies are malformed. */
+/* Replies nested deeper than this are malformed. An array inside an array has depth 2. */
 #define RESP_REPLY_LEVELS_MAX 64u
 #define RESP_REPLY_LINE_BYTES_MAX ((size_t)64 * KIB)
 #define RESP_REPLY_BULK_BYTES_MAX ((size_t)512 * MIB)
@@ -39,27 +40,28 @@ enum resp_type {
 
 struct resp_value {
     enum resp_type type;
-    int64_t integer;   /* INTEGER; BOOL: 0 or 1 */
-    double number;     /* DOUBLE */
-    struct bytes text; /* what scalars say, borrowed from the input; VERBATIM: without "txt:" */
-    int64_t count;     /* values that follow (MAP: two for each pair); -1 is null; scalars: 0 */
+    int64_t integer;   /* for INTEGER, and 0 or 1 for BOOL */
+    double number;     /* for DOUBLE */
+    struct bytes text; /* a scalar's text, borrowed from the input (VERBATIM without "txt:") */
+    int64_t count;     /* values that follow (two per MAP pair); -1 for null, 0 for scalars */
 };
 
-/* True for "_", "$-1" and "*-1". */
+/* Returns true for "_", "$-1" and "*-1". */
 static inline bool resp_value_is_null(const struct resp_value *v)
 {
     return v->count < 0;
 }
 
 /*
- * Size of the first complete reply in input, with all it contains. NEED: it is not complete yet.
- * MALFORMED: it never will be. Begins anew on each call.
+ * Finds the size of the first reply in input, including nested values. Returns NOT_CACHED if the
+ * reply is still incomplete, and MALFORMED if it is invalid. Each call parses from the start.
  */
 MUST_CHECK enum status resp_reply_size(struct bytes input, size_t *out_size);
 
 /*
- * Reads one value and moves *inout_rest behind it. Of an aggregate this is the header; the caller
- * then reads count values. NEED and MALFORMED leave both arguments as they were.
+ * Reads one value and advances *inout_rest past it. For an aggregate it reads only the header, and
+ * the caller then reads `count` values. NOT_CACHED (incomplete input) and MALFORMED leave both
+ * arguments unchanged.
  */
 MUST_CHECK enum status resp_value_read(struct bytes *inout_rest, struct resp_value *out);
 

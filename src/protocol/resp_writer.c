@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 
-/* A sign and the 19 digits of the largest magnitude. */
+/* An int64_t needs at most a sign and 19 digits. */
 #define INTEGER_DIGITS_MAX 20u
 
 static bool is_version(int version)
@@ -32,7 +32,7 @@ static const char *integer_text(int64_t value, char digits[INTEGER_DIGITS_MAX], 
     return first;
 }
 
-/* One line: mark, text, CR LF. */
+/* Writes the type byte, the text and CRLF. */
 static void write_line(struct buf *out, char type_byte, const char *text, size_t size)
 {
     uint8_t *to = buf_reserve(out, size + 3);
@@ -95,7 +95,7 @@ void resp_write_integer(struct buf *out, int64_t value)
     write_number_line(out, ':', value);
 }
 
-/* "<mark><size>CRLF<prefix><bytes>CRLF"; size counts the prefix too. */
+/* Writes "<type byte><size>CRLF<prefix><bytes>CRLF". The size includes the prefix. */
 static void write_framed(struct buf *out, char type_byte, struct bytes prefix, struct bytes bytes)
 {
     char digits[INTEGER_DIGITS_MAX];

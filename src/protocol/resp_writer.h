@@ -1,7 +1,7 @@
 /*
- * Appends replies to a buffer. version is the RESP version of the connection, 2 or 3; where the two
- * differ it is an argument, and aggregates that RESP2 lacks become arrays. The caller has tested
- * buf_room(): running out of it breaks a promise of base/bytes.h.
+ * Appends replies to a buffer. Where RESP2 and RESP3 differ, a function takes the connection's
+ * protocol version, 2 or 3. Aggregates that RESP2 lacks become arrays. The caller must check
+ * buf_room() first, because overflowing the buffer aborts (see base/bytes.h).
  */
 #ifndef PROTOCOL_RESP_WRITER_H
 #define PROTOCOL_RESP_WRITER_H
@@ -12,38 +12,41 @@
 
 #include "base/bytes.h"
 
-/* Longer error texts are cut, so that no reply line outgrows what readers accept. */
+/* Longer error texts are truncated, so that no reply line exceeds what readers accept. */
 #define RESP_ERROR_TEXT_BYTES_MAX 4096u
-/* What a reply takes beyond its payload, at most: type, count, "txt:", two line ends. */
+/* Framing adds at most this much to a payload: type byte, count, "txt:" and two line ends. */
 #define RESP_FRAME_BYTES_MAX 32u
 
-/* "+OK": text comes from the program and has neither CR nor LF. */
+/* Writes a simple string such as "+OK". text must come from the program and have no CR or LF. */
 void resp_write_simple(struct buf *out, const char *text);
-/* "-ERR ...": text begins with its prefix ("ERR", "WRONGTYPE"); CR and LF in it become blanks. */
+/* Writes an error. text starts with its prefix ("ERR", "WRONGTYPE"). CR and LF become spaces. */
 void resp_write_error(struct buf *out, const char *text);
 void resp_write_errorf(struct buf *out, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void resp_write_integer(struct buf *out, int64_t value);
 void resp_write_bulk(struct buf *out, struct bytes bytes);
-/* The same without its bytes, but with room for them at *out_at: for the caller to fill. */
+/* Writes the framing of a bulk string. The caller fills in its size bytes at offset *out_at. */
 void resp_write_bulk_room(struct buf *out, size_t size, size_t *out_at);
 void resp_write_bulk_text(struct buf *out, const char *text);
 
-/* RESP2 knows two kinds of null: "$-1" and "*-1"; RESP3 one: "_". */
+/* RESP2 has two kinds of null, "$-1" and "*-1". RESP3 writes "_" for both. */
 void resp_write_null(struct buf *out, int version);
 void resp_write_null_array(struct buf *out, int version);
 
-/* Headers: the caller then writes count values (pairs: twice as many, key and value in turn). */
+/* These write only a header. The caller then writes count values, or a key and a value per pair. */
 void resp_write_array(struct buf *out, size_t count);
 void resp_write_map(struct buf *out, int version, size_t pairs);
 void resp_write_set(struct buf *out, int version, size_t count);
 void resp_write_push(struct buf *out, int version, size_t count);
 
-/* RESP2: a bulk. "%.17g", or inf, -inf, nan (never "-nan": all nodes must write the same bytes). */
+/*
+ * Writes value as "%.17g", inf, -inf or nan; in RESP2 as a bulk string. It never writes "-nan",
+ * because all nodes must produce the same bytes.
+ */
 void resp_write_double(struct buf *out, int version, double value);
-/* RESP2: the integer 0 or 1. */
+/* In RESP2 a boolean becomes the integer 0 or 1. */
 void resp_write_bool(struct buf *out, int version, bool value);
-/* RESP2: a bulk. format has three letters: "txt" or "mkd". */
+/* format has three letters, "txt" or "mkd". In RESP2 the text becomes a bulk string. */
 void resp_write_verbatim(struct buf *out, int version, const char *format, struct bytes bytes);
 
 #endif

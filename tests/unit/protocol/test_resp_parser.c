@@ -595,7 +595,7 @@ TEST(damaged_commands_in_pieces)
     }
 }
 
-/* Empty words are short on the wire; what the parser holds for them is told, and counted. */
+/* Empty arguments are short on the wire, so the parser must report the memory they take. */
 TEST(memory_of_many_empty_words)
 {
     enum {
