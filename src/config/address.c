@@ -1,6 +1,6 @@
 #include "config/address.h"
 
-/* Where the last colon stands; address.size if there is none. */
+/* Returns the index of the last colon, or address.size if there is none. */
 static size_t last_colon(struct bytes address)
 {
     for (size_t at = address.size; at > 0; at--) {

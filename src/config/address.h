@@ -1,4 +1,7 @@
-/* "HOST:PORT", IPv6 hosts in brackets. Only the shape is judged here, not whether the host is. */
+/*
+ * Addresses of the form "HOST:PORT", with IPv6 hosts in brackets. These functions check only the
+ * syntax and do not resolve names.
+ */
 #ifndef CONFIG_ADDRESS_H
 #define CONFIG_ADDRESS_H
 
@@ -8,7 +11,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 
-/* With the terminating zero: a name of 253 bytes, brackets, a port. */
+/* This is enough for a 253-byte name, brackets, a port and the terminating NUL. */
 #define ADDRESS_BYTES 272u
 
 struct address_list {
@@ -16,15 +19,18 @@ struct address_list {
     char text[LIMIT_LISTEN_ADDRESSES][ADDRESS_BYTES];
 };
 
-/* False: no such shape, or longer than ADDRESS_BYTES. The host is borrowed, without brackets. */
+/*
+ * Splits an address. The host is borrowed and has no brackets. Returns false if the syntax is wrong
+ * or the address does not fit into ADDRESS_BYTES.
+ */
 bool address_split(struct bytes address, struct bytes *out_host, uint16_t *out_port);
 
-/* A host that only this machine reaches: 127.x, ::1, localhost. */
+/* Returns true for ::1, localhost and any host that starts with "127.". */
 bool address_host_is_loopback(struct bytes host);
-/* A host that means "every address of mine": to listen on, not to call. */
+/* Returns true for a wildcard host, which a node can listen on but others cannot connect to. */
 bool address_host_is_any(struct bytes host);
 
-/* Two addresses that are one to listen at: `localhost` is 127.0.0.1 there. */
+/* Returns true if a and b are the same listen address, treating `localhost` as 127.0.0.1. */
 bool address_is_same(struct bytes a, struct bytes b);
 
 #endif

@@ -7,13 +7,13 @@
 #define VERB_NAMES_MAX 5u
 #define TEXT_BYTES_MAX (64u * KIB)
 
-/* Verbs that take the same options. Lines are broken as --help shows them. */
+/* Describes verbs that share their options. The texts contain the line breaks that --help shows. */
 struct verb {
-    const char *names[VERB_NAMES_MAX + 1]; /* then NULL */
+    const char *names[VERB_NAMES_MAX + 1]; /* NULL-terminated */
     const char *usage;
     const char *about;
     const struct option *options;
-    const char *behind; /* what else there is to say below the options; or NULL */
+    const char *behind; /* text shown after the options, or NULL */
 };
 
 static const char about_all[] =
@@ -71,7 +71,7 @@ static void append_names(const struct verb *v, const char *between, struct buf *
     }
 }
 
-/* The text with something else where its lines end, but for the last one. */
+/* Appends text, replacing each newline except a final one with line_end. */
 static void append_lines(const char *text, const char *line_end, struct buf *out)
 {
     for (const char *p = text; *p != '\0'; p++) {
@@ -84,7 +84,7 @@ static void append_lines(const char *text, const char *line_end, struct buf *out
     }
 }
 
-/* What the option is for, its bounds and its default. */
+/* Appends the option's help text, bounds and default. */
 static void append_meaning(const struct option *o, const char *line_end, struct buf *out)
 {
     append_lines(o->help, line_end, out);
@@ -134,7 +134,10 @@ void manual_help(struct buf *out)
 
 /* ---- man ------------------------------------------------------------------------------------- */
 
-/* What roff takes for its own: dashes that are no hyphens, backslashes, dots that begin a line. */
+/*
+ * Appends text, escaping what is special to roff: dashes, backslashes, and a dot or apostrophe at
+ * the start of a line.
+ */
 static void append_roff(const char *text, struct buf *out)
 {
     for (const char *p = text; *p != '\0'; p++) {

@@ -93,7 +93,8 @@ static enum status add_address(const struct option *o,
     }
     for (uint32_t i = 0; i < list->count; i++) {
         if (address_is_same(address, bytes_of_text(list->text[i]))) {
-            return STATUS_OK; /* scripts put theirs behind those of others, which may be the same */
+            /* Duplicates are ignored: a script may append an address that is already listed. */
+            return STATUS_OK;
         }
     }
     if (list->count == LIMIT_LISTEN_ADDRESSES) {
@@ -156,7 +157,7 @@ static const struct option *find(const struct option *table, const char *name)
     return NULL;
 }
 
-/* The one word that is no option; refused where the verb takes none (out_word NULL). */
+/* Takes the single positional argument. out_word is NULL if the verb accepts none. */
 static enum status take_word(const char *word, const char **out_word, struct error *error)
 {
     if (out_word == NULL) {
@@ -174,9 +175,9 @@ static enum status take_word(const char *word, const char **out_word, struct err
 
 struct parser {
     const struct option *table;
-    void *to;                           /* the struct that its rows are about */
+    void *to;                           /* the options struct to fill in */
     const char **out_word;              /* see take_word */
-    const char *given[OPTION_ROWS_MAX]; /* the last value of each row */
+    const char *given[OPTION_ROWS_MAX]; /* the last value given for each option */
     const char *repeated;               /* see options_parse */
 };
 
@@ -230,7 +231,7 @@ static enum status parse(struct parser *p, int arg_count, char **args, struct er
     return STATUS_OK;
 }
 
-/* An empty name is what a script has whose variable is not set. */
+/* An empty name counts as missing, because it usually comes from an unset shell variable. */
 static bool is_given(const char *dir)
 {
     return dir != NULL && dir[0] != '\0';
@@ -238,7 +239,7 @@ static bool is_given(const char *dir)
 
 /* ---- server ---------------------------------------------------------------------------------- */
 
-/* The default for --peer: host of the first --listen, a higher port. */
+/* Derives the default for --peer from the first --listen address. */
 static enum status derive_peer(struct options *o, struct error *error)
 {
     const char *listen = o->listen.text[0];
@@ -291,7 +292,7 @@ static enum status find_peer(struct options *o, struct error *error)
     return STATUS_OK;
 }
 
-/* One of the founders, next to those before it. */
+/* Checks the address of one initial member, and that it is not among the earlier ones. */
 static enum status check_initial_member(struct bytes initial_member,
                                         const struct bytes *before,
                                         size_t before_count,
@@ -362,7 +363,7 @@ static enum status check_cluster(const struct options *o, struct error *error)
     return STATUS_OK;
 }
 
-/* The shape, and that nobody from outside can call it. */
+/* Checks the syntax of an address, and that it is a loopback address unless --insecure is given. */
 static enum status check_listen(const char *name,
                                 const char *address,
                                 const struct options *o,
@@ -399,7 +400,7 @@ static enum status check_store(const struct options *o, struct error *error)
                      o->store);
 }
 
-/* Short files for a short log: it can be freed by whole ones only. */
+/* Chooses the segment size. A small log needs small segments, because only whole ones are freed. */
 static enum status cut_log(struct options *o, struct error *error)
 {
     if (o->log_size < OPTIONS_LOG_SIZE_MIN || o->log_size > OPTIONS_LOG_SIZE_MAX) {
@@ -411,7 +412,8 @@ static enum status cut_log(struct options *o, struct error *error)
     uint64_t bytes = o->log_size / OPTIONS_LOG_SEGMENTS;
     bytes = bytes > OPTIONS_LOG_SEGMENT_BYTES_MIN ? bytes : OPTIONS_LOG_SEGMENT_BYTES_MIN;
     bytes = bytes < OPTIONS_LOG_SEGMENT_BYTES_MAX ? bytes : OPTIONS_LOG_SEGMENT_BYTES_MAX;
-    o->log_segment_bytes = bytes / (64u * KIB) * (64u * KIB); /* whole pages, also of large ones */
+    /* Round down to whole pages, even where a page is 64 KiB. */
+    o->log_segment_bytes = bytes / (64u * KIB) * (64u * KIB);
     o->log_segments = (uint32_t)(o->log_size / bytes);
     return STATUS_OK;
 }

@@ -1,6 +1,6 @@
 /*
- * What may follow each verb of the command line, one table a verb: parsing, defaults, bounds and
- * --help come from it. Strings are borrowed from the arguments.
+ * Parses the options of each verb of the command line. One table per verb drives parsing, defaults,
+ * bounds and --help. Strings in the results are borrowed from the arguments.
  */
 #ifndef CONFIG_OPTIONS_H
 #define CONFIG_OPTIONS_H
@@ -13,14 +13,16 @@
 #include "config/address.h"
 
 #define OPTIONS_INITIAL_MEMBERS_MAX 16u
-/* From a client port to the peer port, unless one is given. */
+/* By default, the peer port is the client port plus this number. */
 #define OPTIONS_PEER_PORT_DISTANCE 10000u
 
 #define OPTIONS_STORE_ROCKS "rocks"
 #define OPTIONS_STORE_MEM "mem"
-/* With less than this not even one client is served. */
+/* A smaller memory budget could not serve even one client. */
 #define OPTIONS_BUFFER_MEMORY_MIN 4096u
-/* The log is cut into this many files, of these sizes; a longer one has more of them. */
+/*
+ * --log-size is divided into this many segments, unless their size would fall outside these bounds.
+ */
 #define OPTIONS_LOG_SEGMENTS 8u
 #define OPTIONS_LOG_SEGMENT_BYTES_MIN (1024u * 1024u)
 #define OPTIONS_LOG_SEGMENT_BYTES_MAX (32u * 1024u * 1024u)
@@ -30,23 +32,26 @@
 /* `dougong server` */
 struct options {
     const char *data;
-    struct address_list listen; /* the first one is what others are told */
-    const char *cluster; /* peer addresses of the founders, each once, ours among them; or NULL */
-    const char *peer;    /* as it was given; NULL: not */
-    uint32_t groups;     /* 0: not given */
+    struct address_list listen; /* the first address is advertised to others */
+    const char *cluster;        /* peer addresses of all initial members, or NULL */
+    const char *peer;           /* --peer as given, or NULL */
+    uint32_t groups;            /* 0 if not given */
     uint32_t request_timeout_ms;
     uint32_t election_timeout_ms;
-    uint64_t buffer_memory; /* bytes; 0: an eighth of the machine's memory */
-    uint64_t cache_memory;  /* the same */
-    uint64_t log_size;      /* bytes; derived: the two below */
-    uint64_t snapshot_rate; /* bytes a second */
-    uint64_t disk_reserve;  /* bytes; 0: the default for the disk */
+    uint64_t buffer_memory; /* bytes; 0 means an eighth of the machine's memory */
+    uint64_t cache_memory;  /* bytes; 0 means an eighth of the machine's memory */
+    uint64_t log_size;      /* bytes; determines log_segment_bytes and log_segments */
+    uint64_t snapshot_rate; /* bytes per second */
+    uint64_t disk_reserve;  /* bytes; 0 means a default based on the disk size */
     const char *store;      /* one of OPTIONS_STORE_… */
     bool insecure;
-    /* Derived: our own peer address, one of cluster; empty without cluster. */
+    /*
+     * This node's peer address is given by --peer or derived from --listen. It is listed in
+     * `cluster`, and is empty if `cluster` is NULL.
+     */
     char peer_listen[ADDRESS_BYTES];
-    uint64_t log_segment_bytes; /* of one file of the log, */
-    uint32_t log_segments;      /* and how many of them it may be long */
+    uint64_t log_segment_bytes; /* size of one log segment */
+    uint32_t log_segments;      /* log_size in segments */
     const char *repeated;       /* see options_parse */
 };
 
@@ -60,23 +65,24 @@ struct options_rebuild {
 struct options_local {
     const char *data;
     uint32_t nodes;
-    uint32_t port;   /* of the first node; the others follow it */
-    uint32_t groups; /* 0: not given */
+    uint32_t port;   /* first node's client port; the others count up from it */
+    uint32_t groups; /* 0 if not given */
     const char *repeated;
 };
 
-/* `dougong status`, `nodes`, `groups`, `locate KEY` */
+/* `dougong status`, `nodes`, `groups`, `transactions`, `locate KEY` */
 struct options_query {
     const char *connect;
-    const char *key; /* of locate only */
+    const char *key; /* only for locate */
     bool is_json;
     const char *repeated;
 };
 
 /*
- * args: what follows the verb. INVALID: the error says why, in one line with a hint. `--` ends the
- * options of a query, for keys that begin with two dashes. Of an option that is given twice and is
- * no list the last one counts, as it always did; `repeated` names it if they differ, or is NULL.
+ * These parse the arguments after the verb. On INVALID, error holds a one-line reason with a hint.
+ * For `locate`, `--` ends the options, so that a key may start with two dashes. If an option that
+ * is not a list is given twice, the last value wins. `repeated` names that option if the values
+ * differ, and is NULL otherwise.
  */
 MUST_CHECK enum status options_parse(int arg_count,
                                      char **args,

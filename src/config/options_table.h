@@ -1,4 +1,4 @@
-/* One row an option, one table a verb. Inside the room config only. */
+/* The option tables, one per verb. This header is private to src/config. */
 #ifndef CONFIG_OPTIONS_TABLE_H
 #define CONFIG_OPTIONS_TABLE_H
 
@@ -11,23 +11,23 @@ enum option_type {
     OPTION_BYTES,     /* uint64_t; a number with an optional kb, mb or gb */
     OPTION_NUMBER,    /* uint32_t from min to max */
     OPTION_FLAG,      /* bool; takes no value */
-    OPTION_ADDRESSES, /* struct address_list; commas between them, or given several times */
+    OPTION_ADDRESSES, /* struct address_list; comma-separated, or given several times */
 };
 
 struct option {
     const char *name;
-    const char *value; /* how --help calls it */
+    const char *value; /* the value's placeholder in --help */
     enum option_type type;
-    uint32_t min;         /* NUMBER, BYTES */
-    uint32_t max;         /* NUMBER */
-    const char *fallback; /* the default, as it would be typed; NULL: none, or told in help */
+    uint32_t min;         /* for NUMBER and BYTES */
+    uint32_t max;         /* for NUMBER */
+    const char *fallback; /* the default as typed; NULL if none, or if `help` describes it */
     size_t offset;
     const char *help;
 };
 
 #define OPTION_ROWS_MAX 32u
 
-/* Each ends with a row whose name is NULL. */
+/* Each table ends with an option whose name is NULL. */
 extern const struct option options_server_table[];
 extern const struct option options_rebuild_table[];
 extern const struct option options_local_table[];

@@ -75,7 +75,7 @@ TEST(defaults)
     CHECK_TEXT(options.store, "rocks");
 }
 
-/* A short log is cut into smaller files, a long one into more of them. */
+/* A short log gets smaller segments, and a long one gets more of them. */
 TEST(log_size)
 {
     static const struct {
@@ -155,7 +155,9 @@ TEST(all_options)
     CHECK_EQ(options.election_timeout_ms, 60000u);
 }
 
-/* Several times, with commas, or both; the first one is what peers are found by. One is there once.
+/*
+ * --listen may be repeated or comma-separated. Duplicates are dropped, and the first address
+ * determines the peer address.
  */
 TEST(listen_is_a_list)
 {
@@ -188,7 +190,7 @@ TEST(listen_addresses_are_counted)
     CHECK_TEXT(error.text, "--listen 127.0.0.1:17: more than 16 addresses");
 }
 
-/* As always the last one counts, but it is told, unless both say the same. */
+/* The last value wins, and the option is reported as repeated if the values differ. */
 TEST(repeated_options)
 {
     char differing[] = "--data a --groups 3 --insecure --data a --groups 5 --insecure";
@@ -228,7 +230,7 @@ TEST(peer_address_follows_from_listen)
     }
 }
 
-/* The most founders there may be, and one more. */
+/* Tests the maximum number of initial members, and one more. */
 TEST(founders_are_counted)
 {
     for (unsigned count = OPTIONS_INITIAL_MEMBERS_MAX; count <= OPTIONS_INITIAL_MEMBERS_MAX + 1;
