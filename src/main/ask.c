@@ -17,7 +17,7 @@
 
 #define READ_BYTES 65536u
 #define REQUEST_BYTES_MAX ((size_t)1024 * 1024)
-#define REFUSAL_BYTES 120 /* of an error reply that is shown */
+#define REFUSAL_BYTES 120 /* how much of an error reply is shown */
 
 struct call {
     const char *address;
@@ -38,7 +38,7 @@ static enum status fail(const struct call *c, const char *why, struct error *err
     return error_set(error, STATUS_IO, "%s: %s", c->address, why);
 }
 
-/* False: not within the time. What is wrong with the socket shows at its next use. */
+/* Waits for events and returns false on timeout. A socket error shows up at the next use. */
 static bool wait_for(const struct call *c, short events)
 {
     for (;;) {
@@ -57,7 +57,7 @@ static bool wait_for(const struct call *c, short events)
     }
 }
 
-/* Connects to one of the addresses a name has. Returns 0 or an errno. */
+/* Connects to one resolved address. Returns 0 or an errno. */
 static int connect_to(struct call *c, const struct addrinfo *where)
 {
     c->fd = socket(where->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -122,7 +122,10 @@ static enum status send_all(const struct call *c, struct bytes bytes, struct err
     return STATUS_OK;
 }
 
-/* OK: to HELLO a map was the answer, and *out_reply is the next reply, within input. */
+/*
+ * Checks that the reply to HELLO is a map, and points *out_reply at the next reply in input.
+ * Returns NOT_CACHED if more input is needed.
+ */
 static enum status take_replies(const struct call *c,
                                 struct bytes input,
                                 struct bytes *out_reply,

@@ -1,6 +1,6 @@
 /*
- * One question to a node over a blocking socket, as a client would ask it: for the verbs that look
- * at a cluster. In RESP3, which tells maps, booleans and null apart.
+ * A minimal blocking client that sends one command to a node, for the verbs that inspect a cluster.
+ * It uses RESP3, which has distinct types for maps, booleans and null.
  */
 #ifndef MAIN_ASK_H
 #define MAIN_ASK_H
@@ -14,9 +14,10 @@
 #define ASK_REPLY_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 /*
- * Replaces what out_reply holds (made with room for ASK_REPLY_BYTES_MAX) by one complete reply,
- * which may be an error. IO: nobody there, or no reply within timeout_ms (looking up a name takes
- * as long as it takes). MALFORMED: not what a node says. The error tells which.
+ * Sends the command and replaces the contents of out_reply with the complete reply, which may be an
+ * error reply. out_reply must allow ASK_REPLY_BYTES_MAX bytes. Returns IO if the connection fails
+ * or timeout_ms passes (name resolution cannot be interrupted), and MALFORMED if the other side
+ * does not answer like a node. error has the details.
  */
 MUST_CHECK enum status ask_node(const char *address,
                                 const struct bytes *words,
@@ -25,7 +26,7 @@ MUST_CHECK enum status ask_node(const char *address,
                                 struct buf *out_reply,
                                 struct error *error);
 
-/* Milliseconds of a clock that never goes back. */
+/* Returns a monotonic time in milliseconds. */
 uint64_t ask_now_ms(void);
 
 #endif

@@ -1,4 +1,4 @@
-/* Exit statuses besides EXIT_SUCCESS (as asked) and EXIT_FAILURE (it did not work out). */
+/* Exit statuses in addition to EXIT_SUCCESS and EXIT_FAILURE. */
 #ifndef MAIN_EXIT_H
 #define MAIN_EXIT_H
 

@@ -1,10 +1,12 @@
 /*
- * malloc of this program: large blocks lie in huge pages, where the system has them; all others are
- * glibc's. Left to that, each large block is taken from the system and given back, and every page
- * of 4 KiB brought in by itself: that takes more time than to fill it, and many times more in a
- * virtual machine. A value of some MiB would hold up the loop, and RocksDB for seconds.
+ * Replaces malloc so that large blocks use huge pages where the system offers them. Smaller blocks
+ * go to glibc.
  *
- * Not linked into tests and the simulator; a build with sanitizers has malloc from them.
+ * glibc would map and unmap each large block and fault in every 4 KiB page separately. That takes
+ * longer than filling the block, and many times longer in a virtual machine. A value of a few MiB
+ * would stall the loop, and stall RocksDB for seconds.
+ *
+ * This file is not linked into the tests or the simulator. Sanitizer builds use their own malloc.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -24,13 +26,17 @@
 #endif
 #if !defined(__SANITIZE_ADDRESS__) || defined(LARGE_BLOCKS_TESTED)
 
-/* Smaller ones are glibc's; it never returns addresses that are such multiples, but by chance. */
+/*
+ * Blocks below LARGE_BYTES go to glibc. Ours are aligned to UNIT_BYTES, which glibc's are only by
+ * chance.
+ */
 #define LARGE_BYTES ((size_t)256 * 1024)
 #define UNIT_BYTES ((size_t)64 * 1024)
 
 /*
- * The address space is divided into slots. A region takes one, and holds many blocks, of whole
- * units; a block that is larger than SHARED_BYTES_MAX begins a slot by itself.
+ * The address space is divided into slots (unrelated to the slots of keys). A shared region fills
+ * one slot and holds many blocks, each a whole number of units. A block larger than
+ * SHARED_BYTES_MAX gets its own region, which starts at a slot boundary.
  */
 #define SLOT_BITS 25u
 #define SLOT_BYTES ((size_t)1 << SLOT_BITS)
@@ -39,7 +45,7 @@
 #define SHARED_BYTES_MAX (4u * 1024u * 1024u)
 #define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
 
-/* glibc's own, for programs with a malloc of theirs. */
+/* glibc exports its allocator under these names for programs that replace malloc. */
 void *__libc_malloc(size_t size);
 void *__libc_calloc(size_t count, size_t size);
 void *__libc_realloc(void *memory, size_t size);
@@ -47,19 +53,22 @@ void __libc_free(void *memory);
 
 struct region {
     uint8_t *base;
-    size_t alone;        /* bytes of the one block; 0: it is shared */
+    size_t alone;        /* size of the region's only block, or 0 if it is shared */
     struct region *next; /* in `shared` or `spare` */
-    /* Of a shared one: */
-    uint32_t used;          /* units */
-    uint32_t too_large;     /* so many units in a row are not free; 0: not known */
-    uint16_t blocks[UNITS]; /* units of the block that begins there; 0: none does */
+    /* The remaining fields apply only to shared regions. */
+    uint32_t used;          /* units in use */
+    uint32_t too_large;     /* no free run has this many units; 0 if unknown */
+    uint16_t blocks[UNITS]; /* length in units of the block starting here, or 0 */
     uint8_t taken[UNITS];
 };
 
-/* By address; pages of it that nobody asks for are never there. */
+/* Maps an address to its region. Untouched pages of this array use no memory. */
 static _Atomic(struct region *) slots[SLOTS];
 static struct region *shared;
-/* For the next ones, never freed: who frees a block of glibc's may be looking at one of them. */
+/*
+ * Region descriptors are recycled through this list and never freed, because a thread that frees a
+ * glibc block may be reading one without the lock.
+ */
 static struct region *spare;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
@@ -73,9 +82,9 @@ static _Atomic(struct region *) *slot_of(const void *memory)
     return &slots[((uintptr_t)memory >> SLOT_BITS) % SLOTS];
 }
 
-/* ---- from the system ------------------------------------------------------------------------- */
+/* ---- regions --------------------------------------------------------------------------------- */
 
-/* Addresses at the beginning of a slot, without memory behind them. */
+/* Reserves address space that starts at a slot boundary, without backing it with memory. */
 static uint8_t *reserve(size_t size)
 {
     uint8_t *all = mmap(NULL,
@@ -122,7 +131,7 @@ static struct region *region_create(size_t size, size_t alone)
         forget(r);
         return NULL;
     }
-    (void)madvise(base, size, MADV_HUGEPAGE); /* without them it is slower, no more */
+    (void)madvise(base, size, MADV_HUGEPAGE); /* a failure only costs speed */
     r->base = base;
     r->alone = alone;
     atomic_store(slot_of(base), r);
@@ -138,7 +147,7 @@ static void region_destroy(struct region *r)
 
 /* ---- blocks that share a region -------------------------------------------------------------- */
 
-/* The first of count free units in a row; UNITS: there are none. */
+/* Returns the start of the first run of count free units, or UNITS if there is none. */
 static uint32_t find_free(const struct region *r, uint32_t count)
 {
     uint32_t run = 0;
@@ -199,7 +208,7 @@ static void free_shared(struct region *r, const void *memory)
     region_destroy(r);
 }
 
-/* ---- all ------------------------------------------------------------------------------------- */
+/* ---- blocks of both kinds -------------------------------------------------------------------- */
 
 static void *large_alloc(size_t size)
 {
@@ -216,7 +225,7 @@ static void *large_alloc(size_t size)
     return memory;
 }
 
-/* Bytes that may be used; 0: it is none of these blocks. */
+/* Returns the usable size of a large block, or 0 if memory is not a large block. */
 static size_t large_size(const void *memory)
 {
     const struct region *r =
@@ -225,7 +234,8 @@ static size_t large_size(const void *memory)
         return r != NULL && memory == r->base ? r->alone : 0;
     }
     size_t at = (uintptr_t)memory % SLOT_BYTES;
-    bool is_there = (uintptr_t)memory - at == (uintptr_t)r->base; /* else r has just been reused */
+    /* The base differs if another thread has just recycled r. */
+    bool is_there = (uintptr_t)memory - at == (uintptr_t)r->base;
     return is_there ? r->blocks[at / UNIT_BYTES] * UNIT_BYTES : 0;
 }
 
@@ -241,7 +251,7 @@ static void large_free(void *memory)
     (void)pthread_mutex_unlock(&lock);
 }
 
-/* Its pages go to other addresses; nothing is copied. */
+/* Grows a block that has its own region by remapping its pages, without copying. */
 static void *grow_alone(struct region *r, size_t size)
 {
     size_t whole = round_up(size, HUGE_PAGE_BYTES);
@@ -261,7 +271,7 @@ static void *grow_alone(struct region *r, size_t size)
 
 /* ---- malloc ---------------------------------------------------------------------------------- */
 
-/* calloc stays as it is: large tables rely on it that pages nobody writes to take no memory. */
+/* calloc is not replaced, because large tables rely on untouched pages using no memory. */
 
 #define EXPORTED __attribute__((visibility("default")))
 

@@ -1,9 +1,11 @@
 /*
- * One loop: wait for a signal or a little while, see which nodes ended, ask the others whether the
- * cluster is ready. Nothing is restarted, but others may do so: what counts is whether some process
- * holds a node's directory. The signals stay blocked and are taken one by one, so no handler runs
- * at an awkward time; nodes have process groups of their own, so that Ctrl-C reaches only this
- * process, which stops them in order.
+ * The supervisor is one loop: wait for a signal or a timeout, reap the nodes that exited, and ask
+ * the rest whether the cluster is ready. It restarts nothing, but the user may: a node counts as
+ * running while any process holds the lock on its directory.
+ *
+ * Signals stay blocked and are fetched one at a time, so no handler runs at an awkward moment. Each
+ * node has its own process group, so Ctrl-C reaches only this process, which stops the nodes
+ * cleanly.
  */
 #include "main/local.h"
 
@@ -32,30 +34,30 @@
 #include "main/usage.h"
 
 #define HOST "127.0.0.1"
-#define HOST_IPV6 "[::1]" /* what `localhost` is to some clients */
+#define HOST_IPV6 "[::1]" /* some clients resolve `localhost` to this */
 #define PATH_BYTES 400u
 #define DIR_MODE 0700
 #define LOG_MODE 0600
-#define PROGRAM "/proc/self/exe" /* this very file, also if another has its name by now */
+#define PROGRAM "/proc/self/exe" /* this binary, even if its file has been replaced */
 
-#define PROBE_EVERY_MS 100u    /* until the cluster is ready */
-#define PROBE_TIMEOUT_MS 1000u /* for one node's answer */
-#define WATCH_EVERY_MS 1000u   /* afterwards */
+#define PROBE_EVERY_MS 100u    /* polling interval until the cluster is ready */
+#define PROBE_TIMEOUT_MS 1000u /* timeout for one node's reply */
+#define WATCH_EVERY_MS 1000u   /* polling interval once the cluster is ready */
 #define NOT_READY_NOTE_MS 30000u
-#define ENDING_LIMIT_MS 2000u   /* for nodes of a `local` that was killed a moment ago */
-#define MINORITY_LIMIT_MS 3000u /* for who kills a node and starts it again */
-#define STOP_LIMIT_MS 15000u    /* a node gives its clients 5 s to take their replies */
+#define ENDING_LIMIT_MS 2000u   /* wait for the nodes of a just-killed `local` to exit */
+#define MINORITY_LIMIT_MS 3000u /* time for the user to restore a lost majority */
+#define STOP_LIMIT_MS 15000u    /* a node gives its clients 5 s to read their replies */
 #define KILL_LIMIT_MS 5000u
 #define STOP_POLL_MS 100u
 #define LAST_LINE_BYTES 1024
-#define ARGV_WORDS 14 /* of a node: its program, verb and options */
+#define ARGV_WORDS 14 /* a node's program name, verb and options */
 
 struct local_node {
     uint32_t number;
-    pid_t pid;       /* of our child; 0: it has none */
-    bool is_foreign; /* it runs all the same: somebody else has started it */
+    pid_t pid;       /* our child process, or 0 */
+    bool is_foreign; /* running, but not started by this process */
     char client[ADDRESS_BYTES];
-    char listen[ADDRESS_BYTES]; /* client, and the same port of IPv6 */
+    char listen[ADDRESS_BYTES]; /* the client address, plus the same port on IPv6 */
     char peer[ADDRESS_BYTES];
     char data[PATH_BYTES];
     char log[PATH_BYTES];
@@ -67,11 +69,11 @@ struct local {
     char cluster[OPTIONS_INITIAL_MEMBERS_MAX * (sizeof HOST + sizeof ":65535")];
     char groups[16];
     char cache_memory[32];
-    sigset_t signals;        /* those that are waited for */
-    sigset_t signals_before; /* the mask we were started with: nodes get it back */
+    sigset_t signals;        /* the signals that the loop waits for */
+    sigset_t signals_before; /* our original signal mask, restored in the children */
     struct buf reply;
-    uint64_t majority_ms; /* when there last was one */
-    bool has_failed;      /* a node ended by itself, or not as it should */
+    uint64_t majority_ms; /* last time a majority was running */
+    bool has_failed;      /* a node exited unexpectedly or uncleanly */
     bool is_ready;
 };
 
@@ -98,7 +100,7 @@ static bool has_majority(const struct local *l)
     return running_count(l) * 2 > l->options.nodes;
 }
 
-/* Sees which nodes are run by others. Returns whether that has changed. */
+/* Updates is_foreign for all nodes. Returns true if anything changed. */
 static bool find_foreign(struct local *l)
 {
     bool any = false;
@@ -114,7 +116,7 @@ static bool find_foreign(struct local *l)
 /* ---- starting a node ------------------------------------------------------------------------- */
 
 struct argv {
-    const char *words[ARGV_WORDS + 1]; /* the last one stays NULL */
+    const char *words[ARGV_WORDS + 1]; /* NULL-terminated */
     size_t count;
 };
 
@@ -125,7 +127,10 @@ static void add_option(struct argv *argv, const char *name, const char *value)
     argv->words[argv->count++] = value;
 }
 
-/* After fork: becomes the node, or ends. What goes wrong here is the log's first line. */
+/*
+ * Runs in the child after fork, and executes the node or exits. A failed exec is reported in the
+ * node's log file.
+ */
 static _Noreturn void become_node(const struct local *l, const struct local_node *n, pid_t parent)
 {
     struct argv argv = {.words = {"dougong", "server"}, .count = 2};
@@ -146,7 +151,7 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
         (void)dprintf(STDERR_FILENO, "dougong: %s: %s\n", n->log, strerror(errno));
         _exit(EXIT_FAILURE);
     }
-    /* If the parent died before prctl, no signal will tell. */
+    /* getppid catches a parent that died before prctl, in which case no signal would arrive. */
     if (setpgid(0, 0) != 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
         signal(SIGPIPE, SIG_DFL) == SIG_ERR ||
         sigprocmask(SIG_SETMASK, &l->signals_before, NULL) != 0) {
@@ -157,7 +162,7 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
     _exit(EXIT_FAILURE);
 }
 
-/* Also on IPv6, unless this machine has none, or another program that port. */
+/* A node also listens on IPv6, unless the machine lacks it or the port is taken there. */
 static void choose_listen(struct local_node *n, uint32_t port)
 {
     enum loopback ipv6 = loopback_try_ipv6((uint16_t)port);
@@ -193,7 +198,7 @@ static bool start_node(const struct local *l, struct local_node *n)
     return true;
 }
 
-/* Names, addresses and paths of all nodes. False: the directory's name is too long. */
+/* Computes the addresses and paths of all nodes. Returns false if the data path is too long. */
 static bool lay_out(struct local *l)
 {
     char *cluster = l->cluster;
@@ -225,8 +230,8 @@ static bool lay_out(struct local *l)
 }
 
 /*
- * Nodes that run already are left alone. Those of a `local` that was killed a moment ago are given
- * the time to end.
+ * Finds the nodes that are already running, which are left alone. It waits briefly, in case they
+ * belong to a `local` that was just killed and are about to exit.
  */
 static void find_running(struct local *l)
 {
@@ -271,7 +276,7 @@ static void print_nodes(const struct local *l)
 
 /* ---- watching -------------------------------------------------------------------------------- */
 
-/* The last line of a node's log: most often it says why the node ended. "" if there is none. */
+/* Reads the last line of a node's log file, which usually says why it exited. It may be empty. */
 static void last_line(const struct local_node *n, char out_text[LAST_LINE_BYTES])
 {
     out_text[0] = '\0';
@@ -311,7 +316,7 @@ static void note_end(struct local *l, const struct local_node *n, int status, bo
                   line[0] != '\0' ? line : "none");
 }
 
-/* Sees which nodes ended. Returns whether any did. */
+/* Reaps the nodes that have exited. Returns true if there were any. */
 static bool reap(struct local *l, bool is_stopping)
 {
     bool any = false;
@@ -327,7 +332,7 @@ static bool reap(struct local *l, bool is_stopping)
     return any;
 }
 
-/* The next signal, or 0 after that time. */
+/* Returns the next signal, or 0 on timeout. */
 static int next_signal(const struct local *l, unsigned timeout_ms)
 {
     const struct timespec limit = {
@@ -344,9 +349,9 @@ static bool is_request_to_stop(int taken)
 }
 
 /*
- * Its reply to STATUS says so: all nodes are of this build, but for a moment the cluster stands at
- * an older one's level, and refuses newer commands. With a full disk, or without a node that ended,
- * it may stay there.
+ * Returns true if the STATUS reply in l->reply shows that the level is about to rise. Even when all
+ * nodes run this build, the cluster briefly has an older level and refuses newer commands. With a
+ * full disk or a missing node the level may never rise, so that does not count.
  */
 static bool is_level_rising(const struct local *l)
 {
@@ -358,7 +363,10 @@ static bool is_level_rising(const struct local *l)
            show_field(reply, "disks_full", &disks_full) == STATUS_OK && disks_full.integer == 0;
 }
 
-/* Every node of ours says that the cluster is formed and each group has a leader. */
+/*
+ * Returns true if every child reports that the cluster is formed, each group has a leader, and the
+ * level has settled.
+ */
 static bool is_cluster_ready(struct local *l, struct error *out_why)
 {
     const struct bytes words[] = {bytes_of_text("DOUGONG"), bytes_of_text("STATUS")};
@@ -402,7 +410,7 @@ static void print_ready(const struct local *l, uint64_t took_ms)
                  l->options.port);
 }
 
-/* Whether there is no majority, and will be none soon. */
+/* Returns true if no majority is running, either during startup or for over MINORITY_LIMIT_MS. */
 static bool is_lost(struct local *l)
 {
     uint64_t now_ms = ask_now_ms();
@@ -413,7 +421,7 @@ static bool is_lost(struct local *l)
     return !l->is_ready || now_ms - l->majority_ms > MINORITY_LIMIT_MS;
 }
 
-/* Until a stop is asked for or no majority is left. */
+/* Supervises the nodes until a stop is requested or the majority is lost. */
 static void watch(struct local *l)
 {
     uint64_t started_ms = ask_now_ms();
@@ -453,7 +461,7 @@ static void watch(struct local *l)
 
 /* ---- stopping -------------------------------------------------------------------------------- */
 
-/* To those that still run, by their own ids: they are our children until they were waited for. */
+/* Signals each child by pid. This is safe because a pid is not reused before we reap the child. */
 static void signal_all(const struct local *l, int signal_number)
 {
     for (uint32_t i = 0; i < l->options.nodes; i++) {
@@ -463,7 +471,7 @@ static void signal_all(const struct local *l, int signal_number)
     }
 }
 
-/* Waits until none runs. False: not within the time, or a second Ctrl-C cut it short. */
+/* Waits until all children have exited. Returns false on timeout or on a second Ctrl-C. */
 static bool wait_all(struct local *l, unsigned limit_ms)
 {
     uint64_t end_ms = ask_now_ms() + limit_ms;
@@ -496,7 +504,7 @@ static void stop_all(struct local *l)
     }
 }
 
-/* Those that others have started are theirs to stop. */
+/* Lists the nodes that keep running because this process did not start them. */
 static void print_left(struct local *l)
 {
     (void)find_foreign(l);
@@ -518,13 +526,15 @@ static void take_signals(struct local *l)
     failed |= sigaddset(&l->signals, SIGCHLD);
     failed |= sigprocmask(SIG_BLOCK, &l->signals, &l->signals_before);
     ensure(failed == 0);
-    /* Ignored by whoever started us, it would take the nodes' exit statuses away. */
+    /* If SIGCHLD were inherited as ignored, the nodes' exit statuses would be lost. */
     ensure(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
-    /* Nobody may read our lines any more: no reason to take the cluster down. */
+    /* A closed output pipe is no reason to take the cluster down. */
     ensure(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
 }
 
-/* Makes it if need be, but not its parents. False: it said why not. */
+/*
+ * Creates the directory if needed, but not its parents. On failure, prints why and returns false.
+ */
 static bool make_dir(const char *path)
 {
     struct stat about;

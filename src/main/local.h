@@ -1,8 +1,8 @@
-/* `dougong local`: a whole cluster on this machine, each node a process of this same program. */
+/* `dougong local` runs a whole cluster on this machine, with one child process per node. */
 #ifndef MAIN_LOCAL_H
 #define MAIN_LOCAL_H
 
-/* args: what follows the verb. Returns the exit status when all nodes have ended. */
+/* Takes the arguments after the verb. Returns the exit status once all child nodes have exited. */
 int local_run(int arg_count, char **args);
 
 #endif

@@ -18,7 +18,8 @@ enum loopback loopback_try_ipv6(uint16_t port)
         .sin6_port = htons(port),
         .sin6_addr = IN6ADDR_LOOPBACK_INIT,
     };
-    int on = 1; /* as a node does: connections that ended a moment ago do not count */
+    /* Like a node, set SO_REUSEADDR so that recently closed connections do not block the port. */
+    int on = 1;
     int failed = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     ensure(failed == 0);
     enum loopback found = LOOPBACK_FREE;

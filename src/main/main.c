@@ -1,4 +1,4 @@
-/* The program: the verbs, and for `server` the real env and one node. */
+/* The entry point. It dispatches the verbs, and for `server` runs one node on the real env. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -62,7 +62,7 @@ static void on_stop_wanted(void *owner)
     node_stop(program->node, on_stopped, program);
 }
 
-/* For comparison: nothing of it outlives the process. */
+/* Opens the in-memory engine, which exists for comparisons. Its rows do not outlive the process. */
 static enum status open_mem(void *ctx,
                             const char *data_dir,
                             struct store_engine **out_engine,

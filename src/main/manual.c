@@ -1,4 +1,4 @@
-/* Run by the build: prints what is installed beside the program, or docs/configuration.md. */
+/* A helper for the build that prints the man page, the bash completion or docs/configuration.md. */
 #include "config/manual.h"
 
 #include <stdio.h>

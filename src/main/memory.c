@@ -5,14 +5,14 @@
 
 #include "base/limits.h"
 
-/* One part in this many of the machine's memory. */
+/* Buffers and cache each default to 1/SHARE of the machine's memory. */
 #define SHARE 8u
 #define CACHE_BYTES_MIN (64u * MIB)
-/* Blocks from this size on go back to the system when they are freed. */
+/* Blocks of at least this size are returned to the system when they are freed. */
 #define HEAP_LARGE_BYTES ((int)(256u * KIB))
-/* Heaps beside each other: one for the loop, one for workers and RocksDB. */
+/* One arena is for the loop, and the other for the workers and RocksDB. */
 #define HEAP_ARENAS 2
-/* What is free at the end of the heap stays up to this, for the next burst. */
+/* Up to this much free memory stays at the top of the heap, ready for the next burst. */
 #define HEAP_FREE_BYTES ((int)(16u * MIB))
 
 uint64_t memory_of_buffers(void)
@@ -35,10 +35,10 @@ uint64_t memory_of_cache(uint32_t nodes)
 }
 
 /*
- * Left alone, glibc takes the largest block that was ever freed (up to 32 MiB) for the bound
- * between heap and system; rows of a MiB then lie between small blocks, and what they leave behind
- * cannot be given back: ten times the memory that is in use. And it merges its fast bins within
- * some free(): milliseconds on the loop.
+ * By default, glibc raises its mmap threshold to the largest block ever freed, up to 32 MiB. Rows
+ * of a MiB then lie between small blocks, and the holes they leave cannot be returned to the
+ * system: the process grows to ten times the memory in use. Fast bins are disabled because glibc
+ * consolidates them inside free(), which stalls the loop for milliseconds.
  */
 void memory_set_heap(void)
 {

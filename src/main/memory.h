@@ -1,17 +1,17 @@
-/* How much memory a node takes if nobody says. In bytes. */
+/* A node's default memory sizes, in bytes, and its heap tuning. */
 #ifndef MAIN_MEMORY_H
 #define MAIN_MEMORY_H
 
 #include <stdint.h>
 
-/* 0: nobody knows how much the machine has. */
+/* Returns the default for --buffer-memory, or 0 if the machine's memory size is unknown. */
 uint64_t memory_of_buffers(void);
-/* What a cache may have that wants so much: not more than there is. */
+/* Caps a requested cache size at the machine's memory size. */
 uint64_t memory_of_wanted_cache(uint64_t wanted);
-/* Of each, if so many nodes share the machine. */
+/* Returns the default cache size per node when `nodes` nodes share the machine. */
 uint64_t memory_of_cache(uint32_t nodes);
 
-/* How the heap of this process works; before threads start. */
+/* Tunes glibc's allocator. Call it before any thread starts. */
 void memory_set_heap(void);
 
 #endif

@@ -23,7 +23,7 @@ static uint64_t page_bytes(void)
     return size > 0 ? (uint64_t)size : 0;
 }
 
-/* The second number of the line: pages in memory. */
+/* The second number in /proc/self/statm is the count of resident pages. */
 static uint64_t resident_bytes(void)
 {
     char line[LINE_BYTES];

@@ -1,10 +1,10 @@
-/* This process, as INFO shows it. */
+/* Collects the facts about this process that INFO shows. */
 #ifndef MAIN_PROCESS_H
 #define MAIN_PROCESS_H
 
 #include "node/node.h"
 
-/* What the system does not tell stays 0 or empty. */
+/* Fields that the system does not report stay 0 or empty. */
 void process_describe(struct node_process *out);
 
 #endif

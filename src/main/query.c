@@ -25,7 +25,7 @@ static int complain_of_silence(const struct error *error)
     return EXIT_FAILURE;
 }
 
-/* The node's own error, if its reply is one. */
+/* If the node sent an error reply, turns it into a printable error. */
 static enum status check_reply(const char *address, struct bytes reply, struct error *error)
 {
     struct bytes rest = reply;

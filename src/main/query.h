@@ -1,5 +1,7 @@
-/* `dougong status`, `nodes`, `groups`, `transactions` and `locate KEY`: what one node says about
- * its cluster. */
+/*
+ * `dougong status`, `nodes`, `groups`, `transactions` and `locate KEY` print one node's knowledge
+ * of its cluster.
+ */
 #ifndef MAIN_QUERY_H
 #define MAIN_QUERY_H
 
@@ -7,11 +9,11 @@
 
 struct query {
     const char *verb;
-    const char *subcommand; /* of DOUGONG */
+    const char *subcommand; /* the DOUGONG subcommand to send */
     bool needs_key;
 };
 
-/* args: what follows the verb. Returns the exit status. */
+/* Takes the arguments after the verb, and returns the exit status. */
 int query_run(const struct query *query, int arg_count, char **args);
 
 #endif

@@ -16,7 +16,7 @@ static bool is_text(const struct resp_value *v)
     case RESP_TYPE_SIMPLE:
     case RESP_TYPE_ERROR:
     case RESP_TYPE_BULK:
-    case RESP_TYPE_BIG_NUMBER: /* more than a reader of JSON keeps */
+    case RESP_TYPE_BIG_NUMBER: /* a JSON parser would lose digits */
     case RESP_TYPE_BULK_ERROR:
     case RESP_TYPE_VERBATIM:
         return !resp_value_is_null(v);
@@ -46,7 +46,7 @@ static bool is_map(const struct resp_value *v)
 
 /* ---- text ------------------------------------------------------------------------------------ */
 
-/* Size of the character that text begins with, 0 if its first byte begins none: RFC 3629. */
+/* Returns the size of the first character of text, or 0 if it is not valid UTF-8 (RFC 3629). */
 static size_t utf8_size(struct bytes text)
 {
     uint8_t first = text.data[0];
@@ -66,7 +66,7 @@ static size_t utf8_size(struct bytes text)
     return is_overlong || is_surrogate || is_beyond ? 0 : size;
 }
 
-/* Characters that move a terminal's cursor, or worse: C0, DEL, C1. */
+/* Returns true for characters that can control a terminal: C0, DEL and C1. */
 static bool is_control(struct bytes character)
 {
     uint8_t first = character.data[0];
@@ -74,7 +74,10 @@ static bool is_control(struct bytes character)
            (character.size == 2 && first == 0xc2 && character.data[1] < 0xa0);
 }
 
-/* Appends text; escape writes the bytes that cannot stay, also_escaped get a backslash. */
+/*
+ * Appends text. Control characters and invalid bytes go through `escape`, and the characters in
+ * also_escaped get a backslash.
+ */
 static void append_escaped(struct buf *out,
                            struct bytes text,
                            void (*escape)(struct buf *out, uint8_t byte),
@@ -109,7 +112,7 @@ static void escape_cell(struct buf *out, uint8_t byte)
 
 /* An array or map whose end was not written yet. */
 struct open_value {
-    int64_t left; /* values; of a map keys too */
+    int64_t left; /* values still to come, including map keys */
     bool is_map;
     bool has_any;
 };
@@ -144,7 +147,7 @@ static void append_separator(struct buf *out, struct open_value *within)
     within->left--;
 }
 
-/* False: a map's key is no scalar. */
+/* Returns false if the key is not a scalar. */
 static bool append_json_key(struct buf *out, const struct resp_value *v)
 {
     if (is_list(v) || is_map(v)) {
@@ -202,8 +205,8 @@ struct table {
     struct bytes names[COLUMNS_MAX]; /* borrowed from the reply */
     size_t widths[COLUMNS_MAX];      /* in characters */
     size_t column_count;
-    struct buf text;  /* all cells, one behind the other */
-    struct buf sizes; /* size_t, of each cell */
+    struct buf text;  /* all cells, concatenated */
+    struct buf sizes; /* one size_t per cell */
     size_t cell_count;
 };
 
@@ -220,7 +223,7 @@ static void table_deinit(struct table *t)
     buf_deinit(&t->sizes);
 }
 
-/* Characters, of text that append_escaped wrote. */
+/* Counts the characters in the output of append_escaped. */
 static size_t width_of(struct bytes text)
 {
     size_t width = 0;
@@ -285,7 +288,10 @@ static void add_column(struct table *t, struct bytes name)
     t->column_count++;
 }
 
-/* A map of an array: the names of its fields are the columns, and all maps have the same. */
+/*
+ * Adds one map of an array as a table line. All maps must have the same fields, which become the
+ * columns.
+ */
 static enum status add_row(struct table *t, struct bytes *inout_rest)
 {
     struct resp_value map = {0};
@@ -296,7 +302,7 @@ static enum status add_row(struct table *t, struct bytes *inout_rest)
     size_t count = (size_t)map.count / 2;
     bool is_first = t->column_count == 0;
     if (is_first) {
-        /* The names first: how many there are tells the cells apart. */
+        /* Read the names first, because add_cell needs the number of columns. */
         struct bytes ahead = *inout_rest;
         for (size_t i = 0; i < count; i++) {
             struct resp_value name = {0};

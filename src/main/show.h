@@ -1,6 +1,7 @@
 /*
- * Replies of a node as people and as programs read them. reply: one complete RESP3 reply.
- * MALFORMED: it is not, or has a shape that cannot be shown; out then holds a part.
+ * Formats a node's reply as a table or as JSON. `reply` must be one complete RESP3 reply. The
+ * formatters return MALFORMED if it is not, or if its shape cannot be shown. `out` may then hold
+ * partial output.
  */
 #ifndef MAIN_SHOW_H
 #define MAIN_SHOW_H
@@ -10,19 +11,22 @@
 #include "protocol/resp_reply.h"
 
 /*
- * One JSON value and a newline. Text that is UTF-8 stays; control characters and bytes that are
- * not UTF-8 become \u00XX. Infinite numbers are null. Keys of maps are always strings.
+ * Appends one JSON value and a newline. Valid UTF-8 is kept, while control characters and invalid
+ * bytes become \u00XX. Non-finite numbers become null, and map keys always become strings.
  */
 MUST_CHECK enum status show_json(struct bytes reply, struct buf *out);
 
 /*
- * An array of maps: a header with the names of the fields, then one line for each map. One map: a
- * line for each field. Values are scalars or arrays of scalars. Null and "" are "-", control
- * characters and bytes that are not UTF-8 become \xXX.
+ * Appends a table. An array of maps gives a header of field names and one line per map. A single
+ * map gives one line per field. Values must be scalars or arrays of scalars. Null and "" are shown
+ * as "-", and control characters and invalid UTF-8 as \xXX.
  */
 MUST_CHECK enum status show_table(struct bytes reply, struct buf *out);
 
-/* A scalar of the map that is the reply. NOT_FOUND: no such field, or the reply is no map. */
+/*
+ * Finds a scalar field in a map reply. Returns NOT_FOUND if there is none or the reply is not a
+ * map.
+ */
 MUST_CHECK enum status show_field(struct bytes reply, const char *name, struct resp_value *out);
 
 #endif

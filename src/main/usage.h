@@ -1,13 +1,13 @@
-/* What every verb says of its arguments. */
+/* Messages about bad command-line arguments, shared by all verbs. */
 #ifndef MAIN_USAGE_H
 #define MAIN_USAGE_H
 
 #include "base/status.h"
 
-/* Says why, and returns the exit status for it. */
+/* Prints the error and returns EXIT_USAGE. */
 int usage_refuse(const struct error *error);
 
-/* Says that only the last value of that option counts. NULL: none was repeated. */
+/* Warns that only the last value of a repeated option counts. Does nothing if option is NULL. */
 void usage_note_repeated(const char *option);
 
 #endif

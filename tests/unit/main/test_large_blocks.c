@@ -1,4 +1,4 @@
-/* The program's malloc, under other names: a test with sanitizers has theirs. */
+/* Tests the program's malloc under other names, because the sanitizers bring their own. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <malloc.h>
@@ -158,7 +158,7 @@ struct block {
     uint8_t byte;
 };
 
-/* Blocks change hands here: who takes one out frees it. */
+/* Threads exchange blocks here. The thread that takes one out frees it. */
 static _Atomic(struct block *) places[PLACES];
 
 /* Most are near the bound, some much larger. */

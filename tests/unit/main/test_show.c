@@ -1,4 +1,4 @@
-/* Replies as JSON and as tables: also those that no node of ours would send. */
+/* Tests formatting replies as JSON and as tables, including replies that no node would send. */
 #include "harness.h"
 #include "main/show.h"
 
