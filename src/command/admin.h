@@ -1,4 +1,4 @@
-/* What commands may ask of the node itself, and its settings. */
+/* The interface through which handlers reach the node and its settings. */
 #ifndef COMMAND_ADMIN_H
 #define COMMAND_ADMIN_H
 
@@ -7,17 +7,22 @@
 struct command_admin {
     struct settings *settings;
     const char *listen;             /* "host:port" for clients */
-    const char *const *listen_also; /* more of them, then NULL; or NULL */
-    const char *data_dir;           /* where this node keeps everything */
-    /* Microseconds since 1970 by this node's clock; as fine as that is. */
+    const char *const *listen_also; /* further addresses, NULL-terminated; may be NULL */
+    const char *data_dir;           /* this node's data directory */
+    /* Returns microseconds since 1970 by this node's clock, whose resolution may be coarser. */
     uint64_t (*wall_us)(void *owner);
-    /* Replicas beside the leader that have every write that was acknowledged (WAIT). */
+    /*
+     * Returns how many replicas besides the leader are sure to have an acknowledged write (WAIT).
+     */
     uint32_t (*acknowledged_replicas)(void *owner);
-    /* What INFO shows as master_repl_offset: log entries applied here, of all groups. */
+    /* Returns the entries applied on this node over all groups (INFO's master_repl_offset). */
     uint64_t (*applied_entries)(void *owner);
-    /* Sets the counters of INFO back. */
+    /* Resets the counters of INFO. */
     void (*reset_stats)(void *owner);
-    /* Stops the node as SIGTERM does, after this turn. False: it cannot be stopped from within. */
+    /*
+     * Stops the node after this turn, like SIGTERM. Returns false if commands cannot stop this
+     * node.
+     */
     bool (*stop)(void *owner);
     void *owner;
 };

@@ -1,4 +1,4 @@
-/* Strings as rows of small integers: BITFIELD, BITFIELD_RO. */
+/* BITFIELD and BITFIELD_RO treat a string as an array of small integers. */
 #include "base/mem.h"
 #include "command/bits.h"
 #include "command/string_get.h"
@@ -52,7 +52,7 @@ const struct command command_table_bitfield[] = {
     {.name = NULL},
 };
 
-/* ---- arguments to operations ----------------------------------------------------------------- */
+/* ---- parsing operations ---------------------------------------------------------------------- */
 
 enum field_verb {
     FIELD_GET,
@@ -75,20 +75,20 @@ struct field_op {
     enum field_verb verb;
     struct field_type type;
     uint64_t offset;
-    int64_t operand; /* of SET and INCRBY */
+    int64_t operand; /* for SET and INCRBY */
     enum field_overflow overflow;
 };
 
-/* Walks over the arguments. They are walked twice: to test them all, then to execute. */
+/* The arguments are parsed twice: first to check them all, then to execute them. */
 struct field_cursor {
     size_t at;
-    enum field_overflow overflow; /* as the last OVERFLOW said */
+    enum field_overflow overflow; /* set by the latest OVERFLOW */
 };
 
 enum field_step {
     STEP_OP,
     STEP_END,
-    STEP_ERROR /* it has been written */
+    STEP_ERROR /* the error reply has been written */
 };
 
 static enum field_step step_fail(struct command_call *call, const char *text)
@@ -97,7 +97,7 @@ static enum field_step step_fail(struct command_call *call, const char *text)
     return STEP_ERROR;
 }
 
-/* i1 … i64, u1 … u63: every value fits an int64_t. */
+/* Accepts i1 to i64 and u1 to u63, so every value fits an int64_t. */
 static bool parse_type(struct bytes text, struct field_type *out_type)
 {
     int64_t width = 0;
@@ -129,7 +129,7 @@ static bool parse_overflow(struct bytes word, enum field_overflow *out_overflow)
     return false;
 }
 
-/* A verb that all its arguments follow. */
+/* Recognizes GET, SET or INCRBY, but only if enough arguments follow. */
 static bool parse_verb(struct bytes word, size_t args_left, enum field_verb *out_verb)
 {
     static const struct {
@@ -149,7 +149,10 @@ static bool parse_verb(struct bytes word, size_t args_left, enum field_verb *out
     return false;
 }
 
-/* Type, offset and operand, from args[at] on. What is written must fit the longest string. */
+/*
+ * Parses type, offset and operand from args[at] on. A written field must end within the maximum
+ * string size.
+ */
 static bool parse_op(struct command_call *call, size_t at, struct field_op *op)
 {
     if (!parse_type(call->args[at], &op->type)) {
@@ -198,10 +201,10 @@ static enum field_step next_op(struct command_call *call,
     return STEP_END;
 }
 
-/* What all operations together need. */
+/* Summarizes all operations of one command. */
 struct field_plan {
     size_t ops;
-    size_t size_min; /* of the string, for those that write; 0: none does */
+    size_t size_min; /* string size that the writes need, or 0 if there are none */
 };
 
 static bool plan(struct command_call *call, struct field_plan *out_plan)
@@ -234,7 +237,7 @@ static int64_t field_min(struct field_type type)
     return type.is_signed ? -field_max(type) - 1 : 0;
 }
 
-/* The lowest bits as a number of the type. */
+/* Interprets the lowest bits as a number of the given type. */
 static int64_t field_wrap(struct field_type type, uint64_t bits)
 {
     unsigned unused = 64 - type.width_bits;
@@ -254,8 +257,8 @@ enum field_fit {
 };
 
 /*
- * SET: as Redis has it, what is too small counts as too large if the field is unsigned, or if its
- * distance to the largest value does not fit 63 bits.
+ * Checks a SET operand against the field's range. As in Redis, a value below the range counts as
+ * above it if the field is unsigned, or if its distance to the maximum does not fit in 63 bits.
  */
 static enum field_fit fit_of_set(const struct field_op *op)
 {
@@ -267,7 +270,10 @@ static enum field_fit fit_of_set(const struct field_op *op)
     return is_far || !op->type.is_signed ? FIT_ABOVE : FIT_BELOW;
 }
 
-/* INCRBY: old is a value of the field, so how far the bounds are away fits 64 bits. */
+/*
+ * Checks an INCRBY against the field's range. `old` is in range, so its distance to either bound
+ * fits in 64 bits.
+ */
 static enum field_fit fit_of_incrby(const struct field_op *op, int64_t old)
 {
     uint64_t room_above = (uint64_t)field_max(op->type) - (uint64_t)old;
@@ -281,7 +287,7 @@ static enum field_fit fit_of_incrby(const struct field_op *op, int64_t old)
     return FIT_INSIDE;
 }
 
-/* What the field will hold. False: nothing changes, as OVERFLOW FAIL asks for. */
+/* Computes the field's new value. Returns false if OVERFLOW FAIL forbids the change. */
 static bool field_next(const struct field_op *op, int64_t old, int64_t *out_value)
 {
     bool is_set = op->verb == FIELD_SET;
@@ -315,7 +321,7 @@ static void execute_write(struct command_call *call,
     resp_write_integer(call->reply, op->verb == FIELD_SET ? old : value);
 }
 
-/* data: the bytes of string, if some operation writes. */
+/* data is a writable pointer to the bytes of string, or NULL if no operation writes. */
 static void execute(struct command_call *call, struct bytes string, uint8_t *data)
 {
     struct field_cursor cursor = {.at = 2};
@@ -329,7 +335,7 @@ static void execute(struct command_call *call, struct bytes string, uint8_t *dat
     }
 }
 
-/* The string grows for all that may be written, also if OVERFLOW FAIL then forbids it. */
+/* The string grows to fit every write, even one that OVERFLOW FAIL then prevents. */
 static void execute_on_copy(struct command_call *call, struct object *object, size_t size_min)
 {
     size_t size = 0;

@@ -1,4 +1,4 @@
-/* Strings as rows of bits: SETBIT, GETBIT, BITCOUNT, BITPOS, BITOP. */
+/* Commands that treat a string as an array of bits: SETBIT, GETBIT, BITCOUNT, BITPOS and BITOP. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/bits.h"
@@ -100,7 +100,7 @@ const struct command command_table_bitmap[] = {
 
 /* ---- SETBIT, GETBIT -------------------------------------------------------------------------- */
 
-/* The string grows up to the bit also when that is 0. What changes nothing is not written. */
+/* The string grows to include the bit even if it is 0. An unchanged string is not written. */
 static void setbit_put(struct command_call *call,
                        struct object *object,
                        uint64_t offset,
@@ -163,7 +163,7 @@ static enum command_result getbit_run(struct command_call *call)
 
 /* ---- ranges of BITCOUNT and BITPOS ----------------------------------------------------------- */
 
-/* BYTE or BIT; false after an error. */
+/* Parses BYTE or BIT. On error, writes the reply and returns false. */
 static bool parse_unit(struct command_call *call, struct bytes word, bool *out_is_bits)
 {
     *out_is_bits = bytes_equal_nocase(word, "bit");
@@ -174,7 +174,7 @@ static bool parse_unit(struct command_call *call, struct bytes word, bool *out_i
     return true;
 }
 
-/* From positions as clients give them to bits of the string. False: there are none. */
+/* Converts a client's range to bit offsets within the string. Returns false if it is empty. */
 static bool range_to_bits(struct string_range *range, bool is_bits, size_t size)
 {
     if (!string_range_clamp(range, is_bits ? size * BITS_PER_BYTE : size)) {
@@ -192,7 +192,7 @@ static bool range_to_bits(struct string_range *range, bool is_bits, size_t size)
 #define BITCOUNT_ARGS_WITH_RANGE 4u
 #define BITCOUNT_ARGS_WITH_UNIT 5u
 
-/* Whole bytes, without the bits before and behind the range in the first and the last of them. */
+/* Counts whole bytes, then subtracts the bits of the first and last byte that are out of range. */
 static uint64_t count_in(struct bytes value, const struct string_range *bits)
 {
     uint64_t first = (uint64_t)bits->first;
@@ -211,7 +211,7 @@ static uint64_t count_in(struct bytes value, const struct string_range *bits)
     return count;
 }
 
-/* Of an absent key the arguments are not even looked at, as in Redis. */
+/* As in Redis, the arguments are not checked if the key is absent. */
 static enum command_result bitcount_run(struct command_call *call)
 {
     struct string string;
@@ -247,7 +247,7 @@ static enum command_result bitcount_run(struct command_call *call)
 #define BITPOS_ARGS_WITH_END 5u
 #define BITPOS_ARGS_WITH_UNIT 6u
 
-/* The first such bit in the range, or -1. Bytes that cannot have one are passed whole. */
+/* Returns the first position of `bit` in the range, or -1. Bytes without it are skipped whole. */
 static int64_t find_bit(struct bytes value, uint64_t bit, const struct string_range *bits)
 {
     const uint8_t hopeless = bit == 1 ? 0x00 : 0xff;
@@ -264,7 +264,7 @@ static int64_t find_bit(struct bytes value, uint64_t bit, const struct string_ra
     return -1;
 }
 
-/* Start, end and unit, those that are there. False after an error. */
+/* Parses the optional start, end and unit. On error, writes the reply and returns false. */
 static bool bitpos_parse(struct command_call *call, struct string_range *range, bool *out_is_bits)
 {
     if (call->arg_count > BITPOS_ARGS_WITH_UNIT) {
@@ -282,8 +282,10 @@ static bool bitpos_parse(struct command_call *call, struct string_range *range, 
            string_integer(call, call->args[4], &range->last);
 }
 
-/* Looking for 0 without an end, the string goes on with zeros; unless it is empty, or start is
-   behind its end. */
+/*
+ * A search for 0 without an explicit end treats the string as padded with zeros, unless the string
+ * is empty or the start is past its end.
+ */
 static int64_t bitpos_find(const struct command_call *call,
                            struct bytes value,
                            uint64_t bit,
@@ -314,7 +316,7 @@ static enum command_result bitpos_run(struct command_call *call)
     if (!string_look_up(call, call->args[1], &string, &stop)) {
         return stop;
     }
-    if (!string.is_there) { /* the other arguments are not looked at */
+    if (!string.is_there) { /* the other arguments are not checked */
         resp_write_integer(call->reply, bit == 1 ? -1 : 0);
         return COMMAND_DONE;
     }
@@ -356,13 +358,16 @@ static bool bitop_parse(struct bytes word, enum bitop *out_op)
     return false;
 }
 
-/* Of the sources. */
+/* Holds the sizes of the source strings. */
 struct bitop_sizes {
-    size_t longest; /* and so of the result */
+    size_t longest; /* also the size of the result */
     uint64_t total;
 };
 
-/* Reads every key: the sources must be strings. False: return *out_stop. */
+/*
+ * Reads all keys and checks that the sources are strings. On false, the handler must return
+ * *out_stop.
+ */
 static bool bitop_read(struct command_call *call,
                        struct bitop_sizes *out_sizes,
                        enum command_result *out_stop)
@@ -404,7 +409,7 @@ static inline uint64_t word_at(const uint8_t *data)
     return word;
 }
 
-/* Word by word, the rest by bytes. */
+/* Merges source into result in 64-bit words, and the remainder byte by byte. */
 static void merge(enum bitop op, uint8_t *result, struct bytes source)
 {
     size_t at = 0;
@@ -418,9 +423,9 @@ static void merge(enum bitop op, uint8_t *result, struct bytes source)
 }
 
 /*
- * A source goes on with zeros behind its end. So AND clears what is behind it: once, and what is
- * clear already is not touched again, or many absent keys behind one long string would take
- * minutes.
+ * A short source counts as padded with zeros, so AND clears the result past its end. Bytes from
+ * `end` on are already clear and are skipped. Otherwise many absent keys after one long string
+ * would take minutes.
  */
 static size_t merge_and(uint8_t *result, size_t end, struct bytes source)
 {
@@ -435,11 +440,11 @@ static struct bytes bitop_source(struct command_call *call, size_t arg)
     struct string source;
     enum command_result stop;
     bool is_read = string_get(call, call->args[arg], &source, &stop);
-    ensure(is_read); /* bitop_read has found it so */
+    ensure(is_read); /* bitop_read has already checked it */
     return source.object.value;
 }
 
-/* Result of size bytes, more than none; the caller frees it. */
+/* Returns the result of size bytes (size > 0). The caller frees it. */
 static uint8_t *bitop_compute(struct command_call *call, enum bitop op, size_t size)
 {
     size_t copied = 0;
@@ -449,7 +454,7 @@ static uint8_t *bitop_compute(struct command_call *call, enum bitop op, size_t s
     if (op == BITOP_NOT) {
         merge(op, result, bytes_of(result, size));
     }
-    size_t end = first.size; /* of AND: all behind it is zero */
+    size_t end = first.size; /* for AND: the result is zero from here on */
     for (size_t i = BITOP_SOURCES_FROM + 1; i < call->arg_count; i++) {
         struct bytes source = bitop_source(call, i);
         if (op == BITOP_AND) {

@@ -29,7 +29,7 @@ bool bits_parse_field_offset(struct command_call *call,
     }
     int64_t field = 0;
     struct bytes number = bytes_of(text.data + 1, text.size - 1);
-    /* The first test keeps the product from overflowing. */
+    /* Checking `field` first keeps the product from overflowing. */
     if (!bytes_to_i64(number, &field) || !is_a_place(field) || !is_a_place(field * width_bits)) {
         resp_write_error(call->reply, BITS_OFFSET_ERROR);
         return false;

@@ -1,4 +1,4 @@
-/* Bits of strings, as SETBIT and BITFIELD number them: bit 0 is the highest of the first byte. */
+/* Bit access to strings. As in SETBIT and BITFIELD, bit 0 is the highest bit of the first byte. */
 #ifndef COMMAND_BITS_H
 #define COMMAND_BITS_H
 
@@ -10,23 +10,23 @@
 #define BITS_PER_BYTE 8u
 #define BITS_OFFSET_ERROR "ERR bit offset is not an integer or out of range"
 
-/* Bits of the longest string. */
+/* The longest allowed string has this many bits. */
 #define BITS_MAX ((uint64_t)LIMIT_VALUE_BYTES * BITS_PER_BYTE)
 
-/* A place in a string. False: the error has been written. */
+/* Parses a bit offset. On error, writes the reply and returns false. */
 bool bits_parse_offset(struct command_call *call, struct bytes text, uint64_t *out_offset);
-/* The same, or "#n": the n-th field of so many bits. */
+/* Like bits_parse_offset, but also accepts "#n", meaning n * width_bits. */
 bool bits_parse_field_offset(struct command_call *call,
                              struct bytes text,
                              unsigned width_bits,
                              uint64_t *out_offset);
 
-/* 1 to 64 bits from offset on, as a number; behind the end of the string there are zeros. */
+/* Reads 1 to 64 bits at offset as a number. Bits past the end of the string are zero. */
 uint64_t bits_read(struct bytes string, uint64_t offset, unsigned width_bits);
-/* All of it must be within data. */
+/* Writes 1 to 64 bits at offset. All of them must lie within data. */
 void bits_write(uint8_t *data, uint64_t offset, unsigned width_bits, uint64_t value);
 
-/* Set bits of a string. */
+/* Returns the number of set bits. */
 uint64_t bits_count(struct bytes string);
 
 #endif

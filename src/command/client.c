@@ -19,7 +19,7 @@ void client_deinit(struct client *c)
     buf_deinit(&c->name);
 }
 
-/* The letters of Redis, in its order. */
+/* The flag letters and their order are those of Redis. */
 static void append_flags(const struct client *c, struct buf *out)
 {
     const struct {

@@ -1,4 +1,4 @@
-/* CLIENT and MONITOR: connections of this node. */
+/* CLIENT and MONITOR. They cover only the connections of this node. */
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -284,10 +284,10 @@ const struct command command_table_client[] = {
     {.name = NULL},
 };
 
-/* A line of CLIENT LIST: addresses, a name, numbers. */
+/* A line of CLIENT LIST (addresses, a name and numbers) fits into this size. */
 #define CLIENT_LINE_BYTES_MAX (2u * KIB)
 
-/* ---- about oneself --------------------------------------------------------------------------- */
+/* ---- the caller's connection ----------------------------------------------------------------- */
 
 static enum command_result ok(struct command_call *call)
 {
@@ -300,7 +300,7 @@ static enum command_result syntax_error(struct command_call *call)
     return command_fail(call, "ERR syntax error");
 }
 
-/* Too many arguments of a subcommand that has no fixed number of them. */
+/* Rejects a variadic subcommand that has too many arguments. */
 static enum command_result wrong_count(struct command_call *call)
 {
     resp_write_errorf(call->reply,
@@ -332,7 +332,10 @@ static enum command_result client_setname_run(struct command_call *call)
     return client_name_set(call, call->args[2]) ? ok(call) : COMMAND_ERROR;
 }
 
-/* Of Redis 7.2, whose clients send it unasked. Nothing shows it in 7.0: checked, not kept. */
+/*
+ * SETINFO is from Redis 7.2, and client libraries send it automatically. No Redis 7.0 reply shows
+ * the values, so they are checked and discarded.
+ */
 static enum command_result client_setinfo_run(struct command_call *call)
 {
     const char *what = NULL;
@@ -386,13 +389,13 @@ static enum command_result monitor_run(struct command_call *call)
         return command_fail(call, "ERR MONITOR isn't allowed for DENY BLOCKING client");
     }
     if (call->client->is_monitor) {
-        return COMMAND_DONE; /* no reply: so does Redis */
+        return COMMAND_DONE; /* no reply, as in Redis */
     }
     call->client->is_monitor = true;
     return ok(call);
 }
 
-/* ---- caching by clients: not offered --------------------------------------------------------- */
+/* ---- client-side caching (not supported) ----------------------------------------------------- */
 
 static enum command_result client_getredir_run(struct command_call *call)
 {
@@ -443,7 +446,7 @@ static enum command_result client_tracking_run(struct command_call *call)
     return syntax_error(call);
 }
 
-/* ---- about others ---------------------------------------------------------------------------- */
+/* ---- other connections ----------------------------------------------------------------------- */
 
 static const struct command_clients *clients_of(const struct command_call *call)
 {
@@ -461,7 +464,7 @@ static enum command_result client_info_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* All connections, oldest first, so by rising id. */
+/* Lists all connections, oldest first and therefore sorted by id. */
 struct listing {
     struct client **clients;
     size_t count;
@@ -482,7 +485,7 @@ static int compare_id(const void *id, const void *client)
     return wanted < found ? -1 : wanted > found;
 }
 
-/* In the order of the ids; one that is nobody's is left out. */
+/* Describes the connections in the order of the given ids, skipping unknown ids. */
 static bool list_ids(struct command_call *call, struct listing *l)
 {
     for (size_t i = 3; i < call->arg_count; i++) {
@@ -551,7 +554,7 @@ static bool kill_one(void *ctx, struct client *client)
     if (client_filter_fits(&k->filter, client, me)) {
         k->count++;
         if (client == me) {
-            me->must_close = true; /* with this reply */
+            me->must_close = true; /* after this reply is sent */
         } else {
             const struct command_clients *clients = clients_of(k->call);
             clients->kill(clients->owner, client);
@@ -604,7 +607,7 @@ static enum command_result client_unpause_run(struct command_call *call)
     return ok(call);
 }
 
-/* Nobody waits for a key: no command blocks yet. */
+/* No command blocks on a key, so there is never a client to unblock. */
 static enum command_result client_unblock_run(struct command_call *call)
 {
     if (call->arg_count > 4) {

@@ -74,7 +74,7 @@ static bool read_option(struct command_call *call,
         f->has_local_address = true;
         return true;
     }
-    if (bytes_equal_nocase(option, "user")) { /* the default one is everybody's */
+    if (bytes_equal_nocase(option, "user")) { /* every connection is the user "default" */
         return bytes_equal_text(word, "default") || fail_shown(call, "No such user", word);
     }
     if (bytes_equal_nocase(option, "skipme")) {

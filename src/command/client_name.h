@@ -4,12 +4,15 @@
 
 #include "command/command.h"
 
-/* How much of a word that we do not know an error shows. */
+/* An error message quotes at most this much of an unknown word. */
 #define OPTION_BYTES_SHOWN 128u
 
-/* What Redis allows in names: printable, no blanks. Else the error, about `what`, is the reply. */
+/*
+ * Checks that text is printable and has no spaces, as Redis requires, and that it is not too long.
+ * Otherwise writes an error reply that names `what` and returns false.
+ */
 bool client_text_check(struct command_call *call, struct bytes text, const char *what);
-/* False: refused, the error is the reply. */
+/* Checks and sets the connection's name. On error, writes the reply and returns false. */
 bool client_name_set(struct command_call *call, struct bytes name);
 
 #endif

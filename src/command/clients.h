@@ -1,4 +1,4 @@
-/* What commands may do with the connections of this node: implemented by the room server. */
+/* The interface through which handlers reach this node's connections. src/server implements it. */
 #ifndef COMMAND_CLIENTS_H
 #define COMMAND_CLIENTS_H
 
@@ -9,16 +9,19 @@ struct latency; /* command/latency.h */
 struct command_stats;
 
 struct command_clients {
-    /* Every open connection, oldest first, until fn says false. fn may kill the one it is given. */
+    /*
+     * Calls fn for each open connection, oldest first, until it returns false. fn may kill the
+     * connection it is given.
+     */
     void (*each)(void *owner, bool (*fn)(void *ctx, struct client *client), void *ctx);
     /*
-     * Closes a connection at once: its replies so far are lost. Never the one whose command runs,
-     * which sets must_close instead.
+     * Closes a connection at once, discarding its unsent replies. A handler must not kill its own
+     * connection, and sets must_close instead.
      */
     void (*kill)(void *owner, struct client *client);
     /*
-     * Commands of this node's clients (only those that write, unless is_all) wait until the time is
-     * over. On top of an earlier pause: the later end, and all if one of them said so.
+     * Postpones the writes of this node's clients, or all their commands if is_all, for timeout_ms.
+     * If two pauses overlap, the later end and the stricter mode apply.
      */
     void (*pause)(void *owner, uint64_t timeout_ms, bool is_all);
     void (*unpause)(void *owner);

@@ -96,7 +96,7 @@ static enum command_result groups_run(struct command_call *call)
     return ask(call, COMMAND_CLUSTER_GROUPS, (struct bytes){0});
 }
 
-/* Its key is not in the table: any node answers, also one that does not hold it. */
+/* The command table declares no key for LOCATE, so any node answers it without routing. */
 static enum command_result locate_run(struct command_call *call)
 {
     struct bytes key = call->args[2];
@@ -151,7 +151,7 @@ static void write_flag(struct buf *reply, int resp, const char *name, bool value
     resp_write_bool(reply, resp, value);
 }
 
-/* A number that may be unknown. */
+/* Writes a numeric field, or null if it is unknown. */
 static void write_known(struct buf *reply,
                         int resp,
                         const char *name,

@@ -1,8 +1,8 @@
 /*
- * What DOUGONG's subcommands answer, field by field: the node fills these and the writers put them
- * into the reply (maps; in RESP2 flat arrays). `dougong status|nodes|groups|transactions|locate`
- * shows the same fields under the same names, so names are only ever added. Pointers are borrowed
- * for the call.
+ * The replies of the DOUGONG subcommands. The node fills in these structs, and the writers encode
+ * them as maps (flat arrays in RESP2). `dougong status|nodes|groups|transactions|locate` prints the
+ * same field names, so fields may be added but never renamed or removed. Pointers are borrowed for
+ * the duration of the call.
  */
 #ifndef COMMAND_CLUSTER_H
 #define COMMAND_CLUSTER_H
@@ -13,9 +13,9 @@
 
 #include "base/bytes.h"
 
-/* No leader known. Nodes are numbered from 1. */
+/* This value means that no leader is known. Nodes are numbered from 1. */
 #define CLUSTER_NODE_NONE 0u
-/* The group without slots, which holds the cluster's own tables. */
+/* The metadata group has no slots and holds the cluster's own tables. */
 #define CLUSTER_GROUP_METADATA 0u
 
 struct cluster_node_list {
@@ -24,47 +24,49 @@ struct cluster_node_list {
 };
 
 struct cluster_status {
-    const char *cluster_id; /* hexadecimal; "" before it is formed */
+    const char *cluster_id; /* hexadecimal; "" until the cluster is formed */
     uint32_t node;
     uint32_t node_count;
-    uint32_t group_count; /* with the metadata group */
+    uint32_t group_count; /* including the metadata group */
     bool is_formed;
     uint32_t groups_led; /* by this node */
     uint32_t groups_without_leader;
-    uint32_t disks_full; /* of nodes that are connected */
+    uint32_t disks_full; /* connected nodes whose disk is full */
     /*
-     * Formed, every group has a leader, every node is connected and has space, and the level is
-     * what all of them understand.
+     * A healthy cluster is formed, has a leader for every group, has all nodes connected and with
+     * free disk space, and runs at the highest level that all of them understand.
      */
     bool is_healthy;
     const char *version;
     uint64_t uptime_s;
-    uint32_t level; /* what all builds in the cluster have in common (base/level.h) */
-    struct cluster_node_list upgrades_awaited; /* that keep it below what this node understands */
+    uint32_t level;                            /* the cluster's level (base/level.h) */
+    struct cluster_node_list upgrades_awaited; /* nodes that keep the level below ours */
 };
 
 struct cluster_node {
     uint32_t node;
-    const char *peer;   /* addresses; "": unknown, or none */
-    const char *client; /* the same */
+    const char *peer;   /* peer address, or "" if unknown or none */
+    const char *client; /* client address, or "" if unknown or none */
     bool is_self;
-    bool is_connected;   /* also true of self */
-    bool is_disk_full;   /* it takes no writes */
-    uint32_t groups_led; /* as far as known here */
+    bool is_connected;   /* always true for this node */
+    bool is_disk_full;   /* the node accepts no writes */
+    uint32_t groups_led; /* as far as this node knows */
     uint32_t replicas;
 };
 
 struct cluster_group {
     uint32_t group;
-    uint16_t slot_first; /* of other groups than CLUSTER_GROUP_METADATA */
+    uint16_t slot_first; /* unused for CLUSTER_GROUP_METADATA */
     uint16_t slot_last;
     uint32_t leader;
     struct cluster_node_list replicas; /* in the order of the group's table */
-    bool is_here; /* a replica is on this node; else the next are unknown, and shown as null */
+    /* Unless this node has a replica, the fields after is_here are unknown and shown as null. */
+    bool is_here;
     uint64_t term;
     uint64_t applied_index;
     uint64_t commit_index;
-    uint32_t voters; /* fewer than replicas, or with learners: one is being replaced */
+    /* Learners, or fewer voters than replicas, mean that a replica is being replaced. */
+    uint32_t voters;
     uint32_t learners;
 };
 
@@ -76,27 +78,28 @@ struct cluster_place {
     struct cluster_node_list replicas;
 };
 
-/* One that a group led by this node is prepared for, or that this node coordinates. */
+/* Describes a transaction that this node coordinates, or that is prepared in a group it leads. */
 struct cluster_transaction {
-    uint32_t node; /* of its coordinator, as are the next two */
+    /* The coordinator's node, start number and sequence number identify the transaction. */
+    uint32_t node;
     uint32_t start_number;
     uint64_t sequence;
     bool is_coordinator;
-    uint32_t group; /* that is prepared; unknown, and shown as null, if is_coordinator */
+    uint32_t group; /* where it is prepared; shown as null if is_coordinator */
     const char *state;
-    uint64_t age_ms; /* as far as known here */
+    uint64_t age_ms; /* as far as this node knows */
     const uint16_t *participants;
     size_t participant_count;
 };
 
-/* STATUS: the whole reply. */
+/* Writes the whole reply to STATUS. */
 void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status);
-/* NODES, GROUPS, TRANSACTIONS: the header, then the rows, as many as it says. */
+/* For NODES, GROUPS and TRANSACTIONS, write the count first and then that many items. */
 void cluster_write_count(struct buf *reply, size_t count);
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node);
 void cluster_write_group(struct buf *reply, int resp, const struct cluster_group *group);
 void cluster_write_transaction(struct buf *reply, int resp, const struct cluster_transaction *t);
-/* LOCATE: the whole reply. */
+/* Writes the whole reply to LOCATE. */
 void cluster_write_place(struct buf *reply, int resp, const struct cluster_place *place);
 
 #endif

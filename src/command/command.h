@@ -1,6 +1,7 @@
 /*
- * The command table: one fact, one place. Arity errors, key extraction, routing, the log's command
- * numbers and COMMAND's replies all derive from it.
+ * The command table, which holds each fact about a command in one place. Arity errors, key
+ * extraction, routing, the command numbers in the log and the replies of COMMAND all derive from
+ * it.
  */
 #ifndef COMMAND_COMMAND_H
 #define COMMAND_COMMAND_H
@@ -11,15 +12,15 @@
 #include "data/view.h"
 
 /*
- * Numbers of commands that reach the log or the wire: all with keys, as reads are forwarded between
- * nodes. Append only: they are on disk. Only those that write may stand in a log.
+ * Every command that reaches a shard has a number, which identifies it in entries and in messages
+ * between nodes. The numbers are stored on disk, so only append to them.
  */
 enum command_id {
-    COMMAND_ID_NONE = 0, /* runs where the client is connected */
+    COMMAND_ID_NONE = 0, /* runs on the gateway */
     COMMAND_ID_SET = 1,
     COMMAND_ID_DEL = 2,
     COMMAND_ID_INCR = 3,
-    COMMAND_ID_EXPIRE_DUE = 4, /* internal: deletes keys whose time has come (ORD-5) */
+    COMMAND_ID_EXPIRE_DUE = 4, /* internal: deletes expired keys (ORD-5) */
     COMMAND_ID_GET = 5,
     COMMAND_ID_EXISTS = 6,
     COMMAND_ID_MGET = 7,
@@ -75,7 +76,10 @@ enum command_id {
     COMMAND_ID_DBSIZE = 57,
     COMMAND_ID_FLUSHDB = 58,
     COMMAND_ID_FLUSHALL = 59,
-    /* Internal: transactions (docs/decisions/0016). The shard runs them, not a handler. */
+    /*
+     * These internal commands implement transactions (docs/transactions.md). The shard runs them
+     * without a handler.
+     */
     COMMAND_ID_EXEC = 60,
     COMMAND_ID_EXECREAD = 61,
     COMMAND_ID_VERSIONS = 62,
@@ -87,18 +91,18 @@ enum command_id {
     COMMAND_ID_TXNMARK = 68,
     COMMAND_ID_TXNCLOSE = 69,
     COMMAND_ID_TXNEND = 70,
-    COMMAND_ID_LEVEL = 71, /* internal: the group's level rises (base/level.h) */
+    COMMAND_ID_LEVEL = 71, /* internal: raises the group's level (base/level.h) */
     COMMAND_ID_WALK = 72,  /* internal: KEYS, SCAN and RANDOMKEY in a transaction */
     COMMAND_ID_COUNT
 };
 
 enum command_flags {
     COMMAND_READ = 1u << 0,
-    COMMAND_WRITE = 1u << 1, /* exactly one of READ and WRITE, or neither */
-    COMMAND_GROWS = 1u << 2, /* may need more memory: refused when there is none */
+    COMMAND_WRITE = 1u << 1, /* never combined with READ */
+    COMMAND_GROWS = 1u << 2, /* may use more memory (Redis' "denyoom") */
     COMMAND_FAST = 1u << 3,
     COMMAND_NO_AUTH = 1u << 4,
-    COMMAND_STALE_OK = 1u << 5, /* needs no data: answered also while loading */
+    COMMAND_STALE_OK = 1u << 5, /* needs no data (Redis' "loading" and "stale") */
     COMMAND_NO_SCRIPT = 1u << 6,
     COMMAND_INTERNAL = 1u << 7, /* not for clients */
     COMMAND_ADMIN = 1u << 8,
@@ -106,42 +110,48 @@ enum command_flags {
     COMMAND_SKIP_MONITOR = 1u << 10,
     COMMAND_SKIP_SLOWLOG = 1u << 11,
     COMMAND_BLOCKING = 1u << 12,
-    COMMAND_ALLOW_BUSY = 1u << 13, /* answered also while a script keeps the server busy */
-    COMMAND_REFUSED = 1u << 14,    /* answers only why not, and COMMAND does not know it */
-    COMMAND_NOT_QUEUED = 1u << 15, /* inside MULTI it runs at once */
-    COMMAND_REWRITES = 1u << 16,   /* writes rows made of the rows of its keys */
-    COMMAND_FREES = 1u << 17,      /* only deletes: done on a full disk, too */
+    COMMAND_ALLOW_BUSY = 1u << 13, /* Redis' "allow_busy": may run during a long script */
+    COMMAND_REFUSED = 1u << 14,    /* always fails with a hint; hidden from COMMAND */
+    COMMAND_NOT_QUEUED = 1u << 15, /* runs immediately inside MULTI */
+    COMMAND_REWRITES = 1u << 16,   /* writes rows derived from its keys' existing rows */
+    COMMAND_FREES = 1u << 17,      /* only deletes, so it is allowed on a full disk */
 };
 
-/* Where a command runs, and how the replies of its parts become one. */
+/*
+ * The policy says where a command runs. enum command_merge says how the replies of several groups
+ * are combined.
+ */
 enum command_policy {
-    COMMAND_LOCAL,          /* on the node the client talks to; its keys are only named (WATCH) */
+    COMMAND_LOCAL,          /* on the gateway, even if it names keys (WATCH) */
     COMMAND_ONE_SHARD,      /* on the group of its key */
-    COMMAND_FAN_OUT_BY_KEY, /* may be cut into one command per key */
+    COMMAND_FAN_OUT_BY_KEY, /* may fan out into one command per key */
     COMMAND_ALL_GROUPS,     /* without keys, on every group at once */
-    COMMAND_BY_CURSOR,      /* SCAN: on the group of the slot that args[1] names */
-    COMMAND_CLUSTER_SCAN,   /* at the gateway, by SCANs of one group after the other */
+    COMMAND_BY_CURSOR,      /* on the group of the slot in the cursor args[1] (SCAN) */
+    COMMAND_CLUSTER_SCAN,   /* on the gateway, which SCANs one group after another */
 };
 
 enum command_merge {
     COMMAND_MERGE_FIRST,
     COMMAND_MERGE_SUM,
     COMMAND_MERGE_ARRAY, /* one element per key, in the order of the keys */
-    COMMAND_MERGE_OK,    /* all parts said the same: that */
-    COMMAND_MERGE_WALK,  /* of WALK: what the client's own command makes of all keys */
+    COMMAND_MERGE_OK,    /* all parts give the same reply, which is passed on */
+    COMMAND_MERGE_WALK,  /* WALK: the original command's reply, built from all keys */
 };
 
-/* Keys are arguments first, first+step … last; last < 0 counts from the end. first 0: no keys. */
+/*
+ * The keys are the arguments first, first + step, …, last. A negative `last` counts from the end.
+ * `first` is 0 if the command has no keys.
+ */
 struct command_keys {
     int first;
     int last;
     int step;
     /*
-     * Flags of the key spec as COMMAND INFO shows them, space separated. "A|B": there are two, A of
-     * the first key and B of those behind it.
+     * These are the key spec's flags for COMMAND INFO, separated by spaces. "A|B" declares two key
+     * specs: A for the first key and B for the rest.
      */
     const char *access;
-    const char *note; /* of the key spec; or NULL */
+    const char *note; /* the key spec's note, or NULL */
 };
 
 enum command_result {
@@ -162,11 +172,17 @@ enum command_cluster {
 struct command_clients; /* command/clients.h: the connections of this node */
 struct command_admin;   /* command/admin.h: the node, its settings */
 
-/* What the server knows and handlers of LOCAL commands may show. */
+/* Gives handlers of LOCAL commands access to the server and the node. */
 struct command_server {
-    /* Appends these sections of INFO, each once, in INFO's own order. None: the default ones. */
+    /*
+     * Appends the named sections of INFO, each once and in the standard order. A count of 0 selects
+     * the default sections.
+     */
     void (*info)(void *owner, const struct bytes *sections, size_t count, struct buf *out);
-    /* Writes the whole reply, with command/cluster.h. key: of LOCATE only; may be empty. */
+    /*
+     * Writes a whole DOUGONG reply using command/cluster.h. key is only for LOCATE and may be
+     * empty.
+     */
     void (*cluster)(void *owner,
                     enum command_cluster what,
                     struct bytes key,
@@ -177,28 +193,28 @@ struct command_server {
     const struct command_admin *admin;
 };
 
-/* Keys that were looked up for what they hold, as Redis counts them (INFO keyspace_hits). */
+/* Counts key lookups as Redis does for INFO's keyspace_hits and keyspace_misses. */
 struct command_lookups {
     uint64_t hits;
     uint64_t misses;
 };
 
-/* What all WALKs of a transaction have looked at so far (LIMIT_MULTI_WALK_…). */
+/* Counts what the WALKs of one transaction have visited, to enforce LIMIT_MULTI_WALK_*. */
 struct command_walked {
     uint64_t keys;
     uint64_t bytes;
 };
 
-/* One run of a handler. */
+/* Holds the inputs and outputs of one handler invocation. */
 struct command_call;
 
 /*
- * Large values in the reply to a read, which takes the time of a loop turn to copy: there is room
- * for them at their places, and whoever called fills it.
+ * Copying a large value into a read's reply would stall the loop. The handler leaves a gap for a
+ * value of at least this size, and its caller fills the gap afterwards.
  */
 #define COMMAND_GAP_BYTES_MIN (256u * KIB)
 struct command_gap {
-    size_t at;          /* in call->reply */
+    size_t at;          /* offset in call->reply */
     struct bytes bytes; /* borrowed from the view */
 };
 struct command_gaps {
@@ -206,7 +222,7 @@ struct command_gaps {
     size_t count;
     size_t capacity;
 };
-/* Appends a value as a bulk string, or leaves room for it. */
+/* Appends value to the reply as a bulk string, or leaves a gap for it if it is large. */
 void command_write_value(struct command_call *call, struct bytes value);
 
 struct command_call {
@@ -215,22 +231,23 @@ struct command_call {
     size_t arg_count;
     uint8_t resp; /* RESP version of the reply: 2 or 3 */
     struct buf *reply;
-    struct command_gaps *gaps; /* NULL: the reply has to be whole */
+    struct command_gaps *gaps; /* NULL if the reply must not have gaps */
 
-    /* Commands with keys. */
+    /* These fields are set for commands that access keys. */
     struct view *view;
-    uint8_t database; /* the selected one: what the view is about at first */
+    uint8_t database; /* the client's database, initially selected in the view */
     /*
-     * Of a write: group time, the same on all replicas. Of a read: that, or the leader's clock if
-     * it is ahead; no key that the view shows is due by it.
+     * For a write, now_ms is the group time, which is the same on all replicas. For a read it is
+     * the later of group time and this node's clock. No key visible in the view has expired by
+     * then.
      */
     uint64_t now_ms;
     uint64_t seed;  /* the same on all replicas */
-    unsigned level; /* of the group (base/level.h): also the same on all replicas */
-    struct command_lookups *lookups; /* added to; or NULL */
-    struct command_walked *walked;   /* of WALK: the same; else not used */
+    unsigned level; /* the group's level (base/level.h), the same on all replicas */
+    struct command_lookups *lookups; /* counters to add to, or NULL */
+    struct command_walked *walked;   /* counters to add to; used only by WALK */
 
-    /* LOCAL commands. */
+    /* These fields are set for LOCAL commands. */
     struct client *client;
     const struct command_server *server;
 };
@@ -238,44 +255,48 @@ struct command_call {
 typedef enum command_result (*command_fn)(struct command_call *call);
 
 struct command {
-    const char *name;      /* lower case; of a subcommand: without the container's name */
-    const char *container; /* of a subcommand: the command it belongs to; else NULL */
-    command_fn handler;    /* NULL: an internal one that the shard runs itself */
+    const char *name;      /* lower case; a subcommand's name omits the container */
+    const char *container; /* a subcommand's parent command, or NULL */
+    command_fn handler;    /* NULL for a pure container, or if the shard runs the command */
     enum command_id id;
-    uint8_t semantics; /* version of what the handler does with logged or sent arguments */
-    uint8_t level;     /* no group below it runs the command: builds of then do not know it */
-    int arity_min;     /* name (and subcommand name) included */
-    int arity_max;     /* -1: no limit */
+    uint8_t semantics; /* version of the handler's behavior, logged and sent with the id */
+    uint8_t level;     /* minimum group level; older builds do not know the command */
+    int arity_min;     /* counts the name and any subcommand name */
+    int arity_max;     /* -1 for no limit */
     unsigned flags;
     enum command_policy policy;
     enum command_merge merge;
     struct command_keys keys;
-    /* The database of the key in args[arg], if it may be another than the selected one; or NULL. */
+    /*
+     * Returns the database of the key in args[arg]. NULL means that the command uses only the
+     * selected database.
+     */
     uint8_t (*database_of)(const struct bytes *args,
                            size_t arg_count,
                            size_t arg,
                            uint8_t selected);
     /*
-     * Of a write that may make a row far larger than its arguments are: how large, whatever is
-     * there. NULL: what it writes is about its own size, and that of the rows if it REWRITES them.
+     * Returns how large a row the command may create, regardless of existing data. Only writes
+     * whose row can be far larger than their arguments have this. NULL means that the command
+     * writes about its own size, plus that of its keys' rows if it has COMMAND_REWRITES.
      */
     uint64_t (*growth_of)(const struct bytes *args, size_t arg_count);
     /*
-     * Of a write that only deletes if its arguments say so: whether they do, by now_ms. May write
-     * to the reply, which nobody reads. NULL: COMMAND_FREES says it.
+     * Returns true if the command only deletes, given its arguments and now_ms. Anything it writes
+     * to the reply is discarded. NULL means that COMMAND_FREES alone decides.
      */
     bool (*frees_with)(struct command_call *call);
     const char *group;
     const char *since;
-    const char *complexity; /* or NULL, as in Redis */
+    const char *complexity; /* NULL where Redis has none */
     const char *summary;
     const char *acl;  /* categories, space separated */
-    const char *tips; /* of COMMAND INFO, space separated; or NULL */
-    const char *hint; /* of a refused command: its reply */
+    const char *tips; /* for COMMAND INFO, space separated, or NULL */
+    const char *hint; /* the error reply of a refused command */
     const struct command *subcommands;
 };
 
-/* Families; each ends with a row whose name is NULL. */
+/* Each family of commands has its own table, which ends with a NULL name. */
 extern const struct command command_table_string[];
 extern const struct command command_table_string_set[];
 extern const struct command command_table_string_multi[];
@@ -305,49 +326,55 @@ extern const struct command command_table_transact[];
 extern const struct command command_table_walk[];
 
 /*
- * The row for a client's command, in any case, or NULL. Of a container with subcommands the
- * subcommand's row, if args has a second word that names one.
+ * Finds a client's command by name, ignoring case, or returns NULL. If args[1] names one of its
+ * subcommands, returns that subcommand.
  */
 const struct command *command_find(const struct bytes *args, size_t arg_count);
-/* The row with this number, or NULL: written by a newer version. */
+/* Returns the command with this number, or NULL if it is unknown (from a newer build). */
 const struct command *command_by_id(uint16_t id);
 
 /*
- * The one check before anything runs: unknown commands and wrong arity write Redis' error and
- * return NULL, and so do keys beyond our limits.
+ * Finds and checks a client's command before it runs. Writes an error reply and returns NULL for an
+ * unknown command or wrong arity (with Redis' texts), and for keys that exceed our limits.
  */
 const struct command *command_resolve(const struct bytes *args,
                                       size_t arg_count,
                                       struct buf *reply);
 
-/* The reply to a command that needs a higher level (base/level.h) than there is. */
+/* Writes the error for a command that needs a higher level than the current one (base/level.h). */
 void command_refuse_level(const struct command *command,
                           unsigned needed,
                           unsigned level,
                           struct buf *reply);
-/* False: the level is too low for the command, and the reply says so. */
+/* If level is too low for the command, writes the error reply and returns false. */
 bool command_level_permits(const struct command *command, unsigned level, struct buf *reply);
 
-/* view_get of a key that is looked up for what it holds, not to be changed: it is counted. */
+/*
+ * Like view_get, but counts a keyspace hit or miss. Use it when the command wants the key's
+ * contents, and view_get when it reads the key only to change it.
+ */
 MUST_CHECK enum status command_look_up(struct command_call *call,
                                        struct bytes key,
                                        struct object *out_object);
 
-/* For handlers: the error is the reply. */
+/* Writes text as the error reply and returns COMMAND_ERROR. */
 enum command_result command_fail(struct command_call *call, const char *text);
 
-/* Calls fn for every client command that is not refused, in table order; not for subcommands. */
+/* Calls fn for each command in table order, except internal and refused ones and subcommands. */
 void command_each(void (*fn)(void *ctx, const struct command *command), void *ctx);
 size_t command_count(void);
 
-/* It may stand in the body of a transaction: a client's with keys, or about whole databases. */
+/*
+ * Returns true if the command may be in the body of a transaction: WALK, or a client command that
+ * reads or writes keys or whole databases.
+ */
 bool command_is_of_body(const struct command *command);
 
-/* Number of keys among arg_count arguments, and the argument that holds the i-th. */
+/* These return the number of keys among arg_count arguments, and the index of the i-th key. */
 size_t command_key_count(const struct command *command, size_t arg_count);
 size_t command_key_at(const struct command *command, size_t arg_count, size_t i);
 
-/* Our own limits on keys; Redis has none below the size of a value. */
+/* These limits on keys are Dougong's own. Redis allows a key to be as large as a value. */
 enum command_keys_verdict {
     COMMAND_KEYS_FIT,
     COMMAND_KEYS_TOO_MANY,
@@ -358,10 +385,10 @@ enum command_keys_verdict command_judge_keys(const struct command *command,
                                              const struct bytes *args,
                                              size_t arg_count);
 bool command_arity_fits(const struct command *command, size_t arg_count);
-/* As Redis shows it: exact, or minus the minimum. */
+/* Returns the arity in Redis' notation: the exact count, or the negated minimum. */
 int command_arity(const struct command *command);
 
-/* Breaks a promise if the table contradicts itself. At start, and in a unit test. */
+/* Aborts if the table is inconsistent. It runs at startup and in a unit test. */
 void command_table_check(void);
 
 #endif

@@ -14,7 +14,7 @@ static void count_row(void *ctx, const struct command *c)
     }
 }
 
-/* Addresses decide where in `slots` we look, never in which order anybody sees the rows. */
+/* Addresses affect only the position in the hash table, so the visible order is deterministic. */
 static uint16_t *find_slot(const struct command_stats *s, const struct command *command)
 {
     size_t at = (size_t)((uintptr_t)command / _Alignof(struct command));
@@ -62,7 +62,7 @@ void command_stats_deinit(struct command_stats *s)
     mem_free(s->slots);
 }
 
-/* NULL: none of those that are counted. */
+/* Returns NULL for a command that is not counted. */
 static struct command_stat *row_of(const struct command_stats *s, const struct command *command)
 {
     uint16_t row = *find_slot(s, command);

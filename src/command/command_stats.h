@@ -1,6 +1,6 @@
 /*
- * How often each command ran for this node's clients, how long they waited for it, measured as
- * SLOWLOG does, and how often it answered an error. Plain data of the loop thread.
+ * Per-command statistics for this node's clients: calls, errors, and latency as SLOWLOG measures
+ * it. Only the loop thread uses this data.
  */
 #ifndef COMMAND_COMMAND_STATS_H
 #define COMMAND_COMMAND_STATS_H
@@ -11,34 +11,34 @@
 
 struct command_stat {
     const struct command *command;
-    struct stat_stage time; /* its count: how often it ran */
+    struct stat_stage time; /* time.count is the number of calls */
     struct percentiles percentiles;
     uint64_t rejected; /* did not run: wrong arguments, or not allowed in a transaction */
-    uint64_t failed;   /* ran, and answered an error */
+    uint64_t failed;   /* ran and replied with an error */
 };
 
 struct command_stats {
     /* private */
-    struct command_stat *rows; /* one a command and subcommand, in table order */
+    struct command_stat *rows; /* one per command and subcommand, in table order */
     size_t count;
     size_t slot_count; /* a power of two */
-    uint16_t *slots;   /* by address: row + 1; 0: free */
+    uint16_t *slots;   /* hash table by command address: index in rows + 1, or 0 */
 };
 
 void command_stats_init(struct command_stats *s);
 void command_stats_deinit(struct command_stats *s);
-/* Commands that COMMAND does not show, as they are always refused, are not counted. */
+/* Records one call. Refused commands, which COMMAND hides, are not counted. */
 void command_stats_add(struct command_stats *s,
                        const struct command *command,
                        uint64_t took_us,
                        bool has_failed);
-/* command: NULL if there is no such. */
+/* Records a rejected call. command is NULL if the command is unknown. */
 void command_stats_reject(struct command_stats *s, const struct command *command);
-/* Also of a command that never ran. */
+/* Returns the command's latency histogram, which is empty if it never ran. */
 const struct stat_stage *command_stats_of(const struct command_stats *s,
                                           const struct command *command);
 void command_stats_reset(struct command_stats *s);
-/* Commands that ran or were rejected, in table order. */
+/* Calls fn, in table order, for each command that has run or been rejected. */
 void command_stats_each(const struct command_stats *s,
                         void (*fn)(void *ctx, const struct command_stat *stat),
                         void *ctx);

@@ -1,4 +1,4 @@
-/* CONFIG: settings by name (command/setting.c has their table). */
+/* The CONFIG command. The table of settings is in command/setting.c. */
 #include "base/assert.h"
 #include "base/glob.h"
 #include "command/admin.h"
@@ -8,10 +8,10 @@
 #include "protocol/resp_writer.h"
 
 #define VALUE_BYTES_MAX (64u * KIB)
-/* More pairs than there are settings have one twice. */
+/* This exceeds the number of settings, so a longer CONFIG SET cannot be valid. */
 #define PAIRS_MAX 256u
 #define SHOWN_BYTES 128u
-/* Names are short; all patterns together, as each is held against each name. */
+/* Limits the total size of the patterns, because each is matched against every setting's name. */
 #define PATTERN_BYTES_MAX (16u * KIB)
 
 static enum command_result get_run(struct command_call *call);
@@ -116,7 +116,10 @@ static bool is_pattern(struct bytes text)
     return false;
 }
 
-/* The name by which the reply calls it: a name is given back as it was spelled. */
+/*
+ * Returns true if an argument selects s, and sets the name to use in the reply. A literal name is
+ * echoed as the client spelled it.
+ */
 static bool is_wanted(const struct command_call *call,
                       const struct setting *s,
                       struct bytes *out_name)
@@ -196,7 +199,7 @@ static bool is_in(const struct pair *pairs, size_t count, const struct setting *
     return false;
 }
 
-/* What can be said of the names alone. */
+/* Looks up the names, and rejects unknown, immutable, protected and duplicate settings. */
 static bool find_settings(struct command_call *call, struct pair *pairs, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -236,7 +239,7 @@ static bool read_values(struct command_call *call, struct pair *pairs, size_t co
     return true;
 }
 
-/* All or nothing: every value is accepted before the first one is set. */
+/* CONFIG SET is all or nothing: every value is checked before the first is set. */
 static enum command_result set_run(struct command_call *call)
 {
     if (call->arg_count % 2 != 0) {
@@ -267,7 +270,7 @@ static enum command_result resetstat_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* As Redis, if it was started without a file: options come from the command line. */
+/* Options come from the command line, so this fails like a Redis started without a config file. */
 static enum command_result rewrite_run(struct command_call *call)
 {
     return command_fail(call, "ERR The server is running without a config file");

@@ -1,4 +1,4 @@
-/* Commands about the connection itself. They run on the node the client talks to. */
+/* Commands about the connection itself. They run on the gateway. */
 #include "base/assert.h"
 #include "command/client_name.h"
 #include "command/command.h"
@@ -112,7 +112,7 @@ static enum command_result ok(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* Too many words are an error of the command itself: in a transaction the others run. */
+/* The handler, not the arity check, rejects extra arguments, so they do not abort a transaction. */
 static enum command_result ping_run(struct command_call *call)
 {
     if (call->arg_count > 2) {
@@ -156,7 +156,7 @@ static enum command_result quit_run(struct command_call *call)
     return ok(call);
 }
 
-/* What HELLO, SELECT, CLIENT, MONITOR and MULTI changed is as it was when the client came. */
+/* Undoes the effects of HELLO, SELECT, CLIENT REPLY, CLIENT SETNAME, MONITOR, MULTI and WATCH. */
 static enum command_result reset_run(struct command_call *call)
 {
     struct client *c = call->client;
@@ -173,7 +173,7 @@ static enum command_result reset_run(struct command_call *call)
 
 /* ---- AUTH and HELLO -------------------------------------------------------------------------- */
 
-/* There are no users yet but the default one, which has no password: any is right. */
+/* The only user is "default". It has no password, so any password is accepted. */
 static bool auth_check(struct command_call *call, struct bytes user)
 {
     if (!bytes_equal_text(user, "default")) {
@@ -218,7 +218,10 @@ static void hello_reply(struct command_call *call)
     resp_write_array(out, 0);
 }
 
-/* The options behind the version, each done as it is read: as Redis, a name stays set. */
+/*
+ * Applies the options after the protocol version one by one. As in Redis, a name stays set even if
+ * a later option fails.
+ */
 static bool hello_options(struct command_call *call)
 {
     for (size_t i = 2; i < call->arg_count; i++) {

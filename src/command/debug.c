@@ -1,4 +1,4 @@
-/* DEBUG: the few subcommands that tests of clients use. */
+/* The few DEBUG subcommands that the test suites of client libraries use. */
 #include <math.h>
 #include <stdlib.h>
 
@@ -31,7 +31,7 @@ const struct command command_table_debug[] = {
     {.name = NULL},
 };
 
-/* As strtod: what is no number is 0. */
+/* As with strtod, text that is not a number reads as 0. */
 static double seconds_of(struct bytes text)
 {
     char copy[NUMBER_BYTES] = {0};
@@ -43,7 +43,7 @@ static double seconds_of(struct bytes text)
     return seconds < SLEEP_SECONDS_MAX ? seconds : SLEEP_SECONDS_MAX;
 }
 
-/* Only this connection sleeps; Redis would stand still for all. */
+/* Only this connection sleeps, whereas Redis would block all clients. */
 static void debug_sleep(struct command_call *call)
 {
     call->client->sleep_us = (uint64_t)(seconds_of(call->args[2]) * SECOND_US);
@@ -55,7 +55,7 @@ static void set_active_expire(struct command_call *call)
     call->server->admin->settings->is_expiring = seconds_of(call->args[2]) >= 1;
 }
 
-/* There is no Java here, and thus no map of its memory. */
+/* JMAP is accepted and does nothing, as there is no Java heap to dump. */
 static void debug_jmap(struct command_call *call)
 {
     (void)call;

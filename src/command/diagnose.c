@@ -1,4 +1,4 @@
-/* SLOWLOG and LATENCY: where time goes. */
+/* The SLOWLOG and LATENCY commands. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -287,7 +287,7 @@ static struct latency *latency_of(const struct command_call *call)
     return call->server->clients->latency;
 }
 
-/* NULL: no event has that name, or it never happened. */
+/* Returns NULL if the event is unknown or has no samples. */
 static struct latency_event *event_find(struct command_call *call, struct bytes name)
 {
     for (unsigned i = 0; i < LATENCY_EVENTS; i++) {
@@ -371,7 +371,7 @@ static struct range_ms event_range(const struct latency_event *e)
     return range;
 }
 
-/* Simpler than Redis' picture: a column a sample, oldest first; '#' from the bottom up. */
+/* Draws a simpler graph than Redis does: one bar of '#' per sample, oldest first. */
 static enum command_result latency_graph_run(struct command_call *call)
 {
     const struct latency_event *e = event_find(call, call->args[2]);
@@ -450,7 +450,10 @@ struct histograms {
     size_t count;
 };
 
-/* Redis' form: upper bounds in microseconds, and how many calls took no longer; both grow. */
+/*
+ * Writes a histogram in Redis' format: ascending upper bounds in microseconds, each with the
+ * cumulative number of calls.
+ */
 static void write_histogram(const struct stat_stage *time, uint8_t resp, struct buf *out)
 {
     size_t steps = 0;
@@ -499,7 +502,7 @@ static void add_if_run(struct histograms *h, const struct command *c)
     add_histogram(h, &stat);
 }
 
-/* A command, or a container with all that it contains; others are left out, as in Redis. */
+/* Adds the named command and its subcommands. Unknown names are skipped, as in Redis. */
 static void add_named(struct histograms *h, struct bytes name)
 {
     const uint8_t *bar = name.size > 0 ? memchr(name.data, '|', name.size) : NULL;

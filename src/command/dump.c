@@ -1,4 +1,4 @@
-/* DUMP and RESTORE: values as bytes that another server takes, Redis among them. */
+/* DUMP and RESTORE, which serialize values in a format that Redis shares. */
 #include "base/assert.h"
 #include "base/level.h"
 #include "command/command.h"
@@ -96,7 +96,7 @@ struct restore_options {
     int64_t ttl_ms;
 };
 
-/* Idle time and frequency are checked and forgotten: they only matter where keys are evicted. */
+/* IDLETIME and FREQ are checked and then ignored, because they matter only for eviction. */
 static bool take_idle_time(struct command_call *call, struct bytes text, struct restore_options *o)
 {
     int64_t value = 0;
@@ -181,12 +181,12 @@ static const char *restore_error(enum rdb_verdict verdict)
     unreachable("every verdict on payloads is handled");
 }
 
-/* Puts the value, or, as its time has come already, only deletes what was there. */
+/* Stores the value. If its expiry is already past, only deletes the old value. */
 static void restore_put(struct command_call *call,
                         const struct restore_options *o,
                         struct bytes value)
 {
-    /* A time beyond the largest one wraps in Redis and is a past one. */
+    /* A time above INT64_MAX counts as past, because it wraps around in Redis. */
     uint64_t expires_ms = (uint64_t)o->ttl_ms;
     if (o->ttl_ms != 0 && !o->is_absolute) {
         expires_ms += call->now_ms;
@@ -211,7 +211,7 @@ static enum command_result restore_payload(struct command_call *call,
     struct buf scratch;
     buf_init(&scratch, LIMIT_VALUE_BYTES);
     struct bytes value = {0};
-    /* Replicas of older builds refuse later versions, and may be in the group below that level. */
+    /* Below this level, a replica may run an older build that refuses later RDB versions. */
     bool takes_later = call->level >= LEVEL_DELETIONS;
     enum rdb_verdict verdict = rdb_check_footer(call->args[3], takes_later);
     if (verdict == RDB_GOOD) {

@@ -1,6 +1,6 @@
 #include "command/error_counts.h"
 
-/* The word behind '-', cut to what a row holds. */
+/* Returns the word after the '-', truncated to fit a struct error_count. */
 static struct bytes word_of(struct bytes reply)
 {
     size_t size = 1;

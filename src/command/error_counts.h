@@ -1,4 +1,4 @@
-/* How often clients were answered with which error: by the first word, "ERR", "WRONGTYPE". */
+/* Counts error replies by their first word, such as "ERR" or "WRONGTYPE". */
 #ifndef COMMAND_ERROR_COUNTS_H
 #define COMMAND_ERROR_COUNTS_H
 
@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 
-/* More than there are; further words are not counted. */
+/* This exceeds the number of error prefixes in use. Any further ones would not be counted. */
 #define ERROR_COUNTS_WORDS 64u
 #define ERROR_COUNTS_WORD_BYTES 32u
 
@@ -16,13 +16,13 @@ struct error_count {
     uint64_t count;
 };
 
-/* Zero-initialised: none so far. */
+/* A zero-initialized struct is empty. */
 struct error_counts {
-    struct error_count rows[ERROR_COUNTS_WORDS]; /* in the order of their words */
+    struct error_count rows[ERROR_COUNTS_WORDS]; /* sorted by word */
     size_t size;
 };
 
-/* Notes a reply that begins with '-'; others are none of its business. */
+/* Counts the reply if it is an error (starts with '-'), and ignores it otherwise. */
 void error_counts_note(struct error_counts *counts, struct bytes reply);
 
 #endif

@@ -1,4 +1,4 @@
-/* When keys end: EXPIRE and its relatives, TTL and its relatives, PERSIST. */
+/* Commands about key expiry: the EXPIRE family, the TTL family and PERSIST. */
 #include "base/assert.h"
 #include "command/command.h"
 #include "command/expiry.h"
@@ -93,9 +93,9 @@ const struct command command_table_expire[] = {
 /* ---- EXPIRE and its relatives ---------------------------------------------------------------- */
 
 struct expire_condition {
-    bool is_nx; /* only if it never expires */
-    bool is_xx; /* only if it expires */
-    bool is_gt; /* only to a later time; never is later than all */
+    bool is_nx; /* only if the key has no expiry */
+    bool is_xx; /* only if the key has an expiry */
+    bool is_gt; /* only to a later time; no expiry counts as infinitely late */
     bool is_lt; /* only to an earlier time */
 };
 
@@ -115,7 +115,7 @@ static bool take_condition(struct bytes word, struct expire_condition *c)
     return true;
 }
 
-/* False: the error has been written. */
+/* Parses NX, XX, GT and LT. On error, writes the reply and returns false. */
 static bool parse_condition(struct command_call *call, struct expire_condition *out_condition)
 {
     struct expire_condition c = {0};
@@ -144,7 +144,7 @@ static bool parse_condition(struct command_call *call, struct expire_condition *
     return true;
 }
 
-/* old_ms 0: it never expires. */
+/* old_ms is 0 if the key has no expiry. */
 static bool condition_holds(const struct expire_condition *c, int64_t new_ms, uint64_t old_ms)
 {
     bool is_expiring = old_ms != 0;
@@ -170,7 +170,7 @@ static enum expiry_form form_of(const struct command *command)
     }
 }
 
-/* The key is deleted; any other time writes its value anew. */
+/* Returns true if the time is past, so the command only deletes. A future time rewrites the row. */
 static bool is_past(struct command_call *call)
 {
     int64_t expires_ms = 0;
@@ -234,7 +234,7 @@ static uint64_t to_seconds(uint64_t ms)
     return (ms + MS_PER_SECOND / 2) / MS_PER_SECOND;
 }
 
-/* In milliseconds since 1970, or since now. */
+/* Replies with the key's expiry, counted from now if is_relative and from 1970 otherwise. */
 static enum command_result write_time(struct command_call *call, bool is_relative, bool in_seconds)
 {
     struct object object;

@@ -1,6 +1,7 @@
 /*
- * Text to time: in two steps that may overflow, each refused with the text of Redis. What is
- * relative becomes absolute by the call's own time, which is the same on all replicas.
+ * An expiry is scaled to milliseconds and then made absolute. Either step may overflow, which is
+ * reported with Redis' error text. Relative times are based on call->now_ms, which is the same on
+ * all replicas.
  */
 #include "command/expiry.h"
 

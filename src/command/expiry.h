@@ -1,10 +1,10 @@
-/* The times to live of keys that clients give as text, for all commands that take one. */
+/* Parses expiry times for all commands that take one. */
 #ifndef COMMAND_EXPIRY_H
 #define COMMAND_EXPIRY_H
 
 #include "command/command.h"
 
-/* Named as the options of SET. */
+/* The forms are named after the options of SET. */
 enum expiry_form {
     EXPIRY_EX,   /* seconds from now */
     EXPIRY_PX,   /* milliseconds from now */
@@ -12,20 +12,20 @@ enum expiry_form {
     EXPIRY_PXAT, /* milliseconds since 1970 */
 };
 
-/* Whether the word is one of these options, in any case. */
+/* Recognizes EX, PX, EXAT and PXAT, ignoring case. */
 bool expiry_option(struct bytes word, enum expiry_form *out_form);
 
 /*
- * The absolute time that text means, in milliseconds since 1970. False: text is no integer or the
- * time cannot be expressed, and the error has been written. The result may be negative or in the
- * past: EXPIRE and its relatives then delete the key.
+ * Converts text to milliseconds since 1970. If text is not an integer or the time overflows, writes
+ * the error reply and returns false. The result may be negative or in the past, in which case the
+ * EXPIRE family deletes the key.
  */
 bool expiry_parse(struct command_call *call,
                   struct bytes text,
                   enum expiry_form form,
                   int64_t *out_expires_ms);
 
-/* The same for SET and its relatives, where text must be above 0; so is the result. */
+/* Like expiry_parse, for the SET family: text must be positive, so the result is too. */
 bool expiry_parse_positive(struct command_call *call,
                            struct bytes text,
                            enum expiry_form form,

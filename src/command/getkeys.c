@@ -30,7 +30,7 @@ void getkeys_write_words(struct command_call *call, struct bytes words)
     words_each(words, write_word, call->reply);
 }
 
-/* ---- what depends on the arguments ----------------------------------------------------------- */
+/* ---- flags that depend on the arguments ------------------------------------------------------ */
 
 static const char *set_access(const struct bytes *args, size_t arg_count)
 {
@@ -42,7 +42,7 @@ static const char *set_access(const struct bytes *args, size_t arg_count)
     return "OW update";
 }
 
-/* GET type offset and OVERFLOW how only read; all else, also what makes no sense, may write. */
+/* Only GET and OVERFLOW are read-only. Anything else, even if invalid, counts as a write. */
 static const char *bitfield_access(const struct bytes *args, size_t arg_count)
 {
     for (size_t i = 2; i < arg_count;) {

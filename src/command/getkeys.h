@@ -1,16 +1,19 @@
-/* What a command uses its keys for (COMMAND INFO, GETKEYS, GETKEYSANDFLAGS). */
+/* Reports how a command accesses its keys, for COMMAND INFO, GETKEYS and GETKEYSANDFLAGS. */
 #ifndef COMMAND_GETKEYS_H
 #define COMMAND_GETKEYS_H
 
 #include "command/command.h"
 
-/* Flags of the first key, and of those behind it. False: there are no others for those. */
+/*
+ * Splits `access` into the flags of the first key and of the rest. Returns false if one set of
+ * flags covers all keys.
+ */
 bool getkeys_access(const char *access, struct bytes *out_first, struct bytes *out_rest);
 
-/* Words, as a set of simple strings. */
+/* Writes space-separated words as a set of simple strings. */
 void getkeys_write_words(struct command_call *call, struct bytes words);
 
-/* COMMAND GETKEYS, and with flags COMMAND GETKEYSANDFLAGS: the keys of the command in args[2…]. */
+/* Handles COMMAND GETKEYS and GETKEYSANDFLAGS. The command to examine starts at args[2]. */
 enum command_result getkeys_run(struct command_call *call);
 
 #endif

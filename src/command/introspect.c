@@ -1,4 +1,4 @@
-/* COMMAND: what this server can do, all of it from the table. */
+/* COMMAND and its subcommands, answered entirely from the command table. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -106,13 +106,13 @@ const struct command command_table_introspect[] = {
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-/* What answers only why not does not exist for COMMAND. */
+/* COMMAND hides refused commands. */
 static bool is_shown(const struct command *c)
 {
     return (c->flags & COMMAND_REFUSED) == 0;
 }
 
-/* The next subcommand to show, from s on; NULL: there is none. */
+/* Returns the first visible subcommand at or after s, or NULL. */
 static const struct command *shown_from(const struct command *s)
 {
     while (s != NULL && s->name != NULL && !is_shown(s)) {
@@ -130,7 +130,7 @@ static size_t subcommand_count(const struct command *c)
     return count;
 }
 
-/* "get", or "client|id" with a container. */
+/* Returns a name such as "get", or "client|id" for a subcommand. */
 static const char *full_name(const struct command *c, char text[FULL_NAME_BYTES])
 {
     bool is_sub = c->container != NULL;
@@ -152,7 +152,7 @@ static const struct command *find_shown(const struct bytes *args, size_t arg_cou
     return c != NULL && is_shown(c) ? c : NULL;
 }
 
-/* "get" or "client|id", in any case. */
+/* Finds a command by a name such as "get" or "client|id", ignoring case. */
 static const struct command *find_full(struct bytes name)
 {
     const uint8_t *bar = name.size > 0 ? memchr(name.data, '|', name.size) : NULL;
@@ -167,7 +167,7 @@ static const struct command *find_full(struct bytes name)
 
 /* ---- one command as COMMAND INFO shows it ---------------------------------------------------- */
 
-/* In the order of Redis. */
+/* The flags are listed in Redis' order. */
 static const struct {
     unsigned flag;
     const char *name;
@@ -218,7 +218,7 @@ static void write_categories(struct command_call *call, const char *acl)
     for (size_t i = 0; i < CATEGORY_COUNT; i++) {
         count += words_have(words_of(acl), categories[i]) ? 1 : 0;
     }
-    ensure(count == words_count(words_of(acl))); /* no category but Redis' */
+    ensure(count == words_count(words_of(acl))); /* only Redis' categories are allowed */
     resp_write_set(call->reply, call->resp, count);
     for (size_t i = 0; i < CATEGORY_COUNT; i++) {
         if (words_have(words_of(acl), categories[i])) {
@@ -239,8 +239,7 @@ static void write_tips(struct command_call *call, const char *tips)
     words_each(words, write_bulk_word, call->reply);
 }
 
-/* Where a search for keys begins and how it goes on: {"type": type, "spec": …}, without the last.
- */
+/* Writes name and {"type": type, "spec": …} for a key spec. The caller writes the last value. */
 static void write_search(struct command_call *call, const char *name, const char *type)
 {
     resp_write_bulk_text(call->reply, name);
@@ -256,7 +255,7 @@ static void write_number(struct buf *out, const char *name, int64_t value)
     resp_write_integer(out, value);
 }
 
-/* Keys from the argument first on; last as in struct command_keys. */
+/* Writes the key spec for the arguments first to last, which count as in struct command_keys. */
 static void write_key_spec(struct command_call *call,
                            const struct command_keys *keys,
                            struct bytes access,
@@ -297,7 +296,7 @@ static void write_key_specs(struct command_call *call, const struct command_keys
     }
 }
 
-/* Nine of the ten elements; the last one, subcommands, is written by the caller. */
+/* Writes nine of the ten elements. The caller writes the last one, the subcommands. */
 static void write_facts(struct command_call *call, const struct command *c)
 {
     struct buf *out = call->reply;
@@ -313,7 +312,7 @@ static void write_facts(struct command_call *call, const struct command *c)
     write_key_specs(call, &c->keys);
 }
 
-/* None is an empty set, some are an array: as in Redis. */
+/* As in Redis, the subcommands are an array, or an empty set if there are none. */
 static void write_command(void *ctx, const struct command *c)
 {
     struct command_call *call = ctx;
@@ -345,7 +344,7 @@ static enum command_result count_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* A few bytes of name make a thousand of reply: not without end. */
+/* The number of names is limited, because each short name adds about a kilobyte to the reply. */
 static bool too_many_names(struct command_call *call)
 {
     if (call->arg_count - 2 <= NAMES_MAX) {
@@ -385,7 +384,7 @@ static void write_doc_field(struct buf *out, const char *name, const char *text)
     }
 }
 
-/* Without Redis' "arguments", "history" and "doc_flags", which the table does not have. */
+/* Redis' "arguments", "history" and "doc_flags" are omitted, because the table lacks them. */
 static void write_doc_fields(struct command_call *call, const struct command *c)
 {
     struct buf *out = call->reply;
@@ -439,7 +438,7 @@ static enum command_result docs_run(struct command_call *call)
 
 /* ---- LIST ------------------------------------------------------------------------------------ */
 
-/* COMMAND LIST's filter; no filter lets all pass. */
+/* Holds the filter of COMMAND LIST. If `passes` is NULL, all commands match. */
 struct list_filter {
     struct command_call *call;
     bool (*passes)(struct bytes wanted, const struct command *c);
@@ -455,7 +454,7 @@ static bool in_no_module(struct bytes wanted, const struct command *c)
     return false;
 }
 
-/* wanted is without "@". */
+/* `wanted` has no leading "@". */
 static bool in_category(struct bytes wanted, const struct command *c)
 {
     for (size_t i = 0; i < CATEGORY_COUNT; i++) {
@@ -491,7 +490,7 @@ static void list_with_subcommands(void *ctx, const struct command *c)
     }
 }
 
-/* FILTERBY MODULE name | ACLCAT category | PATTERN pattern. */
+/* Parses FILTERBY MODULE name | ACLCAT category | PATTERN pattern. */
 static bool list_parse(struct command_call *call, struct list_filter *out_filter)
 {
     if (call->arg_count == 2) {

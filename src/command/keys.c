@@ -1,4 +1,4 @@
-/* Commands on keys of any type, and the internal one that ends their life. */
+/* Commands on keys of any type, and the internal command that deletes expired keys. */
 #include "base/assert.h"
 #include "command/command.h"
 #include "command/string_get.h"
@@ -193,14 +193,14 @@ const struct command command_table_keys[] = {
 const struct command command_table_internal[] = {
     {
         /*
-         * EXPIREDUE key [key …]: proposed by a leader that found the keys due by its own clock
-         * (ORD-5). It carries that time into the log; whether a key is gone is decided when it
-         * applies, as it may have been set anew before.
+         * A leader proposes EXPIREDUE key [key …] when the keys have expired by its own clock
+         * (ORD-5). The entry carries that time into the log. Whether a key is deleted is decided at
+         * apply, because it may have been set again meanwhile.
          */
         .name = "expiredue",
         .handler = expire_due_run,
         .id = COMMAND_ID_EXPIRE_DUE,
-        .semantics = 2, /* 1: of one key */
+        .semantics = 2, /* version 1 took a single key */
         .arity_min = 2,
         .arity_max = -1,
         .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_INTERNAL,
@@ -215,9 +215,9 @@ const struct command command_table_internal[] = {
     {.name = NULL},
 };
 
-/* ---- several keys, each for itself ----------------------------------------------------------- */
+/* ---- DEL, EXISTS, EXPIREDUE ------------------------------------------------------------------ */
 
-/* How many of the keys are there; false: some row is not at hand. */
+/* Counts the keys that exist. Returns false if a row is not cached. */
 static bool count_present(struct command_call *call, int64_t *out_present)
 {
     int64_t present = 0;
@@ -249,7 +249,7 @@ static enum command_result del_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* And TOUCH: nobody keeps the time of the last access. */
+/* This also handles TOUCH, because access times are not tracked. */
 static enum command_result exists_run(struct command_call *call)
 {
     int64_t present = 0;
@@ -297,21 +297,21 @@ static enum command_result type_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* ---- objects to other places ----------------------------------------------------------------- */
+/* ---- moving and copying objects -------------------------------------------------------------- */
 
-/* An object on its way: where it is, and where it shall be. */
+/* Holds the source and destination of a RENAME, COPY or MOVE. */
 struct passage {
     struct bytes from_key;
     struct bytes to_key;
-    uint8_t from_database; /* the selected one */
+    uint8_t from_database; /* the selected database */
     uint8_t to_database;
-    bool stays;           /* COPY: from_key is only looked up */
-    struct object object; /* borrowed; of from_key, if that is there */
+    bool stays;           /* for COPY: the source is only read */
+    struct object object; /* the source object, borrowed; valid if has_from */
     bool has_from;
     bool has_to;
 };
 
-/* False: some row is not at hand. */
+/* Reads the source and the destination. Returns false if a row is not cached. */
 static bool passage_read(struct command_call *call, struct passage *p)
 {
     struct object there;
@@ -333,7 +333,7 @@ static bool passage_is_to_itself(const struct passage *p)
     return p->from_database == p->to_database && bytes_equal(p->from_key, p->to_key);
 }
 
-/* The object, with its time to live, to its new place. What was there is replaced. */
+/* Writes the object and its expiry to the destination, replacing any value there. */
 static void passage_copy(struct command_call *call, const struct passage *p)
 {
     view_select(call->view, p->to_database);
@@ -397,7 +397,7 @@ static enum command_result renamenx_run(struct command_call *call)
 
 #define SAME_OBJECT "ERR source and destination objects are the same"
 
-/* NULL: text is the number of a database; else the error. */
+/* Parses a database number. Returns an error text, or NULL on success. */
 static const char *parse_database(struct bytes text, uint8_t *out_database)
 {
     int64_t number = 0;
@@ -414,7 +414,7 @@ static const char *parse_database(struct bytes text, uint8_t *out_database)
     return NULL;
 }
 
-/* The options of COPY, in their order: NULL, or the error of the first bad one. */
+/* Parses the options of COPY. Returns the error text for the first bad one, or NULL. */
 static const char *copy_parse(const struct bytes *args,
                               size_t arg_count,
                               uint8_t *out_database,

@@ -1,7 +1,7 @@
 /*
- * LATENCY: seconds in which a command took longer than the threshold, measured as SLOWLOG does.
- * Two events, as Redis names them: "fast-command" for commands with the flag FAST, "command" for
- * the rest. Plain data of the loop thread.
+ * The samples for LATENCY: one for each second in which a command exceeded the threshold, timed as
+ * for SLOWLOG. There are two events, named as in Redis: "fast-command" for commands with the FAST
+ * flag, and "command" for the rest. Only the loop thread uses this data.
  */
 #ifndef COMMAND_LATENCY_H
 #define COMMAND_LATENCY_H
@@ -14,24 +14,24 @@
 
 struct latency_sample {
     uint32_t wall_s;
-    uint32_t took_ms; /* the longest of that second */
+    uint32_t took_ms; /* the longest time in that second */
 };
 
 struct latency_event {
     uint32_t count;  /* samples, LATENCY_SAMPLES at most */
-    uint32_t next;   /* where the next one goes: behind the newest, over the oldest */
-    uint32_t max_ms; /* of all since the last reset */
+    uint32_t next;   /* ring position of the next sample */
+    uint32_t max_ms; /* maximum since the last reset */
     struct latency_sample samples[LATENCY_SAMPLES];
 };
 
 struct latency {
-    /* private, but for latency_at */
+    /* Read the samples through latency_at. */
     struct latency_event events[LATENCY_EVENTS]; /* command, fast-command */
 };
 
 const char *latency_name(unsigned event);
 void latency_add(struct latency *l, bool is_fast, uint64_t wall_ms, uint64_t took_ms);
-/* The i-th oldest sample. */
+/* Returns the i-th oldest sample. */
 const struct latency_sample *latency_at(const struct latency_event *e, uint32_t i);
 
 #endif

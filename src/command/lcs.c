@@ -36,7 +36,7 @@ struct lcs_options {
     int64_t match_length_min;
 };
 
-/* False after an error. */
+/* Parses the options. On error, writes the reply and returns false. */
 static bool parse(struct command_call *call, struct lcs_options *out_options)
 {
     struct lcs_options o = {0};
@@ -69,9 +69,10 @@ static bool parse(struct command_call *call, struct lcs_options *out_options)
 /* ---- the table ------------------------------------------------------------------------------- */
 
 /*
- * The classic table over all pairs of prefixes, of which we keep one row of lengths, and for each
- * pair one bit: where the two bytes differ, whether the way back leads to the shorter prefix of a
- * (set) or of b. That is enough to walk back, and a thirtieth of the whole table.
+ * This is the classic dynamic programming table over all pairs of prefixes, but it keeps only one
+ * row of lengths, plus one bit per pair. Where the two bytes differ, the bit says whether
+ * backtracking shortens a (set) or b. That is enough to backtrack, in about a thirtieth of the
+ * memory.
  */
 struct lcs {
     struct bytes a;
@@ -96,10 +97,10 @@ static bool shrinks_a(const struct lcs *l, size_t i, size_t j)
     return (l->shrink[cell / BITS_PER_BYTE] >> cell % BITS_PER_BYTE & 1) != 0;
 }
 
-/* One row: the prefix of a with i bytes against all prefixes of b. */
+/* Computes the table row for the first i bytes of a against all prefixes of b. */
 static void fill_row(struct lcs *l, size_t i)
 {
-    uint32_t diagonal = 0; /* of the row before, one to the left */
+    uint32_t diagonal = 0; /* previous row, previous column */
     size_t cell = (i - 1) * l->b.size;
     for (size_t j = 1; j <= l->b.size; j++, cell++) {
         uint32_t above = l->row[j];
@@ -140,22 +141,22 @@ static size_t lcs_length(const struct lcs *l)
     return l->row[l->b.size];
 }
 
-/* ---- the way back ---------------------------------------------------------------------------- */
+/* ---- backtracking ---------------------------------------------------------------------------- */
 
-/* A piece that both have, as long as it goes. */
+/* A match is a contiguous run of bytes in both strings. */
 struct match {
     size_t a;
     size_t b;
     size_t length;
 };
 
-/* Where the walk stands: the prefixes of a and b that are left. */
+/* Holds the backtracking position: the lengths of the remaining prefixes of a and b. */
 struct walk {
     size_t i;
     size_t j;
 };
 
-/* The next match towards the beginning. False: there is none. */
+/* Finds the next match towards the start of the strings. Returns false if there is none. */
 static bool next_match(const struct lcs *l, struct walk *walk, struct match *out_match)
 {
     size_t length = 0;
@@ -204,7 +205,7 @@ static bool is_long_enough(const struct match *match, const struct lcs_options *
     return (int64_t)match->length >= o->match_length_min;
 }
 
-/* Matches from the end to the beginning: walked twice, as their number comes first. */
+/* Writes the matches from last to first. It backtracks twice, because the count precedes them. */
 static void write_matches(struct command_call *call,
                           const struct lcs *l,
                           const struct lcs_options *o)
@@ -235,7 +236,10 @@ static void write_matches(struct command_call *call,
 
 /* ---- LCS ------------------------------------------------------------------------------------- */
 
-/* A wrong type has an error of its own here, as in Redis. False: return *out_stop. */
+/*
+ * Like string_get, but with the special wrong-type error that Redis has for LCS. On false, the
+ * handler must return *out_stop.
+ */
 static bool read_string(struct command_call *call,
                         struct bytes key,
                         bool is_again,
@@ -259,7 +263,7 @@ static enum command_result lcs_run(struct command_call *call)
     struct bytes a;
     struct bytes b;
     enum command_result stop;
-    /* Reading b deletes it if it has expired, and a is borrowed only up to there: read again. */
+    /* Reading b deletes it if it has expired, which ends the borrow of a. So a is read again. */
     if (!read_string(call, call->args[1], false, &a, &stop) ||
         !read_string(call, call->args[2], false, &b, &stop) ||
         !read_string(call, call->args[1], true, &a, &stop)) {

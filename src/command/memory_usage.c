@@ -1,4 +1,4 @@
-/* MEMORY: what a key takes, and what this node holds. */
+/* The MEMORY command: the memory usage of a key and of this node. */
 #include "base/assert.h"
 #include "command/command.h"
 #include "command/help.h"
@@ -81,10 +81,10 @@ const struct command command_table_memory[] = {
 
 /* ---- USAGE ----------------------------------------------------------------------------------- */
 
-/* What the map of rows in memory takes beside key and value: a node, a bucket, a count. */
+/* The in-memory row map adds this overhead to key and value: a map node, a bucket and a count. */
 #define ROW_BOOKKEEPING_BYTES 80u
 
-/* SAMPLES is for values of many elements: checked, and without effect. */
+/* SAMPLES applies only to collections, so it is checked and ignored. */
 static bool usage_options_fit(struct command_call *call)
 {
     for (size_t i = 3; i < call->arg_count; i += 2) {
@@ -101,7 +101,10 @@ static bool usage_options_fit(struct command_call *call)
     return true;
 }
 
-/* Its rows as one replica has them in memory; on disk they take less, as blocks are compressed. */
+/*
+ * Returns the size of the key's rows in one replica's memory. On disk they take less, because
+ * blocks are compressed.
+ */
 static int64_t rows_bytes(struct bytes key, const struct object *object)
 {
     const struct keyspace space = {0};
@@ -136,11 +139,11 @@ static enum command_result usage_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* ---- of this node ---------------------------------------------------------------------------- */
+/* ---- this node's memory ---------------------------------------------------------------------- */
 
 #define INFO_BYTES_MAX (1u * MIB)
 
-/* The next line "name:value" of INFO; false: there is none. */
+/* Takes the next "name:value" line from INFO text. Returns false if there is none. */
 static bool next_field(struct bytes *text, struct bytes *out_name, struct bytes *out_value)
 {
     while (text->size > 0) {
@@ -163,7 +166,7 @@ static bool next_field(struct bytes *text, struct bytes *out_name, struct bytes 
     return false;
 }
 
-/* Redis' name of a figure that INFO MEMORY has under another name; or that name. */
+/* Maps a field of INFO memory to its name in Redis' MEMORY STATS. Other fields keep their names. */
 static struct bytes stats_name(struct bytes field)
 {
     static const struct {
@@ -184,7 +187,9 @@ static struct bytes stats_name(struct bytes field)
     return field;
 }
 
-/* Writes the whole numbers of INFO MEMORY; returns how many there are. out NULL: only counts. */
+/*
+ * Writes the integer fields of INFO memory and returns their number. If out is NULL, only counts.
+ */
 static size_t write_stats(struct bytes info, struct buf *out)
 {
     size_t count = 0;
@@ -226,14 +231,14 @@ static enum command_result doctor_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* As Redis, without jemalloc. */
+/* Redis gives this reply when it is built without jemalloc. */
 static enum command_result malloc_stats_run(struct command_call *call)
 {
     resp_write_bulk_text(call->reply, "Stats not supported for the current allocator");
     return COMMAND_DONE;
 }
 
-/* Without jemalloc there is nothing to ask, in Redis too. */
+/* PURGE does nothing, as in a Redis built without jemalloc. */
 static enum command_result purge_run(struct command_call *call)
 {
     resp_write_simple(call->reply, "OK");

@@ -1,4 +1,4 @@
-/* Strings that are numbers: INCR and its relatives. */
+/* Commands that treat a string as a number: the INCR family. */
 #include <assert.h>
 #include <errno.h>
 #include <float.h>
@@ -120,7 +120,7 @@ static bool would_overflow(int64_t value, int64_t increment)
     return increment < 0 ? value < INT64_MIN - increment : value > INT64_MAX - increment;
 }
 
-/* Reads an integer, 0 if the key is absent, and puts it back with the increment. */
+/* Adds increment to the key's integer value. An absent key counts as 0. */
 static enum command_result add(struct command_call *call, int64_t increment)
 {
     struct string string;
@@ -168,7 +168,7 @@ static enum command_result decrby_run(struct command_call *call)
     if (!string_integer(call, call->args[2], &decrement)) {
         return COMMAND_ERROR;
     }
-    if (decrement == INT64_MIN) { /* has no positive twin */
+    if (decrement == INT64_MIN) { /* cannot be negated */
         return command_fail(call, "ERR decrement would overflow");
     }
     return add(call, -decrement);
@@ -176,15 +176,17 @@ static enum command_result decrby_run(struct command_call *call)
 
 /* ---- INCRBYFLOAT ----------------------------------------------------------------------------- */
 
-/* The digits that replicas compute must be the same, and those of Redis: x87 extended precision. */
+/* All replicas must compute the same digits as Redis does, which needs x87 extended precision. */
 static_assert(LDBL_MANT_DIG == 64 && LDBL_MAX_EXP == 16384, "INCRBYFLOAT needs 80 bit floats");
 
-/* Longer texts are no floats; also, what is written fits: all digits of LDBL_MAX and 17 more. */
+/* Longer texts are rejected as floats. Any result fits: all digits of LDBL_MAX plus 17 decimals. */
 #define FLOAT_TEXT_BYTES (5u * KIB)
 #define FLOAT_DIGITS 17
 
-/* As strtold: also hexadecimal and infinity. Neither blanks around it, nor NaN, nor what is too
-   large or too small to be anything but infinity or 0. */
+/*
+ * Parses like strtold, including hexadecimal and infinity. Rejects surrounding whitespace, NaN, and
+ * values that overflow to infinity or underflow to 0.
+ */
 static bool float_parse(struct bytes text, long double *out_value)
 {
     char copy[FLOAT_TEXT_BYTES];
@@ -204,7 +206,7 @@ static bool float_parse(struct bytes text, long double *out_value)
     return true;
 }
 
-/* Digits up to the last that is not 0; no exponent, and no negative zero. */
+/* Formats value without trailing zeros, an exponent or a negative zero. */
 static size_t float_text(long double value, char out_text[FLOAT_TEXT_BYTES])
 {
     int printed = snprintf(out_text, FLOAT_TEXT_BYTES, "%.*Lf", FLOAT_DIGITS, value);

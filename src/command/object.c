@@ -1,4 +1,4 @@
-/* OBJECT: what Redis tells about how it keeps a value. */
+/* The OBJECT command, which imitates what Redis reports about how it stores a value. */
 #include "base/assert.h"
 #include "command/command.h"
 #include "command/help.h"
@@ -73,13 +73,16 @@ const struct command command_table_object[] = {
     {.name = NULL},
 };
 
-/* Redis' own figures, which clients' tests know. */
+/* These constants come from Redis. Tests of client libraries rely on them. */
 #define INTEGER_TEXT_BYTES_MAX 20u
 #define EMBEDDED_BYTES_MAX 44u
 #define SHARED_INTEGERS 10000
 #define SHARED_REFERENCES INT32_MAX
 
-/* False: the reply is *out_result's, as the row is not at hand, or null for an absent key. */
+/*
+ * Reads the key. Returns false if the row is not cached, or if the key is absent and null has been
+ * written. The handler must then return *out_result.
+ */
 static bool look(struct command_call *call,
                  struct object *out_object,
                  enum command_result *out_result)
@@ -101,7 +104,7 @@ static bool is_integer(const struct object *object, int64_t *out_number)
            bytes_to_i64(object->value, out_number);
 }
 
-/* All strings are kept alike here: what Redis' SET would have made of the value. */
+/* All strings are stored alike, so this reports the encoding that SET would choose in Redis. */
 static enum command_result encoding_run(struct command_call *call)
 {
     struct object object;
@@ -115,7 +118,7 @@ static enum command_result encoding_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* As Redis' SET: small integers are shared by all keys that have them. */
+/* Reports the count that Redis has after a SET: it shares small integers between keys. */
 static enum command_result refcount_run(struct command_call *call)
 {
     struct object object;
@@ -142,7 +145,7 @@ static enum command_result freq_run(struct command_call *call)
                         "and LFU data will take some time to adjust.");
 }
 
-/* A read would be a write: the time of the last access had to be the same on all replicas. */
+/* Access times would have to agree on all replicas, which would turn every read into a write. */
 static enum command_result idletime_run(struct command_call *call)
 {
     struct object object;

@@ -4,8 +4,10 @@
 
 #define STEP_BITS 3u
 
-/* The first steps are the numbers below PERCENTILES_STEPS; each power of two behind them has its
- * own. */
+/*
+ * Returns the bucket for a time. Each value below PERCENTILES_STEPS has its own bucket, and each
+ * higher power of two has PERCENTILES_STEPS of them.
+ */
 static unsigned step_of(uint64_t time_us)
 {
     if (time_us < PERCENTILES_STEPS) {
@@ -16,7 +18,7 @@ static unsigned step_of(uint64_t time_us)
     return step < PERCENTILES_COUNTS ? step : PERCENTILES_COUNTS - 1;
 }
 
-/* The longest time that is counted there. */
+/* Returns the longest time that falls into the bucket. */
 static uint64_t end_of(unsigned step)
 {
     if (step < PERCENTILES_STEPS) {

@@ -1,8 +1,7 @@
 /*
- * The value is an integer in 1, 2 or 4 bytes, or a length and its bytes, or these compressed by
- * LZF. Compression always gives the same bytes for the same value, though liblzf does not clear its
- * table: the first occurrence of any three bytes is entered, so what is left there from before
- * cannot match.
+ * A value is encoded as an integer of 1, 2 or 4 bytes, as a length followed by its bytes, or
+ * compressed with LZF. Compression is deterministic even though liblzf does not clear its hash
+ * table: it enters the first occurrence of any three bytes, so stale table contents cannot match.
  */
 #include "command/rdb_string.h"
 
@@ -14,7 +13,7 @@
 #include "base/limits.h"
 
 #define RDB_VERSION 10u
-/* Redis 7.2 and Valkey 8 write 11, Redis 8.10 writes 15, Valkey 9 those from 80 on. */
+/* Redis 7.2 and Valkey 8 write version 11, Redis 8.10 writes 15, and Valkey 9 starts at 80. */
 #define RDB_REDIS_VERSION_LAST 15u
 #define RDB_VALKEY_VERSION_FIRST 80u
 #define RDB_VALKEY_VERSION_LAST 81u
@@ -22,15 +21,15 @@
 #define FOOTER_CRC_BYTES 8u
 
 #define TYPE_STRING 0u
-#define TYPE_LAST 19u /* of version 10 */
+#define TYPE_LAST 19u /* the highest type in version 10 */
 #define TYPE_UNUSED 8u
 
-/* The two high bits of the first byte of a length say what the others are. */
+/* The two high bits of a length's first byte select its form. */
 enum length_form {
     LENGTH_6_BITS,
     LENGTH_14_BITS, /* with the next byte, big-endian */
     LENGTH_WIDE,    /* big-endian in the next 4 or 8 bytes */
-    LENGTH_ENCODED, /* no length: the low bits are an enum encoding */
+    LENGTH_ENCODED, /* not a length; the low bits are an enum encoding */
 };
 
 #define LENGTH_FORM_SHIFT 6u
@@ -47,12 +46,15 @@ enum encoding {
     ENCODING_LZF,
 };
 
-/* No integer that is longer as text fits 32 bits. */
+/* A 32-bit integer has at most this many characters. */
 #define INTEGER_TEXT_BYTES_MAX 11u
-/* Shorter strings are not compressed, nor those that do not get shorter by this much. */
+/*
+ * A string is compressed only if it has at least LZF_BYTES_MIN bytes and shrinks by
+ * LZF_BYTES_SAVED.
+ */
 #define LZF_BYTES_MIN 21u
 #define LZF_BYTES_SAVED 4u
-/* Three bytes of LZF stand for at most 264 bytes, and no others for more. */
+/* LZF expands by at most this factor: three bytes can produce 264. */
 #define LZF_GROWTH_MAX 88u
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -83,7 +85,7 @@ static void append_encoding(struct buf *out, enum encoding encoding)
     append_byte(out, (LENGTH_ENCODED << LENGTH_FORM_SHIFT) | (unsigned)encoding);
 }
 
-/* False: the value is not the text of an integer of 32 bits. */
+/* Returns false if the value is not the text of a 32-bit integer. */
 static bool append_integer(struct buf *out, struct bytes value)
 {
     int64_t number = 0;
@@ -104,7 +106,7 @@ static bool append_integer(struct buf *out, struct bytes value)
     return true;
 }
 
-/* False: it would not get shorter. */
+/* Returns false if the value is too short or does not shrink enough. */
 static bool append_compressed(struct buf *out, struct bytes value)
 {
     if (value.size < LZF_BYTES_MIN) {
@@ -186,7 +188,10 @@ static bool take(struct bytes *left, uint64_t size, struct bytes *out_bytes)
     return true;
 }
 
-/* An encoding's number, or a length; Redis takes the one for the other where it expects none. */
+/*
+ * Reads a length or an encoding number. As in Redis, an encoding number counts as a length where no
+ * encoding is expected.
+ */
 static bool take_length(struct bytes *left, uint64_t *out_length, bool *out_is_encoded)
 {
     struct bytes first;
@@ -248,10 +253,10 @@ static enum rdb_verdict restore_compressed(struct bytes *left, struct buf *scrat
         return RDB_TOO_LARGE;
     }
     if (size == 0) {
-        return RDB_GOOD; /* whatever the compressed bytes are: as Redis */
+        return RDB_GOOD; /* as in Redis, the compressed bytes are ignored */
     }
     if (compressed.size == 0) {
-        return RDB_BAD_FORMAT; /* liblzf would read one byte nevertheless */
+        return RDB_BAD_FORMAT; /* liblzf would read one byte even of empty input */
     }
     unsigned got = lzf_decompress(compressed.data,
                                   (unsigned)compressed.size,
@@ -272,7 +277,7 @@ static enum rdb_verdict restore_plain(struct bytes *left, uint64_t size, struct 
     return size <= LIMIT_VALUE_BYTES ? RDB_GOOD : RDB_TOO_LARGE;
 }
 
-/* Which types there are behind version 10 is not told apart: none of them is a string. */
+/* In versions after 10, any higher type number counts as a valid type other than string. */
 static enum rdb_verdict judge_type(unsigned type, unsigned version)
 {
     if (type == TYPE_STRING) {
@@ -282,7 +287,7 @@ static enum rdb_verdict judge_type(unsigned type, unsigned version)
     return is_type ? RDB_OTHER_TYPE : RDB_BAD_FORMAT;
 }
 
-/* As Redis, it may read on into the footer, and does not care for what follows the value. */
+/* Like Redis, this may read into the footer, and ignores any bytes after the value. */
 enum rdb_verdict rdb_string_restore(struct bytes payload,
                                     struct buf *scratch,
                                     struct bytes *out_value)

@@ -1,7 +1,7 @@
 /*
- * Commands of Redis that do not belong here: each is refused with a hint. What Raft does by itself
- * (replicas, failover, saving) cannot be commanded; the others have no meaning in a cluster. They
- * are not shown by COMMAND, so that a client which looks for one finds that it is missing.
+ * Redis commands that Dougong refuses, each with a hint. Replication, failover and saving are
+ * automatic under Raft, and the other commands have no meaning in this cluster. COMMAND hides them
+ * all, so a client that checks for one sees that it is unavailable.
  */
 #include "command/command.h"
 #include "command/help.h"
@@ -24,7 +24,7 @@ static enum command_result module_help_run(struct command_call *call);
 #define HINT_STREAM                                                                                \
     "ERR this server has no replication stream of Redis; copy keys with SCAN, DUMP and RESTORE"
 #define HINT_MODULES "ERR modules cannot be loaded into this server"
-/* What Redis answers as well. */
+/* A standalone Redis gives the same reply. */
 #define HINT_CLUSTER "ERR This instance has cluster support disabled"
 
 #define SERVER_ROW(name_, min, max, since_, summary_, hint_)                                       \

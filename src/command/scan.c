@@ -1,6 +1,6 @@
 /*
- * Whole databases: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL. Handlers see one group; the
- * router brings the groups together.
+ * Whole-database commands: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB and FLUSHALL. A handler sees one
+ * group, and the router combines the results of the groups.
  */
 #include "command/scan.h"
 
@@ -12,7 +12,6 @@
 #include "data/slot.h"
 #include "protocol/resp_writer.h"
 
-/* Of SCAN without COUNT. */
 #define COUNT_DEFAULT 10
 #define PATTERN_TOO_LONG "ERR pattern is too long"
 
@@ -130,9 +129,9 @@ const struct command command_table_scan[] = {
 const struct command command_table_walk[] = {
     {
         /*
-         * WALK cursor [MATCH pattern] [COUNT count] [TYPE type]: in the body of a transaction, in
-         * place of KEYS, SCAN and RANDOMKEY. Answers how many keys it looked at, and all those from
-         * the cursor's place on that fit; the gateway makes the client's reply of them.
+         * WALK cursor [MATCH pattern] [COUNT count] [TYPE type] replaces KEYS, SCAN and RANDOMKEY
+         * in the body of a transaction. It returns the number of keys visited and all matching keys
+         * from the cursor on. The gateway builds the client's reply from them.
          */
         .name = "walk",
         .handler = walk_run,
@@ -161,7 +160,7 @@ const struct command *scan_command(void)
 
 const char scan_invalid_cursor[] = "ERR invalid cursor";
 
-/* The C library's strtoul, as Redis reads it: a sign may stand in front, nothing counts as 0. */
+/* Follows Redis, which uses strtoul: a leading sign is allowed, and empty text means 0. */
 bool scan_cursor_read(struct bytes text, uint64_t *out_cursor)
 {
     bool has_sign = text.size > 0 && (text.data[0] == '-' || text.data[0] == '+');
@@ -201,13 +200,13 @@ struct scan_options {
     bool has_type;
 };
 
-/* A key's place among all keys: a cursor. */
+/* Returns the cursor that points at the key. */
 static uint64_t place_of(struct bytes key)
 {
     return (uint64_t)slot_of_key(key) << SCAN_CURSOR_SLOT_SHIFT | row_key_hash(key);
 }
 
-/* NULL, or the error. In the order in which Redis finds them. */
+/* Parses the arguments in the same order as Redis. Returns the first error text, or NULL. */
 static const char *read_options(const struct command_call *call, struct scan_options *out)
 {
     *out = (struct scan_options){.count = COUNT_DEFAULT};
@@ -231,7 +230,8 @@ static const char *read_options(const struct command_call *call, struct scan_opt
                 return PATTERN_TOO_LONG;
             }
             out->pattern = value;
-            out->has_pattern = !bytes_equal_text(value, "*"); /* all, also the empty key */
+            /* A lone "*" selects all keys, even the empty one, which glob_matches would reject. */
+            out->has_pattern = !bytes_equal_text(value, "*");
         } else if (bytes_equal_nocase(call->args[i], "type")) {
             out->type = value;
             out->has_type = true;
@@ -251,20 +251,23 @@ static const char *type_name(enum object_type type)
     unreachable("every type has a name");
 }
 
-/* Keys found so far. Those of the last place may still grow, and then only all of them count. */
+/*
+ * Holds the progress of one SCAN. The keys of the current place may be incomplete, and are returned
+ * only once all of them have been seen.
+ */
 struct scan {
     const struct scan_options *options;
     const struct view *view;
     uint64_t looked_at;
-    uint64_t passed; /* these, and those that have expired */
-    uint64_t steps;  /* of matching, at most */
+    uint64_t passed; /* looked_at plus the expired keys */
+    uint64_t steps;  /* upper bound of the pattern matching steps */
     bool has_place;
     bool has_passed; /* at least one place is complete */
-    bool is_stopped; /* enough: place is where the next call goes on */
+    bool is_stopped; /* a limit was reached; the next call resumes at `place` */
     uint64_t place;
     struct buf keys;
     size_t count;
-    size_t keys_before; /* keys and count when the place began */
+    size_t keys_before; /* keys.size and count at the start of the current place */
     size_t count_before;
 };
 
@@ -308,13 +311,13 @@ static bool on_key(void *ctx, struct bytes key, const struct object *object)
     return true;
 }
 
-/* Where the next call goes on when this one has seen all keys of its group. */
+/* Returns the cursor for the start of the next group, or 0 after the last group. */
 static uint64_t place_behind(const struct view *view)
 {
     return view->slot_end < SLOT_COUNT ? (uint64_t)view->slot_end << SCAN_CURSOR_SLOT_SHIFT : 0;
 }
 
-/* False: a row is not at hand, and nothing was passed before it. */
+/* Collects keys. Returns false if it meets a row that is not cached before completing any place. */
 static bool collect(struct command_call *call, struct scan *s, uint64_t *out_cursor)
 {
     uint64_t begin = s->options->cursor;
@@ -348,7 +351,7 @@ static enum command_result scan_run(struct command_call *call)
     }
     struct scan s = {.options = &options, .view = call->view};
     uint64_t cursor = 0;
-    buf_init(&s.keys, SIZE_MAX / 2); /* SCAN_REPLY_BYTES, and the keys of one place */
+    buf_init(&s.keys, SIZE_MAX / 2); /* at most SCAN_REPLY_BYTES plus the keys of one place */
     bool is_done = collect(call, &s, &cursor);
     if (is_done) {
         scan_write_header(call->reply, cursor, s.count);
@@ -388,7 +391,10 @@ enum command_result scan_walk_too_many(struct buf *reply)
     return COMMAND_ERROR;
 }
 
-/* Nothing goes on behind it: how far it came before depends on what was at hand. */
+/*
+ * Also uses up the budget, so that later WALKs of the transaction fail too. The count reached so
+ * far depends on which rows were cached, and could differ between replicas.
+ */
 static enum command_result walk_too_long(struct command_walked *walked, struct buf *reply)
 {
     walked->bytes = LIMIT_MULTI_WALK_BYTES + 1;
@@ -407,7 +413,7 @@ static void write_walked(const struct walk *w, uint64_t looked_at, struct buf *r
     buf_append_bytes(reply, buf_bytes(&w->keys));
 }
 
-/* All at once: a transaction cannot be asked to go on. */
+/* Returns all keys at once, because a transaction cannot be resumed with a cursor. */
 static enum command_result walk_run(struct command_call *call)
 {
     struct scan_options options;
@@ -421,7 +427,7 @@ static enum command_result walk_run(struct command_call *call)
     if (w.walked->keys > LIMIT_MULTI_WALK_KEYS) {
         return scan_walk_too_many(call->reply);
     }
-    buf_init(&w.keys, SIZE_MAX / 2); /* LIMIT_MULTI_WALK_BYTES, and frames */
+    buf_init(&w.keys, SIZE_MAX / 2); /* at most LIMIT_MULTI_WALK_BYTES plus framing */
     enum status status = view_range(call->view, (uint16_t)call->view->slot_first, 0, on_walked, &w);
     enum command_result result = status == STATUS_OK ? COMMAND_DONE : COMMAND_NOT_CACHED;
     if (status == STATUS_TOO_LARGE || w.walked->bytes > LIMIT_MULTI_WALK_BYTES) {
@@ -433,14 +439,14 @@ static enum command_result walk_run(struct command_call *call)
     return result;
 }
 
-/* KEYS, RANDOMKEY: the router asks for SCANs in their place. */
+/* The router runs KEYS and RANDOMKEY as a series of SCANs, so this handler is never called. */
 static enum command_result cluster_scan_run(struct command_call *call)
 {
     (void)call;
     unreachable("sweeps never reach a handler");
 }
 
-/* ---- all of a group -------------------------------------------------------------------------- */
+/* ---- DBSIZE, FLUSHDB, FLUSHALL --------------------------------------------------------------- */
 
 static enum command_result dbsize_run(struct command_call *call)
 {
@@ -448,7 +454,7 @@ static enum command_result dbsize_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* A flush takes constant time here, so ASYNC and SYNC say the same. */
+/* A flush takes constant time here, so ASYNC and SYNC are equivalent. */
 static bool is_flush_mode(const struct command_call *call)
 {
     return call->arg_count == 1 ||

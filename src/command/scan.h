@@ -1,6 +1,7 @@
 /*
- * Cursors of SCAN: slot << 32 | hash of the place to go on at. 0 begins, and ends. Keys with equal
- * slot and hash come together, so a place is never in the middle of them.
+ * A SCAN cursor is the position at which to resume, called a place: slot << 32 | hash. Cursor 0
+ * starts and ends an iteration. Keys with the same slot and hash are returned together, so a cursor
+ * never points between them.
  */
 #ifndef COMMAND_SCAN_H
 #define COMMAND_SCAN_H
@@ -9,30 +10,29 @@
 
 #define SCAN_CURSOR_SLOT_SHIFT 32u
 
-/* Keys that one SCAN looks at, at most, whatever its COUNT; with those that have expired. */
+/* One SCAN stops after visiting this many keys, including expired ones, whatever its COUNT. */
 #define SCAN_KEYS_MAX 4096u
-/* It ends early once the pattern may have been laid to so many bytes: some 0.1 s. */
+/* A SCAN stops early after this many worst-case steps of pattern matching, about 0.1 s. */
 #define SCAN_MATCH_STEPS ((uint64_t)8 * MIB)
-/* It ends early once its reply has so many bytes. */
+/* A SCAN stops early once its reply reaches this size. */
 #define SCAN_REPLY_BYTES ((size_t)1 * MIB)
 
 extern const char scan_invalid_cursor[];
 
-/* False: not a cursor, as Redis judges it. */
+/* Parses a cursor. Returns false for text that Redis would reject. */
 bool scan_cursor_read(struct bytes text, uint64_t *out_cursor);
-/* Where the place lies; SLOT_COUNT or more: behind all keys. */
+/* Returns the cursor's slot. SLOT_COUNT or more means that the cursor is past all keys. */
 static inline uint64_t scan_cursor_slot(uint64_t cursor)
 {
     return cursor >> SCAN_CURSOR_SLOT_SHIFT;
 }
-/* The whole reply of SCAN: header, cursor, and the header of count keys, which the caller appends.
- */
+/* Writes a SCAN reply up to the header of the key array. The caller then appends count keys. */
 void scan_write_header(struct buf *out, uint64_t cursor, size_t count);
 
-/* The error of a transaction that would look at more than LIMIT_MULTI_WALK_KEYS. */
+/* Writes the error for a transaction that would visit more than LIMIT_MULTI_WALK_KEYS keys. */
 enum command_result scan_walk_too_many(struct buf *reply);
 
-/* The row of SCAN: sweeps are made of it. */
+/* Returns the SCAN command, from which the router builds cluster scans. */
 const struct command *scan_command(void);
 
 #endif

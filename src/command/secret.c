@@ -1,6 +1,6 @@
 #include "command/secret.h"
 
-/* Names whose values Redis calls sensitive. */
+/* Redis treats the values of these settings as sensitive. */
 static const char *const secret_settings[] = {
     "requirepass",
     "masterauth",
@@ -19,7 +19,7 @@ static bool is_secret_setting(struct bytes name)
     return false;
 }
 
-/* True if the argument stands so far behind the word. */
+/* Returns true if `word` comes `distance` arguments before args[arg]. */
 static bool is_behind(const struct bytes *args, size_t arg, const char *word, size_t distance)
 {
     return arg > distance && bytes_equal_nocase(args[arg - distance], word);
@@ -39,11 +39,11 @@ bool command_arg_is_secret(const struct command *command,
     if (strcmp(command->name, "auth") == 0) {
         return arg >= 1;
     }
-    /* Wherever AUTH stands: also in a HELLO that is refused for what comes before it. */
+    /* AUTH counts at any position, even in a HELLO that fails on an earlier argument. */
     if (strcmp(command->name, "hello") == 0) {
         return is_behind(args, arg, "auth", 1) || is_behind(args, arg, "auth", 2);
     }
-    /* Refused here, but sent with passwords all the same. */
+    /* MIGRATE is refused, but clients may still send passwords with it. */
     if (strcmp(command->name, "migrate") == 0) {
         return is_behind(args, arg, "auth", 1) || is_behind(args, arg, "auth2", 1) ||
                is_behind(args, arg, "auth2", 2);

@@ -1,4 +1,4 @@
-/* Which arguments are passwords: what shows commands (MONITOR, SLOWLOG) never shows those. */
+/* Identifies the arguments that are passwords, so that MONITOR and SLOWLOG can redact them. */
 #ifndef COMMAND_SECRET_H
 #define COMMAND_SECRET_H
 

@@ -1,4 +1,4 @@
-/* Commands about the server as a whole: how it is, what time it has, and its end. */
+/* Commands about the server as a whole: INFO, LOLWUT, TIME, LASTSAVE, ROLE, WAIT and SHUTDOWN. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "protocol/resp_writer.h"
 
 #define INFO_BYTES_MAX (4u * MIB)
-/* There are fewer sections; what is named behind so many is not looked at. */
+/* INFO ignores section names beyond this count, which exceeds the number of sections. */
 #define INFO_NAMES_MAX 64u
 #define SECOND_US 1000000u
 #define TIME_TEXT_BYTES 24u
@@ -158,7 +158,7 @@ static enum command_result lolwut_run(struct command_call *call)
     }
     struct buf text;
     buf_init(&text, 4 * KIB);
-    if (version == 5 || version == 6) { /* those that show art in Redis */
+    if (version == 5 || version == 6) { /* the versions that show art in Redis */
         buf_append_text(&text, dougong_art);
     }
     buf_append_text(&text, "Redis ver. " COMMAND_REDIS_VERSION "\n");
@@ -201,7 +201,7 @@ static enum command_result lastsave_run(struct command_call *call)
 
 /* ---- ROLE, WAIT ------------------------------------------------------------------------------ */
 
-/* Every node takes writes, and no client ever has to look for another one. */
+/* Every node reports itself as master, because every node accepts writes. */
 static enum command_result role_run(struct command_call *call)
 {
     const struct command_admin *admin = admin_of(call);
@@ -213,8 +213,8 @@ static enum command_result role_run(struct command_call *call)
 }
 
 /*
- * The writes before it on this connection were answered, or will be before this is: by then a
- * majority has them. So there is nothing to wait for, and more than that no wait could promise.
+ * The connection's earlier writes are answered before WAIT is, and by then a majority has them. So
+ * there is nothing to wait for, and waiting could not guarantee more.
  */
 static enum command_result wait_run(struct command_call *call)
 {
@@ -268,8 +268,8 @@ static bool shutdown_parse(const struct command_call *call, struct shutdown_word
 }
 
 /*
- * Whatever was acknowledged is on disk, so SAVE and NOSAVE are the same; no replica is waited for,
- * so NOW and FORCE change nothing, and there is never a moment in which ABORT could come.
+ * Every acknowledged write is on disk, so SAVE and NOSAVE are equivalent. Shutdown does not wait
+ * for replicas, so NOW and FORCE change nothing and there is never anything to ABORT.
  */
 static enum command_result shutdown_run(struct command_call *call)
 {

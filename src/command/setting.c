@@ -57,7 +57,7 @@ static void show_silence(const struct command_admin *admin, struct buf *out);
      .hint = (hint_)}
 
 const struct setting setting_table[] = {
-    /* Those that can be changed. */
+    /* Settings that can be changed at run time. */
     LIVE("latency-monitor-threshold", latency_threshold_ms, 0, INT64_MAX, 0, NULL),
     LIVE("maxclients", max_clients, 1, CLIENTS_MAX, LIMIT_CONNECTIONS,
          "this server takes no more connections than it does now"),
@@ -65,7 +65,7 @@ const struct setting setting_table[] = {
     LIVE("slowlog-max-len", slowlog_max_len, 0, INT64_MAX, 0, NULL),
     LIVE("timeout", client_timeout_s, 0, INT_MAX_32, 0, NULL),
 
-    /* Where it is. */
+    /* Addresses and storage. */
     {.name = "bind", .show = show_hosts, .hint = HINT_ADDRESS},
     {.name = "port", .type = SETTING_NUMBER, .show = show_port, .max = UINT16_MAX,
      .hint = HINT_ADDRESS},
@@ -75,7 +75,7 @@ const struct setting setting_table[] = {
     IMMUTABLE("unixsocket", ""),
     IMMUTABLE("unixsocketperm", "0"),
 
-    /* How it is run. */
+    /* How the process runs. */
     IMMUTABLE("always-show-logo", "no"),
     IMMUTABLE("cluster-enabled", "no"), /* no client has to know where keys are */
     IMMUTABLE("daemonize", "no"),
@@ -117,12 +117,12 @@ const struct setting setting_table[] = {
     FIXED_YES_NO("lazyfree-lazy-user-del", "yes", "memory is never freed while others wait"),
     FIXED_YES_NO("lazyfree-lazy-user-flush", "yes", "FLUSHALL takes constant time"),
 
-    /* Work in the background. */
+    /* Background work. */
     FIXED_NUMBER("hz", "10", INT32_MIN, INT_MAX_32, HINT_WORK),
     FIXED_YES_NO("dynamic-hz", "yes", HINT_WORK),
     FIXED_NUMBER("active-expire-effort", "1", 1, 10, HINT_WORK),
 
-    /* Safety of data. */
+    /* Durability. */
     FIXED_YES_NO("appendonly", "yes", HINT_LOG),
     FIXED_CHOICE("appendfsync", "always", "everysec, always, no", HINT_LOG),
     FIXED_YES_NO("no-appendfsync-on-rewrite", "no", HINT_LOG),
@@ -131,7 +131,7 @@ const struct setting setting_table[] = {
     FIXED_NUMBER("min-replicas-to-write", "0", 0, INT_MAX_32, HINT_REPLICAS),
     FIXED_NUMBER("min-replicas-max-lag", "10", 0, INT_MAX_32, HINT_REPLICAS),
 
-    /* What does not exist yet. */
+    /* Features that are not implemented. */
     FIXED_TEXT("masterauth", "", HINT_USERS),
     FIXED_TEXT("notify-keyspace-events", "", HINT_EVENTS),
     FIXED_TEXT("requirepass", "", HINT_USERS),
@@ -140,7 +140,7 @@ const struct setting setting_table[] = {
 };
 /* clang-format on */
 
-/* ---- values that the table does not have ----------------------------------------------------- */
+/* ---- computed values ------------------------------------------------------------------------- */
 
 static const char *port_of(const char *address)
 {
@@ -149,7 +149,7 @@ static const char *port_of(const char *address)
     return colon + 1;
 }
 
-/* Redis shows no brackets. */
+/* Redis shows IPv6 hosts without brackets. */
 static void append_host(const char *address, struct buf *out)
 {
     size_t edge = address[0] == '[' ? 1 : 0;
@@ -157,7 +157,7 @@ static void append_host(const char *address, struct buf *out)
     buf_append(out, address + edge, size - 2 * edge);
 }
 
-/* A Redis has one port: the hosts where that is ours, too. */
+/* Redis has a single port, so this lists only the hosts that share the first address's port. */
 static void show_hosts(const struct command_admin *admin, struct buf *out)
 {
     append_host(admin->listen, out);
@@ -262,7 +262,7 @@ static bool is_in_range(const struct setting *s, int64_t value, char problem[SET
     return false;
 }
 
-/* Bytes in one of Redis' units; 0: no such unit. */
+/* Returns the size in bytes of one of Redis' units, or 0 for an unknown unit. */
 static int64_t unit_bytes(const char *unit)
 {
     static const struct {
@@ -286,7 +286,7 @@ static int64_t unit_bytes(const char *unit)
     return 0;
 }
 
-/* "100", "64mb"; nothing at all is 0, as in Redis. */
+/* Parses a size such as "100" or "64mb". Empty text means 0, as in Redis. */
 static bool parse_memory(struct bytes text, int64_t *out_value)
 {
     char copy[NUMBER_BYTES] = {0};
@@ -305,7 +305,7 @@ static bool parse_memory(struct bytes text, int64_t *out_value)
     return errno == 0 && !__builtin_mul_overflow(number, unit, out_value);
 }
 
-/* Which of the words in "a, b, c"; -1: none. */
+/* Returns the index of text in a list such as "a, b, c", or -1. */
 static int64_t choice_of(const char *choices, struct bytes text)
 {
     int64_t index = 0;
@@ -337,7 +337,7 @@ static bool parse_choice(const struct setting *s,
     return *out_value >= 0;
 }
 
-/* Reads text as a value of the row's type; of a text the value means nothing. */
+/* Parses text according to the setting's type. For SETTING_TEXT, *out_value is meaningless. */
 static bool parse(const struct setting *s,
                   struct bytes text,
                   int64_t *out_value,

@@ -1,6 +1,6 @@
 /*
- * The settings that CONFIG knows, by Redis' names, one row each: what they are here, and whether
- * and how they can be changed. Most are facts of this server that clients like to read.
+ * The table of settings that CONFIG knows, under their Redis names, with their values and the rules
+ * for changing them. Most are fixed facts about this server that clients commonly read.
  */
 #ifndef COMMAND_SETTING_H
 #define COMMAND_SETTING_H
@@ -13,51 +13,51 @@
 enum setting_type {
     SETTING_TEXT,
     SETTING_NUMBER,
-    SETTING_MEMORY, /* a number; also "64mb" */
+    SETTING_MEMORY, /* a number with an optional unit, such as "64mb" */
     SETTING_YES_NO,
     SETTING_CHOICE, /* one of the words of .choices */
 };
 
 enum setting_change {
-    SETTING_FIXED,     /* it is as it is: only its own value is accepted */
-    SETTING_IMMUTABLE, /* decided at the start, by an option or by the program */
-    SETTING_PROTECTED, /* the same, as Redis answers for it */
-    SETTING_LIVE,      /* a member of struct settings */
+    SETTING_FIXED,     /* CONFIG SET accepts only the current value */
+    SETTING_IMMUTABLE, /* set at startup; CONFIG SET always fails */
+    SETTING_PROTECTED, /* like IMMUTABLE, but with Redis' "protected" error */
+    SETTING_LIVE,      /* changeable; stored in struct settings */
 };
 
 struct setting {
     const char *name;
     enum setting_type type;
     enum setting_change change;
-    const char *value;   /* of one that is not live; NULL: show() knows it */
+    const char *value;   /* the constant value; NULL if LIVE or if show() supplies it */
     const char *choices; /* separated by ", " */
     int64_t min;
     int64_t max;
-    size_t offset;    /* LIVE: in struct settings; 8 bytes */
-    int64_t limit;    /* LIVE: more than this is refused with the hint; 0: none */
-    const char *hint; /* why it cannot be changed, or not so; NULL: a general text */
+    size_t offset;    /* for LIVE: offset of an 8-byte field in struct settings */
+    int64_t limit;    /* for LIVE: higher values fail with the hint; 0 for no limit */
+    const char *hint; /* why a change is refused, or NULL for a generic text */
     void (*show)(const struct command_admin *admin, struct buf *out);
 };
 
-/* Ends with a row without a name. */
+/* The table ends with a setting whose name is NULL. */
 extern const struct setting setting_table[];
 
-/* By its name in any case; or NULL. */
+/* Finds a setting by name, ignoring case, or returns NULL. */
 const struct setting *setting_find(struct bytes name);
 
-/* Appends its value as CONFIG GET shows it. */
+/* Appends the setting's value as CONFIG GET shows it. */
 void setting_show(const struct setting *s, const struct command_admin *admin, struct buf *out);
 
 /*
- * Whether CONFIG SET may give it this value; *out_value is then what setting_apply wants. If not,
- * problem says why.
+ * Checks a value for CONFIG SET. On success, *out_value is the value to pass to setting_apply. On
+ * failure, `problem` holds the reason.
  */
 bool setting_accepts(const struct setting *s,
                      const struct command_admin *admin,
                      struct bytes text,
                      int64_t *out_value,
                      char problem[SETTING_PROBLEM_BYTES]);
-/* Of a live one the value is set; others have it already. */
+/* Stores the value of a LIVE setting. Any other setting already has the accepted value. */
 void setting_apply(const struct setting *s, const struct command_admin *admin, int64_t value);
 
 #endif

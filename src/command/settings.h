@@ -1,6 +1,6 @@
 /*
- * Settings that CONFIG SET changes while the node runs: of this node alone, not on disk. Plain
- * data; whoever needs one reads it each time.
+ * The settings that can change at run time. They apply to this node only and are not saved. There
+ * is no change notification, so code reads a field each time it needs it.
  */
 #ifndef COMMAND_SETTINGS_H
 #define COMMAND_SETTINGS_H
@@ -11,12 +11,12 @@
 #include "base/limits.h"
 
 struct settings {
-    int64_t slowlog_slower_than_us; /* below 0: nothing is noted; 0: everything */
+    int64_t slowlog_slower_than_us; /* negative logs nothing, 0 logs everything */
     uint64_t slowlog_max_len;
-    uint64_t latency_threshold_ms; /* 0: no latency is monitored */
-    uint64_t client_timeout_s;     /* idle connections are closed; 0: never */
+    uint64_t latency_threshold_ms; /* 0 turns latency monitoring off */
+    uint64_t client_timeout_s;     /* idle time before a connection is closed; 0 for never */
     uint64_t max_clients;          /* at most LIMIT_CONNECTIONS */
-    bool is_expiring; /* keys that are due are deleted unasked (DEBUG SET-ACTIVE-EXPIRE) */
+    bool is_expiring;              /* background expiry is on (DEBUG SET-ACTIVE-EXPIRE) */
 };
 
 #define SETTINGS_DEFAULT                                                                           \

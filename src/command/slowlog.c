@@ -8,7 +8,7 @@
 #include "command/secret.h"
 #include "protocol/resp_writer.h"
 
-/* As in Redis. */
+/* Arguments are truncated at the same limits as in Redis. */
 #define ARGS_SHOWN 32u
 #define ARG_BYTES_SHOWN 128u
 #define ENTRY_FIELDS 6u
@@ -24,7 +24,7 @@ struct slowlog_entry {
     uint64_t id;
     uint64_t wall_s;
     uint64_t took_us;
-    struct buf rest; /* the fields behind, as RESP: arguments, address, name */
+    struct buf rest; /* the remaining fields as RESP: arguments, address, name */
 };
 
 void slowlog_init(struct slowlog *s)

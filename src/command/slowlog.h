@@ -1,7 +1,7 @@
 /*
- * SLOWLOG: the last commands of this node's clients that took long, from when they were taken up to
- * their reply. Unlike in Redis that includes the way to the group's leader, replication and sync:
- * it is what the client waited for us. Plain data of the loop thread.
+ * The slow log holds the most recent slow commands of this node's clients, timed from the start of
+ * processing to the reply. Unlike in Redis, that includes forwarding to the leader, replication and
+ * sync, because the client waits for those too. Only the loop thread uses this data.
  */
 #ifndef COMMAND_SLOWLOG_H
 #define COMMAND_SLOWLOG_H
@@ -27,8 +27,9 @@ void slowlog_init(struct slowlog *s);
 void slowlog_deinit(struct slowlog *s);
 
 /*
- * Arguments as an entry shows them, passwords hidden, what is long or many cut: appended to out as
- * a RESP array, of SLOWLOG_NOTE_BYTES_MAX at most. Kept by the caller until the reply is there.
+ * slowlog_note appends the arguments to out as a RESP array of at most SLOWLOG_NOTE_BYTES_MAX
+ * bytes. It redacts passwords and truncates long arguments and long argument lists. The caller
+ * keeps the note until the command's reply is ready.
  */
 #define SLOWLOG_NOTE_BYTES_MAX (8u * KIB)
 void slowlog_note(const struct command *command,
@@ -36,10 +37,10 @@ void slowlog_note(const struct command *command,
                   size_t arg_count,
                   struct buf *out);
 
-/* Entries beyond entries_max (at most LIMIT_SLOWLOG_ENTRIES) go, oldest first. */
+/* Adds a command, and drops the oldest ones beyond entries_max or LIMIT_SLOWLOG_ENTRIES. */
 void slowlog_add(struct slowlog *s, const struct slowlog_fact *fact, uint64_t entries_max);
 void slowlog_clear(struct slowlog *s);
-/* The newest entries, count of them at most, as SLOWLOG GET answers. */
+/* Writes the reply to SLOWLOG GET, with up to count of the newest commands. */
 void slowlog_write(const struct slowlog *s, uint64_t count, struct buf *reply);
 
 #endif

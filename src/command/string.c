@@ -1,4 +1,4 @@
-/* Commands that answer the whole value of one key, and change or delete it on the way. */
+/* GET, and the commands that return a key's value while changing or deleting it. */
 #include "command/expiry.h"
 #include "command/string_get.h"
 
@@ -128,7 +128,7 @@ struct getex_options {
     struct bytes expiry_text;
 };
 
-/* PERSIST, or one way to say when; each may be repeated, and the last one counts. */
+/* Accepts PERSIST or one form of expiry. The same option may be repeated, and the last one wins. */
 static bool getex_parse(const struct command_call *call, struct getex_options *out_options)
 {
     struct getex_options o = {0};
@@ -164,7 +164,7 @@ static void getex_set_expiry(struct command_call *call, struct object *object, i
     string_put(call, call->args[1], object);
 }
 
-/* Of an absent key the time is not even looked at, as in Redis. */
+/* As in Redis, the time is not checked if the key is absent. */
 static enum command_result getex_run(struct command_call *call)
 {
     struct getex_options o;

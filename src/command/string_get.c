@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
 
-/* What string_get makes of a row. */
+/* Converts the result of view_get into the result of string_get. */
 static bool take(struct command_call *call,
                  enum status s,
                  struct object object,

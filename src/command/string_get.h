@@ -1,4 +1,4 @@
-/* What all handlers of strings begin with: the string at a key, integers among the arguments. */
+/* Helpers shared by the string handlers: reading and writing a string, and parsing arguments. */
 #ifndef COMMAND_STRING_GET_H
 #define COMMAND_STRING_GET_H
 
@@ -16,52 +16,52 @@
 
 struct string {
     bool is_there;
-    /* Of an absent key: an empty string that never expires, ready to be filled and put. */
+    /* For an absent key this is an empty string without expiry, ready to be filled in and put. */
     struct object object;
 };
 
 /*
- * Reads a key that must be a string or absent; the value is borrowed as of view_get. False: return
- * *out_stop at once, as the row is not at hand (COMMAND_NOT_CACHED), or the key has another type
- * (COMMAND_ERROR; WRONGTYPE has been written).
+ * Reads a key that must be a string or absent. The value is borrowed as with view_get. On false,
+ * the handler must return *out_stop at once: COMMAND_NOT_CACHED if the row is not cached, or
+ * COMMAND_ERROR if the key has another type and WRONGTYPE has been written.
  */
 bool string_get(struct command_call *call,
                 struct bytes key,
                 struct string *out_string,
                 enum command_result *out_stop);
 
-/* The same by command_look_up: of a key that is not read only to be changed. */
+/* Like string_get, but counts a keyspace hit or miss (see command_look_up). */
 bool string_look_up(struct command_call *call,
                     struct bytes key,
                     struct string *out_string,
                     enum command_result *out_stop);
 
-/* Writes the object that string_get gave, changed. The key was read in this call. */
+/* Stores the object. The handler must already have read the key during this call. */
 void string_put(struct command_call *call, struct bytes key, const struct object *object);
 /* Deletes a key that string_get has found. */
 void string_delete(struct command_call *call, struct bytes key);
 
-/* The string as a reply: a bulk, or null if the key is absent. */
+/* Writes the string as a bulk reply, or null if the key is absent. */
 void string_write(struct command_call *call, const struct string *string);
 
 /*
- * A copy of value with at least size_min bytes: what is missing is zeros. The caller frees it with
- * mem_free. size_min: at most LIMIT_VALUE_BYTES.
+ * Returns a copy of value, padded with zeros to at least size_min bytes. size_min must not exceed
+ * LIMIT_VALUE_BYTES. The caller frees the copy with mem_free.
  */
 uint8_t *string_copy_grown(struct bytes value, size_t size_min, size_t *out_size);
 
-/* Positions as clients give them: both ends included, negative ones count from the end (-1). */
+/* In a client's range both ends are inclusive, and negative positions count from the end (-1). */
 struct string_range {
     int64_t first;
     int64_t last;
 };
 
-/* Both count from the end, the wrong way round. Some commands then look no further. */
+/* Returns true if both ends are negative and first > last. Some commands then stop early. */
 bool string_range_is_reversed(const struct string_range *range);
-/* Turns the range into one within size. False: nothing is in it. */
+/* Resolves negative positions and clamps the range to size. Returns false if it is empty. */
 bool string_range_clamp(struct string_range *range, size_t size);
 
-/* Decimal, as strict as bytes_to_i64. False: the error has been written. */
+/* Parses an integer like bytes_to_i64. On error, writes the reply and returns false. */
 bool string_integer(struct command_call *call, struct bytes text, int64_t *out_value);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * Commands on several strings. Those that write need all their keys in one group: they are one
- * change, and nothing here may be half done.
+ * MGET, MSET and MSETNX. The writes are atomic: if their keys span several groups, the gateway runs
+ * them as a transaction (src/txn).
  */
 #include "base/assert.h"
 #include "command/string_get.h"
@@ -69,7 +69,7 @@ const struct command command_table_string_multi[] = {
 
 /* ---- MGET ------------------------------------------------------------------------------------ */
 
-/* Bytes of all values together; false: some row is not at hand. */
+/* Sums the sizes of all values. Returns false if a row is not cached. */
 static bool mget_size(struct command_call *call, uint64_t *out_size)
 {
     uint64_t size = 0;
@@ -102,7 +102,7 @@ static enum command_result mget_run(struct command_call *call)
     for (size_t i = 1; i < call->arg_count; i++) {
         struct object object;
         enum status s = command_look_up(call, call->args[i], &object);
-        ensure(s != STATUS_NOT_CACHED); /* it was at hand just now */
+        ensure(s != STATUS_NOT_CACHED); /* mget_size has just read it */
         if (s == STATUS_OK && object.type == OBJECT_TYPE_STRING) {
             command_write_value(call, object.value);
         } else {
@@ -114,7 +114,7 @@ static enum command_result mget_run(struct command_call *call)
 
 /* ---- MSET, MSETNX ---------------------------------------------------------------------------- */
 
-/* False after an error: a key without a value. */
+/* Checks that every key has a value. On error, writes the reply and returns false. */
 static bool has_pairs(struct command_call *call)
 {
     if (call->arg_count % 2 == 0) {
@@ -126,7 +126,10 @@ static bool has_pairs(struct command_call *call)
     return true;
 }
 
-/* Reads all keys, as none may be missing once the first is written. False: some row is not here. */
+/*
+ * Reads all keys, because a handler must not meet an uncached row after its first write (DATA-3).
+ * Returns false if a row is not cached.
+ */
 static bool read_keys(struct command_call *call, bool *out_is_any_there)
 {
     *out_is_any_there = false;
@@ -141,7 +144,7 @@ static bool read_keys(struct command_call *call, bool *out_is_any_there)
     return true;
 }
 
-/* In the order of the arguments: of a key named twice the last value stays. */
+/* Writes the pairs in argument order, so the last value of a repeated key wins. */
 static void put_pairs(struct command_call *call)
 {
     for (size_t i = 1; i < call->arg_count; i += 2) {

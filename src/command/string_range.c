@@ -1,4 +1,4 @@
-/* Parts of strings: APPEND, GETRANGE, SETRANGE, STRLEN. */
+/* Commands on parts of strings: APPEND, GETRANGE, SUBSTR, SETRANGE and STRLEN. */
 #include "base/mem.h"
 #include "command/string_get.h"
 #include "protocol/resp_writer.h"
@@ -101,7 +101,7 @@ const struct command command_table_string_range[] = {
     {.name = NULL},
 };
 
-/* Puts the value with part laid over it at offset, and replies how long it is now. */
+/* Overwrites the value with `part` at offset, stores it, and replies with the new length. */
 static void put_part(struct command_call *call,
                      struct object *object,
                      size_t offset,
@@ -187,7 +187,7 @@ static enum command_result setrange_run(struct command_call *call)
         return stop;
     }
     struct bytes part = call->args[3];
-    if (part.size == 0) { /* nothing changes, however far away */
+    if (part.size == 0) { /* nothing changes, however large the offset */
         resp_write_integer(call->reply, (int64_t)string.object.value.size);
         return COMMAND_DONE;
     }

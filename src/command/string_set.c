@@ -1,4 +1,4 @@
-/* SET with its options, and the older commands that are one combination of them each. */
+/* SET, and the older commands that each equal SET with certain options. */
 #include "base/assert.h"
 #include "command/expiry.h"
 #include "command/string_get.h"
@@ -109,12 +109,15 @@ enum set_expiry {
 struct set_options {
     enum set_condition condition;
     enum set_expiry expiry;
-    enum expiry_form form; /* of SET_HAS_EXPIRY */
+    enum expiry_form form; /* for SET_HAS_EXPIRY */
     struct bytes expiry_text;
     bool returns_old;
 };
 
-/* The option words, and what they may not stand beside. Twice the same is none: the last counts. */
+/*
+ * The take_* functions return false if an option conflicts with an earlier one. Repeating the same
+ * option is allowed, and the last one wins.
+ */
 static bool take_condition(struct set_options *o, enum set_condition condition)
 {
     bool is_free = o->condition == SET_ALWAYS || o->condition == condition;
@@ -165,7 +168,7 @@ static bool set_parse(const struct command_call *call, struct set_options *out_o
     return true;
 }
 
-/* What is at the key: only with GET must it be a string. */
+/* Reads the old value, which has to be a string only for SET with the GET option. */
 static bool set_read(struct command_call *call,
                      bool must_be_string,
                      struct string *out_old,

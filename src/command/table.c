@@ -20,7 +20,7 @@ static const struct command *const families[] = {
 };
 
 #define FAMILY_COUNT (sizeof families / sizeof families[0])
-#define NAMED_ROWS 1024u /* twice as many as there are commands, and a power of two */
+#define NAMED_ROWS 1024u /* a power of two, at least twice the number of commands */
 
 /* ---- look-up --------------------------------------------------------------------------------- */
 
@@ -34,13 +34,15 @@ static const struct command *find_in(const struct command *table, struct bytes n
     return NULL;
 }
 
-/* Those that clients may name, by a hash of their names; the same whenever it is filled. */
+/*
+ * This hash table finds client commands by name. Each thread fills an identical copy on first use.
+ */
 struct named {
     bool is_filled;
     const struct command *rows[NAMED_ROWS];
 };
 
-/* Of the name in lower case. */
+/* Hashes the name, ignoring case. */
 static size_t named_place(struct bytes name)
 {
     uint32_t hash = (uint32_t)name.size;
@@ -64,7 +66,8 @@ static void fill_named(struct named *n)
                 at = (at + 1) % NAMED_ROWS;
             }
             n->rows[at] = c;
-            ensure(++count <= NAMED_ROWS / 2); /* or look-ups grow long, and never end */
+            /* A fuller table would make lookups slow, and a full one would make them endless. */
+            ensure(++count <= NAMED_ROWS / 2);
         }
     }
     n->is_filled = true;
@@ -72,7 +75,8 @@ static void fill_named(struct named *n)
 
 static const struct command *find_top(struct bytes name)
 {
-    static _Thread_local struct named named; /* every command that a client sends is looked up */
+    /* This lookup runs for every command that a client sends, so it uses an index. */
+    static _Thread_local struct named named;
     if (!named.is_filled) {
         fill_named(&named);
     }
@@ -97,7 +101,7 @@ const struct command *command_find(const struct bytes *args, size_t arg_count)
     return c;
 }
 
-/* Those with a number, by it; the same whenever it is filled. */
+/* This table finds commands by number. Each thread fills an identical copy on first use. */
 struct numbered {
     bool is_filled;
     const struct command *rows[COMMAND_ID_COUNT];
@@ -117,7 +121,8 @@ static void fill_family(struct numbered *n, const struct command *table)
 
 const struct command *command_by_id(uint16_t id)
 {
-    static _Thread_local struct numbered numbered; /* every command that applies is looked up */
+    /* This lookup runs for every command that is applied, so it uses an index. */
+    static _Thread_local struct numbered numbered;
     if (!numbered.is_filled) {
         for (size_t i = 0; i < FAMILY_COUNT; i++) {
             fill_family(&numbered, families[i]);
@@ -129,7 +134,7 @@ const struct command *command_by_id(uint16_t id)
 
 /* ---- the checks ------------------------------------------------------------------------------ */
 
-/* Redis shows names as C strings: at most so many bytes, and none behind a zero byte. */
+/* Redis prints names as C strings, so the text ends at a NUL or after `most` bytes. */
 static void append_shown(struct buf *out, struct bytes text, size_t most)
 {
     size_t size = text.size < most ? text.size : most;
@@ -358,7 +363,7 @@ bool command_is_of_body(const struct command *c)
 
 /* ---- the table's own consistency ------------------------------------------------------------- */
 
-/* Where a row runs decides what else it must say. */
+/* A command's policy determines which other fields it must set. */
 static void check_policy(const struct command *c)
 {
     bool is_keyed = c->policy == COMMAND_ONE_SHARD || c->policy == COMMAND_FAN_OUT_BY_KEY;
@@ -369,14 +374,15 @@ static void check_policy(const struct command *c)
     ensure(!(reads && writes));
     ensure(!writes || c->policy != COMMAND_LOCAL);
     ensure(writes || ((c->flags & COMMAND_FREES) == 0 && c->frees_with == NULL));
-    ensure(reads || writes || c->policy == COMMAND_LOCAL); /* LOLWUT reads, says Redis */
+    /* A LOCAL command may have READ too, because Redis flags LOLWUT as a read. */
+    ensure(reads || writes || c->policy == COMMAND_LOCAL);
     ensure(!is_keyed || c->keys.first != 0);
     ensure(is_keyed || c->keys.first == 0 || c->policy == COMMAND_LOCAL);
-    /* What reaches a shard goes through the log or to another node: by number and version. */
+    /* A command that reaches a shard is logged or forwarded, so it needs a number and a version. */
     ensure(is_shard == (c->id != COMMAND_ID_NONE));
     ensure(is_shard == (c->semantics > 0));
     ensure(c->id < COMMAND_ID_COUNT);
-    /* The replies of several groups become one. */
+    /* A command that runs on several groups must say how to merge their replies. */
     ensure(c->policy == COMMAND_CLUSTER_SCAN || is_merged == (c->merge != COMMAND_MERGE_FIRST));
     switch (c->policy) {
     case COMMAND_LOCAL:
@@ -391,7 +397,7 @@ static void check_policy(const struct command *c)
         ensure(reads && c->arity_min > 1); /* the cursor is args[1] */
         break;
     case COMMAND_CLUSTER_SCAN:
-        /* One array of all keys that match args[1]; or the first key found. */
+        /* The reply is either an array of all keys that match args[1], or the first key found. */
         ensure(reads && c->arity_min == c->arity_max);
         ensure(c->merge == COMMAND_MERGE_ARRAY ? c->arity_min == 2
                                                : c->merge == COMMAND_MERGE_FIRST);
@@ -399,7 +405,10 @@ static void check_policy(const struct command *c)
     }
 }
 
-/* The shard runs it, and finds its keys: what stands in for a key spec is its one argument. */
+/*
+ * Checks a command that the shard runs itself. It has no key spec, because the shard finds the keys
+ * inside its single argument.
+ */
 static void check_shards_own(const struct command *c)
 {
     bool reads = (c->flags & COMMAND_READ) != 0;
@@ -426,7 +435,7 @@ static void check_row(const struct command *c)
     }
 }
 
-/* A row's number belongs to it alone, and nothing else has its name beside it. */
+/* Checks that c's number is unique, and that no other command in `beside` has its name. */
 static void check_unique(const struct command *c, const struct command *beside)
 {
     for (const struct command *o = beside; o->name != NULL; o++) {
@@ -460,6 +469,6 @@ void command_table_check(void)
         }
     }
     for (unsigned id = 1; id < COMMAND_ID_COUNT; id++) {
-        ensure(command_by_id((uint16_t)id) != NULL); /* a log may have it */
+        ensure(command_by_id((uint16_t)id) != NULL); /* an old log may contain any number */
     }
 }

@@ -1,7 +1,8 @@
 /*
- * What the shard runs itself, so without a handler. What coordinators say to the groups of a
- * transaction (docs/decisions/0016) has one argument, written and read by shard/txn_message.h; the
- * keys are found in it, so there is no key spec. And what a group's leader says: its level rises.
+ * Internal commands that the shard runs itself, without a handler. Most are sent by a transaction's
+ * coordinator to its groups (docs/transactions.md). Each of those has one argument, encoded by
+ * shard/txn_message.h. It contains the keys, so there is no key spec. LEVEL is proposed by a leader
+ * to raise its group's level.
  */
 #include "base/level.h"
 #include "command/command.h"
@@ -32,7 +33,7 @@ const struct command command_table_transact[] = {
         .name = "level",
         .id = COMMAND_ID_LEVEL,
         .semantics = 1,
-        .level = LEVEL_DELETIONS, /* the first one that a group is raised to */
+        .level = LEVEL_DELETIONS, /* the first level that a group is raised to */
         .arity_min = 2,
         .arity_max = 2,
         .flags = COMMAND_WRITE | COMMAND_INTERNAL,

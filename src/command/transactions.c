@@ -1,6 +1,6 @@
 /*
- * MULTI and what belongs to it. The handlers check and answer; what is gathered and watched is kept
- * by the connection, which does what they wish of it (client.h).
+ * MULTI, EXEC, DISCARD, WATCH and UNWATCH. The handlers only check the command and set an enum
+ * client_wish (client.h). The server acts on it, and keeps the queued commands and watched keys.
  */
 #include "command/command.h"
 #include "protocol/resp_writer.h"
@@ -86,7 +86,7 @@ static enum command_result ok(struct command_call *call, enum client_wish wish)
     return COMMAND_DONE;
 }
 
-/* With one word more it is ours; any other word is one too many, as in Redis. */
+/* MULTI STRICT is a Dougong extension. Any other argument gets Redis' arity error. */
 static enum command_result multi_run(struct command_call *call)
 {
     struct client *c = call->client;

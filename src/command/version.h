@@ -1,5 +1,4 @@
-/* The Redis version whose commands and error texts this server speaks; clients read and compare it.
- */
+/* The Redis version whose commands and error texts this server implements. Clients check it. */
 #ifndef COMMAND_VERSION_H
 #define COMMAND_VERSION_H
 

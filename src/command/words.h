@@ -1,4 +1,4 @@
-/* Lists of words in one text, as the table has them: separated by blanks. */
+/* Helpers for the space-separated word lists in the command table. */
 #ifndef COMMAND_WORDS_H
 #define COMMAND_WORDS_H
 
@@ -9,7 +9,7 @@ static inline struct bytes words_of(const char *text)
     return bytes_of_text(text);
 }
 
-/* Takes the first word off; false: there is none. */
+/* Removes the first word from *inout_rest. Returns false if there is none. */
 bool words_next(struct bytes *inout_rest, struct bytes *out_word);
 size_t words_count(struct bytes words);
 bool words_have(struct bytes words, const char *word);

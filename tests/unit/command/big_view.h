@@ -1,4 +1,4 @@
-/* What tests of limits share: a view with one very long string, of which only sizes matter. */
+/* A view for testing limits. It has one very long string, of which only the size matters. */
 #ifndef COMMAND_BIG_VIEW_H
 #define COMMAND_BIG_VIEW_H
 

@@ -1,4 +1,4 @@
-/* Commands about the server, run on a node that only notes what it is asked. */
+/* A fake node for testing server commands. It only records what it is asked to do. */
 #ifndef UNIT_FAKE_SERVER_H
 #define UNIT_FAKE_SERVER_H
 

@@ -1,4 +1,4 @@
-/* What tests of commands share: keys in a small array, and one call of a handler on them. */
+/* A fake view that keeps its keys in a small array, and helpers to run a handler on it. */
 #ifndef COMMAND_FAKE_VIEW_H
 #define COMMAND_FAKE_VIEW_H
 
@@ -30,7 +30,7 @@ struct fake_view {
     unsigned changes;
     uint8_t resp;        /* 2, unless a test sets it */
     struct view *view;   /* of the commands: base, unless a test sets another */
-    const char *missing; /* this key is not at hand: STATUS_NOT_CACHED */
+    const char *missing; /* this key gives STATUS_NOT_CACHED */
     char reply[8192];
     size_t reply_size;
     enum command_result result; /* of the last call */
@@ -280,7 +280,7 @@ static inline void run_script(struct fake_view *f, const struct script_step *ste
         (void)snprintf(expected, sizeof expected, "%.64s: %s", command, steps[i].reply);
         (void)snprintf(actual, sizeof actual, "%.64s: %.8000s", command, fake_shown(f));
         CHECK_TEXT(actual, expected);
-        /* An error is no half of a command. */
+        /* A command that fails must not have changed anything. */
         CHECK_EQ(f->result, steps[i].reply[0] == '-' ? COMMAND_ERROR : COMMAND_DONE);
         CHECK(f->changes == changes || f->result == COMMAND_DONE);
     }

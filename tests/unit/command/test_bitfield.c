@@ -23,7 +23,7 @@ static const struct script_step fields_script[] = {
      "*6 :0 :1 :0 :-1 :-1 :-1"},
     {"BITFIELD none GET u8 0 GET i64 #9", "*2 :0 :0"},
     {"EXISTS none", ":0"},
-    /* Only what is written makes the string longer; also in vain. */
+    /* Only writes extend the string, even those that fail. */
     {"BITFIELD fail OVERFLOW FAIL INCRBY u2 20 100 GET u32 100", "*2 $-1 :0"},
     {"GET fail", "$3 \\x00\\x00\\x00"},
 };
@@ -76,7 +76,7 @@ static const struct script_step overflow_script[] = {
     {"BITFIELD m INCRBY u1 80 9223372036854775807 INCRBY i1 81 9223372036854775807 INCRBY i1 81 "
      "-9223372036854775808",
      "*3 :1 :0 :0"},
-    /* Very far below is above. */
+    /* A value far below the range counts as above it. */
     {"BITFIELD far OVERFLOW SAT SET i5 0 -9223372036854775808 GET i5 0 SET i5 0 "
      "-9223372036854775793 GET i5 0",
      "*4 :0 :15 :15 :15"},

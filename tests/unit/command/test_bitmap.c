@@ -336,7 +336,7 @@ TEST(bitop_is_limited)
     CHECK_EQ(big.puts, 1u);
 }
 
-/* Each absent key clears what is behind its end: all of the long string, but only once. */
+/* Each absent key clears the whole result, but that work is done only once. */
 TEST(bitop_and_of_many_absent_keys_takes_no_time)
 {
     enum {

@@ -1,4 +1,6 @@
-/* DOUGONG: which question reaches the node, and how its answers look in both versions of RESP. */
+/*
+ * Tests which request each DOUGONG subcommand passes to the node, and its RESP2 and RESP3 replies.
+ */
 #include "command/cluster.h"
 #include "command/command.h"
 #include "harness.h"

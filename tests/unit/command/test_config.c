@@ -1,4 +1,4 @@
-/* CONFIG: reading, and all or nothing when setting. Texts as Redis 7.0.15 writes them. */
+/* Tests CONFIG GET, and that CONFIG SET is all or nothing. The texts are those of Redis 7.0.15. */
 #include "fake_server.h"
 
 #define FAILED(name) "-ERR CONFIG SET failed (possibly related to argument '" name "') - "
@@ -127,7 +127,7 @@ TEST(set_refuses_bad_values)
     fake_server_deinit(f);
 }
 
-/* What is as it is may be set to what it is, and to nothing else. */
+/* A fixed setting accepts only its current value. */
 TEST(set_what_is_fixed)
 {
     static const struct fake_case cases[] = {

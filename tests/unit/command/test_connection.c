@@ -1,4 +1,4 @@
-/* Commands about the connection, without one: what they answer and what they change in it. */
+/* Tests the replies of connection commands and their changes to struct client, without a socket. */
 #include <stdio.h>
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* Times to live as text. Bounds and errors as Redis 7.0.15 has them. */
+/* Tests parsing expiry times. The bounds and errors are those of Redis 7.0.15. */
 #include "command/expiry.h"
 #include "fake_view.h"
 

@@ -61,7 +61,7 @@ TEST(names_of_subcommands)
     fake_server_deinit(f);
 }
 
-/* Every row can be written; the counts agree. */
+/* Every command can be described, and the counts agree. */
 TEST(all_of_them)
 {
     char count[32];
@@ -77,7 +77,7 @@ TEST(all_of_them)
     fake_server_deinit(f);
 }
 
-/* What is refused is known to nobody but who calls it. */
+/* COMMAND hides refused commands. */
 TEST(refused_commands_are_hidden)
 {
     struct fake_server *f = begin();
@@ -201,7 +201,7 @@ TEST(flags_by_arguments)
     fake_server_deinit(f);
 }
 
-/* Two key specs where the first key is used in another way than those behind it. */
+/* A command has two key specs if it uses its first key differently from the rest. */
 TEST(two_key_specs)
 {
     struct fake_server *f = begin();

@@ -198,7 +198,7 @@ TEST(move_to_another_database)
     CHECK_TEXT(value_in(&f, 3, "s"), "source");
 }
 
-/* Rows must be at hand before the handler runs: the table says in which database. */
+/* Rows must be cached before the handler runs, so the table has to give each key's database. */
 static uint8_t database_of(const char *text, size_t arg)
 {
     struct bytes args[FAKE_ARGS_MAX];
@@ -228,7 +228,7 @@ TEST(databases_of_the_keys)
     CHECK_EQ(database_of("MOVE a", 1), 7);
 }
 
-/* Nothing is changed before all rows are at hand (DATA-3). */
+/* Nothing is changed until all rows are cached (DATA-3). */
 TEST(a_row_is_missing)
 {
     static const char *const commands[] = {

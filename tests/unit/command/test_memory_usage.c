@@ -1,4 +1,4 @@
-/* MEMORY. Its figures are ours; everything around them is as in Redis 7.0.15. */
+/* Tests MEMORY. The figures are Dougong's own, and the rest is as in Redis 7.0.15. */
 #include "fake_view.h"
 
 #define NIL "$-1\r\n"

@@ -1,4 +1,4 @@
-/* Percentiles of times, beside the times themselves. */
+/* Compares the percentiles from the histogram with the exact ones. */
 #include <stdlib.h>
 
 #include "base/prng.h"

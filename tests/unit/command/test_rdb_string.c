@@ -231,7 +231,7 @@ TEST(restore_later_versions)
     }
 }
 
-/* Every cut and every flipped bit of a payload is noticed. */
+/* Every truncation and every flipped bit of a payload is detected. */
 TEST(damage_shows)
 {
     struct buf payload;

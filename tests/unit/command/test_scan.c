@@ -19,13 +19,13 @@ struct row {
     char key[KEY_BYTES];
 };
 
-/* Rows by database and place; those from `missing` on are not at hand. */
+/* The rows are sorted by database and place. Those from `missing` on are not cached. */
 struct rows {
     struct view base;
     struct row rows[KEYS_MAX];
     size_t count;
     size_t missing;
-    size_t far; /* behind so many rows the range is long */
+    size_t far; /* is_range_long is set after this many rows */
     uint8_t database;
     char flushed[128]; /* databases, in order */
 };
@@ -210,7 +210,7 @@ TEST(keys_of_one_place_come_together)
     rows->rows[1].place = rows->rows[0].place; /* the handler takes the place from the key … */
     (void)snprintf(rows->rows[1].key, KEY_BYTES, "%s", "hello"); /* … so let it be a twin */
     CHECK_TEXT(run(rows, "SCAN 0 COUNT 1"), reply_of(place_of("foo"), "*2 $5 hello $5 hello "));
-    /* Only the first twin is at hand, so the place is not complete, and nothing is before it. */
+    /* Only the first twin is cached, so no place is complete. */
     rows->missing = 1;
     (void)run(rows, "SCAN 0 COUNT 1");
     CHECK_EQ(the_result, COMMAND_NOT_CACHED);
@@ -220,7 +220,7 @@ TEST(ends_where_rows_are_not_at_hand)
 {
     struct rows *rows = some_rows();
     rows->missing = 3;
-    /* foo was seen, but what is behind it is not known: it may be of the same place. */
+    /* foo was seen, but the next row is unknown and may have the same place. */
     CHECK_TEXT(run(rows, "SCAN 0"), reply_of(place_of("foo"), "*2 $5 hello $3 bar "));
     CHECK_EQ(the_result, COMMAND_DONE);
     rows->missing = 2;

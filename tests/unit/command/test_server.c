@@ -1,4 +1,4 @@
-/* TIME, ROLE, WAIT, SHUTDOWN, DEBUG, what is refused. Texts as Redis 7.0.15 writes them. */
+/* Tests TIME, ROLE, WAIT, SHUTDOWN, DEBUG and refused commands, with the texts of Redis 7.0.15. */
 #include "fake_server.h"
 
 #define SYNTAX "-ERR syntax error\r\n"

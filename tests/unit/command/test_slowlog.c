@@ -1,4 +1,4 @@
-/* The rings behind SLOWLOG and LATENCY, and which arguments nobody may see. */
+/* Tests the storage of SLOWLOG and LATENCY, and the redaction of passwords. */
 #include <stdio.h>
 
 #include "base/assert.h"

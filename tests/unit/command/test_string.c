@@ -1,6 +1,6 @@
 /*
- * GET, GETDEL, GETSET, GETEX, with DEL and EXISTS beside them, and what all commands on strings
- * promise. Replies as Redis 7.0.15 gives them.
+ * Tests GET, GETDEL, GETSET and GETEX, along with DEL and EXISTS, and the properties common to all
+ * string commands. The replies are those of Redis 7.0.15.
  */
 #include "fake_view.h"
 
@@ -44,7 +44,7 @@ static const struct script_step getset_script[] = {
 static const struct script_step getex_script[] = {
     {"GETEX k", "$-1"},
     {"GETEX k EX 10", "$-1"},
-    /* Of an absent key the time is not looked at, but the words are. */
+    /* For an absent key the option names are checked, but the time is not. */
     {"GETEX k EX abc", "$-1"},
     {"GETEX k EX 0", "$-1"},
     {"GETEX k bogus", "-ERR syntax error"},
@@ -203,7 +203,7 @@ TEST(getex_persist_without_expiry_changes_nothing)
     CHECK_EQ(f.changes, 0u);
 }
 
-/* Who replaces a value drops its expiry, who changes it keeps it. */
+/* Replacing a value drops its expiry, while modifying it keeps the expiry. */
 TEST(expiry_of_changed_keys)
 {
     static const struct {

@@ -159,7 +159,7 @@ TEST(arity_texts)
     CHECK_EQ(f.changes, 0u);
 }
 
-/* Names and arguments are cut, so that an error never echoes megabytes. */
+/* Names and arguments are truncated, so that an error never echoes megabytes. */
 TEST(long_unknown_commands_are_cut)
 {
     char name[300];

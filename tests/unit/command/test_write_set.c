@@ -1,7 +1,4 @@
-/*
- * A transaction's own view. It stands here, and not with the tests of data, for the keys in a small
- * array that tests of commands share.
- */
+/* Tests the write set of src/data. The test is in this folder because it needs fake_view.h. */
 #include "base/prng.h"
 #include "data/write_set.h"
 #include "fake_view.h"
@@ -115,7 +112,10 @@ TEST(what_is_missing_below_is_missing)
     write_set_deinit(&v);
 }
 
-/* TXN-22: it was there, if only here, so a flush of nothing below does not hide it. */
+/*
+ * TXN-22: the key existed, if only in the write set, so flushing an empty database must not hide
+ * its deletion.
+ */
 TEST(a_flush_tells_what_was_put_before_it)
 {
     static struct fake_view below;
@@ -227,7 +227,10 @@ static void check_same(struct view *one, struct view *other)
     }
 }
 
-/* Through the overlay and done at once: the same to see before, and below after its effects. */
+/*
+ * Changes made through the write set look the same as direct ones, and its effects produce the same
+ * state in the underlying view.
+ */
 TEST(effects_make_below_what_was_seen_above)
 {
     static struct fake_view below;
