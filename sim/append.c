@@ -17,7 +17,7 @@
 static bool fail(struct append_history *h, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* The first one counts. Returns false. */
+/* Records a failure unless there already is one. Always returns false. */
 static bool fail(struct append_history *h, const char *format, ...)
 {
     if (h->failure[0] == '\0') {
@@ -48,7 +48,7 @@ void append_deinit(struct append_history *h)
     *h = (struct append_history){0};
 }
 
-/* Room for one more. */
+/* Makes room for one more item. */
 static void *grow(void *items, size_t count, size_t *inout_capacity, size_t item_size)
 {
     if (count < *inout_capacity) {
@@ -101,7 +101,7 @@ size_t append_step(struct append_history *h, enum append_kind kind, uint32_t key
     return h->step_count++;
 }
 
-/* The tag is the next one of the key that anybody has seen. */
+/* Adds a newly observed tag to the end of the key's known order. */
 static bool extend(struct append_history *h, uint32_t key_index, uint32_t tag)
 {
     struct append_key *key = &h->keys[key_index];
@@ -152,7 +152,7 @@ void append_end(struct append_history *h, uint32_t deal, enum append_fate fate, 
     h->deals[deal].return_us = return_us;
 }
 
-/* ---- each deal for itself -------------------------------------------------------------------- */
+/* ---- checks of a single deal ----------------------------------------------------------------- */
 
 static const char *const fate_names[] = {"unknown", "done", "never", "changed"};
 
@@ -188,7 +188,7 @@ static bool fail_deal(struct append_history *h, uint32_t deal, const char *what,
     return fail(h, "deal %" PRIu32 " of client %" PRIu32 " %s", deal, h->deals[deal].client, what);
 }
 
-/* What a deal found of a key and what it made of it: so many tags. */
+/* The length of a key, in tags, before and after a deal. */
 struct span {
     uint32_t key;
     int64_t start;
@@ -214,7 +214,7 @@ static struct span *span_of(struct spans *spans, uint32_t key)
     return span;
 }
 
-/* NULL, or what is wrong with it. Of a deal that has happened. */
+/* Adds a step of a deal that took effect to the span. Returns what is wrong with it, or NULL. */
 static const char *add_step(const struct append_history *h,
                             const struct append_step *s,
                             struct span *span)
@@ -238,7 +238,7 @@ static const char *add_step(const struct append_history *h,
     return NULL;
 }
 
-/* Which of its effects are there: none, all, or some of them. */
+/* Counts the deal's writes, and how many of them some read has seen. */
 static void count_effects(const struct append_history *h,
                           const struct append_deal *d,
                           size_t *out_writes,
@@ -254,7 +254,7 @@ static void count_effects(const struct append_history *h,
     }
 }
 
-/* It took effect, as far as can be seen; an unknown one that only reads counts as if not. */
+/* Returns whether the deal visibly took effect. One with an unknown outcome needs a seen write. */
 static bool has_happened(const struct append_history *h, uint32_t deal)
 {
     size_t writes = 0;
@@ -282,8 +282,8 @@ static bool check_effects(struct append_history *h, uint32_t deal, struct buf *r
 }
 
 /*
- * "Changed": somebody must have changed a watched key since it was watched. One that was absent may
- * count as changed with others (shard/deletions.h).
+ * If EXEC answered nil, some deal must have written a watched key since the WATCH. An absent key is
+ * exempt, because it shares its version with other keys (shard/deletions.h).
  */
 static bool check_changed(struct append_history *h, uint32_t deal, struct buf *report)
 {
@@ -320,7 +320,7 @@ static bool collect(struct append_history *h,
     return true;
 }
 
-/* ---- all of them ----------------------------------------------------------------------------- */
+/* ---- the dependency graph -------------------------------------------------------------------- */
 
 static void add_edge(struct cycles *c,
                      uint32_t from,
@@ -340,7 +340,7 @@ static uint32_t writer_of(const struct append_history *h, uint32_t key, int64_t 
     return place >= 0 && place < k->count ? h->tags[k->tags[place]].deal : NO_DEAL;
 }
 
-/* What it found was made by the writer before, and is written over by the one after. */
+/* Orders the deal after the writer of the state it found and before the key's next writer. */
 static bool add_span(struct append_history *h,
                      struct cycles *c,
                      uint32_t deal,
@@ -397,8 +397,9 @@ static size_t collect_moments(const struct append_history *h, bool is_call, stru
 }
 
 /*
- * Each return is a node of its own, and they are a chain: so "over before it began" takes one edge
- * for each call. Returns how many nodes there are now.
+ * Adds the real-time edges. Each return gets its own graph node, and these are linked in time
+ * order, so that "returned before this call" needs only one edge per call. Returns the new number
+ * of graph nodes.
  */
 static uint32_t add_time(const struct append_history *h, struct cycles *c)
 {
@@ -441,7 +442,7 @@ static const char *name_of(const unsigned *counts)
     return counts[CYCLES_WW] > 0 ? "G0" : "no order";
 }
 
-/* Nodes of the chain of time are left out. */
+/* Reports a cycle, leaving out the helper nodes that add_time created. */
 static bool fail_cycle(struct append_history *h,
                        const struct cycles_edge *edges,
                        size_t count,

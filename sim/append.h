@@ -1,12 +1,12 @@
 /*
- * Is a history of transactions that append to lists and read them strictly serializable? (The
- * list-append checker of Elle, for strings to which unique tags are appended.) As each read shows a
- * key's whole past, the order of its writes is known, and with it all that must have been before
- * something else; a cycle of that is an anomaly. Real time counts, too: what was over before
- * another one began comes first.
+ * Checks that a history of transactions on lists is strictly serializable. This is Elle's
+ * list-append checker, with strings as lists and unique tags as elements. Every read shows a key's
+ * whole past, which gives the order of its writes and so the dependencies between transactions. A
+ * transaction also precedes all those that began after it returned. A cycle in this graph is an
+ * anomaly.
  *
- * A deal is one transaction, or one command. It took effect at one instant between its call and its
- * return, all of it; if its outcome is unknown, at any time after its call, or never.
+ * A deal is one transaction or one command. It takes effect atomically between its call and its
+ * return. If its outcome is unknown, it takes effect at any time after its call, or never.
  */
 #ifndef SIM_APPEND_H
 #define SIM_APPEND_H
@@ -18,37 +18,37 @@
 #define APPEND_NO_TAG UINT32_MAX
 
 enum append_fate {
-    APPEND_UNKNOWN, /* may have happened, or happen yet */
+    APPEND_UNKNOWN, /* may have taken effect, or still may */
     APPEND_DONE,
-    APPEND_NEVER,   /* "not executed, and never will be" */
-    APPEND_CHANGED, /* the same, because a watched key had changed: so one must have */
+    APPEND_NEVER,   /* was not executed and never will be */
+    APPEND_CHANGED, /* was not executed because a watched key had changed */
 };
 
 enum append_kind {
     APPEND_READ,
     APPEND_WRITE,
-    APPEND_WATCHED, /* read before, and unchanged when the deal took effect */
+    APPEND_WATCHED, /* read earlier, and unchanged when the deal took effect */
 };
 
 struct append_step {
     enum append_kind kind;
     uint32_t key;
-    uint32_t tag;   /* WRITE */
-    int64_t length; /* tags in the key, seen by READ and WATCHED, told after WRITE; or UNTOLD */
+    uint32_t tag;   /* the tag that a WRITE appends */
+    int64_t length; /* tags in the key as read, or after a WRITE; or APPEND_UNTOLD */
 };
 
 struct append_deal {
     uint32_t client;
     enum append_fate fate;
     uint64_t call_us;
-    uint64_t return_us; /* of DONE and CHANGED */
-    uint64_t watch_us;  /* when its client began to watch; 0: it does not */
+    uint64_t return_us; /* valid for DONE and CHANGED */
+    uint64_t watch_us;  /* when the client sent WATCH; 0 if it did not */
     size_t step_first;
     size_t step_count;
 };
 
 struct append_key {
-    uint32_t *tags; /* in their order, as far as seen */
+    uint32_t *tags; /* the tags seen so far, in order */
     uint32_t count;
     uint32_t capacity;
 };
@@ -56,7 +56,7 @@ struct append_key {
 struct append_tag {
     uint32_t deal;
     uint32_t key;
-    uint32_t place; /* in the key's order; APPEND_NO_TAG: not seen */
+    uint32_t place; /* position in the key; APPEND_NO_TAG if not seen */
 };
 
 struct append_history {
@@ -72,25 +72,25 @@ struct append_history {
     struct append_key *keys;
     uint32_t key_count;
     size_t key_capacity;
-    char failure[256]; /* the first one; empty: none */
+    char failure[256]; /* the first failure, or empty */
 };
 
 void append_init(struct append_history *h);
 void append_deinit(struct append_history *h);
-/* A key more, absent so far. */
+/* Adds an initially absent key and returns its index. */
 uint32_t append_add_key(struct append_history *h);
 /* Begins a deal; add all its steps before the next one begins. */
 uint32_t append_begin(struct append_history *h, uint32_t client, uint64_t call_us);
-/* Returns the step; its tag, if it is a WRITE, is in h->steps. */
+/* Adds a step to the current deal and returns its index in h->steps. A WRITE gets a new tag. */
 size_t append_step(struct append_history *h, enum append_kind kind, uint32_t key);
-/* A step has read these tags. False: that cannot be, h->failure says why. */
+/* Records the tags that a step read. Returns false and sets h->failure if they are impossible. */
 bool append_read(struct append_history *h, size_t step, const uint32_t *tags, uint32_t count);
-/* A WRITE was told the key's length, in tags. */
+/* Records the key length, in tags, that was reported for a step. */
 void append_told(struct append_history *h, size_t step, int64_t length);
 void append_end(struct append_history *h, uint32_t deal, enum append_fate fate, uint64_t return_us);
 /*
- * Once, after every key was read when nothing was under way any more. False: h->failure names the
- * anomaly, details are appended to out_report.
+ * Checks the history. Call it once, after every key has been read with nothing in flight. On an
+ * anomaly it returns false, names it in h->failure and appends details to out_report.
  */
 bool append_check(struct append_history *h, struct buf *out_report);
 

@@ -1,4 +1,4 @@
-/* One client of the workload: its connection, what it asks, and the replies it waits for. */
+/* One client of the workload: its connection, its commands and the replies it waits for. */
 #ifndef SIM_CLIENT_H
 #define SIM_CLIENT_H
 
@@ -17,9 +17,9 @@ enum client_role {
 };
 
 enum pending_kind {
-    PENDING_KEY,    /* one key */
+    PENDING_KEY,    /* a command on one key */
     PENDING_MGET,   /* a value for each key */
-    PENDING_EXISTS, /* how many of the keys are there */
+    PENDING_EXISTS, /* a count of existing keys */
     PENDING_ECHO,
     PENDING_SET_DATA,
     PENDING_SET_FLAG,
@@ -35,14 +35,14 @@ struct pending {
         uint32_t key;
         size_t operation;
     } keys[CLIENT_KEYS_MAX];
-    int64_t number; /* ECHO: the value; SET_DATA: the round */
+    int64_t number; /* the value of an ECHO, or the round of a SET_DATA */
     unsigned pair;
 };
 
 enum fate {
     FATE_TOLD,    /* the outcome is known */
     FATE_REFUSED, /* not executed, and never will be (DUP-6) */
-    FATE_SILENT,  /* executed, but says nothing about a single key */
+    FATE_SILENT,  /* executed, but reveals nothing about any single key */
     FATE_UNKNOWN, /* may be executed, now or later */
     FATE_BAD,     /* no such reply is possible */
 };
@@ -53,28 +53,28 @@ struct workload_client {
     enum client_role role;
     struct prng prng;
     struct sim_conn *conn;
-    unsigned node; /* that it is or was connected to */
+    unsigned node; /* the node of the current or last connection */
     uint32_t session;
     struct buf input;
     struct pending pending[CLIENT_PENDING_MAX];
-    size_t pending_count;      /* also of a pipeliner, whose commands are in its pipeline */
-    struct pipeline *pipeline; /* NULL: no pipeliner */
-    int64_t flag_seen;         /* by the reader: waits for the data; -1: refused */
-    uint64_t life;             /* of the connection: older timers are stale */
-    uint64_t batch;            /* grows with each batch: its timeout is stale after the replies */
+    size_t pending_count;      /* also counts the commands in `pipeline` */
+    struct pipeline *pipeline; /* NULL unless the client is a pipeliner */
+    int64_t flag_seen;         /* the flag that the order reader got; -1 if refused */
+    uint64_t life;             /* counts lost connections, to invalidate older timers */
+    uint64_t batch;            /* counts sends, to invalidate older timeouts */
     bool is_active;
     bool is_connected;
 };
 
-/* Connects, or asks the next batch. */
+/* Connects if necessary, and otherwise sends the next commands. */
 void client_act(struct workload_client *c);
-/* The same, up to so much later. */
+/* Calls client_act after a random delay of up to us_max. */
 void client_act_later(struct workload_client *c, uint64_t us_max);
-/* client_ask.c: adds some commands to out and what is expected for them. */
+/* Appends some commands to out and records the replies to expect. */
 void client_ask(struct workload_client *c, struct buf *out);
-/* client_reply.c: takes all whole replies out of the input. */
+/* Consumes and checks all complete replies in the input. */
 void client_take_replies(struct workload_client *c);
-/* Of a command that cannot fail for a reason of its own. */
+/* Classifies an error reply to a command that has no errors of its own. */
 enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_write);
 
 #endif

@@ -1,4 +1,4 @@
-/* What clients ask for. */
+/* Generates the commands that workload clients send. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -6,9 +6,9 @@
 #include "sim/client.h"
 #include "sim/values.h"
 
-#define HOT_OPERATIONS_MAX 120u /* of a key, before the next one is hot */
+#define HOT_OPERATIONS_MAX 120u /* operations on a hot key before the next becomes hot */
 #define LONG_PX_MS 1000000000u
-/* Of keys that expire: seen to end often, and seen to live often. */
+/* Two ranges of times to live let clients often see both expired and live keys. */
 #define SHORT_PX_MS_MIN 20u
 #define SHORT_PX_MS_MAX 500u
 #define SLOW_PX_MS_MIN 800u
@@ -24,7 +24,7 @@ static struct pending *expect(struct workload_client *c, enum pending_kind kind)
     return p;
 }
 
-/* The option of SET and GETEX, or the argument of PEXPIRE and PEXPIREAT. */
+/* Appends the expiry option of SET or GETEX, or the argument of PEXPIRE or PEXPIREAT. */
 static void append_expiry(const struct workload *w,
                           struct buf *out,
                           const struct linear_operation *op)
@@ -67,7 +67,7 @@ static void append_command(const struct workload *w,
     }
 }
 
-/* Into the history and what is expected. */
+/* Records an operation in the history and in the pending command. */
 static const struct linear_operation *remember(struct workload_client *c,
                                                struct pending *p,
                                                uint32_t key_index,
@@ -125,7 +125,7 @@ static struct linear_operation random_operation(struct prng *p)
     return op;
 }
 
-/* On a key that expires; seldom for ever. */
+/* Picks an operation on an expiring key. Only a few leave the key without an expiry. */
 static struct linear_operation random_brief(struct prng *p, const struct history_key *key)
 {
     uint64_t x = prng_below(p, 100);
@@ -150,7 +150,7 @@ static struct linear_operation random_brief(struct prng *p, const struct history
     return op;
 }
 
-/* Two of those that expire are hot, for a while: many look at them when their time comes. */
+/* Two expiring keys are hot at a time, so that many clients read them just as they expire. */
 static uint32_t hot_brief(const struct workload *w, struct prng *p)
 {
     uint64_t round = w->world->now_us / HOT_BRIEF_US + prng_below(p, 2);
@@ -158,8 +158,8 @@ static uint32_t hot_brief(const struct workload *w, struct prng *p)
 }
 
 /*
- * Two keys are hot, for a while: one key's history must not collect so many unknown outcomes that
- * the check becomes hopeless.
+ * Two keys are hot at a time. They rotate, because too many unknown outcomes in the history of one
+ * key would make its check intractable.
  */
 static uint32_t random_key(struct workload *w, struct prng *p)
 {
@@ -187,7 +187,7 @@ static void ask_echo(struct workload_client *c, struct buf *out)
     expect(c, PENDING_ECHO)->number = number;
 }
 
-/* Keys next to each other in the list, so none twice; in as many groups as there are. */
+/* Sends MGET or EXISTS on consecutive keys, which are distinct and may be in any groups. */
 static void ask_many(struct workload_client *c, struct buf *out, bool is_mget)
 {
     struct workload *w = c->workload;
@@ -289,7 +289,7 @@ void client_ask(struct workload_client *c, struct buf *out)
         }
         return;
     case CLIENT_PIPELINER:
-        break; /* above */
+        break; /* handled above */
     case CLIENT_ORDINARY:
         for (uint64_t i = 0; i < limit; i++) {
             ask_random(c, out);

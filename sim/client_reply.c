@@ -1,4 +1,4 @@
-/* What clients are told, and whether such an answer can be. */
+/* Checks that the replies to workload clients are possible, and records their outcomes. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -7,7 +7,7 @@
 #include "sim/values.h"
 
 #define BESIDE_US (100 * MS_US)
-#define SPENT_LOOK_US (10 * MS_US) /* so often watch sees whether a disk has no room */
+#define SPENT_LOOK_US (10 * MS_US) /* how often watch.c samples for exhausted disks */
 
 static bool starts_with(struct bytes text, const char *prefix)
 {
@@ -15,7 +15,7 @@ static bool starts_with(struct bytes text, const char *prefix)
     return text.size > size && memcmp(text.data, prefix, size) == 0;
 }
 
-/* Errors that client libraries retry by themselves: they promise that nothing happened (DUP-6). */
+/* Client libraries retry on these errors, so they promise that nothing was executed (DUP-6). */
 static bool promises_not_executed(struct bytes text)
 {
     static const char *const prefixes[] = {
@@ -35,7 +35,7 @@ static bool promises_not_executed(struct bytes text)
     return false;
 }
 
-/* A transaction over groups has one time for all of them: its gateway's (ORD-4). */
+/* A multi-group transaction uses its gateway's time (ORD-4), so clock jumps can get it refused. */
 static bool is_of_clocks(const struct workload *w, struct bytes text)
 {
     bool have_jumped = w->world->clock_least_ms != 0 || w->world->clock_most_ms != 0;
@@ -43,8 +43,8 @@ static bool is_of_clocks(const struct workload *w, struct bytes text)
 }
 
 /*
- * Writes that a full disk refuses, while one is full or was a moment ago; and reads of a key whose
- * end cannot be written down.
+ * A refusal for lack of space is valid only while a disk is full or just was, and only for a
+ * command that may write. That includes a read that has to log a key's expiry.
  */
 static enum fate fate_of_no_space(struct workload *w, bool is_write)
 {
@@ -80,7 +80,7 @@ static bool is_ok(const struct resp_value *v)
     return v->type == RESP_TYPE_SIMPLE && bytes_equal_text(v->text, "OK");
 }
 
-/* Fills in the outcome; false if this is no reply to such a command. */
+/* Fills in the outcome. Returns false if the command cannot have this reply. */
 static bool take_outcome(struct linear_operation *op, const struct resp_value *v)
 {
     switch (op->kind) {
@@ -124,13 +124,13 @@ static bool has_expiring_key(const struct workload *w, const struct pending *p)
     return false;
 }
 
-/* Deletions have a reserve: a disk had no room even for them while this one was under way. */
+/* Returns whether a disk ran out of even its reserve for deletions while op was in flight. */
 static bool may_be_spent(const struct workload *w, const struct linear_operation *op)
 {
     const struct world *world = w->world;
     bool is_spent = world->spent_us > 0 && world->spent_us + SPENT_LOOK_US >= op->call_us;
     for (unsigned i = 0; i < w->network->machine_count; i++) {
-        is_spent = is_spent || sim_env_is_spent(w->network->machines[i]); /* since that look */
+        is_spent = is_spent || sim_env_is_spent(w->network->machines[i]); /* not sampled yet */
     }
     return is_spent;
 }
@@ -153,7 +153,7 @@ static enum fate take_key(struct workload *w, const struct pending *p, const str
     return client_fate_of_error(w, v->text, !is_read || has_expiring_key(w, p));
 }
 
-/* Only "none" and "all" say something about each key. */
+/* An EXISTS count reveals the state of each key only if none or all of them exist. */
 static enum fate take_exists(struct workload *w,
                              const struct pending *p,
                              const struct resp_value *v)
@@ -167,7 +167,7 @@ static enum fate take_exists(struct workload *w,
     return v->integer == 0 || v->integer == (int64_t)p->key_count ? FATE_TOLD : FATE_SILENT;
 }
 
-/* Of keys in several groups it votes, after three looks in vain; that is an entry. */
+/* A multi-group MGET may write: after three failed reads it falls back to logged votes. */
 static enum fate take_mget(struct workload *w,
                            const struct pending *p,
                            const struct resp_value *v,
@@ -204,7 +204,7 @@ static void trace_told(struct workload_client *c, const struct history_key *key,
     buf_deinit(&text);
 }
 
-/* Was it seen for the last time just now? */
+/* Calls key_ended if this read is the first to find an expiring key gone. */
 static void note_end(struct workload *w, struct history_key *key, const struct linear_operation *op)
 {
     bool is_read = op->kind == LINEAR_GET || op->kind == LINEAR_GETEX;
@@ -236,7 +236,7 @@ static void note_fate(struct workload_client *c, const struct pending *p, enum f
 
 /* ---- data and flags -------------------------------------------------------------------------- */
 
-/* A pair with an outcome that is not "done" is left alone. */
+/* The writer abandons a pair of keys as soon as a SET is refused or has an unknown outcome. */
 static enum fate take_order_set(struct workload_client *c,
                                 const struct pending *p,
                                 const struct resp_value *v)
@@ -286,7 +286,7 @@ static enum fate take_echo(const struct pending *p, const struct resp_value *v)
     return is_right ? FATE_TOLD : FATE_BAD;
 }
 
-/* items: of an array, after it. */
+/* If v is an array, `items` holds its elements. */
 static enum fate take(struct workload_client *c,
                       const struct pending *p,
                       const struct resp_value *v,
@@ -324,7 +324,7 @@ static void fail_reply(struct workload_client *c, const char *about, const struc
                v->text.data != NULL ? (const char *)v->text.data : "");
 }
 
-/* Reads and deletions that go on beside writes that are refused. */
+/* Counts the reads and deletions that succeed while writes are refused for lack of space. */
 static void note_beside(struct workload *w, const struct pending *p, enum fate fate)
 {
     bool is_read = p->kind == PENDING_MGET || p->kind == PENDING_EXISTS ||

@@ -1,6 +1,6 @@
 /*
- * Tarjan's strongly connected components, without recursion; then a search in breadth within one of
- * them.
+ * Finds strongly connected components with an iterative form of Tarjan's algorithm, then searches
+ * one component breadth-first for a short cycle.
  */
 #include "sim/cycles.h"
 
@@ -10,7 +10,7 @@
 #include "base/mem.h"
 
 #define NONE UINT32_MAX
-#define STARTS_MAX 64u /* searches for a short cycle within one component */
+#define STARTS_MAX 64u /* start nodes tried in the search for a short cycle */
 
 void cycles_init(struct cycles *c)
 {
@@ -32,18 +32,18 @@ void cycles_add(struct cycles *c, const struct cycles_edge *edge)
     c->edges[c->edge_count++] = *edge;
 }
 
-/* ---- the graph by nodes ---------------------------------------------------------------------- */
+/* ---- adjacency lists ------------------------------------------------------------------------- */
 
 struct graph {
     uint32_t node_count;
-    struct cycles_edge *edges; /* by `from`, in the order added */
-    size_t *first;             /* [node_count + 1]: of the edges of a node */
-    uint32_t *number;          /* in the order visited; NONE: not yet */
+    struct cycles_edge *edges; /* sorted by `from`, then in the order added */
+    size_t *first;             /* each node's first edge; node_count + 1 items */
+    uint32_t *number;          /* each node's visit number; NONE if unvisited */
     uint32_t *low;
-    uint32_t *component; /* NONE: not known yet */
-    size_t *next;        /* edge to follow */
-    uint32_t *path;      /* of the visit */
-    uint32_t *open;      /* visited, their component not known yet */
+    uint32_t *component; /* each node's component; NONE if not yet known */
+    size_t *next;        /* each node's next edge to follow */
+    uint32_t *path;      /* the depth-first stack */
+    uint32_t *open;      /* visited nodes without a component */
     uint32_t path_count;
     uint32_t open_count;
     uint32_t visited;
@@ -113,7 +113,7 @@ static void keep_lower(struct graph *g, uint32_t node, uint32_t number)
     g->low[node] = number < g->low[node] ? number : g->low[node];
 }
 
-/* All edges of the node at the path's end are followed. */
+/* Pops the last node of the path once all its edges have been followed. */
 static void leave(struct graph *g)
 {
     uint32_t node = g->path[--g->path_count];
@@ -154,8 +154,10 @@ static void visit(struct graph *g, uint32_t start)
 
 /* ---- a short cycle --------------------------------------------------------------------------- */
 
-/* The edge by which each node of the component was reached from start, into `came`; and the one
- * that closes a shortest cycle. */
+/*
+ * Returns the edge that closes a shortest cycle through start. `came` receives the edge by which
+ * each node of the component was reached.
+ */
 static size_t search(struct graph *g, uint32_t start, size_t *came)
 {
     uint32_t *queue = g->path;

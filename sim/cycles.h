@@ -1,6 +1,6 @@
 /*
- * Cycles in a graph of "this took effect before that". Nodes are numbers from 0 on. Time and memory
- * are linear in nodes and edges, as long as there is no cycle.
+ * Finds cycles in a graph whose edges mean "took effect before". Nodes are numbered from 0. Time
+ * and memory are linear in nodes and edges as long as there is no cycle.
  */
 #ifndef SIM_CYCLES_H
 #define SIM_CYCLES_H
@@ -10,10 +10,10 @@
 #include <stdint.h>
 
 enum cycles_kind {
-    CYCLES_WW,   /* wrote what the next one wrote over */
-    CYCLES_WR,   /* wrote what the next one read */
-    CYCLES_RW,   /* read what the next one wrote over */
-    CYCLES_TIME, /* was over before the next one began */
+    CYCLES_WW,   /* `to` overwrote what `from` wrote */
+    CYCLES_WR,   /* `to` read what `from` wrote */
+    CYCLES_RW,   /* `to` overwrote what `from` read */
+    CYCLES_TIME, /* `to` began after `from` returned */
     CYCLES_KIND_COUNT,
 };
 
@@ -21,7 +21,7 @@ struct cycles_edge {
     uint32_t from;
     uint32_t to;
     enum cycles_kind kind;
-    uint32_t key; /* whatever the caller wants to know of it */
+    uint32_t key; /* for the caller's use */
 };
 
 struct cycles {
@@ -34,8 +34,9 @@ void cycles_init(struct cycles *c);
 void cycles_deinit(struct cycles *c);
 void cycles_add(struct cycles *c, const struct cycles_edge *edge);
 /*
- * One of the shortest cycles, or nearly so, of edges that have one of these kinds (bits); its edges
- * in order. False: there is none. *out_edges is the caller's: mem_free it.
+ * Finds a shortest or nearly shortest cycle among the edges whose kind is in the bit mask `kinds`.
+ * Returns false if there is none. *out_edges receives the edges in order; the caller frees it with
+ * mem_free.
  */
 bool cycles_find(struct cycles *c,
                  uint32_t node_count,

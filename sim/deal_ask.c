@@ -1,4 +1,4 @@
-/* What clients of transactions ask for. */
+/* Generates the commands that transaction clients send. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -7,20 +7,19 @@
 #include "sim/dealer.h"
 #include "sim/values.h"
 
-#define LIST_TAGS_MAX 120u /* in a list, before a new one takes its place */
+#define LIST_TAGS_MAX 120u /* a list this long is replaced by a new one */
 #define COMMANDS_MAX 5u
 #define WORDS_MAX 24u
 #define BRIEF_KEYS 3u
-#define SHELF_DATABASE "14" /* nobody else uses it */
+#define SHELF_DATABASE "14" /* used by no other client */
 #define BRIEF_PX_MS_MAX 30u
 #define TRIO 3u
 #define AMOUNT_MAX 100u
-#define FINAL_LISTS 12u    /* read by one command */
-#define EXPIRE_PX_MS "300" /* of a key that is there when it is watched ... */
+#define FINAL_LISTS 12u    /* lists per MGET of the final reader */
+#define EXPIRE_PX_MS "300" /* long enough for the key to exist at WATCH */
 #define WATCH_US_MAX (150 * MS_US)
-#define EXPIRE_US                                                                                  \
-    (900 * MS_US) /* ... and not any more so much later, by any clock that is right                \
-                   */
+/* After this long the watched key has expired by any correct clock. */
+#define EXPIRE_US (900 * MS_US)
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
@@ -49,7 +48,7 @@ static void add_number(struct words *w, int64_t number)
     (void)snprintf(w->text[w->count++], DEALER_NAME_BYTES, "%" PRId64, number);
 }
 
-/* A key of ours; remembers its group. */
+/* Adds a key as an argument and records its group. */
 static void add_key(struct dealer *c, struct words *w, const char *prefix, unsigned number)
 {
     ensure(w->count < WORDS_MAX);
@@ -121,7 +120,7 @@ static uint32_t begin(struct dealer *c)
     return append_begin(&c->deals->history, c->index, c->deals->world->now_us);
 }
 
-/* APPEND to the list, or GET of it; its reply is awaited among these. */
+/* Writes an APPEND or GET on the list and adds the expected reply to `items`. */
 static void put_step(struct dealer *c,
                      struct buf *out,
                      struct items *items,
@@ -150,7 +149,7 @@ static void put_mget(struct dealer *c,
     struct words w = {0};
     struct item *item = expect(items, ITEM_MGET);
     item->count = count;
-    item->is_write = true; /* it votes, after three looks in vain */
+    item->is_write = true; /* after three failed reads it falls back to logged votes */
     add(&w, "MGET");
     for (unsigned i = 0; i < count; i++) {
         size_t step = append_step(&c->deals->history, APPEND_READ, lists[i]);
@@ -160,7 +159,7 @@ static void put_mget(struct dealer *c,
     put(c, out, &w);
 }
 
-/* A deal of its own. */
+/* Writes one APPEND or GET as a deal of its own. */
 static void ask_step(struct dealer *c, struct buf *out, bool is_write, uint32_t list)
 {
     uint32_t deal = begin(c);
@@ -168,7 +167,7 @@ static void ask_step(struct dealer *c, struct buf *out, bool is_write, uint32_t 
     c->direct.items[c->direct.count - 1].deal = deal;
 }
 
-/* Another list for each, if there are so many. */
+/* Picks up to `most` distinct lists and returns their number. */
 static unsigned pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most)
 {
     unsigned count = (unsigned)prng_between(&c->prng, 1, most);
@@ -214,7 +213,7 @@ static void put_queued(struct dealer *c)
     (void)expect(&c->direct, ITEM_QUEUED);
 }
 
-/* Also one that only reads may need an entry: if it watches what is absent, or reads in vain. */
+/* Even a read-only EXEC may need a log entry: if it watches an absent key, or its reads fail. */
 static void put_exec(struct dealer *c, struct buf *out, uint32_t deal)
 {
     put_text(c, out, "EXEC");
@@ -223,7 +222,7 @@ static void put_exec(struct dealer *c, struct buf *out, uint32_t deal)
     item->is_write = true;
 }
 
-/* A command that cannot be executed, as the list is no number by then. */
+/* Queues an APPEND and then an INCR, which must fail because the list is not a number. */
 static void put_error(struct dealer *c, struct buf *out, uint32_t list)
 {
     put_step(c, out, &c->inside, true, list);
@@ -236,7 +235,7 @@ static void put_error(struct dealer *c, struct buf *out, uint32_t list)
     put_queued(c);
 }
 
-/* A key that expires soon, set or read: locked, it may be due. */
+/* Sets or reads a short-lived key, so that keys sometimes expire while they are locked. */
 static void put_brief(struct dealer *c, struct buf *out, struct items *items, bool is_set)
 {
     struct words w = {0};
@@ -248,10 +247,10 @@ static void put_brief(struct dealer *c, struct buf *out, struct items *items, bo
         add_number(&w, (int64_t)prng_between(&c->prng, 1, BRIEF_PX_MS_MAX));
     }
     put(c, out, &w);
-    expect(items, is_set ? ITEM_OK : ITEM_BRIEF)->is_write = true; /* its end is one */
+    expect(items, is_set ? ITEM_OK : ITEM_BRIEF)->is_write = true; /* logs the expiry */
 }
 
-/* Commands on lists, mostly. */
+/* Queues a few random commands, most of them on lists. */
 static void put_commands(struct dealer *c, struct buf *out, bool may_write)
 {
     unsigned count = (unsigned)prng_between(&c->prng, 1, COMMANDS_MAX);
@@ -274,7 +273,7 @@ static void put_commands(struct dealer *c, struct buf *out, bool may_write)
     }
 }
 
-/* has_error: of its commands one fails. */
+/* Writes MULTI, some commands and EXEC. With has_error, one of the commands fails. */
 static void ask_multi(struct dealer *c, struct buf *out, bool may_write, bool has_error)
 {
     struct append_history *h = &c->deals->history;
@@ -295,7 +294,7 @@ static void ask_multi(struct dealer *c, struct buf *out, bool may_write, bool ha
     put_exec(c, out, deal);
 }
 
-/* Queued, and then not executed. */
+/* Queues commands and discards them, so they must never take effect. */
 static void ask_discard(struct dealer *c, struct buf *out)
 {
     uint32_t deal = begin(c);
@@ -305,7 +304,7 @@ static void ask_discard(struct dealer *c, struct buf *out)
     ask_ok(c, out, "DISCARD");
 }
 
-/* WATCH and GET; then MULTI with what was read. */
+/* The first round sends WATCH and GETs, the second a transaction that depends on them. */
 static void ask_watch(struct dealer *c, struct buf *out)
 {
     if (c->round == 1) {
@@ -344,7 +343,10 @@ static void put_own(struct dealer *c, struct buf *out, const char *command, cons
     c->direct.items[c->direct.count - 1].is_write = true;
 }
 
-/* The same value again, or deleted, or both, or there and gone again: a change all the same. */
+/*
+ * Each of these must count as a change of a watched key: setting the same value again, deleting the
+ * key, doing both, and creating and then deleting it.
+ */
 static void ask_touch(struct dealer *c, struct buf *out)
 {
     if (c->round == 1) {
@@ -471,7 +473,7 @@ static void ask_count(struct dealer *c, struct buf *out)
     put_exec(c, out, deal);
 }
 
-/* A command on all keys of these names. */
+/* Writes a command on the first `count` keys with this prefix. */
 static void put_all(struct dealer *c,
                     struct buf *out,
                     const char *command,
@@ -556,7 +558,7 @@ static void ask_move(struct dealer *c, struct buf *out)
     put_exec(c, out, deal);
 }
 
-/* All places are watched, and looked at. */
+/* The first round watches and reads all places; the second moves or creates the token. */
 static void ask_find(struct dealer *c, struct buf *out)
 {
     if (c->round == 1 && c->place < 0) {
@@ -603,7 +605,7 @@ static void ask_trio_read(struct dealer *c, struct buf *out)
 
 /* ---- shelf ----------------------------------------------------------------------------------- */
 
-/* Inside MULTI; more: an argument, or NULL. */
+/* Queues a command inside MULTI. `more` is its argument, or NULL. */
 static void put_inside(struct dealer *c,
                        struct buf *out,
                        enum item_kind kind,

@@ -1,4 +1,4 @@
-/* What clients of transactions are told, and whether such an answer can be. */
+/* Checks that the replies to transaction clients are possible, and records their outcomes. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -19,7 +19,7 @@ static bool take_digit(uint8_t c, uint32_t *inout_number)
     return at != NULL;
 }
 
-/* "00002a;" again and again. */
+/* Parses a sequence of tags of the form "00002a;". */
 static bool parse_tags(struct bytes text, uint32_t *out_tags, uint32_t *out_count)
 {
     *out_count = (uint32_t)(text.size / DEALER_TAG_BYTES);
@@ -175,7 +175,7 @@ static bool take_trio(struct dealer *c, const struct item *item, struct bytes *r
     return true;
 }
 
-/* In database 5, which only transactions touch that leave it empty or whole. */
+/* Every transaction leaves the shelf's database either empty or with all its keys. */
 static bool take_shelf_count(struct dealer *c, const struct resp_value *v)
 {
     c->shelf_count = v->integer;
@@ -224,7 +224,7 @@ static bool take_array(struct dealer *c,
 
 /* ---- one reply ------------------------------------------------------------------------------- */
 
-/* Right, for a command that was executed. */
+/* Returns whether v is a valid reply to a command that was executed. */
 static bool take_value(struct dealer *c,
                        const struct item *item,
                        const struct resp_value *v,
@@ -291,7 +291,7 @@ static enum fate take_replies_of_exec(struct dealer *c,
     return FATE_TOLD;
 }
 
-/* Nil, an error, or the replies of its commands. */
+/* EXEC answers nil, an error, or the replies of its commands. */
 static enum fate take_exec(struct dealer *c,
                            const struct item *item,
                            const struct resp_value *v,
@@ -306,7 +306,7 @@ static enum fate take_exec(struct dealer *c,
         return c->must_fail || c->has_trouble ? FATE_REFUSED : FATE_BAD;
     }
     if (c->kind == DEAL_SHELF && begins_with(v, "ERR the command '")) {
-        return FATE_REFUSED; /* its group has not risen to the cluster's level yet */
+        return FATE_REFUSED; /* a group has not reached the cluster's level yet */
     }
     if (v->type == RESP_TYPE_ERROR) {
         return client_fate_of_error(c->deals->workload, v->text, item->is_write);

@@ -11,7 +11,7 @@
 
 static void dealer_act(struct dealer *c);
 
-/* ---- which deals ----------------------------------------------------------------------------- */
+/* ---- the mix of deals ------------------------------------------------------------------------ */
 
 enum deal_kind dealer_pick_kind(struct prng *p)
 {
@@ -75,7 +75,7 @@ static void dealer_close(struct dealer *c)
     world_trace(c->deals->world, "dealer %u is finished", c->index);
 }
 
-/* What was not answered stays unknown; what is watched is not any more. */
+/* On a lost connection, unanswered commands keep an unknown outcome and all watches end. */
 static void dealer_lost(struct dealer *c)
 {
     c->conn = NULL;
@@ -100,7 +100,7 @@ static void fire_timeout(void *owner, void *item, uint64_t tag)
     }
 }
 
-/* The final reader has read what it asked for. */
+/* Advances the final reader past the keys it has just read, unless it got an error. */
 static void final_goes_on(struct dealer *c)
 {
     uint32_t keys = c->deals->history.key_count;
@@ -194,7 +194,7 @@ static void dealer_act(struct dealer *c)
         dealer_connect(c);
     }
     if (!c->is_connected || d->world->is_failed || awaited(c) > 0) {
-        return; /* on_connected or on_read goes on */
+        return; /* on_connected or on_read continues */
     }
     struct buf out;
     buf_init(&out, INPUT_BYTES_MAX);
@@ -284,7 +284,7 @@ uint64_t deals_waits_since(const struct deals *d)
     return since_us;
 }
 
-/* Some replica has applied the entry: so whoever leads has it, and its reads see it. */
+/* One replica at the level is enough: any leader then has that entry, and its reads see it. */
 static bool has_deletions(const struct deals *d, uint32_t g)
 {
     for (unsigned i = 0; i < d->network->machine_count; i++) {

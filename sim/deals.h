@@ -1,13 +1,13 @@
 /*
- * Clients that deal in transactions: over several keys, and so over several groups. What they see
- * must be strictly serializable (append.h), and
- * - bank: money moves between accounts, their sum is never another one;
- * - places: a token moves from one to another (RENAME, COPY and DEL): it is always in just one;
- * - trio: three keys are set, set if absent, or deleted together: they are always the same;
- * - shelf: a database of its own has no key, or three: it is flushed and filled in one transaction;
- * - watched keys that the client itself touches, or that expire: EXEC does nothing.
+ * Clients that run transactions over several keys, and therefore over several groups. Their history
+ * must be strictly serializable (append.h), and these invariants must hold:
+ * - Bank: money moves between accounts, and the total never changes.
+ * - Places: a token moves between keys (RENAME, or COPY and DEL) and is always in exactly one.
+ * - Trio: three keys are set, set if absent, or deleted together, and are always equal.
+ * - Shelf: one transaction flushes and fills a database, which always has zero or three keys.
+ * - WATCH: EXEC does nothing if the client itself wrote a watched key, or if one expired.
  *
- * Operations, refusals and time-outs are those of the workload, which must outlive the deals.
+ * The clients share the counters and timeouts of the workload, which must outlive them.
  */
 #ifndef SIM_DEALS_H
 #define SIM_DEALS_H
@@ -20,17 +20,17 @@
 #define DEALS_ACCOUNTS_MAX 6u
 #define DEALS_PLACES 4u
 #define DEALS_GROUPS_MAX 8u
-#define DEALS_SHELF 3u /* keys in that database, unless it is empty */
+#define DEALS_SHELF 3u /* keys in the shelf's database when it is not empty */
 
 struct deals_options {
-    unsigned clients; /* 0: none */
-    unsigned lists;   /* that are in use at a time */
+    unsigned clients; /* 0 disables transactions */
+    unsigned lists;   /* lists in use at a time */
     unsigned accounts;
-    uint32_t groups; /* of data */
+    uint32_t groups; /* data groups */
     uint64_t think_us_max;
 };
 
-struct dealer; /* dealer.h */
+struct dealer; /* defined in dealer.h */
 
 struct deals {
     struct world *world;
@@ -42,15 +42,15 @@ struct deals {
     unsigned dealer_count;
     uint64_t done;     /* transactions that took effect */
     uint64_t changed;  /* EXEC answered nil */
-    uint64_t failed;   /* strict ones with an error */
-    uint64_t appended; /* to lists, told */
-    uint64_t sums;     /* of the bank, told */
-    /* EXEC, or a command over several groups, was sent to this node. May be NULL. */
+    uint64_t failed;   /* strict transactions that failed */
+    uint64_t appended; /* acknowledged appends */
+    uint64_t sums;     /* reads of the bank's total */
+    /* If set, this is called when EXEC or a multi-group command has been sent to a node. */
     void (*sent)(void *owner, unsigned node, const uint32_t *groups, unsigned group_count);
     void *owner;
     /* private */
-    uint32_t lists[DEALS_LISTS_MAX]; /* keys of the history */
-    uint64_t token_since_us;         /* it was seen; UINT64_MAX: not yet */
+    uint32_t lists[DEALS_LISTS_MAX]; /* the lists in use, as keys of the history */
+    uint64_t token_since_us;         /* since when the token exists; UINT64_MAX until seen */
     int64_t value_next;
 };
 
@@ -59,15 +59,15 @@ void deals_deinit(struct deals *d);
 void deals_start(struct deals *d);
 bool deals_is_idle(const struct deals *d);
 /*
- * When the oldest question was sent that has no answer yet, of those to nodes that did not die
- * since; UINT64_MAX: there is none.
+ * Returns when the oldest unanswered command was sent, or UINT64_MAX if there is none. Commands
+ * sent to nodes that have since died are ignored.
  */
 uint64_t deals_waits_since(const struct deals *d);
-/* From now on a key that came and went is a change for whoever watches it (LEVEL_DELETIONS). */
+/* Returns whether WATCH now detects a key that was created and deleted again (LEVEL_DELETIONS). */
 bool deals_know_deletions(const struct deals *d);
-/* One more client reads everything through that node, until it got all answers. */
+/* Starts a client that reads everything through `node`, retrying until it has all answers. */
 void deals_read_all(struct deals *d, unsigned node);
-/* Judges what was seen; fails the world. Explanations are appended to out_report. */
+/* Checks the history. A violation fails the run and is explained in out_report. */
 void deals_check(struct deals *d, struct buf *out_report);
 
 #endif

@@ -18,7 +18,7 @@ void deaths_init(struct deaths *d, struct sim_network *network)
     *d = (struct deaths){.network = network};
 }
 
-/* How many of its groups are in which state. */
+/* The number of a transaction's groups in each state. */
 struct tally {
     unsigned none;
     unsigned yes;
@@ -26,7 +26,7 @@ struct tally {
     unsigned committed;
 };
 
-/* By the replica that has applied most. */
+/* Returns the transaction's state on the group's most advanced replica. */
 static enum txn_state state_of(const struct sim_network *n, uint32_t group, const struct txn_id *id)
 {
     const struct sim_env *best = NULL;
@@ -54,7 +54,7 @@ static void add(struct tally *t, enum txn_state state)
     t->no += state == TXN_STATE_ABORTED || txn_state_is_no(state) ? 1 : 0;
 }
 
-/* DEATH_COUNT: it is refused, and nobody is prepared any more. */
+/* Returns DEATH_COUNT if the transaction was refused and no group is still prepared. */
 static enum death phase_of_gateway(const struct tally *t)
 {
     if (t->no > 0) {
@@ -69,7 +69,7 @@ static enum death phase_of_gateway(const struct tally *t)
     return t->yes > 0 ? DEATH_GATEWAY_COMMITS : DEATH_GATEWAY_COMMITTED;
 }
 
-/* own: the state of its group. DEATH_COUNT: its part is over, and the others' parts, too. */
+/* `own` is the state in the leader's group. Returns DEATH_COUNT if no tracked phase applies. */
 static enum death phase_of_leader(const struct tally *t, enum txn_state own)
 {
     if (own == TXN_STATE_NONE) {
@@ -93,7 +93,7 @@ static enum death phase_of_leader(const struct tally *t, enum txn_state own)
 struct search {
     struct deaths *deaths;
     const struct sim_env *dying;
-    bool is_gateway; /* whose transactions are looked at */
+    bool is_gateway; /* the dying machine is the gateway of these transactions */
 };
 
 static void note(struct search *s, enum death death)

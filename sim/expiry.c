@@ -3,14 +3,14 @@
 #include <inttypes.h>
 
 #define NEVER UINT64_MAX
-/* Clocks run at most so much too fast or slow (plan.c), each. */
+/* Each clock runs fast or slow by at most this much (see plan.c). */
 #define DRIFT_PPM 200u
 #define ROUNDING_US (2 * MS_US)
 
 struct judge {
     struct world *world;
     const struct history_key *key;
-    uint64_t spread_us; /* no two readings of clocks ever were further from each other */
+    uint64_t spread_us; /* the most that any two clocks ever differed */
 };
 
 static bool is_read(const struct linear_operation *op)
@@ -33,9 +33,9 @@ static uint64_t plus(uint64_t a_us, uint64_t b_us)
     return a_us > NEVER - b_us ? NEVER : a_us + b_us;
 }
 
-/* ---- never back ------------------------------------------------------------------------------ */
+/* ---- a value never comes back ---------------------------------------------------------------- */
 
-/* When the value was surely there: its SET returned, or somebody saw it before. */
+/* Returns the earliest time before before_us at which a reply showed the value set, or NEVER. */
 static uint64_t established_us(const struct history_key *key,
                                struct linear_value value,
                                uint64_t before_us)
@@ -72,7 +72,7 @@ static void check_back(const struct judge *j, size_t at)
 
 /* ---- not gone too early ---------------------------------------------------------------------- */
 
-/* The call of the latest write that took effect before, and decided on the key's life anew. */
+/* Returns the call time of the last SET or successful PERSIST that returned before before_us. */
 static uint64_t decided_us(const struct history_key *key, uint64_t before_us)
 {
     uint64_t at_us = 0;
@@ -86,7 +86,7 @@ static uint64_t decided_us(const struct history_key *key, uint64_t before_us)
     return at_us;
 }
 
-/* The earliest end that the operation may give the key; NEVER: none. since_us: see decided_us. */
+/* Returns the earliest time at which op can remove the key, or NEVER. since_us is decided_us(). */
 static uint64_t earliest_end_us(const struct linear_operation *op, uint64_t since_us)
 {
     bool is_too_late = !linear_is_unknown(op) && op->return_us < since_us;
@@ -108,7 +108,7 @@ static void check_early(const struct judge *j, size_t at)
 {
     const struct linear_operation *gone = &j->key->operations[at];
     uint64_t since_us = decided_us(j->key, gone->call_us);
-    uint64_t end_us = since_us == 0 ? 0 : NEVER; /* 0: it may never have been there */
+    uint64_t end_us = since_us == 0 ? 0 : NEVER; /* 0: the key may never have existed */
     for (size_t i = 0; i < j->key->count; i++) {
         const struct linear_operation *op = &j->key->operations[i];
         uint64_t op_end_us = op->call_us < gone->return_us ? earliest_end_us(op, since_us) : NEVER;
@@ -137,7 +137,7 @@ static const struct linear_operation *set_of(const struct history_key *key,
     return NULL;
 }
 
-/* The latest end that the operation may give the value that this SET gave; 0: none. */
+/* Returns the latest expiry that op can give the value written by `set`, or 0 if it gives none. */
 static uint64_t latest_end_us(const struct linear_operation *op, const struct linear_operation *set)
 {
     bool is_known = !linear_is_unknown(op);
@@ -151,7 +151,7 @@ static uint64_t latest_end_us(const struct linear_operation *op, const struct li
     if (!changes || (is_known && op->kind == LINEAR_EXPIRE && !op->is_done)) {
         return 0;
     }
-    uint64_t from_us = op->is_absolute ? op->call_us : op->return_us; /* unknown: NEVER */
+    uint64_t from_us = op->is_absolute ? op->call_us : op->return_us; /* NEVER if unknown */
     return plus(from_us, op->ttl_ms * MS_US);
 }
 

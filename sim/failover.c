@@ -14,10 +14,10 @@
 #define RETRY_US (10 * MS_US)
 #define ROUND_GAP_US_MIN (3 * SECOND_US)
 #define ROUND_GAP_US_MAX (6 * SECOND_US)
-#define DOWN_US_MAX (2 * SECOND_US) /* after the limit */
-/* For so long a disk may hold writes up before anybody looks. */
+#define DOWN_US_MAX (2 * SECOND_US) /* how long the harm may last after the deadline */
+/* A bad disk may delay writes for this long before the probers start. */
 #define DISK_GRACE_US (2 * SECOND_US)
-/* Many times what a job takes elsewhere; no write that waits for one is quick. */
+/* A slow job takes many times longer than usual, so a write that waits for one is never quick. */
 #define SLOW_JOB_US_MIN (250 * MS_US)
 #define SLOW_JOB_US_MAX (400 * MS_US)
 #define QUICK_US SLOW_JOB_US_MIN
@@ -25,14 +25,14 @@
 #define INPUT_BYTES_MAX (64u * KIB)
 #define KEY_BYTES 24
 
-/* Writes one key of its group until it is told OK, once in a round. */
+/* A client that, in each round, writes one key of its group until it gets OK. */
 struct prober {
     struct failover *failover;
     uint32_t group;
     char key[KEY_BYTES];
     struct sim_conn *conn;
     struct buf input;
-    uint64_t life; /* older timers are stale */
+    uint64_t life; /* raised to invalidate older timers */
     uint64_t tried_us;
     bool is_done;
 };
@@ -142,7 +142,7 @@ static const struct sim_client_events prober_events = {
     .ended = on_ended,
 };
 
-/* Through any node that is alive. */
+/* Attempts the write through a random live node. */
 static void prober_try(struct prober *b)
 {
     struct failover *p = b->failover;
@@ -164,7 +164,7 @@ static void prober_try(struct prober *b)
 
 static void create_probers(struct failover *p)
 {
-    uint32_t groups = p->watch->group_count - 1; /* of data: not the metadata group */
+    uint32_t groups = p->watch->group_count - 1; /* without the metadata group */
     ensure(groups > 0);
     p->prober_count = groups;
     p->probers = mem_alloc_zero(groups * sizeof p->probers[0]);
@@ -188,7 +188,7 @@ static void schedule_round(struct failover *p)
     world_schedule(p->world, gap_us, fire_round, p, NULL, 0);
 }
 
-/* A slow disk recovers by itself. */
+/* Ends the round and undoes the harm. A slow disk recovers by itself. */
 static void fire_release(void *owner, void *item, uint64_t tag)
 {
     struct failover *p = owner;
@@ -231,7 +231,7 @@ static void fire_limit(void *owner, void *item, uint64_t tag)
             return;
         }
     }
-    /* Nothing may be written to the metadata group: then nobody waits for that disk. */
+    /* The metadata group is skipped: it may be idle, and then nothing waits for that disk. */
     for (uint32_t g = 1; p->harm != HARM_DEATH && g < p->watch->group_count; g++) {
         if (watch_leader(p->watch, g) == p->victim->index) {
             world_fail(p->world, "group %" PRIu32 " is still led by who %s", g, befell[p->harm]);
@@ -241,7 +241,9 @@ static void fire_limit(void *owner, void *item, uint64_t tag)
     world_schedule(p->world, prng_below(&p->prng, DOWN_US_MAX), fire_release, p, NULL, 0);
 }
 
-/* It takes a full disk for one that has hardly any room, even for deletions, or some of it. */
+/*
+ * A disk that is filled keeps either hardly any room, even for deletions, or part of its reserve.
+ */
 static void harm_victim(struct failover *p)
 {
     struct sim_env *e = p->victim;

@@ -1,8 +1,8 @@
 /*
- * How long does it hurt when something befalls a leader? In a quiet network one is killed, or its
- * disk gets full, or much slower than the others', again and again. One client for each group has
- * to get a write through within two seconds of virtual time after a death. The disk stays as it is:
- * three seconds after that came over it, writes must be as fast as ever, through any node.
+ * Measures how long writes are disrupted when a leader fails. On a quiet network, a leader is
+ * repeatedly killed or given a full or very slow disk. After a kill, one client per group must
+ * complete a write within two virtual seconds. Three seconds after a disk goes bad, and while it
+ * still is, writes through any node must be fast again.
  */
 #ifndef SIM_FAILOVER_H
 #define SIM_FAILOVER_H
@@ -19,14 +19,14 @@ enum harm {
     HARM_COUNT,
 };
 
-struct prober; /* failover.c */
+struct prober; /* defined in failover.c */
 
 struct failover {
     struct world *world;
     struct sim_network *network;
     const struct watch *watch;
-    uint64_t rounds;     /* finished */
-    uint64_t longest_us; /* from a death to the last group's first write */
+    uint64_t rounds;     /* completed rounds */
+    uint64_t longest_us; /* longest time from a kill until all groups took a write */
     /* private */
     struct prng prng;
     struct prober *probers;
@@ -40,9 +40,9 @@ struct failover {
 
 void failover_init(struct failover *p, struct sim_network *network, const struct watch *watch);
 void failover_deinit(struct failover *p);
-/* Once all groups are led. */
+/* Starts the rounds. All groups must have a leader. */
 void failover_start(struct failover *p);
-/* No more rounds; the current one is finished. */
+/* Lets the current round finish and starts no more. */
 void failover_stop(struct failover *p);
 bool failover_is_idle(const struct failover *p);
 

@@ -34,7 +34,7 @@ uint64_t faults_count(const struct world *w)
     return count;
 }
 
-/* ---- whom ------------------------------------------------------------------------------------ */
+/* ---- picking a victim ------------------------------------------------------------------------ */
 
 struct sim_env *faults_pick_leader(struct faults *f)
 {
@@ -91,7 +91,9 @@ struct aim {
     unsigned calls;
 };
 
-/* The moments with the most to lose: syncs; what a log begins, moves and drops; what follows that.
+/*
+ * Picks a risky moment to crash: a sync, the creation, move or removal of a segment, a store write,
+ * or the operation after one of these.
  */
 static struct aim pick_aim(struct faults *f)
 {
@@ -105,7 +107,7 @@ static struct aim pick_aim(struct faults *f)
         {SIM_CALL_REMOVE, SIM_CALL_WRITE},
         {SIM_CALL_STORE, SIM_CALL_REMOVE},
     };
-    unsigned usual = f->options.is_aimed ? 2 : 0; /* any sync */
+    unsigned usual = f->options.is_aimed ? 2 : 0; /* skips the two plain syncs */
     unsigned count = sizeof aims / sizeof aims[0];
     return aims[usual + prng_below(&f->prng, count - usual)];
 }
@@ -148,7 +150,7 @@ static void inject_kill_all(struct faults *f)
     }
 }
 
-/* item: the machine. */
+/* `item` is the machine. */
 static void fire_up_again(void *owner, void *item, uint64_t tag)
 {
     struct faults *f = owner;
@@ -170,7 +172,7 @@ static void inject_down(struct faults *f, struct sim_env *e)
     world_schedule(f->world, us, fire_up_again, f, e, f->epoch);
 }
 
-/* item: the machine. It starts with nothing and has to notice that the others know it. */
+/* Starts machine `item` on an empty disk. Its node must notice that the others already know it. */
 static void fire_wiped_start(void *owner, void *item, uint64_t tag)
 {
     struct sim_env *e = item;
@@ -196,7 +198,7 @@ static void inject_wipe(struct faults *f, struct sim_env *e)
 
 /* ---- time and network ------------------------------------------------------------------------ */
 
-/* So far from the right time. */
+/* Sets the machine's wall clock offset_ms away from the correct time. */
 static void set_clock(struct faults *f, struct sim_env *e, int64_t offset_ms)
 {
     struct world *w = f->world;
@@ -213,8 +215,7 @@ static void inject_clock_jump(struct faults *f, struct sim_env *e)
     set_clock(f, e, offset_ms);
 }
 
-/* Mostly short, seldom up to a minute. */
-/* Slow, or as good as hung: then a leader keeps its heartbeats and applies nothing. */
+/* Makes the disk slow or all but hung. A hung leader still sends heartbeats but applies nothing. */
 static void inject_slow_disk(struct faults *f, struct sim_env *e)
 {
     bool is_hung = prng_chance(&f->prng, 200);
@@ -248,7 +249,7 @@ static void inject_partition(struct faults *f, enum sim_fault fault)
     }
 }
 
-/* True if it was one of these. */
+/* Injects the fault and returns true if it is a network fault. */
 static bool inject_at_network(struct faults *f, enum sim_fault fault)
 {
     uint64_t us = prng_between(&f->prng, 200, 8000) * MS_US;
@@ -379,7 +380,7 @@ static void fire_fault(void *owner, void *item, uint64_t tag)
     world_schedule(f->world, gap_us, fire_fault, f, NULL, f->epoch);
 }
 
-/* The leader dies, or all clocks go back: what only a clock ended would be there again. */
+/* Kills a leader or sets all clocks back. A key expired by a clock alone would now reappear. */
 static void fire_key_ended(void *owner, void *item, uint64_t tag)
 {
     struct faults *f = owner;

@@ -1,4 +1,6 @@
-/* Injects faults at random: which kinds and how often says the plan, at whom and how the dice. */
+/*
+ * Injects random faults. The plan sets their kinds and frequency; victims and details are random.
+ */
 #ifndef SIM_FAULTS_H
 #define SIM_FAULTS_H
 
@@ -6,12 +8,12 @@
 #include "sim/watch.h"
 
 struct faults_options {
-    unsigned weight[SIM_FAULT_COUNT]; /* 0: never */
-    uint64_t gap_us_max;              /* between two of them */
-    uint64_t clock_offset_ms_max;     /* jumps stay within this around the first offset */
-    unsigned end_per_mille;           /* of the times that a client sees that a key has ended */
-    unsigned deal_per_mille;          /* of the transactions over groups that clients send */
-    bool is_aimed;                    /* crashes come where the log drops what it needs no more */
+    unsigned weight[SIM_FAULT_COUNT]; /* relative frequency; 0 means never */
+    uint64_t gap_us_max;              /* longest time between two faults */
+    uint64_t clock_offset_ms_max;     /* how far jumps may take a clock from its start */
+    unsigned end_per_mille;           /* chance of a fault when a client sees a key expire */
+    unsigned deal_per_mille;          /* chance of a fault per multi-group transaction */
+    bool is_aimed;                    /* aim crashes at the log's garbage collection */
 };
 
 struct faults {
@@ -22,13 +24,13 @@ struct faults {
     struct links links;
     /* private */
     struct prng prng;
-    int64_t clock_offset_ms[SIM_NODES_MAX]; /* by jumps so far */
-    uint64_t epoch;                         /* of heals: older plans are void */
+    int64_t clock_offset_ms[SIM_NODES_MAX]; /* sum of each clock's jumps */
+    uint64_t epoch;                         /* raised by healing, to cancel scheduled faults */
     bool is_on;
-    struct sim_env *wiped; /* is or will be; NULL: nobody */
-    unsigned hunt_kills;   /* to come, of machines that send or take a snapshot */
+    struct sim_env *wiped; /* the machine chosen for a wipe, or NULL */
+    unsigned hunt_kills;   /* kills left for snapshot senders and receivers */
     uint64_t hunt_until_us;
-    uint64_t hunt_taken[SIM_NODES_MAX]; /* snapshots that a machine had taken at the last look */
+    uint64_t hunt_taken[SIM_NODES_MAX]; /* snapshots received, as of the last poll */
 };
 
 void faults_init(struct faults *f,
@@ -37,16 +39,16 @@ void faults_init(struct faults *f,
                  unsigned client_count,
                  const struct faults_options *options);
 void faults_start(struct faults *f);
-/* Somebody else has to lead some group: kills the leader, or cuts it off. */
+/* Forces a leader change in some group by killing or isolating its leader. */
 void faults_force_leader_change(struct faults *f);
-/* A client was told that a key which was there has ended: a moment to make it come back. */
+/* Reports that a client saw a key expire. A fault may follow that tries to bring the key back. */
 void faults_key_ended(struct faults *f);
-/* A client has sent a transaction over these groups to this node: something happens to them. */
+/* Reports a transaction sent to `node`. A fault may follow on that node or the groups' leaders. */
 void faults_deal_sent(struct faults *f,
                       unsigned node,
                       const uint32_t *groups,
                       unsigned group_count);
-/* Ends all of them, and none follows. Machines that are down start, but for those that refused. */
+/* Ends all faults for good. Machines that are down restart, except those that refused to start. */
 void faults_heal(struct faults *f);
 uint64_t faults_count(const struct world *w);
 

@@ -1,11 +1,11 @@
-/* Faults in the middle of transactions over groups (scenarios 18 to 23). */
+/* Faults aimed at multi-group transactions in progress. */
 #include "base/assert.h"
 #include "sim/faults_internal.h"
 
-#define DELIVERIES_MAX 60u /* of a machine's loop: from a transaction to the crash in it */
+#define DELIVERIES_MAX 60u /* loop events between a transaction and the crash */
 #define CUT_MS_MIN 50u
 #define CUT_MS_MAX 4000u
-/* From a transaction to a fault of the network in it: so it hits PREPARE, votes and outcomes. */
+/* A cut follows a transaction by up to this long, so that it hits PREPAREs, votes and outcomes. */
 #define WAIT_US_MAX (20 * MS_US)
 
 static struct sim_env *leader_of(const struct faults *f, uint32_t group)
@@ -14,7 +14,7 @@ static struct sim_env *leader_of(const struct faults *f, uint32_t group)
     return leader != WATCH_NOBODY ? f->network->machines[leader] : NULL;
 }
 
-/* After some more events of its loop: so it hits every phase of the transaction. */
+/* Crashes the machine after a random number of loop events, so that every phase gets hit. */
 static void crash_soon(struct faults *f, struct sim_env *e, enum sim_fault fault)
 {
     if (e == NULL || !e->is_up || e->is_wiped) {
@@ -26,7 +26,7 @@ static void crash_soon(struct faults *f, struct sim_env *e, enum sim_fault fault
     sim_env_plan_crash(e, is_kill ? SIM_CRASH_KILL : SIM_CRASH_POWER_LOSS, deliveries);
 }
 
-/* item: the one machine; tag: the epoch, and the other one. */
+/* `item` is one machine, and `tag` encodes the epoch and the other machine. */
 static void fire_cut(void *owner, void *item, uint64_t tag)
 {
     struct faults *f = owner;
@@ -47,7 +47,7 @@ static void fire_late(void *owner, void *item, uint64_t tag)
     }
 }
 
-/* This one and the leader of one of the groups do not hear each other soon; all others do. */
+/* Schedules a cut of only the link between `one` and the leader of one of the groups. */
 static void cut_apart(struct faults *f,
                       struct sim_env *one,
                       const uint32_t *groups,

@@ -1,4 +1,4 @@
-/* Faults of disks and of what is rebuilt from peers. */
+/* Faults of disks and of snapshot transfers. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -11,7 +11,7 @@
 #define ROT_RESTART_US_MAX (3 * SECOND_US)
 #define HUNT_LOOK_US (2 * MS_US)
 #define HUNT_US (8 * SECOND_US)
-#define HUNT_HIT_PER_MILLE 200 /* in each look: so it hits at any moment of a transfer */
+#define HUNT_HIT_PER_MILLE 200 /* per poll, so a kill can hit any moment of a transfer */
 #define HUNT_END_PER_MILLE 400
 #define HUNT_END_DELIVERIES_MAX 12u
 #define AWAY_MS_MIN 1000u
@@ -19,7 +19,7 @@
 
 /* ---- space ----------------------------------------------------------------------------------- */
 
-/* Nothing at all is left, or a little, or what is near the reserve. */
+/* Picks how much space stays free: none, a little, or anything up to the reserve. */
 static uint64_t bytes_left(struct faults *f, const struct sim_env *e)
 {
     uint64_t x = prng_below(&f->prng, 10);
@@ -51,7 +51,7 @@ void faults_inject_fill(struct faults *f, struct sim_env *e)
 
 /* ---- rot ------------------------------------------------------------------------------------- */
 
-/* Where a flip was not noticed, the next one may be: the others must stay sound. */
+/* A machine with unnoticed damage is picked again, because the others must stay intact. */
 static struct sim_env *pick_for_rot(struct faults *f)
 {
     unsigned count = f->network->machine_count;
@@ -62,7 +62,7 @@ static struct sim_env *pick_for_rot(struct faults *f)
     }
     for (unsigned i = 0; i < count; i++) {
         if (!watch_is_whole(f->watch, i)) {
-            return NULL; /* of some groups it would be the second replica of three */
+            return NULL; /* some group could lose two of its three replicas */
         }
     }
     struct sim_env *e = f->network->machines[prng_below(&f->prng, count)];
@@ -70,7 +70,7 @@ static struct sim_env *pick_for_rot(struct faults *f)
     return is_sound && faults_can_spare_one(f) && watch_is_led(f->watch) ? e : NULL;
 }
 
-/* item: the machine. A start reads the log, and rows. */
+/* Restarts machine `item` to expose its damage, because a start reads the log and some rows. */
 static void fire_restart(void *owner, void *item, uint64_t tag)
 {
     struct faults *f = owner;
@@ -92,7 +92,9 @@ void faults_inject_rot(struct faults *f)
     }
 }
 
-/* Nothing shows until it sends a state: so it may be the sender while another one is away. */
+/*
+ * Lost rows show only when the machine sends a snapshot, so another machine may be down meanwhile.
+ */
 void faults_inject_lost_rows(struct faults *f)
 {
     struct sim_env *e = pick_for_rot(f);
@@ -105,7 +107,7 @@ void faults_inject_lost_rows(struct faults *f)
 
 /* ---- installs -------------------------------------------------------------------------------- */
 
-/* Somebody who sends or takes a snapshot right now; NULL: nobody does. */
+/* Returns a machine that is sending or receiving a snapshot, or NULL. */
 static struct sim_env *pick_installing(struct faults *f)
 {
     struct sim_env *picked = NULL;
@@ -125,7 +127,7 @@ static struct sim_env *pick_installing(struct faults *f)
     return picked;
 }
 
-/* One that has a whole snapshot since the last look: the install follows. NULL: nobody. */
+/* Returns a machine that has just received a whole snapshot and is about to install it, or NULL. */
 static struct sim_env *pick_installed(struct faults *f)
 {
     struct sim_env *picked = NULL;
@@ -143,7 +145,7 @@ static struct sim_env *pick_installed(struct faults *f)
     return picked;
 }
 
-/* tag: of heals. */
+/* Polls for a snapshot transfer to interrupt. `tag` is the epoch. */
 static void fire_hunt(void *owner, void *item, uint64_t tag)
 {
     struct faults *f = owner;
@@ -170,7 +172,7 @@ static void fire_hunt(void *owner, void *item, uint64_t tag)
     world_schedule(f->world, HUNT_LOOK_US, fire_hunt, f, NULL, f->epoch);
 }
 
-/* item: the machine that was away. */
+/* `item` is the machine that was kept down. */
 static void fire_hunt_starts(void *owner, void *item, uint64_t tag)
 {
     struct faults *f = owner;

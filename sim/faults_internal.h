@@ -1,24 +1,24 @@
-/* What faults.c and faults_disk.c know of each other. */
+/* Declarations shared by the files that inject faults. */
 #ifndef SIM_FAULTS_INTERNAL_H
 #define SIM_FAULTS_INTERNAL_H
 
 #include "sim/faults.h"
 
-/* NULL: nobody is known to lead. */
+/* Returns the leader of a random group, or NULL if none is known. */
 struct sim_env *faults_pick_leader(struct faults *f);
-/* One that is up, rather a leader; NULL: all are down. */
+/* Returns a machine that is up, preferring leaders, or NULL if all are down. */
 struct sim_env *faults_pick_machine(struct faults *f);
-/* One more may be away for long: a majority is left that has everything. */
+/* Returns whether a majority with all data remains if one more machine stays down for long. */
 bool faults_can_spare_one(const struct faults *f);
 
-/* Somebody takes the space of one machine, of some, or of all. */
+/* Fills the disks of one, some or all machines, as another program would. */
 void faults_inject_fill(struct faults *f, struct sim_env *e);
-/* A bit flips on some machine that can be spared, up or down. */
+/* Flips a bit on a machine that can be spared, whether it is up or down. */
 void faults_inject_rot(struct faults *f);
 void faults_inject_lost_rows(struct faults *f);
 /*
- * The machine goes away for so long that it needs snapshots; then whoever sends or takes one dies
- * in the middle of it, once or twice.
+ * Keeps the machine down until it needs snapshots, then kills a sender or receiver during the
+ * transfer, up to three times.
  */
 void faults_inject_install(struct faults *f, struct sim_env *e);
 

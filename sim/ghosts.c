@@ -16,10 +16,10 @@
 #define INPUT_BYTES_MAX (1u * MIB)
 #define NAME_BYTES 32
 #define GAP_US_MAX (3 * SECOND_US)
-#define LOOK_US MS_US /* between looks whether the node has noticed */
+#define LOOK_US MS_US /* interval of polling whether the node has noticed the death */
 #define TRY_US_MAX (20 * MS_US)
-#define ANSWER_US (2 * SECOND_US) /* then another node is asked */
-#define WAIT_US_MAX (500 * MS_US) /* a pipeline writes some hundred times in that time */
+#define ANSWER_US (2 * SECOND_US) /* timeout before another node is asked */
+#define WAIT_US_MAX (500 * MS_US) /* time enough for a few hundred pipelined writes */
 #define WRITES_MIN 100u
 #define WRITES_MAX 300u
 #define REPLIES_MAX 120u
@@ -43,7 +43,7 @@ static void end_round(struct ghosts *g)
     schedule(g, GAP_US_MAX, fire_round);
 }
 
-/* All that was asked before the node noticed was asked in time, so nothing of it comes late. */
+/* Returns true if no write of the pipeline can have timed out yet, so none can arrive late. */
 static bool is_in_time(const struct ghosts *g)
 {
     uint64_t timeout_ms = g->options.request_timeout_ms;
@@ -85,7 +85,7 @@ static void die(struct ghosts *g)
     if (is_reset) {
         sim_conn_reset(g->conn);
     } else {
-        sim_conn_hangup(g->conn); /* the next reply to it is refused */
+        sim_conn_hangup(g->conn); /* the node's next reply causes a reset */
     }
     g->phase = GHOSTS_DEAD;
     schedule(g, LOOK_US, fire_look);
@@ -116,7 +116,7 @@ static void judge(struct ghosts *g, int64_t last)
     end_round(g);
 }
 
-/* ---- what is asked --------------------------------------------------------------------------- */
+/* ---- commands -------------------------------------------------------------------------------- */
 
 static void print_name(const struct ghosts *g, unsigned place, char out_name[NAME_BYTES])
 {
@@ -130,7 +130,7 @@ static uint32_t group_of(const struct ghosts *g, unsigned place)
     return (uint32_t)slot_of_key(bytes_of_text(name)) * g->options.groups / SLOT_COUNT;
 }
 
-/* A key beside the first one; in another group, if there are several. */
+/* Picks a second key, in another group than the first if there are several groups. */
 static unsigned other_place(const struct ghosts *g)
 {
     unsigned place = 1;
@@ -148,7 +148,7 @@ static void put(struct buf *out, unsigned count, const char *const words[])
     }
 }
 
-/* In any of the ways that a write can take; a read of all keys behind it ends its run. */
+/* Appends a write of a random form, then a read of all keys, which ends the router's run. */
 static void put_write(struct ghosts *g, int64_t number, struct buf *out)
 {
     char name[NAME_BYTES];
@@ -201,7 +201,7 @@ static void on_connected(void *owner)
     buf_deinit(&out);
 }
 
-/* ---- what is answered ------------------------------------------------------------------------ */
+/* ---- replies --------------------------------------------------------------------------------- */
 
 static void ask_again(struct ghosts *g)
 {
@@ -209,7 +209,7 @@ static void ask_again(struct ghosts *g)
     schedule(g, TRY_US_MAX, fire_ask);
 }
 
-/* A refused write makes a hole in the numbers: such a round says nothing. */
+/* A refused write leaves a gap in the numbers, so the round is abandoned. */
 static void pipeline_told(struct ghosts *g)
 {
     size_t size = 0;
@@ -234,7 +234,7 @@ static void look_told(struct ghosts *g)
     struct resp_value v = {0};
     int64_t last = 0;
     if (resp_value_read(&rest, &v) != STATUS_OK) {
-        return; /* not all of it is here */
+        return; /* the reply is incomplete */
     }
     sim_conn_hangup(g->conn);
     if (v.type == RESP_TYPE_ERROR) {
@@ -286,7 +286,7 @@ static void fire_no_answer(void *owner, void *item, uint64_t tag)
     }
 }
 
-/* Through any node. */
+/* Connects to a random node. */
 static void ask(struct ghosts *g)
 {
     struct sim_network *n = g->network;
@@ -317,7 +317,7 @@ static void fire_round(void *owner, void *item, uint64_t tag)
     ask(g);
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void ghosts_init(struct ghosts *g,
                  struct sim_network *network,

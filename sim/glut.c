@@ -10,15 +10,14 @@
 #include "sim/values.h"
 
 #define GLUT_CLIENT (SIM_CLIENTS_MAX - 1)
-#define DATABASE "15" /* nobody else flushes it, or counts its keys */
+#define DATABASE "15" /* no other client flushes it or counts its keys */
 #define VALUE_BYTES (8u * KIB)
 #define KEYS_MAX 1500u /* more than the disks have room for */
 #define KEYS_ENOUGH 400u
 #define COMMAND_BYTES_MAX (VALUE_BYTES + KIB)
 #define RETRY_US (50 * MS_US)
 #define PATIENCE_US (15 * SECOND_US)
-/* What others leave of a disk, beside three times the reserve: that much a node wants to be idle.
- */
+/* This much of a disk is left free beyond three times the reserve, which an idle node wants. */
 #define ROOM_BYTES ((uint64_t)MIB)
 
 static void ask(struct glut *g);
@@ -89,7 +88,7 @@ static void fire_ask(void *owner, void *item, uint64_t tag)
 static void take_filling(struct glut *g, bool is_ok)
 {
     if (!is_ok && g->keys == 0) {
-        world_schedule(g->world, RETRY_US, fire_ask, g, NULL, 0); /* still full of the last round */
+        world_schedule(g->world, RETRY_US, fire_ask, g, NULL, 0); /* still full from last round */
         return;
     }
     g->keys += is_ok ? 1 : 0;
@@ -104,7 +103,7 @@ static void take_filling(struct glut *g, bool is_ok)
     ask(g);
 }
 
-/* What comes between two looks may be as large as the whole reserve here. */
+/* A disk can fill completely here: the writes between two space checks may exceed the reserve. */
 static bool has_no_room(const struct glut *g)
 {
     for (unsigned i = 0; i < g->network->machine_count; i++) {
@@ -116,8 +115,8 @@ static bool has_no_room(const struct glut *g)
 }
 
 /*
- * Writes that came all at once may have taken what is kept for deletions: until it is back, which
- * has to be soon.
+ * A burst of writes may have used up the reserve for deletions. A refused deletion is therefore
+ * retried, but it must succeed soon.
  */
 static void take_freeing(struct glut *g, struct bytes error)
 {

@@ -1,7 +1,7 @@
 /*
- * Can clients free disks that they have filled? Others leave little of some disks, and keep the
- * rest. One client writes until it is refused, deletes all of it, key by key or by a flush, and has
- * to be told OK again soon.
+ * Checks that a client can free disks that it has filled. Most of the space on some disks is taken
+ * away. One client writes until it is refused, then deletes all its keys, one by one or with a
+ * flush. Its writes must soon succeed again.
  */
 #ifndef SIM_GLUT_H
 #define SIM_GLUT_H
@@ -13,7 +13,7 @@ enum glut_state {
     GLUT_IDLE,
     GLUT_FILLING,
     GLUT_FREEING,
-    GLUT_WAITING, /* for a write that is taken */
+    GLUT_WAITING, /* waiting for a write to succeed */
 };
 
 struct glut {
@@ -24,18 +24,18 @@ struct glut {
     struct sim_network *network;
     struct sim_conn *conn;
     struct buf input;
-    unsigned keys;     /* that are there */
-    bool is_selected;  /* the database of these keys */
-    bool is_flushed;   /* else they are deleted one by one */
-    bool may_fit;      /* enough disks have all their space: nobody may ever be refused */
-    uint64_t since_us; /* that the last deletion went through, or the first one was due */
+    unsigned keys;     /* keys that currently exist */
+    bool is_selected;  /* the client has selected its database */
+    bool is_flushed;   /* free by FLUSHDB instead of DEL */
+    bool may_fit;      /* some disks have space, so writes may never be refused */
+    uint64_t since_us; /* time of the last deletion, or when deleting began */
 };
 
 void glut_init(struct glut *g, struct sim_network *network);
 void glut_deinit(struct glut *g);
 /*
- * Through that node, on the disks of so many, from that one on. Nothing else happens meanwhile, and
- * all nodes are up.
+ * Starts a round through `node` that fills the disks of `disks` machines, beginning with that
+ * node's. All nodes must be up and otherwise idle.
  */
 void glut_start(struct glut *g, unsigned node, unsigned disks, bool is_flushed);
 

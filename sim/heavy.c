@@ -12,7 +12,7 @@
 
 #define PURPOSE_HEAVY 909u
 #define HEAVY_HOST (SIM_CLIENTS_MAX - 1)
-#define LIGHT_HOST (SIM_CLIENTS_MAX - 2) /* a machine of its own */
+#define LIGHT_HOST (SIM_CLIENTS_MAX - 2) /* the small writers have their own host */
 #define LINK_BYTES_PER_S 125000000u
 #define DISK_BYTES_PER_S 200000000u
 #define LATENCY_US_MAX 500u
@@ -24,7 +24,7 @@
 #define LIGHT_US_MAX (500 * MS_US)
 #define KEY "heavy"
 
-/* The first one has the heavy value. Each has one command under way. */
+/* The first client writes the heavy value. Each client has one command in flight. */
 struct heavy_client {
     struct heavy *owner;
     struct sim_conn *conn;
@@ -45,7 +45,7 @@ static bool is_over(const struct heavy *h)
     return h->rounds == ROUNDS;
 }
 
-/* ---- what is asked --------------------------------------------------------------------------- */
+/* ---- commands -------------------------------------------------------------------------------- */
 
 static void put_light(struct heavy_client *c, struct buf *out)
 {
@@ -90,7 +90,7 @@ static void fire_ask(void *owner, void *item, uint64_t tag)
 
 static void come(struct heavy_client *c);
 
-/* ---- what is answered ------------------------------------------------------------------------ */
+/* ---- replies --------------------------------------------------------------------------------- */
 
 static void judge_light(struct heavy_client *c, const struct resp_value *v)
 {
@@ -156,7 +156,7 @@ static void on_read(void *owner, struct bytes bytes)
         c->conn = NULL;
     }
     if (c->is_heavy && !is_over(h)) {
-        come(c); /* through another node */
+        come(c); /* reconnects, to use another node */
     } else if (c->conn != NULL) {
         uint64_t gap_us = prng_between(&h->prng, 1, LIGHT_GAP_US_MAX);
         world_schedule(h->world, gap_us, fire_ask, c, NULL, 0);
@@ -196,7 +196,7 @@ static void come(struct heavy_client *c)
                           c);
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void heavy_init(struct heavy *h, struct sim_network *network, uint32_t groups)
 {

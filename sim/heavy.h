@@ -1,21 +1,21 @@
 /*
- * Do others notice a value at the limit? While it travels and is written, on links of 1 Gb/s and
- * disks of 200 MB/s, small writes to other groups must not wait for long; the run fails by itself
- * if a leadership ends.
+ * Checks that a value of the maximum size does not disturb other clients. While it is sent and
+ * stored, on links of 1 Gb/s and disks of 200 MB/s, small writes to other groups must stay fast.
+ * watch.h fails the run if there is an election meanwhile.
  */
 #ifndef SIM_HEAVY_H
 #define SIM_HEAVY_H
 
 #include "sim/sim_env.h"
 
-struct heavy_client; /* heavy.c */
+struct heavy_client; /* defined in heavy.c */
 
 struct heavy {
     struct world *world;
     struct sim_network *network;
-    uint64_t rounds;     /* values written, and read */
-    uint64_t writes;     /* small ones meanwhile */
-    uint64_t longest_us; /* of them */
+    uint64_t rounds;     /* heavy values written and read back */
+    uint64_t writes;     /* small writes in the meantime */
+    uint64_t longest_us; /* the slowest small write */
     /* private */
     struct prng prng;
     uint32_t groups;
@@ -26,9 +26,9 @@ struct heavy {
 void heavy_init(struct heavy *h, struct sim_network *network, uint32_t groups);
 void heavy_deinit(struct heavy *h);
 void heavy_start(struct heavy *h);
-/* All rounds are done and everybody has left. */
+/* Returns true once all rounds are done and all clients have disconnected. */
 bool heavy_is_idle(const struct heavy *h);
-/* Links and disks are as fast as before. */
+/* Restores the previous speeds of links and disks. */
 void heavy_stop(struct heavy *h);
 
 #endif

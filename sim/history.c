@@ -43,7 +43,7 @@ size_t history_add(struct history_key *key, const struct linear_operation *op)
     return key->count++;
 }
 
-/* ---- judging --------------------------------------------------------------------------------- */
+/* ---- checking -------------------------------------------------------------------------------- */
 
 static void drop_void(struct history_key *key)
 {

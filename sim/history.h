@@ -1,6 +1,6 @@
 /*
- * What clients asked about each key, when, and what they were told; judged key by key. Keys with a
- * short time to live are judged by expiry.h.
+ * Records the operations on each key, with their times and results, and checks them key by key.
+ * Keys with a short time to live are checked by expiry.h, all others by linear.h.
  */
 #ifndef SIM_HISTORY_H
 #define SIM_HISTORY_H
@@ -14,10 +14,10 @@ struct history_key {
     char name[16];
     bool is_expiring;
     bool is_counter; /* most values set are integers */
-    bool was_there;  /* as the last read that was answered said */
-    bool is_slow;    /* of an expiring one: its times to live are longer */
+    bool was_there;  /* the last answered read found the key */
+    bool is_slow;    /* an expiring key with longer times to live */
     struct linear_operation *operations;
-    bool *is_void; /* the operation was answered "not executed", or says nothing */
+    bool *is_void; /* per operation: it was not executed, or reveals nothing */
     size_t count;
     size_t capacity;
 };
@@ -32,9 +32,9 @@ struct history {
 /* The expiring keys come last. */
 void history_init(struct history *h, struct world *world, unsigned keys, unsigned expiring_keys);
 void history_deinit(struct history *h);
-/* Without an outcome so far; returns its index among the operations of the key. */
+/* Adds an operation that has no outcome yet. Returns its index among the key's operations. */
 size_t history_add(struct history_key *key, const struct linear_operation *op);
-/* Fails the world. Explanations are appended to out_report. Once, at the end. */
+/* Checks all keys, once, at the end. A violation fails the run and is explained in out_report. */
 void history_check(struct history *h, struct buf *out_report);
 
 #endif

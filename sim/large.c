@@ -25,9 +25,9 @@ struct large_client {
     struct buf input;
     unsigned node;
     uint32_t session;
-    uint64_t life; /* older timers are stale */
+    uint64_t life; /* raised to invalidate older timers */
     unsigned key;
-    size_t operation; /* of that key */
+    size_t operation; /* index in the key's history */
     bool is_waiting;
     bool is_final; /* reads all keys, from `key` on */
 };
@@ -48,7 +48,7 @@ static void leave(struct large_client *c)
     buf_clear(&c->input, 0);
 }
 
-/* ---- what is asked --------------------------------------------------------------------------- */
+/* ---- commands -------------------------------------------------------------------------------- */
 
 static void remember(struct large_client *c, enum linear_kind kind, int64_t number)
 {
@@ -64,7 +64,7 @@ static void remember(struct large_client *c, enum linear_kind kind, int64_t numb
     c->is_waiting = true;
 }
 
-/* Most are small among the large ones, so that a run stays short. */
+/* Most sizes are at the low end of the range, to keep runs short. */
 static size_t pick_size(struct prng *p)
 {
     uint64_t most = prng_chance(p, 100) ? SIZE_MAX_OFTEN : MIB;
@@ -110,7 +110,7 @@ static void ask(struct large_client *c)
     }
 }
 
-/* ---- what is answered ------------------------------------------------------------------------ */
+/* ---- replies --------------------------------------------------------------------------------- */
 
 static enum fate take(struct large_client *c, const struct resp_value *v)
 {
@@ -232,7 +232,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
                           c);
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void large_init(struct large *l, struct workload *workload, bool is_on)
 {

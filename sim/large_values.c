@@ -8,11 +8,11 @@
 #include "base/prng.h"
 #include "sim/values.h"
 
-/* A prime, so that no piece of a value looks like another one: pieces have round sizes. */
+/* The period is prime and values travel in pieces of round sizes, so no two pieces look alike. */
 #define PERIOD_BYTES 4093u
 #define HEAD_BYTES_MAX 48u
 
-/* "w17.300000." says number and size; then the same bytes come again and again. */
+/* A value starts with its number and size, as in "w17.300000."; a repeating pattern follows. */
 static size_t print_head(char head[HEAD_BYTES_MAX], int64_t number, size_t size)
 {
     int length = snprintf(head, HEAD_BYTES_MAX, "w%" PRId64 ".%zu.", number, size);

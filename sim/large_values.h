@@ -1,7 +1,4 @@
-/*
- * Large values: known by a number, and every byte of them can be checked, as fast as memory is
- * read.
- */
+/* Large values that are derived from a number, so that every byte can be verified quickly. */
 #ifndef SIM_LARGE_VALUES_H
 #define SIM_LARGE_VALUES_H
 
@@ -11,9 +8,9 @@
 #define LARGE_BYTES_MIN (300u * KIB)
 #define LARGE_COMMAND_BYTES_MAX (LIMIT_VALUE_BYTES + 4u * KIB)
 
-/* SET of that key to the value of that number, of size bytes; in RESP. */
+/* Appends a RESP command that sets the key to the value with this number and size. */
 void large_put_set(struct buf *out, const char *key, int64_t number, size_t size);
-/* False if it is none of ours, or one byte of it is not. */
+/* Returns false unless every byte matches a value that large_put_set generates. */
 bool large_parse(struct bytes text, int64_t *out_number);
 
 #endif

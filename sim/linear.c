@@ -19,15 +19,15 @@
 struct frame {
     size_t op;
     struct linear_value before;
-    /* where the loop over candidates goes on after this one was taken back */
+    /* The loop over candidates resumes from these positions after backtracking. */
     size_t tried;
     size_t unknown;
     bool is_in_unknowns;
 };
 
-/* A set of operations and a state that were reached, and with which unknown operations at first. */
+/* A visited set of operations and state, and the unknown operations that it was reached with. */
 struct memo_slot {
-    uint64_t hash[2]; /* both 0: free */
+    uint64_t hash[2]; /* both 0 in a free slot */
     uint64_t unknowns[UNKNOWN_WORDS];
 };
 
@@ -42,32 +42,32 @@ struct search {
     size_t count;
     uint64_t budget;
     uint64_t steps;
-    /* linked list of the entries of known operations that are not placed yet; head = 2 * count */
+    /* These link the entries of the known operations not yet placed. The head is 2 * count. */
     size_t *next;
     size_t *prev;
     size_t head;
     size_t known_left;
-    size_t *unknowns; /* operations, in the order of their calls */
+    size_t *unknowns; /* unknown operations, in call order */
     size_t unknown_count;
-    size_t *return_rank;  /* of a known operation, in the order of returns, from 1 on */
-    size_t *unknown_rank; /* of an unknown operation: its place in unknowns */
-    size_t *session_prev; /* known operation before it in its session, or NONE */
-    bool *is_observed;    /* somebody saw the value that it sets, or what became of it */
+    size_t *return_rank;  /* per known operation: rank of its return, from 1 */
+    size_t *unknown_rank; /* per unknown operation: its index in unknowns */
+    size_t *session_prev; /* the session's previous known operation, or NONE */
+    bool *is_observed;    /* the value it sets was seen, perhaps incremented */
     bool *is_placed;
-    uint64_t known_hash[2];               /* of the set of placed known operations */
-    uint64_t unknown_hash[2];             /* of the set of placed unknown ones */
-    uint64_t unknown_bits[UNKNOWN_WORDS]; /* the same, of the first ones */
+    uint64_t known_hash[2];               /* hash of the placed known operations */
+    uint64_t unknown_hash[2];             /* hash of the placed unknown operations */
+    uint64_t unknown_bits[UNKNOWN_WORDS]; /* which of the first UNKNOWN_BITS are placed */
     size_t incr_left;                     /* unknown INCRs that are not placed */
-    size_t unknown_beyond;                /* placed ones that have no bit */
+    size_t unknown_beyond;                /* placed unknown operations without a bit */
     struct linear_value state;
     struct frame *stack;
     size_t depth;
-    size_t tried; /* candidates with a return rank up to this one have been */
+    size_t tried; /* candidates up to this return rank have been tried */
     size_t unknown;
     bool is_in_unknowns;
-    struct memo exact;    /* sets of all placed operations, with the state */
-    struct memo smallest; /* sets of known ones, with the state */
-    /* the dead end with the most known operations placed */
+    struct memo exact;    /* keyed by all placed operations and the state */
+    struct memo smallest; /* keyed by the placed known operations and the state */
+    /* These describe the dead end with the most known operations placed. */
     size_t stuck_left;
     size_t stuck_before[REPORT_BEFORE];
     size_t stuck_before_count;
@@ -105,7 +105,7 @@ static void memo_grow(struct memo *m)
     *m = larger;
 }
 
-/* The slot of hash; *out_is_new says whether this call made it. */
+/* Finds or creates the slot for hash. *out_is_new is set if it was created. */
 static struct memo_slot *memo_put(struct memo *m, const uint64_t hash[2], bool *out_is_new)
 {
     if (m->count * 2 >= m->capacity) {
@@ -121,15 +121,16 @@ static struct memo_slot *memo_put(struct memo *m, const uint64_t hash[2], bool *
     return slot;
 }
 
-/* One half of the hash of an operation; sets are hashed by XOR, so two halves of 64 bits. */
+/* Returns one half of an operation's 128-bit hash. A set's hash is the XOR of its members'. */
 static uint64_t op_hash(size_t op, unsigned half)
 {
     return prng_mix((uint64_t)op * 2 + half);
 }
 
 /*
- * True if what placing op leads to is new. It is not if the same known operations led to the same
- * state with fewer of the unknown ones: whatever can follow here could follow there.
+ * Returns true if placing op leads to a new configuration. It is not new if the same known
+ * operations reached the same state with a subset of the unknown ones, because every continuation
+ * from here was also possible from there.
  */
 static bool memo_add(struct search *s, size_t op, struct linear_value after)
 {
@@ -157,7 +158,7 @@ static bool memo_add(struct search *s, size_t op, struct linear_value after)
     }
     struct memo_slot *first = memo_put(&s->smallest, known, &is_new);
     if (is_new) {
-        /* All bits: no later one contains it, if it cannot be described. */
+        /* A set too large for the bits is stored as all ones, so that it prunes no later set. */
         first->unknowns[0] = beyond == 0 ? bits[0] : UINT64_MAX;
         first->unknowns[1] = beyond == 0 ? bits[1] : UINT64_MAX;
         return true;
@@ -244,7 +245,7 @@ static bool session_allows(const struct search *s, size_t op)
     return s->session_prev[op] == NONE || s->is_placed[s->session_prev[op]];
 }
 
-/* Unknown outcomes that do the same: which of them took effect cannot be told apart. */
+/* Returns true if the history cannot reveal which of two unknown operations took effect. */
 static bool is_interchangeable(const struct search *s, size_t a, size_t b)
 {
     const struct linear_operation *x = &s->ops[a];
@@ -258,7 +259,7 @@ static bool is_interchangeable(const struct search *s, size_t a, size_t b)
     return x->argument.type == y->argument.type && !s->is_observed[a] && !s->is_observed[b];
 }
 
-/* Leaves out choices that another one stands for. */
+/* Prunes choices that are equivalent to another choice. */
 static bool is_worth_trying(const struct search *s, size_t at, struct linear_value after)
 {
     size_t op = s->unknowns[at];
@@ -266,7 +267,7 @@ static bool is_worth_trying(const struct search *s, size_t at, struct linear_val
         return false;
     }
     if (s->depth > 0) {
-        /* Nobody saw the unknown operation just before, and this one covers it up. */
+        /* It is pointless to overwrite an unknown operation before anything has observed it. */
         size_t last = s->stack[s->depth - 1].op;
         bool covers = s->ops[op].kind == LINEAR_SET || s->ops[op].kind == LINEAR_DEL;
         if (covers && linear_is_unknown(&s->ops[last])) {
@@ -283,7 +284,7 @@ static bool is_worth_trying(const struct search *s, size_t at, struct linear_val
     return true;
 }
 
-/* An unknown SET NX of such a value could still follow an unknown DEL. */
+/* Looks for an unplaced unknown SET NX in this range, which could follow an unknown DEL. */
 static bool has_set_nx(const struct search *s, enum linear_type type, int64_t low, int64_t high)
 {
     for (size_t i = 0; i < s->unknown_count; i++) {
@@ -297,7 +298,7 @@ static bool has_set_nx(const struct search *s, enum linear_type type, int64_t lo
     return false;
 }
 
-/* Could unknown operations turn `from` into the integer? */
+/* Returns whether unknown operations could turn `from` into this integer. */
 static bool reaches_integer(const struct search *s, struct linear_value from, int64_t number)
 {
     int64_t low = number - (int64_t)s->incr_left;
@@ -307,7 +308,7 @@ static bool reaches_integer(const struct search *s, struct linear_value from, in
     return from.type == LINEAR_INTEGER && from.number >= low && from.number <= number;
 }
 
-/* Could op take effect on `from`, or on what further unknown operations can make of it? */
+/* Returns whether op could take effect on `from`, directly or after more unknown operations. */
 static bool is_reachable(const struct search *s,
                          const struct linear_operation *op,
                          struct linear_value from)
@@ -330,8 +331,8 @@ static bool is_reachable(const struct search *s,
 }
 
 /*
- * An unknown operation is placed only on the way to a known one that cannot take effect without it:
- * any other could as well take effect later, or never.
+ * An unknown operation is placed only if it leads towards a known one that cannot take effect yet.
+ * Any other could just as well take effect later, or never.
  */
 static bool is_needed(const struct search *s, struct linear_value after)
 {
@@ -346,7 +347,7 @@ static bool is_needed(const struct search *s, struct linear_value after)
     return false;
 }
 
-/* The operation that returns next after those tried, of those called before the first return. */
+/* Of the operations called before the first return, picks the untried one that returns first. */
 static size_t next_candidate(const struct search *s)
 {
     size_t best = NONE;
@@ -360,7 +361,9 @@ static size_t next_candidate(const struct search *s)
     return best;
 }
 
-/* In the order of returns, as most operations take effect shortly before theirs. */
+/*
+ * Candidates are tried in return order, because most operations take effect just before returning.
+ */
 static bool place_known(struct search *s)
 {
     for (size_t op = next_candidate(s); op != NONE; op = next_candidate(s)) {
@@ -405,7 +408,9 @@ static bool place_unknown(struct search *s)
     return false;
 }
 
-/* Known operations first: an unknown one is used when nothing else explains what was seen. */
+/*
+ * Known operations are tried first, and an unknown one only if nothing else explains the history.
+ */
 static bool place_next(struct search *s)
 {
     if (!s->is_in_unknowns) {
@@ -469,7 +474,7 @@ static int compare_moments(const void *a, const void *b)
     if (x->at_us != y->at_us) {
         return x->at_us < y->at_us ? -1 : 1;
     }
-    /* At one time calls stand before returns: the operations overlap. */
+    /* At equal times calls sort before returns, so the operations count as overlapping. */
     if (x->entry % 2 != y->entry % 2) {
         return x->entry % 2 == 0 ? -1 : 1;
     }
@@ -515,7 +520,7 @@ static size_t find_session_prev(const struct search *s, size_t op)
     return NONE;
 }
 
-/* An integer is seen as itself or as what the INCRs of the history can make of it. */
+/* Returns whether op saw the value `set`, which up to `incrs` INCRs may have raised. */
 static bool is_sighting(const struct linear_operation *op, struct linear_value set, int64_t incrs)
 {
     if (linear_is_unknown(op)) {
@@ -570,7 +575,7 @@ static void search_init(struct search *s,
     for (size_t i = 0; i < count; i++) {
         ensure(i == 0 || ops[i - 1].call_us <= ops[i].call_us);
         s->session_prev[i] = find_session_prev(s, i);
-        /* A read nobody got an answer to says nothing. */
+        /* An unanswered read constrains nothing. */
         if (linear_is_unknown(&ops[i]) && ops[i].kind != LINEAR_GET &&
             ops[i].kind != LINEAR_EXISTS) {
             s->unknown_rank[i] = s->unknown_count;

@@ -1,9 +1,9 @@
 /*
- * Was the history of one key possible if each operation took effect at one instant between its call
- * and its return? The search of Wing and Gong with the memory of Lowe, as in Porcupine.
- *
- * An operation with an unknown outcome takes effect at any time after its call, or never.
- * Operations of one session with a known outcome take effect in the order called (ORD-7).
+ * Checks that the history of one key is linearizable: each operation must appear to take effect at
+ * one instant between its call and its return. It uses Wing and Gong's search with Lowe's
+ * memoization, as Porcupine does. An operation with an unknown outcome takes effect at any time
+ * after its call, or never. The operations of one session (a connection) that have known outcomes
+ * take effect in call order (ORD-7).
  */
 #ifndef SIM_LINEAR_H
 #define SIM_LINEAR_H
@@ -24,11 +24,11 @@ enum linear_kind {
     LINEAR_INCR,
     LINEAR_EXISTS,
     LINEAR_EXPIRE,  /* PEXPIRE, PEXPIREAT */
-    LINEAR_PERSIST, /* what it says depends on the key's expiry: no more than that it was there */
+    LINEAR_PERSIST, /* expiry is not modelled, so success only shows that the key existed */
     LINEAR_GETEX,   /* a GET that gives the key an expiry */
 };
 
-/* What a key holds. Texts are known by a number; an INCR of a text is an error. */
+/* The type of a key's value. A text is identified by a number, and INCR on it is an error. */
 enum linear_type {
     LINEAR_ABSENT,
     LINEAR_INTEGER,
@@ -44,15 +44,15 @@ struct linear_operation {
     uint32_t session;
     enum linear_kind kind;
     uint64_t call_us;
-    uint64_t return_us;           /* LINEAR_UNKNOWN: no outcome */
-    struct linear_value argument; /* SET, SET_NX */
+    uint64_t return_us;           /* LINEAR_UNKNOWN if the outcome is unknown */
+    struct linear_value argument; /* the value of SET or SET_NX */
     struct linear_value value;    /* what GET or GETEX saw */
-    bool is_done;                 /* DEL, EXISTS, EXPIRE: the key was there; SET_NX: it was set;
-                                     PERSIST: it had an expiry */
-    bool is_refused;              /* INCR: the value was no integer */
-    int64_t number;               /* INCR: the result */
-    uint64_t ttl_ms;              /* SET, EXPIRE, GETEX: the time to live; 0: for ever */
-    bool is_absolute;             /* it was asked for as a time: the call's and ttl_ms */
+    /* The key existed (DEL, EXISTS, EXPIRE), was set (SET_NX), or had an expiry (PERSIST). */
+    bool is_done;
+    bool is_refused;  /* INCR: the value was not an integer */
+    int64_t number;   /* INCR: the result */
+    uint64_t ttl_ms;  /* SET, EXPIRE, GETEX: the time to live; 0 for none */
+    bool is_absolute; /* the expiry was sent as call time plus ttl_ms */
 };
 
 enum linear_verdict {
@@ -67,16 +67,20 @@ struct linear_result {
 };
 
 /*
- * Operations in the order of their calls; known ones of a session also in that of their returns.
- * The key is absent at first. budget: steps of the search. Unless the verdict is OK, the history
- * around the place where the best attempt got stuck is appended to out_report (may be NULL).
+ * Checks the history of an initially absent key in at most `budget` search steps. Operations must
+ * be in call order, and a session's known operations also in return order. Unless the verdict is
+ * OK, the history around the point where the search got furthest is appended to out_report, which
+ * may be NULL.
  */
 struct linear_result linear_check(const struct linear_operation *operations,
                                   size_t count,
                                   uint64_t budget,
                                   struct buf *out_report);
 
-/* The state after op if it can take effect on `before` with its result. Exposed for naive twins. */
+/*
+ * Returns whether op's result is possible in state `before`, and gives the state after it. It is
+ * public so that tests can build a brute-force checker.
+ */
 bool linear_apply(const struct linear_operation *op,
                   struct linear_value before,
                   struct linear_value *out_after);
@@ -91,9 +95,9 @@ static inline bool linear_is_unknown(const struct linear_operation *op)
     return op->return_us == LINEAR_UNKNOWN;
 }
 
-/* "SET v17 -> ok", for reports. */
+/* Prints an operation for a report, as in "SET v17 -> ok". */
 void linear_print(const struct linear_operation *op, struct buf *out);
-/* "nil", "17" or "v17". */
+/* Prints a value as "nil", "17" or "v17". */
 void linear_print_value(struct linear_value v, struct buf *out);
 
 #endif

@@ -1,4 +1,4 @@
-/* What the operations on one key do. */
+/* The sequential model of one key, against which linear.c checks histories. */
 #include <inttypes.h>
 
 #include "sim/linear.h"

@@ -14,7 +14,7 @@
 enum side {
     SIDE_LEFT,
     SIDE_RIGHT,
-    SIDE_BOTH, /* sees everybody */
+    SIDE_BOTH, /* reaches both sides */
 };
 
 void links_init(struct links *l, struct sim_network *network, unsigned client_count)
@@ -35,7 +35,7 @@ static void shuffle(struct prng *p, unsigned *items, unsigned count)
     }
 }
 
-/* So many machines at random go to the right, all others to the left. */
+/* Puts right_count random machines on the right side and the rest on the left. */
 static void draw_right(struct links *l, enum side *sides, unsigned right_count)
 {
     unsigned order[SIM_NODES_MAX] = {0};
@@ -180,7 +180,7 @@ static void random_link(struct links *l, unsigned *out_from, unsigned *out_to)
     *out_to = (*out_from + step) % l->network->machine_count;
 }
 
-/* item: NULL for one way. tag: epoch, from and to. */
+/* `item` is NULL for a one-way cut. `tag` encodes the epoch and the two hosts. */
 static void fire_uncut(void *owner, void *item, uint64_t tag)
 {
     struct links *l = owner;
@@ -298,7 +298,7 @@ static void set_quality(struct links *l, uint64_t which, unsigned loss_per_mille
     }
 }
 
-/* tag: the link, or ALL_LINKS. */
+/* `tag` is the link, or ALL_LINKS. */
 static void fire_good_again(void *owner, void *item, uint64_t tag)
 {
     struct links *l = owner;

@@ -17,7 +17,7 @@
 #define SEED_SECONDS_MAX 180u
 #define SPAN_MAX 100000000u
 
-/* What a child leaves behind, in memory shared with it. */
+/* The results of a child process, in memory shared with the parent. */
 struct child_report {
     bool is_finished;
     struct run_result result;
@@ -28,7 +28,7 @@ struct arguments {
     uint64_t seed;
     uint64_t from;
     uint64_t count;
-    enum plan_kind plan; /* PLAN_KIND_COUNT: as the seed says */
+    enum plan_kind plan; /* PLAN_KIND_COUNT lets the seed choose */
     bool is_trace_printed;
 };
 
@@ -182,7 +182,7 @@ static void point_print(void *ctx, const struct coverage_point *point)
     }
 }
 
-/* In the child: never returns. A broken promise aborts it, an endless loop runs out of CPU time. */
+/* Runs one seed in the child. A failed assertion aborts it; an endless loop hits the CPU limit. */
 static _Noreturn void child_run(const struct arguments *a, struct child_report *shared)
 {
     struct rlimit limit = {.rlim_cur = SEED_SECONDS_MAX, .rlim_max = SEED_SECONDS_MAX + 1};
@@ -194,10 +194,10 @@ static _Noreturn void child_run(const struct arguments *a, struct child_report *
     struct point_walk walk = {.shared = shared};
     reached_each(point_save, &walk);
     shared->is_finished = true;
-    exit(0); /* the leak check of a sanitizer may still object */
+    exit(0); /* a sanitizer's leak check may still fail the process */
 }
 
-/* Fills in result.failure if the child did not come to an end by itself. */
+/* Fills in result.failure if the child did not exit normally. */
 static void judge_child(int wait_status, struct child_report *shared)
 {
     struct run_result *r = &shared->result;
@@ -263,32 +263,32 @@ static void print_suite_line(uint64_t seed, const struct run_result *r)
                  r->hash);
 }
 
-/* Transactions that took effect in a run with faults, so that it counts as one with them. */
+/* A run with faults counts as having transactions if at least this many took effect. */
 #define DEALS_MIN 20u
-/* Operations on large values, for the same. */
+/* A run counts as having large values if it has this many operations on them. */
 #define LARGE_MIN 20u
-/* Reads that followers answered, for the same. */
+/* A run counts as having follower reads if followers answered this many. */
 #define FOLLOWED_MIN 20u
-/* Of so many runs some have values at the limit, which cost seconds. */
+/* A suite of this many seeds must include a heavy value. Those are rare, as each costs seconds. */
 #define SEEDS_WITH_HEAVY 400u
 
-/* Chance may keep a run from what its plan is there for, but not many runs. */
+/* This many runs may, by chance, miss the event that their plan is meant to cause. */
 #define IN_VAIN_MAX(runs) (1 + (runs) / 20)
-/* Of so many runs some have clients that die in the middle of a pipeline. */
+/* A suite of this many seeds must include ghosts, slow reads and follower reads. */
 #define SEEDS_WITH_GHOSTS 20u
-/* And so many with large values, which cost more. */
+/* A suite of this many seeds must include large values. */
 #define SEEDS_WITH_LARGE 100u
 
-/* What the runs of several nodes with faults had at least, and all of them together. */
+/* Totals of a suite, and minimums over its multi-node runs with faults. */
 struct summary {
     uint64_t runs[PLAN_KIND_COUNT];
-    uint64_t judged; /* runs of several nodes with faults */
+    uint64_t judged; /* multi-node runs with faults */
     uint64_t virtual_us_min;
     uint64_t operations_min;
     uint64_t faults_min;
     uint64_t leader_changes_min;
-    uint64_t in_vain;        /* of the judged runs: without what their plan is there for */
-    uint64_t with_snapshots; /* of the judged runs */
+    uint64_t in_vain;        /* judged runs that missed their plan's purpose */
+    uint64_t with_snapshots; /* judged runs with a snapshot transfer */
     uint64_t with_garbage;
     uint64_t snapshots;
     uint64_t segments_released;
@@ -307,11 +307,11 @@ struct summary {
     uint64_t with_ghosts;
     uint64_t with_slow_reads;
     uint64_t slow_reads_write_us_max;
-    uint64_t with_large; /* runs with enough operations on large values, and faults among them */
-    uint64_t with_heavy; /* runs with values at the limit, when all was quiet */
+    uint64_t with_large; /* runs with enough large operations amid faults */
+    uint64_t with_heavy; /* runs with a heavy value */
     uint64_t heavy_write_us_max;
     uint64_t followed;
-    uint64_t with_followed; /* runs with enough reads at followers, and faults among them */
+    uint64_t with_followed; /* runs with enough follower reads amid faults */
     uint64_t fault_count[SIM_FAULT_COUNT];
     uint64_t death_count[DEATH_COUNT];
 };
@@ -428,7 +428,7 @@ static void summary_print_deals(const struct summary *s)
     (void)printf("\n");
 }
 
-/* False: no client died with a full pipeline, though there were enough runs for it. */
+/* Returns false if the suite is large enough to need a ghost but had none. */
 static bool summary_print_ghosts(const struct summary *s, const struct arguments *a)
 {
     (void)printf("clients that died in the middle of a pipeline: %" PRIu64 " in %" PRIu64 " runs\n",
@@ -437,7 +437,7 @@ static bool summary_print_ghosts(const struct summary *s, const struct arguments
     return s->with_ghosts > 0 || a->plan != PLAN_KIND_COUNT || a->count < SEEDS_WITH_GHOSTS;
 }
 
-/* False: in no run were rows slow to read, though there were enough runs for it. */
+/* Returns false if the suite is large enough to need slow reads but had none. */
 static bool summary_print_slow_reads(const struct summary *s, const struct arguments *a)
 {
     (void)printf("rows slow to read: in %" PRIu64 " runs; longest write meanwhile ms=%" PRIu64 "\n",
@@ -446,7 +446,7 @@ static bool summary_print_slow_reads(const struct summary *s, const struct argum
     return s->with_slow_reads > 0 || a->plan != PLAN_KIND_COUNT || a->count < SEEDS_WITH_GHOSTS;
 }
 
-/* False: no run had large values and faults, though there were enough runs for it. */
+/* Returns false if the suite is large enough to need large or heavy values but had none. */
 static bool summary_print_large(const struct summary *s, const struct arguments *a)
 {
     (void)printf("large values: in %" PRIu64 " runs; at the limit in %" PRIu64
@@ -458,7 +458,7 @@ static bool summary_print_large(const struct summary *s, const struct arguments 
     return is_enough || a->plan != PLAN_KIND_COUNT || a->count < SEEDS_WITH_LARGE;
 }
 
-/* False: in no run did followers answer reads between faults, though there were enough runs. */
+/* Returns false if the suite is large enough to need follower reads amid faults but had none. */
 static bool summary_print_followed(const struct summary *s, const struct arguments *a)
 {
     (void)printf("reads answered by followers: %" PRIu64 "; in %" PRIu64 " runs with faults\n",
@@ -467,7 +467,7 @@ static bool summary_print_followed(const struct summary *s, const struct argumen
     return s->with_followed > 0 || a->plan != PLAN_KIND_COUNT || a->count < SEEDS_WITH_GHOSTS;
 }
 
-/* hash_only: "seed hash" a line, for the comparison of two builds. */
+/* With hash_only, each line holds just a seed and its hash, for comparing two builds. */
 static int command_suite(const struct arguments *a, bool hash_only)
 {
     struct child_report *shared = map_shared();

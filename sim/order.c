@@ -68,7 +68,7 @@ void order_saw(struct order *o, struct order_sight sight)
     o->sights[o->sight_count++] = sight;
 }
 
-/* All data up to that round is known to be set: none can be missing or come late. */
+/* Returns true if every SET of the data up to `round` got OK, so none can be missing or late. */
 static bool is_settled(const struct order_pair *pair, int64_t round)
 {
     for (int64_t n = 1; n <= round; n++) {

@@ -1,7 +1,7 @@
 /*
- * Does one connection's order show? (ORD-7) A writer pipelines SET data n, SET flag n; readers
- * pipeline GET flag, GET data: never is the flag newer than the data. Once an outcome of a pair is
- * not known, or is a refusal, the writer goes on with a new pair of keys.
+ * Checks that a connection's commands take effect in order (ORD-7). A writer pipelines SET data n
+ * and SET flag n, and a reader pipelines GET flag and GET data. The flag must never be newer than
+ * the data. After a refusal or an unknown outcome the writer moves to a new pair of keys.
  */
 #ifndef SIM_ORDER_H
 #define SIM_ORDER_H
@@ -12,7 +12,7 @@
 #define ORDER_ROUNDS_MAX 100u
 
 struct order_pair {
-    unsigned rounds;                    /* 1 to rounds were sent */
+    unsigned rounds;                    /* rounds sent, numbered from 1 */
     bool is_done[ORDER_ROUNDS_MAX + 1]; /* SET data n was answered OK */
 };
 
@@ -37,15 +37,14 @@ static inline unsigned order_current(const struct order *o)
 {
     return o->pair_count - 1;
 }
-/* Adds SET data, SET flag of the next round to out, and says which it is. False: the pair is full.
- */
+/* Appends the next round's two SETs and sets *out_round. Returns false if the pair is used up. */
 bool order_put_write(struct order *o, struct buf *out, int64_t *out_round);
-/* Adds GET flag, GET data. */
+/* Appends GET flag and GET data. */
 void order_put_read(const struct order *o, struct buf *out);
-/* No more rounds of the current pair. */
+/* Abandons the current pair of keys and starts a new one. */
 void order_next_pair(struct order *o);
 void order_saw(struct order *o, struct order_sight sight);
-/* Fails the world. */
+/* Fails the run if a reader saw a flag that was newer than its data. */
 void order_check(struct order *o);
 
 #endif

@@ -8,11 +8,11 @@
 #define LOOK_US (10 * MS_US)
 #define GAP_US_MIN (100 * MS_US)
 #define GAP_US_MAX (1500 * MS_US)
-#define DELIVERIES_MAX 20u /* of the gateway's loop, from the transaction to its death */
+#define DELIVERIES_MAX 20u /* loop events between the transaction and the gateway's death */
 #define ABLE_US (10 * SECOND_US)
 #define AIM_LOOK_US 50u
 #define AIM_US_MAX SECOND_US
-#define PATIENCE_US (2 * SECOND_US) /* for a transaction: no client may be at this node */
+#define PATIENCE_US (2 * SECOND_US) /* wait for a transaction; the node may have no client */
 
 void orphans_init(struct orphans *o,
                   struct sim_network *network,
@@ -62,7 +62,7 @@ static void end_round(struct orphans *o)
     spare_victim(o);
 }
 
-/* True: the round is over. */
+/* Checks the victim's orphans. Returns true when the round is over. */
 static bool look(struct orphans *o)
 {
     uint64_t now_us = o->world->now_us;
@@ -78,7 +78,7 @@ static bool look(struct orphans *o)
                        "a group commits nothing %" PRIu64 " s after a death",
                        ABLE_US / SECOND_US);
         }
-        o->able_us = 0; /* who led then had no majority: other machines were down, too */
+        o->able_us = 0; /* an earlier leader had no majority, as other machines were down too */
         return false;
     }
     o->able_us = o->able_us == 0 ? now_us : o->able_us;
@@ -140,7 +140,7 @@ static void fire_round(void *owner, void *item, uint64_t tag)
     fire_look(o, NULL, 0);
 }
 
-/* Some phases last for less than a millisecond: the victim is watched closely. */
+/* The victim is polled at short intervals, because some phases last less than a millisecond. */
 static void fire_aim(void *owner, void *item, uint64_t tag)
 {
     struct orphans *o = owner;

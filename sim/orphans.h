@@ -1,8 +1,8 @@
 /*
- * How long do the keys of a dead gateway's transactions stay locked? In a quiet network a gateway
- * dies in the middle of a transaction, again and again; two seconds after all groups can commit
- * again, none of them is prepared for a transaction of it, and every client that waited for a key
- * of them has its answer.
+ * Measures how long orphans, the transactions of a dead gateway, keep their keys locked. On a quiet
+ * network a gateway is repeatedly killed in the middle of a transaction. Two seconds after all
+ * groups can commit again, no orphan may still be prepared, and every client that waited for one of
+ * their keys must have its reply.
  */
 #ifndef SIM_ORPHANS_H
 #define SIM_ORPHANS_H
@@ -18,19 +18,18 @@ struct orphans {
     struct sim_network *network;
     const struct watch *watch;
     const struct deals *deals;
-    uint64_t rounds; /* finished */
-    uint64_t found;  /* transactions that were open where a leader was, when their gateway had just
-                        died */
-    uint64_t longest_us; /* since all groups can commit again, until the last was free */
+    uint64_t rounds;     /* completed rounds */
+    uint64_t found;      /* prepared transactions found just after their gateway died */
+    uint64_t longest_us; /* longest time from able_us until the last orphan ended */
     /* private */
     struct prng prng;
     struct sim_env *victim;
     uint64_t died_us;
-    uint64_t able_us;      /* all groups can commit again, and keep their leaders; 0: not yet */
-    bool is_aimed;         /* the next transaction of the victim is its last */
-    enum death aim;        /* it dies in this phase; DEATH_OF_GATEWAY_COUNT: at any time */
-    uint64_t aim_until_us; /* rather than wait longer for it */
-    uint64_t spared_us;    /* then another machine is the victim, if no transaction came to it */
+    uint64_t able_us;      /* since when all groups can commit; 0 if they cannot */
+    bool is_aimed;         /* the victim dies in its next transaction */
+    enum death aim;        /* the phase to die in; DEATH_OF_GATEWAY_COUNT for any */
+    uint64_t aim_until_us; /* when to kill even if that phase was not reached */
+    uint64_t spared_us;    /* when to pick another victim if no transaction came */
     bool is_on;
 };
 
@@ -38,12 +37,12 @@ void orphans_init(struct orphans *o,
                   struct sim_network *network,
                   const struct watch *watch,
                   const struct deals *deals);
-/* Once all groups are led. */
+/* Starts the rounds. All groups must have a leader. */
 void orphans_start(struct orphans *o);
-/* No more rounds; the current one is finished. */
+/* Lets the current round finish and starts no more. */
 void orphans_stop(struct orphans *o);
 bool orphans_is_idle(const struct orphans *o);
-/* A client has sent a transaction over groups to this node. */
+/* Reports that a client has sent a multi-group transaction to `node`. */
 void orphans_sent(struct orphans *o, unsigned node);
 
 #endif

@@ -10,13 +10,13 @@
 #include "sim/values.h"
 
 #define NAME_BYTES 32
-/* Counters begin far from each other and from everything that is counted. */
+/* Counters start far apart, so that none can be mistaken for another or for a count of keys. */
 #define COUNTER_STEP 1000000
 #define DBSIZE_MAX 1000000
 #define LIKE_THE_LAST_PER_MILLE 500u
 #define FLUSH_PER_MILLE 15u
 
-/* Also when the number stays: a new connection begins at the first. */
+/* SELECT is sent even if the database is unchanged, because a new connection starts in 0. */
 static void pick_database(struct pipeline *p)
 {
     unsigned next = p->generation + 1;
@@ -39,7 +39,7 @@ void pipeline_refresh(struct pipeline *p)
     pick_database(p);
 }
 
-/* ---- asking ---------------------------------------------------------------------------------- */
+/* ---- commands -------------------------------------------------------------------------------- */
 
 static bool is_counter(unsigned key)
 {
@@ -116,11 +116,11 @@ static struct pipeline_command random_command(struct prng *prng)
     return c;
 }
 
-/* Every value is another one. */
+/* Gives the command a value that has not been used before. */
 static void give_value(struct pipeline_command *c, int64_t *inout_value)
 {
     bool is_set = c->kind == PIPELINE_SET && is_counter(c->keys[0]);
-    bool is_number = is_set || c->kind == PIPELINE_MSET; /* a counter may be among them */
+    bool is_number = is_set || c->kind == PIPELINE_MSET; /* MSET may include a counter */
     int64_t number = (*inout_value)++;
     c->value.type = is_number ? LINEAR_INTEGER : LINEAR_TEXT;
     c->value.number = is_number ? number * COUNTER_STEP : number;
@@ -225,7 +225,7 @@ static bool is_integer(const struct resp_value *v, int64_t low, int64_t high)
     return v->type == RESP_TYPE_INTEGER && v->integer >= low && v->integer <= high;
 }
 
-/* How many of the keys are there: at least, and at most. */
+/* Returns whether v is a possible count of the command's existing keys. */
 static bool is_count(const struct pipeline *p,
                      const struct pipeline_command *c,
                      const struct resp_value *v)
@@ -240,7 +240,7 @@ static bool is_count(const struct pipeline *p,
     return is_integer(v, low, high);
 }
 
-/* Keys of this generation that are there for sure. */
+/* Counts the current keys that are known to exist. */
 static int64_t count_sure(const struct pipeline *p)
 {
     int64_t count = 0;
@@ -259,7 +259,7 @@ static int64_t count_most(const struct pipeline *p)
     return count;
 }
 
-/* What is unsure stays so: the write of before may still come. */
+/* Marks all keys absent. An unsure key stays unsure, because its earlier write may still arrive. */
 static void lose_all(struct pipeline *p)
 {
     for (unsigned i = 0; i < PIPELINE_KEYS; i++) {
@@ -281,7 +281,7 @@ static bool told_values(const struct pipeline *p,
     return is_good;
 }
 
-/* Exactly the keys that are there, each once. */
+/* KEYS must list exactly the existing keys, each once. */
 static bool told_keys(const struct pipeline *p, const struct resp_value *v, struct bytes items)
 {
     bool is_found[PIPELINE_KEYS] = {false};
@@ -425,7 +425,7 @@ void pipeline_not_told(struct pipeline *p, bool is_refused)
 {
     struct pipeline_command c = take_next(p);
     for (unsigned i = 0; i < PIPELINE_KEYS && c.kind == PIPELINE_FLUSH; i++) {
-        p->keys[i].is_unsure = true; /* refused by one group, it may have emptied another one */
+        p->keys[i].is_unsure = true; /* a flush that one group refused may have emptied another */
     }
     for (unsigned i = 0; pipeline_is_write(&c) && i < c.key_count && !is_refused; i++) {
         p->keys[c.keys[i]].is_unsure = true;

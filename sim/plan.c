@@ -10,14 +10,14 @@
 #define SOLE_FAULTS_US (20 * SECOND_US)
 #define SLOW_WRITE_PER_MILLE 50
 #define LARGE_PER_MILLE 120
-#define HEAVY_PER_MILLE 80 /* of the runs that fit */
+#define HEAVY_PER_MILLE 80 /* share of the eligible runs */
 #define LARGE_DISK_BYTES (1024u * MIB)
 #define LARGE_SNAPSHOT_RATE (8u * MIB)
-/* Clocks that differ by half a second, as they should at most, and by far more. */
+/* Good clocks differ by at most the supported half second; bad ones differ by far more. */
 #define CLOCK_OFFSET_MS_GOOD 250u
 #define CLOCK_OFFSET_MS_MAX 2000u
 #define FAULTS_US (60 * SECOND_US)
-/* A reserve has room for so many segments of the log, as in nodes that are not that small. */
+/* The disk reserve holds at least this many log segments, as it does in a full-size node. */
 #define RESERVE_SEGMENTS 8u
 
 const char *plan_name(enum plan_kind kind)
@@ -44,7 +44,7 @@ const char *plan_name(enum plan_kind kind)
     return names[kind];
 }
 
-/* One statement for each number: the order of evaluation must not depend on the compiler. */
+/* Each random number is drawn in its own statement, so the compiler cannot change their order. */
 
 static enum plan_kind pick_kind(struct prng *p)
 {
@@ -76,7 +76,7 @@ static enum plan_kind pick_kind(struct prng *p)
     return kinds[kind];
 }
 
-/* The two numbers that clusters are founded with by themselves, and some in between. */
+/* Picks one of the two default group counts, or a count in between. */
 static uint32_t pick_groups(struct prng *p)
 {
     uint64_t x = prng_below(p, 100);
@@ -86,7 +86,7 @@ static uint32_t pick_groups(struct prng *p)
     return x < 90 ? (uint32_t)prng_between(p, 2, 8) : BOOTSTRAP_GROUPS;
 }
 
-/* Deaths in a quiet network, and how long they hurt. */
+/* Returns whether the plan measures recovery times on a quiet network. */
 static bool is_timed(const struct plan *plan)
 {
     return plan->kind == PLAN_FAILOVER || plan->kind == PLAN_GATEWAYS;
@@ -109,7 +109,7 @@ static void pick_network(struct plan *plan, struct prng *p)
     o->tiny_chunk_per_mille = (unsigned)prng_below(p, 200);
 }
 
-/* Small everywhere: what is seldom in a large store happens all the time. */
+/* All sizes are small, so that events that are rare in a large store happen all the time. */
 static void pick_state(struct plan *plan, struct prng *p)
 {
     struct sim_env_options *o = &plan->env;
@@ -121,7 +121,7 @@ static void pick_state(struct plan *plan, struct prng *p)
     o->store_write_back_bytes = prng_between(p, 2, 64) * KIB;
     o->cache_memory = prng_between(p, 1, 256) * KIB;
     o->trailing_bytes = prng_between(p, 1, is_tiny ? 4 : 48) * KIB;
-    o->payload_bytes = prng_between(p, 0, 3) * o->trailing_bytes / 2; /* 0: as the node chooses */
+    o->payload_bytes = prng_between(p, 0, 3) * o->trailing_bytes / 2; /* 0: the node's default */
     o->snapshot_rate = prng_between(p, 30, 3000) * KIB;
     o->snapshot_chunk_bytes = prng_between(p, 1, is_tiny ? 4 : 24) * KIB;
     o->disk_bytes = prng_between(p, 24, 64) * MIB;
@@ -140,7 +140,7 @@ static void pick_env(struct plan *plan, struct prng *p)
     pick_state(plan, p);
     bool is_tight = prng_chance(p, is_sole ? 300 : 100);
     uint64_t tight = prng_between(p, 80, 320) * KIB;
-    /* Where time is measured, what waits for a leader must not stop the reading from clients. */
+    /* In timed plans, requests that wait for a leader must not make the node pause its clients. */
     bool may_be_tight = plan->has_faults && !is_timed(plan);
     o->buffer_memory = is_tight && may_be_tight ? tight : 0;
     o->job_delay_us_max = prng_between(p, 100, 5000);
@@ -160,7 +160,7 @@ static void pick_cluster(struct plan *plan, struct prng *p)
     struct sim_env_options *o = &plan->env;
     bool is_large = prng_chance(p, plan->kind == PLAN_GARBAGE ? 600 : 150);
     uint32_t groups = pick_groups(p);
-    /* What falls behind must fall far: each group keeps some entries for its followers. */
+    /* Each group keeps entries for its followers, so with many groups few need a snapshot. */
     o->groups = plan->kind == PLAN_SNAPSHOTS ? 1 + groups % 2 : groups;
     o->groups += is_for_deals(plan) && groups == 1 ? 1 : 0;
     bool has_election_timeout = prng_chance(p, 500);
@@ -213,7 +213,7 @@ static void pick_workload(struct plan *plan, struct prng *p)
     o->think_us_max = plan->faults_us * 2 * o->clients / batches;
 }
 
-/* Last of all, so that what the seed says otherwise stays. */
+/* This and the following choices are drawn last, so that they do not shift a seed's other ones. */
 static void pick_pipeliners(struct plan *plan, struct prng *p)
 {
     bool is_always = plan->kind == PLAN_LEADERS || plan->kind == PLAN_CALM;
@@ -222,7 +222,7 @@ static void pick_pipeliners(struct plan *plan, struct prng *p)
     plan->workload.pipeliners = is_always || has_some ? count : 0;
 }
 
-/* Transactions over groups. Last, too. */
+/* Chooses the transaction clients. */
 static void pick_deals(struct plan *plan, struct prng *p)
 {
     struct deals_options *o = &plan->deals;
@@ -248,7 +248,7 @@ static void pick_deals(struct plan *plan, struct prng *p)
     }
 }
 
-/* Nodes are exchanged for another build at their restarts, to and fro. Last, too. */
+/* Chooses whether restarts switch nodes between an older and the newest build. */
 static void pick_builds(struct plan *plan, struct prng *p)
 {
     bool has_older = prng_chance(p, 300) && plan->has_faults && !is_timed(plan);
@@ -257,8 +257,8 @@ static void pick_builds(struct plan *plan, struct prng *p)
 }
 
 /*
- * Clients that die. Not where a write may be refused for a reason that is there at once: then the
- * writes of a pipeline that took effect have no order that says how far it got.
+ * Ghosts are disabled if a full disk or a clock jump can get a write refused immediately. The
+ * writes that took effect would then not show how far the pipeline got.
  */
 static void pick_ghosts(struct plan *plan, struct prng *p)
 {
@@ -270,7 +270,7 @@ static void pick_ghosts(struct plan *plan, struct prng *p)
     plan->ghosts.request_timeout_ms = plan->env.request_timeout_ms;
 }
 
-/* Large values need disks and buffers that can take some. Last, too. */
+/* Large values need disks and buffers with room for several of them. */
 static void pick_large(struct plan *plan, struct prng *p)
 {
     bool is_wanted = prng_chance(p, LARGE_PER_MILLE);

@@ -1,4 +1,4 @@
-/* What a run is like: everything that its seed says before it starts. */
+/* The plan of a run: all the parameters that are derived from the seed before the run starts. */
 #ifndef SIM_PLAN_H
 #define SIM_PLAN_H
 
@@ -10,22 +10,22 @@
 #define PLAN_CLUSTER_BYTES (SIM_NODES_MAX * SIM_ADDRESS_BYTES)
 
 enum plan_kind {
-    PLAN_SOLE,     /* one node, a cluster of its own */
+    PLAN_SOLE,     /* a single-node cluster */
     PLAN_CALM,     /* no faults, no elections */
-    PLAN_FAILOVER, /* leaders die in a quiet network; how long are writes refused? */
-    PLAN_LEADERS,  /* whoever leads is killed, every few seconds */
+    PLAN_FAILOVER, /* measures write downtime when leaders fail */
+    PLAN_LEADERS,  /* a leader is killed every few seconds */
     PLAN_MIXED,
     PLAN_NETWORK,
     PLAN_PAUSES,
-    PLAN_CRASHES,   /* of one or all at once */
-    PLAN_WIPE,      /* one loses its disk */
-    PLAN_SNAPSHOTS, /* replicas that were away need snapshots, and those die on the way */
-    PLAN_GARBAGE,   /* crashes where the log drops what it needs no more */
+    PLAN_CRASHES,   /* one machine or all of them crash */
+    PLAN_WIPE,      /* one machine loses its disk */
+    PLAN_SNAPSHOTS, /* replicas need snapshots, and machines die during transfers */
+    PLAN_GARBAGE,   /* crashes during the log's garbage collection */
     PLAN_FULL,      /* disks fill up */
     PLAN_ROT,       /* bits flip, and an operator rebuilds the node */
     PLAN_EXPIRY,    /* many keys with a time to live, clocks that jump, leaders that die */
-    PLAN_DEALS,    /* many transactions over groups; whoever takes part in one dies or is cut off */
-    PLAN_GATEWAYS, /* gateways die in a quiet network; how long are their keys locked? */
+    PLAN_DEALS,     /* many transactions, whose participants die or are cut off */
+    PLAN_GATEWAYS,  /* measures how long a dead gateway's keys stay locked */
     PLAN_KIND_COUNT,
 };
 
@@ -33,23 +33,23 @@ struct plan {
     enum plan_kind kind;
     unsigned nodes;
     bool has_faults;
-    bool is_hard_start; /* faults from the first moment, not only once the cluster is formed */
-    uint64_t faults_us; /* for so long, at least */
+    bool is_hard_start; /* faults begin before the cluster has formed */
+    uint64_t faults_us; /* minimum length of the fault phase */
     char cluster[PLAN_CLUSTER_BYTES];
     struct sim_network_options network;
-    struct sim_env_options env; /* of all nodes, but for their clocks */
+    struct sim_env_options env; /* shared by all nodes, except for clock skew */
     int64_t skew_ppm[SIM_NODES_MAX];
     struct workload_options workload;
     struct deals_options deals;
     struct ghosts_options ghosts;
-    bool has_writers; /* who write all before they read */
-    bool has_large;   /* clients of large values */
-    bool has_heavy;   /* when all is quiet, values at the limit */
+    bool has_writers; /* see writers.h */
+    bool has_large;   /* see large.h */
+    bool has_heavy;   /* see heavy.h */
     struct faults_options faults;
 };
 
 const char *plan_name(enum plan_kind kind);
-/* forced: a kind whatever the seed says; PLAN_KIND_COUNT: as it says. */
+/* `forced` overrides the kind that the seed picks, unless it is PLAN_KIND_COUNT. */
 void plan_init(struct plan *plan, struct prng *p, enum plan_kind forced);
 
 #endif

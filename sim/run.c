@@ -17,27 +17,27 @@
 #include "sim/writers.h"
 
 #define ROUND_PATIENCE_US (15 * SECOND_US)
-#define CALM_US SECOND_US         /* clients go on after healing */
-#define SETTLE_US (2 * SECOND_US) /* after forming, before "no elections" holds */
+#define CALM_US SECOND_US         /* how long clients continue after healing */
+#define SETTLE_US (2 * SECOND_US) /* wait after forming before elections are banned */
 #define SETTLE_GAP_US (20 * MS_US)
 #define FORM_PATIENCE_US (20 * SECOND_US)   /* until all groups have leaders */
-#define EXTENSION_US (60 * SECOND_US)       /* at most, for what a run must have */
-#define FORCE_GAP_US (4 * SECOND_US)        /* between tries to change a leader */
-#define ANSWER_PATIENCE_US (15 * SECOND_US) /* for answers, ends and equal replicas */
+#define EXTENSION_US (60 * SECOND_US)       /* extra time to reach the run's minimums */
+#define FORCE_GAP_US (4 * SECOND_US)        /* between attempts to force a leader change */
+#define ANSWER_PATIENCE_US (15 * SECOND_US) /* for replies, stops and equal replicas */
 #define REFUSE_PATIENCE_US (15 * SECOND_US)
 #define OPERATIONS_PATIENCE_US (60 * SECOND_US)
-#define SPACE_PATIENCE_US (3 * SECOND_US)   /* until writes are taken again */
-#define FREE_PATIENCE_US (60 * SECOND_US)   /* until disks are full, and free again */
+#define SPACE_PATIENCE_US (3 * SECOND_US)   /* until writes are accepted again */
+#define FREE_PATIENCE_US (60 * SECOND_US)   /* until disks are filled and freed again */
 #define REPAIR_PATIENCE_US (40 * SECOND_US) /* until a rebuilt node has all its groups */
-#define HEARTBEATS 5u                       /* of a leader, within an election time-out */
+#define HEARTBEATS 5u                       /* heartbeats per election timeout */
 #define HEAVY_PATIENCE_US (60 * SECOND_US)
 #define HEAVY_SEGMENT_BYTES (8u * MIB)
 #define HEAVY_SEGMENTS 16u
-#define HEAVY_RESERVE_BYTES (64u * MIB)    /* what the log may gather follows from it */
-#define SPARE_US (6 * SECOND_US)           /* without a node that could be spared */
-#define SPARE_OPERATIONS 20u               /* in that time, at least */
-#define LOG_SLACK 3u                       /* segments that may be there beyond log_segments */
-#define EXPIRY_PATIENCE_US (9 * SECOND_US) /* longest time to live, both jumps, and some */
+#define HEAVY_RESERVE_BYTES (64u * MIB)    /* also bounds how much the log may buffer */
+#define SPARE_US (6 * SECOND_US)           /* how long spare_one keeps a node down */
+#define SPARE_OPERATIONS 20u               /* operations that must finish in that time */
+#define LOG_SLACK 3u                       /* segments allowed beyond log_segments */
+#define EXPIRY_PATIENCE_US (9 * SECOND_US) /* longest TTL, two clock jumps and a margin */
 #define BOOT_GAP_US_MAX (500 * MS_US)
 #define EVENTS_MAX 20000000u
 #define PURPOSE_OPTIONS 1u
@@ -77,7 +77,7 @@ static bool is_running(struct run *r)
 static void run_until(struct run *r, uint64_t until_us)
 {
     while (is_running(r) && world_step(&r->world, until_us)) {
-        /* one event after the other */
+        /* Each step fires one event. */
     }
 }
 
@@ -88,7 +88,7 @@ static void run_for(struct run *r, uint64_t us)
 
 typedef bool (*condition_fn)(const struct run *r);
 
-/* False: it did not come true within that time, or the run has failed. */
+/* Returns false if the condition does not hold within patience_us, or if the run has failed. */
 static bool run_until_true(struct run *r, condition_fn is_true, uint64_t patience_us)
 {
     uint64_t until_us = r->world.now_us + patience_us;
@@ -160,7 +160,9 @@ static bool has_newest_level(const struct sim_env *e)
     return true;
 }
 
-/* An emptied founder that refused to go on has confirmed nothing, and never will. */
+/*
+ * The level need not rise if a wiped member has refused to start, since it can never confirm one.
+ */
 static bool has_risen(const struct run *r)
 {
     unsigned risen = 0;
@@ -173,7 +175,7 @@ static bool has_risen(const struct run *r)
     return risen == r->plan.nodes;
 }
 
-/* Looked at between events that are far apart: it costs. */
+/* Waits for the replicas to converge. The check is expensive, so it runs only at intervals. */
 static bool settle(struct run *r)
 {
     uint64_t until_us = r->world.now_us + ANSWER_PATIENCE_US;
@@ -226,7 +228,7 @@ static bool has_faults(const struct run *r)
     return !r->plan.has_faults || faults_count(&r->world) >= RUN_FAULTS_MIN;
 }
 
-/* What a plan is there for. */
+/* Returns whether the event that the plan is meant to cause has happened. */
 static bool has_purpose(const struct run *r)
 {
     switch ((unsigned)r->plan.kind) {
@@ -271,7 +273,7 @@ static void fire_first_boot(void *owner, void *item, uint64_t tag)
     sim_env_boot(item);
 }
 
-/* Founders start one after the other, within half a second, in any order. */
+/* The initial members start in random order within half a second. */
 static void boot(struct run *r)
 {
     for (unsigned i = 0; i < r->plan.nodes; i++) {
@@ -299,7 +301,7 @@ static void form(struct run *r)
     }
 }
 
-/* The plan's time; then until the run has all it must have, helping where chance did not. */
+/* Runs for the planned time, then until the minimums are met, forcing a leader change if needed. */
 static void work(struct run *r)
 {
     run_for(r, r->plan.faults_us);
@@ -323,7 +325,7 @@ static void expect(struct run *r,
     }
 }
 
-/* Rebuilt replicas count in full: any node can be lost now (scenario 33). */
+/* Checks that rebuilt replicas count fully: the cluster must survive the loss of any one node. */
 static void spare_one(struct run *r)
 {
     struct sim_env *e = &r->nodes[prng_below(&r->prng, r->plan.nodes)];
@@ -342,8 +344,8 @@ static void spare_one(struct run *r)
 }
 
 /*
- * What rots unseen ends a leadership when somebody reads it, or takes a second node while the first
- * is spared. So an operator looks for it now, one machine after the other.
+ * Unnoticed damage could later end a leadership, or take out a second node during spare_one. The
+ * operator therefore scrubs the machines now, one at a time.
  */
 static void scrub(struct run *r)
 {
@@ -354,7 +356,7 @@ static void scrub(struct run *r)
     }
 }
 
-/* The operator exchanges what older builds still run, one after the other, while clients go on. */
+/* Upgrades the nodes that still run an older build, one at a time, while clients keep working. */
 static void upgrade(struct run *r)
 {
     for (unsigned i = 0; is_running(r) && i < r->plan.nodes; i++) {
@@ -417,7 +419,7 @@ static void read_all(struct run *r, unsigned node, const char *what)
     check_open_conns(r);
 }
 
-/* Long after healing: nothing is left that could end a leadership. */
+/* Reads all keys through every node. This long after healing, any election is a failure. */
 static void read_everywhere(struct run *r, const char *what)
 {
     if (is_cluster(r)) {
@@ -436,10 +438,10 @@ static void compare(struct run *r)
     }
 }
 
-/* One client fills disks, and frees them: all, then some. */
+/* Has one client fill and free disks: twice all of them, then a random number. */
 static void fill_and_free(struct run *r)
 {
-    r->watch.are_terms_fixed = false; /* who has a full disk hands over */
+    r->watch.are_terms_fixed = false; /* a node with a full disk hands over its groups */
     for (unsigned round = 0; round < 3 && is_running(r); round++) {
         unsigned node = (unsigned)prng_below(&r->prng, r->plan.nodes);
         unsigned some = 1 + (unsigned)prng_below(&r->prng, r->plan.nodes);
@@ -449,7 +451,7 @@ static void fill_and_free(struct run *r)
     compare(r);
 }
 
-/* Where rows may have to be read at all, and buffers are as large as a node should have them. */
+/* Runs the slow-read check on clusters that have cache misses and the default memory budget. */
 static void read_slowly(struct run *r)
 {
     const struct sim_env_options *o = &r->plan.env;
@@ -472,7 +474,7 @@ static void stop_all(struct run *r)
     }
 }
 
-/* All nodes start anew, as large as real ones or as small as the plan says. */
+/* Restarts all nodes with either realistic sizes or the plan's small ones. */
 static void resize(struct run *r, bool is_large)
 {
     for (unsigned i = 0; i < r->plan.nodes; i++) {
@@ -492,8 +494,8 @@ static void resize(struct run *r, bool is_large)
 }
 
 /*
- * Else small writes wait while a log writes all of a large value. An emptied founder keeps the
- * level down for good if an older build was the last that the others heard of it.
+ * Below LEVEL_PIECES, small writes wait while the log writes a whole large value. A wiped member
+ * keeps the level down for good if the others last saw it running an older build.
  */
 static bool can_log_pieces(const struct run *r)
 {
@@ -505,7 +507,7 @@ static bool can_log_pieces(const struct run *r)
     return true;
 }
 
-/* No fault strikes: whoever loses its leadership now loses it to the size of a value. */
+/* Runs the heavy check. There are no faults, so only the value's size can cause an election. */
 static void bear_heavy(struct run *r)
 {
     if (!is_running(r) || !r->plan.has_heavy || !can_log_pieces(r)) {
@@ -521,7 +523,7 @@ static void bear_heavy(struct run *r)
     resize(r, false);
 }
 
-/* A bit of the disk flips while the node is down: it refuses to start, or all is as it was. */
+/* Flips a bit while the node is down. The node must refuse to start or have all its data intact. */
 static void rot(struct run *r)
 {
     struct sim_env *e = &r->nodes[0];
@@ -571,7 +573,7 @@ static void run_phases(struct run *r)
     }
 }
 
-/* ---- the whole ------------------------------------------------------------------------------- */
+/* ---- a whole run ----------------------------------------------------------------------------- */
 
 static void check_minimum(struct run *r)
 {

@@ -1,6 +1,7 @@
 /*
- * One simulated run: everything follows from its seed. A cluster is formed, clients work, faults
- * happen for a minute of virtual time, then all is healed, read, compared and judged.
+ * One simulated run, fully determined by its seed. A cluster forms and clients work under faults
+ * for a minute of virtual time. Then the faults are healed, all keys are read, the replicas are
+ * compared and the histories are checked.
  */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
@@ -9,7 +10,9 @@
 #include "sim/plan.h"
 #include "sim/world.h"
 
-/* What a run with faults of several nodes has at least; else it goes on, and at last it fails. */
+/*
+ * A multi-node run with faults is extended until it meets these minimums, and fails if it cannot.
+ */
 #define RUN_OPERATIONS_MIN 2000u
 #define RUN_FAULTS_MIN 5u
 #define RUN_LEADER_CHANGES_MIN 1u
@@ -19,46 +22,46 @@ struct run_result {
     char failure[512];
     enum plan_kind kind;
     unsigned nodes;
-    uint32_t groups; /* with the metadata group */
+    uint32_t groups; /* including the metadata group */
     uint64_t virtual_us;
     uint64_t events;
     uint64_t operations;
     uint64_t refused;
     uint64_t unknown;
-    uint64_t undecided; /* keys */
+    uint64_t undecided; /* keys whose check ran out of budget */
     uint64_t boots;
     uint64_t faults;
     uint64_t leader_changes;
-    bool has_purpose;   /* what its plan is there for has happened */
-    uint64_t snapshots; /* taken */
+    bool has_purpose;   /* the event that the plan aims at happened */
+    uint64_t snapshots; /* snapshots received */
     uint64_t segments_released;
-    uint64_t segments_max;    /* of one node's log, at any time */
+    uint64_t segments_max;    /* the most segments that any log had */
     uint64_t no_space;        /* writes refused for lack of space */
-    uint64_t reads_when_full; /* answered meanwhile */
+    uint64_t reads_when_full; /* reads answered while writes were refused */
     uint64_t deletions_when_full;
-    uint64_t failover_us;         /* PLAN_FAILOVER: the longest */
+    uint64_t failover_us;         /* the longest failover (PLAN_FAILOVER) */
     uint64_t deals;               /* transactions that took effect */
     uint64_t deals_changed;       /* EXEC answered nil */
-    uint64_t deals_failed;        /* or EXECABORT */
+    uint64_t deals_failed;        /* EXEC answered EXECABORT */
     uint64_t deals_appended;      /* APPENDs that took effect */
-    uint64_t deals_sums;          /* of the bank, that were seen */
-    uint64_t orphans;             /* PLAN_GATEWAYS: open when their gateway had died */
-    uint64_t orphans_us;          /* the longest time until they were over */
+    uint64_t deals_sums;          /* reads of the bank's total */
+    uint64_t orphans;             /* transactions left by dead gateways (PLAN_GATEWAYS) */
+    uint64_t orphans_us;          /* the longest time to resolve them */
     uint64_t ghosts;              /* clients that died in the middle of their pipelines */
-    uint64_t slow_reads;          /* answered while each row took long to read */
-    uint64_t slow_reads_write_us; /* the longest write meanwhile */
+    uint64_t slow_reads;          /* reads answered during the slow-read check */
+    uint64_t slow_reads_write_us; /* the slowest write during that check */
     uint64_t large;               /* operations on large values */
-    uint64_t large_faults;        /* that struck among them */
+    uint64_t large_faults;        /* faults between the first and last of them */
     uint64_t followed;            /* reads that followers answered */
-    uint64_t followed_faults;     /* that struck among them */
-    uint64_t heavy;               /* values at the limit, written and read */
+    uint64_t followed_faults;     /* faults between the first and last of them */
+    uint64_t heavy;               /* maximum-size values written and read */
     uint64_t heavy_write_us;      /* the longest small write meanwhile */
     uint64_t fault_count[SIM_FAULT_COUNT];
     uint64_t death_count[DEATH_COUNT];
     uint64_t hash;
 };
 
-/* forced_plan: see plan_init. Explanations of a failure are appended to out_report. */
+/* Runs one seed. See plan_init for forced_plan. A failure is explained in out_report. */
 void run_seed(uint64_t seed,
               enum plan_kind forced_plan,
               bool is_trace_printed,

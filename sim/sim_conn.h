@@ -1,6 +1,7 @@
 /*
- * Inside of a connection: two ends, and what each has sent and the other has not got yet. Shared by
- * sim_pipe.c (bytes under way), sim_net.c (the ends of nodes) and sim_network.c (all the rest).
+ * The internals of a simulated connection: two ends and the data in flight from each. They are
+ * shared by sim_pipe.c (data in flight), sim_net.c (the nodes' ends) and sim_network.c (everything
+ * else).
  */
 #ifndef SIM_SIM_CONN_H
 #define SIM_SIM_CONN_H
@@ -8,11 +9,11 @@
 #include "sim/sim_internal.h"
 
 enum sim_chunk_kind {
-    SIM_CHUNK_KNOCK,     /* asks for the connection */
-    SIM_CHUNK_CONNECTED, /* the answer */
+    SIM_CHUNK_KNOCK,     /* requests the connection, like SYN */
+    SIM_CHUNK_CONNECTED, /* accepts it, like SYN-ACK */
     SIM_CHUNK_BYTES,
     SIM_CHUNK_END,
-    SIM_CHUNK_RESET, /* nobody is there any more */
+    SIM_CHUNK_RESET, /* the sending end is gone, like RST */
 };
 
 struct sim_chunk {
@@ -22,20 +23,20 @@ struct sim_chunk {
     uint8_t data[];
 };
 
-/* What is under way from one end. Chunks arrive in order; each has its event. */
+/* The data in flight from one end. Chunks arrive in order, each by its own event. */
 struct sim_pipe {
     struct list chunks; /* struct sim_chunk */
     uint64_t last_at_us;
     uint64_t held_until_us;
-    size_t stalled; /* events that fired while nothing could pass */
-    size_t bytes;   /* sent and not read by the other end's owner, or discarded */
-    bool is_ended;  /* takes no more */
-    bool is_reset;  /* and the other end is told so, even if it sends only */
+    size_t stalled; /* arrival events that fired while the pipe was blocked */
+    size_t bytes;   /* sent, and not yet read or discarded by the other end */
+    bool is_ended;  /* accepts no more data */
+    bool is_reset;  /* a reset was sent, which reaches even an end that only writes */
 };
 
-/* A node's hold on its end; its memory ends with closed(), so that a later use is noticed. */
+/* A node's handle for its end. It is freed with closed(), so that any later use is detected. */
 struct sim_socket {
-    struct env_conn conn; /* first */
+    struct env_conn conn; /* must be first */
     struct sim_end *end;
 };
 
@@ -43,15 +44,15 @@ struct sim_end {
     struct sim_conn *conn;
     unsigned host;
     struct sim_pipe out;
-    /* of a client */
-    const struct sim_client_events *events; /* NULL: closed */
+    /* These fields are for a client's end. */
+    const struct sim_client_events *events; /* NULL once closed */
     void *owner;
-    bool is_unwilling; /* it reads nothing: what comes stays in received */
-    /* of a node */
-    struct sim_env *env;       /* NULL: a client's, or not accepted yet */
-    struct sim_socket *socket; /* from connect or accept to closed() */
-    struct buf received;       /* arrived, not read */
-    bool is_connected;         /* may write */
+    bool is_unwilling; /* the client is paused; input collects in `received` */
+    /* These fields are for a node's end. */
+    struct sim_env *env;       /* NULL for a client, or until accepted */
+    struct sim_socket *socket; /* exists from connect or accept to closed() */
+    struct buf received;       /* arrived but not yet read */
+    bool is_connected;         /* writing is allowed */
     bool has_end;
     bool is_end_told;
     bool is_broken;
@@ -61,19 +62,19 @@ struct sim_end {
     bool is_closed;
     bool owes_drained;
     bool waits_for_window; /* drained() comes when the other end has read */
-    /* of both */
-    bool is_gone;   /* its process died: what arrives is refused */
-    bool is_silent; /* and its machine: nobody refuses, until it is up again */
+    /* These fields are for both kinds of end. */
+    bool is_gone;   /* the process died, so arriving data causes a reset */
+    bool is_silent; /* the machine is off too, and sends no reset until it is back */
 };
 
 struct sim_conn {
     struct list link;
     struct sim_network *network;
     uint64_t id;
-    struct sim_env *target; /* NULL: no machine has that address */
+    struct sim_env *target; /* NULL if no machine has the address */
     enum sim_port port;
     bool is_established;   /* the target answered */
-    struct sim_end end[2]; /* the one that asked, the one that was asked */
+    struct sim_end end[2]; /* the connecting end, then the accepting end */
 };
 
 static inline struct sim_conn *sim_conn_of(struct list *link)
@@ -94,33 +95,33 @@ static inline bool sim_end_is_asking(const struct sim_end *end)
 /* ---- sim_pipe.c ------------------------------------------------------------------------------ */
 
 void sim_pipe_put(struct sim_end *from, enum sim_chunk_kind kind, struct bytes bytes);
-/* Splits the bytes at random: mostly few pieces, sometimes many tiny ones. */
+/* Sends the bytes in random chunks: usually a few, sometimes many tiny ones. */
 void sim_pipe_send(struct sim_end *from, struct bytes bytes);
-/* The stream ends after what was sent. Idempotent. */
+/* Ends the stream after the data already sent. Repeated calls do nothing. */
 void sim_pipe_end(struct sim_end *from);
-/* Nobody is at this end any more. Idempotent. */
+/* Sends a reset to the other end. Repeated calls do nothing. */
 void sim_pipe_reset(struct sim_end *from);
-/* Drops all but the first chunks. */
+/* Drops all but the first `keep` chunks. */
 void sim_pipe_drop(struct sim_end *from, size_t keep);
-/* Loses a random rest, or nothing. */
+/* Drops a random suffix of the chunks, which may be empty. */
 void sim_pipe_lose(struct sim_end *from);
-/* The other end took so many bytes, or threw them away. */
+/* Records that the other end has read or discarded `size` bytes. */
 void sim_pipe_consumed(struct sim_end *from, size_t size);
-/* Goes on after the link was healed, or the machine at its end is back. */
+/* Resumes delivery after the link has healed or the receiving machine is back. */
 void sim_pipe_resume(struct sim_end *from);
 
 /* ---- sim_network.c --------------------------------------------------------------------------- */
 
 struct sim_conn *sim_conn_create(struct sim_network *n, unsigned host, const char *address);
-/* Something of the other end is here. Borrows the chunk. */
+/* Delivers a chunk from the other end. The chunk is only borrowed. */
 void sim_end_arrive(struct sim_end *to, const struct sim_chunk *chunk);
-/* The connection is broken for this end, whatever the other one believes. */
+/* Breaks the connection for this end, whatever the other end believes. */
 void sim_end_break(struct sim_end *end);
 
 /* ---- sim_net.c ------------------------------------------------------------------------------- */
 
 void sim_net_receive(struct sim_end *end, const struct sim_chunk *chunk);
-/* The connection is broken for this end, which is a node's. */
+/* Breaks the connection for an end that belongs to a node. */
 void sim_net_break(struct sim_end *end);
 
 #endif

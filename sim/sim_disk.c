@@ -1,7 +1,7 @@
 /*
- * Files with two contents: what a read sees now, and what is durable, with the writes and the name
- * changes between them kept in order. Power loss keeps any part of those; kill -9 keeps all of
- * them, still not synced, so that a later power loss may take them (LOG-8).
+ * The simulated disk. Each file has a visible and a durable content, and unsynced writes and name
+ * changes are kept in order. A power loss keeps a random part of them. A kill -9 keeps all of them
+ * but leaves them unsynced, so a later power loss can still lose them (LOG-8).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,7 +19,7 @@
 struct env_file {
     struct list link;
     struct sim_inode *inode;
-    char path[SIM_PATH_BYTES]; /* when opened, for the trace */
+    char path[SIM_PATH_BYTES]; /* the path at open, for the trace */
     bool is_writable;
 };
 
@@ -33,7 +33,7 @@ static struct env_file *file_of(struct list *link)
     return container_of(link, struct env_file, link);
 }
 
-/* Frees files that no name, change or handle leads to any more. */
+/* Frees the files that no name, pending change or handle refers to. */
 static void collect(struct sim_disk *d)
 {
     list_each(l, &d->inodes) {
@@ -52,7 +52,7 @@ static void collect(struct sim_disk *d)
     }
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void sim_disk_init(struct sim_disk *d, struct prng prng)
 {
@@ -92,7 +92,7 @@ size_t sim_disk_open_files(const struct sim_disk *d)
 
 /* ---- crash ----------------------------------------------------------------------------------- */
 
-/* What the store has not synced stands in its memory: any end of the process takes it. */
+/* The store keeps unsynced writes in process memory, so even a kill can lose them. */
 static void crash_store(struct sim_disk *d)
 {
     size_t pending = store_medium_pending(d->medium);
@@ -134,8 +134,8 @@ void sim_disk_wipe(struct sim_disk *d, const char *root)
 /* ---- rot ------------------------------------------------------------------------------------- */
 
 /*
- * Only batches that later ones prove to have been synced: a newest batch that rots looks torn, the
- * residual risk of LOG-6.
+ * With is_live, only batches that later batches prove synced may rot. Damage in the newest batch
+ * looks like a torn write, which is the residual risk of LOG-6.
  */
 static uint64_t bytes_to_rot(const struct sim_name *name, bool is_live)
 {
@@ -152,7 +152,7 @@ static void rot_file(struct sim_env *e, const struct sim_name *name, uint64_t si
     sim_inode_sync(name->inode);
     size_t at = (size_t)prng_below(p, size);
     for (int tries = 0; tries < ROT_TRIES && name->inode->now.data[at] == 0; tries++) {
-        at = (size_t)prng_below(p, size); /* rather where data stands */
+        at = (size_t)prng_below(p, size); /* prefer a byte that holds data */
     }
     uint8_t bit = (uint8_t)(1u << prng_below(p, 8));
     world_trace(e->world, "%s rot %s at %zu bit %02x", e->name, name->path, at, bit);
@@ -215,7 +215,7 @@ enum status sim_disk_dir_space(struct env *env,
 /* ---- the gate every operation passes -----------------------------------------------------------
  */
 
-/* Whether this operation is the one at which the disk dies. */
+/* Returns whether the disk dies during this operation. */
 static bool dies_now(struct sim_disk *d, enum sim_call call)
 {
     bool is_called = (d->death_calls & (unsigned)call) != 0 && d->death_after == 0;
@@ -223,7 +223,7 @@ static bool dies_now(struct sim_disk *d, enum sim_call call)
         d->death_after = 0;
     }
     if (d->ops_until_death == 1 && !is_called) {
-        return false; /* the next one, perhaps */
+        return false; /* wait for an operation of the planned kind */
     }
     return d->ops_until_death > 0 && --d->ops_until_death == 0;
 }
@@ -231,7 +231,7 @@ static bool dies_now(struct sim_disk *d, enum sim_call call)
 enum sim_gate sim_disk_pass(struct sim_env *e, const char *what, enum sim_call call)
 {
     struct sim_disk *d = &e->disk;
-    /* Founders write down whom they met on the loop: nobody is served yet. */
+    /* Bootstrap may use the disk on the loop, because no client is being served yet. */
     bool is_forming = e->node != NULL && node_group_count(e->node) == 0;
     if (e->place != SIM_PLACE_START && e->place != SIM_PLACE_JOB && !is_forming) {
         sim_env_misuse(e, what);
@@ -316,7 +316,7 @@ enum status sim_disk_dir_list(struct env *env,
     }
     char at[SIM_PATH_BYTES] = "";
     for (;;) {
-        /* each() may remove files: look up anew from the last name on. */
+        /* each() may remove files, so every step searches again from the last name. */
         const struct sim_name *name = sim_names_next_file(&e->disk.names.now, path, at);
         if (name == NULL) {
             return STATUS_OK;
@@ -342,7 +342,7 @@ enum status sim_disk_dir_lock(struct env *env, const char *path)
     return STATUS_OK;
 }
 
-/* A directory moves with all that is in it, and never onto another one. */
+/* A directory moves with its contents and never replaces another directory. */
 enum status sim_disk_rename(struct env *env, const char *from, const char *to)
 {
     struct sim_env *e = sim_env_of(env);
@@ -473,7 +473,7 @@ enum status sim_disk_read(struct env *env,
     return STATUS_OK;
 }
 
-/* For a file that is to be so long; bytes that it has already cost nothing. */
+/* Returns whether the file can grow to `size`. Overwriting existing bytes needs no space. */
 static bool has_room(const struct sim_disk *d, const struct sim_inode *inode, uint64_t size)
 {
     return size <= inode->now.size || size - inode->now.size <= sim_disk_free(d);

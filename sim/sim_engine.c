@@ -1,7 +1,7 @@
 /*
- * The engine of the store on a simulated machine: rows in memory over a medium that outlives the
- * process. On its way through here every write and sync meets the faults of the disk, and rows are
- * not at hand now and then, as if they had to be read.
+ * The store engine of a simulated machine. It wraps the in-memory engine, whose medium outlives the
+ * process. The wrapper exposes every write and sync to disk faults, and randomly reports rows as
+ * not cached.
  */
 #include <stdio.h>
 
@@ -16,7 +16,7 @@
 #define LOSE_PER_MILLE 300
 
 struct sim_engine {
-    struct store_engine base; /* first */
+    struct store_engine base; /* must be first */
     struct store_engine *inner;
     struct sim_env *machine;
 };
@@ -31,7 +31,7 @@ static const struct store_engine_ops *inner_ops(struct store_engine *e)
     return engine_of(e)->inner->ops;
 }
 
-/* The simulator itself looks at the rows: no fault, no chance. */
+/* When the simulator itself reads rows, no fault is injected and no random number is drawn. */
 static bool is_outside(const struct sim_engine *s)
 {
     return s->machine->place == SIM_PLACE_OUTSIDE || s->machine->place == SIM_PLACE_DESTROY;
@@ -79,9 +79,8 @@ static enum status sim_engine_read(struct store_engine *e,
 }
 
 /*
- * Some objects or rows of the expiry index that follow each other are not there, as if an iterator
- * had gone on behind a table that it could not read. The last row stays unless the range ends: from
- * it on the next piece is read.
+ * Drops some consecutive objects or expiry index rows, as if an iterator had skipped an unreadable
+ * table. The last row is kept unless the range ends, because the next piece is read from there.
  */
 static void lose_rows(struct sim_engine *s, struct omap *rows, bool is_end)
 {
@@ -147,8 +146,7 @@ static enum status sim_engine_read_heads(struct store_engine *e,
 
 /* ---- writes ---------------------------------------------------------------------------------- */
 
-/* As RocksDB does, it writes each row to its first table, and a second time when it compacts that.
- */
+/* As in RocksDB, a row is written once to its first table and again when that is compacted. */
 #define TIMES_WRITTEN 2u
 
 static enum status sim_engine_write(struct store_engine *e, const struct store_batch *batch)
@@ -171,7 +169,7 @@ static enum status sim_engine_write(struct store_engine *e, const struct store_b
     return gate == SIM_GATE_OPEN ? status : STATUS_IO;
 }
 
-/* Until then what was written stands in memory: this is where space is needed. */
+/* Writes stay in memory until the sync, so it is the sync that needs disk space. */
 static enum status sim_engine_sync(struct store_engine *e)
 {
     struct sim_engine *s = engine_of(e);
@@ -192,13 +190,13 @@ static enum status sim_engine_sync(struct store_engine *e)
     enum status status = s->inner->ops->sync(s->inner);
     uint64_t after = store_medium_bytes(d->medium);
     uint64_t more = after > before ? after - before : 0;
-    /* As RocksDB does, it gives back by itself only behind new rows. */
+    /* As in RocksDB, dead rows are reclaimed without a request only when new rows are written. */
     d->dead_bytes = before > after ? d->dead_bytes + before - after
                                    : d->dead_bytes - (more < d->dead_bytes ? more : d->dead_bytes);
     return gate == SIM_GATE_OPEN ? status : STATUS_IO;
 }
 
-/* In steps. */
+/* Reclaims part of the dead space. Returns true when none is left. */
 static bool sim_engine_compact(struct store_engine *e, struct bytes drops)
 {
     struct sim_engine *s = engine_of(e);
@@ -269,8 +267,7 @@ static const struct store_engine_ops ops_elsewhere = SIM_ENGINE_OPS(true);
 
 /* ---- opening: names on the disk, as RocksDB has them ----------------------------------------- */
 
-/* A store that is not there begins empty: so a directory that was moved away takes its rows along.
- */
+/* A missing store starts empty, so moving its directory away also removes its rows. */
 static enum status create_store(struct sim_env *e, const char *fresh, const char *current)
 {
     struct env *env = &e->env;
@@ -347,7 +344,7 @@ enum status sim_engine_open(void *ctx,
     engine->inner = store_engine_mem_create(e->disk.medium);
     engine->machine = e;
     if (e->options.miss_per_mille > 0) {
-        store_engine_mem_miss(engine->inner, 0, 0); /* the dice are thrown here */
+        store_engine_mem_miss(engine->inner, 0, 0); /* this wrapper picks the misses */
     }
     *out_engine = &engine->base;
     return STATUS_OK;

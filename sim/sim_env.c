@@ -10,9 +10,9 @@
 #include "sim/sim_internal.h"
 
 #define MILLION 1000000
-#define TIGHT_BUDGET_BYTES 16384u /* beside a segment of the log */
+#define TIGHT_BUDGET_BYTES 16384u /* disk space that a node needs beyond one log segment */
 #define DISK_BYTES_DEFAULT ((uint64_t)1 << 40)
-/* A node has this long to halt after an I/O error, or to stop when asked to. */
+/* A node has PATIENCE_US to halt after an I/O error, or to stop when asked to. */
 #define PAUSE_LOOK_US (200 * MS_US)
 #define PATIENCE_US (10 * SECOND_US)
 #define LOOP_DELAY_US_MAX 50u
@@ -39,8 +39,7 @@ void sim_env_check_loop(struct sim_env *e, const char *call)
     }
 }
 
-/* Somebody took all space, and it had no chance to see that in time: it may end, and start again.
- */
+/* Returns whether the disk filled up before the node could notice. It may then halt and restart. */
 static bool has_tight_budget(const struct sim_env *e)
 {
     bool was_hindered = e->booted_at_us >= e->filled_at_us ||
@@ -50,7 +49,7 @@ static bool has_tight_budget(const struct sim_env *e)
     return e->disk.others_bytes > 0 && was_hindered && sim_disk_free(&e->disk) < least_bytes;
 }
 
-/* An injected fault explains a halt or an error line. */
+/* Returns whether an injected fault explains a halt or a logged error. */
 static bool is_excused(const struct sim_env *e)
 {
     return e->disk.is_dead || e->disk.has_failed || e->is_start_allowed_to_fail || e->is_rotten ||
@@ -69,7 +68,7 @@ static uint64_t clock_us(const struct sim_env *e)
     return e->clock_base_us + skewed(e, e->world->now_us - e->clock_from_us);
 }
 
-/* World time at which the clock of the node shows `us`, or a little later. */
+/* Returns the world time at which the node's clock shows `us`, rounded up. */
 static uint64_t world_time_of(const struct sim_env *e, uint64_t us)
 {
     if (us <= e->clock_base_us) {
@@ -91,7 +90,7 @@ static uint64_t wall_ms(struct env *env)
     struct sim_env *e = sim_env_of(env);
     sim_env_check_loop(e, "wall_ms");
     uint64_t ms = SIM_WALL_START_MS + skewed(e, e->world->now_us) / MS_US;
-    return ms + (uint64_t)e->options.wall_offset_ms; /* wraps to a subtraction */
+    return ms + (uint64_t)e->options.wall_offset_ms; /* a negative offset wraps and subtracts */
 }
 
 static uint64_t random_bits(struct env *env)
@@ -174,14 +173,13 @@ static void fire_delivery(struct sim_env *e)
     }
 }
 
-/* True if the planned crash is due now. */
+/* Counts one delivery and returns true if the planned crash is now due. */
 static bool crash_is_due(struct sim_env *e)
 {
     return e->deliveries_until_crash > 0 && --e->deliveries_until_crash == 0;
 }
 
-/* One turn: timers and some events in any order, then env->turn. True: the node has to crash now.
- */
+/* Runs timers and some events in either order, then env->turn. Returns true if a crash is due. */
 static bool run_turn(struct sim_env *e)
 {
     bool timers_first = prng_chance(&e->prng, 500);
@@ -204,7 +202,7 @@ static bool run_turn(struct sim_env *e)
     return crash_is_due(e);
 }
 
-/* After the node's code has returned: what it asked for. True if it lives on. */
+/* Carries out a halt or stop after the node's code has returned. Returns true if the node lives. */
 static bool settle(struct sim_env *e)
 {
     if (e->env.is_halted) {
@@ -217,8 +215,7 @@ static bool settle(struct sim_env *e)
             sim_env_call_operator(e, e->halt_text);
             return false;
         }
-        /* After an I/O error the process restarts on the same page cache, or the power goes, too.
-         */
+        /* After an I/O error the node restarts on the same page cache, or after a power loss. */
         bool keeps_cache = !e->disk.has_failed || prng_chance(&e->prng, 500);
         sim_env_end(e, keeps_cache ? SIM_CRASH_KILL : SIM_CRASH_POWER_LOSS);
         return false;
@@ -234,7 +231,7 @@ static bool settle(struct sim_env *e)
     return true;
 }
 
-/* When a paused machine looks again: healing may end the pause early. */
+/* Returns when a paused machine checks again. It polls, because healing may end the pause early. */
 static uint64_t pause_left_us(const struct sim_env *e)
 {
     uint64_t left_us = e->paused_until_us - e->world->now_us;
@@ -285,7 +282,7 @@ static void fire_work_done(void *owner, void *item, uint64_t tag)
     }
 }
 
-/* A machine that is paused, or whose disk hangs, cannot end what it began. */
+/* Returns when the machine can make progress again after a pause or a hung disk. */
 static uint64_t able_at_us(const struct sim_env *e)
 {
     return e->paused_until_us > e->slow_jobs_until_us ? e->paused_until_us : e->slow_jobs_until_us;
@@ -305,7 +302,7 @@ static void fire_patience_ends(void *owner, void *item, uint64_t tag)
     }
     if (e->world->now_us < able_at_us(e) + PATIENCE_US) {
         world_schedule(e->world, patience_us(e), fire_patience_ends, e, item, tag);
-        return; /* it was paused, or its disk hung, after it was asked */
+        return; /* a pause or a hung disk has extended the deadline */
     }
     world_fail(e->world, "%s %s", e->name, (const char *)item);
 }
@@ -328,7 +325,7 @@ static void begin_work(struct sim_env *e, struct env_work *work)
     world_schedule(e->world, job_delay_us(e), fire_work_run, e, work, e->boot);
 }
 
-/* A worker of that crew is free. */
+/* Frees a worker of the crew `item` and starts the crew's next job. */
 static void fire_next_work(void *owner, void *item, uint64_t tag)
 {
     struct sim_env *e = owner;
@@ -458,7 +455,7 @@ void sim_env_begin(struct sim_env *e)
     }
 }
 
-/* ---- life of the machine --------------------------------------------------------------------- */
+/* ---- lifecycle of the machine ---------------------------------------------------------------- */
 
 void sim_env_init(struct sim_env *e,
                   struct sim_network *network,
@@ -543,7 +540,7 @@ void sim_env_end(struct sim_env *e, enum sim_crash kind)
     world_schedule(e->world, down_us, fire_boot, e, NULL, e->boot);
 }
 
-/* The node does not want to serve with what is on its disk, and that is right. */
+/* Keeps the machine down for good, because its node rightly refuses to serve from this disk. */
 static void refuse(struct sim_env *e)
 {
     e->has_refused = true;
@@ -561,7 +558,7 @@ void sim_env_crash(struct sim_env *e, enum sim_crash kind)
     sim_env_end(e, kind);
 }
 
-/* Some starts are cut short: most within the first operations, some anywhere. */
+/* Some starts crash, usually within the first few disk operations. */
 static void plan_start_crash(struct sim_env *e)
 {
     if (e->disk.ops_until_death == 0 && prng_chance(&e->prng, e->options.start_crash_per_mille)) {
@@ -573,7 +570,7 @@ static void plan_start_crash(struct sim_env *e)
     }
 }
 
-/* Power loss soon after the start: was what recovery acted on durable? (LOG-8) */
+/* A power loss soon after the start tests that recovery acted only on durable data (LOG-8). */
 static void plan_early_crash(struct sim_env *e)
 {
     if (prng_chance(&e->prng, e->options.start_crash_per_mille)) {
@@ -582,13 +579,15 @@ static void plan_early_crash(struct sim_env *e)
     }
 }
 
-/* In a cluster the port for clients may open later. */
+/* In a cluster only the peer port is required, because the client port may open later. */
 static bool listens(const struct sim_env *e)
 {
     return e->listeners[e->options.cluster != NULL ? SIM_PORT_PEER : SIM_PORT_CLIENT] != NULL;
 }
 
-/* DIR/node says so, and rightly: each member has run the newest build. */
+/*
+ * An older build may reject the format of DIR/node only if every member has run the newest build.
+ */
 static bool is_for_newer_builds(const struct sim_env *e, const char *text)
 {
     bool may_rise = true;
@@ -611,13 +610,13 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
         sim_env_end(e, prng_chance(&e->prng, 500) ? SIM_CRASH_KILL : SIM_CRASH_POWER_LOSS);
     } else if (!is_ok && e->is_older && is_for_newer_builds(e, error->text)) {
         reached("sim: an older build refuses the directory");
-        e->options.older_build_per_mille = 0; /* the text says: upgrade this node */
+        e->options.older_build_per_mille = 0; /* the error asks for an upgrade */
         sim_env_end(e, SIM_CRASH_KILL);
     } else if (!is_ok && e->is_start_allowed_to_fail) {
         world_trace(e->world, "%s refuses to start: %s", e->name, error->text);
         refuse(e);
     } else if (status == STATUS_NO_SPACE && e->disk.others_bytes > 0) {
-        sim_env_end(e, SIM_CRASH_KILL); /* what else is wrong with it shows later */
+        sim_env_end(e, SIM_CRASH_KILL); /* any other problem shows at a later start */
     } else if (!is_ok && e->is_rotten) {
         sim_env_call_operator(e, e->env.is_halted ? e->halt_text : error->text);
     } else if (!is_ok && has_tight_budget(e)) {
@@ -629,7 +628,7 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
     } else {
         e->is_up = true;
         sim_network_machine_up(e->network, e);
-        e->disk.ops_until_death = 0; /* what was planned for the start */
+        e->disk.ops_until_death = 0; /* cancels a crash planned for the start */
         plan_early_crash(e);
         sim_env_wake(e);
     }

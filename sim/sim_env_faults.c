@@ -1,17 +1,17 @@
-/* What can be done to a machine: see sim_env.h. The crash itself is in sim_env.c. */
+/* The faults of one machine, declared in sim_env.h. Crashes themselves are in sim_env.c. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "sim/sim_internal.h"
 
-/* Jobs one behind the other that a stop waits for: a batch in flight, one more, the last mark. */
+/* A stop waits for up to three jobs in a row: the batch in flight, one more, and the end marker. */
 #define STOP_JOBS 3u
 #define SLOW_JOB_US_MIN (10 * MS_US)
 #define FILL_STEP_US (150 * MS_US)
-#define FILL_STEPS 8u                   /* of the reserve */
-#define RESUME_US (2 * SECOND_US)       /* until a node has seen that its disk has space again */
-#define OPERATOR_US_MAX (2 * SECOND_US) /* until he has read the message */
+#define FILL_STEPS 8u                   /* steps in which the reserve is taken */
+#define RESUME_US (2 * SECOND_US)       /* time for a node to notice that it has space again */
+#define OPERATOR_US_MAX (2 * SECOND_US) /* the operator's reaction time */
 #define REBUILD_CRASH_PER_MILLE 300
 #define REBUILD_OPERATIONS_MAX 12u
 
@@ -72,7 +72,7 @@ void sim_env_clock_jump(struct sim_env *e, int64_t ms)
 
 /* ---- space ----------------------------------------------------------------------------------- */
 
-/* tag: the node's life. */
+/* `tag` is the machine's `boot` at the time of scheduling. */
 static void fire_must_resume(void *owner, void *item, uint64_t tag)
 {
     struct sim_env *e = owner;
@@ -148,8 +148,8 @@ static void fire_fill_on(void *owner, void *item, uint64_t tag)
 }
 
 /*
- * Down to the reserve at once, then bit by bit: a node that looks now and then has time to see what
- * comes, and what it gives up is taken, too.
+ * Free space drops to the reserve at once and then shrinks in steps, so that a node that polls it
+ * has time to react. Space that the node frees is taken too.
  */
 void sim_env_fill(struct sim_env *e, uint64_t left_bytes, uint64_t us)
 {
@@ -191,7 +191,7 @@ static void call_soon(struct sim_env *e)
     world_schedule(e->world, delay_us, fire_operator, e, NULL, e->boot);
 }
 
-/* dougong rebuild --data DIR: a process of its own, which may die on the way, too. */
+/* Runs `dougong rebuild --data DIR` as a separate process, which may itself crash. */
 static void fire_operator(void *owner, void *item, uint64_t tag)
 {
     struct sim_env *e = owner;
@@ -248,7 +248,7 @@ void sim_env_scrub(struct sim_env *e)
     }
 }
 
-/* ---- their end ------------------------------------------------------------------------------- */
+/* ---- healing --------------------------------------------------------------------------------- */
 
 void sim_env_heal(struct sim_env *e)
 {

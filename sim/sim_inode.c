@@ -101,7 +101,7 @@ enum sim_crash_mood sim_crash_mood_pick(struct prng *p)
     return x < 2 ? SIM_CRASH_MOOD_KEEP_ALL : x < 4 ? SIM_CRASH_MOOD_LOSE_ALL : SIM_CRASH_MOOD_MIXED;
 }
 
-/* Some sectors of the write: a prefix, or any. */
+/* Makes some sectors of the write durable: either a prefix or a random subset. */
 static void keep_torn(struct sim_inode *inode, const struct sim_write *write, struct prng *p)
 {
     bool is_prefix = prng_chance(p, 500);
@@ -132,7 +132,7 @@ void sim_inode_crash(struct sim_inode *inode, enum sim_crash_mood mood, struct p
         }
     }
     sim_inode_drop_writes(inode);
-    /* The size is metadata and may be ahead of the data: then zeros stand there. */
+    /* The file size is metadata and may be ahead of the data. The gap then reads as zeros. */
     if (size_now > inode->durable.size && mood != SIM_CRASH_MOOD_LOSE_ALL && prng_chance(p, 500)) {
         buf_grow_zero(&inode->durable, prng_between(p, inode->durable.size, size_now));
     }

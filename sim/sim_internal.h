@@ -1,10 +1,10 @@
-/* What the parts of the simulated env (sim_env.c, sim_net.c, sim_disk.c) know of each other. */
+/* Declarations shared by the parts of the simulated env (sim_env.c, sim_net.c, sim_disk.c). */
 #ifndef SIM_SIM_INTERNAL_H
 #define SIM_SIM_INTERNAL_H
 
 #include "sim/sim_env.h"
 
-struct sim_end; /* sim_conn.h */
+struct sim_end; /* defined in sim_conn.h */
 
 enum sim_delivery_kind {
     SIM_DELIVERY_WORK_DONE,
@@ -23,11 +23,11 @@ static inline struct sim_env *sim_env_of(struct env *env)
 
 /* Puts an event into the loop's inbox and wakes it. */
 void sim_env_deliver(struct sim_env *e, enum sim_delivery_kind kind, void *item);
-/* After the node's code has returned: schedules the next turn of its loop, if there is work. */
+/* Schedules the loop's next turn if there is work. Call it after the node's code has returned. */
 void sim_env_wake(struct sim_env *e);
 /* Fails the run unless the node's code runs on the loop (or in node_start). */
 void sim_env_check_loop(struct sim_env *e, const char *call);
-/* A call with no excuse. */
+/* Fails the run because the node made a call that the env contract forbids. */
 void sim_env_misuse(struct sim_env *e, const char *what);
 
 enum status sim_net_listen(struct env *env,
@@ -43,14 +43,14 @@ size_t sim_net_unsent(struct env_conn *conn);
 void sim_net_pause(struct env_conn *conn);
 void sim_net_resume(struct env_conn *conn);
 void sim_net_close(struct env_conn *conn);
-/* Called on the loop for each delivery about a connection. */
+/* Delivers a connection event to the node, on the loop. */
 void sim_net_fire(struct sim_end *end, enum sim_delivery_kind kind);
-/* The node died: others notice by and by. Frees the node's ends, so destroy the node first. */
+/* Frees a dead node's sockets, so destroy the node first. The other ends notice over time. */
 void sim_net_crash(struct sim_env *e, enum sim_crash kind);
-/* The machine answers again: what waited for it goes on. */
+/* Resumes the traffic that was waiting for this machine to come back. */
 void sim_network_machine_up(struct sim_network *n, const struct sim_env *e);
 
-/* What becomes of an operation of the disk. */
+/* The fate of a disk operation. */
 enum sim_gate {
     SIM_GATE_OPEN,
     SIM_GATE_DYING,  /* the disk dies within this operation */
@@ -58,37 +58,36 @@ enum sim_gate {
     SIM_GATE_DEAD,
 };
 
-/* Every operation passes here; what is its name in the trace. */
+/* Decides the fate of every disk operation. `what` is the operation's name in the trace. */
 enum sim_gate sim_disk_pass(struct sim_env *e, const char *what, enum sim_call call);
-/* A sync or name change that meets a dying disk happens or not; a failed one does not. */
+/* A sync or name change may or may not take effect on a dying disk; a failed one never does. */
 bool sim_disk_takes_effect(struct sim_disk *d, enum sim_gate gate);
 
 void sim_disk_init(struct sim_disk *d, struct prng prng);
 void sim_disk_deinit(struct sim_disk *d);
 uint64_t sim_disk_free(const struct sim_disk *d);
 /*
- * One bit flips, in a row of the store or in a file. is_live: only where it is surely damage of
- * what a node needs: rows, and proven parts of the log. False: there is no such place.
+ * Flips one bit in a row or a file. With is_live it picks only data that the node certainly needs:
+ * rows, and log batches that are proven synced. Returns false if there is no such place.
  */
 bool sim_disk_rot(struct sim_env *e, bool is_live);
-/* The process ended; with power loss, also what the disk loses then. */
+/* Applies the end of the process to the disk. A power loss also loses unsynced file data. */
 void sim_disk_crash(struct sim_env *e, enum sim_crash kind);
-/* All files and directories are gone, but the root, as if nothing had ever been there. */
+/* Removes all files and directories except the root, leaving no trace. */
 void sim_disk_wipe(struct sim_disk *d, const char *root);
 size_t sim_disk_open_files(const struct sim_disk *d);
 
-/* node_options.open_engine, ctx is the machine: rows in memory over its store medium. */
+/* Implements node_options.open_engine on the machine's store medium. ctx is the machine. */
 enum status sim_engine_open(void *ctx,
                             const char *data_dir,
                             struct store_engine **out_engine,
                             struct error *error);
 
-/* sim_env.c: a new process, on the machine that is down. */
+/* Begins a new process on a machine that is down. */
 void sim_env_begin(struct sim_env *e);
-/* sim_env.c: the node's process ends, at once. Restarts unless is_kept_down. */
+/* Ends the node's process immediately. The node restarts unless is_kept_down. */
 void sim_env_end(struct sim_env *e, enum sim_crash kind);
-/* sim_env_faults.c: the node said that its data are damaged, and that is right: calls the operator.
- */
+/* Schedules a rebuild after the node has correctly reported damaged data. */
 void sim_env_call_operator(struct sim_env *e, const char *text);
 
 enum status sim_disk_dir_create(struct env *env, const char *path);

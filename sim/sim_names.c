@@ -9,11 +9,11 @@
 struct change {
     struct list link;
     enum sim_name_change kind;
-    char dirs[2][SIM_PATH_BYTES]; /* that it changes: of from and of to; the same mostly */
+    char dirs[2][SIM_PATH_BYTES]; /* the parents of `from` and `to`, usually equal */
     char from[SIM_PATH_BYTES];
     char to[SIM_PATH_BYTES];
     struct sim_inode *inode;
-    bool is_lost; /* scratch of sim_directory_crash() */
+    bool is_lost; /* used only by sim_directory_crash() */
 };
 
 static struct change *change_of(struct list *link)
@@ -44,7 +44,7 @@ bool sim_name_is_child(const char *path, const char *dir)
     return strcmp(parent, dir) == 0;
 }
 
-/* In it, or in a directory in it. */
+/* Returns whether path is inside dir, at any depth. */
 static bool is_below(const char *path, const char *dir)
 {
     size_t size = strlen(dir);
@@ -105,7 +105,7 @@ static void drop_name(struct sim_names *names, const char *path)
     }
 }
 
-/* What is in a directory moves with it. */
+/* Moves the contents of a directory along with it. */
 static void move_below(struct sim_names *names, const char *from, const char *to)
 {
     for (size_t i = 0; i < names->count; i++) {
@@ -152,7 +152,7 @@ static bool changes_dir(const struct change *change, const char *dir)
     return strcmp(change->dirs[0], dir) == 0 || strcmp(change->dirs[1], dir) == 0;
 }
 
-/* As a journal does: what happened in a directory before it moved is durable when the move is. */
+/* As with a journal, changes inside a directory become durable no later than its move does. */
 static void settle_below(struct sim_directory *d, const char *dir)
 {
     for (struct list *l = d->changes.next; l != &d->changes;) {
@@ -197,7 +197,7 @@ void sim_directory_sync(struct sim_directory *d, const char *dir)
     }
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void sim_directory_init(struct sim_directory *d)
 {
@@ -240,7 +240,9 @@ static bool drop_orphan(struct sim_names *names)
     return false;
 }
 
-/* It follows one that is lost, or moves something to where nothing is. */
+/*
+ * Returns whether the change follows a lost one in its directory, or moves into a lost directory.
+ */
 static bool is_without_ground(const struct sim_directory *d, const struct change *change)
 {
     for (struct list *l = d->changes.next; l != &change->link; l = l->next) {
@@ -271,7 +273,7 @@ void sim_directory_crash(struct sim_directory *d, enum sim_crash_mood mood, stru
 {
     lose_changes(d, mood, prng);
     while (drop_orphan(&d->durable)) {
-        /* A lost directory takes along what is in it. */
+        /* The contents of a lost directory are lost with it. */
     }
     d->now.count = 0;
     for (size_t i = 0; i < d->durable.count; i++) {

@@ -1,6 +1,6 @@
 /*
- * The ends of connections that belong to nodes: what env promises about them, and whether the node
- * keeps its part of the contract.
+ * The nodes' ends of simulated connections. This file provides what env.h promises about sockets,
+ * and checks that the node keeps its side of the contract.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -40,7 +40,7 @@ static struct sim_socket *socket_create(struct sim_end *end)
 static void read_if_due(struct sim_end *end)
 {
     bool has_news = end->received.size > 0 || (end->has_end && !end->is_end_told);
-    bool is_paused = end->is_paused && end->is_connected; /* a refusal cannot be paused */
+    bool is_paused = end->is_paused && end->is_connected; /* pausing cannot hide a failed connect */
     if (end->socket == NULL || end->is_closed || is_paused || end->is_read_due || !has_news) {
         return;
     }
@@ -57,7 +57,9 @@ static void tell_end(struct sim_end *end)
     read_if_due(end);
 }
 
-/* Also while it is paused, unless its node does not want to know: then as the end of input. */
+/*
+ * broken() is called even while paused. Without that callback a break appears as the end of input.
+ */
 static void tell_break_if_due(struct sim_end *end)
 {
     if (end->socket == NULL || end->is_closed || !end->is_broken || end->is_break_told) {
@@ -100,7 +102,7 @@ void sim_net_receive(struct sim_end *end, const struct sim_chunk *chunk)
         end->has_end = true;
         tell_end(end);
         return;
-    case SIM_CHUNK_RESET: /* above */
+    case SIM_CHUNK_RESET: /* handled above */
     case SIM_CHUNK_KNOCK:
         break;
     }
@@ -142,7 +144,7 @@ static void fire_connected(struct sim_end *end)
     }
 }
 
-/* A part of what has arrived, in memory of its own, so that a later use of it is noticed. */
+/* Passes some received bytes to read() in their own allocation, so that a later use is detected. */
 static void give_bytes(struct sim_end *end)
 {
     struct sim_env *e = end->env;
@@ -214,7 +216,7 @@ static void fire_closed(struct sim_end *end)
 void sim_net_fire(struct sim_end *end, enum sim_delivery_kind kind)
 {
     if (kind != SIM_DELIVERY_ACCEPT && end->socket == NULL) {
-        return; /* closed() came first */
+        return; /* closed() has already been called */
     }
     switch (kind) {
     case SIM_DELIVERY_ACCEPT:
@@ -241,7 +243,7 @@ void sim_net_fire(struct sim_end *end, enum sim_delivery_kind kind)
     unreachable("a delivery of another kind");
 }
 
-/* ---- calls of the node ----------------------------------------------------------------------- */
+/* ---- calls made by the node ------------------------------------------------------------------ */
 
 enum status sim_net_listen(struct env *env,
                            const char *address,
@@ -296,7 +298,7 @@ static void fire_written(void *owner, void *item, uint64_t tag)
     }
 }
 
-/* True if it is one that the real env could not stand, or that has no effect any more. */
+/* Returns true if the write breaks the env contract or comes after a halt. */
 static bool is_bad_write(struct sim_end *end)
 {
     struct sim_env *e = end->env;
@@ -392,7 +394,7 @@ static void fire_keepalive(void *owner, void *item, uint64_t tag)
     sim_end_break(owner);
 }
 
-/* Nobody tells the other end; in the end its machine asks, and finds out. */
+/* The surviving end is not notified, and finds out only through a TCP keepalive. */
 static void schedule_keepalive(struct sim_end *end)
 {
     struct sim_network *n = end->conn->network;
@@ -412,7 +414,7 @@ static void end_crash(struct sim_end *end, enum sim_crash kind)
         kind == SIM_CRASH_POWER_LOSS && prng_chance(&end->conn->network->prng, SILENT_PER_MILLE);
     sim_pipe_lose(end);
     if (end->is_silent) {
-        end->out.is_ended = false; /* if it is asked for once it is up again, it refuses */
+        end->out.is_ended = false; /* lets the restarted machine answer with a reset */
         schedule_keepalive(sim_end_other(end));
     } else {
         sim_pipe_end(end);

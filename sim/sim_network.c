@@ -99,7 +99,7 @@ struct sim_conn *sim_conn_create(struct sim_network *n, unsigned host, const cha
     return conn;
 }
 
-/* Nobody waits for the answer any more. */
+/* Returns whether the connecting end has stopped waiting for an answer. */
 static bool has_given_up(const struct sim_end *asking)
 {
     bool is_client = asking->env == NULL;
@@ -131,7 +131,7 @@ static void client_receives(struct sim_end *end, const struct sim_chunk *chunk)
 {
     if (end->events == NULL) {
         if (chunk->kind == SIM_CHUNK_BYTES) {
-            sim_pipe_reset(end); /* it has closed: its machine says so */
+            sim_pipe_reset(end); /* the client has closed, so its host sends a reset */
         }
         return;
     }
@@ -159,7 +159,7 @@ void sim_end_arrive(struct sim_end *to, const struct sim_chunk *chunk)
         arrive_knock(to);
     } else if (to->is_gone) {
         sim_pipe_consumed(sim_end_other(to), chunk->size);
-        sim_pipe_reset(to); /* the machine refuses what belongs to nobody */
+        sim_pipe_reset(to); /* no process owns the connection any more */
     } else if (to->env != NULL) {
         sim_net_receive(to, chunk);
     } else if (to->is_unwilling && to->events != NULL && chunk->kind == SIM_CHUNK_BYTES) {
@@ -274,15 +274,15 @@ static bool is_cut(const struct sim_conn *conn)
            n->links[conn->end[1].host][conn->end[0].host].cuts > 0;
 }
 
-/* tag: the end that loses patience. */
+/* `tag` is the index of the end that times out. */
 static void fire_cut_break(void *owner, void *item, uint64_t tag)
 {
     struct sim_conn *conn = owner;
     (void)item;
-    if (is_cut(conn) && !conn->end[tag].is_gone) { /* a process that ended loses no patience */
+    if (is_cut(conn) && !conn->end[tag].is_gone) { /* a dead process cannot time out */
         world_trace(conn->network->world, "c%" PRIu64 " breaks at the cut", conn->id);
         if (!conn->end[tag].has_end) {
-            sim_pipe_lose(&conn->end[tag]); /* sometimes all of it arrives after the cut */
+            sim_pipe_lose(&conn->end[tag]); /* sometimes all data still arrives later */
         }
         sim_end_break(&conn->end[tag]);
     }
@@ -316,7 +316,7 @@ static void resume(struct sim_conn *conn)
 void sim_network_uncut(struct sim_network *n, unsigned from, unsigned to)
 {
     if (n->links[from][to].cuts == 0 || --n->links[from][to].cuts > 0) {
-        return; /* all was healed in between, or another fault still cuts it */
+        return; /* the link was already healed, or another fault still cuts it */
     }
     list_each(l, &n->conns) {
         if (is_across(sim_conn_of(l), from, to)) {
@@ -328,7 +328,7 @@ void sim_network_uncut(struct sim_network *n, unsigned from, unsigned to)
 void sim_network_heal(struct sim_network *n)
 {
     memset(n->links, 0, sizeof n->links);
-    n->options.slow_write_per_mille = 0; /* half a second is longer than a time-out of elections */
+    n->options.slow_write_per_mille = 0; /* slow writes can outlast an election timeout */
     list_each(l, &n->conns) {
         resume(sim_conn_of(l));
     }
@@ -357,7 +357,7 @@ static bool is_whole(const struct sim_conn *conn)
     return true;
 }
 
-/* e: one of its ends is there; NULL: both are at machines. */
+/* Picks an intact connection with an end at e, or one between two machines if e is NULL. */
 static struct sim_conn *pick_conn(struct sim_network *n, const struct sim_env *e)
 {
     struct sim_conn *picked = NULL;

@@ -1,10 +1,12 @@
-/* Bytes under way from one end of a connection to the other: latency, loss, cuts, splitting. */
+/*
+ * Carries bytes from one end of a connection to the other, with latency, loss, cuts and chunking.
+ */
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "sim/sim_conn.h"
 
-#define CHUNK_BYTES_MAX (256u * KIB) /* where links have a speed, so that others get between */
+#define CHUNK_BYTES_MAX (256u * KIB) /* lets connections interleave on a rate-limited link */
 #define TINY_CHUNKS_MAX 40u
 #define TINY_CHUNK_BYTES_MAX 16u
 #define RETRANSMIT_US (200 * MS_US)
@@ -45,7 +47,7 @@ static uint64_t latency_us(struct sim_end *from)
     return us;
 }
 
-/* All that a host sends goes through one wire, in the order sent. */
+/* Everything that a host sends shares one wire, in sending order. */
 static uint64_t wire_us(const struct sim_end *from, size_t size)
 {
     struct sim_network *n = from->conn->network;
@@ -60,7 +62,7 @@ static uint64_t wire_us(const struct sim_end *from, size_t size)
 
 static void fire_arrival(void *owner, void *item, uint64_t tag);
 
-/* Later than everything sent before. */
+/* Schedules an arrival no earlier than that of any chunk sent before. */
 static void schedule_arrival(struct sim_end *from, uint64_t delay_us)
 {
     struct world *w = from->conn->network->world;
@@ -155,12 +157,12 @@ void sim_pipe_lose(struct sim_end *from)
     }
     if (prng_chance(p, 600)) {
         sim_pipe_drop(from, (size_t)prng_below(p, count + 1));
-        from->out.is_ended = false; /* the mark of the end may be among what was lost */
+        from->out.is_ended = false; /* the end of stream may be among the dropped chunks */
         from->out.is_reset = false;
     }
 }
 
-/* Nothing gets through: a cut link, or a machine without power, whose answers would be missing. */
+/* Returns whether a cut link or a powered-off machine keeps the chunk from arriving. */
 static bool is_blocked(struct sim_end *from, const struct sim_chunk *chunk)
 {
     struct sim_end *to = sim_end_other(from);
@@ -181,7 +183,7 @@ static void fire_arrival(void *owner, void *item, uint64_t tag)
     (void)item;
     (void)tag;
     if (list_is_empty(&pipe->chunks)) {
-        return; /* lost on the way */
+        return; /* the chunk was dropped */
     }
     struct world *w = from->conn->network->world;
     if (w->now_us < pipe->held_until_us) {

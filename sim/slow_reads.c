@@ -11,11 +11,11 @@
 
 #define PURPOSE_SLOW_READS 907u
 #define READ_US (100 * MS_US)
-#define ROWS_US (2 * READ_US) /* the row that a write needs, and that of an entry before it */
-#define WAYS_US (100 * MS_US) /* six through the network */
+#define ROWS_US (2 * READ_US) /* reading the write's own row and an earlier entry's */
+#define WAYS_US (100 * MS_US) /* six network hops */
 #define WRITE_GAP_US_MAX (50 * MS_US)
 #define READERS 240u
-#define WRITERS 1u /* others would make it wait for the rows that they need */
+#define WRITERS 1u /* several writers would wait for each other's rows */
 #define ASKERS (READERS + WRITERS)
 #define WRITTEN_KEYS 16u
 #define ASKER_CLIENT (SIM_CLIENTS_MAX - 1)
@@ -150,7 +150,7 @@ static const struct sim_client_events asker_events = {
     .ended = on_ended,
 };
 
-/* ---- all of them ----------------------------------------------------------------------------- */
+/* ---- all clients ----------------------------------------------------------------------------- */
 
 static const struct sim_env *pick_machine(struct slow_reads *s)
 {

@@ -1,23 +1,23 @@
 /*
- * Does a write wait for those who read? For some seconds of a quiet network each read of a row
- * takes long on all machines, while the log is fast, and many clients read keys that are not in
- * memory. No write may take much longer than the one row takes that it may need itself.
+ * Checks that writes do not wait behind slow reads. For a few seconds on a quiet network, reading a
+ * row is slow on all machines while the log stays fast, and many clients read keys that are not
+ * cached. A write may not take much longer than reading the one row that it needs itself.
  */
 #ifndef SIM_SLOW_READS_H
 #define SIM_SLOW_READS_H
 
 #include "sim/sim_env.h"
 
-#define SLOW_READS_US (4 * SECOND_US) /* how long to let it run */
+#define SLOW_READS_US (4 * SECOND_US) /* duration of the check */
 
-struct asker; /* slow_reads.c */
+struct asker; /* defined in slow_reads.c */
 
 struct slow_reads {
     struct world *world;
     struct sim_network *network;
-    uint64_t reads; /* answered */
+    uint64_t reads; /* reads answered */
     uint64_t writes;
-    uint64_t longest_us; /* of a write */
+    uint64_t longest_us; /* the slowest write */
     /* private */
     struct prng prng;
     struct asker *askers;
@@ -28,14 +28,15 @@ struct slow_reads {
 void slow_reads_init(struct slow_reads *s, struct sim_network *network);
 void slow_reads_deinit(struct slow_reads *s);
 /*
- * All is quiet, and the stores of the machines have rows that are not at hand. heartbeat_us:
- * between two of a leader. Followers whose stores are behind take no entries (NODE-10), as happens
- * now and then where a fold takes a few rows; these entries come again with the next one.
+ * Starts the check. The cluster must be quiet and its stores must have cache misses. A write is
+ * allowed one heartbeat interval, heartbeat_us, on top: with tiny write-backs a follower's store
+ * sometimes lags, the follower rejects entries (NODE-10), and they are resent with the next
+ * heartbeat.
  */
 void slow_reads_start(struct slow_reads *s, uint64_t heartbeat_us);
-/* Rows are fast again, and nobody asks any more. */
+/* Makes row reads fast again and stops sending commands. */
 void slow_reads_stop(struct slow_reads *s);
-/* All have their answers, and are gone. */
+/* Returns true once all clients have their replies and have disconnected. */
 bool slow_reads_is_idle(const struct slow_reads *s);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include "base/prng.h"
 
-/* "v17." and as many letters as 17 says. */
+/* Prints "v17." followed by letters whose count is derived from the number. */
 static void print_text_value(struct buf *out, int64_t number)
 {
     uint64_t mix = prng_mix((uint64_t)number);

@@ -1,4 +1,4 @@
-/* Values that clients set: known by a number, and every byte of them can be checked. */
+/* The values that clients set. Each is derived from a number, so every byte can be verified. */
 #ifndef SIM_VALUES_H
 #define SIM_VALUES_H
 
@@ -6,12 +6,12 @@
 
 #define VALUE_BYTES_MAX (32u * 1024u)
 
-/* As text: "17", or "v17." and some letters. */
+/* Prints the value as "17", or as "v17." followed by letters. */
 void value_print(struct linear_value v, struct buf *out);
-/* False if it is none of ours. */
+/* Returns false if value_print cannot have produced the text. */
 bool value_parse(struct bytes text, struct linear_value *out_value);
 
-/* Parts of a command in RESP. */
+/* These append one command argument in RESP. */
 void resp_put_bulk(struct buf *out, struct bytes bytes);
 void resp_put_text(struct buf *out, const char *text);
 void resp_put_value(struct buf *out, struct linear_value v);

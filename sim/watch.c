@@ -7,18 +7,18 @@
 #include "sim/faults.h"
 
 #define LOOK_US (10 * MS_US)
-#define COMPARE_LOOKS 40u /* the state of a group is compared every so many looks */
+#define COMPARE_LOOKS 40u /* samples between two comparisons of a group's states */
 
 struct watch_group {
-    uint64_t term; /* the highest with a known leader */
+    uint64_t term; /* the highest term with a known leader */
     uint32_t leader;
-    uint64_t inherited_index; /* the end of that leader's log when it was first seen to lead */
+    uint64_t inherited_index; /* that leader's last index when it was first seen leading */
     uint64_t fixed_term;
-    uint64_t commit_index_max; /* ever seen anywhere */
-    uint32_t *leaders;         /* by term, WATCH_NOBODY: not seen */
+    uint64_t commit_index_max; /* the highest commit index seen on any node */
+    uint32_t *leaders;         /* leader of each term, or WATCH_NOBODY */
     size_t leader_capacity;
     struct node_group seen[SIM_NODES_MAX];
-    bool is_member[SIM_NODES_MAX]; /* has shown a replica */
+    bool is_member[SIM_NODES_MAX]; /* the node has been seen with a replica */
 };
 
 void watch_init(struct watch *w, struct sim_network *network)
@@ -39,7 +39,7 @@ void watch_deinit(struct watch *w)
     *w = (struct watch){0};
 }
 
-/* ---- one look -------------------------------------------------------------------------------- */
+/* ---- one sample ------------------------------------------------------------------------------ */
 
 static uint32_t *leader_of_term(struct watch_group *group, uint64_t term)
 {
@@ -88,8 +88,7 @@ static void check_indexes(struct watch *w,
                           const struct node_group *before)
 {
     bool is_sound = now->applied_index <= now->commit_index;
-    /* A follower may know of commits beyond its log, but no leader commits what it does not hold.
-     */
+    /* A follower's commit index may be beyond the end of its log, but a leader's may not. */
     is_sound = is_sound && (!now->is_leader || now->commit_index <= now->last_index);
     bool has_grown = !before->is_here ||
                      (now->term >= before->term && now->commit_index >= before->commit_index &&
@@ -147,7 +146,7 @@ static unsigned count_members(const struct watch_group *group)
     return members;
 }
 
-/* Each replica votes, and none of an earlier life of this or another node is left. */
+/* Returns whether all the node's replicas vote and no voter of an earlier replica epoch remains. */
 static bool all_vote(const struct watch *w, unsigned node)
 {
     for (uint32_t g = 0; g < w->group_count; g++) {
@@ -220,7 +219,7 @@ static bool is_comparable(const struct watch *w, uint32_t g, unsigned node)
     return is_alive && w->groups[g].seen[node].is_here;
 }
 
-/* Whoever has applied the same entries is in the same state. False: they are not. */
+/* Replicas at the same applied index must have the same state. Returns false if they differ. */
 static bool compare_states(struct watch *w, uint32_t g)
 {
     const struct watch_group *group = &w->groups[g];
@@ -241,7 +240,7 @@ static bool compare_states(struct watch *w, uint32_t g)
                            i + 1);
                 return false;
             }
-            break; /* equal to one of them is enough */
+            break; /* one match is enough, as equality is transitive */
         }
     }
     return true;
@@ -272,7 +271,7 @@ void watch_start(struct watch *w)
     world_schedule(w->world, LOOK_US, fire_look, w, NULL, 0);
 }
 
-/* ---- questions ------------------------------------------------------------------------------- */
+/* ---- queries --------------------------------------------------------------------------------- */
 
 uint32_t watch_leader(const struct watch *w, uint32_t group)
 {
@@ -312,14 +311,14 @@ bool watch_is_whole(const struct watch *w, unsigned node)
     return w->rebuilds[node] == w->network->machines[node]->rebuilds;
 }
 
-/* A follower may keep an entry of an old term behind its end, until a new one takes its place. */
+/* A follower may keep an uncommitted entry of an old term until a new entry replaces it. */
 static bool is_at_end(const struct node_group *seen)
 {
     bool is_all_committed = !seen->is_leader || seen->commit_index == seen->last_index;
     return seen->applied_index == seen->commit_index && is_all_committed;
 }
 
-/* Nobody closes the incarnations of a node that never starts again: its records stay. */
+/* A node that never restarts never closes its start numbers, so its transaction records remain. */
 static bool is_anybody_gone(const struct watch *w)
 {
     for (unsigned i = 0; i < w->network->machine_count; i++) {
@@ -344,7 +343,7 @@ static bool is_group_settled(const struct watch *w, const struct watch_group *gr
             return false;
         }
         if (seen->prepared > 0 || (seen->txn_records > 0 && !is_anybody_gone(w))) {
-            return false; /* all is over, and the marks have passed it */
+            return false; /* the finished watermarks must have passed every transaction */
         }
         first = first != NULL ? first : seen;
         members++;

@@ -1,6 +1,7 @@
 /*
- * Looks at all groups on all nodes again and again: at most one leader per term, indexes that only
- * grow, equal states at equal indexes; counts changes of leaders.
+ * Samples all groups on all nodes and checks Raft's invariants: each term has at most one leader,
+ * indexes only grow, and equal applied indexes mean equal states. It also counts leader changes.
+ * This has nothing to do with the WATCH command.
  */
 #ifndef SIM_WATCH_H
 #define SIM_WATCH_H
@@ -10,59 +11,59 @@
 #define WATCH_GROUPS_MAX 40u
 #define WATCH_NOBODY UINT32_MAX
 
-struct watch_group; /* watch.c */
+struct watch_group; /* defined in watch.c */
 
 struct watch {
     struct world *world;
     struct sim_network *network;
-    uint32_t group_count; /* the most that a node has shown; 0: not formed yet */
+    uint32_t group_count; /* the most groups seen on a node; 0 before bootstrap */
     uint64_t leader_changes;
-    bool are_terms_fixed; /* from now on an election is a failure */
-    uint64_t snapshots;   /* taken by all nodes, as far as seen */
+    bool are_terms_fixed; /* if set, an election fails the run */
+    uint64_t snapshots;   /* snapshots that nodes were seen to receive */
     uint64_t segments_released;
-    uint64_t segments_max;          /* of one node's log, at any look */
-    uint64_t followed;              /* reads that followers answered, as far as seen, */
-    uint64_t followed_faults_first; /* and faults until the first of them, */
-    uint64_t followed_faults_last;  /* and until the last */
+    uint64_t segments_max;          /* the most segments seen in any log */
+    uint64_t followed;              /* reads that followers were seen to answer */
+    uint64_t followed_faults_first; /* the fault count at the first such read */
+    uint64_t followed_faults_last;  /* the fault count at the last one */
     /* private */
     struct watch_group *groups;
     uint64_t looks;
-    uint32_t compare_next;         /* group */
-    uint64_t boots[SIM_NODES_MAX]; /* of which the indexes are known */
+    uint32_t compare_next;         /* the next group to compare */
+    uint64_t boots[SIM_NODES_MAX]; /* the boot that each node's last sample came from */
     struct node_disk_stats disk[SIM_NODES_MAX];
-    uint64_t followed_seen[SIM_NODES_MAX]; /* of this start of the node */
-    uint64_t rebuilds[SIM_NODES_MAX];      /* of a machine, when it was last seen whole */
+    uint64_t followed_seen[SIM_NODES_MAX]; /* follower reads since the node started */
+    uint64_t rebuilds[SIM_NODES_MAX];      /* rebuild count when last seen whole */
 };
 
 void watch_init(struct watch *w, struct sim_network *network);
 void watch_deinit(struct watch *w);
-/* Looks every 10 ms of virtual time from now on. */
+/* Starts sampling every 10 ms of virtual time. */
 void watch_start(struct watch *w);
-/* Once, now. */
+/* Takes one sample now. */
 void watch_look(struct watch *w);
-/* The node that leads the group, as far as seen, and is up; else WATCH_NOBODY. */
+/* Returns the group's leader at the last sample if it is up, and otherwise WATCH_NOBODY. */
 uint32_t watch_leader(const struct watch *w, uint32_t group);
-/* All groups have a leader that is up. */
+/* Returns whether every group has a leader that is up. */
 bool watch_is_led(const struct watch *w);
 /*
- * And each of them has applied all that it had when it began to lead. It cannot as long as the
- * others that it needs for a majority wait for a snapshot.
+ * Returns whether every group has a leader that has applied all the entries it inherited. A leader
+ * cannot do so while the followers that it needs for a majority wait for a snapshot.
  */
 bool watch_can_commit(const struct watch *w);
 /*
- * The machine was seen with all its replicas as voters, and no others voting for it, since it was
- * last rebuilt; true if it never was.
+ * Returns true if the machine was never rebuilt, or if since its last rebuild all its replicas have
+ * been seen as voters, with the replicas that they replace removed.
  */
 bool watch_is_whole(const struct watch *w, unsigned node);
 /*
- * All nodes that are up hold the same log and the same state in all groups, nothing is under way,
- * and nothing that was ever committed is missing; all replicas vote, and no log is longer than
- * segments_max.
+ * Returns whether the cluster has converged: all running nodes have the same log and state in every
+ * group, nothing is in flight, no committed entry is missing, all replicas vote, and no log has
+ * more than segments_max segments.
  */
 bool watch_is_settled(struct watch *w, uint64_t segments_max);
-/* Says what is not equal, for reports. */
+/* Prints how the replicas differ, for a failure report. */
 void watch_print(const struct watch *w, struct buf *out);
-/* No elections from now on (scenario 1). */
+/* Makes any later election fail the run. */
 void watch_fix_terms(struct watch *w);
 
 #endif

@@ -8,8 +8,8 @@
 #define RECONNECT_US_MAX (100 * MS_US)
 #define INPUT_BYTES_MAX (64u * MIB)
 #define ORDER_CLIENTS 2u      /* a writer and a reader */
-#define PIPELINER_PATIENCE 8u /* time-outs of others, as it waits for so many replies */
-#define DEATHS_PER_MILLE 5u   /* of batches: the client dies before it has all replies */
+#define PIPELINER_PATIENCE 8u /* timeout multiplier, as a pipeliner awaits many replies */
+#define DEATHS_PER_MILLE 5u   /* chance per send that the client dies before all replies */
 #define DEATH_US_MAX (20 * MS_US)
 #define PURPOSE_CLIENTS 1000000u
 
@@ -20,8 +20,8 @@ static void client_lost(struct workload_client *c);
 static void fire_act(void *owner, void *item, uint64_t tag)
 {
     struct workload_client *c = owner;
-    bool is_extra =
-        item != NULL; /* only on top of a batch in flight, or the client would speed up */
+    /* An extra send happens only while replies are pending, or the client would speed up. */
+    bool is_extra = item != NULL;
     if (tag == c->life && c->is_active && (!is_extra || c->pending_count > 0)) {
         client_act(c);
     }
@@ -33,7 +33,7 @@ void client_act_later(struct workload_client *c, uint64_t us_max)
     world_schedule(c->workload->world, delay_us, fire_act, c, NULL, c->life);
 }
 
-/* More commands before the replies are here. */
+/* Schedules more commands to be sent before the replies arrive. */
 static void act_again_soon(struct workload_client *c)
 {
     uint64_t delay_us = prng_between(&c->prng, 1, 2 * MS_US);
@@ -52,7 +52,7 @@ static void fire_timeout(void *owner, void *item, uint64_t tag)
     }
 }
 
-/* Of a client that dies some commands may take effect, and the others never will. */
+/* When a client dies, some of its pending commands may take effect and the rest never will. */
 static void fire_death(void *owner, void *item, uint64_t tag)
 {
     struct workload_client *c = owner;
@@ -75,7 +75,7 @@ static void client_close(struct workload_client *c)
     world_trace(c->workload->world, "client %u is finished", c->index);
 }
 
-/* What was not answered stays unknown. */
+/* On a lost connection, unanswered commands keep an unknown outcome. */
 static void client_lost(struct workload_client *c)
 {
     struct workload *w = c->workload;
@@ -134,7 +134,9 @@ static const struct sim_client_events client_events = {
     .ended = on_ended,
 };
 
-/* The same node again, or any; not one that is down for good. */
+/*
+ * Connects to the same node or a random one. Even a pinned client leaves a node that has refused.
+ */
 static void client_connect(struct workload_client *c)
 {
     struct sim_network *n = c->workload->network;
@@ -183,7 +185,7 @@ void client_act(struct workload_client *c)
         client_connect(c);
     }
     if (!c->is_connected || w->world->is_failed) {
-        return; /* on_connected goes on */
+        return; /* on_connected continues */
     }
     struct buf out;
     buf_init(&out, INPUT_BYTES_MAX);

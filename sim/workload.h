@@ -1,6 +1,6 @@
 /*
- * Clients that speak RESP2 to simulated nodes, pipeline, lose their connections and come back to
- * the same node or another one. What they asked and were told is judged by history and order.
+ * Clients that speak RESP2 to simulated nodes, pipeline commands, lose their connections and
+ * reconnect to the same node or another. history.h and order.h check what they observe.
  */
 #ifndef SIM_WORKLOAD_H
 #define SIM_WORKLOAD_H
@@ -10,22 +10,22 @@
 #include "sim/sim_env.h"
 
 struct workload_options {
-    unsigned clients;         /* ordinary ones */
-    unsigned keys;            /* judged for linearizability */
-    unsigned expiring_keys;   /* with a short time to live, judged by expiry.h */
-    unsigned brief_per_mille; /* of all commands, about two expiring keys for a while */
-    uint64_t wall_start_ms;   /* what a right clock shows when the run begins */
+    unsigned clients;         /* ordinary clients */
+    unsigned keys;            /* keys checked for linearizability */
+    unsigned expiring_keys;   /* short-lived keys, checked by expiry.h */
+    unsigned brief_per_mille; /* share of commands on the two hot expiring keys */
+    uint64_t wall_start_ms;   /* what a correct clock shows when the run begins */
     unsigned pipeline_max;
     uint64_t think_us_max;
-    uint64_t timeout_us; /* a client hangs up after that long without all replies */
-    bool is_pinned;      /* each comes back to the node it had first */
-    bool has_order;      /* a writer and readers of flags, too */
-    unsigned pipeliners; /* with deep pipelines, all through one gateway */
-    bool is_calm;        /* no fault explains an error reply */
-    bool has_full_disks; /* "no space" may be an answer to a write */
+    uint64_t timeout_us; /* a client hangs up if replies take longer */
+    bool is_pinned;      /* each client reconnects to its first node */
+    bool has_order;      /* adds the writer and reader of order.h */
+    unsigned pipeliners; /* clients of pipeline.h, all on one gateway */
+    bool is_calm;        /* there are no faults, so an error reply fails the run */
+    bool has_full_disks; /* writes may be refused for lack of space */
 };
 
-struct workload_client; /* client.h */
+struct workload_client; /* defined in client.h */
 
 struct workload {
     struct world *world;
@@ -35,21 +35,21 @@ struct workload {
     struct order order;
     struct workload_client *clients; /* the last one reads all keys at the end */
     unsigned client_count;
-    uint64_t operations; /* outcomes that clients were told */
-    uint64_t refused;    /* answered "not executed" */
-    uint64_t unknown;    /* outcomes nobody was told */
-    uint64_t no_space;   /* refused for lack of space */
+    uint64_t operations; /* commands with a known outcome */
+    uint64_t refused;    /* commands answered "not executed" */
+    uint64_t unknown;    /* commands with an unknown outcome */
+    uint64_t no_space;   /* commands refused for lack of space */
     uint64_t no_space_last_us;
-    uint64_t no_space_until_us; /* later ones are wrong */
-    /* An expiring key that was there is not any more. Given after workload_init; may be NULL. */
+    uint64_t no_space_until_us; /* such a refusal after this time fails the run */
+    /* If set after workload_init, this is called when a client sees an expiring key disappear. */
     void (*key_ended)(void *owner);
     void *owner;
-    uint64_t reads_when_full; /* answered while writes were refused so */
+    uint64_t reads_when_full; /* reads answered while writes were refused for space */
     uint64_t deletions_when_full;
     /* private */
     int64_t value_next;
     uint32_t session_next;
-    uint32_t hot_key; /* and the one after it */
+    uint32_t hot_key; /* the first of the two adjacent hot keys */
     uint32_t hot_rounds;
     bool is_draining;
 };
@@ -59,16 +59,16 @@ void workload_init(struct workload *w,
                    const struct workload_options *options);
 void workload_deinit(struct workload *w);
 void workload_start(struct workload *w);
-/* No more timeouts: from now on every command must be answered. */
+/* Disables client timeouts: from now on every command must be answered. */
 void workload_expect_answers(struct workload *w);
-/* The disks have space again: writes must be taken soon. */
+/* Declares that the disks have space again, so writes must be accepted within patience_us. */
 void workload_expect_space(struct workload *w, uint64_t patience_us);
-/* Clients finish what they wait for, then close. */
+/* Makes the clients wait for their outstanding replies and then close. */
 void workload_drain(struct workload *w);
-/* One more client reads every key once through that node, until it got all answers. */
+/* Starts a client that reads every key through `node`, retrying until it has all answers. */
 void workload_read_all(struct workload *w, unsigned node);
 bool workload_is_idle(const struct workload *w);
-/* Judges what was seen; fails the world. Explanations are appended to out_report. */
+/* Checks the histories. A violation fails the run and is explained in out_report. */
 void workload_check(struct workload *w, struct buf *out_report);
 
 #endif

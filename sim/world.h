@@ -1,6 +1,7 @@
 /*
- * The simulated world: virtual time, a queue of events, random numbers from one seed, the trace and
- * the verdict. Knows nothing of nodes: they, their clients and the faults are events of it.
+ * The simulated world: virtual time, an event queue, random numbers from one seed, the trace and
+ * the verdict. It knows nothing about nodes, clients or how faults work; they all just schedule
+ * events.
  */
 #ifndef SIM_WORLD_H
 #define SIM_WORLD_H
@@ -14,7 +15,7 @@
 #define MS_US ((uint64_t)1000)
 #define SECOND_US ((uint64_t)1000000)
 
-/* Every kind of fault: SIM_FAULT(name, text). README.md says what each does. */
+/* SIM_FAULT(name, text) lists every kind of fault. README.md describes them. */
 #define SIM_FAULTS(SIM_FAULT)                                                                      \
     SIM_FAULT(KILL, "kill")                                                                        \
     SIM_FAULT(POWER_LOSS, "power-loss")                                                            \
@@ -57,7 +58,9 @@ enum sim_fault {
 
 const char *sim_fault_name(enum sim_fault fault);
 
-/* item and tag mean what the scheduler wants; a tag of an earlier life of the owner is stale. */
+/*
+ * The caller defines item and tag. A tag is often a counter that lets the owner skip stale events.
+ */
 typedef void (*world_fn)(void *owner, void *item, uint64_t tag);
 
 struct world_event {
@@ -74,13 +77,13 @@ struct world {
     uint64_t now_us;
     bool is_trace_printed;
     bool is_failed;
-    char failure[512]; /* the first one */
+    char failure[512]; /* the first failure */
     uint64_t trace_hash;
     uint64_t events;
     uint64_t fault_count[SIM_FAULT_COUNT];
-    int64_t clock_least_ms; /* how far clocks were set back or ahead, at most, so far */
+    int64_t clock_least_ms; /* the furthest that any clock has been set back or ahead */
     int64_t clock_most_ms;
-    uint64_t spent_us; /* when a disk had no room even for deletions, last; 0: never */
+    uint64_t spent_us; /* when a disk last had no room even for deletions; 0 if never */
     /* private */
     struct world_event *heap;
     size_t heap_count;
@@ -91,24 +94,25 @@ struct world {
 void world_init(struct world *w, uint64_t seed, bool is_trace_printed);
 void world_deinit(struct world *w);
 
-/* An independent stream of random numbers, the same for the same seed and purpose. */
+/* Returns an independent random stream that depends only on the seed and the purpose. */
 struct prng world_prng(const struct world *w, uint64_t purpose);
 
-/* fire(owner, item, tag) in delay_us; events due at one time fire in the order scheduled. */
+/* Calls fire(owner, item, tag) after delay_us. Simultaneous events fire in scheduling order. */
 void world_schedule(struct world *w,
                     uint64_t delay_us,
                     world_fn fire,
                     void *owner,
                     void *item,
                     uint64_t tag);
-/* Fires the next event if it is due by until_us, else moves the time there. False: nothing fired.
+/*
+ * Fires the next event due by until_us. If there is none, advances to that time and returns false.
  */
 bool world_step(struct world *w, uint64_t until_us);
 
-/* One readable line per event. Only what is equal on every machine: no pointers. */
+/* Adds a line to the trace. It must be the same on every machine, so do not print pointers. */
 void world_trace(struct world *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void world_fault(struct world *w, enum sim_fault fault);
-/* The first failure counts; the run ends after the current event. */
+/* Fails the run, which ends after the current event. Only the first failure is kept. */
 void world_fail(struct world *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -12,13 +12,13 @@
 #define PURPOSE_WRITERS 906u
 #define WRITERS_CLIENT (SIM_CLIENTS_MAX - 1)
 #define GAP_US_MAX (10 * SECOND_US)
-#define LOOK_US (10 * MS_US) /* between looks whether all was written */
-/* With the texts below more than the widest window and LIMIT_OUTPUT_PAUSE_BYTES. */
+#define LOOK_US (10 * MS_US) /* interval of polling whether everything is written */
+/* A pipeline is sized to exceed the widest window and LIMIT_OUTPUT_PAUSE_BYTES. */
 #define COMMANDS_MIN 300u
 #define COMMANDS_MAX 700u
 #define TEXT_BYTES_MAX (16u * KIB)
 #define PIPELINE_BYTES_MAX ((size_t)COMMANDS_MAX * (TEXT_BYTES_MAX + 64))
-#define COUNTER_EVERY 5u /* commands: one of them is INCR, the others ECHO */
+#define COUNTER_EVERY 5u /* one command in this many is INCR; the rest are ECHO */
 
 static void fire_round(void *owner, void *item, uint64_t tag);
 
@@ -36,14 +36,14 @@ static void end_round(struct writers *w)
     schedule(w, GAP_US_MAX, fire_round);
 }
 
-/* ---- what is asked --------------------------------------------------------------------------- */
+/* ---- commands -------------------------------------------------------------------------------- */
 
 static bool is_counter(unsigned number)
 {
     return number % COUNTER_EVERY == 0;
 }
 
-/* Known by its number: a reply that is swapped, lost or doubled shows. */
+/* The text is derived from the command's number, to expose swapped, lost or duplicated replies. */
 static void put_echoed(const struct writers *w, unsigned number, struct buf *out)
 {
     size_t size = (number * 7919u + w->round * 104729u) % TEXT_BYTES_MAX;
@@ -104,9 +104,9 @@ static void on_connected(void *owner)
     schedule(w, LOOK_US, fire_look);
 }
 
-/* ---- what is answered ------------------------------------------------------------------------ */
+/* ---- replies --------------------------------------------------------------------------------- */
 
-/* Nobody else counts there; what was refused or is not known leaves a hole at most. */
+/* No other client uses the counter, so it must rise. A refused or unknown INCR may leave a gap. */
 static bool is_next_count(struct writers *w, const struct resp_value *v)
 {
     int64_t asked = w->told / COUNTER_EVERY + 1;
@@ -171,7 +171,7 @@ static const struct sim_client_events writer_events = {
     .ended = on_ended,
 };
 
-/* Through any node. */
+/* Starts a round on a random node. */
 static void fire_round(void *owner, void *item, uint64_t tag)
 {
     struct writers *w = owner;
@@ -194,7 +194,7 @@ static void fire_round(void *owner, void *item, uint64_t tag)
                           w);
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void writers_init(struct writers *w, struct sim_network *network, bool is_on)
 {

@@ -1,4 +1,4 @@
-/* Histories with one anomaly each, and the same without it. */
+/* Tests the list-append checker on histories with one anomaly each, and on the same without it. */
 #include <string.h>
 
 #include "harness.h"
@@ -398,7 +398,7 @@ TEST(no_change_of_a_watched_key)
     finish("and none has");
 }
 
-/* Its version is that of other keys, too. */
+/* An absent key shares its version with other keys. */
 TEST(no_change_of_a_watched_key_that_was_absent)
 {
     start();

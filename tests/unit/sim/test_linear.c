@@ -250,7 +250,7 @@ TEST(one_wrong_read_in_a_long_history_is_found)
     }
 }
 
-/* ---- the naive twin -------------------------------------------------------------------------- */
+/* ---- a brute-force checker ------------------------------------------------------------------- */
 
 static bool precedes(const struct linear_operation *ops, size_t a, size_t b)
 {

@@ -1,4 +1,4 @@
-/* Does the judge of deep pipelines see what is wrong? A naive server of one connection answers. */
+/* Tests that the pipeline checker detects wrong replies, using a minimal one-connection server. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -230,9 +230,7 @@ TEST(swapped_replies_are_found)
     buf_deinit(&t.out);
 }
 
-/* A refused write has no effect; one with an unknown outcome makes its key unsure, until fresh
- * ones. */
-/* Who has databases flushes them, and knows how many keys there are. */
+/* A client with its own databases flushes them and can predict DBSIZE. */
 TEST(flushes_and_sizes)
 {
     static struct talk t;
@@ -268,7 +266,7 @@ TEST(flushes_and_sizes)
     buf_deinit(&t.out);
 }
 
-/* Each database once: what was not answered may still come. */
+/* No database is reused, because an unanswered command may still take effect. */
 TEST(no_database_twice)
 {
     struct pipeline p;

@@ -1,6 +1,6 @@
 /*
- * The disk of a simulated machine: space that ends, directories that move, a store whose unsynced
- * batches a crash takes, bits that flip, and deaths in chosen operations.
+ * Tests the simulated disk: running out of space, moving directories, losing unsynced store writes
+ * in a crash, flipping bits, and dying in chosen operations.
  */
 #include <stdio.h>
 #include <string.h>
@@ -53,7 +53,7 @@ static void run_for(uint64_t us)
 {
     uint64_t until_us = world.now_us + us;
     while (world_step(&world, until_us)) {
-        /* one event after the other */
+        /* Each step fires one event. */
     }
 }
 

@@ -1,6 +1,6 @@
 /*
- * Connections of simulated machines, driven by scripts in place of nodes: what env promises about
- * them, and what the faults of the network may do to them.
+ * Tests simulated connections, with scripts in place of nodes: the promises of env.h, and the
+ * effects of network faults.
  */
 #include <string.h>
 
@@ -99,7 +99,7 @@ static void on_broken(struct env_conn *conn)
     env_conn_close(conn);
 }
 
-/* Of one that wants to know at once that the other end is gone. */
+/* These events include broken(), which reports at once that the other end is gone. */
 static const struct env_conn_events eager_events = {
     .read = on_read,
     .ended = on_ended,
@@ -173,7 +173,7 @@ static void run_for(uint64_t us)
 {
     uint64_t until_us = bed.world.now_us + us;
     while (world_step(&bed.world, until_us)) {
-        /* one event after the other */
+        /* Each step fires one event. */
     }
 }
 
@@ -497,7 +497,7 @@ TEST(a_client_that_hangs_up_refuses_what_comes)
     }
 }
 
-/* Silence, until a write meets the machine that is up again, or the connection is probed. */
+/* The loss goes unnoticed until a keepalive, or until a write reaches the restarted machine. */
 TEST(power_loss_may_go_unnoticed)
 {
     unsigned silent = 0;
