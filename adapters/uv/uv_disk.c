@@ -1,7 +1,7 @@
 /*
- * Files through plain libc calls, which block: at start-up and on worker threads only. A failing
- * call says on stderr what failed, as errno does not fit into a status; the caller decides what it
- * means.
+ * File operations on plain libc calls. They block, so they are for start-up and worker threads
+ * only. A failing call logs the details to stderr, because a status cannot carry errno; the caller
+ * decides what the failure means.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -20,22 +20,23 @@
 #include "uv_env.h"
 #include "uv_internal.h"
 
-/* The data is nobody else's business. */
+/* Only the owner may access the data. */
 #define DIR_MODE 0700
 #define FILE_MODE 0600
 #define LOCK_NAME "LOCK"
-/* Who only looks whether a directory is locked holds it for a moment: that keeps no node out. */
+/* uv_dir_is_locked takes the lock briefly, so a starting node retries for this long (UV-11). */
 #define LOCK_WAIT_MS 200
 
 struct env_file {
     int fd;
-    char path[]; /* for messages */
+    char path[]; /* for log lines */
 };
 
 static enum status failed_call(const char *call, const char *path, int error)
 {
     if (error == ENOSPC || error == EDQUOT) {
-        return STATUS_NO_SPACE; /* says it all, and comes again and again */
+        /* A full disk is not logged: the status says enough, and the error repeats. */
+        return STATUS_NO_SPACE;
     }
     uv_log_line(ENV_LEVEL_ERROR,
                 "file_call_failed call=%s path=%s error=%s",
@@ -45,7 +46,7 @@ static enum status failed_call(const char *call, const char *path, int error)
     return error == ENOENT ? STATUS_NOT_FOUND : STATUS_IO;
 }
 
-/* For calls that may ask whether a name is there: the two answers to that are no failures. */
+/* Like failed_call, but ENOENT and EEXIST are ordinary answers and are not logged. */
 static enum status failed_name(const char *call, const char *path, int error)
 {
     switch (error) {
@@ -127,7 +128,7 @@ static void names_deinit(struct names *names)
     *names = (struct names){0};
 }
 
-/* Files only: a directory inside has its own list. */
+/* A listing contains files only, so subdirectories have to be recognised. */
 static bool is_directory(int dir_fd, const struct dirent *entry)
 {
     if (entry->d_type != DT_UNKNOWN) {
@@ -175,7 +176,7 @@ enum status uv_disk_dir_list(struct env *env,
     return status;
 }
 
-/* The file whose lock stands for the directory, or -1 and errno. */
+/* Opens the directory's lock file. Returns the descriptor, or -1 with errno set. */
 static int open_lock(const char *path, int flags)
 {
     char name[PATH_MAX];
@@ -196,7 +197,7 @@ static int flock_retry(int fd, int operation)
     return failed;
 }
 
-/* flock ends with the process, however it ends: no stale lock can keep a node from starting. */
+/* An flock is released however the process ends, so a stale lock cannot block a start. */
 enum status uv_disk_dir_lock(struct env *env, const char *path)
 {
     struct uv_env *self = uv_env_of(env);
@@ -223,7 +224,7 @@ bool uv_dir_is_locked(const char *path)
 {
     int fd = open_lock(path, O_RDONLY);
     if (fd < 0) {
-        return false; /* no node was ever there */
+        return false; /* no node has ever run there */
     }
     bool is_locked = flock_retry(fd, LOCK_SH) != 0 && errno == EWOULDBLOCK;
     (void)close(fd);
@@ -253,7 +254,7 @@ enum status uv_disk_open(struct env *env,
     (void)env;
     int fd = open_retry(path, open_flags(mode));
     if (fd < 0) {
-        /* Whoever creates a file knows its directory is there. */
+        /* ENOENT is a real failure on create, because the directory is expected to exist. */
         bool is_question = mode != ENV_OPEN_CREATE || errno == EEXIST;
         return is_question ? failed_name("open", path, errno) : failed_call("open", path, errno);
     }
@@ -323,7 +324,7 @@ enum status uv_disk_write(struct env *env,
     return STATUS_OK;
 }
 
-/* Never retried, not even after EINTR: a second call may return 0 for pages that were lost. */
+/* A sync is never retried, not even after EINTR: a retry may return 0 for lost pages. */
 enum status uv_disk_sync(struct env *env, struct env_file *file)
 {
     (void)env;
@@ -333,7 +334,7 @@ enum status uv_disk_sync(struct env *env, struct env_file *file)
     return STATUS_OK;
 }
 
-/* What close reports says nothing about durability: that was file_sync's answer. */
+/* The result of close is ignored, because only file_sync says whether data is durable. */
 void uv_disk_close(struct env *env, struct env_file *file)
 {
     (void)env;
@@ -373,7 +374,7 @@ enum status uv_disk_space(struct env *env,
     if (failed != 0) {
         return failed_call("statvfs", path, errno);
     }
-    /* f_bavail: what is kept for root is not for us. */
+    /* f_bavail leaves out the blocks that are reserved for root. */
     *out_free = (uint64_t)about.f_bavail * about.f_frsize;
     *out_total = (uint64_t)about.f_blocks * about.f_frsize;
     return STATUS_OK;

@@ -47,7 +47,7 @@ static void write_stderr(const char *data, size_t size)
             continue;
         }
         if (written <= 0) {
-            return; /* nobody is left to tell */
+            return; /* there is nowhere to report this error */
         }
         data += written;
         size -= (size_t)written;
@@ -82,7 +82,7 @@ __attribute__((format(printf, 2, 0))) static void log_line_v(enum env_level leve
                         level_name(level));
     ensure(more > 0 && (size_t)more < sizeof line - size);
     size += (size_t)more;
-    size_t room = sizeof line - size; /* the last byte of it is for the line's end */
+    size_t room = sizeof line - size; /* the last byte is for the newline */
     more = vsnprintf(line + size, room, format, args);
     ensure(more >= 0);
     size_t text = (size_t)more < room ? (size_t)more : room - 1;
@@ -107,7 +107,7 @@ static void op_log(struct env *port, enum env_level level, const char *line)
     }
 }
 
-/* _exit: no flush, no handler, no answer to anybody; restart replays what is on disk. */
+/* _exit flushes nothing, runs no handler and sends no reply. A restart replays what is on disk. */
 static void op_halt(struct env *port, const char *reason)
 {
     (void)port;
@@ -125,7 +125,7 @@ static uint64_t read_clock_us(clockid_t clock)
     return (uint64_t)now.tv_sec * 1000000u + (uint64_t)now.tv_nsec / 1000u;
 }
 
-/* Goes on in suspend: a machine that slept knows that its time is over. */
+/* CLOCK_BOOTTIME keeps running during suspend, so a machine that slept sees its timeouts expire. */
 static uint64_t op_now_us(struct env *port)
 {
     (void)port;
@@ -138,7 +138,7 @@ static uint64_t op_wall_ms(struct env *port)
     return read_clock_us(CLOCK_REALTIME) / 1000u;
 }
 
-/* The kernel is asked for many at once: each log entry takes one. */
+/* Random numbers are fetched from the kernel in bulk, because every log entry needs one. */
 static uint64_t op_random(struct env *port)
 {
     struct uv_env *env = uv_env_of(port);
@@ -147,7 +147,7 @@ static uint64_t op_random(struct env *port)
         do {
             got = getrandom(env->random, sizeof env->random, 0);
         } while (got < 0 && errno == EINTR);
-        ensure(got == (ssize_t)sizeof env->random); /* so few bytes always come in one piece */
+        ensure(got == (ssize_t)sizeof env->random); /* a request this small is never cut short */
         env->random_left = UV_RANDOM_COUNT;
     }
     return env->random[--env->random_left];
@@ -166,13 +166,13 @@ static void op_timer_stop(struct env *port, struct env_timer *timer)
     timers_stop(&uv_env_of(port)->timers, timer);
 }
 
-/* Only ends the poll; before_poll fires what is due. */
+/* The alarm only wakes the poll; on_before_poll fires the timers that are due. */
 static void on_alarm(uv_timer_t *alarm)
 {
     ((struct uv_env *)alarm->data)->alarm_due_us = UINT64_MAX;
 }
 
-/* libuv counts whole milliseconds: round up, or the loop would spin through the last one. */
+/* libuv counts whole milliseconds. The delay is rounded up so that the loop does not spin. */
 static void set_alarm(struct uv_env *env)
 {
     uint64_t due_us = timers_next_due_us(&env->timers);
@@ -200,13 +200,13 @@ static void take_turn(struct uv_env *env)
     }
 }
 
-/* Events of the poll are in: let what they gathered leave before connections are closed. */
+/* Output produced by the poll's events is sent here, before libuv finishes closing handles. */
 static void on_after_poll(uv_check_t *check)
 {
     take_turn(check->data);
 }
 
-/* The last stop before the loop waits: what timers and closed() produced leaves now. */
+/* This runs just before the loop blocks, to send the output of timers and closed() callbacks. */
 static void on_before_poll(uv_prepare_t *prepare)
 {
     struct uv_env *env = prepare->data;
@@ -248,7 +248,7 @@ void uv_env_on_signal(struct uv_env *env,
     }
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 static const struct env_ops ops = {
     .now_us = op_now_us,
@@ -357,7 +357,8 @@ void uv_env_set_log_level(struct uv_env *env, enum env_level level)
 void uv_env_run(struct uv_env *env)
 {
     while (!env->is_stopped) {
-        (void)uv_run(&env->loop, UV_RUN_DEFAULT); /* its result counts handles; ours stay open */
+        /* The result only says that handles are still active, which ours always are. */
+        (void)uv_run(&env->loop, UV_RUN_DEFAULT);
     }
     env->is_stopped = false;
 }
@@ -389,7 +390,7 @@ void uv_env_destroy(struct uv_env *env)
     ensure(failed == 0);
     ensure(list_is_empty(&env->conns));
     if (env->lock_fd >= 0) {
-        (void)close(env->lock_fd); /* an flock has nothing to lose */
+        (void)close(env->lock_fd); /* the lock file holds no data */
     }
     mem_free(env);
 }

@@ -1,6 +1,7 @@
 /*
- * The env port on libuv: real clocks, sockets, files and threads of one process. Only main includes
- * this. All functions but uv_env_create run on the loop thread.
+ * Implements the env interface on libuv, with real clocks, sockets, files and threads. Only
+ * src/main includes this header. All functions except uv_env_create and uv_dir_is_locked must be
+ * called on the loop thread.
  */
 #ifndef UV_UV_ENV_H
 #define UV_UV_ENV_H
@@ -8,47 +9,47 @@
 #include "env/env.h"
 
 /*
- * Files the node itself may need at any time, besides the tables of its store: accepting clients
- * must never make the log fail.
+ * This many file descriptors are reserved for the node itself, in addition to those for the store's
+ * tables, so that accepting clients can never make the log fail.
  */
 #define UV_FILE_RESERVE 128u
 
 struct uv_env;
 
-/* Ends the process if the machine cannot give a loop. Ignores SIGPIPE, raises the file limit. */
+/* Creates the loop, or aborts if it cannot. Also ignores SIGPIPE and raises the open-file limit. */
 struct uv_env *uv_env_create(void);
 
-/* The port for node_create; lives as long as env. */
+/* Returns the interface to pass to node_create. It lives as long as env. */
 struct env *uv_env_port(struct uv_env *env);
 
 /*
- * Takes room for files of the node's store from that for connections: a quarter of it, but at least
- * `least` and at most `most`. Returns how many; 0: as many would not be left for connections. Once,
- * before anybody is accepted.
+ * Sets aside file descriptors for the store: a quarter of those available for connections, clamped
+ * between `least` and `most`. Returns the number, or 0 if fewer than `least` would remain for
+ * connections. Call it once, before any connection is accepted.
  */
 unsigned uv_env_keep_files(struct uv_env *env, unsigned least, unsigned most);
 
 /*
- * Whether some process holds the directory (env_dir_lock): a node runs there, or starts, or is
- * being rebuilt. On any thread, also without a loop.
+ * Returns whether a process has locked the directory (env_dir_lock), that is, whether a node is
+ * running, starting or being rebuilt there. It may be called on any thread and needs no loop.
  */
 bool uv_dir_is_locked(const char *path);
 
-/* Lines below level are not written; ENV_LEVEL_INFO at first. */
+/* Suppresses log lines below `level`. The default is ENV_LEVEL_INFO. */
 void uv_env_set_log_level(struct uv_env *env, enum env_level level);
 
-/* From now on SIGINT and SIGTERM call signalled() on the loop, each time, instead of ending us. */
+/* Makes every SIGINT and SIGTERM call signalled() on the loop instead of ending the process. */
 void uv_env_on_signal(struct uv_env *env,
                       void (*signalled)(void *owner, int signal_number),
                       void *owner);
 
-/* Returns after uv_env_stop; may be called again. */
+/* Runs the loop until uv_env_stop is called. The loop may be run again afterwards. */
 void uv_env_run(struct uv_env *env);
 void uv_env_stop(struct uv_env *env);
 
 /*
- * Closes what is open and waits for jobs that still run; calls no callback of the node, whose
- * memory may be gone. NULL is fine.
+ * Closes everything and waits for running jobs. It calls none of the node's callbacks, because the
+ * node may already be freed. env may be NULL.
  */
 void uv_env_destroy(struct uv_env *env);
 

@@ -1,6 +1,7 @@
 /*
- * Which connections broke? libuv tells only those that are read or written just then. So all of
- * them are in one epoll set more, for nothing but their errors, and the loop waits for the set.
+ * Detects broken connections. libuv reports an error only on a socket that is being read or
+ * written, so sockets are also added to a separate epoll set that reports nothing but errors and
+ * hang-ups. The loop polls that set.
  */
 #include <errno.h>
 #include <sys/epoll.h>
@@ -9,7 +10,7 @@
 #include "base/assert.h"
 #include "uv_internal.h"
 
-/* Told at one wake-up; the rest at the next. */
+/* One wake-up reports at most this many hang-ups; the rest follow at the next. */
 #define HANGUPS_BATCH 64
 
 static void on_hangups(uv_poll_t *poll, int status, int events)
@@ -20,7 +21,7 @@ static void on_hangups(uv_poll_t *poll, int status, int events)
     (void)events;
     int count = epoll_wait(env->hangup_fd, broken, HANGUPS_BATCH, 0);
     for (int i = 0; i < count; i++) {
-        /* One that the callbacks before it closed is still in memory: that ends after the poll. */
+        /* A connection closed by an earlier callback is still valid: it is freed after the poll. */
         uv_net_hung_up(broken[i].data.ptr);
     }
 }
@@ -36,7 +37,7 @@ void uv_hangup_init(struct uv_env *env)
     ensure(failed == 0);
 }
 
-/* No event is asked for: the kernel reports errors and hang-ups all the same. */
+/* No event is requested, because the kernel always reports errors and hang-ups. */
 void uv_hangup_watch(struct uv_env *env, int fd, struct env_conn *conn)
 {
     struct epoll_event wanted = {.events = EPOLLONESHOT, .data.ptr = conn};
@@ -44,7 +45,7 @@ void uv_hangup_watch(struct uv_env *env, int fd, struct env_conn *conn)
         env_log(&env->port,
                 ENV_LEVEL_WARNING,
                 "hangup_not_watched error=%s",
-                uv_errno_text(errno)); /* it is found out when the connection is read */
+                uv_errno_text(errno)); /* the next read will still detect a break */
     }
 }
 

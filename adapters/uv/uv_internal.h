@@ -1,4 +1,4 @@
-/* What the files of this adapter share; nobody else includes it. */
+/* Declarations shared by the files of the uv adapter and private to it. */
 #ifndef UV_UV_INTERNAL_H
 #define UV_UV_INTERNAL_H
 
@@ -8,39 +8,39 @@
 #include "env/timers.h"
 
 #define UV_READ_BUFFER_BYTES (64u * 1024u)
-/* getrandom(2) never cuts 256 bytes short. */
+/* getrandom(2) always fills a request of up to 256 bytes completely. */
 #define UV_RANDOM_COUNT 32u
 
-/* The threads of one crew. */
+/* The worker threads of one crew, which share a job queue. */
 struct uv_crew {
     struct uv_workers *workers;
-    struct list jobs; /* struct env_work, not begun */
-    uv_cond_t wanted; /* one came, or all is to end */
+    struct list jobs; /* struct env_work, not yet started */
+    uv_cond_t wanted; /* signalled on a new job and at shutdown */
     unsigned size;
     uv_thread_t threads[ENV_CREW_SIZE_MAX];
 };
 
 struct uv_workers {
-    uv_mutex_t lock; /* of all below, and of the crews' jobs */
+    uv_mutex_t lock; /* guards the fields below and the crews' job queues */
     struct uv_crew crews[ENV_CREW_COUNT];
-    struct list finished; /* struct env_work: done() is next */
-    uv_async_t wake;      /* of the loop: some have finished */
+    struct list finished; /* struct env_work, waiting for done() */
+    uv_async_t wake;      /* wakes the loop when jobs have finished */
     bool is_ending;
 };
 
 struct uv_env {
-    struct env port; /* first: struct env * and struct uv_env * point to the same place */
+    struct env port; /* must be first, so that the pointers can be cast */
     uv_loop_t loop;
     uv_prepare_t before_poll;
     uv_check_t after_poll;
-    uv_timer_t alarm; /* wakes the poll for the soonest of timers */
+    uv_timer_t alarm; /* wakes the poll for the earliest timer */
     struct timers timers;
-    uint64_t alarm_due_us;            /* for which alarm is set; UINT64_MAX: not set */
-    uint64_t random[UV_RANDOM_COUNT]; /* those at hand */
+    uint64_t alarm_due_us;            /* when the alarm fires; UINT64_MAX if not set */
+    uint64_t random[UV_RANDOM_COUNT]; /* numbers fetched in advance */
     unsigned random_left;
     enum env_level log_level;
     bool is_stopped;
-    bool is_closing; /* uv_env_destroy began: no callback leaves this adapter */
+    bool is_closing; /* uv_env_destroy has begun, so the node gets no more callbacks */
 
     struct uv_workers workers;
 
@@ -49,15 +49,15 @@ struct uv_env {
     void (*signalled)(void *owner, int signal_number);
     void *signal_owner;
 
-    uv_poll_t hangups; /* of hangup_fd */
-    int hangup_fd;     /* an epoll set: connections that want to know at once that they broke */
+    uv_poll_t hangups; /* polls hangup_fd */
+    int hangup_fd;     /* epoll set of the connections that have a broken() callback */
 
     struct list conns;     /* struct conn */
     struct list listeners; /* struct listener */
     unsigned conn_count;
-    unsigned conn_count_max; /* what the file limit allows, less a reserve for our own files */
-    unsigned lookup_count;   /* names found, to take another of their addresses each time */
-    int lock_fd;             /* of dir_lock; -1 if none */
+    unsigned conn_count_max; /* the open-file limit minus the reserves */
+    unsigned lookup_count;   /* successful lookups; rotates through a name's addresses */
+    int lock_fd;             /* the directory's lock file, or -1 */
     char read_buffer[UV_READ_BUFFER_BYTES];
 };
 
@@ -66,13 +66,13 @@ static inline struct uv_env *uv_env_of(struct env *env)
     return (struct uv_env *)(void *)env;
 }
 
-/* Text of a libuv code or of an errno; static memory. */
+/* Returns the message for a libuv error code or an errno, in static memory. */
 const char *uv_errno_text(int error);
-/* Writes one line to stderr in one piece. Any thread. */
+/* Writes one line to stderr in one piece. It may be called on any thread. */
 void uv_log_line(enum env_level level, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* uv_net.c: the socket operations of the port, and an end for all of them. */
+/* uv_net.c implements the socket operations. */
 enum status uv_net_listen(struct env *env,
                           const char *address,
                           struct env_listener *listener,
@@ -86,24 +86,24 @@ size_t uv_net_unsent(struct env_conn *conn);
 void uv_net_pause(struct env_conn *conn);
 void uv_net_resume(struct env_conn *conn);
 void uv_net_close(struct env_conn *conn);
-/* For uv_env_destroy, before the loop runs for the last time. */
+/* Closes all sockets. uv_env_destroy calls it before it runs the loop for the last time. */
 void uv_net_close_all(struct uv_env *env);
-/* From uv_hangup.c: it broke. Maybe it is closed already. */
+/* uv_hangup.c calls this when a connection has broken. The connection may already be closed. */
 void uv_net_hung_up(struct env_conn *conn);
 
-/* uv_hangup.c: finds out that a connection broke, also while nobody reads it. */
+/* uv_hangup.c detects a broken connection even while it is paused. */
 void uv_hangup_init(struct uv_env *env);
-/* Until the socket is closed. */
+/* Watches the socket until it is closed. */
 void uv_hangup_watch(struct uv_env *env, int fd, struct env_conn *conn);
 void uv_hangup_close(struct uv_env *env);
 
-/* uv_work.c: jobs, and the threads that run them. */
+/* uv_work.c runs jobs on worker threads. */
 void uv_work_init(struct uv_env *env);
 void uv_work_submit(struct env *env, struct env_work *job);
-/* Waits for the jobs that run; those that wait are never begun. */
+/* Waits for running jobs. Queued jobs are never started. */
 void uv_work_close(struct uv_env *env);
 
-/* uv_disk.c: the file operations of the port. */
+/* uv_disk.c implements the file operations. */
 enum status uv_disk_dir_create(struct env *env, const char *path);
 enum status uv_disk_dir_sync(struct env *env, const char *path);
 enum status uv_disk_dir_list(struct env *env,

@@ -1,6 +1,7 @@
 /*
- * Listening sockets, accepted and own connections. Listeners are watched by uv_poll and accepted by
- * hand: uv_listen retries, closes or spins by itself when files run out, and tells nobody.
+ * Listening sockets, and incoming and outgoing connections. Listeners use uv_poll and accept4
+ * directly, because uv_listen silently retries, drops connections or spins when file descriptors
+ * run out.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -16,49 +17,49 @@
 #include "uv_internal.h"
 
 #define BACKLOG 511
-/* New connections per wake-up, so that a storm of them cannot starve the others. */
+/* One wake-up accepts at most this many connections, so that a burst cannot stall the others. */
 #define ACCEPT_BATCH 64
 #define ACCEPT_PAUSE_MS 100u
 #define ACCEPT_LOG_INTERVAL_US (60u * 1000000u)
 #define KEEPALIVE_INTERVAL_S 100
 #define KEEPALIVE_PROBES 3
-/* How long a closed connection may take to deliver its last output and to say goodbye. */
+/* A closing connection has this long to send its remaining output and shut down. */
 #define CLOSE_LIMIT_MS 2000u
-/* A peer that sent nothing for so long after our end of stream has taken note, or never will. */
+/* A peer that is silent this long after our end of stream has either seen it or never will. */
 #define CLOSE_QUIET_MS 200u
-/* From env_connect to connected(), finding the address included. */
+/* This limits the time from env_connect to connected(), including the name lookup. */
 #define CONNECT_LIMIT_MS 3000u
-/* Of the files kept for the node's own: connections it starts when clients took all others. */
+/* Outgoing connections may use this much of UV_FILE_RESERVE when clients have taken the rest. */
 #define CONNECT_RESERVE 64u
 #define HOST_BYTES 256
 #define PEER_BYTES (INET6_ADDRSTRLEN + 16)
 
-/* A name being looked up; outlives the connection, as a look-up cannot be called back. */
+/* A name lookup. It can outlive its connection, because a running lookup cannot be cancelled. */
 struct lookup {
     uv_getaddrinfo_t request;
-    struct conn *conn; /* NULL: nobody waits for it any more */
+    struct conn *conn; /* NULL if the connection has given up */
 };
 
 struct conn {
-    struct env_conn port; /* first */
+    struct env_conn port; /* must be first */
     uv_tcp_t tcp;
     uv_connect_t connect;
-    struct lookup *lookup; /* NULL: none under way */
+    struct lookup *lookup; /* NULL if no lookup is running */
     struct env_timer connect_timer;
-    int connect_error; /* what connect_timer reports; 0: that nobody answered in time */
+    int connect_error; /* the error that connect_timer reports; 0 means a timeout */
     uv_shutdown_t goodbye;
     struct env_timer close_timer;
-    uint64_t close_limit_us; /* when the handle goes, whatever is under way */
+    uint64_t close_limit_us; /* deadline for closing the handle unconditionally */
     struct list link;
     bool is_connecting; /* connected() or ended() is owed */
     bool is_paused;
     bool has_output;       /* a uv_write is under way; drained() is owed */
     bool is_ended;         /* no more input: the peer closed, or the socket broke */
-    bool is_broken;        /* no output can leave any more */
+    bool is_broken;        /* output can no longer be sent */
     bool is_closing;       /* env_conn_close was called: only closed() may follow */
-    bool is_shut;          /* all output and our end of stream have left */
+    bool is_shut;          /* all output and our end of stream have been sent */
     bool has_heard;        /* input came since close_timer was started */
-    bool is_handle_closed; /* uv_close was called; its callback ends this struct */
+    bool is_handle_closed; /* uv_close was called; its callback frees this struct */
 };
 
 struct listener {
@@ -72,7 +73,7 @@ struct listener {
     struct list link;
 };
 
-/* What the socket did not take at once. */
+/* The part of a write that the socket did not accept immediately. */
 struct output {
     uv_write_t request;
     char data[];
@@ -102,14 +103,14 @@ static void on_handle_closed(uv_handle_t *handle)
     mem_free(c);
 }
 
-/* Neither the name service nor the clock has anything to say to it any more. */
+/* Stops the connect timer and detaches the connection from its name lookup. */
 static void end_connecting(struct conn *c)
 {
     c->is_connecting = false;
     env_timer_stop(c->port.env, &c->connect_timer);
     if (c->lookup != NULL) {
         c->lookup->conn = NULL;
-        (void)uv_cancel((uv_req_t *)&c->lookup->request); /* fails if it runs already */
+        (void)uv_cancel((uv_req_t *)&c->lookup->request); /* fails if it is already running */
         c->lookup = NULL;
     }
 }
@@ -147,7 +148,7 @@ static void on_close_timer(struct env_timer *timer)
     env_timer_start(c->port.env, &c->close_timer, CLOSE_QUIET_MS);
 }
 
-/* Closing: the handle goes as soon as nothing is left to say or to hear. */
+/* Closes the handle of a closing connection once there is nothing left to send or receive. */
 static void close_handle_if_done(struct conn *c)
 {
     ensure(c->is_closing);
@@ -171,7 +172,7 @@ static void on_goodbye(uv_shutdown_t *request, int status)
 
 /* ---- breaking -------------------------------------------------------------------------------- */
 
-/* The callee closes the connection, so it is told once. */
+/* broken() must close the connection, which ensures that it is called only once. */
 static void tell_broken(struct conn *c)
 {
     c->port.events->broken(&c->port);
@@ -187,13 +188,13 @@ void uv_net_hung_up(struct env_conn *port)
     }
 }
 
-/* It may have failed for a reason that the peer knows nothing of: then this breaks the socket. */
+/* A write can fail for a local reason. The socket is shut down so that a hang-up is reported. */
 static void write_failed(struct conn *c, int error)
 {
     int fd = -1;
     note_broken(c, "write", error);
     if (c->port.events->broken != NULL && uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0) {
-        (void)shutdown(fd, SHUT_RDWR); /* fails if it is broken already: all the same */
+        (void)shutdown(fd, SHUT_RDWR); /* fails harmlessly if already broken */
     }
 }
 
@@ -206,7 +207,7 @@ static void watch_hangup(struct conn *c, int fd)
 
 /* ---- input ----------------------------------------------------------------------------------- */
 
-/* One buffer for all: read() borrows it, and nothing else runs between this and on_read. */
+/* All connections share one buffer: read() only borrows it, and on_read follows immediately. */
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out_buffer)
 {
     (void)suggested;
@@ -254,7 +255,7 @@ void uv_net_pause(struct env_conn *port)
     struct conn *c = conn_of(port);
     if (!c->is_paused && !c->is_closing) {
         c->is_paused = true;
-        (void)uv_read_stop((uv_stream_t *)&c->tcp); /* always 0, also before it connected */
+        (void)uv_read_stop((uv_stream_t *)&c->tcp); /* always 0, even while connecting */
     }
 }
 
@@ -285,7 +286,7 @@ static void on_written(uv_write_t *request, int status)
     }
 }
 
-/* A broken socket swallows output: its end is told by broken(), or by ended() once it is read. */
+/* A broken socket discards output. broken() reports the break, or ended() at the next read. */
 bool uv_net_write(struct env_conn *port, struct bytes bytes)
 {
     struct conn *c = conn_of(port);
@@ -327,9 +328,10 @@ size_t uv_net_unsent(struct env_conn *port)
 }
 
 /*
- * Close in three steps: the output leaves, then our end of stream, then we read and forget until
- * the peer ends too, or is quiet. Closing earlier, with input unread, makes the kernel reset the
- * connection, and the peer may lose our last error. All this at most for CLOSE_LIMIT_MS.
+ * Closes in three steps: send the pending output, send our end of stream, then discard input until
+ * the peer ends its stream or goes quiet. Closing with unread input would make the kernel reset the
+ * connection, and the peer could lose our last error reply. All three steps together are limited to
+ * CLOSE_LIMIT_MS.
  */
 void uv_net_close(struct env_conn *port)
 {
@@ -350,10 +352,10 @@ void uv_net_close(struct env_conn *port)
         return;
     }
     c->close_limit_us = env_now_us(port->env) + CLOSE_LIMIT_MS * 1000u;
-    c->has_heard = true; /* input that came before may be unread */
+    c->has_heard = true; /* earlier input may still be unread */
     env_timer_start(port->env, &c->close_timer, CLOSE_QUIET_MS);
     if (!c->is_ended) {
-        start_reading(c); /* it may be paused, or not have begun */
+        start_reading(c); /* reading may be paused or not yet started */
     }
 }
 
@@ -396,7 +398,7 @@ static void set_options(struct uv_env *env, int fd)
     set_option(env, fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
 }
 
-/* Without a socket yet. */
+/* Creates a connection that has no socket yet. */
 static struct conn *conn_create(struct uv_env *env)
 {
     struct conn *c = mem_alloc_zero(sizeof *c);
@@ -428,7 +430,7 @@ static void accept_conn(struct listener *l, int fd, const struct sockaddr_storag
     }
 }
 
-/* Out of files: waiting connections stay in the backlog; without a pause the poll would spin. */
+/* Without free descriptors the poll would spin. New connections wait in the backlog meanwhile. */
 static void pause_accepting(struct listener *l, int error)
 {
     (void)uv_poll_stop(&l->poll); /* always 0 */
@@ -446,7 +448,7 @@ static void pause_accepting(struct listener *l, int error)
     }
 }
 
-/* Errors of the one connection that went away meanwhile, or of its network (accept(2)). */
+/* Returns whether an accept(2) error concerns only the one incoming connection or its network. */
 static bool is_error_of_peer(int error)
 {
     switch (error) {
@@ -546,7 +548,7 @@ static const char *split_address(const char *text, struct address *out_address)
     return NULL;
 }
 
-/* No name service: it blocks, and it may change its mind. */
+/* Parses a numeric address. The name service is not used: it blocks and its answers can change. */
 static const char *parse_address(const struct address *a, struct sockaddr_storage *out_where)
 {
     memset(out_where, 0, sizeof *out_where);
@@ -560,7 +562,7 @@ static const char *parse_address(const struct address *a, struct sockaddr_storag
                        : "the host must be a numeric address (IPv6 in brackets) or localhost";
 }
 
-/* Returns the socket, or -1 and errno. */
+/* Returns the listening socket, or -1 with errno set. */
 static int open_listener(const struct sockaddr_storage *where)
 {
     int fd = socket(where->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -634,7 +636,7 @@ static void on_connect_timer(struct env_timer *timer)
     fail_connect(c, c->connect_error != 0 ? c->connect_error : UV_ETIMEDOUT);
 }
 
-/* For what goes wrong inside env_connect: its caller hears of it from the loop. */
+/* Defers a failure inside env_connect, so that the caller is notified from the loop. */
 static void fail_connect_soon(struct conn *c, int error)
 {
     c->connect_error = error;
@@ -645,7 +647,7 @@ static void on_connected(uv_connect_t *request, int status)
 {
     struct conn *c = request->data;
     if (!c->is_connecting) {
-        return; /* given up meanwhile */
+        return; /* the attempt was abandoned */
     }
     if (status < 0) {
         fail_connect(c, status);
@@ -671,7 +673,7 @@ static int connect_to(struct conn *c, const struct sockaddr *where)
     return uv_tcp_connect(&c->connect, &c->tcp, where, on_connected);
 }
 
-/* A name may have many addresses, some of them useless: each attempt tries the next one. */
+/* Some addresses of a name may be unreachable, so each attempt uses the next one. */
 static void on_looked_up(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
 {
     struct lookup *lookup = container_of(request, struct lookup, request);
@@ -752,7 +754,7 @@ struct env_conn *uv_net_connect(struct env *port,
     return &c->port;
 }
 
-/* ---- the end of all -------------------------------------------------------------------------- */
+/* ---- shutdown -------------------------------------------------------------------------------- */
 
 static void on_listener_closed(uv_handle_t *handle)
 {

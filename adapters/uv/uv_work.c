@@ -1,18 +1,18 @@
 /*
- * Jobs on threads of our own, some for each crew: libuv has one queue for all of them, in which
- * the log would wait for whoever reads from a slow disk.
+ * Runs jobs on separate threads for each crew. libuv's thread pool has a single queue, in which log
+ * writes would wait behind reads from a slow disk.
  */
 #include "base/assert.h"
 #include "uv_internal.h"
 
 /*
- * Whoever is woken takes the lock first thing. So it is given back before anybody is woken: else
- * each job would put two threads to sleep once more.
+ * A woken thread takes the lock immediately, so the lock is always released before a thread is
+ * woken. Otherwise every job would put two threads to sleep one extra time.
  */
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-/* The next job; NULL: there will be no more. With the lock held, which waiting gives away. */
+/* Returns the next job, or NULL at shutdown. The caller holds the lock; waiting releases it. */
 static struct env_work *take_job(struct uv_crew *crew)
 {
     struct uv_workers *w = crew->workers;
@@ -71,7 +71,7 @@ void uv_work_submit(struct env *env, struct env_work *job)
     uv_cond_signal(&w->crews[job->crew].wanted);
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 static void crew_start(struct uv_workers *w, struct uv_crew *crew)
 {

@@ -1,4 +1,4 @@
-/* Connections that the adapter starts. */
+/* Tests the outgoing connections of the uv adapter. */
 #include <sys/resource.h>
 #include <sys/wait.h>
 
@@ -121,7 +121,7 @@ TEST(a_dialled_connection_carries_bytes)
     check_dialled_echo("localhost");
 }
 
-/* "127.1" is no address in four parts, so it goes the way of names, without a name server. */
+/* "127.1" is not a dotted quad, so it is looked up as a name, yet needs no name server. */
 TEST(a_name_is_looked_up)
 {
     check_dialled_echo("127.1");
@@ -205,7 +205,7 @@ TEST(dialling_fails_for_an_unknown_name)
     check_dial_fails("no such name:7000", 0, 3500000u);
 }
 
-/* The queue of a listener that accepts nobody is full: the kernel lets us wait. */
+/* Returns a listener whose backlog is full, so that a connection attempt hangs. */
 static int full_listener(int *out_waiting, unsigned count, char *out_address, size_t size)
 {
     int fd = socket(AF_INET, SOCK_STREAM, 0);

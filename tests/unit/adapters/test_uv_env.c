@@ -389,7 +389,7 @@ static void *release_soon(void *fd)
     return NULL;
 }
 
-/* Looking whether a directory is locked tells the truth, and keeps no node out of it. */
+/* uv_dir_is_locked gives the right answer and does not keep a node from locking the directory. */
 TEST(a_lock_is_looked_at)
 {
     char root[64];
@@ -404,7 +404,7 @@ TEST(a_lock_is_looked_at)
     world_deinit(&w);
     CHECK(!uv_dir_is_locked(root));
 
-    int looked = open(path, O_RDONLY); /* as who looks, but for longer */
+    int looked = open(path, O_RDONLY); /* like uv_dir_is_locked, but for longer */
     CHECK_EQ(flock(looked, LOCK_SH | LOCK_NB), 0);
     pthread_t thread;
     CHECK_EQ(pthread_create(&thread, NULL, release_soon, &looked), 0);

@@ -326,7 +326,7 @@ static void on_ended_stop(struct env_conn *conn)
     uv_env_stop(s->w.uv);
 }
 
-/* What a process does that dies with input unread. */
+/* Resets the connection, as a process does when it dies with unread input. */
 static void reset(int fd)
 {
     struct linger at_once = {.l_onoff = 1};

@@ -1,4 +1,4 @@
-/* A listener of the uv adapter and what its tests do with the connections it accepts. */
+/* A test server on the uv adapter, with callbacks for the connections that it accepts. */
 #ifndef ADAPTERS_UV_SERVER_H
 #define ADAPTERS_UV_SERVER_H
 

@@ -1,5 +1,4 @@
-/* What the tests of the uv adapter share: a loop that always ends, and timers that leave a trace.
- */
+/* Fixtures for the uv adapter's tests: a loop with a time limit, and timers that record firing. */
 #ifndef ADAPTERS_UV_WORLD_H
 #define ADAPTERS_UV_WORLD_H
 
