@@ -1,7 +1,7 @@
 /*
- * Payloads of DUMP from strangers. The input is a body, which gets a right footer, so that what is
- * behind the checksum is reached; and it is a payload as it is. A value that is accepted is dumped
- * to a payload that gives the same value again.
+ * Fuzzes the parser of DUMP payloads. Each input is tried as it is, and with a valid footer
+ * appended so that the code after the checksum test is reached. An accepted value must survive
+ * being dumped and parsed again.
  */
 #include <stddef.h>
 #include <stdint.h>
@@ -49,7 +49,7 @@ static void check_payload(struct bytes payload)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     check_payload(bytes_of(data, size));
-    /* Memory of exactly its size, so that AddressSanitizer sees each read beyond it. */
+    /* The allocation has the exact size, so that AddressSanitizer catches any overread. */
     uint8_t *sealed = mem_alloc(size + FOOTER_BYTES);
     if (size > 0) {
         memcpy(sealed, data, size);

@@ -1,6 +1,6 @@
 /*
- * Log entries and forwarded commands from strangers. What entry_next accepts can be read to its
- * end, and encodes to the same bytes again.
+ * Fuzzes the decoder of log entries and forwarded commands. A command that entry_next accepts must
+ * be readable to its end and must encode to the same bytes again.
  */
 #include <stddef.h>
 #include <stdint.h>
@@ -14,7 +14,9 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Appends the next command of r as it is encoded again; not OK: there is none. */
+/*
+ * Re-encodes the next command of r into `again`. Returns another status than OK if there is none.
+ */
 static enum status read_command(struct entry_reader *r, struct buf *again)
 {
     struct entry_command c;

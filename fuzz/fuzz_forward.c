@@ -1,7 +1,7 @@
 /*
- * Forwarded requests and replies from a peer that may send anything. ROUTER-9: a message is refused
- * as a whole or can be read to its end, within its bytes; what was read, written again, is the same
- * message.
+ * Fuzzes the decoder of forwarded requests and replies. A message must either be refused as a whole
+ * or be readable to its end without leaving its bounds (ROUTER-9). Re-encoding it must give the
+ * same message.
  */
 #include <stddef.h>
 #include <stdint.h>
@@ -54,7 +54,7 @@ static void check_replies(struct bytes message)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    /* Memory of exactly that size, so that AddressSanitizer sees each read beyond it. */
+    /* The allocation has the exact size, so that AddressSanitizer catches any overread. */
     uint8_t *copy = mem_alloc(size > 0 ? size : 1);
     for (size_t i = 0; i < size; i++) {
         copy[i] = data[i];

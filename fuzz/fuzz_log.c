@@ -1,8 +1,8 @@
 /*
- * A log, damaged, and what recovery makes of it. The input is a script that builds segments record
- * by record, then spoils bytes. Recovery never crashes; what it delivers is a prefix of what was
- * written; without damage it is all of it; a second recovery finds the same and cuts nothing; and
- * if it refuses, no file was changed.
+ * Fuzzes log recovery. The input is a script that builds segments record by record and then
+ * corrupts bytes. Recovery must not crash. It must deliver a prefix of what was written, and all of
+ * it if nothing was damaged. A second recovery must find the same records and truncate nothing. A
+ * recovery that refuses the log must leave every file unchanged.
  */
 #include <stddef.h>
 #include <stdint.h>
@@ -23,11 +23,11 @@ struct env_file {
     uint8_t bytes[SEGMENT_BYTES];
 };
 
-/* A directory with nothing but segments. */
+/* An in-memory directory that contains only segments. */
 struct disk {
     struct env base;
     struct env_file files[SEGMENTS_MAX]; /* segment 1 and up */
-    size_t first;                        /* the files before are gone */
+    size_t first;                        /* files before this index have been removed */
     size_t count;
 };
 
@@ -37,10 +37,10 @@ struct writer {
     uint32_t batch_count;
     uint64_t batch_next;
     uint64_t offset;
-    bool is_bad;          /* a record that nobody writes, or spoilt bytes */
+    bool is_bad;          /* the log has an invalid record or corrupted bytes */
     struct buf written;   /* every record of a finished batch */
-    struct buf pending;   /* those of the batch that gathers */
-    size_t first_written; /* what is in files that are gone ends here */
+    struct buf pending;   /* records of the unfinished batch */
+    size_t first_written; /* where the records of removed files end in `written` */
     size_t starts[SEGMENTS_MAX];
 };
 
@@ -214,7 +214,7 @@ static void write_batch(struct writer *w, uint32_t flags)
     batch_clear(w);
 }
 
-/* kind, group, term, index, size of the payload, the payload. */
+/* The input holds kind, group, term, index and payload size, a byte each, then the payload. */
 static size_t add_record(struct writer *w, const uint8_t *data, size_t size)
 {
     if (size < 5) {
@@ -238,7 +238,7 @@ static bool has_room(const struct writer *w)
     return w->offset + w->batch.size + LOG_BATCH_HEADER_BYTES <= SEGMENT_BYTES;
 }
 
-/* segment, offset (two bytes), what is changed in that byte. */
+/* The input holds a segment, a two-byte offset, and a mask to XOR into the byte there. */
 static size_t spoil(struct writer *w, const uint8_t *data, size_t size)
 {
     if (size < 4) {
@@ -250,7 +250,7 @@ static size_t spoil(struct writer *w, const uint8_t *data, size_t size)
     return 4;
 }
 
-/* Records that wait for their batch are written first. */
+/* Writes the pending records as a batch, then an empty batch with `flags` if any are set. */
 static void finish_batch(struct writer *w, uint32_t flags)
 {
     if (w->batch_count > 0) {

@@ -1,6 +1,6 @@
 /*
- * Consensus messages from strangers: malformed, or the one encoding of what was decoded. Lists of
- * entries are reused from input to input, as a node does.
+ * Fuzzes the decoder of consensus messages. An input must be either rejected or the only encoding
+ * of the decoded message. Entry lists are reused between inputs, as in a node.
  */
 #include <stddef.h>
 #include <stdint.h>

@@ -1,8 +1,8 @@
 /*
- * What another node, or something that is none, says on a connection. The first byte chooses: who
- * dialled; whether the rest is said as it is, or as frames with the right checksums after a right
- * greeting; and how it is cut into pieces. PEER-1: what is received was sent, whole and in order;
- * PEER-6: memory is bounded by what came; PEER-8: connected and disconnected in pairs.
+ * Fuzzes a peer connection. The first byte chooses which side dialled, how the input is divided
+ * into reads, and whether it is sent raw or as frames with valid checksums after a valid handshake.
+ * The target checks that messages arrive whole and in order (PEER-1), that memory is bounded by the
+ * bytes received (PEER-6), and that connected and disconnected events come in pairs (PEER-8).
  */
 #include <stddef.h>
 #include <stdint.h>
@@ -24,11 +24,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The node under test is alone in this world; the other side of its one connection is the input. */
+/* The node under test has one connection, and the fuzz input plays the other end. */
 struct world {
     struct env env;
     struct timers timers;
-    struct prng prng; /* sizes of pieces */
+    struct prng prng; /* draws the sizes of reads */
     uint64_t now_us;
     uint64_t next_random;
     struct env_listener *listener;
@@ -42,8 +42,8 @@ struct world {
     struct peers *peers;
     bool is_dialled;
     bool is_connected;
-    bool has_ended; /* of peers_close */
-    /* What received() must bring, frames of the input put together by other code. */
+    bool has_ended; /* peers_close has completed */
+    /* In guided mode the target reassembles the frames itself to predict what received() gets. */
     bool is_guided;
     struct buf expected[PEER_CLASS_COUNT];
     bool is_expected[PEER_CLASS_COUNT];
@@ -209,7 +209,7 @@ static void on_ended(void *owner)
 
 /* ---- the input's side ------------------------------------------------------------------------ */
 
-/* Gives bytes to the node in pieces, each of exactly its memory. False: it closed. */
+/* Feeds bytes to the node in exactly sized allocations. Returns false if the node closed. */
 static bool say(struct world *w, struct bytes bytes)
 {
     while (bytes.size > 0 && !w->has_closed) {
@@ -225,13 +225,13 @@ static bool say(struct world *w, struct bytes bytes)
             w->owes_drained = false;
             w->conn->events->drained(w->conn);
         }
-        /* Echoes of messages wait in the queue at most once each. */
+        /* The send queue holds at most one echo of each message. */
         ensure(peers_memory(w->peers) <= 8 * w->said + MEMORY_IDLE_BYTES);
     }
     return !w->has_closed;
 }
 
-/* Both hellos and the first frame, so that the connection stands. */
+/* Establishes the connection by exchanging the hellos and the first frame. */
 static void greet(struct world *w)
 {
     struct peer_intro ours = {
@@ -259,7 +259,7 @@ static uint32_t next_seed(struct world *w)
     return peer_frame_seed(w->key, direction, w->frame_number++);
 }
 
-/* Says a frame whose checksums are right, whatever else it is. */
+/* Sends a frame with valid checksums, even if its other fields are invalid. */
 static bool say_frame(struct world *w,
                       unsigned kind,
                       unsigned flags,
@@ -292,7 +292,7 @@ static bool is_allowed(unsigned kind, unsigned flags, unsigned reserved, size_t 
                                       : kind < PEER_CLASS_COUNT && size > 0;
 }
 
-/* Each frame: kind, flags, reserved, size of the payload, payload. */
+/* For each frame the input holds kind, flags, reserved byte, payload size and payload. */
 static void say_frames(struct world *w, struct bytes input)
 {
     bool stands = true;
@@ -312,7 +312,7 @@ static void say_frames(struct world *w, struct bytes input)
         stands = say_frame(w, kind, flags, reserved, payload);
         ensure(stands == must_stand);
         if (must_stand && kind != PEER_FRAME_CONTROL && flags == 1) {
-            ensure(!w->is_expected[kind]); /* it came */
+            ensure(!w->is_expected[kind]); /* the message was delivered */
             buf_clear(&w->expected[kind], SIZE_MAX);
         }
     }
@@ -345,7 +345,7 @@ static void world_begin(struct world *w, uint8_t choice)
     enum status status = peers_start(w->peers, NULL);
     ensure(status == STATUS_OK);
     if (w->is_dialled) {
-        timers_fire(&w->timers, w->now_us); /* the dialling of node 3 */
+        timers_fire(&w->timers, w->now_us); /* makes the node dial node 3 */
         ensure(w->conn != NULL);
         w->conn->events->connected(w->conn);
     } else {
@@ -354,7 +354,7 @@ static void world_begin(struct world *w, uint8_t choice)
     }
 }
 
-/* All ends, from this side or from the node's; whatever was said, it must come out even. */
+/* Ends the connection from either side. The callbacks must pair up whatever the input was. */
 static void world_end(struct world *w, bool ends_first)
 {
     if (ends_first && !w->has_closed) {

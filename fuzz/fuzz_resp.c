@@ -1,7 +1,7 @@
 /*
- * Requests and replies from strangers. The first byte chooses how the rest is cut into pieces.
- * PROTO-1: the same commands and the same error in one piece and in pieces; PROTO-8: sizes and
- * values of replies agree.
+ * Fuzzes the RESP request and reply parsers. The first byte chooses how the rest is divided into
+ * pieces. Parsing in pieces must give the same commands and the same error as parsing in one go
+ * (PROTO-1), and the size of a reply must agree with its values (PROTO-8).
  */
 #include <stddef.h>
 #include <stdint.h>
@@ -19,7 +19,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Memory of exactly the size of its bytes, so that AddressSanitizer sees each read beyond them. */
+/* The copy has the exact size, so that AddressSanitizer catches any overread. */
 static struct bytes copy_of(struct bytes b)
 {
     uint8_t *memory = mem_alloc(b.size > 0 ? b.size : 1);
@@ -34,7 +34,7 @@ static void drop(struct bytes copy)
     mem_free((void *)(uintptr_t)copy.data);
 }
 
-/* Parses what is there of input[*at..end) and traces each command; returns the last verdict. */
+/* Parses input[*at..end) and traces each command. Returns the parser's last result. */
 static enum resp_parse parse_available(struct resp_parser *p,
                                        struct bytes input,
                                        size_t *at,
@@ -64,7 +64,7 @@ static enum resp_parse parse_available(struct resp_parser *p,
     }
 }
 
-/* choice 0: one piece; else the end of each piece is drawn from a generator it seeds. */
+/* Parses in one piece if choice is 0. Any other choice seeds the random piece sizes. */
 static void parse_all(struct bytes input, uint8_t choice, struct buf *trace)
 {
     struct prng prng;
@@ -105,7 +105,7 @@ static void check_requests(struct bytes input, uint8_t choice)
     buf_deinit(&pieces);
 }
 
-/* Reads the values of the reply at the beginning of input, which has exactly this size. */
+/* Checks that the values of the first reply in input take exactly `size` bytes. */
 static void check_values(struct bytes input, size_t size)
 {
     struct bytes rest = bytes_of(input.data, size);

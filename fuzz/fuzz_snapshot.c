@@ -1,6 +1,6 @@
 /*
- * Snapshot messages from strangers: malformed, or the one encoding of what was decoded. Checksums
- * are made to fit, so that what they cover is tried, too.
+ * Fuzzes the decoder of snapshot messages. An input must be either rejected or the only encoding of
+ * the decoded message. Checksums are corrected so that the data they cover is fuzzed too.
  */
 #include <stddef.h>
 #include <stdint.h>
