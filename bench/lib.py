@@ -23,7 +23,7 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parent.parent
 # Two runs at a time must not meet.
 FOLDER = Path(os.environ.get("BENCH_FOLDER", ROOT / "build")) / f"bench/{os.getpid()}"
-RESULTS = ROOT / "bench/results"
+RESULTS = ROOT / "build/bench-results"
 BINARY = os.environ.get("DOUGONG", str(ROOT / "build/dougong"))
 
 START_SECONDS = 20

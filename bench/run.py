@@ -3,7 +3,7 @@
 
 Two tables: one node beside redis-server, and three nodes beside redis-server with two replicas and
 etcd with three members. Everything that acknowledges a write has synced it. Prints the tables and
-writes bench/results/latest.md if nothing was left out.
+writes build/bench-results/latest.md if nothing was left out.
 
     bench/run [--seconds 4] [--repeats 3] [--nodes 1|3] [--only TEXT] [--systems redis,etcd]
 

@@ -3,8 +3,8 @@
 
     bench/run state [PART...]       engines memory restart log big (default: all, half an hour)
 
-Prints tables and writes bench/results/state.md if nothing was left out. DOUGONG names another binary
-than build/dougong. The parts:
+Prints tables and writes build/bench-results/state.md if nothing was left out. DOUGONG names another
+binary than build/dougong. The parts:
 
 engines  RocksDB beside rows in memory (--store mem), in the same run, taking turns
 memory   of an idle node, of a connection, after a million keys
@@ -45,7 +45,6 @@ RESULT = RESULTS / "state.md"
 MIB = 1 << 20
 GIB = 1 << 30
 MANY_KEYS = 1_000_000
-GROUPS = 16  # the default of --groups
 CONNECTIONS = 10_000
 IDLE_SECONDS = 10
 PIPELINE = 1000
@@ -267,14 +266,12 @@ def memory(_options):
     with Cluster(3) as cluster:
         time.sleep(IDLE_SECONDS)
         idle = max(map(status_bytes, cluster.servers))
-        pairs.append(
-            (f"idle, one of three nodes, {GROUPS} groups, {IDLE_SECONDS} s after ready", mib(idle))
-        )
+        pairs.append((f"idle, one of three nodes, {IDLE_SECONDS} s after ready", mib(idle)))
     with Cluster() as cluster:
         time.sleep(IDLE_SECONDS)
         pairs.append(
             (
-                f"idle, sole node, {GROUPS} groups, {IDLE_SECONDS} s after ready",
+                f"idle, sole node, {IDLE_SECONDS} s after ready",
                 mib(status_bytes(cluster.server)),
             )
         )

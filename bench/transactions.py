@@ -5,7 +5,7 @@
 
 A transaction of two keys is an MSET, the shortest of them: the same way as MULTI and EXEC, in one
 command. Its keys are random, so 15 of 16 are over two groups. Prints a table and writes
-bench/results/transactions.md if nothing was left out. DOUGONG names another binary than
+build/bench-results/transactions.md if nothing was left out. DOUGONG names another binary than
 build/dougong.
 """
 
