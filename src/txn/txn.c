@@ -1,4 +1,7 @@
-/* Life, time, internal commands, and what a client's transaction goes through. */
+/*
+ * This file takes a client's transaction from submission to its answer. It also provides the timers
+ * and the internal command exchanges that the rest of the room uses.
+ */
 #include "txn/txn.h"
 
 #include "base/assert.h"
@@ -9,7 +12,7 @@
 
 static void on_timer(struct env_timer *timer);
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 struct txn_manager *txn_create(struct env *env,
                                struct router *router,
@@ -95,7 +98,7 @@ void txn_destroy(struct txn_manager *m)
 
 /* ---- time ------------------------------------------------------------------------------------ */
 
-/* The one timer fires for whatever is due first. It may fire in vain. */
+/* Makes the manager's timer fire no later than due_us. It may fire when nothing is due. */
 static void wake_at(struct txn_manager *m, uint64_t due_us)
 {
     if (m->is_stopped || (m->timer_us != 0 && m->timer_us <= due_us)) {
@@ -196,7 +199,7 @@ void txn_exchange_deinit(struct txn_exchange *e)
     buf_deinit(&e->reply);
 }
 
-/* A bulk with an answer in it. */
+/* An answer travels as a single RESP bulk string. */
 bool txn_answer_of(struct bytes reply, struct txn_answer *out_answer)
 {
     struct resp_value value;
@@ -309,7 +312,7 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
         router_end_barrier(m->router, &t->barrier);
     }
     txn_release(t);
-    /* Last: it may submit, and end the stream. */
+    /* done() comes last because it may submit more requests or free the stream. */
     if (watch != NULL) {
         watch->done(watch, outcome == TXN_COMMITTED);
     } else {
@@ -318,7 +321,7 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     }
 }
 
-/* Where an error goes. */
+/* Returns the buffer that receives an error reply. */
 static struct buf *error_of(const struct txn *t)
 {
     ensure(t->watch != NULL || t->request != NULL);
@@ -338,8 +341,8 @@ void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text)
 }
 
 /*
- * The client has waited long enough. What it is told is the truth (DUP-6, TXN-5): unknown only
- * while a try is open that may still be committed; that one goes on without it (DUP-9).
+ * The timeout error must be truthful (DUP-6, TXN-5). The outcome is unknown only if an open attempt
+ * may still commit; that attempt then continues without its client (DUP-9).
  */
 static void deadline_passed(struct txn *t)
 {
@@ -371,7 +374,8 @@ static void on_barrier(struct router_request *request)
     struct txn *t = container_of(request, struct txn, barrier);
     struct txn_manager *m = t->m;
     if (request->outcome == ROUTER_REFUSED) {
-        txn_finish(t, TXN_NOT_EXECUTED); /* its client is gone: the barrier never came up */
+        /* The client went away before the stream reached the barrier. */
+        txn_finish(t, TXN_NOT_EXECUTED);
         return;
     }
     uint64_t timeout_us = ((uint64_t)m->options.request_timeout_ms + TXN_GRACE_MS) * 1000;
@@ -387,7 +391,7 @@ static void pause_over(struct txn_due *due)
     txn_begin(container_of(due, struct txn, pause));
 }
 
-/* An ordered try waits at the groups, in line, and not before that. */
+/* The first pessimistic attempt needs no back-off, because it waits in the lock queues. */
 static bool goes_in_line(const struct txn *t)
 {
     return t->conflicts == TXN_CONFLICTS_MAX && t->plan.way != TXN_WAY_GATEWAY;
@@ -456,7 +460,7 @@ static struct txn *txn_new(struct txn_manager *m)
     return t;
 }
 
-/* Takes its place in the stream: alone with its group, or as a barrier. */
+/* Enters the client's stream: as a plain request if there is one group, otherwise as a barrier. */
 static void start(struct txn *t, struct router_stream *stream)
 {
     t->charged = sizeof *t + plan_bytes(&t->plan);
@@ -496,7 +500,7 @@ void txn_watch(struct txn_manager *m, struct txn_watch_request *r)
     start(t, r->stream);
 }
 
-/* ---- facts ----------------------------------------------------------------------------------- */
+/* ---- reporting ------------------------------------------------------------------------------- */
 
 struct txn_counts txn_counts(const struct txn_manager *m)
 {
@@ -536,7 +540,7 @@ static void show_prepared(void *ctx,
     show->fn(show->ctx, &shown);
 }
 
-/* now_us 0: without their age. */
+/* If show->now_us is 0, all ages are reported as 0. */
 static void show_own(const struct txn_manager *m, const struct show *show)
 {
     list_each(link, &m->attempts) {

@@ -1,7 +1,7 @@
 /*
- * Transactions over any keys (docs/decisions/0016): the gateway's side. One per node. Here are the
- * transactions of this node's clients, the recovery of those of others that groups led here are
- * prepared for, and the marks of this node's incarnations.
+ * The gateway's side of transactions over any keys (docs/transactions.md). Each node has one
+ * manager. It coordinates the transactions of this node's clients, recovers those that other
+ * coordinators left prepared in groups led here, and tells groups which records they may forget.
  */
 #ifndef TXN_TXN_H
 #define TXN_TXN_H
@@ -10,27 +10,32 @@
 #include "shard/txn_message.h"
 
 #define TXN_PARTICIPANTS_MAX LIMIT_GROUPS
-/* Of all commands together, and watched: as many as one command may have. */
+/* A transaction may name as many keys, watched ones included, as a single command may. */
 #define TXN_KEYS_MAX LIMIT_COMMAND_KEYS
-/* Commands with their arguments, and watched keys: with what is around them one command fits. */
+/* This bounds commands and watched keys together, so that they fit into one internal command. */
 #define TXN_BYTES_MAX (LIMIT_COMMAND_BYTES - MIB)
 /*
- * A vote no(conflict) so often: then ordered. Once is enough: waiting in line takes no longer than
- * a pause, and where many want the same keys each try in vain costs everybody entries and syncs.
+ * After this many no(conflict) votes a transaction becomes pessimistic. One is enough: waiting in
+ * the lock queue takes no longer than a back-off, and under contention every failed attempt costs
+ * all clients log entries and syncs.
  */
 #define TXN_CONFLICTS_MAX 1u
-/* A group led here is prepared for so long: its outcome is asked for. */
+/* A transaction is recovered once it has been prepared for this long in a group led here. */
 #define TXN_RECOVERY_MS 500u
-/* The same while its coordinator is heard: it may stand in the queue of another group (TXN-16). */
+/*
+ * Recovery waits this long instead while the coordinator is known to be alive, because the
+ * transaction may be in the lock queue of another group (TXN-16).
+ */
 #define TXN_RECOVERY_HEARD_MS 5000u
 
 struct txn_manager;
 
 struct txn_options {
     uint32_t node;
-    uint32_t start_number; /* above all earlier ones of this node, synced before (TXN-11) */
+    /* The start number must be on disk, and above all earlier ones of this node (TXN-11). */
+    uint32_t start_number;
     uint32_t group_count;
-    const struct router_group *groups; /* borrowed for life */
+    const struct router_group *groups; /* borrowed for the manager's lifetime */
     uint32_t request_timeout_ms;
 };
 
@@ -38,14 +43,14 @@ struct txn_manager *txn_create(struct env *env,
                                struct router *router,
                                struct stats *stats,
                                const struct txn_options *options);
-/* For a clean stop: no timer fires from here on. */
+/* Stops all timers, for a clean shutdown. */
 void txn_stop(struct txn_manager *m);
-/* Memory only. NULL is fine. */
+/* Frees memory and does nothing else. Accepts NULL. */
 void txn_destroy(struct txn_manager *m);
 
-/* ---- of clients ------------------------------------------------------------------------------ */
+/* ---- requests of clients --------------------------------------------------------------------- */
 
-/* One queued command; its arguments were checked by command_resolve. Never LOCAL. */
+/* A queued command has passed command_resolve and is never LOCAL. */
 struct txn_command {
     const struct command *command;
     const struct bytes *args; /* args[0] is the name; borrowed until txn_submit returns */
@@ -54,23 +59,23 @@ struct txn_command {
 };
 
 enum txn_outcome {
-    TXN_COMMITTED,    /* replies has a RESP value for each command, in order */
-    TXN_CHANGED,      /* a watched key is not what it was: EXEC answers nil */
-    TXN_FAILED,       /* strict: replies has the one error; nothing was done */
-    TXN_NOT_EXECUTED, /* replies has an error to be shown, e.g. CLUSTERDOWN: it never will be */
-    TXN_UNKNOWN,      /* replies has the error UNKNOWNRESULT: it may have been executed */
+    TXN_COMMITTED,    /* `replies` has one RESP value per command, in order */
+    TXN_CHANGED,      /* a watched key has changed: EXEC answers nil */
+    TXN_FAILED,       /* a strict transaction had no effect; `replies` has the error */
+    TXN_NOT_EXECUTED, /* will never execute; `replies` has an error such as CLUSTERDOWN */
+    TXN_UNKNOWN,      /* may have executed; `replies` has an UNKNOWNRESULT error */
 };
 
-/* Caller's memory until done() was called. */
+/* The caller owns the request and keeps it alive until done() is called. */
 struct txn_request {
-    /* Given: */
+    /* Set by the caller: */
     const struct txn_command *commands; /* borrowed until txn_submit returns */
     size_t command_count;
-    const struct txn_compare *watches; /* the same */
+    const struct txn_compare *watches; /* borrowed until txn_submit returns */
     size_t watch_count;
     bool is_strict;
     uint8_t resp;
-    struct router_stream *stream; /* keeps its order with everything else of the connection */
+    struct router_stream *stream; /* orders it among the connection's other commands */
     struct buf *replies;          /* appended to before done() */
     void (*done)(struct txn_request *r, enum txn_outcome outcome);
     /* private */
@@ -78,31 +83,32 @@ struct txn_request {
 };
 
 /*
- * done() follows, always, never from inside this call, unless the node stops first. The caller has
- * refused what txn_is_allowed refuses.
+ * Starts a transaction. Unless the node stops first, done() is always called, but never from inside
+ * this call. Every command must have passed txn_allows.
  */
 void txn_submit(struct txn_manager *m, struct txn_request *r);
 /*
- * False: *out_error says why this command cannot be in a transaction (static text), as long as the
- * cluster stands at this level (base/level.h).
+ * Returns whether a transaction may contain the command at this cluster level (base/level.h). If
+ * not, *out_error points to a static error text.
  */
 bool txn_allows(const struct command *command, unsigned level, const char **out_error);
-/* A single command whose keys lie in several groups, and that the router cannot cut into reads. */
+/* Returns whether the command's keys span several groups, so that it needs a transaction. */
 bool txn_needs(const struct router *router,
                const struct command *command,
                const struct bytes *args,
                size_t arg_count);
 
 /*
- * The versions of keys now, for WATCH (TXN-21), in order with the stream. done() as above; on
- * success `versions` has one for each key, else it is empty and replies has the error.
+ * This request reads the current versions of keys for WATCH (TXN-21), in stream order. done() is
+ * called as for txn_submit. On success `versions` has one version per key; otherwise `error` has
+ * the error reply.
  */
 struct txn_watch_request {
-    /* Given: */
+    /* Set by the caller: */
     const struct txn_key *keys; /* borrowed until txn_watch returns */
     size_t key_count;
     struct router_stream *stream;
-    uint64_t *versions; /* [key_count], the caller's */
+    uint64_t *versions; /* [key_count], owned by the caller */
     struct buf *error;
     void (*done)(struct txn_watch_request *r, bool is_good);
     /* private */
@@ -110,30 +116,32 @@ struct txn_watch_request {
 };
 void txn_watch(struct txn_manager *m, struct txn_watch_request *r);
 
-/* ---- of the node ----------------------------------------------------------------------------- */
+/* ---- calls from the node --------------------------------------------------------------------- */
 
-/* Beside router_flush, right before it: what became ready is submitted. */
+/* Submits pending COMMITs if the router has something to send. Call right before router_flush. */
 void txn_flush(struct txn_manager *m);
 
-/* For INFO and `dougong transactions`. */
+/* These counters are shown by INFO and `dougong transactions`. */
 struct txn_counts {
-    uint64_t open; /* of this node's clients */
+    uint64_t open; /* unanswered transactions and WATCHes of this node's clients */
     uint64_t committed;
-    uint64_t changed;     /* a watched key was not what it had been */
-    uint64_t failed;      /* strict ones with an error */
+    uint64_t changed;     /* aborted because a watched key had changed */
+    uint64_t failed;      /* strict transactions aborted by an error */
     uint64_t unknown;     /* answered UNKNOWNRESULT */
-    uint64_t conflicts;   /* votes no(conflict): each a try more */
-    uint64_t pessimistic; /* went group by group in the end */
-    uint64_t recovered;   /* of others, driven to their outcome here */
-    uint64_t read_again;  /* read-only ones whose second look differed */
+    uint64_t conflicts;   /* attempts that were retried after a no(conflict) vote */
+    uint64_t pessimistic; /* attempts that prepared group by group after the first conflict */
+    uint64_t recovered;   /* transactions of other coordinators that this node resolved */
+    uint64_t read_again;  /* read-only validations that found a different version */
 };
 struct txn_counts txn_counts(const struct txn_manager *m);
 
-/* One that is open here: as coordinator, or as a group led here that is prepared. */
+/*
+ * Describes an open transaction that this node coordinates or that a group led here has prepared.
+ */
 struct txn_shown {
     struct txn_id id;
     bool is_coordinator;
-    uint32_t group; /* that is prepared; 0 for a coordinator's */
+    uint32_t group; /* the prepared group; 0 if is_coordinator */
     const char *state;
     uint64_t age_us;
     uint32_t participant_count;
@@ -142,12 +150,12 @@ struct txn_shown {
 void txn_each_open(struct txn_manager *m,
                    void (*fn)(void *ctx, const struct txn_shown *shown),
                    void *ctx);
-/* Ids that this node coordinates and that are not over everywhere; without their age. */
+/* Calls fn for each unfinished attempt that this node coordinates. The age is reported as 0. */
 void txn_each_own(const struct txn_manager *m,
                   void (*fn)(void *ctx, const struct txn_shown *shown),
                   void *ctx);
 
-/* Memory of open transactions, in bytes. */
+/* Returns the bytes of memory that open transactions use. */
 uint64_t txn_memory(const struct txn_manager *m);
 
 #endif

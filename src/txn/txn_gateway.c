@@ -1,7 +1,7 @@
 /*
- * Commands that need values of several groups run here, on rows fetched from them (TXN-20). What
- * they would change goes to the groups as effects, with compares of everything that was read; what
- * they answer is shown only after that has been found to be still so.
+ * Commands that need values from several groups run at the gateway, on rows fetched from those
+ * groups (TXN-20). Their changes go to the groups as effects, with a compare for every key read.
+ * The client sees the replies only once those keys are known to be unchanged.
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -14,7 +14,7 @@
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-/* False: not as many rows as keys. */
+/* Returns false unless the group's answer has one row and one version per key. */
 static bool record_rows(struct txn *t, uint32_t place)
 {
     struct txn_answer answer;
@@ -38,7 +38,7 @@ static bool record_rows(struct txn *t, uint32_t place)
         }
         view_recorded_add(&t->recorded, key.database, key.key, row);
     }
-    buf_append_bytes(expected, answer.versions); /* for a second look */
+    buf_append_bytes(expected, answer.versions); /* needed for validation */
     buf_append_bytes(expected, buf_bytes(&t->plan.groups[place].watch_versions));
     return answer.rows.size == 0 &&
            answer.versions.size == t->plan.groups[place].key_count * sizeof(uint64_t);
@@ -57,7 +57,7 @@ static bool record_all(struct txn *t)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* Runs one command; its reply is appended. True: it failed, and changed nothing. */
+/* Runs one command and appends its reply. Returns true if it failed and so changed nothing. */
 static bool run_one(struct txn *t,
                     struct view *view,
                     const struct entry_command *c,
@@ -75,7 +75,7 @@ static bool run_one(struct txn *t,
         .now_ms = t->recorded.now_ms,
         .seed = seed,
         .lookups = &t->lookups,
-        .level = LEVEL_NEWEST, /* replicas get the effects: rows, which all builds know */
+        .level = LEVEL_NEWEST, /* safe: replicas get only rows, which all builds understand */
     };
     view_select(view, c->database);
     enum command_result result = call.command->handler(&call);
@@ -84,8 +84,8 @@ static bool run_one(struct txn *t,
 }
 
 /*
- * Runs them in order. Strict: the first error is all that is left. False: they would write or
- * answer more than one group may, so more than is to be held here.
+ * Runs the commands in order. A strict transaction stops at the first error and keeps only that
+ * reply. Returns false if writes or replies exceed the limits that apply to a single group.
  */
 static bool run_commands(struct txn *t, struct write_set *write_set)
 {
@@ -146,7 +146,7 @@ static void keep_effects(struct txn *t, const struct write_set *write_set)
     buf_deinit(&all);
 }
 
-/* The names of the keys that the client watches. */
+/* Collects the names of the keys that the client watches. */
 static void collect_watched(struct txn *t, struct omap *out_watched)
 {
     omap_init(out_watched);
@@ -162,7 +162,7 @@ static void collect_watched(struct txn *t, struct omap *out_watched)
     }
 }
 
-/* What was read has to be the same still; of a watched key its own compare says so. */
+/* Adds a compare for each key that was read, except for watched keys, which already have one. */
 static void add_compares(struct txn *t, uint32_t place, const struct omap *watched)
 {
     struct plan_group *group = &t->plan.groups[place];
@@ -213,7 +213,8 @@ void txn_gateway_run(struct txn *t)
     struct write_set write_set;
     struct omap watched;
     if (txn_is_dropped(t)) {
-        return; /* so far it has only read */
+        /* The transaction has only read so far, so there is nothing to undo. */
+        return;
     }
     if (!record_all(t)) {
         txn_finish_text(t,
@@ -243,9 +244,11 @@ void txn_gateway_run(struct txn *t)
                         "than is allowed; nothing was executed");
     } else if (t->has_effects || t->plan.watches_absent ||
                view_recorded_has_expired(&t->recorded)) {
-        txn_vote(t); /* also to have the groups say what has expired, before it is shown (ORD-5) */
+        /* A vote also makes the groups log an expiry before the client sees it (ORD-5). */
+        txn_vote(t);
     } else {
-        txn_validate(t); /* nothing to be done, but what was read has to be one moment's (TXN-20) */
+        /* There is nothing to write, but the reads must still form one snapshot (TXN-20). */
+        txn_validate(t);
     }
 }
 

@@ -1,4 +1,6 @@
-/* What a manager of transactions is made of. Inside the room txn only. */
+/*
+ * The files of src/txn share these types and functions. Other rooms must not include this header.
+ */
 #ifndef TXN_TXN_INTERNAL_H
 #define TXN_TXN_INTERNAL_H
 
@@ -7,40 +9,46 @@
 #include "txn/txn.h"
 #include "txn/view_recorded.h"
 
-/* The client is answered so long after the router has given up what it was asked at the start. */
+/*
+ * A transaction times out this much later than its first router requests, so that those end first.
+ */
 #define TXN_GRACE_MS 50u
-/* Pauses before a next try, at random up to it; doubled with every try. */
+/* The random back-off between attempts has an upper bound that doubles within this range. */
 #define TXN_PAUSE_MS_MIN 2u
 #define TXN_PAUSE_MS_MAX 128u
-/* Before an order or a question that failed is sent again; doubled with every failure. */
+/* The delay before a failed internal command is resent doubles within this range. */
 #define TXN_AGAIN_MS_MIN 20u
 #define TXN_AGAIN_MS_MAX 1000u
 /*
- * COMMITs wait for the next turn that has something to send anyway, at most so long: else they
- * would stand in the log right before the client's next transaction, which waits for that sync.
+ * A COMMIT waits up to this long for a turn that sends something anyway. Sent alone, it would enter
+ * the log just before the client's next transaction, which would have to wait for that sync.
  */
 #define TXN_COMMIT_MS 1u
 /*
- * Own tries that are open: those of clients, and those they did not wait for; and how far sequences
- * may get beyond the mark of a group: so many records it may have to keep for us. One participant
- * without a quorum holds up the marks of all groups that it has a transaction with.
+ * TXN_ATTEMPTS_MAX bounds this node's open attempts, including those that no client waits for any
+ * more. TXN_WINDOW bounds how far sequences may run ahead of a group's finished watermark, and so
+ * how many records the group keeps for this node. A participant without a quorum stalls the
+ * watermark of every group that shares a transaction with it.
  */
 #define TXN_ATTEMPTS_MAX 32768u
 #define TXN_WINDOW (512u * 1024u)
-/* Second looks that may differ; then an ordinary transaction (TXN-14). */
+/* After this many failed validations a read-only transaction takes locks instead (TXN-14). */
 #define TXN_READS_MAX 3u
-/* How often groups that are led here are looked through for transactions to recover. */
+/* The groups led here are searched for transactions to recover at this interval. */
 #define TXN_RECOVERY_TICK_MS 200u
-/* Recovered at once; and so many more at each look. Each is prepared here, which takes more. */
+/*
+ * These bound the concurrent recoveries and the recoveries started per tick. A recovery takes less
+ * memory than the prepared transaction that it resolves.
+ */
 #define TXN_RECOVERIES_MAX 65536u
 #define TXN_RECOVERIES_AT_ONCE 2048u
-/* A group that has records, and has not been told the mark for so long, is told (TXN-10). */
+/* A group with records to forget is sent MARK after this long without a watermark (TXN-10). */
 #define TXN_WATERMARK_MS 1000u
 #define TXN_SCRATCH_BYTES_KEPT (64u * KIB)
 
 /* ---- time ------------------------------------------------------------------------------------ */
 
-/* One shot, in the manager's one timer; zero it before the first use. */
+/* These one-shot timers share the manager's env timer. Zero the struct before its first use. */
 struct txn_due {
     struct list link; /* in manager.dues */
     uint64_t due_us;
@@ -49,19 +57,19 @@ struct txn_due {
 
 /* ---- exchanges ------------------------------------------------------------------------------- */
 
-/* What came of one internal command. */
+/* An internal command ends with one of these results. */
 enum txn_result {
-    TXN_RESULT_ANSWER,  /* what the group said */
-    TXN_RESULT_REFUSED, /* certainly not executed, and it never will be; `reply` is the error */
-    TXN_RESULT_UNKNOWN, /* may have been executed, or may be yet */
+    TXN_RESULT_ANSWER,  /* the group answered */
+    TXN_RESULT_REFUSED, /* not executed and never will be; `reply` has the error */
+    TXN_RESULT_UNKNOWN, /* may have been executed, or may still be */
 };
 
-/* One internal command for one group, and after its answer perhaps the next one. */
+/* An exchange sends internal commands to a group, one at a time. */
 struct txn_exchange {
     struct router_request request;
-    struct router_stream stream; /* of its own */
+    struct router_stream stream; /* used unless the caller supplies a stream */
     struct txn_manager *m;
-    struct buf reply; /* until the next one */
+    struct buf reply; /* valid until the next command starts */
     bool is_busy;
     void (*done)(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer);
 };
@@ -70,62 +78,67 @@ struct txn_exchange {
 
 enum txn_way {
     TXN_WAY_ONE,     /* all keys in one group */
-    TXN_WAY_READ,    /* several groups, and only reads: two looks (TXN-14) */
-    TXN_WAY_VOTE,    /* several groups vote on commands of their own */
-    TXN_WAY_GATEWAY, /* some command needs values of several groups: it runs here */
-    TXN_WAY_WATCH,   /* no transaction: the versions of keys */
-    TXN_WAY_ERROR,   /* beyond the limits: only the error, in its place in the stream */
+    TXN_WAY_READ,    /* read-only over several groups: read, then validate (TXN-14) */
+    TXN_WAY_VOTE,    /* each of several groups runs its own commands and votes */
+    TXN_WAY_GATEWAY, /* a command needs values from several groups, so all run here */
+    TXN_WAY_WATCH,   /* not a transaction: only reads the versions of keys */
+    TXN_WAY_ERROR,   /* refused; the error is delivered in stream order */
 };
 
-/* What one group has to do with it; the same for every try. */
+/* This is one group's share of a transaction. Only GATEWAY changes it between attempts. */
 struct plan_group {
     uint32_t group;
     uint32_t command_count;
     uint32_t key_count;
     uint32_t compare_count;
-    struct buf body;           /* its commands, or of GATEWAY what the run here would change */
-    struct buf keys;           /* of its commands, as they name them; GATEWAY: each once */
-    struct buf compares;       /* of the watched keys; GATEWAY: then of those that were read */
-    struct buf watched;        /* the watched keys, as `keys` */
-    struct buf watch_versions; /* u64 each */
+    struct buf body;           /* the group's commands; for GATEWAY, their effects */
+    struct buf keys;           /* the keys that the commands name; for GATEWAY, without repeats */
+    struct buf compares;       /* for watched keys; GATEWAY appends those for the keys it read */
+    struct buf watched;        /* the watched keys, encoded like `keys` */
+    struct buf watch_versions; /* one u64 per watched key */
     uint32_t watch_count;
-    size_t watch_bytes; /* of compares: so much are the watched keys */
+    size_t watch_bytes; /* size of the part of `compares` that covers watched keys */
 };
 
 struct plan_command {
     const struct command *command;
-    uint32_t place;              /* in plan.groups; of one that is not cut */
-    struct fan_out_plan fan_out; /* part_count 0: it is not cut; without groups: all of the plan */
+    uint32_t place; /* index into plan.groups, unless the command is fanned out */
+    /* A part_count of 0 means no fan-out. Otherwise NULL `groups` means all groups of the plan. */
+    struct fan_out_plan fan_out;
 };
 
 struct txn_plan {
     enum txn_way way;
-    bool watches_absent; /* a watched key was absent: that two looks cannot tell (TXN-22) */
-    bool is_reading;     /* no command writes, and none needs an entry of the log */
-    bool has_whole;      /* some command is about whole databases, */
-    bool has_walk;       /* and of these some about their keys */
+    /* A watched key was absent and has no agreed version, so validation cannot check it
+     * (TXN-22). */
+    bool watches_absent;
+    bool is_reading; /* no command writes or needs a log entry */
+    bool has_whole;  /* some command works on whole databases */
+    bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
     uint8_t resp;
-    uint64_t seed; /* of RANDOMKEY */
+    uint64_t seed; /* random seed for RANDOMKEY */
     uint32_t group_count;
-    struct plan_group *groups; /* ascending */
+    struct plan_group *groups; /* sorted by group number */
     size_t command_count;
     struct plan_command *commands;
-    size_t key_count;   /* of the commands, and watched */
-    uint64_t key_bytes; /* of the same, as looks name them */
-    struct buf flat;    /* GATEWAY: all commands, one after the other */
-    struct buf error;   /* ERROR: the reply */
-    uint32_t *place_of; /* WATCH: of each key, in groups */
+    size_t key_count;   /* keys of the commands plus watched keys */
+    uint64_t key_bytes; /* encoded size of those keys */
+    struct buf flat;    /* for GATEWAY: all commands, concatenated */
+    struct buf error;   /* for ERROR: the reply */
+    uint32_t *place_of; /* for WATCH: each key's index into `groups` */
 };
 
-/* ---- tries ----------------------------------------------------------------------------------- */
+/* ---- attempts -------------------------------------------------------------------------------- */
 
-/* Where one participant of a try is. The table in txn_prepare.c says what may follow what. */
+/*
+ * Each participant of an attempt is in one phase. The table in txn_prepare.c has the transitions.
+ */
 enum part_phase {
     PART_NEW,
-    PART_PREPARE, /* asked for its vote */
-    PART_CHECK,   /* asked what its vote was */
-    PART_VOTED,   /* it is known, or it is certain that there never will be a yes */
-    PART_COMMIT,  /* told the outcome */
+    PART_PREPARE, /* was asked to vote */
+    PART_CHECK,   /* was asked how it voted */
+    PART_VOTED,   /* its vote is known, or it certainly will never vote yes */
+    PART_COMMIT,  /* was sent the outcome, as in PART_ABORT */
     PART_ABORT,
     PART_DONE, /* has confirmed that the outcome is applied */
 };
@@ -137,12 +150,12 @@ struct txn_part {
     struct txn_attempt *attempt;
     uint32_t group;
     enum part_phase phase;
-    enum txn_state state; /* its vote, or what became of it; NONE: not known */
+    enum txn_state state; /* the group's vote or outcome; NONE if unknown */
     bool is_refused;      /* PREPARE never took effect, and never will */
-    bool is_untouched;    /* not even an entry of it exists, or ever will: nothing to be told */
-    bool is_watched;      /* of NO_COMPARE */
+    bool is_untouched;    /* no log has or will have the PREPARE, so it needs no ABORT */
+    bool is_watched;      /* the NO_COMPARE vote was caused by a watched key */
     unsigned failures;
-    uint64_t watermark; /* that went with what is under way */
+    uint64_t watermark; /* the finished watermark sent with the command in flight */
 };
 
 enum txn_decision {
@@ -152,56 +165,57 @@ enum txn_decision {
 };
 
 /*
- * One id: from its PREPAREs until every participant has confirmed the outcome (TXN-9). Also the
- * recovery of one of another coordinator, which begins with CHECKs.
+ * An attempt follows one transaction id from its PREPAREs until every participant has confirmed the
+ * outcome (TXN-9). Recovery of another coordinator's id uses the same struct but starts with
+ * CHECKs.
  */
 struct txn_attempt {
-    struct list link;        /* in manager.tries, by sequence; or in manager.recoveries */
-    struct list commit_link; /* in manager.commits: decided, and nobody was told yet */
+    struct list link;        /* in manager.attempts, by sequence, or in manager.recoveries */
+    struct list commit_link; /* in manager.commits while its COMMITs wait to be sent */
     struct txn_manager *m;
-    struct txn *txn; /* whom to tell; NULL: nobody any more */
+    struct txn *txn; /* the transaction that awaits the outcome, or NULL */
     struct txn_id id;
     enum txn_decision decision;
     bool is_pessimistic;
     bool is_recovery;
-    bool is_finished; /* recovery: a participant has forgotten it, */
-    bool is_proving;  /* and the home group was asked after that, */
-    bool is_over;     /* and is not prepared any more */
-    uint32_t home;    /* recovery: the group led here that is prepared */
+    bool is_finished; /* recovery, step 1: a participant has forgotten the id */
+    bool is_proving;  /* step 2: the home group was asked again after that */
+    bool is_over;     /* step 3: the home group is no longer prepared */
+    uint32_t home;    /* recovery: the prepared group that this node leads */
     uint64_t since_us;
     uint64_t time_ms;
     unsigned flags;
     uint32_t part_count;
-    struct buf participants; /* u16 each */
+    struct buf participants; /* one u16 per group */
     struct txn_part parts[];
 };
 
 /* ---- transactions ---------------------------------------------------------------------------- */
 
-/* What is read of one group. */
+/* This tracks a transaction's reads from one group. */
 struct txn_reading {
     struct txn_exchange exchange;
     struct txn *t;
-    struct buf seen;     /* READ: the reply of the first look */
-    struct buf expected; /* versions that the second look has to find, u64 each */
+    struct buf seen;     /* for READ: the reply that awaits validation */
+    struct buf expected; /* the versions that validation must find, one u64 each */
 };
 
 enum txn_phase {
-    TXN_PHASE_QUEUED,   /* something before it in its stream is not answered */
-    TXN_PHASE_LOOKING,  /* first look: EXECREAD, ROWS, or VERSIONS of WATCH */
-    TXN_PHASE_PROVING,  /* second look: VERSIONS */
-    TXN_PHASE_VOTING,   /* a try is open */
-    TXN_PHASE_PAUSING,  /* before the next try */
-    TXN_PHASE_ANSWERED, /* but the router still has something of it */
+    TXN_PHASE_QUEUED,   /* waiting for earlier commands of its stream */
+    TXN_PHASE_LOOKING,  /* reading with EXECREAD, ROWS or, for WATCH, VERSIONS */
+    TXN_PHASE_PROVING,  /* validating with VERSIONS */
+    TXN_PHASE_VOTING,   /* an attempt is open */
+    TXN_PHASE_PAUSING,  /* backing off before the next attempt */
+    TXN_PHASE_ANSWERED, /* the client has its answer, but reads are still in the router */
 };
 
-/* One of a client. */
+/* A txn is one client's transaction or WATCH, across all its attempts. */
 struct txn {
     struct list link;          /* in manager.txns */
     struct list deadline_link; /* in manager.deadlines */
     struct txn_manager *m;
-    struct txn_request *request;     /* or */
-    struct txn_watch_request *watch; /* both NULL: answered */
+    struct txn_request *request;     /* NULL for a WATCH, and once answered */
+    struct txn_watch_request *watch; /* NULL for a transaction, and once answered */
     struct txn_plan plan;
     enum txn_phase phase;
     bool is_barrier_up;
@@ -209,34 +223,34 @@ struct txn {
     uint8_t resp;
     struct router_request barrier;
     struct txn_due pause;
-    struct txn_attempt *attempt;  /* the one that is open; NULL: none */
+    struct txn_attempt *attempt;  /* the open attempt, or NULL */
     struct txn_reading *readings; /* [plan.group_count]; or NULL */
     uint32_t reads_busy;
-    unsigned attempts;  /* that ended in vain */
-    unsigned conflicts; /* of them */
-    unsigned looked;    /* second looks that differed */
+    unsigned attempts;  /* failed attempts */
+    unsigned conflicts; /* attempts that failed on a lock conflict */
+    unsigned looked;    /* failed validations */
     uint64_t deadline_us;
     uint64_t charged;
-    struct view_recorded recorded;  /* GATEWAY */
-    struct buf replies;             /* GATEWAY: of the run here */
-    struct command_lookups lookups; /* GATEWAY: of the run here */
-    bool has_error;                 /* GATEWAY, strict: replies is the one error */
+    struct view_recorded recorded;  /* for GATEWAY: the fetched rows */
+    struct buf replies;             /* for GATEWAY: the replies computed here */
+    struct command_lookups lookups; /* for GATEWAY: keyspace hits and misses */
+    bool has_error;                 /* for strict GATEWAY: `replies` has only the error */
     bool has_effects;
 };
 
 /* ---- the manager ----------------------------------------------------------------------------- */
 
-/* What this node's incarnation has with one group. */
+/* The coordinator keeps this state for each group. */
 struct txn_group {
     struct txn_exchange exchange; /* MARK, CLOSE, END */
     struct txn_manager *m;
-    struct list open; /* struct txn_part of own tries, by sequence */
+    struct list open; /* struct txn_part of this node's attempts, by sequence */
     uint32_t group;
-    uint64_t used; /* the last sequence that it had a part in */
-    uint64_t told; /* the mark that it has confirmed */
-    uint64_t sent; /* the mark that is under way */
+    uint64_t used; /* the last sequence in which the group took part */
+    uint64_t told; /* the finished watermark that the group has confirmed */
+    uint64_t sent; /* the finished watermark in flight */
     uint64_t told_us;
-    bool is_closed; /* CLOSE: it has said that nothing is prepared */
+    bool is_closed; /* the group answered CLOSE with nothing prepared */
     bool is_ended;
     unsigned failures;
     struct txn_due again;
@@ -249,21 +263,21 @@ struct txn_manager {
     struct txn_options options;
     struct txn_counts counts;
     struct list txns;
-    struct list deadlines; /* struct txn, soonest first: all have the same time */
-    struct list attempts;  /* own ones, by sequence */
+    struct list deadlines; /* struct txn, soonest first, as all have the same timeout */
+    struct list attempts;  /* attempts that this node coordinates, by sequence */
     struct list recoveries;
-    struct omap recovering; /* ids of them; no values */
+    struct omap recovering; /* the set of ids in `recoveries` */
     struct list commits;    /* struct txn_attempt, see TXN_COMMIT_MS */
     struct txn_due commit_due;
     struct list dues;
-    size_t attempt_count; /* own ones */
+    size_t attempt_count; /* length of `attempts` */
     uint64_t sequence_last;
     uint64_t memory;
     struct env_timer timer;
-    uint64_t timer_us; /* when it fires; 0: it does not */
+    uint64_t timer_us; /* when the timer fires; 0 if it is not running */
     bool is_stopped;
     struct txn_group *groups; /* [0 … group_count] */
-    bool is_closing;          /* CLOSE is on its way */
+    bool is_closing;          /* unused */
     uint32_t closed_count;
     struct txn_due recovery_due;
     struct txn_due watermark_due;
@@ -274,38 +288,38 @@ struct txn_manager {
 /* txn.c */
 void txn_due_set(struct txn_manager *m, struct txn_due *due, uint64_t delay_ms);
 void txn_due_clear(struct txn_due *due);
-/* A growing delay, at random: from half of it to all of it. */
+/* Returns a random delay of 50 to 100% of a bound that doubles per failure from least to most. */
 uint64_t txn_delay_ms(struct txn_manager *m, unsigned failures, uint32_t least, uint32_t most);
 void txn_exchange_init(struct txn_exchange *e, struct txn_manager *m);
 void txn_exchange_deinit(struct txn_exchange *e);
-/* In a stream of its own, or in `stream`; argument: borrowed until it returns. */
+/* Sends a command in `stream`, or in the exchange's own stream if NULL. Copies the argument. */
 void txn_exchange_start(struct txn_exchange *e,
                         enum command_id id,
                         uint32_t group,
                         uint8_t resp,
                         struct bytes argument,
                         struct router_stream *stream);
-/* The answer that it has, if it has one; borrowed until its next start. */
+/* Decodes the exchange's answer, valid until its next start. Returns false if there is none. */
 bool txn_exchange_answer(const struct txn_exchange *e, struct txn_answer *out_answer);
-/* The same of a reply. */
+/* Decodes the answer in a reply, borrowing from it. Returns false if there is none. */
 bool txn_answer_of(struct bytes reply, struct txn_answer *out_answer);
-/* The scratch buffer, empty. */
+/* Clears and returns the manager's scratch buffer. */
 struct buf *txn_scratch(struct txn_manager *m);
-/* Answers the client; replies is complete. txn may be gone after it. */
+/* Answers the client, whose replies must be complete. May free t. */
 void txn_finish(struct txn *t, enum txn_outcome outcome);
-/* The same with an error for the client. */
+/* These two append an error reply and then call txn_finish. */
 void txn_finish_error(struct txn *t, enum txn_outcome outcome, struct bytes error);
 void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text);
-/* Answered, and nothing of it is under way any more? */
+/* Frees t if it is answered and has no reads in flight. */
 void txn_release(struct txn *t);
-/* Begins, or begins again, by its way. */
+/* Starts or restarts the transaction as plan.way says. */
 void txn_begin(struct txn *t);
 /*
- * Nothing of it is under way, and its client is gone: then it ends here, not executed. True: it
- * may be gone.
+ * If the client is gone, ends the transaction as not executed and returns true; t may then be
+ * freed. Nothing of the transaction may be in flight.
  */
 bool txn_is_dropped(struct txn *t);
-/* After a pause. */
+/* Restarts the transaction after a back-off. */
 void txn_again(struct txn *t);
 
 /* txn_plan.c */
@@ -315,37 +329,40 @@ void plan_make_watch(struct txn_plan *plan,
                      const struct txn_watch_request *r);
 void plan_deinit(struct txn_plan *plan);
 uint64_t plan_bytes(const struct txn_plan *plan);
-/* The place of a group in it; it is there. */
+/* Returns the index of a group in plan->groups. The group must be in the plan. */
 uint32_t plan_place(const struct txn_plan *plan, uint32_t group);
-/* Two keys of one database and name are one. Appends what tells them apart. */
+/* Replaces the contents of out with a name that identifies the key across databases. */
 void plan_key_name(struct buf *out, uint8_t database, struct bytes key);
 /*
- * The replies to the commands, in their order, from those of the groups, which are changed. False:
- * they are not the replies to these commands; nothing was written.
+ * Merges the groups' replies, consuming them, into one reply per command, in command order. Returns
+ * false and writes nothing if the replies do not match the commands.
  */
 MUST_CHECK bool plan_merge(const struct txn_plan *plan, struct bytes *replies, struct buf *out);
 
 /* txn_whole.c */
-/* It is about whole databases, and so about all groups. */
+/* Returns whether the command works on whole databases, and therefore on all groups. */
 bool whole_is(const struct command *command);
-/* The same, and needs their keys: what it looks at is bounded (LIMIT_MULTI_WALK_…). */
+/* Returns whether the command iterates over a database's keys, bounded by LIMIT_MULTI_WALK_…. */
 bool whole_walks(const struct command *command);
-/* What each group is asked in place of the client's command; args: without the name. */
+/* Each group is sent this in place of the client's command. `args` excludes the command name. */
 struct whole_question {
     const struct command *command;
-    const struct bytes *args; /* the client's, or */
+    const struct bytes *args; /* points to the client's arguments or to `own` */
     struct bytes own[3];
     size_t arg_count;
 };
-/* The question may point to itself: it must not move. */
+/* Builds the question for c. It may point into itself, so it must not be moved or copied. */
 void whole_ask(const struct txn_command *c, struct whole_question *out);
-/* What the walks of one transaction share, from its first reply to the last. */
+/* All walks of one transaction share this state while their replies are merged. */
 struct whole_walks {
-    uint64_t keys; /* that they looked at, in all groups */
+    uint64_t keys; /* keys examined so far, in all groups */
     struct prng random;
     uint8_t resp;
 };
-/* The reply to the client's command; parts: those of the groups, none an error; changed. */
+/*
+ * Merges the groups' WALK replies, consuming them, into the reply to the client's command. No part
+ * may be an error. Returns false if a part is malformed.
+ */
 MUST_CHECK bool whole_merge_walk(struct whole_walks *walks,
                                  const struct command *command,
                                  struct bytes *parts,
@@ -356,44 +373,50 @@ MUST_CHECK bool whole_merge_walk(struct whole_walks *walks,
 void txn_vote(struct txn *t);
 struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_count);
 void txn_attempt_destroy(struct txn_attempt *attempt);
-/* A try of another coordinator: asks, and drives what is proved. Its parts have their groups. */
+/*
+ * Collects the votes on another coordinator's attempt and sends the outcome that follows from them.
+ * The caller must have set each part's group.
+ */
 void txn_attempt_recover(struct txn_attempt *attempt);
-/* Nobody waits for it any more. True: it is certain that it has no effect. */
+/* Detaches the attempt from its client. Returns true if it certainly will have no effect. */
 bool txn_attempt_leave(struct txn_attempt *attempt);
-/* What a group may forget: all of ours that it had a part in, up to it, are over everywhere. */
+/*
+ * Returns the group's finished watermark. All attempts of this node up to that sequence in which
+ * the group took part are finished everywhere, so the group may forget them.
+ */
 uint64_t txn_watermark(const struct txn_manager *m, uint32_t group);
-/* Tells the participants of all that are in manager.commits. */
+/* Sends the COMMITs of all attempts in manager.commits. */
 void txn_commit_all(struct txn_manager *m);
-/* A text for `dougong transactions`. */
+/* Returns the state that `dougong transactions` shows. */
 const char *txn_attempt_state(const struct txn_attempt *attempt);
 
 /* txn_read.c */
-/* First look: EXECREAD; of WATCH: VERSIONS. */
+/* Starts the read phase with EXECREAD or, for WATCH, with VERSIONS. */
 void txn_reading(struct txn *t);
-/* The same of GATEWAY: ROWS. */
+/* Starts the read phase of a GATEWAY transaction with ROWS. */
 void txn_read_rows(struct txn *t);
-/* Second look, by `expected` of each. */
+/* Starts validation: reads the versions again, to compare them with each group's `expected`. */
 void txn_validate(struct txn *t);
-/* All keys in one group: EXEC, EXECREAD or VERSIONS, in the stream of the client. */
+/* Sends EXEC, EXECREAD or VERSIONS to the plan's only group, in the client's stream. */
 void txn_read_one(struct txn *t, struct router_stream *stream);
 void txn_reading_deinit(struct txn_reading *reading);
 
 /* txn_gateway.c */
-/* The rows are there: runs the commands; then votes, or a second look. */
+/* Runs the commands on the fetched rows, then starts a vote or a validation. */
 void txn_gateway_run(struct txn *t);
-/* The second look agreed. */
+/* Answers the client after validation has succeeded. */
 void txn_gateway_answer(struct txn *t);
 
 /* txn_recover.c */
 void txn_recover_init(struct txn_manager *m);
 void txn_recover_stop(struct txn_manager *m);
-/* A recovery is over, or goes with the manager. */
+/* Removes an id from the set of running recoveries. */
 void txn_recover_forget(struct txn_manager *m, const struct txn_id *id);
 
 /* txn_watermark.c */
 void txn_watermark_init(struct txn_manager *m);
 void txn_watermark_stop(struct txn_manager *m);
-/* The mark may have moved, or a group has confirmed one. */
+/* Schedules a search for groups that have not confirmed the current finished watermark. */
 void txn_watermark_changed(struct txn_manager *m);
 void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermark);
 

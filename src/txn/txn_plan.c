@@ -1,4 +1,4 @@
-/* Which way a transaction goes, and which group gets what of it. */
+/* A plan chooses how a transaction runs, divides it among the groups and merges their replies. */
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -10,7 +10,7 @@
 #include "protocol/resp_writer.h"
 #include "txn/txn_internal.h"
 
-/* ---- what may be in one ---------------------------------------------------------------------- */
+/* ---- what a transaction may contain ---------------------------------------------------------- */
 
 static bool is_keyed(const struct command *command)
 {
@@ -52,7 +52,7 @@ static uint32_t group_of(const struct txn_manager *m, struct bytes key)
     return router_group_of_slot(m->router, slot_of_key(key));
 }
 
-/* The i-th key of a command: its argument, and its database. */
+/* Returns the i-th key of a command together with its database. */
 static struct txn_key key_of(const struct txn_command *c, size_t i)
 {
     size_t at = command_key_at(c->command, c->arg_count, i);
@@ -107,7 +107,7 @@ static void watermark_key(struct txn_plan *plan, struct txn_manager *m, struct b
     watermark_group(plan, m, group_of(m, key));
 }
 
-/* Of those that were marked; ascending. */
+/* Creates a plan_group for each group flagged in place_of_group, in ascending order. */
 static void create_groups(struct txn_plan *plan, struct txn_manager *m)
 {
     uint32_t place = 0;
@@ -172,7 +172,7 @@ static void append_command(struct buf *out,
     append_row(out, c->command, c->database, resp, args, arg_count);
 }
 
-/* Nothing but keys with what belongs to each; MSET with a value missing is for its handler. */
+/* An MSET with a missing value is not fanned out, so that its handler reports the error. */
 static bool can_fan_out(const struct txn_command *c)
 {
     return router_can_fan_out(c->command) &&
@@ -203,7 +203,7 @@ static void add_fan_out(struct txn_plan *plan,
     mem_free(args);
 }
 
-/* All groups are in the plan. */
+/* Gives a whole-database command to every group; find_groups has put them all in the plan. */
 static void add_whole(struct txn_plan *plan, struct plan_command *p, const struct txn_command *c)
 {
     struct whole_question q;
@@ -262,7 +262,7 @@ static void add_once(struct txn_plan *plan,
     }
 }
 
-/* For a run here: all commands in one piece, and each key once. */
+/* Plans a run at the gateway: the commands stay whole, and each key is fetched once. */
 static void add_flat(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     struct omap seen;
@@ -275,7 +275,7 @@ static void add_flat(struct txn_plan *plan, struct txn_manager *m, const struct 
             struct txn_key key = key_of(c, k);
             struct txn_key here = {.database = c->database, .key = key.key};
             add_once(plan, m, &seen, &key);
-            add_once(plan, m, &seen, &here); /* MOVE looks at it in both databases */
+            add_once(plan, m, &seen, &here); /* MOVE reads the key in both databases */
         }
     }
     omap_deinit(&seen);
@@ -299,9 +299,9 @@ static void add_watches(struct txn_plan *plan, struct txn_manager *m, const stru
     }
 }
 
-/* ---- the way --------------------------------------------------------------------------------- */
+/* ---- choosing how to run --------------------------------------------------------------------- */
 
-/* Of the commands, before anything of them is kept. */
+/* Decides from the request, because the commands have not been copied into the plan yet. */
 static enum txn_way choose_way(const struct txn_plan *plan,
                                const struct txn_manager *m,
                                const struct txn_request *r)
@@ -310,7 +310,7 @@ static enum txn_way choose_way(const struct txn_plan *plan,
         return TXN_WAY_ONE;
     }
     if (plan->has_whole) {
-        return TXN_WAY_VOTE; /* databases have no versions to look at twice */
+        return TXN_WAY_VOTE; /* a database has no version to validate */
     }
     for (size_t i = 0; i < r->command_count; i++) {
         const struct txn_command *c = &r->commands[i];
@@ -333,7 +333,7 @@ static uint64_t request_bytes(const struct txn_request *r)
     return bytes;
 }
 
-/* Its outcome for one key may depend on others, and they are in several slots. */
+/* Returns whether the command cannot be fanned out and has keys in several slots. */
 static bool is_spread(const struct txn_command *c)
 {
     size_t count = can_fan_out(c) ? 0 : key_count(c);
@@ -346,9 +346,10 @@ static bool is_spread(const struct txn_command *c)
 }
 
 /*
- * What several groups cannot do is refused with one, too, or a program would break when its cluster
- * grows: the gateway runs spread commands, and knows no whole databases; and that walks are over
- * too many keys may be known only when all groups have executed them.
+ * Refuses what several groups cannot do even if there is only one group, so that a program does not
+ * break on a larger cluster. Spread commands run at the gateway, which cannot see whole databases.
+ * A walk may turn out to cover too many keys only after all groups have run it, which is too late
+ * to abort a strict transaction.
  */
 static bool check_whole(struct txn_plan *plan, const struct txn_request *r)
 {
@@ -371,7 +372,7 @@ static bool check_whole(struct txn_plan *plan, const struct txn_request *r)
     return true;
 }
 
-/* False: beyond a limit, the error is the plan. */
+/* Returns false and sets plan->error if the transaction exceeds a limit. */
 static bool check_limits(struct txn_plan *plan,
                          const struct txn_manager *m,
                          const struct txn_request *r)
@@ -482,7 +483,7 @@ uint64_t plan_bytes(const struct txn_plan *plan)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-/* Takes the next reply off the front. False: there is none. */
+/* Takes the next reply off the front. Returns false if there is none. */
 static bool take_reply(struct bytes *replies, struct bytes *out_reply)
 {
     size_t size = 0;

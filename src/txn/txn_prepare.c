@@ -1,6 +1,7 @@
 /*
- * One id of a transaction, from its votes until everybody has confirmed the outcome (TXN-1 to
- * TXN-9, TXN-16). The gateway decides nothing: it adds up what was applied, like any recoverer.
+ * This file drives one attempt from its votes until all participants have confirmed the outcome
+ * (TXN-1 to TXN-9, TXN-16). The gateway decides nothing: like any recovering node, it derives the
+ * outcome from the votes that the groups have applied.
  */
 #include <inttypes.h>
 
@@ -11,7 +12,7 @@
 
 #define BIT(phase) (1u << (phase))
 
-/* Of each phase: what is sent, and what may follow. */
+/* For each phase, this table gives the command that is sent and the phases that may follow. */
 static const struct {
     enum command_id command;
     unsigned next;
@@ -29,7 +30,7 @@ static const struct {
 
 static void attempt_step(struct txn_attempt *attempt);
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 static void on_part(struct txn_exchange *e,
                     enum txn_result result,
@@ -150,7 +151,7 @@ static void again_due(struct txn_due *due)
     attempt_step(container_of(due, struct txn_part, again)->attempt);
 }
 
-/* What is under way has failed; it is sent again, after a while. */
+/* Schedules a retry after the command in flight has failed. */
 static void part_failed(struct txn_part *part)
 {
     struct txn_manager *m = part->attempt->m;
@@ -167,7 +168,7 @@ static bool is_yes(const struct txn_part *part)
     return part->state == TXN_STATE_YES || part->state == TXN_STATE_COMMITTED;
 }
 
-/* Applied, so for good (TXN-4); or PREPARE will certainly never be voted on. */
+/* A no counts if it is applied, and so final (TXN-4), or if the PREPARE can never be voted on. */
 static bool is_no(const struct txn_part *part)
 {
     return txn_state_is_no(part->state) || part->state == TXN_STATE_ABORTED || part->is_refused;
@@ -184,7 +185,10 @@ static void violated(const struct txn_attempt *attempt, const char *rule)
              rule);
 }
 
-/* All yes commits, one no aborts, whatever else is said later (TXN-7). Answers are not counted. */
+/*
+ * A yes from every participant commits and a single no aborts, whatever arrives later (TXN-7). The
+ * result depends on each participant's state, never on a count of answers.
+ */
 static enum txn_decision judge(const struct txn_attempt *attempt)
 {
     bool are_all_yes = true;
@@ -205,7 +209,7 @@ static enum txn_decision judge(const struct txn_attempt *attempt)
 
 /* ---- the client's answer --------------------------------------------------------------------- */
 
-/* The replies that travelled with a vote; borrowed until the part sends something else. */
+/* Returns the replies that came with a vote. They are valid until the part sends again. */
 static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)
 {
     struct txn_answer answer;
@@ -235,7 +239,7 @@ static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
     return is_good;
 }
 
-/* What the votes mean for the client, with its replies; or that it is worth another try. */
+/* The votes either give the client its answer or call for another attempt. */
 enum verdict {
     VERDICT_ANSWERS,
     VERDICT_AGAIN
@@ -293,14 +297,14 @@ static enum verdict answer_abort(struct txn *t,
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* The next question to a part that nothing is under way with, while the outcome is open. */
+/* Sends an idle participant its next request while the outcome is open. */
 static void ask(struct txn_part *part)
 {
     switch (part->phase) {
     case PART_NEW:
         part_send(part, part->attempt->is_recovery ? PART_CHECK : PART_PREPARE);
         return;
-    case PART_PREPARE: /* its fate is unknown (TXN-5) */
+    case PART_PREPARE: /* the result of the PREPARE is unknown (TXN-5) */
         reached("txn: a vote that was not heard is asked for");
         part_send(part, PART_CHECK);
         return;
@@ -322,7 +326,7 @@ static bool is_idle(const struct txn_part *part)
     return !part->exchange.is_busy && !is_waiting(part);
 }
 
-/* All at once; ordered: the next one when the one before it has voted (TXN-16). */
+/* Asks all participants at once or, if pessimistic, each after the previous one voted (TXN-16). */
 static void ask_parts(struct txn_attempt *attempt)
 {
     for (uint32_t i = 0; i < attempt->part_count; i++) {
@@ -337,8 +341,9 @@ static void ask_parts(struct txn_attempt *attempt)
 }
 
 /*
- * PREPARE was never sent there, or each copy of it was refused before the log: nobody will ever
- * find a yes there. It need not confirm anything (TXN-9); without a leader it could not.
+ * A participant is untouched if it was never sent PREPARE or refused every copy before logging it.
+ * It can never vote yes, so it need not confirm the outcome (TXN-9), which it could not do without
+ * a leader.
  */
 static bool is_untouched(const struct txn_part *part)
 {
@@ -354,7 +359,7 @@ static void tell_parts(struct txn_attempt *attempt)
             move(part, PART_DONE);
         }
         if (part->phase == PART_CHECK) {
-            txn_due_clear(&part->again); /* no need to ask any more */
+            txn_due_clear(&part->again); /* the vote no longer matters */
         }
         if (part->phase != PART_DONE && is_idle(part)) {
             part_send(part, phase);
@@ -381,7 +386,8 @@ static void end(struct txn_attempt *attempt)
     if (is_recovery) {
         txn_recover_forget(m, &id);
     } else {
-        txn_watermark_changed(m); /* everybody has confirmed: the mark may pass it (TXN-9) */
+        /* All participants have confirmed, so the finished watermark may advance (TXN-9). */
+        txn_watermark_changed(m);
     }
 }
 
@@ -409,7 +415,7 @@ static void commit_soon(struct txn_attempt *attempt)
     list_append(&m->commits, &attempt->commit_link);
 }
 
-/* The outcome is known: the client's answer first, as its replies lie where the next ones go. */
+/* Builds the client's answer first, because sending the outcome reuses the votes' reply buffers. */
 static void decided(struct txn_attempt *attempt)
 {
     struct txn *t = attempt->txn;
@@ -422,7 +428,8 @@ static void decided(struct txn_attempt *attempt)
         attempt->txn = NULL;
     }
     if (attempt->decision == TXN_COMMITS && !attempt->is_recovery && !attempt->is_pessimistic) {
-        commit_soon(attempt); /* of an ordered one somebody waits for the keys */
+        /* Pessimistic attempts skip this delay because others are waiting for their keys. */
+        commit_soon(attempt);
     } else {
         tell_parts(attempt);
     }
@@ -434,8 +441,8 @@ static void decided(struct txn_attempt *attempt)
 }
 
 /*
- * A participant has forgotten it, so it is over everywhere. If the group that is led here is still
- * prepared when it is asked after that, the mark has passed one that was not over (TXN-9).
+ * A participant has forgotten the id, so the attempt must be finished everywhere. If the home group
+ * is still prepared when asked afterwards, the finished watermark advanced too early (TXN-9).
  */
 static void validate_finished(struct txn_attempt *attempt)
 {
@@ -466,7 +473,7 @@ static bool is_any_busy(const struct txn_attempt *attempt)
     return false;
 }
 
-/* Does what can be done now. The try may be gone after it. */
+/* Advances the attempt as far as possible. May free it. */
 static void attempt_step(struct txn_attempt *attempt)
 {
     if (attempt->m->env->is_halted) {
@@ -537,13 +544,13 @@ static void prepared(struct txn_part *part, enum txn_result result, const struct
         voted(part, answer);
         return;
     case TXN_RESULT_REFUSED:
-        /* No copy of it will ever be voted on, and nobody else sends it: there is no yes. */
+        /* No copy of the PREPARE will be voted on and no other node sends one, so no yes exists. */
         part->is_refused = true;
         part->is_untouched = part->exchange.request.outcome == ROUTER_REFUSED;
         move(part, PART_VOTED);
         return;
     case TXN_RESULT_UNKNOWN:
-        return; /* the phase stays: ask() goes on */
+        return; /* the phase stays, so ask() sends a CHECK */
     }
     unreachable("every result of PREPARE means something");
 }
@@ -596,7 +603,7 @@ static void on_part(struct txn_exchange *e, enum txn_result result, const struct
     attempt_step(attempt);
 }
 
-/* ---- from outside ---------------------------------------------------------------------------- */
+/* ---- entry points ---------------------------------------------------------------------------- */
 
 static void name_participants(struct txn_attempt *attempt, const struct txn_plan *plan)
 {
@@ -608,7 +615,7 @@ static void name_participants(struct txn_attempt *attempt, const struct txn_plan
     }
 }
 
-/* What is left behind by groups without a quorum has a limit: here, and as records of others. */
+/* Bounds what a group without a quorum can pile up: attempts here, and records in other groups. */
 static bool is_too_much_open(const struct txn *t)
 {
     const struct txn_manager *m = t->m;
@@ -620,7 +627,7 @@ static bool is_too_much_open(const struct txn *t)
     return is_too_much;
 }
 
-/* From here on the groups that it names may have to remember it. */
+/* Registers the attempt, so that the finished watermarks of its groups cannot pass it. */
 static void open_attempt(struct txn_attempt *attempt)
 {
     struct txn_manager *m = attempt->m;
@@ -681,7 +688,8 @@ bool txn_attempt_leave(struct txn_attempt *attempt)
     attempt->txn = NULL;
     if (is_certain) {
         reached("txn: given up before all were asked to vote");
-        attempt->decision = TXN_ABORTS; /* these are never asked: there cannot be a yes of all */
+        /* The remaining participants will never be asked, so the vote cannot be unanimous. */
+        attempt->decision = TXN_ABORTS;
         tell_parts(attempt);
     }
     return is_certain;

@@ -1,6 +1,6 @@
 /*
- * Reading without a consensus round: two looks (TXN-14), the versions of WATCH (TXN-21), and what
- * goes to one group alone (TXN-19).
+ * This file handles everything that needs no vote: reading and validating (TXN-14), fetching
+ * versions for WATCH (TXN-21), and transactions within one group (TXN-19).
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -12,7 +12,7 @@ static void on_read(struct txn_exchange *e,
                     enum txn_result result,
                     const struct txn_answer *answer);
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 static void create_reads(struct txn *t)
 {
@@ -55,14 +55,14 @@ static void ask(struct txn_reading *reading, enum command_id command, struct byt
                        NULL);
 }
 
-/* All commands of a group, as one request without an id. */
+/* Encodes all commands for a group as one request without a transaction id. */
 static void append_work(const struct txn *t,
                         const struct plan_group *group,
                         bool is_alone,
                         struct buf *out)
 {
     struct txn_work work = {
-        .time_ms = 0, /* the leader's clock will do: a read puts no time into the log */
+        .time_ms = 0, /* no shared timestamp is needed, so the leader's clock is used */
         .flags = t->is_strict ? TXN_STRICT : 0u,
         .compare_count = is_alone ? group->compare_count : 0,
         .command_count = group->command_count,
@@ -82,7 +82,7 @@ void txn_reading(struct txn *t)
         const struct plan_group *group = &t->plan.groups[i];
         if (t->plan.way == TXN_WAY_WATCH) {
             ask(&t->readings[i], COMMAND_ID_VERSIONS, buf_bytes(&group->keys));
-        } else if (group->command_count > 0) { /* what is only watched needs no first look */
+        } else if (group->command_count > 0) { /* watched keys are only validated */
             struct buf *argument = txn_scratch(t->m);
             append_work(t, group, false, argument);
             ask(&t->readings[i], COMMAND_ID_EXECREAD, buf_bytes(argument));
@@ -112,14 +112,14 @@ void txn_validate(struct txn *t)
     }
 }
 
-/* ---- the first look -------------------------------------------------------------------------- */
+/* ---- reading --------------------------------------------------------------------------------- */
 
 static bool has_versions(const struct txn_answer *answer, uint64_t count)
 {
     return answer->versions.size == count * sizeof(uint64_t);
 }
 
-/* Keeps what was seen, and with which versions. False: no answer to this. */
+/* Saves the reply and its versions. Returns false if the answer does not match the request. */
 static bool keep_seen(struct txn_reading *reading)
 {
     struct txn_answer answer;
@@ -146,7 +146,7 @@ static void write_versions(struct txn *t)
         uint32_t place = t->plan.place_of[i];
         struct txn_answer answer;
         bool is_good = txn_exchange_answer(&t->readings[place].exchange, &answer);
-        ensure(is_good); /* on_read has looked at it */
+        ensure(is_good); /* checked by is_read_good */
         t->watch->versions[i] = txn_version(get_u64_le(answer.versions.data + taken[place]));
         taken[place] += sizeof(uint64_t);
     }
@@ -179,10 +179,10 @@ static void first_read_done(struct txn *t)
             return;
         }
     }
-    txn_validate(t); /* after the last answer of the first look */
+    txn_validate(t); /* only after the last read has been answered (TXN-14) */
 }
 
-/* ---- the second look ------------------------------------------------------------------------- */
+/* ---- validating ------------------------------------------------------------------------------ */
 
 enum proof {
     PROOF_EQUAL,
@@ -191,7 +191,7 @@ enum proof {
     PROOF_STRANGE
 };
 
-/* A watched key that differs is the client's answer; any other is only not seen at one moment. */
+/* A changed watched key ends the transaction. Any other change only means reading again. */
 static enum proof validate_one(const struct txn_reading *reading)
 {
     struct txn_answer answer;
@@ -271,7 +271,7 @@ static void second_read_done(struct txn *t)
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-/* True: goes on. False: the client has its answer. */
+/* Returns true if the transaction continues, or false after answering the client. */
 static bool is_read_good(struct txn_reading *reading,
                          enum txn_result result,
                          const struct txn_answer *answer)
@@ -319,9 +319,9 @@ static void on_read(struct txn_exchange *e, enum txn_result result, const struct
     }
 }
 
-/* ---- one group alone ------------------------------------------------------------------------- */
+/* ---- a single group -------------------------------------------------------------------------- */
 
-/* As they are, but for what a client's command made of WALK. */
+/* Passes the replies on unchanged, except that WALK replies are converted for the client. */
 static bool write_one(struct txn *t, struct bytes replies)
 {
     if (t->plan.has_walk) {

@@ -1,6 +1,7 @@
 /*
- * Recovery (TXN-13): whoever leads a group that is prepared for too long asks all participants, and
- * drives the outcome that they prove. Any number of recoverers may be at it at once.
+ * When a transaction stays prepared for too long, the group's leader asks all participants for
+ * their votes and sends the outcome that follows from them (TXN-13). Any number of nodes may
+ * recover the same transaction at once.
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -26,7 +27,7 @@ struct search {
     uint32_t group;
     uint64_t now_us;
     uint32_t count;
-    struct list found; /* struct txn_attempt: new ones */
+    struct list found; /* struct txn_attempt: recoveries to start */
 };
 
 static struct bytes id_name(const struct txn_id *id, uint8_t out_name[ID_BYTES])
@@ -67,8 +68,8 @@ static void begin(struct search *s, const struct txn_id *id, const struct txn_re
 }
 
 /*
- * Its coordinator, as long as it is heard, brings it to an end, if it can reach all: perhaps it
- * stands in the queue of another group, and a question there would be a vote against it (TXN-6).
+ * A live coordinator finishes its own transaction if it can reach all groups, so it gets more time.
+ * Its PREPARE may be in another group's lock queue, where a CHECK would record a no (TXN-6).
  */
 static uint64_t patience_us(const struct txn_manager *m, const struct txn_id *id)
 {
@@ -85,7 +86,7 @@ static void on_prepared(void *ctx,
     const struct txn_manager *m = s->m;
     bool is_own = id->node == m->options.node && id->start_number == m->options.start_number;
     bool has_room = m->recovering.count < TXN_RECOVERIES_MAX && s->count < TXN_RECOVERIES_AT_ONCE;
-    /* Its own are on their way to an outcome already. */
+    /* This process is already driving its own attempts to their outcome. */
     if (!is_own && has_room && s->now_us >= since_us + patience_us(m, id) && !is_known(m, id)) {
         reached("txn: recovery of a transaction");
         begin(s, id, record);

@@ -1,6 +1,8 @@
 /*
- * What groups may forget: the mark of this incarnation (TXN-9, TXN-10), which travels with all it
- * sends, and by MARK to groups that nothing is sent to; and the incarnations before it (TXN-12).
+ * This file tells groups which transaction records they may forget. The finished watermark (TXN-9,
+ * TXN-10) travels with every command of an attempt, and in a MARK to groups that get no such
+ * commands. Records under this node's earlier start numbers are retired with CLOSE and END
+ * (TXN-12).
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -15,7 +17,7 @@ static void on_close(struct txn_exchange *e,
 static void watermark_due(struct txn_due *due);
 static void close_due(struct txn_due *due);
 
-/* ---- marks ----------------------------------------------------------------------------------- */
+/* ---- finished watermarks --------------------------------------------------------------------- */
 
 static bool is_behind(const struct txn_group *group)
 {
@@ -71,7 +73,7 @@ static void on_watermark(struct txn_exchange *e,
         txn_watermark_told(group->m, group->group, group->sent);
     }
     if (is_behind(group)) {
-        txn_watermark_changed(group->m); /* it is told again (TXN-10) */
+        txn_watermark_changed(group->m); /* repeat until confirmed (TXN-10) */
     }
 }
 
@@ -96,7 +98,7 @@ static void watermark_due(struct txn_due *due)
     }
 }
 
-/* ---- the dead -------------------------------------------------------------------------------- */
+/* ---- earlier start numbers ------------------------------------------------------------------- */
 
 static void bury_again(struct txn_group *group)
 {
@@ -107,9 +109,9 @@ static void bury_again(struct txn_group *group)
 }
 
 /*
- * CLOSE in all groups: from then on there is no first yes for what an earlier process of this node
- * coordinated. A group that then says that nothing of it is prepared there will never be prepared
- * again; when all have said so, END lets them forget.
+ * After CLOSE, a group casts no new yes vote for an earlier process of this node. So once it
+ * reports that no such transaction is prepared, none ever will be. When all groups have reported
+ * that, END lets them forget the records.
  */
 static void bury(struct txn_group *group)
 {
@@ -122,7 +124,7 @@ static void bury(struct txn_group *group)
         return;
     }
     if (group->exchange.is_busy) {
-        bury_again(group); /* a mark is on its way */
+        bury_again(group); /* a MARK is in flight */
         return;
     }
     group->exchange.done = on_close;
@@ -156,7 +158,7 @@ static void close_due(struct txn_due *due)
     bury(container_of(due, struct txn_group, again));
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void txn_watermark_init(struct txn_manager *m)
 {

@@ -1,6 +1,6 @@
 /*
- * Commands about whole databases in a transaction: what every group is asked, and what their
- * answers are together. KEYS, SCAN and RANDOMKEY ask for the same, WALK.
+ * A whole-database command in a transaction goes to every group. This file builds the request and
+ * merges the answers. KEYS, SCAN and RANDOMKEY all become the internal command WALK.
  */
 #include "base/assert.h"
 #include "command/scan.h"
@@ -47,7 +47,7 @@ void whole_ask(const struct txn_command *c, struct whole_question *out)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-/* Of one group: how many keys it looked at, and those that fit. False: no such answer. */
+/* Adds one group's examined and matching keys to the counts. Returns false on a malformed reply. */
 static bool open_walk(struct bytes *reply, uint64_t *looked_at, size_t *count)
 {
     struct resp_value value;
@@ -62,7 +62,7 @@ static bool open_walk(struct bytes *reply, uint64_t *looked_at, size_t *count)
     return is_good;
 }
 
-/* The at-th key of all. */
+/* Appends the key at index `at`, counting across all parts. */
 static bool append_key(struct bytes *parts, uint32_t part_count, uint64_t at, struct buf *out)
 {
     for (uint32_t i = 0; i < part_count; i++) {
@@ -108,7 +108,7 @@ bool whole_merge_walk(struct whole_walks *walks,
     if (is_keys(command)) {
         resp_write_array(out, count);
     } else {
-        scan_write_header(out, 0, count); /* all of it was looked at */
+        scan_write_header(out, 0, count); /* cursor 0: the walk is complete */
     }
     for (uint32_t i = 0; i < part_count; i++) {
         buf_append_bytes(out, parts[i]);

@@ -31,7 +31,7 @@ static enum status find(struct view_recorded *v,
     }
     struct object object;
     enum status status = object_decode(blob_bytes(item.value), &object);
-    ensure(status == STATUS_OK); /* txn_answer_read has looked at it */
+    ensure(status == STATUS_OK); /* checked by txn_answer_read */
     if (object.expires_ms != 0 && object.expires_ms <= v->now_ms) {
         v->has_expired = true;
         return STATUS_NOT_FOUND;
@@ -52,7 +52,7 @@ static void recorded_select(struct view *view, uint8_t database)
 }
 
 static const struct view_ops recorded_ops = {
-    /* Ranges, counts and flushes do not run in transactions over several groups; nobody writes. */
+    /* Ranges, counts and flushes never run at the gateway, and writes go to the write set. */
     .get = recorded_get,
     .select = recorded_select,
 };

@@ -1,4 +1,4 @@
-/* A client that is gone: its transactions do not begin, and those that have begun are finished. */
+/* Once a client is gone, its transactions do not start, but open attempts are finished. */
 #include "txn_world.h"
 
 TEST(drop_before_it_begins)
@@ -38,7 +38,7 @@ TEST(drop_while_it_votes)
     world_end(&w);
 }
 
-/* A conflict has undone its first try: there is no second one. */
+/* After a conflict aborts the first attempt, no second attempt starts. */
 TEST(drop_between_two_tries)
 {
     struct world w;
@@ -59,7 +59,7 @@ TEST(drop_between_two_tries)
     world_end(&w);
 }
 
-/* What it would write is known only when its rows are here: so far it has only read. */
+/* While its rows are being fetched, the transaction has only read and can still be dropped. */
 TEST(drop_before_a_run_at_the_gateway)
 {
     struct world w;

@@ -1,12 +1,10 @@
 /*
- * Isolation specs (tests/isolation/specs.txt) on real coordinators and real shards: the sessions
- * run at once, and the messages of their transactions arrive in every order, as far as there is
- * time for it, and then in orders by chance, where entries also stand in logs for a while before
- * they apply, and coordinators do not hear everything.
+ * These tests play tests/isolation/specs.txt on real coordinators and shards. The clients run
+ * concurrently. Their messages are delivered in every order, as far as time allows, and then in
+ * random orders, with entries applied late and some answers lost.
  *
- * What is right is what the same steps do one after the other: whatever the sessions are answered,
- * there has to be an order of their steps, in which no step stands before one that was answered
- * before it began, that gives all the same answers and the same end (strict serializability).
+ * The oracle is strict serializability: some serial order of the steps must give the same answers
+ * and the same final state, and must not put a step before one that was answered before it began.
  */
 #include "base/assert.h"
 #include "base/prng.h"
@@ -169,7 +167,7 @@ struct run {
     const struct spec *spec;
     const struct placement *placement;
     struct world world;
-    struct session sessions[SESSIONS_MAX + 1]; /* the last one looks at the end */
+    struct session sessions[SESSIONS_MAX + 1]; /* the last client reads the final state */
     size_t started[SESSIONS_MAX];
     size_t answered[SESSIONS_MAX];
     char answers[SESSIONS_MAX][STEPS_MAX][TEXT_BYTES];
@@ -291,7 +289,7 @@ static void finish(struct run *run)
 
 /* ---- one after the other --------------------------------------------------------------------- */
 
-/* Orders of steps, as a session for each, and all that was answered in them. */
+/* This stores serial orders, each as the client of every step, with the answers that they give. */
 struct orders {
     size_t count;
     size_t steps;
@@ -428,7 +426,7 @@ static unsigned options_of(struct run *run, bool is_split, struct option *out)
     return count;
 }
 
-/* Of those a coordinator asks about, or says again: clients hear nothing of it. */
+/* A coordinator recovers from losing these by asking or resending, so clients notice nothing. */
 static bool may_be_lost(const struct message *m)
 {
     uint16_t command = m->request != NULL ? (uint16_t)m->request->command->id : 0;

@@ -1,4 +1,4 @@
-/* Transactions over several groups that vote, message by message. */
+/* These tests follow the votes of a transaction over several groups, message by message. */
 #include <stdio.h>
 
 #include "txn_world.h"
@@ -32,7 +32,7 @@ TEST(both_say_yes)
     world_end(&w);
 }
 
-/* A command over groups is cut, and its replies become one. */
+/* A command that spans groups is fanned out, and its replies are merged. */
 TEST(commands_are_cut)
 {
     struct world w;
@@ -125,7 +125,7 @@ TEST(ordered_after_conflicts)
     world_end(&w);
 }
 
-/* Ordered, and not all were asked when time is up: it is certain, and said so. */
+/* A pessimistic attempt that times out before asking every group is reported as not executed. */
 TEST(ordered_gives_up_with_certainty)
 {
     struct world w;
@@ -242,8 +242,8 @@ TEST(a_part_with_an_error)
 }
 
 /*
- * A group without a leader: those that never got there leave nothing behind, however many there
- * are, and the mark goes on.
+ * Attempts that never reached a leaderless group leave nothing behind, however many there are, and
+ * the finished watermark advances.
  */
 TEST(refused_parts_leave_nothing)
 {
@@ -271,7 +271,7 @@ TEST(refused_parts_leave_nothing)
     world_end(&w);
 }
 
-/* One that a group cannot confirm holds up the marks of its participants, not those of others. */
+/* An unconfirmed attempt stalls the finished watermarks of its own participants only. */
 TEST(a_mark_for_each_group)
 {
     struct world w;
@@ -305,7 +305,7 @@ TEST(a_mark_for_each_group)
     world_stop(&w);
 }
 
-/* TXN-5: the vote that was not heard is asked for; it may have been yes. */
+/* TXN-5: the coordinator asks for a lost vote, because it may have been yes. */
 TEST(an_unknown_vote_is_asked_for)
 {
     struct world w;
@@ -331,7 +331,7 @@ TEST(an_unknown_vote_is_asked_for)
     world_end(&w);
 }
 
-/* TXN-5, DUP-9: the client is told in time that nobody knows, and the coordinator goes on. */
+/* TXN-5, DUP-9: the client gets UNKNOWNRESULT on time, and the coordinator continues. */
 TEST(unknown_in_time_and_driven_on)
 {
     struct world w;

@@ -1,9 +1,10 @@
 /*
- * Coordinators on two nodes against four groups with real tables of votes and real handlers, in the
- * style of the executable model of the protocol: messages come late, twice, or never, answers are
- * lost, leaders change, gateways die and come back. Whatever happens: all or nothing, nothing
- * twice, what was acknowledged is there, what was refused is not, no read sees half of anything,
- * and in the end no lock and no record is left, and copies that arrive after that do nothing.
+ * Coordinators on two nodes run against four groups with real vote tables and real handlers.
+ * Messages arrive late, twice or never, answers are lost, leaders change, and gateways restart.
+ *
+ * Every transaction must be atomic and execute at most once. Acknowledged ones take effect, refused
+ * ones do not, and no read sees half of one. At the end no lock or record is left, and late copies
+ * of messages have no effect.
  */
 #include "txn_bag.h"
 

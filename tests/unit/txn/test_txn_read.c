@@ -1,4 +1,4 @@
-/* Reads without a consensus round, one group alone, WATCH, and commands that run at the gateway. */
+/* These tests cover read-only and single-group transactions, WATCH, and runs at the gateway. */
 #include "txn_world.h"
 
 TEST(one_group_is_one_request)
@@ -31,7 +31,7 @@ TEST(one_group_is_one_request)
     world_end(&w);
 }
 
-/* TXN-14: the second look begins after the last answer of the first. */
+/* TXN-14: validation starts only after the last read is answered. */
 TEST(two_looks_that_agree)
 {
     struct world w;
@@ -85,7 +85,7 @@ TEST(looks_that_differ)
     world_end(&w);
 }
 
-/* Absent, there, absent again: two looks must not take it for the same. */
+/* Validation must notice that an absent key was created and deleted again. */
 TEST(an_absent_key_that_was_there_meanwhile)
 {
     struct world w;
@@ -210,7 +210,7 @@ TEST(rename_over_groups)
     world_end(&w);
 }
 
-/* The key has changed since its row was read: from the beginning. */
+/* The transaction starts over if a key has changed since its row was read. */
 TEST(a_row_that_has_changed)
 {
     struct world w;
@@ -246,7 +246,7 @@ TEST(a_row_that_has_changed)
     world_end(&w);
 }
 
-/* Nothing to be done: neither values nor errors are shown before a second look (TXN-20). */
+/* Even without effects, neither values nor errors are shown before validation (TXN-20). */
 TEST(values_and_errors_are_proved)
 {
     struct world w;
@@ -281,9 +281,8 @@ TEST(values_and_errors_are_proved)
 }
 
 /*
- * A row that is due by this node's clock, and was there by that of its group: before anybody is
- * told that the key is gone, the group has to say so (ORD-5). PREPARE brings the time with it
- * (ORD-6).
+ * A row has expired by the gateway's clock but not by group time. The group must log the expiry
+ * before a client sees it (ORD-5), so PREPARE carries the gateway's time (ORD-6).
  */
 TEST(what_has_expired_here_is_voted_on)
 {
@@ -308,7 +307,7 @@ TEST(what_has_expired_here_is_voted_on)
     world_end(&w);
 }
 
-/* Names of keys are larger in a look than in a command: very many of them. */
+/* Keys take more bytes in a read request than in a command, so that size has its own check. */
 TEST(too_many_keys_for_a_look)
 {
     enum {
@@ -354,7 +353,7 @@ TEST(too_many_keys_for_a_look)
     world_end(&w);
 }
 
-/* Short commands make long values and replies: the gateway holds no more than a group would. */
+/* Short commands can make long values and replies, so the gateway applies a group's limits. */
 TEST(runs_at_the_gateway_are_bounded)
 {
     static const char *const deals[] = {
@@ -378,7 +377,7 @@ TEST(runs_at_the_gateway_are_bounded)
     }
 }
 
-/* MOVE looks at its key in two databases, MSET of a wrong shape is for its handler. */
+/* MOVE reads its key in two databases, and a malformed MSET is left to its handler. */
 TEST(odd_commands_at_the_gateway)
 {
     struct world w;

@@ -1,4 +1,4 @@
-/* Recovery of what others coordinated, marks, and the end of dead incarnations. */
+/* These tests cover recovery, finished watermarks, and the retirement of old start numbers. */
 #include "txn_world.h"
 
 #define RECOVERY_MS 800u
@@ -70,7 +70,7 @@ TEST(finished_meanwhile)
     world_end(&w);
 }
 
-/* Forgotten there, and still prepared here, asked after that: the mark passed it (TXN-9). */
+/* An id forgotten elsewhere but still prepared here means that the watermark was wrong (TXN-9). */
 TEST(forgotten_while_prepared_halts)
 {
     struct world w;
@@ -105,7 +105,7 @@ TEST(a_live_coordinator_has_more_time)
     world_stop(&w);
 }
 
-/* Recoveries that get no answer hold up no others: a group may be without a leader for long. */
+/* A stalled recovery does not delay others, since a group may be leaderless for a long time. */
 TEST(recoveries_that_stand_still)
 {
     struct world w;
@@ -132,7 +132,7 @@ TEST(own_ones_are_left_alone)
     world_stop(&w);
 }
 
-/* TXN-9, TXN-10: the mark goes up when all have confirmed, and groups are told until they know. */
+/* TXN-9, TXN-10: the finished watermark rises once all confirm, and is resent until received. */
 TEST(marks_are_told)
 {
     struct world w;

@@ -1,6 +1,6 @@
 /*
- * Transcripts of the protocol: each file of tests/transcripts is played against real coordinators
- * and real shards, and what happens has to be word for word what it says. README there: the format.
+ * Each file in tests/transcripts is played against real coordinators and shards, and the events
+ * must match it word for word. The README in that folder describes the format.
  */
 #include <dirent.h>
 
@@ -83,7 +83,7 @@ static void deliver_some(struct stage *s, char *numbers)
     }
 }
 
-/* The same words again, under another request id: so that it is not DUP which answers. */
+/* The copy gets a new request id, so that the client session table does not answer it. */
 static void deliver_copy(struct stage *s, const char *number)
 {
     struct world *w = &s->world;

@@ -1,7 +1,7 @@
 /*
- * A fake of the router for the random test of coordinators. It keeps messages in a bag: any of them
- * may come next, twice, late, or never, and so may the answers. The fakes stand in for the rooms
- * router and shard: each is defined here under its real name.
+ * This fake router for the random coordinator test keeps messages in a bag. Any message or answer
+ * may arrive next, twice, late or never. The fakes replace functions of src/router and src/shard
+ * under their real names.
  */
 #ifndef TXN_TXN_BAG_H
 #define TXN_TXN_BAG_H
@@ -27,13 +27,13 @@ struct shard {
 /* ---- messages -------------------------------------------------------------------------------- */
 
 struct message {
-    uint32_t node; /* who sent it */
+    uint32_t node; /* the sender */
     uint32_t group;
     enum command_id command;
     uint8_t resp;
     bool is_write;
     struct buf argument;
-    struct router_request *request; /* who waits for it; NULL: nobody any more */
+    struct router_request *request; /* the waiting request, or NULL */
     uint64_t deadline_us;
     bool is_executed; /* its answer was lost */
     bool is_late;     /* a copy: comes when all is over, too */
@@ -60,7 +60,7 @@ enum deal_kind {
     DEAL_STRICT,    /* the last one fails: nothing is done */
     DEAL_WATCH,     /* a counter that nobody loses */
     DEAL_ONE,       /* one group */
-    DEAL_MSET,      /* cut; always the same value in three groups */
+    DEAL_MSET,      /* fanned out; always the same value in three groups */
     DEAL_MGET,
     DEAL_DEL,
     DEAL_KINDS,
@@ -340,7 +340,7 @@ static void deliver(struct world *w, size_t i)
         return;
     }
     if (m->is_executed) {
-        return; /* its caller hears of it when its time is up */
+        return; /* the caller finds out by timing out */
     }
     if (!w->is_fair && chance(w, 60)) {
         run_message(w, m, NULL); /* the answer is lost */

@@ -1,4 +1,4 @@
-/* What coordinators and groups say, as a line of text. */
+/* These functions render messages between coordinators and groups as lines of text. */
 #ifndef TXN_TXN_DESCRIBE_H
 #define TXN_TXN_DESCRIBE_H
 

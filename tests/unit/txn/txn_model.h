@@ -1,6 +1,6 @@
 /*
- * A group as the random test of coordinators has it: a real table of votes (participant), and real
- * handlers on keys in an array. What it is told applies at once.
+ * This is a group for the random coordinator test: a real vote table (participant) and real
+ * handlers over an array of keys. Commands are applied immediately.
  */
 #ifndef TXN_TXN_MODEL_H
 #define TXN_TXN_MODEL_H
@@ -457,7 +457,7 @@ static void read_keys(struct group *g, struct bytes keys, bool is_rows, struct s
 
 static void count_record(void *ctx, const struct txn_id *id, const struct bytes *value)
 {
-    /* Rows come as changes: which are there now is for the set to know. */
+    /* Rows arrive as changes, so the set tracks which ones exist. */
     struct omap *records = ctx;
     uint8_t key[16];
     put_u32_be(key, id->node);

@@ -1,9 +1,10 @@
 /*
- * What the tests of the coordinator share: one manager of node 1 over a fake of the router, which
- * leaves a line for all that is submitted and keeps it until the test answers. The fakes stand in
- * for the rooms router and shard: each is defined here under its real name.
+ * The coordinator tests share this fixture: node 1's manager over a fake router, which logs a line
+ * for each request and keeps it until the test answers. The fakes replace functions of src/router
+ * and src/shard under their real names.
  *
- * Four groups of data. Keys b f j n are in group 1, c g k o in 2, d h l p in 3, a e i m in 4.
+ * There are four data groups. Keys b f j n are in group 1, c g k o in 2, d h l p in 3, and a e i m
+ * in 4.
  */
 #ifndef TXN_TXN_WORLD_H
 #define TXN_TXN_WORLD_H
@@ -196,7 +197,7 @@ static inline void drop_stream(struct world *w)
 
 /* ---- answering ------------------------------------------------------------------------------- */
 
-/* Takes the oldest request to the group out of what is held. */
+/* Removes and returns the oldest pending request to the group. */
 static inline struct router_request *take(struct world *w, uint32_t group)
 {
     for (size_t i = 0; i < w->held_count; i++) {
@@ -279,7 +280,7 @@ static inline void answer_version(struct world *w, uint32_t group, uint64_t vers
     answer_read(w, group, 0, "", &version, 1);
 }
 
-/* Of ROWS of one key: value NULL: it is not there. */
+/* Answers ROWS for one key. A NULL value means that the key is absent. */
 static inline void answer_row_until(struct world *w,
                                     uint32_t group,
                                     const char *value,
@@ -375,7 +376,7 @@ static inline void world_stop(struct world *w)
     fake_env_deinit(&w->env);
 }
 
-/* Nothing is left behind, but the marks that wait to be told. */
+/* Checks that nothing is left except finished watermarks that have yet to be sent. */
 static inline void world_end(struct world *w)
 {
     CHECK_EQ(w->held_count, 0u);

@@ -1,7 +1,7 @@
 /*
- * Clients of the whole world. A step is a line of commands with ";" between them; each command is
- * sent when the one before is answered. MULTI, WATCH and EXEC as the server's sessions have them,
- * without the errors of misuse.
+ * These are the clients for whole_world.h. A step is a line of commands separated by ";", each sent
+ * after the previous one is answered. MULTI, WATCH and EXEC work as in src/server, but misuse is
+ * not checked.
  */
 #ifndef TXN_WHOLE_SESSION_H
 #define TXN_WHOLE_SESSION_H
@@ -282,7 +282,7 @@ static inline void session_go_on(struct session *s)
     }
 }
 
-/* The next step; the session is idle. */
+/* Starts the next step. The client must be idle. */
 static inline void session_say(struct session *s, const char *step)
 {
     ensure(session_is_idle(s) && strlen(step) < STEP_BYTES);

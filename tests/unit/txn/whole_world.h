@@ -1,10 +1,10 @@
 /*
- * Transactions as a whole: real coordinators, real shards, and between them a router that keeps
- * every message until the test lets it through. Three gateways: clients talk to 1 and 2; 3 leads
- * all groups, so recovery is its business. The replicas below the shards are fakes. All that
- * happens leaves a line: messages, log entries, answers.
+ * This fixture joins real coordinators and real shards with a fake router that keeps each message
+ * until the test delivers it. Clients use nodes 1 and 2. Node 3 leads all groups and so does the
+ * recovery. The replicas are fakes. Every message, entry and answer is logged as a line.
  *
- * Four groups of data. Keys b f j n are in group 1, c g k o in 2, d h l p in 3, a e i m in 4.
+ * There are four data groups. Keys b f j n are in group 1, c g k o in 2, d h l p in 3, and a e i m
+ * in 4.
  */
 #ifndef TXN_WHOLE_WORLD_H
 #define TXN_WHOLE_WORLD_H
@@ -57,7 +57,7 @@ struct message {
     uint32_t gateway;
     struct group *group;
     enum message_state state;
-    struct router_request *request; /* who waits; NULL: nobody any more */
+    struct router_request *request; /* the waiting request, or NULL */
     bool is_answer_lost;
     enum shard_verdict verdict;
     struct shard_request shard;
@@ -280,8 +280,8 @@ uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
 }
 
 /*
- * Never raises the mark: that late copies of a request do nothing is the business of the router's
- * tests. Here the rules of transactions have to hold without it.
+ * This fake never raises the acked watermark, because the transaction rules must hold without it.
+ * The router's tests cover how it disables late copies.
  */
 void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request)
 {
@@ -323,10 +323,10 @@ void router_submit_barrier(struct router *r, struct router_request *request)
 void router_end_barrier(struct router *r, struct router_request *request)
 {
     (void)r;
-    (void)request; /* sessions here send the next command when they have their answer */
+    (void)request; /* these clients never pipeline */
 }
 
-/* As long as the process lives it is heard. */
+/* A process is known to be alive for as long as it runs. */
 bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
 {
     const struct world *w = container_of(r, const struct gateway, router)->world;
@@ -344,7 +344,7 @@ static inline void on_shard_done(struct shard_request *request, enum shard_verdi
     m->verdict = verdict;
 }
 
-/* Tells who waits; the router's own words where there is no answer. */
+/* Finishes the waiting request, with a router error if the group gave no answer. */
 static inline void tell(struct message *m, enum router_outcome outcome, struct bytes reply)
 {
     struct router_request *request = m->request;
@@ -541,7 +541,7 @@ static inline void group_close(struct group *g)
     store_deinit(&g->store);
 }
 
-/* Its node starts again, from its last fold and its log; `folds`: everything is folded first. */
+/* Restarts the group from its last write-back and its log, optionally writing back first. */
 static inline void group_restart(struct group *g, bool write_backs)
 {
     if (write_backs) {
