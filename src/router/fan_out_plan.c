@@ -7,7 +7,7 @@
 #include "protocol/resp_writer.h"
 #include "router/router_internal.h"
 
-/* ---- cutting --------------------------------------------------------------------------------- */
+/* ---- dividing -------------------------------------------------------------------------------- */
 
 bool router_can_fan_out(const struct command *command)
 {
@@ -41,7 +41,8 @@ void fan_out_plan_init(struct fan_out_plan *plan,
                        const struct bytes *args,
                        size_t arg_count)
 {
-    /* Nothing but keys: what else there is would have to go to all parts. */
+    /* The keys must start at the first argument; any other argument would have to go to all
+     * parts. */
     ensure(router_can_fan_out(command) && command->keys.first == 1);
     size_t key_count = command_key_count(command, arg_count);
     uint32_t group_count = r->options.group_count;
@@ -74,7 +75,8 @@ void fan_out_plan_args(const struct fan_out_plan *plan,
     size_t end = 0;
     for (uint32_t p = 0; p < plan->part_count; p++) {
         size_t size = out_ends[p];
-        out_ends[p] = end; /* its beginning, which the keys then push to its end */
+        /* This is the part's start for now; copying its keys advances it to the end. */
+        out_ends[p] = end;
         end += size;
     }
     for (size_t i = 0; i < plan->key_count; i++) {
@@ -107,7 +109,7 @@ static bool merge_sum(const struct fan_out_plan *plan, const struct bytes *repli
     return true;
 }
 
-/* Reads the array's header of each part; the rests are the elements. False: not such arrays. */
+/* Skips each part's array header. Returns false unless the arrays total one element per key. */
 static bool open_arrays(const struct fan_out_plan *plan, struct bytes *inout_rests)
 {
     int64_t elements = 0;
@@ -122,7 +124,7 @@ static bool open_arrays(const struct fan_out_plan *plan, struct bytes *inout_res
     return elements == (int64_t)plan->key_count;
 }
 
-/* Appends the elements in the order of the keys. False: some part has too few. */
+/* Appends the elements in key order. Returns false if a part has too few. */
 static bool append_elements(const struct fan_out_plan *plan, struct bytes *rests, struct buf *out)
 {
     for (size_t i = 0; i < plan->key_count; i++) {
@@ -151,7 +153,7 @@ static bool merge_array(const struct fan_out_plan *plan, struct bytes *replies, 
     return is_good;
 }
 
-/* All said the same. */
+/* Appends the common reply. Returns false if the parts replied differently. */
 static bool merge_same(const struct fan_out_plan *plan,
                        const struct bytes *replies,
                        struct buf *out)

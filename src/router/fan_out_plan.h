@@ -1,6 +1,7 @@
 /*
- * A command whose keys lie in several groups: cut into one command for each, and their replies put
- * together again. Only of those whose arguments are keys, each perhaps with what belongs to it.
+ * A fan-out turns a command with keys in several groups into one command (a part) per group, and
+ * merges their replies. It works only for commands whose arguments are all keys, or keys with their
+ * values as in MSET.
  */
 #ifndef ROUTER_FAN_OUT_PLAN_H
 #define ROUTER_FAN_OUT_PLAN_H
@@ -11,14 +12,14 @@ struct router;
 
 struct fan_out_plan {
     uint32_t part_count;
-    size_t key_count;      /* 0: the parts do not differ */
-    uint32_t *groups;      /* [part_count], in the order in which the keys name them; or NULL */
+    size_t key_count;      /* 0 if every part is the same command */
+    uint32_t *groups;      /* [part_count], in order of first appearance; or NULL */
     uint32_t *part_of_key; /* [key_count]; or NULL */
 };
 
-/* True if it may be cut, whether it reads or writes. */
+/* Returns whether the command, read or write, can be divided by key. */
 bool router_can_fan_out(const struct command *command);
-/* Says which part each key belongs to; then to be ended by fan_out_plan_deinit. */
+/* Assigns each key to a part. Free the plan with fan_out_plan_deinit. */
 void fan_out_plan_init(struct fan_out_plan *plan,
                        struct router *r,
                        const struct command *command,
@@ -27,8 +28,8 @@ void fan_out_plan_init(struct fan_out_plan *plan,
 void fan_out_plan_deinit(struct fan_out_plan *plan);
 
 /*
- * The arguments, without the name, sorted by part: out_args, arg_count - 1 of them, gets those of
- * the first part, then of the second, and so on; out_ends[i] is the end of part i there.
+ * Writes the arg_count - 1 arguments after the command name to out_args, sorted by part.
+ * out_ends[i] is the index at which part i ends.
  */
 void fan_out_plan_args(const struct fan_out_plan *plan,
                        const struct command *command,
@@ -37,11 +38,11 @@ void fan_out_plan_args(const struct fan_out_plan *plan,
                        struct bytes *out_args,
                        size_t *out_ends);
 
-/* Replies, and frames around them, beyond this are no reply any more. */
+/* Returns whether this many bytes, RESP framing included, exceed the limit for one reply. */
 bool fan_out_plan_is_too_large(const struct fan_out_plan *plan, uint64_t bytes);
 /*
- * One reply of those of the parts, none of which is an error. replies: [part_count]; they are
- * changed. False: they cannot be merged, nothing was written.
+ * Merges replies[part_count], consuming them, into one reply. None of them may be an error. Returns
+ * false and writes nothing if they cannot be merged.
  */
 MUST_CHECK bool fan_out_plan_merge(const struct fan_out_plan *plan,
                                    enum command_merge merge,

@@ -10,7 +10,7 @@
 static void on_tick(struct env_timer *timer);
 static void on_wake(struct env_timer *timer);
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 static void create_routes(struct router *r)
 {
@@ -169,7 +169,7 @@ static struct router_task *task_take(struct router *r)
     return t;
 }
 
-/* Encodes it; a large one where it is. */
+/* Encodes the command into the task. A large command is encoded in place if possible. */
 static void take_command(struct router_task *t,
                          const struct entry_command *c,
                          const struct bytes *args)
@@ -225,7 +225,7 @@ void router_task_release(struct router_task *t)
     ensure(t->batch == NULL && list_is_empty(&t->open_link));
     t->request = NULL;
     if (t->is_in_shard) {
-        return; /* on_shard_done comes back to it */
+        return; /* on_shard_done releases the task later */
     }
     destroy_extras(t);
     r->memory -= t->charged;
@@ -288,7 +288,7 @@ static void start_request(struct router *r, struct router_request *request)
     request->submitted_us = env_now_us(r->env);
 }
 
-/* It may become several commands: none of them can have all its memory. */
+/* Starts a request that may become several tasks, so none of them may take over its memory. */
 static void start_many(struct router *r, struct router_request *request)
 {
     start_request(r, request);
@@ -304,8 +304,9 @@ static void enqueue(struct router *r, struct router_request *request)
 }
 
 /*
- * The time-out of a command begins with its run: those before it on its connection had theirs. But
- * when that took longer than a time-out, and the group still has no leader, nobody waits again.
+ * A command's timeout starts with its run, because earlier commands on the connection had their
+ * own. If the group has no leader, it counts from submission instead, so that a pipeline does not
+ * wait a full timeout for each run.
  */
 void router_start_deadline(struct router *r, struct router_request *request, bool has_leader)
 {
@@ -327,7 +328,7 @@ void router_start_deadline(struct router *r, struct router_request *request, boo
     }
 }
 
-/* The group that holds all keys (at least one); UINT32_MAX: they lie in several. */
+/* Returns the group of the keys, or UINT32_MAX if they span groups. There is at least one key. */
 static uint32_t group_of_keys(const struct router *r, const struct router_request *request)
 {
     if (r->options.group_count == 1) {
@@ -392,7 +393,9 @@ static void submit_keys(struct router *r, struct router_request *request)
     }
 }
 
-/* To the group of the cursor's slot; behind all slots, to the last one, which knows no more keys.
+/*
+ * Sends SCAN to the group of the cursor's slot. A cursor past the last slot goes to the last group,
+ * which finds no more keys.
  */
 static void submit_cursor(struct router *r, struct router_request *request)
 {
@@ -451,8 +454,8 @@ void router_finish_request(struct router *r, struct router_request *request)
 }
 
 /*
- * Public calls come nested: a shard answers inside shard_submit. done() is called when the
- * outermost one ends, when nothing here is being walked through: it may submit, and end streams.
+ * Public calls can nest, as when a shard answers inside shard_submit. done() may submit requests
+ * and free streams, so it runs only when the outermost call ends and no list is being iterated.
  */
 void router_enter(struct router *r)
 {
@@ -497,7 +500,7 @@ void router_flush(struct router *r)
     r->has_barrier_up = false;
     start_streams(r);
     router_leave(r);
-    /* What follows a barrier that came up goes in the same turn. */
+    /* Requests that a barrier's done() has submitted are sent in the same turn. */
     for (unsigned i = 1; i < ROUTER_FLUSHES_MAX && r->has_barrier_up; i++) {
         router_enter(r);
         r->has_barrier_up = false;
@@ -506,7 +509,7 @@ void router_flush(struct router *r)
     }
 }
 
-/* Something may go that came up after this turn's router_flush. */
+/* Returns whether something became ready after this turn's router_flush. */
 static bool has_work(const struct router *r)
 {
     if (!list_is_empty(&r->dirty)) {
@@ -531,7 +534,7 @@ void router_send_replies(struct router *r, struct router_peer *peer)
 {
     struct bytes message = buf_bytes(&peer->replies);
     if (!peers_send(r->peers, peer->node, PEER_BULK, &message, 1)) {
-        reached("router: replies dropped"); /* the gateway asks again; DUP-2 protects it */
+        reached("router: replies dropped"); /* the gateway retries, which is safe (DUP-2) */
     }
     router_drop_replies(r, peer);
 }
@@ -559,7 +562,8 @@ void router_wake(struct router *r)
 
 static void on_wake(struct env_timer *timer)
 {
-    container_of(timer, struct router, wake)->is_waking = false; /* its turn flushes */
+    /* The timer exists only to cause a turn, which ends with a flush. */
+    container_of(timer, struct router, wake)->is_waking = false;
 }
 
 static void on_tick(struct env_timer *timer)
@@ -611,7 +615,7 @@ enum status router_received(struct router *r, uint32_t node, struct bytes messag
     return STATUS_OK;
 }
 
-/* ---- facts ----------------------------------------------------------------------------------- */
+/* ---- reporting ------------------------------------------------------------------------------- */
 
 bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
 {

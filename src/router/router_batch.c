@@ -1,6 +1,6 @@
 /*
- * Attempts: a batch goes to whom leads as far as this node knows, here or elsewhere, again and
- * again until each of its commands is answered or given up. README.md says why the order holds.
+ * This file sends a request batch to the presumed leader, local or remote, and retries until every
+ * command is answered or given up. README.md explains why retries keep the order.
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -19,7 +19,7 @@ static struct router_batch *batch_of(struct list *link)
     return container_of(link, struct router_batch, link);
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 struct router_batch *router_batch_create(struct router *r, struct route *route)
 {
@@ -57,13 +57,12 @@ static void batch_release(struct router *r, struct router_batch *b)
     if (list_is_empty(&route->waiting)) {
         list_remove(&route->waiting_link);
     }
-    list_append(&r->free_batches, &b->link); /* as many as there were streams at once */
+    list_append(&r->free_batches, &b->link); /* bounded by the peak number in use */
 }
 
 /*
- * Ends the attempt: what is not answered by now counts as possible, replies that are held back are
- * void, as what was refused before them will take effect later (ORD-7), and replies that come late
- * find nobody.
+ * Ends the attempt. Commands without a verdict may have been proposed. Undelivered read replies are
+ * discarded, because refused reads before them will run later (ORD-7). Late replies are ignored.
  */
 static void void_attempt(struct router_batch *b)
 {
@@ -83,7 +82,7 @@ static void void_attempt(struct router_batch *b)
     b->is_spent = false;
 }
 
-/* Reads that are too much for this turn start over, when their client takes replies again. */
+/* Reads beyond the turn's reply budget return to their stream, where a slow client pauses them. */
 static bool goes_back(const struct router_batch *b)
 {
     const struct router_task *t = task_of(b->tasks.next);
@@ -128,7 +127,7 @@ void router_take_back(struct router *r)
     }
 }
 
-/* ---- who leads ------------------------------------------------------------------------------- */
+/* ---- finding the leader ---------------------------------------------------------------------- */
 
 uint32_t router_leader_of(const struct router *r, uint32_t group)
 {
@@ -140,12 +139,12 @@ uint32_t router_leader_of(const struct router *r, uint32_t group)
     return replica_node(replica_leader(route->where->replica));
 }
 
-/* Whom to ask; 0: nobody now. */
+/* Returns the node to send to, or 0 if there is none at the moment. */
 static uint32_t target_of(struct router *r, struct route *route)
 {
     uint32_t leader = router_leader_of(r, route->group);
     if (leader != 0 || route->where->replica != NULL) {
-        return leader; /* a replica here hears of a leader as soon as anybody */
+        return leader; /* a local replica learns of a new leader as soon as any node does */
     }
     for (uint32_t i = 0; i < route->where->node_count; i++) {
         uint32_t node = route->where->nodes[(route->member_next + i) % route->where->node_count];
@@ -166,7 +165,7 @@ static void back_off(struct router *r, struct route *route)
     uint64_t now_us = env_now_us(r->env);
     route->hints_followed = 0;
     if (now_us < route->retry_us) {
-        return; /* many batches fail for one reason */
+        return; /* already backing off: many batches fail for the same reason */
     }
     uint32_t doubled = route->backoff_ms * 2;
     route->backoff_ms = doubled == 0 ? ROUTER_BACKOFF_MS_MIN : doubled;
@@ -176,10 +175,10 @@ static void back_off(struct router *r, struct route *route)
     route->retry_us = now_us + (uint64_t)route->backoff_ms * 1000;
 }
 
-/* This node does not lead, or cannot be reached; hint: who does, as it thinks; 0: unknown. */
+/* Notes that `from` does not lead or is unreachable. `hint` is the leader it names, or 0. */
 static void not_leader(struct router *r, struct route *route, uint32_t from, uint32_t hint)
 {
-    /* Of itself this node knows better than others. */
+    /* A hint that names this node is ignored, because the local replica knows better. */
     bool is_good = hint != from && hint != r->options.node && router_is_member(route, hint);
     if (is_good && hint == route->hint) {
         return;
@@ -197,7 +196,7 @@ static void not_leader(struct router *r, struct route *route, uint32_t from, uin
     back_off(r, route);
 }
 
-/* An answer: whoever gave it leads, unless it is this node's own as a follower. */
+/* The node that answered is the leader, unless the answer came from the local follower. */
 static void note_leader(const struct router_batch *b)
 {
     struct route *route = b->route;
@@ -234,7 +233,7 @@ void router_batch_settle(struct router *r, struct router_batch *b)
     }
 }
 
-/* The attempt ends once all that belongs to it was looked at. */
+/* Flags the attempt as failed. It ends once its pending verdicts have been handled. */
 static void fail(struct router *r, struct router_batch *b)
 {
     if (b->has_failed) {
@@ -249,9 +248,9 @@ static void fail(struct router *r, struct router_batch *b)
 }
 
 /*
- * The leader does not take the write. That is an answer if no other copy may be in a log (DUP-6);
- * else the command goes on being asked until its time is up. Either way nothing behind it was
- * proposed, or looked at: a deletion there comes again, unless it was one that was refused.
+ * Handles NO_SPACE and returns true if that answers the task: no other copy may be in a log
+ * (DUP-6). Otherwise it is retried until it times out. The leader did not consider later tasks, so
+ * a deletion among them is retried, unless the refused write was a deletion too.
  */
 static bool answer_no_space(struct router_task *t)
 {
@@ -265,7 +264,7 @@ static bool answer_no_space(struct router_task *t)
     b->is_out_of_space = true;
     if (t->has_place) {
         reached("router: no space for a read in the log");
-        b->is_turned_away = true; /* without the writes it needs none (leave_places) */
+        b->is_turned_away = true; /* without the writes it needs no space (leave_places) */
         return false;
     }
     if (t->is_possible) {
@@ -282,14 +281,14 @@ static bool answer_no_space(struct router_task *t)
     return true;
 }
 
-/* It says that it leads, and our replica says so, too: it has refused for another reason. */
+/* If the node and the local replica agree that it leads, it has refused for another reason. */
 static bool is_led_by(const struct route *route, uint32_t node, uint32_t hint)
 {
     const struct replica *replica = route->where->replica;
     return hint == node && replica != NULL && replica_node(replica_leader(replica)) == node;
 }
 
-/* The fate of one task's current attempt. The reply is in t->reply. */
+/* Handles the verdict on one task of the current attempt. Any reply is in t->reply. */
 static void judge(struct router *r,
                   struct router_task *t,
                   enum shard_verdict verdict,
@@ -303,7 +302,7 @@ static void judge(struct router *r,
         if (t->is_write) {
             router_task_answered(t);
         } else {
-            t->is_answered = true; /* delivered once those before it are */
+            t->is_answered = true; /* delivered after all earlier reads */
             router_task_charge(t);
         }
         return;
@@ -316,7 +315,7 @@ static void judge(struct router *r,
         }
         break;
     case SHARD_FULL:
-        b->is_full = b->is_full || !b->has_failed; /* the first failure says why */
+        b->is_full = b->is_full || !b->has_failed; /* the first failure gives the reason */
         break;
     case SHARD_REFUSED:
         break;
@@ -332,7 +331,7 @@ static void judge(struct router *r,
     fail(r, b);
 }
 
-/* ---- here ------------------------------------------------------------------------------------ */
+/* ---- local attempts -------------------------------------------------------------------------- */
 
 static void on_shard_done(struct shard_request *shard, enum shard_verdict verdict)
 {
@@ -355,8 +354,8 @@ static void on_shard_done(struct shard_request *shard, enum shard_verdict verdic
 }
 
 /*
- * One after the other; after a refusal none of those behind it may run (ORD-7). For want of space
- * they are refused all the same, without being submitted.
+ * Submits tasks in order up to the first refusal, because no later task may run (ORD-7). After
+ * NO_SPACE, the remaining tasks get that verdict without being submitted.
  */
 static void submit_here(struct router *r, struct router_batch *b)
 {
@@ -367,7 +366,7 @@ static void submit_here(struct router *r, struct router_batch *b)
     struct list *link = b->tasks.next;
     while (link != &b->tasks && (!b->has_failed || b->is_out_of_space)) {
         struct router_task *t = task_of(link);
-        link = link->next; /* only what was submitted leaves the list meanwhile */
+        link = link->next; /* safe: only submitted tasks can leave the list */
         if (b->is_out_of_space) {
             judge(r, t, SHARD_NO_SPACE, 0);
             continue;
@@ -389,7 +388,7 @@ static void submit_here(struct router *r, struct router_batch *b)
     router_batch_settle(r, b);
 }
 
-/* ---- elsewhere ------------------------------------------------------------------------------- */
+/* ---- remote attempts ------------------------------------------------------------------------- */
 
 static void send_requests(struct router *r, struct router_peer *peer);
 
@@ -412,7 +411,7 @@ static enum peer_class large_class(const struct router *r, uint32_t node)
     return peers_level(r->peers, node) >= LEVEL_PIECES ? PEER_LARGE : PEER_BULK;
 }
 
-/* One large command: it leaves by itself, from where it is. */
+/* Sends a batch of one large command in its own message, without copying it. */
 static void send_large(struct router *r, struct router_batch *b)
 {
     struct router_task *t = task_of(b->tasks.next);
@@ -430,7 +429,7 @@ static void send_large(struct router *r, struct router_batch *b)
                           t->memory)) {
         fly(r, b, env_now_us(r->env));
     } else if (peers_is_connected(r->peers, b->target)) {
-        b->is_turned_away = true; /* small ones still pass: it is no reason for the group to wait */
+        b->is_turned_away = true; /* small commands still pass, so the group need not back off */
         wait_for_leader(r, b);
     } else {
         cannot_send(r, b);
@@ -473,7 +472,7 @@ static void stage(struct router *r, struct router_batch *b)
     }
 }
 
-/* By the time of the resend; most belong at the end. */
+/* Adds the batch to in_flight, which is sorted by resend time. Most batches belong at the end. */
 static void fly(struct router *r, struct router_batch *b, uint64_t now_us)
 {
     unsigned doublings =
@@ -529,7 +528,8 @@ static void stamp(struct router_batch *b)
             ensure(watermark < t->sequence && t->sequence - watermark < CLIENT_SESSION_WINDOW);
             entry_stamp(t->bytes.data, t->sequence, watermark);
         } else if (t->is_write && !t->is_stamped) {
-            /* Others may hold it from now on; an older mark is as true. */
+            /* These bytes are shared from now on, so stamp only once. An old watermark stays
+             * true. */
             size_t at = (size_t)(t->command.data - t->memory->buf.data);
             entry_stamp(t->memory->buf.data + at, t->sequence, watermark);
             t->is_stamped = true;
@@ -537,7 +537,7 @@ static void stamp(struct router_batch *b)
     }
 }
 
-/* The writes around these reads are answered, and no log has any of them: they need none. */
+/* If only logged reads remain and none can be in a log yet, they become ordinary reads again. */
 static void leave_places(struct router_batch *b)
 {
     list_each(link, &b->tasks) {
@@ -557,7 +557,7 @@ static bool reads_keys(const struct router_task *t)
            (command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY);
 }
 
-/* Reads of keys that this node has, too: it only has to ask the leader how far it must be. */
+/* A local follower can serve a batch that only reads keys; it just needs a read index. */
 static bool can_follow(const struct router_batch *b)
 {
     const struct shard *shard = b->route->where->shard;
@@ -625,7 +625,7 @@ void router_dispatch_waiting(struct router *r)
     }
 }
 
-/* ---- answers from elsewhere ------------------------------------------------------------------ */
+/* ---- remote answers -------------------------------------------------------------------------- */
 
 static struct router_batch *find_attempt(struct router *r, uint32_t node, uint64_t attempt)
 {
@@ -638,7 +638,7 @@ static struct router_batch *find_attempt(struct router *r, uint32_t node, uint64
     return NULL;
 }
 
-/* Answers come in order, and those that were refused stay in the list: go on where the last was. */
+/* Answers arrive in order and refused tasks stay listed, so the search resumes at the last hit. */
 static struct router_task *find_item(struct router_batch *b, uint32_t item)
 {
     struct list *at = b->cursor;
@@ -672,7 +672,7 @@ static enum shard_verdict verdict_of(enum forward_verdict verdict)
     unreachable("forward_replies_read lets no other verdict pass");
 }
 
-/* A large one came by itself: its memory is taken over. */
+/* A large reply that ends its message takes over the message's memory instead of being copied. */
 static void take_reply(struct router *r,
                        struct buf *to,
                        const struct forward_reader *reader,
@@ -702,13 +702,13 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
         judge(r, t, verdict_of(reply.verdict), reply.leader);
         router_batch_settle(r, b);
     }
-    /* Only now: the whole message counts for the attempt it answers. */
+    /* Failed attempts end only now, so that all replies in the message still count for them. */
     while (!list_is_empty(&r->failed)) {
         wait_for_leader(r, batch_of(r->failed.next));
     }
 }
 
-/* ---- silence --------------------------------------------------------------------------------- */
+/* ---- timeouts and lost leaders --------------------------------------------------------------- */
 
 void router_resend_overdue(struct router *r, uint64_t now_us)
 {
@@ -757,7 +757,7 @@ void router_leader_changed(struct router *r, uint32_t group)
     ensure(group <= r->options.group_count);
     struct route *route = &r->routes[group];
     if (route->where->replica == NULL) {
-        return; /* whom others think to lead is learnt from refusals */
+        return; /* without a local replica, the leader is learned from refusals */
     }
     route->hint = 0;
     route->hints_followed = 0;
@@ -769,7 +769,7 @@ void router_leader_changed(struct router *r, uint32_t group)
         struct router_batch *b = batch_of(link);
         link = link->next;
         if (b->route == route && b->target != leader) {
-            wait_for_leader(r, b); /* rather than for an answer of one that may be dead */
+            wait_for_leader(r, b); /* the old leader may be dead and never answer */
         }
     }
 }

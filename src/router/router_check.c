@@ -1,6 +1,6 @@
 /*
- * Is this a command that a gateway on that node would have sent to this group (ROUTER-9)? What
- * comes through here gets into a shard, and through it into the log: nothing is believed.
+ * This file checks that a forwarded command is one that the peer's gateway could have sent to this
+ * group (ROUTER-9). Whatever passes reaches a shard and its log, so nothing is taken on trust.
  */
 #include "base/endian.h"
 #include "data/effects.h"
@@ -13,7 +13,7 @@ static bool is_request_good(const struct router_peer *peer,
                             const struct entry_command *c)
 {
     if (c->request.node != peer->node || c->request.start_number != peer->start_number) {
-        return false; /* whose sequences and marks these would be (DUP-1) */
+        return false; /* a peer may use only its own sequences and watermarks (DUP-1) */
     }
     if ((command->flags & COMMAND_WRITE) == 0 && c->request.sequence == 0) {
         return true;
@@ -23,7 +23,7 @@ static bool is_request_good(const struct router_peer *peer,
            c->request.sequence - c->watermark < CLIENT_SESSION_WINDOW;
 }
 
-/* True if a gateway would have sent such a command to this group. */
+/* Returns whether a gateway would have routed the command to this group. */
 static bool is_place_good(const struct router *r,
                           uint32_t group,
                           const struct command *command,
@@ -52,7 +52,7 @@ static bool is_place_good(const struct router *r,
 
 /* ---- one command ----------------------------------------------------------------------------- */
 
-/* What a gateway checks of any command, and whether the shard here can run it. */
+/* Repeats a gateway's general checks, and checks that this build can run the command. */
 static bool is_head_good(const struct command *command, const struct entry_command *c)
 {
     return c->semantics <= command->semantics && c->database < LIMIT_DATABASES &&
@@ -60,7 +60,7 @@ static bool is_head_good(const struct command *command, const struct entry_comma
            command_arity_fits(command, (size_t)c->arg_count + 1);
 }
 
-/* Takes the arguments: not too long, and of this group. */
+/* Reads the arguments and checks their sizes and that the keys belong to this group. */
 static bool are_args_good(struct router *r,
                           uint32_t group,
                           const struct command *command,
@@ -85,7 +85,7 @@ static bool is_key_good(const struct router *r, uint32_t group, struct bytes key
     return key.size <= LIMIT_KEY_BYTES && router_group_of_slot(r, slot_of_key(key)) == group;
 }
 
-/* Commands of clients, with keys of this group or about databases, and no request ids. */
+/* The body may have only commands on this group's keys or on databases, without request ids. */
 static bool are_commands_good(struct router *r, uint32_t group, const struct txn_work *work)
 {
     struct entry_reader reader;
@@ -185,8 +185,10 @@ static bool are_keys_good(const struct router *r, uint32_t group, struct bytes k
     return true;
 }
 
-/* Marks are the coordinator's own to raise; of older incarnations its node says that they are dead.
- * Asking, and doing what was proved, is for everybody. */
+/*
+ * Only the coordinator may raise its finished watermark, and only a node itself may declare its
+ * earlier start numbers dead. Any node may send CHECK, COMMIT or ABORT.
+ */
 static bool is_order_good(const struct router_peer *peer,
                           enum command_id command,
                           struct bytes argument)
@@ -209,7 +211,7 @@ static bool is_order_good(const struct router_peer *peer,
     }
 }
 
-/* The argument of an internal command: one that a coordinator on that node could have sent. */
+/* Checks that a coordinator on the peer could have sent this argument of an internal command. */
 static bool is_transact_good(struct router *r,
                              const struct router_peer *peer,
                              uint32_t group,

@@ -1,6 +1,6 @@
 /*
- * KEYS and RANDOMKEY: SCANs of one group after the other. Each step goes the way of any read, at
- * the head of its stream; what is behind it waits for the last one (ROUTER-1).
+ * KEYS and RANDOMKEY run as a series of SCANs, one group after another. Each step is an ordinary
+ * read at the head of its stream, so later commands wait for the last step (ROUTER-1).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,12 +17,12 @@
 
 static bool wants_all(const struct router_request *request)
 {
-    return request->command->merge == COMMAND_MERGE_ARRAY; /* KEYS; else RANDOMKEY */
+    return request->command->merge == COMMAND_MERGE_ARRAY; /* true for KEYS, false for RANDOMKEY */
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* The task of the next SCAN becomes that of the request. */
+/* Makes the next SCAN the request's task. */
 static void create_step(struct router *r,
                         struct router_request *request,
                         struct cluster_scan *cluster_scan)
@@ -75,14 +75,14 @@ void router_cluster_scan_destroy(struct cluster_scan *cluster_scan)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-/* What one SCAN said. */
+/* A step is the decoded reply to one SCAN. */
 struct step {
     uint64_t cursor;
     size_t count;
-    struct bytes keys; /* count bulks */
+    struct bytes keys; /* `count` bulk strings */
 };
 
-/* False: no reply of SCAN, or one that does not go on from where it was asked. */
+/* Returns false if this is not a SCAN reply or its cursor does not advance. */
 static bool read_step(struct bytes reply, uint64_t asked, struct step *out)
 {
     struct resp_value value;
@@ -98,13 +98,13 @@ static bool read_step(struct bytes reply, uint64_t asked, struct step *out)
     return out->cursor == 0 || (out->cursor > asked && scan_cursor_slot(out->cursor) < SLOT_COUNT);
 }
 
-/* Frames count, too: there may be any number of keys, and most of them are smaller than theirs. */
+/* RESP framing counts too, because with many short keys it can outweigh the keys themselves. */
 static bool is_too_large(const struct cluster_scan *cluster_scan)
 {
     return cluster_scan->keys.size > LIMIT_REPLY_VALUES_BYTES;
 }
 
-/* One of the keys of the step, by chance. False: they are none. */
+/* Appends a random key from the step. Returns false if there is none. */
 static bool write_random_key(struct router *r, const struct step *step, struct buf *out)
 {
     struct bytes rest = step->keys;
@@ -123,7 +123,7 @@ static bool write_random_key(struct router *r, const struct step *step, struct b
     return true;
 }
 
-/* True: KEYS goes on. */
+/* Returns true if KEYS needs another step. */
 static bool take_keys(struct router_request *request,
                       struct cluster_scan *cluster_scan,
                       const struct step *step)
@@ -145,7 +145,7 @@ static bool take_keys(struct router_request *request,
     return false;
 }
 
-/* True: RANDOMKEY goes on: no key so far, and it is not around yet. */
+/* Returns true if RANDOMKEY needs another step: it has found no key and not come full circle. */
 static bool take_one(struct router *r,
                      struct router_request *request,
                      struct cluster_scan *cluster_scan,

@@ -1,10 +1,10 @@
-/* Commands over several groups: a task for each, and their replies put together again. */
+/* A command that spans groups becomes one task per group, and their replies are merged. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
 #include "router/router_internal.h"
 
-/* ---- cutting --------------------------------------------------------------------------------- */
+/* ---- dividing -------------------------------------------------------------------------------- */
 
 bool router_fan_out(struct router *r, struct router_request *request)
 {
@@ -73,7 +73,7 @@ void router_write_unexpected(struct router_request *request)
     resp_write_error(request->reply, "ERR the groups of these keys answered in different ways");
 }
 
-/* The first part that is an error; NULL if there is none. */
+/* Returns the first part whose reply is an error, or NULL. */
 static const struct router_task *find_error(const struct router_request *request)
 {
     for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
@@ -91,7 +91,8 @@ void router_part_answered(struct router_task *t)
     fan_out->waiting--;
     if (fan_out_plan_is_too_large(&fan_out->plan, fan_out->bytes) && t->reply.size > 0 &&
         t->reply.data[0] != '-') {
-        buf_clear(&t->reply, 0); /* many groups could bring many times what a reply may have */
+        /* Without this, many groups could together use many times the reply limit. */
+        buf_clear(&t->reply, 0);
     }
     router_task_charge(t);
 }
@@ -103,7 +104,7 @@ bool router_part_is_possible(const struct router_task *t)
     return !is_error || router_is_unknown(reply);
 }
 
-/* An error says "not executed" (DUP-6): of a write it is true only if it is true of all parts. */
+/* An ordinary error promises "not executed" (DUP-6), which must hold for every part of a write. */
 static void merge_error(struct router_request *request, const struct router_task *error)
 {
     bool is_possible = false;

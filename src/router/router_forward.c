@@ -103,7 +103,7 @@ static enum status read_header(struct bytes message,
                                struct forward_reader *out)
 {
     if (message.size <= FORWARD_HEADER_BYTES) {
-        return STATUS_MALFORMED; /* without content nobody sends one */
+        return STATUS_MALFORMED; /* no node sends an empty message */
     }
     const uint8_t *p = message.data;
     if (p[HEADER_KIND] != kind || p[HEADER_ZEROS] != 0 || p[HEADER_ZEROS + 1] != 0 ||
@@ -118,7 +118,7 @@ static enum status read_header(struct bytes message,
     return STATUS_OK;
 }
 
-/* Moves behind the batch at reader->at. */
+/* Checks the batch at reader->at and moves past it. */
 static enum status check_batch(struct forward_reader *reader)
 {
     if (left(reader) < FORWARD_BATCH_BYTES) {
@@ -157,14 +157,14 @@ enum status forward_requests_read(struct bytes message, struct forward_reader *o
     return status;
 }
 
-/* A client gets these bytes as they are: anything but one whole value would shift its replies. */
+/* Clients get these bytes unchanged, so anything but one value would misalign later replies. */
 static bool is_one_value(struct bytes reply)
 {
     size_t size = 0;
     return resp_reply_size(reply, &size) == STATUS_OK && size == reply.size;
 }
 
-/* Moves behind the reply at reader->at. */
+/* Checks the reply at reader->at and moves past it. */
 static enum status check_reply(struct forward_reader *reader)
 {
     if (left(reader) < FORWARD_REPLY_BYTES) {

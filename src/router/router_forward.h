@@ -1,7 +1,7 @@
 /*
- * Bytes of forwarded commands and their replies (docs/protocol.md, "Forwarded requests"; golden
- * bytes in tests/unit/router/test_forward.c). A message holds many batches, each of them the
- * commands of one run: whoever refuses one of a batch refuses those behind it, too.
+ * This is the wire format of forwarded commands and their replies (docs/protocol.md; golden bytes
+ * in tests/unit/router/test_router_forward.c). A message carries many request batches, each with
+ * the commands of one run. A node that refuses a command also refuses the rest of its batch.
  */
 #ifndef ROUTER_ROUTER_FORWARD_H
 #define ROUTER_ROUTER_FORWARD_H
@@ -14,41 +14,40 @@
 #define FORWARD_COMMAND_BYTES 4u
 #define FORWARD_REPLY_BYTES 24u
 
-/* Append only: numbers are on the wire. */
+/* These numbers go over the wire, so only append to them. */
 enum forward_verdict {
-    FORWARD_DONE = 1,    /* the reply is there */
+    FORWARD_DONE = 1,    /* the reply is included */
     FORWARD_REFUSED = 2, /* this copy was not proposed and never will be */
-    FORWARD_LOST = 3,    /* it may or may not take effect */
-    FORWARD_FULL = 4,    /* a read that did not run, as the leader has replied enough for a turn */
-    FORWARD_NO_SPACE =
-        5, /* a write: the disks are full; this copy was not proposed, never will be */
+    FORWARD_LOST = 3,    /* the command may or may not take effect */
+    FORWARD_FULL = 4,    /* the read did not run: the leader's reply budget for the turn is spent */
+    FORWARD_NO_SPACE = 5, /* like FORWARD_REFUSED, for a write, because the disks are full */
 };
 
 struct forward_batch {
     uint32_t group;
     uint32_t count;  /* commands that follow, at least one */
-    uint64_t ticket; /* the attempt: comes back in the replies */
+    uint64_t ticket; /* identifies the attempt; echoed in the replies */
 };
 
 struct forward_reply {
     uint64_t ticket;
-    uint32_t item;   /* place of the command in its batch, from 0 */
+    uint32_t item;   /* index of the command in its batch */
     uint32_t leader; /* node that leads the group, as far as the sender knows; 0: unknown */
     enum forward_verdict verdict;
-    struct bytes reply; /* of DONE: one whole RESP value; else empty */
+    struct bytes reply; /* one complete RESP value for DONE; otherwise empty */
 };
 
-/* incarnation: of the node that sends requests; replies bring it back. */
+/* start_number is that of the requesting node. The replies echo it. */
 void forward_requests_start(struct buf *out, uint32_t start_number);
 void forward_batch_append(struct buf *out, const struct forward_batch *batch);
-/* batch->count of them follow each batch. */
+/* Call this batch->count times after each forward_batch_append. */
 void forward_command_append(struct buf *out, struct bytes command);
-/* All but the bytes of the command. */
+/* Appends only the header; the caller sends the command's bytes after it. */
 void forward_command_head_append(struct buf *out, size_t size);
 
 void forward_replies_start(struct buf *out, uint32_t start_number);
 void forward_reply_append(struct buf *out, const struct forward_reply *reply);
-/* All but the bytes of the reply. */
+/* Appends only the header; the caller sends the reply's bytes after it. */
 void forward_reply_head_append(struct buf *out, const struct forward_reply *reply);
 
 struct forward_reader {
@@ -59,21 +58,21 @@ struct forward_reader {
 };
 
 /*
- * MALFORMED: not such a message. The whole message is checked, so that what follows cannot fail;
- * what a command's bytes say is not looked at. Borrows message.
+ * These open a reader that borrows the message, or return MALFORMED. They check the framing of the
+ * whole message, so later reads cannot fail, but not the contents of commands.
  */
 MUST_CHECK enum status forward_requests_read(struct bytes message, struct forward_reader *out);
 MUST_CHECK enum status forward_replies_read(struct bytes message, struct forward_reader *out);
 
-/* True behind the last byte of the message. */
+/* Returns whether the whole message has been read. */
 static inline bool forward_is_read(const struct forward_reader *reader)
 {
     return reader->at == reader->end;
 }
-/* False at the end of the message. All commands of the batch before must have been read. */
+/* Returns false at the end. All commands of the previous batch must have been read. */
 bool forward_next_batch(struct forward_reader *reader, struct forward_batch *out_batch);
 struct bytes forward_next_command(struct forward_reader *reader);
-/* False at the end of the message. */
+/* Returns false at the end of the message. */
 bool forward_next_reply(struct forward_reader *reader, struct forward_reply *out_reply);
 
 #endif

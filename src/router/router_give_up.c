@@ -1,6 +1,6 @@
 /*
- * Commands that end without an answer of their group: their time is up, or their client is gone.
- * What may be in a log is never taken back; only what certainly is in none is (DUP-6).
+ * This file ends commands that their group has not answered, because they timed out or their client
+ * is gone. A command counts as refused only if it is certainly in no log (DUP-6).
  */
 #include "base/assert.h"
 #include "protocol/resp_writer.h"
@@ -20,8 +20,8 @@ static void leave_batch(struct router *r, struct router_task *t)
 /* ---- out of time ----------------------------------------------------------------------------- */
 
 /*
- * CLUSTERDOWN is a promise: not executed, and never will be (DUP-6). So it needs more than silence:
- * each copy that was handed to the peer or to a shard must have been refused, and no part executed.
+ * CLUSTERDOWN promises that the command was not executed and never will be (DUP-6). Silence is not
+ * enough: every copy given to a peer or shard must have been refused, and no part executed.
  */
 void router_give_up(struct router *r, struct router_request *request)
 {
@@ -91,7 +91,7 @@ void router_stream_drop(struct router *r, struct router_stream *stream)
     router_leave(r);
 }
 
-/* Of all its parts: no group has it, has answered it, or may have a copy of it in its log. */
+/* Returns true if no part is in flight, is answered, or may have a copy in a log. */
 static bool is_untouched(const struct router_request *request)
 {
     for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
@@ -115,7 +115,7 @@ bool router_drop_untouched(struct router *r, struct router_batch *b)
         link = link->next;
         if (is_untouched(request)) {
             reached("router: dropped before its next attempt");
-            router_drop(r, request); /* with the last one the batch goes to the free ones */
+            router_drop(r, request); /* dropping the last request releases the batch */
         }
     }
     return list_is_empty(&b->tasks);

@@ -1,13 +1,13 @@
 /*
- * Requests of other nodes that run here. Nothing they say is believed: a command gets into a shard
- * only if this node's own gateway could have sent it.
+ * This file runs requests that other nodes forward here. They are not trusted: a command reaches a
+ * shard only if it passes the checks in router_check.c.
  */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
 #include "router/router_internal.h"
 
-/* One command in a shard here. */
+/* This tracks one forwarded command while a local shard has it. */
 struct served {
     struct list all_link; /* in router.all_served */
     struct list link;     /* in router.free_served */
@@ -16,10 +16,10 @@ struct served {
     struct route *route;
     uint64_t ticket;
     uint32_t item;
-    uint32_t start_number; /* of the node that asked */
+    uint32_t start_number; /* start number of the requesting node */
     uint64_t charged;
-    struct shared *memory; /* of a large command; else NULL */
-    struct buf bytes;      /* of the others */
+    struct shared *memory; /* the message taken over for a large command, or NULL */
+    struct buf bytes;      /* a copy of the command if `memory` is NULL */
     struct buf reply;
     struct shard_request shard;
 };
@@ -72,8 +72,9 @@ void router_serve_destroy(struct router *r)
 /* ---- replies --------------------------------------------------------------------------------- */
 
 /*
- * A large reply goes among the large messages, where others overtake it, and so does all that
- * follows it in its batch: a refusal that overtook it would void the attempt that it answers.
+ * Returns whether the reply goes into the queue for large messages, which others overtake. Large
+ * replies do, and so does the rest of their batch: a refusal that overtook a reply would void the
+ * attempt that it answers.
  */
 static bool is_late(struct router *r, struct router_peer *peer, const struct forward_reply *reply)
 {
@@ -93,7 +94,7 @@ static bool is_late(struct router *r, struct router_peer *peer, const struct for
     return true;
 }
 
-/* By itself. Lost: the gateway asks again; DUP-2 protects it. */
+/* Sends a reply in its own message. If it is lost the gateway retries, which is safe (DUP-2). */
 static void send_late(struct router *r,
                       struct router_peer *peer,
                       const struct forward_reply *reply,
@@ -119,7 +120,7 @@ static void send_late(struct router *r,
     buf_deinit(&message);
 }
 
-/* memory: of the reply; a large one takes it. */
+/* `memory` contains the reply and may be taken over if the reply is large. */
 static void append_reply(struct router *r,
                          struct router_peer *peer,
                          uint32_t start_number,
@@ -179,7 +180,7 @@ static enum forward_verdict forward_verdict_of(enum shard_verdict verdict)
     unreachable("every verdict of a shard is handled");
 }
 
-/* What runs here of that peer. A large command must not take the place of small ones. */
+/* Large and small commands have separate counters, so that large ones cannot crowd out the rest. */
 static uint64_t *served_bytes(struct router_peer *peer, size_t command_size)
 {
     return &peer->served_bytes[command_size >= ROUTER_LARGE_BYTES ? 1 : 0];
@@ -215,7 +216,7 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* A large command that is the last of its message takes that over: what is in front is read. */
+/* A large command that ends its message takes over that memory, as the rest is already read. */
 static struct bytes pin_command(struct router *r,
                                 struct served *s,
                                 struct bytes command,
@@ -250,7 +251,7 @@ static struct served *serve_one(struct router *r,
         .memory = s->memory,
         .reply = &s->reply,
         .done = on_served,
-        .order_token = r->order_token_last, /* of this batch */
+        .order_token = r->order_token_last, /* shared by the whole batch */
     };
     r->stats->requests_served++;
     r->memory += s->charged;
@@ -258,7 +259,7 @@ static struct served *serve_one(struct router *r,
     return s;
 }
 
-/* False: refused; it was not proposed, and neither must be any behind it in the batch. */
+/* Returns false if the command is refused unproposed; the rest of its batch must be refused too. */
 static bool serve_command(struct router *r,
                           struct router_peer *peer,
                           const struct forward_batch *batch,
@@ -282,14 +283,14 @@ static bool serve_command(struct router *r,
         return false;
     }
     struct served *s = serve_one(r, peer, batch, item, command, is_last);
-    shard_submit(shard, &s->shard); /* s may be gone after it */
+    shard_submit(shard, &s->shard); /* may release s */
     return true;
 }
 
 /*
- * The requests of a batch are one run of one connection: a later one must not take effect without
- * those before it (ORD-7). So the first that is not taken ends it; for want of space all behind it
- * get the same answer, as each of them is final where it is the only copy.
+ * A request batch is one run of one connection, so no command may take effect without those before
+ * it (ORD-7). The first refusal therefore applies to the rest. NO_SPACE is repeated as such,
+ * because it is the final answer for each write that has no other copy.
  */
 static void serve_batch(struct router *r,
                         struct router_peer *peer,
@@ -316,7 +317,7 @@ void router_serve(struct router *r, uint32_t node, struct forward_reader *reader
 {
     struct router_peer *peer = &r->peer_table[node];
     if (peer->start_number != reader->start_number) {
-        router_drop_replies(r, peer); /* they are for a process that is dead */
+        router_drop_replies(r, peer); /* the process that asked for them is dead */
         peer->start_number = reader->start_number;
     }
     peer->heard = reader->start_number;

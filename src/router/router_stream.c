@@ -1,10 +1,10 @@
-/* The order of one connection's commands: runs, sequences, answers (ORD-7, DUP-3). */
+/* This file keeps a connection's commands in order with runs and sequences (ORD-7, DUP-3). */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
 #include "router/router_internal.h"
 
-/* Larger replies change hands instead of being copied. */
+/* Replies above this size are moved instead of copied. */
 #define REPLY_COPY_BYTES_MAX 4096u
 
 void router_stream_init(struct router_stream *stream)
@@ -27,7 +27,9 @@ static bool is_read(const struct router_request *request)
     return request->is_barrier ? request->is_reading : !request->task->is_write;
 }
 
-/* A stream is linked only while requests of it wait: else it might end, linked. */
+/*
+ * A stream is linked only while it has queued requests; otherwise it could be freed while linked.
+ */
 void router_stream_changed(struct router *r, struct router_stream *stream)
 {
     bool may_start =
@@ -44,7 +46,7 @@ void router_stream_pause(struct router *r, struct router_stream *stream, bool is
     stream->is_paused = is_paused;
     router_stream_changed(r, stream);
     if (!list_is_empty(&r->dirty)) {
-        router_wake(r); /* it may be let go when this turn's router_flush is over */
+        router_wake(r); /* this turn's router_flush may already be over */
     }
 }
 
@@ -58,8 +60,10 @@ uint64_t router_acked_watermark(const struct route *route)
     return container_of(route->open.next, struct router_task, open_link)->sequence - 1;
 }
 
-/* Writes that may start: no sequence reaches mark + CLIENT_SESSION_WINDOW, where it would never
- * execute. */
+/*
+ * Returns how many more writes may start. A sequence that reached the acked watermark plus
+ * CLIENT_SESSION_WINDOW would never execute.
+ */
 static uint64_t window_room(const struct route *route)
 {
     return CLIENT_SESSION_WINDOW - 1 - (route->sequence_last - router_acked_watermark(route));
@@ -71,7 +75,7 @@ static void open_write(struct router_task *t)
     list_append(&t->route->open, &t->open_link);
 }
 
-/* Answered or given up: the mark may pass it (DUP-3). */
+/* The write is answered or given up, so the acked watermark may pass it (DUP-3). */
 static void close_write(struct router_task *t)
 {
     struct route *route = t->route;
@@ -84,7 +88,7 @@ static void close_write(struct router_task *t)
 
 /* ---- runs ------------------------------------------------------------------------------------ */
 
-/* Reads in a row, from this request on, that have writes around them; 0: too many, or none. */
+/* Counts consecutive reads starting at `from`. Returns 0 if too many or not next to a write. */
 static uint32_t count_between_writes(const struct router_stream *stream,
                                      const struct router_request *from,
                                      bool is_behind_writes)
@@ -109,8 +113,8 @@ static uint32_t count_between_writes(const struct router_stream *stream,
 }
 
 /*
- * Of these reads, how many go into the log with the writes: all or none. There they need no round
- * of their own; but each replica runs them, too.
+ * Returns how many reads starting at `from` go into the log with the writes: all or none. Logged
+ * reads need no round trip of their own, but every replica has to run them.
  */
 static uint32_t count_places(const struct router_stream *stream,
                              const struct router_request *from,
@@ -137,8 +141,8 @@ static void take_place(struct router_task *t)
     reached("router: a read goes into the log");
     t->is_write = true;
     t->has_place = true;
-    t->is_freeing = true;   /* it takes no space */
-    t->is_possible = false; /* what was sent before was no write */
+    t->is_freeing = true;   /* a read takes no space */
+    t->is_possible = false; /* earlier copies were plain reads, so no log has one */
 }
 
 void router_leave_place(struct router_task *t)
@@ -179,7 +183,8 @@ static void start_parts(struct router *r, struct router_request *request)
     for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
         start_task(router_batch_create(r, t->route), t);
     }
-    /* Dispatched once all are started: one that is answered at once must not end the request. */
+    /* Start all parts before dispatching any, so that an immediate answer cannot end the
+     * request. */
     struct router_task *next = NULL;
     for (struct router_task *t = request->task; t != NULL; t = next) {
         next = t->next_part; /* the last answer releases all parts */
@@ -188,10 +193,10 @@ static void start_parts(struct router *r, struct router_request *request)
 }
 
 /*
- * In a cluster of one all groups share one log: what is proposed in one turn stands in one batch of
- * it, which is durable as a whole or not at all, and applies before anybody is answered. So writes
- * to different groups may be one run there (docs/decisions/0007). Unless one of them may have to
- * wait for the keys of a transaction: what is behind it must not overtake it in another group.
+ * In a one-node cluster all groups share one log. Everything proposed in a turn goes into one log
+ * batch, which becomes durable atomically and is applied before any reply. So writes to different
+ * groups may form one run, unless one of them might enter a lock queue, where a later write to
+ * another group would overtake it.
  */
 static bool shares_a_log(const struct router_task *a, const struct router_task *b)
 {
@@ -201,7 +206,7 @@ static bool shares_a_log(const struct router_task *a, const struct router_task *
            !shard_may_queue(b->route->where->shard);
 }
 
-/* True if the request can join the run of which first is the first and that has grown to bytes. */
+/* Returns whether t can join the run that starts with `first` and has `bytes` bytes so far. */
 static bool joins(const struct router_task *first, const struct router_task *t, size_t bytes)
 {
     return (t->route == first->route || shares_a_log(first, t)) && t->next_part == NULL &&
@@ -214,7 +219,7 @@ static uint64_t room_for(const struct router_task *t)
     return t->is_write ? window_room(t->route) : UINT64_MAX;
 }
 
-/* A part, or the whole, that has no room in the window of its group; or NULL. */
+/* Returns the first window-blocked task of a request, or NULL. */
 static struct router_task *find_roomless(struct router_task *first)
 {
     for (struct router_task *t = first; t != NULL; t = t->next_part) {
@@ -225,7 +230,7 @@ static struct router_task *find_roomless(struct router_task *first)
     return NULL;
 }
 
-/* The run's batch for this group: a run has one, but for writes that share a log. */
+/* Finds or creates the run's batch for a group. Only writes that share a log need more than one. */
 static struct router_batch *batch_for(struct router *r, struct list *run, struct route *route)
 {
     list_each(link, run) {
@@ -308,7 +313,7 @@ void router_stream_start(struct router *r, struct router_stream *stream)
     }
 }
 
-/* To the front of its queue; in the next turn it starts over, or with its next step. */
+/* Returns a request to the front of its queue, to restart or take its next step next turn. */
 static void put_back(struct router *r, struct router_request *request)
 {
     struct router_stream *stream = request->stream;
@@ -319,10 +324,10 @@ static void put_back(struct router *r, struct router_request *request)
         router_drop(r, request);
         return;
     }
-    /* Not dirty: it would go on and on in this turn. */
+    /* In the dirty list the stream would restart endlessly within this turn. */
     list_remove(&stream->dirty_link);
     list_append(&r->resting, &stream->dirty_link);
-    router_stream_changed(r, stream); /* it may be paused */
+    router_stream_changed(r, stream); /* unlinks the stream if it is paused */
 }
 
 void router_stream_return(struct router *r, struct router_batch *b)
@@ -335,7 +340,8 @@ void router_stream_return(struct router *r, struct router_batch *b)
         list_remove(&t->link);
         t->batch = NULL;
         request->stream->outstanding--;
-        request->stream->reads_max = ROUTER_RUN_READS_MIN; /* or all would travel again and again */
+        /* Shorten the next run, or all remaining reads would be resent again and again. */
+        request->stream->reads_max = ROUTER_RUN_READS_MIN;
         put_back(r, request);
     }
 }

@@ -1,10 +1,11 @@
 /*
- * What the tests of the router share: one router of node 1 over fakes of the shards, replicas and
- * peers, which leave a line for all they are asked to do. The fakes stand in for the rooms shard,
- * consensus and peer: each is defined here under its real name.
+ * The router tests share this fixture: node 1's router over fake shards, replicas and peers, which
+ * log a line for each call. The fakes replace functions of src/shard, src/consensus and src/peer
+ * under their real names.
  *
- * Four groups of data. Keys b f j n are in group 1, c g k o in 2, d h l p in 3, a e i m in 4.
- * Group 1 is led here, 2 by node 2; 3 and 4 have no replica here but on nodes 2 and 3.
+ * There are four data groups. Keys b f j n are in group 1, c g k o in 2, d h l p in 3, and a e i m
+ * in 4. Node 1 leads group 1 and node 2 leads group 2. Groups 3 and 4 have replicas only on nodes 2
+ * and 3.
  */
 #ifndef ROUTER_ROUTER_WORLD_H
 #define ROUTER_ROUTER_WORLD_H
@@ -88,7 +89,7 @@ static struct world *the_world;
 
 /* ---- notes ----------------------------------------------------------------------------------- */
 
-/* "name arg arg", and "#sequence/mark" of a write. */
+/* Appends "name arg arg" and, for a write, "#sequence/watermark". */
 static inline void describe(struct buf *out, struct bytes command)
 {
     struct entry_reader reader;

@@ -1,5 +1,4 @@
-/* Barriers, what became of a request, and attempts as chains: what transactions need of a router.
- */
+/* These tests cover what transactions need from the router: barriers, outcomes and order tokens. */
 #include "router_world.h"
 
 struct barrier {
@@ -38,7 +37,7 @@ static void submit_barrier(struct world *w, struct barrier *b, unsigned stream)
     submit_barrier_of(w, b, stream, false);
 }
 
-/* It waits for all before it, and holds all behind it until its end. */
+/* A barrier waits for all earlier requests and blocks all later ones until it ends. */
 TEST(barrier_keeps_its_place)
 {
     struct world w;
@@ -150,9 +149,9 @@ TEST(outcomes)
     world_stop(&w);
 }
 
-/* ---- chains ---------------------------------------------------------------------------------- */
+/* ---- order tokens ---------------------------------------------------------------------------- */
 
-/* Requests of one attempt are one chain, and no two attempts share one. */
+/* The requests of an attempt share an order token, which no other attempt uses. */
 TEST(attempts_are_chains)
 {
     struct world w;
@@ -181,7 +180,7 @@ TEST(attempts_are_chains)
     world_stop(&w);
 }
 
-/* A cluster of one: writes to two groups are one run, unless one of them may be held. */
+/* On a single node, writes to two groups form one run unless one might enter a lock queue. */
 TEST(what_may_be_held_is_not_joined)
 {
     struct world w;

@@ -1,4 +1,4 @@
-/* Attempts: leaders that move, refusals, silence, and what a client is told at the end. */
+/* These tests cover attempts: leader changes, refusals, timeouts and the client's final answer. */
 #include "router/router_internal.h"
 #include "router_world.h"
 
@@ -507,7 +507,7 @@ TEST(never_sent_is_down)
     world_stop(&w);
 }
 
-/* The stream and the mark go on; the shard here may come back to what was given up. */
+/* The stream and the acked watermark move on, though the local shard may still answer later. */
 TEST(given_up_here_and_answered_late)
 {
     struct world w;
@@ -539,7 +539,7 @@ TEST(given_up_here_and_answered_late)
     world_stop(&w);
 }
 
-/* A read that is given up holds back no answer of those behind it. */
+/* A read that is given up does not delay the replies to later reads. */
 TEST(given_up_read_lets_the_next_one_pass)
 {
     struct world w;
@@ -609,7 +609,7 @@ TEST(answers_of_strangers)
     world_stop(&w);
 }
 
-/* A run is cut where it would be more than an entry or two; the rest waits its turn. */
+/* A run ends before it exceeds an entry or two, and the remaining commands wait. */
 TEST(large_runs_are_cut)
 {
     struct world w;
@@ -671,7 +671,7 @@ TEST(destroyed_busy)
     fake_env_deinit(&w.env);
 }
 
-/* Replica ids hold lives: the leader is a node all the same (MOVE-1). */
+/* A replica id includes the replica epoch, but must still map to the leader's node (MOVE-1). */
 TEST(leader_with_a_later_life)
 {
     struct world w;
@@ -689,8 +689,8 @@ TEST(leader_with_a_later_life)
 }
 
 /*
- * Refused by the one that leads (as too much waits there for locked keys): that is no news about
- * the group, so it holds up nothing but itself, and tries again soon.
+ * A leader with a full lock queue refuses a batch. That says nothing about the group, so only this
+ * batch waits, and it is retried soon.
  */
 TEST(turned_away_by_the_leader)
 {

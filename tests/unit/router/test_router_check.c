@@ -1,4 +1,4 @@
-/* Internal commands of a peer: only what a coordinator there could have sent gets into a shard. */
+/* A peer's internal command reaches a shard only if a coordinator there could have sent it. */
 #include "base/endian.h"
 #include "data/effects.h"
 #include "router/router_internal.h"
@@ -131,7 +131,7 @@ TEST(prepares)
     CHECK(!is_work_taken(COMMAND_ID_TXNPREPARE, &p));
 }
 
-/* TXN-11: ids and marks are their coordinator's own. */
+/* TXN-11: only the coordinator may use its ids and finished watermarks. */
 TEST(prepares_in_another_name)
 {
     struct parts p = plain;
@@ -205,7 +205,7 @@ TEST(orders)
         CHECK(is_order_taken(outcomes[i], own));
         CHECK(is_order_taken(outcomes[i], others)); /* anyone may recover */
         CHECK(
-            !is_order_taken(outcomes[i], (struct txn_order){{3, 8, 9}, 4})); /* a mark of others */
+            !is_order_taken(outcomes[i], (struct txn_order){{3, 8, 9}, 4})); /* foreign watermark */
         CHECK(!is_order_taken(outcomes[i], (struct txn_order){{PEER, PEER_INCARNATION, 9}, 9}));
         CHECK(!is_order_taken(outcomes[i], (struct txn_order){{PEER, PEER_INCARNATION, 0}, 0}));
     }

@@ -1,4 +1,4 @@
-/* A client that is gone: nothing more of its stream starts, and what was sent is finished. */
+/* Once a client is gone, nothing in its stream starts, but commands already sent are finished. */
 #include "router_world.h"
 
 TEST(drop_ends_what_has_not_begun)
@@ -50,7 +50,7 @@ TEST(drop_takes_back_what_was_refused)
     CHECK_EVENTS(&w, "");
     advance(&w, 20);
     CHECK_EVENTS(&w, "done set c 1: \ndone set g 1: \n");
-    submit(&w, &other, 1, "set c 2"); /* the mark has passed both */
+    submit(&w, &other, 1, "set c 2"); /* the watermark has passed both */
     turn(&w);
     CHECK_EVENTS(&w, "to 2: t2 g2 set c 2 #3/2\n");
     done(&w, 2, 2, 0, "+OK\r\n");
@@ -157,7 +157,7 @@ static void drop_own_stream(struct ask *a)
     router_stream_drop(a->world->router, a->request.stream);
 }
 
-/* Whoever is answered may find out that a client is gone, this one or another. */
+/* A done() callback may drop its own stream or another one. */
 TEST(drop_inside_done)
 {
     struct world w;

@@ -218,7 +218,7 @@ TEST(writes_over_groups_are_refused)
     world_stop(&w);
 }
 
-/* A read of several keys that has no way to be cut. */
+/* A multi-key read that cannot be fanned out is refused. */
 TEST(reads_that_cannot_be_cut_are_refused)
 {
     struct world w;

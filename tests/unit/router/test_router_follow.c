@@ -52,7 +52,7 @@ TEST(refused_reads_go_to_the_leader)
     answer_here(&w, 2, SHARD_DONE, "$1\r\nc\r\n");
     answer_here(&w, 2, SHARD_REFUSED, NULL);
     CHECK_EVENTS(&w, "done get c: $1 c\n");
-    answer_here(&w, 2, SHARD_DONE, "$1\r\nx\r\n"); /* held back, and thrown away (ROUTER-4) */
+    answer_here(&w, 2, SHARD_DONE, "$1\r\nx\r\n"); /* not delivered, then discarded (ROUTER-4) */
     turn(&w);
     CHECK_EVENTS(&w, "to 2: t1 g2 get g, get k\n");
     CHECK_EQ(router_leader_of(w.router, 2), 2u);

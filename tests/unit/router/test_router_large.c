@@ -1,4 +1,4 @@
-/* Large commands and replies: they travel by themselves, in the memory that they came in. */
+/* Large commands and replies travel in their own messages, without being copied. */
 #include "router/router_internal.h"
 #include "router_world.h"
 
@@ -84,7 +84,7 @@ TEST(older_build_gets_large_commands_among_the_others)
     world_stop(&w);
 }
 
-/* Its sequence and mark are written once: somebody may still hold these bytes. */
+/* The sequence and acked watermark are written only once, because the bytes may be shared. */
 TEST(large_command_is_asked_again_elsewhere)
 {
     struct world w;
@@ -145,7 +145,7 @@ TEST(large_command_goes_from_here_to_the_next_leader)
     submit(&w, &other, 1, "set f 1");
     submit_set(&w, &a, "b", MIB);
     turn(&w);
-    answer_here(&w, 1, SHARD_DONE, "+OK\r\n"); /* the mark has moved since */
+    answer_here(&w, 1, SHARD_DONE, "+OK\r\n"); /* the watermark has moved since */
     struct shared *memory = shared_ref(w.shards[1].held[0]->memory);
     struct buf before;
     buf_init(&before, 4 * MIB);

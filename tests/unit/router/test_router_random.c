@@ -1,8 +1,8 @@
 /*
- * A router against two groups that lose leaders, cut off their logs, refuse in the middle of a
- * batch, and a network that loses connections and delivers copies after everybody has forgotten
- * them. Whatever happens: each write executes at most once, those of a stream in its order, reads
- * fit in between, and CLUSTERDOWN is the truth (ORD-7, DUP-2, DUP-3, DUP-6).
+ * A router runs against two groups that lose leaders, truncate their logs and refuse in mid-batch,
+ * over a network that drops connections and delivers very late copies. Each write must execute at
+ * most once and in stream order, reads must fit that order, and CLUSTERDOWN must be truthful
+ * (ORD-7, DUP-2, DUP-3, DUP-6).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -28,7 +28,7 @@
 #define STEPS_MAX 1000000u
 #define INCARNATION 3u
 
-/* Who is to be answered; nobody: the connection it came by is gone. */
+/* This says where an answer goes. It is cleared when the request's connection is lost. */
 struct caller {
     struct shard_request *here;
     uint32_t node; /* 0: here, or nobody */
@@ -237,7 +237,7 @@ static enum taken take(struct model *g,
     return TAKEN;
 }
 
-/* What it saw at its first copy, whoever answers it. */
+/* A logged read returns what its first copy saw, whichever leader answers. */
 static void read_in_log(struct model *g, const struct copy *c, char *out_text, size_t size)
 {
     uint64_t *seen = &g->seen_at[c->sequence];
@@ -475,7 +475,7 @@ static void deliver_ghost(void)
     }
 }
 
-/* Nobody who asked by this connection hears of it. */
+/* Requests that came over this connection get no answer. */
 static void forget_callers(struct model *g, uint32_t node)
 {
     for (size_t i = g->committed; i < g->count; i++) {

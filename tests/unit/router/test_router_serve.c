@@ -235,7 +235,7 @@ TEST(bad_commands)
     check_refused(&(struct sent){"set c 2", 2, 0}, plain); /* of another group */
     check_refused(&(struct sent){"mget b c", 0, 0}, plain);
     check_refused(&(struct sent){"set b 2", 0, 0}, plain); /* a write without id */
-    check_refused(&(struct sent){"set b 2", 2, 2}, plain); /* below its mark */
+    check_refused(&(struct sent){"set b 2", 2, 2}, plain); /* below its watermark */
     check_refused(&(struct sent){"set b 2", CLIENT_SESSION_WINDOW, 0}, plain);
     c = plain;
     c.id = COMMAND_ID_GET; /* fits neither arity */
@@ -424,7 +424,7 @@ TEST(peer_restarts)
     world_stop(&w);
 }
 
-/* Whoever sent requests over this connection, and was heard a moment ago, is alive. */
+/* A process is alive if it sent requests on this connection and its node sent data recently. */
 TEST(a_process_is_heard)
 {
     struct world w;
@@ -465,7 +465,7 @@ TEST(replies_that_cannot_be_sent_are_dropped)
     world_stop(&w);
 }
 
-/* A reply that no message holds: the command was executed all the same (DUP-8). */
+/* The reply does not fit into a message, but the command was still executed (DUP-8). */
 TEST(reply_beyond_a_message)
 {
     struct world w;

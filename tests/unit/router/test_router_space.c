@@ -1,4 +1,4 @@
-/* Disks that are full: which writes are told so, and which are asked on. */
+/* When disks are full, some writes get MISCONF and others have to be retried. */
 #include "router_world.h"
 
 #define UNKNOWN_2                                                                                  \
@@ -31,7 +31,7 @@ TEST(no_space_elsewhere)
                  "done get c: $-1\n");
     submit(&w, &a[3], 0, "set c 3");
     turn(&w);
-    CHECK_EVENTS(&w, "to 2: t3 g2 set c 3 #3/2\n"); /* at once, and the mark has passed them */
+    CHECK_EVENTS(&w, "to 2: t3 g2 set c 3 #3/2\n"); /* at once, with the watermark past them */
     done(&w, 2, 3, 0, "+OK\r\n");
     ask_end(a, 4);
     fake_env_forget(&w.env);
@@ -59,7 +59,7 @@ TEST(no_space_here)
     world_stop(&w);
 }
 
-/* Whoever can still free space is not held up by those before it in a pipeline. */
+/* A deletion is not blocked by refused writes before it in the pipeline. */
 TEST(deletions_behind_writes_without_space)
 {
     struct world w;

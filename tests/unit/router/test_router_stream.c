@@ -214,7 +214,7 @@ TEST(asks_for_a_turn)
     world_stop(&w);
 }
 
-/* DUP-3: nothing open is below the mark, and what is answered does not hold it. */
+/* DUP-3: the acked watermark stays just below the oldest open write. */
 TEST(mark_follows_the_oldest_open_write)
 {
     struct world w;
@@ -235,7 +235,7 @@ TEST(mark_follows_the_oldest_open_write)
     turn(&w);
     CHECK_EVENTS(&w, "done set c 1: +OK\nto 2: t5 g2 set c 5 #5/2\n");
     done(&w, 2, 3, 0, "+OK\r\n");
-    /* A copy that is sent again carries the mark of its own time. */
+    /* A resent copy carries the current acked watermark. */
     router_disconnected(w.router, 2);
     turn(&w);
     CHECK_EVENTS(&w, "done set c 3: +OK\nto 2: t6 g2 set c 4 #4/3\nto 2: t7 g2 set c 5 #5/3\n");
@@ -332,7 +332,7 @@ TEST(pause_keeps_reads)
 
 #define FILLERS (CLIENT_SESSION_WINDOW - 2u)
 
-/* A sequence that reaches mark + CLIENT_SESSION_WINDOW would never execute: it is held back. */
+/* A write at watermark + CLIENT_SESSION_WINDOW would never execute, so it is window-blocked. */
 TEST(window_holds_back)
 {
     struct world w;
@@ -348,7 +348,7 @@ TEST(window_holds_back)
     fake_env_forget(&w.env);
     turn(&w);
     CHECK_EVENTS(&w, "");
-    done(&w, 2, 2, 0, ":1\r\n"); /* not the oldest: the mark stays */
+    done(&w, 2, 2, 0, ":1\r\n"); /* not the oldest: the watermark stays */
     turn(&w);
     CHECK_EVENTS(&w, "done incr c: :1\n");
     done(&w, 2, 1, 0, "+OK\r\n");
@@ -367,7 +367,7 @@ TEST(window_holds_back)
     world_stop(&w);
 }
 
-/* What fills the window is given up in time, so nothing is held back for ever. */
+/* The writes that fill the window time out, so nothing stays window-blocked forever. */
 TEST(window_empties_in_time)
 {
     struct world w;

@@ -1,4 +1,4 @@
-/* Commands without keys: over all groups, by a cursor, and sweeps. */
+/* These tests cover keyless commands: those for all groups, SCAN, and cluster scans. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -245,7 +245,7 @@ TEST(cursors_that_no_group_has)
     world_stop(&w);
 }
 
-/* ---- sweeps ---------------------------------------------------------------------------------- */
+/* ---- cluster scans --------------------------------------------------------------------------- */
 
 /* The reply of a SCAN: words between blanks, as keys. */
 static const char *page(uint64_t cursor, const char *keys)
