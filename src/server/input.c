@@ -4,12 +4,12 @@
 #include "base/mem.h"
 #include "protocol/resp_parser.h"
 
-/* Room, an unfinished command, and the block that may end it. */
+/* The front must fit the headroom, an incomplete command and the block that may complete it. */
 #define FRONT_BYTES_MAX (INPUT_ROOM_BYTES + RESP_REQUEST_BYTES_MAX + INPUT_BLOCK_BYTES)
-/* What a connection keeps between commands. */
+/* A connection keeps a buffer of up to this size between commands. */
 #define FRONT_BYTES_KEPT (1u * KIB)
 
-/* Read ahead, at most INPUT_BLOCK_BYTES. */
+/* A block stores up to INPUT_BLOCK_BYTES that were read ahead. */
 struct input_block {
     struct list link;
     struct buf bytes;
@@ -41,9 +41,9 @@ void input_clear(struct input *in)
     in->is_short = true;
 }
 
-/* ---- coming ---------------------------------------------------------------------------------- */
+/* ---- appending ------------------------------------------------------------------------------- */
 
-/* Room, and the rest behind it. */
+/* Returns a new buffer with headroom followed by a copy of rest. */
 static struct buf fresh_front(struct bytes rest)
 {
     struct buf fresh;
@@ -55,8 +55,8 @@ static struct buf fresh_front(struct bytes rest)
 }
 
 /*
- * Forgets what was taken, but for the room in front. The memory that a large command needed does
- * not outlive it.
+ * Discards the taken bytes but keeps the headroom. A buffer that grew for a large command is
+ * replaced, so that its memory does not outlive the command.
  */
 static void drop_taken(struct input *in)
 {
@@ -81,7 +81,7 @@ static void append_to_front(struct input *in, struct bytes bytes)
     in->memory += in->front.capacity;
 }
 
-/* Fills the last block, and says how much went into it. */
+/* Appends as much as fits into the last block, or a new one, and returns the bytes appended. */
 static size_t append_to_last(struct input *in, struct bytes bytes)
 {
     struct input_block *last = block_of(in->ahead.prev);
@@ -103,7 +103,7 @@ void input_append(struct input *in, struct bytes bytes)
 {
     size_t done = 0;
     if (in->is_short) {
-        /* Nothing is ahead: what comes may be the end of the command under way. */
+        /* No blocks are waiting, so these bytes continue the current command. */
         done = bytes.size < INPUT_BLOCK_BYTES ? bytes.size : INPUT_BLOCK_BYTES;
         append_to_front(in, bytes_of(bytes.data, done));
     }
@@ -114,7 +114,7 @@ void input_append(struct input *in, struct bytes bytes)
     in->is_short = in->is_short && bytes.size == 0;
 }
 
-/* ---- going ----------------------------------------------------------------------------------- */
+/* ---- consuming ------------------------------------------------------------------------------- */
 
 void input_take(struct input *in, size_t size)
 {

@@ -1,7 +1,7 @@
 /*
- * What one connection has sent and was not run yet. The command under way lies in one piece, as the
- * parser wants it; what was read ahead of it waits in blocks and is not moved before its turn. So
- * taking commands from a long input costs its size, however few of them are taken at a time.
+ * The input buffers the bytes that a connection has sent but that have not run yet. The current
+ * command is contiguous, as the parser requires. Bytes read ahead wait in blocks and are not moved
+ * until needed, so consuming a long input takes linear time even a few commands at a time.
  */
 #ifndef SERVER_INPUT_H
 #define SERVER_INPUT_H
@@ -11,41 +11,41 @@
 #include "base/list.h"
 
 #define INPUT_BLOCK_BYTES (64u * KIB)
-/* With it a command that is large can be encoded where it lies (entry_join). */
+/* This much headroom lets a large command be encoded in place (entry_join). */
 #define INPUT_ROOM_BYTES 64u
 
 struct input {
-    size_t size;     /* all that was not taken */
+    size_t size;     /* bytes not yet taken */
     uint64_t memory; /* heap bytes */
-    /* It ends inside a command, or is empty: nothing can be taken before more comes. */
+    /* The input is empty or has only an incomplete command, so more bytes must arrive first. */
     bool is_short;
     /* private */
-    struct buf front;  /* begins with commands that were taken, or the one under way */
-    size_t taken;      /* of front */
+    struct buf front;  /* contiguous bytes: taken commands, then the current one */
+    size_t taken;      /* offset of the current command in `front` */
     struct list ahead; /* struct input_block */
 };
 
 void input_init(struct input *in);
-/* All is forgotten, and its memory freed; it may be used again. */
+/* Discards the contents and frees the memory. The input remains usable. */
 void input_clear(struct input *in);
 void input_append(struct input *in, struct bytes bytes);
 
 /*
- * All of the command under way that is in one piece yet, and maybe more; may be empty. Until
- * input_take each call begins at the same byte.
+ * Returns the contiguous bytes from the start of the current command. They may be empty, part of a
+ * command, or several commands. Every call starts at the same byte until input_take.
  */
 static inline struct bytes input_front(const struct input *in)
 {
-    bool is_empty = in->front.size == in->taken; /* then there may be no memory either */
+    bool is_empty = in->front.size == in->taken; /* front.data may then be NULL */
     return bytes_of(is_empty ? NULL : in->front.data + in->taken, in->front.size - in->taken);
 }
-/* size bytes of the front were run. */
+/* Consumes size bytes from the front. */
 void input_take(struct input *in, size_t size);
-/* The same, and the memory that they lie in: with INPUT_ROOM_BYTES at least in front of them. */
+/* Consumes size bytes and hands over their memory, with at least INPUT_ROOM_BYTES of headroom. */
 void input_give(struct input *in, size_t size, struct buf *out_memory);
 /*
- * input_front holds no whole command: brings up what was read next, one block. False: there is
- * none, and is_short says so until more comes.
+ * Moves the next block to the front; call it when input_front has no complete command. If there is
+ * no block, returns false and sets is_short until more bytes arrive.
  */
 bool input_refill(struct input *in);
 

@@ -2,13 +2,13 @@
 
 #include "base/assert.h"
 
-/* The buffer grows up to this: more than all limits together. */
+/* This capacity fits a queue that reaches all limits at once. */
 #define QUEUE_BYTES_MAX                                                                            \
     (LIMIT_MULTI_BYTES + LIMIT_MULTI_COMMANDS * sizeof(struct queued) +                            \
      LIMIT_ARGUMENTS * sizeof(uint32_t))
 #define QUEUE_BYTES_KEPT (1u * KIB)
 
-/* In the buffer: this, the size of each argument (u32), the arguments. */
+/* A command is stored as this header, then one u32 size per argument, then the arguments. */
 struct queued {
     const struct command *command;
     uint32_t arg_count;

@@ -1,4 +1,6 @@
-/* The commands that MULTI gathers, each with its arguments and its database, in one buffer. */
+/*
+ * This stores the commands queued after MULTI, with their arguments and databases, in one buffer.
+ */
 #ifndef SERVER_MULTI_QUEUE_H
 #define SERVER_MULTI_QUEUE_H
 
@@ -7,7 +9,7 @@
 
 struct multi_queue {
     size_t count;
-    size_t arg_count; /* of all commands */
+    size_t arg_count; /* total over all commands */
     size_t keyed;     /* commands that are not LOCAL */
     bool has_writes;
     /* private */
@@ -19,12 +21,12 @@ void multi_queue_deinit(struct multi_queue *q);
 void multi_queue_clear(struct multi_queue *q);
 uint64_t multi_queue_memory(const struct multi_queue *q);
 
-/* Copies the arguments. TOO_LARGE: beyond a limit (LIMIT_MULTI_…); nothing was added. */
+/* Copies a command in. Returns TOO_LARGE and adds nothing if it exceeds a LIMIT_MULTI_… limit. */
 MUST_CHECK enum status multi_queue_add(struct multi_queue *q, const struct txn_command *command);
 
 /*
- * All of them, in order: commands[count], whose args are in args[arg_count], which borrow from the
- * queue until it is changed.
+ * Fills commands[q->count] in order, with their arguments in args[q->arg_count]. The arguments
+ * point into the queue and are valid until it changes.
  */
 void multi_queue_list(const struct multi_queue *q,
                       struct txn_command *commands,

@@ -4,11 +4,11 @@
 #include "base/limits.h"
 #include "base/mem.h"
 
-/* From this size on a reply is not copied. */
+/* A reply of at least this size is not copied. */
 #define REPLY_LARGE_BYTES (16u * KIB)
-/* Small replies are gathered up to this. */
+/* Small replies are added to a block until it reaches this size. */
 #define BLOCK_BYTES_MAX (64u * KIB)
-/* What a connection keeps between replies. */
+/* A connection keeps a block of up to this size between replies. */
 #define BLOCK_BYTES_KEPT (1u * KIB)
 
 struct output_block {
@@ -46,12 +46,12 @@ void output_clear(struct output *out)
     out->passed = 0;
 }
 
-/* ---- coming ---------------------------------------------------------------------------------- */
+/* ---- appending ------------------------------------------------------------------------------- */
 
 static struct output_block *add_block(struct output *out)
 {
     struct output_block *block = mem_alloc_zero(sizeof *block);
-    buf_init(&block->bytes, SIZE_MAX / 2); /* LIMIT_OUTPUT_BYTES is the session's to mind */
+    buf_init(&block->bytes, SIZE_MAX / 2); /* the connection enforces LIMIT_OUTPUT_BYTES */
     list_append(&out->blocks, &block->link);
     out->memory += sizeof *block;
     return block;
@@ -90,7 +90,7 @@ void output_take(struct output *out, struct buf *reply)
     out->size += block->bytes.size;
 }
 
-/* ---- going ----------------------------------------------------------------------------------- */
+/* ---- sending --------------------------------------------------------------------------------- */
 
 struct bytes output_next(struct output *out, size_t size_max)
 {
@@ -102,7 +102,7 @@ struct bytes output_next(struct output *out, size_t size_max)
     }
     const struct buf *first = &block_of(out->blocks.next)->bytes;
     size_t size = first->size - out->passed;
-    size = size < out->leaving ? size : out->leaving; /* more may have been gathered behind it */
+    size = size < out->leaving ? size : out->leaving; /* the block may have grown since */
     ensure(size > 0);
     return bytes_of(first->data + out->passed, size < size_max ? size : size_max);
 }
@@ -123,7 +123,7 @@ void output_pass(struct output *out, size_t size)
     }
     out->passed = 0;
     if (out->size == 0 && first->bytes.capacity <= BLOCK_BYTES_KEPT) {
-        first->bytes.size = 0; /* for the next reply */
+        first->bytes.size = 0; /* keep the block for the next reply */
     } else {
         block_destroy(out, first);
     }

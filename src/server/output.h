@@ -1,6 +1,6 @@
 /*
- * Replies of one connection on their way to its socket, in order. A large one is never copied: it
- * leaves in pieces from the memory it was written to. Small ones are gathered.
+ * The output queues a connection's replies for its socket. Small replies are coalesced. A large
+ * reply is never copied: it is sent in pieces from the memory that it was written to.
  */
 #ifndef SERVER_OUTPUT_H
 #define SERVER_OUTPUT_H
@@ -9,33 +9,33 @@
 #include "base/list.h"
 
 struct output {
-    size_t size;     /* all that was not handed to the socket */
+    size_t size;     /* bytes not yet handed to the socket */
     uint64_t memory; /* heap bytes */
     /* private */
     struct list blocks; /* struct output_block: whole replies */
-    size_t leaving;     /* of size: what was there when the socket was ready last */
-    size_t passed;      /* of the first block */
+    size_t leaving;     /* the part of `size` that was queued when the current send began */
+    size_t passed;      /* bytes of the first block already handed to the socket */
 };
 
 void output_init(struct output *out);
-/* All is forgotten, and its memory freed; it may be used again. */
+/* Discards the contents and frees the memory. The output remains usable. */
 void output_clear(struct output *out);
 
-/* Whole replies; takes the memory of reply, if it is large. reply is empty afterwards. */
+/* Appends complete replies and leaves `reply` empty. A large buffer is taken over, not copied. */
 void output_take(struct output *out, struct buf *reply);
 void output_append(struct output *out, struct bytes replies);
 
-/* What gathers behind that which is leaving: a client that takes nothing makes it grow. */
+/* Returns the bytes queued after the current send. They pile up if the client does not read. */
 static inline size_t output_waiting(const struct output *out)
 {
     return out->size - out->leaving;
 }
 
-/* At most size_max bytes that leave next; empty: there is nothing. */
+/* Returns up to size_max bytes to send next, or nothing if the output is empty. */
 struct bytes output_next(struct output *out, size_t size_max);
-/* The socket has taken size bytes of them. */
+/* Consumes size bytes that the socket has accepted. */
 void output_pass(struct output *out, size_t size);
-/* Drops all replies but those whose first byte may have left. False: there was none. */
+/* Drops all replies but those that may be partly sent. Returns whether it dropped any. */
 bool output_drop_waiting(struct output *out);
 
 #endif

@@ -1,19 +1,18 @@
 /*
- * Reading a socket though its commands cannot run yet. Many clients write their whole pipeline
- * before they read a reply: if we waited for them to read, each would wait for the other for ever.
- * But most take their replies while they write, and the kernel holds back what comes too fast. So
- * more than a little is read ahead only of a client that is stuck: it takes nothing of what we
- * send.
+ * This file decides when to read a socket whose commands cannot run yet. Many clients write a whole
+ * pipeline before reading any reply, so waiting for them to read would deadlock. Most clients do
+ * read while they write, however, and TCP flow control slows those down. So the server reads far
+ * ahead only for a stuck client, which reads nothing that it is sent.
  */
 #include "base/assert.h"
 #include "server/session_internal.h"
 
 /*
- * Between two looks at what has left. A kernel that holds some MB for a slow reader takes no more
- * for a while, though it is read.
+ * Send progress is checked at this interval. It is long because a kernel that buffers megabytes for
+ * a slow reader accepts nothing for a while even though the client is reading.
  */
 #define STUCK_MS 500u
-/* How long an evicted client may take to read why. */
+/* An evicted client has this long to read its error. */
 #define EVICTED_US (2u * 1000000u)
 
 bool session_may_read_ahead(const struct session *session)
@@ -23,7 +22,9 @@ bool session_may_read_ahead(const struct session *session)
         return false;
     }
     if (session->client.must_close) {
-        return true; /* it is dropped: our last reply may be read only behind all that is written */
+        /* Keep discarding input: the client may not read the last reply until it has written
+         * all. */
+        return true;
     }
     bool is_little = session->input.size < LIMIT_INPUT_AHEAD_BYTES;
     bool is_welcome = (is_little || session_is_waiting(session)) &&
@@ -54,7 +55,7 @@ static void stuck_due(struct env_timer *timer)
         if (session->conn != NULL && !session->is_closing && session->is_sending) {
             look_at(session, now_us);
             if (session->is_stuck) {
-                server_mind_stuck(s); /* until it is not */
+                server_mind_stuck(s); /* keep checking while the client is stuck */
             }
         }
     }

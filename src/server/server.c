@@ -7,9 +7,9 @@
 #include "command/admin.h"
 #include "server/session_internal.h"
 
-/* Sessions are not read again before memory has fallen this far below the budget (in eighths). */
+/* Reading resumes once memory has fallen to this many eighths of the budget. */
 #define RESUME_EIGHTHS 7u
-/* How often a famine is looked at, and which part of the budget must have come back since. */
+/* While over the memory budget, each interval must free 1/OVER_BUDGET_PARTS of the budget. */
 #define OVER_BUDGET_MS 1000u
 #define OVER_BUDGET_PARTS 16u
 
@@ -25,7 +25,7 @@ static struct session *dirty_of(struct list *link)
 
 /* ---- accepting ------------------------------------------------------------------------------- */
 
-/* A connection that gets no session: it is told why, or nothing, and closed. */
+/* A refused connection has no struct session, so its events are ignored while it closes. */
 static void ignore_read(struct env_conn *conn, struct bytes bytes)
 {
     (void)conn;
@@ -69,7 +69,7 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
     session_accept(s, conn, peer, container_of(listener, struct server_listener, port)->address);
 }
 
-/* The turn that follows the timer is all that is wanted. */
+/* This timer exists only to cause another turn. */
 static void again_due(struct env_timer *timer)
 {
     (void)timer;
@@ -83,7 +83,7 @@ static void stop_due(struct env_timer *timer)
     s->is_out_of_time = true;
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void server_init(struct server *s,
                  struct env *env,
@@ -162,7 +162,7 @@ bool server_is_stopped(const struct server *s)
 
 void server_close_all(struct server *s)
 {
-    /* closed() comes later, so no session goes away under this loop. */
+    /* closed() is called later, so no connection is freed during this loop. */
     list_each(link, &s->sessions) {
         session_abandon(session_of(link));
     }
@@ -214,7 +214,7 @@ uint64_t server_memory_max(const struct server *s)
     return 2 * s->options.buffer_memory;
 }
 
-/* Everybody's socket, and the input that was left lying. */
+/* Pauses or resumes every connection, and schedules those that have work left. */
 static void pause_or_resume_all(struct server *s)
 {
     list_each(link, &s->sessions) {
@@ -244,13 +244,13 @@ static bool is_any(const struct session *session)
     return true;
 }
 
-/* CLIENT NO-EVICT lets others go first. */
+/* A connection with CLIENT NO-EVICT is evicted only after the others. */
 static bool is_unprotected(const struct session *session)
 {
     return !session->client.is_protected;
 }
 
-/* It writes on and takes no reply: nobody can wait for it. */
+/* A client that keeps writing without reading will not free its memory, so waiting is pointless. */
 static bool is_stuck(const struct session *session)
 {
     return session->is_stuck && session_has_unrun_input(session) && is_unprotected(session);
@@ -282,7 +282,7 @@ static void log_exhausted(struct server *s, const struct session *session)
             s->memory_below);
 }
 
-/* Without what those hold who are about to go: the reply that is on its way to them. */
+/* Returns the memory in use, less that of connections that are about to close. */
 static uint64_t staying_memory(const struct server *s)
 {
     uint64_t held = server_memory(s);
@@ -294,8 +294,8 @@ static uint64_t staying_memory(const struct server *s)
 }
 
 /*
- * What is held when it is enough that went: sessions can be read again, or all of them together
- * hold little, and what router and groups have does not go with them.
+ * Returns the memory use at which eviction can stop: either reading can resume, or connections
+ * together use little and the rest belongs to the router and groups, which eviction does not free.
  */
 static uint64_t enough_memory(const struct server *s)
 {
@@ -304,7 +304,7 @@ static uint64_t enough_memory(const struct server *s)
     return resumes > others ? resumes : others;
 }
 
-/* Also those who hold at least half as much, as long as that is needed. */
+/* Evicts `largest` and, while more memory is needed, connections that use at least half as much. */
 static void evict(struct server *s, struct session *largest, session_is_fn may_go)
 {
     uint64_t wanted = enough_memory(s);
@@ -324,7 +324,9 @@ static void evict(struct server *s, struct session *largest, session_is_fn may_g
     }
 }
 
-/* At once, so that the others never notice. False: all who are stuck hold too little to matter. */
+/*
+ * Evicts stuck clients before others are affected. Returns false if they use too little to matter.
+ */
 static bool evict_stuck(struct server *s)
 {
     uint64_t held = 0;
@@ -355,9 +357,9 @@ static void evict_largest(struct server *s)
 }
 
 /*
- * A famine that lasts: unfinished commands and unread replies hold the memory. Unless a good part
- * of it came back since the last look, whoever holds most has to go, or nothing is ever taken up
- * again.
+ * The node is still over its memory budget, because of incomplete commands and unread replies.
+ * Unless enough memory was freed since the last check, the largest connection is evicted; otherwise
+ * no command might ever start again.
  */
 static void over_budget_due(struct env_timer *timer)
 {
@@ -406,7 +408,7 @@ void server_resume(struct server *s)
     struct list *link = NULL;
     while ((link = list_take_first(&turn)) != NULL) {
         struct session *session = dirty_of(link);
-        list_append(&s->dirty, &session->dirty_link); /* server_flush wants it, too */
+        list_append(&s->dirty, &session->dirty_link); /* server_flush must visit it too */
         if (session->conn != NULL && !session->is_closing) {
             session_take_input(session);
         }
@@ -422,12 +424,12 @@ void server_flush(struct server *s)
     list_move_all(&turn, &s->dirty);
     struct list *link = NULL;
     while ((link = list_take_first(&turn)) != NULL) {
-        list_append(&flushed, link); /* first: what it does may mark it dirty */
+        list_append(&flushed, link); /* link first, since flushing may mark it dirty */
         session_flush(dirty_of(link));
     }
     mind_memory(s);
     server_mind_idle(s);
-    /* Only now it is known who may go on. */
+    /* Which connections may continue is known only after memory has been checked. */
     while ((link = list_take_first(&flushed)) != NULL) {
         struct session *session = dirty_of(link);
         session_pause_or_resume(session);

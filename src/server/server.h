@@ -1,9 +1,10 @@
 /*
- * Client connections: reading commands, replies in order, limits. One per node.
+ * The server handles client connections: it reads commands, returns replies in order and enforces
+ * limits. Each node has one.
  *
- * Memory: what clients make the node hold (input, replies, proposals) is counted against
- * buffer_memory; above it no socket is read and no command taken up, and while that does not help,
- * the connection that holds most is closed, one a second.
+ * Memory used on behalf of clients (input, replies, proposals) counts against buffer_memory. Over
+ * that budget no socket is read and no command starts. If that does not help, the connections that
+ * use the most are evicted, once a second.
  */
 #ifndef SERVER_SERVER_H
 #define SERVER_SERVER_H
@@ -23,8 +24,8 @@
 
 struct server_options {
     const char *listen;             /* "host:port"; borrowed */
-    const char *const *listen_also; /* more of them, then NULL; or NULL; borrowed */
-    uint64_t buffer_memory;         /* bytes; 0: LIMIT_BUFFER_MEMORY_BYTES */
+    const char *const *listen_also; /* NULL-terminated further addresses, or NULL; borrowed */
+    uint64_t buffer_memory;         /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
     struct txn_manager *txn;        /* borrowed */
 };
 
@@ -41,53 +42,53 @@ struct server {
     struct error_counts errors; /* replies that were errors */
     struct server_options options;
     struct server_listener listeners[LIMIT_LISTEN_ADDRESSES];
-    struct command_server facts;    /* what commands may ask of us */
-    struct command_clients clients; /* facts.clients */
+    struct command_server facts;    /* the interface through which commands query the server */
+    struct command_clients clients; /* the target of facts.clients */
     struct slowlog slowlog;
     struct latency latency;
     struct command_stats command_stats;
     struct list sessions;      /* struct session */
-    struct list dirty;         /* sessions with output or input to look at in this turn */
-    struct list monitors;      /* sessions that see all commands */
-    struct buf monitor_line;   /* what they see next */
+    struct list dirty;         /* connections with input or output to handle in this turn */
+    struct list monitors;      /* connections in MONITOR mode */
+    struct buf monitor_line;   /* scratch for the next MONITOR line */
     struct list free_requests; /* struct session_request, for reuse */
     uint64_t free_request_count;
     uint64_t session_count;
     uint64_t client_id_last;
-    uint64_t memory;        /* input and replies held by sessions */
+    uint64_t memory;        /* bytes used by all connections */
     uint64_t memory_below;  /* see server_set_memory_below */
     unsigned level;         /* see server_set_level */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct env_timer over_budget_timer;
     struct env_timer stop_timer;
-    uint64_t pause_until_us; /* CLIENT PAUSE, while is_pausing */
+    uint64_t pause_until_us; /* end of CLIENT PAUSE, if is_pausing */
     struct env_timer pause_timer;
     struct env_timer idle_timer;
     struct env_timer stuck_timer;
-    bool is_pausing;        /* commands that write are held back */
-    bool is_pausing_all;    /* and all others */
+    bool is_pausing;        /* CLIENT PAUSE postpones writes */
+    bool is_pausing_all;    /* CLIENT PAUSE postpones all other commands too */
     bool is_watching_idle;  /* idle_timer runs */
     bool is_watching_stuck; /* stuck_timer runs */
-    bool is_out_of_time;    /* stopping took STOP_LIMIT_MS */
+    bool is_out_of_time;    /* stopping has taken SERVER_STOP_LIMIT_MS */
     uint64_t started_us;
-    bool is_over_budget; /* memory is above its budget: no socket is read */
-    bool is_above_max;   /* and above server_memory_max(): no read runs */
+    bool is_over_budget; /* over the memory budget: no socket is read */
+    bool is_above_max;   /* over server_memory_max(): no read command starts */
     bool is_stopping;
-    struct env_timer again; /* a turn at once: paused input can go on though no event will come */
+    struct env_timer again; /* forces a turn when there is work that no event will announce */
 };
 
-/* Connections by what they do; INFO. */
+/* INFO shows these counts of connections. */
 struct server_client_counts {
     uint64_t connected;
-    uint64_t waiting; /* asleep, or held by CLIENT PAUSE: Redis calls them blocked */
+    uint64_t waiting; /* sleeping or postponed by CLIENT PAUSE; "blocked" in Redis */
     uint64_t monitors;
-    uint64_t input_bytes_max; /* of one connection */
+    uint64_t input_bytes_max; /* the largest input of any connection */
     uint64_t output_bytes_max;
 };
 
 /*
- * Borrows all pointers. facts->clients is ours to set; without facts->admin the settings are those
- * of SETTINGS_DEFAULT.
+ * Initializes the server, which borrows all pointers and fills in facts->clients in its own copy.
+ * If facts->admin is NULL, SETTINGS_DEFAULT applies.
  */
 void server_init(struct server *s,
                  struct env *env,
@@ -97,34 +98,33 @@ void server_init(struct server *s,
                  const struct command_server *facts);
 MUST_CHECK enum status server_start(struct server *s, struct error *error);
 
-/* The cluster's level (base/level.h): commands that need a higher one are refused. */
+/* Sets the cluster's level (base/level.h). Commands that need a higher level are refused. */
 void server_set_level(struct server *s, unsigned level);
-/* What commands hold below the router (groups, log, peers); each turn. */
+/* Reports the memory that commands use below the router (groups, log, peers). Call every turn. */
 void server_set_memory_below(struct server *s, uint64_t bytes);
 
-/* At the end of each loop turn, before the router and what is below: goes on with paused input. */
+/* Runs input that had to wait. Call at the end of each turn, before the router is flushed. */
 void server_resume(struct server *s);
 /* Sends the output of this turn. */
 void server_flush(struct server *s);
 
-/* Memory that clients make us hold now, and the limit above which replies are cut off at once. */
+/* These return the memory used for clients, and the hard limit above which replies are dropped. */
 uint64_t server_memory(const struct server *s);
 uint64_t server_memory_max(const struct server *s);
 
-/* Looks at each connection. */
+/* Counts by visiting every connection. */
 void server_count_clients(const struct server *s, struct server_client_counts *out);
 
-/* Takes no further input or connection; replies under way still go out. */
+/* Stops accepting input and connections. Pending replies are still sent. */
 void server_stop(struct server *s);
-/* After server_stop: all clients have what they were due, or had SERVER_STOP_LIMIT_MS to take it.
- */
+/* After server_stop, returns true once all replies are sent or SERVER_STOP_LIMIT_MS has passed. */
 bool server_is_stopped(const struct server *s);
-/* After that: closes all connections. */
+/* Closes all connections. Call once server_is_stopped returns true. */
 void server_close_all(struct server *s);
-/* All are closed. Requests of theirs may still be in the router: nobody waits for them. */
+/* Returns whether all connections are closed. The router may still have requests of theirs. */
 bool server_is_closed(const struct server *s);
 
-/* Memory only: also of connections whose env is gone. */
+/* Frees memory and does nothing else, so it is safe even after env is gone. */
 void server_deinit(struct server *s);
 
 #endif

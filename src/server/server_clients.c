@@ -1,5 +1,4 @@
-/* What commands, and time, do to the connections of this node: CLIENT LIST, KILL and PAUSE, and
- * the timeout of idle ones. */
+/* This file acts on all connections of a node: CLIENT LIST, KILL, PAUSE and the idle timeout. */
 #include "base/assert.h"
 #include "command/admin.h"
 #include "server/session_internal.h"
@@ -30,7 +29,7 @@ static void each_client(void *owner, bool (*fn)(void *ctx, struct client *client
 {
     struct server *s = owner;
     uint64_t now_us = env_now_us(s->env);
-    /* closed() comes later, so no session goes away under this loop. */
+    /* closed() is called later, so no connection is freed during this loop. */
     list_each(link, &s->sessions) {
         struct session *session = session_of(link);
         if (is_open(session)) {
@@ -115,13 +114,13 @@ static void pause_due(struct env_timer *timer)
 
 /* ---- idle connections ------------------------------------------------------------------------ */
 
-/* The other way round: its commands wait until it takes the replies that are there. */
+/* Returns whether the connection's commands are waiting for the client to read earlier replies. */
 static bool keeps_us_waiting(const struct session *session)
 {
     return session->is_sending && output_waiting(&session->output) >= LIMIT_OUTPUT_PAUSE_BYTES;
 }
 
-/* As in Redis, who waits for us or watches is not idle. */
+/* As in Redis, a monitor or a client that is waiting for the server is not idle. */
 static bool is_idle(const struct session *session, uint64_t now_us, uint64_t timeout_us)
 {
     return is_open(session) && (session->request_count == 0 || keeps_us_waiting(session)) &&
@@ -129,7 +128,9 @@ static bool is_idle(const struct session *session, uint64_t now_us, uint64_t tim
            now_us > session->client.active_us && now_us - session->client.active_us > timeout_us;
 }
 
-/* Who takes a large reply slowly is not idle: the news that all of it has left comes late. */
+/*
+ * A client that reads a large reply slowly is not idle, although drained() comes only at the end.
+ */
 static void note_progress(struct session *session, uint64_t now_us)
 {
     if (is_open(session) && session->is_sending) {
@@ -166,7 +167,7 @@ void server_mind_idle(struct server *s)
     }
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void server_clients_init(struct server *s)
 {

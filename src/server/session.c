@@ -1,9 +1,9 @@
-/* One connection: from its beginning to its end, and what its socket tells us. */
+/* This file handles a connection's lifecycle and its socket events. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "server/session_internal.h"
 
-/* What the socket is given at once, as it may have to be copied, and how often in one turn. */
+/* These bound the size of a socket write, which env may have to copy, and the writes per turn. */
 #define OUTPUT_PIECE_BYTES (256u * KIB)
 #define OUTPUT_PIECES 8u
 
@@ -21,7 +21,7 @@ static const struct env_conn_events session_events = {
     .closed = on_closed,
 };
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void session_accept(struct server *s, struct env_conn *conn, const char *peer, const char *local)
 {
@@ -140,7 +140,7 @@ void session_evict(struct session *session)
 {
     struct server *s = session->server;
     if (session->client.must_close) {
-        session_close(session); /* its last reply is there, and it does not take it */
+        session_close(session); /* the client is not reading its final reply */
         return;
     }
     session->is_evicted = true;
@@ -169,7 +169,7 @@ static void on_read(struct env_conn *conn, struct bytes bytes)
     struct server *s = session->server;
     s->stats->input_bytes += bytes.size;
     if (session->client.must_close || s->is_stopping) {
-        return; /* nothing after QUIT or a protocol error is looked at */
+        return; /* input after QUIT or a protocol error is ignored */
     }
     uint64_t started_us = env_now_us(s->env);
     session->client.active_us = started_us;
@@ -186,7 +186,7 @@ static void on_ended(struct env_conn *conn)
     session_mark_dirty(session);
 }
 
-/* Nobody takes a reply any more: as if CLIENT KILL had named it. */
+/* No reply can be delivered any more, so the connection is closed as by CLIENT KILL. */
 static void on_broken(struct env_conn *conn)
 {
     reached("server: connection broken");
@@ -222,8 +222,9 @@ bool session_is_answered(const struct session *session)
 }
 
 /*
- * No reply is to come, and all of them have left. As in Redis, what CLIENT PAUSE holds back of a
- * client that has ended its input is not run: it may be dead, and a pause may be long.
+ * Returns whether all replies are sent and no more will come. As in Redis, postponed commands of a
+ * client that has ended its input do not run: the client may be dead, and CLIENT PAUSE may last
+ * long.
  */
 static bool is_finished(const struct session *session)
 {
@@ -233,7 +234,7 @@ static bool is_finished(const struct session *session)
            session->output.size == 0 && !session->is_sending;
 }
 
-/* As much as the socket takes, but no more than others can wait for. */
+/* Sends as much as the socket accepts, up to a limit per turn that is fair to other clients. */
 static void send_output(struct session *session)
 {
     for (unsigned i = 0; i < OUTPUT_PIECES && !session->is_sending; i++) {
@@ -273,7 +274,7 @@ void session_abandon(struct session *session)
         session_cut(session, STATUS_OUTCOME_UNKNOWN, "the node stops");
     }
     while (session->output.size > 0 && !session->is_sending && !session->is_closing) {
-        session_flush(session); /* unless the client does not even take what it has */
+        session_flush(session); /* the loop ends when the socket is full */
     }
     session_close(session);
 }

@@ -1,4 +1,4 @@
-/* One client connection. Inside the room server only. */
+/* A struct session is one client connection. Only src/server may include this header. */
 #ifndef SERVER_SESSION_H
 #define SERVER_SESSION_H
 
@@ -8,21 +8,23 @@
 #include "server/server.h"
 #include "server/session_multi.h"
 
-/* A command whose reply is not in the output yet. Replies leave in the order of these. */
+/*
+ * A request is a command whose reply is not in the output yet. Replies are sent in request order.
+ */
 struct session_request {
     struct router_request route;
     struct list link; /* in session.requests, or server.free_requests */
     struct session *session;
-    const struct command *command; /* NULL: refused before it ran */
+    const struct command *command; /* NULL if the command was refused or only queued */
     struct buf reply;
-    struct buf note;           /* for SLOWLOG: its arguments as they are shown; empty: not wanted */
-    struct session_exec *exec; /* a transaction under way for it; or NULL */
-    struct session_watch *watch; /* the same */
+    struct buf note;             /* the arguments as SLOWLOG shows them; empty if not needed */
+    struct session_exec *exec;   /* the request's transaction, or NULL */
+    struct session_watch *watch; /* the request's WATCH, or NULL */
     uint64_t started_us;
     bool is_done;
-    bool is_silent;      /* CLIENT REPLY: its reply is dropped */
-    bool starts_monitor; /* MONITOR: once its reply is in the output */
-    bool is_of_multi;    /* MULTI, or a command that it gathers */
+    bool is_silent;      /* the reply is dropped because of CLIENT REPLY */
+    bool starts_monitor; /* MONITOR starts once this reply is in the output */
+    bool is_of_multi;    /* the command is MULTI or was queued after it */
 };
 
 struct session {
@@ -34,67 +36,67 @@ struct session {
     struct client client;
     struct resp_parser parser;
     struct input input;
-    size_t command_bytes; /* of the input: the command that is being run */
+    size_t command_bytes; /* size of the current command in the input */
     struct output output;
     struct router_stream stream;
     struct session_multi multi;
     struct list requests; /* struct session_request, in order of arrival */
     uint64_t request_count;
-    uint64_t reply_bytes;            /* in requests that are done, but behind one that is not */
-    uint64_t multi_bytes;            /* since MULTI; the output's size if nothing else is there */
-    uint64_t sending_bytes;          /* taken by env_conn_write and not drained yet, at most */
-    uint64_t unsent_bytes;           /* of them, when the idle were last looked for */
-    uint64_t stuck_bytes;            /* of them, when the stuck were last looked for */
-    uint64_t evicted_us;             /* when it was, if is_evicted */
-    uint64_t note_bytes;             /* notes of all requests */
-    uint64_t memory;                 /* what of server.memory is ours */
-    uint64_t taken_us;               /* when the input that is run now was taken up */
-    struct session_request *sleeper; /* the one whose reply sleeps; NULL: none does */
+    uint64_t reply_bytes;   /* finished replies that wait for an earlier request */
+    uint64_t multi_bytes;   /* bytes of MULTI and QUEUED replies at the end of the output */
+    uint64_t sending_bytes; /* upper bound on bytes written to env but not yet drained */
+    uint64_t unsent_bytes;  /* undrained bytes at the last idle check */
+    uint64_t stuck_bytes;   /* undrained bytes at the last check for stuck clients */
+    uint64_t evicted_us;    /* time of eviction, if is_evicted */
+    uint64_t note_bytes;    /* SLOWLOG notes of all requests */
+    uint64_t memory;        /* this connection's share of server.memory */
+    uint64_t taken_us;      /* when processing of the current input began */
+    struct session_request *sleeper; /* the request in DEBUG SLEEP, or NULL */
     struct env_timer sleep_timer;
     bool is_paused;    /* the socket is not read */
-    bool is_sending;   /* env_conn_write said false: wait for drained() */
-    bool is_stuck;     /* the client takes none of that: maybe it writes all before it reads */
-    bool is_cut;       /* replies outgrew their limit: the rest of them is dropped */
-    bool has_ended;    /* the peer sends no more */
-    bool is_gone;      /* nothing more of it starts: it is closing, or evicted */
-    bool is_evicted;   /* it held too much memory: it is told so, and closed */
+    bool is_sending;   /* env_conn_write returned false: wait for drained() */
+    bool is_stuck;     /* the client reads nothing, perhaps until it has written everything */
+    bool is_cut;       /* a final error was queued; all further replies are dropped */
+    bool has_ended;    /* the client has ended its input */
+    bool is_gone;      /* closing or evicted, so no more commands start */
+    bool is_evicted;   /* used too much memory; gets an error and is closed */
     bool is_closing;   /* env_conn_close was called */
-    bool awaits_txn;   /* what comes next depends on a transaction, or WATCH, that is under way */
-    bool is_postponed; /* the input begins with a command that CLIENT PAUSE holds back */
+    bool awaits_txn;   /* the next command must wait for a running transaction or WATCH */
+    bool is_postponed; /* the next command is postponed by CLIENT PAUSE */
 };
 
 void session_accept(struct server *s, struct env_conn *conn, const char *peer, const char *local);
-/* Frees the memory; the connection is closed, or its env gone. */
+/* Frees the connection, which must be closed unless its env is gone. */
 void session_destroy(struct session *session);
 
-/* Runs what the input holds, as far as limits allow. */
+/* Runs the buffered commands as far as the limits allow. */
 void session_take_input(struct session *session);
-/* True: there is input that could be run now, or output that could leave. */
+/* Returns whether there is input to run or output to send right now. */
 bool session_has_work(const struct session *session);
-/* True: the client has got, or can get without us, everything that it was due. */
+/* Returns whether all replies have reached the kernel, or the connection is closing anyway. */
 bool session_is_answered(const struct session *session);
-/* Stops or goes on reading the socket, as the session's and the server's limits say. */
+/* Pauses or resumes reading the socket, according to the connection's and the server's limits. */
 void session_pause_or_resume(struct session *session);
-/* Holds back or lets go the session's reads in the router. */
+/* Pauses or resumes the connection's read commands in the router. */
 void session_mind_stream(struct session *session);
-/* Writes into session->client what commands may show of it. */
+/* Updates the figures in session->client that commands such as CLIENT LIST show. */
 void session_measure(struct session *session, uint64_t now_us);
-/* Ends a sleep early: the reply goes out. */
+/* Ends a DEBUG SLEEP, if there is one, and releases its reply. */
 void session_wake(struct session *session);
 /* Sends output; closes the connection if nothing more is to come. */
 void session_flush(struct session *session);
-/* Gives back buffers that are kept for the next command. */
+/* Frees the empty buffers that are kept for reuse. */
 void session_trim(struct session *session);
-/* The node stops: tells the client that what is unanswered may have been executed, and closes. */
+/* Closes at shutdown, telling the client that unanswered commands may have been executed. */
 void session_abandon(struct session *session);
 /*
- * The client is gone, or has to go: nothing more of it starts. What was read and not run is
- * dropped, and what no group was given yet; replies not yet handed to the socket are lost.
+ * Closes the connection. Unprocessed input and commands that no group has received are dropped, and
+ * replies not yet handed to the socket are lost.
  */
 void session_close(struct session *session);
 /*
- * The same for want of memory, but the client is told, if it takes what is on its way to it: the
- * next reply is an error, and the last one. A second call closes at once.
+ * Drops the connection's work like session_close, to free memory, but sends a final error after any
+ * partly sent reply. A second call closes the connection immediately.
  */
 void session_evict(struct session *session);
 

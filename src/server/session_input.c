@@ -1,4 +1,4 @@
-/* The input of one connection: finds its commands and runs them, unless something holds it. */
+/* This file parses a connection's input and starts its commands, unless they have to wait. */
 #include "base/assert.h"
 #include "command/admin.h"
 #include "protocol/resp_writer.h"
@@ -8,7 +8,6 @@
 
 /* ---- sleeping -------------------------------------------------------------------------------- */
 
-/* The reply that slept goes out, and what is behind it may run. */
 void session_wake(struct session *session)
 {
     struct session_request *r = session->sleeper;
@@ -24,7 +23,7 @@ void session_sleep_due(struct env_timer *timer)
     session_wake(container_of(timer, struct session, sleep_timer));
 }
 
-/* DEBUG SLEEP: only this connection waits, and what it sends; Redis as a whole would. */
+/* DEBUG SLEEP delays only this connection, whereas in Redis it blocks the whole server. */
 static void fall_asleep(struct session_request *r, uint64_t sleep_us)
 {
     struct session *session = r->session;
@@ -52,7 +51,7 @@ static void on_routed(struct router_request *route)
     session_destroy_if_unused(session);
 }
 
-/* What the handler asked of the connection. */
+/* Applies the MONITOR and CLIENT REPLY state that the handler left in the client. */
 static void mind_client(struct session_request *r, bool was_monitor)
 {
     struct session *session = r->session;
@@ -100,7 +99,7 @@ void session_finish_local(struct session_request *r)
     }
 }
 
-/* False: it has to wait, and must be brought again. */
+/* Returns false if the command has to wait and must be run again. */
 static bool run_local(struct session_request *r,
                       const struct command *command,
                       const struct bytes *args,
@@ -122,7 +121,7 @@ static bool run_local(struct session_request *r,
     return true;
 }
 
-/* A large command goes on in the memory it came in; monitors would still want its arguments. */
+/* A large command takes its input buffer along, unless monitors still need its arguments. */
 static bool may_give(const struct session *session)
 {
     return session->command_bytes >= ROUTER_LARGE_BYTES &&
@@ -162,7 +161,7 @@ static void submit(struct session_request *r,
     buf_deinit(&memory);
 }
 
-/* Words of HTTP: a browser was made to talk to us. Whatever its body says must not be run. */
+/* These words mean that a browser was tricked into connecting. Its request body must not run. */
 static bool is_http(struct bytes name)
 {
     return bytes_equal_nocase(name, "post") || bytes_equal_nocase(name, "host:");
@@ -172,10 +171,11 @@ static void refuse_http(struct session *session)
 {
     env_log(session->server->env, ENV_LEVEL_DEBUG, "http refused client=%s", session->client.peer);
     session->server->stats->protocol_errors++;
-    session_close(session); /* at once, as Redis does: not even earlier replies are for a browser */
+    /* As in Redis, close at once, so that the browser does not even get earlier replies. */
+    session_close(session);
 }
 
-/* CLIENT PAUSE: commands that are refused anyway are not held, nor is who may end it. */
+/* CLIENT PAUSE exempts monitors and CLIENT UNPAUSE. Invalid commands are refused before this. */
 static bool must_postpone(const struct session *session, const struct command *command)
 {
     const struct server *s = session->server;
@@ -186,7 +186,7 @@ static bool must_postpone(const struct session *session, const struct command *c
     return (s->is_pausing_all && !is_unpause) || (command->flags & COMMAND_WRITE) != 0;
 }
 
-/* Kept for SLOWLOG until the reply is there: by then the arguments are gone. */
+/* Copies the arguments for SLOWLOG, because they are gone by the time the reply arrives. */
 static void take_note(struct session_request *r, const struct bytes *args, size_t arg_count)
 {
     const struct settings *settings = server_settings(r->session->server);
@@ -197,7 +197,7 @@ static void take_note(struct session_request *r, const struct bytes *args, size_
     }
 }
 
-/* A command that cannot run: its reply says why. */
+/* Finishes a command that cannot run. Its reply already has the error. */
 static bool reject(struct session_request *r, const struct bytes *args, size_t arg_count)
 {
     struct session *session = r->session;
@@ -208,7 +208,7 @@ static bool reject(struct session_request *r, const struct bytes *args, size_t a
     return true;
 }
 
-/* MULTI: it runs later, if at all. */
+/* Queues a command inside MULTI. */
 static bool gather(struct session_request *r,
                    const struct command *command,
                    const struct bytes *args,
@@ -222,7 +222,7 @@ static bool gather(struct session_request *r,
     return true;
 }
 
-/* False: it has to wait, and must be brought again. */
+/* Returns false if the command has to wait and must be run again. */
 static bool run_command(struct session *session, const struct bytes *args, size_t arg_count)
 {
     if (is_http(args[0])) {
@@ -251,14 +251,14 @@ static bool run_command(struct session *session, const struct bytes *args, size_
     } else if (!run_local(r, command, args, arg_count)) {
         return false;
     }
-    if (!session->is_closing) { /* else they are gone */
-        /* The last to need the arguments: it may close a connection, also this one. */
+    if (!session->is_closing) { /* closing has freed the arguments */
+        /* This must be the last use of the arguments, because it may close this connection. */
         session_monitor_feed(session, command, args, arg_count);
     }
     return true;
 }
 
-/* Broken input: the error is the connection's last reply. */
+/* Reports a protocol error, which is the connection's last reply. */
 static void refuse_input(struct session *session)
 {
     struct session_request *r = session_request_create(session);
@@ -294,7 +294,7 @@ bool session_has_unrun_input(const struct session *session)
 bool session_has_work(const struct session *session)
 {
     if (session->conn == NULL || session->is_closing) {
-        return false; /* what it still waits for comes by itself, and nobody takes its output */
+        return false; /* its requests finish on their own, and its output is discarded */
     }
     bool can_send = session->output.size > 0 && !session->is_sending && !session_is_corked(session);
     return can_send || (session_has_unrun_input(session) && can_take_more(session));
@@ -320,7 +320,7 @@ void session_pause_or_resume(struct session *session)
     }
 }
 
-/* False: nothing more can be run in this turn. */
+/* Returns false if no more commands can run in this turn. */
 static bool take_next(struct session *session)
 {
     struct input *in = &session->input;
@@ -329,7 +329,7 @@ static bool take_next(struct session *session)
     size_t used = 0;
     switch (resp_parser_next(&session->parser, input_front(in), &used, &args, &arg_count)) {
     case RESP_PARSE_MORE:
-        (void)input_refill(in); /* a block a turn, so that others have theirs */
+        (void)input_refill(in); /* one block per turn, to be fair to other connections */
         return false;
     case RESP_PARSE_ERROR:
         refuse_input(session);
@@ -337,7 +337,7 @@ static bool take_next(struct session *session)
     case RESP_PARSE_COMMAND:
         session->command_bytes = used;
         if ((arg_count == 0 || run_command(session, args, arg_count)) && !session->is_closing) {
-            input_take(in, session->command_bytes); /* unless it was given away */
+            input_take(in, session->command_bytes); /* 0 after input_give */
         }
         return true;
     }
@@ -352,10 +352,10 @@ void session_take_input(struct session *session)
     while (session_has_unrun_input(session) && can_take_more(session) && take_next(session)) {
     }
     if (session->is_closing) {
-        return; /* a reply closed it; the input is gone */
+        return; /* a command closed the connection and freed its input */
     }
     if (session->client.must_close) {
-        input_clear(&session->input); /* nothing of it is run */
+        input_clear(&session->input); /* the remaining input never runs */
     }
     session_count_memory(session);
     session_pause_or_resume(session);

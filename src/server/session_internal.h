@@ -1,4 +1,4 @@
-/* What the files of session share. Inside them only. */
+/* The files that implement connections share these functions. They are private to src/server. */
 #ifndef SERVER_SESSION_INTERNAL_H
 #define SERVER_SESSION_INTERNAL_H
 
@@ -7,26 +7,26 @@
 #include "server/session.h"
 
 #define REPLY_BYTES_KEPT 256u
-/* What an unanswered command takes beside its bytes: itself and a small reply. */
+/* An unanswered command is charged this overhead: its request and a small reply. */
 #define REQUEST_BYTES (sizeof(struct session_request) + REPLY_BYTES_KEPT)
 
 /* session.c */
 void session_mark_dirty(struct session *session);
 void session_count_memory(struct session *session);
-/* The last one out: the connection is gone and the router holds no request of it. */
+/* Frees the connection if it is closed and has no requests left. */
 void session_destroy_if_unused(struct session *session);
 
 /* session_input.c */
-/* The command's reply is appended; it may ask for a sleep (client.sleep_us). */
+/* Runs a LOCAL command and appends its reply. The command may set client.sleep_us. */
 void session_run_handler(struct session *session,
                          const struct command *command,
                          const struct bytes *args,
                          size_t arg_count,
                          struct buf *reply);
-/* The reply is complete; it leaves now, or after the sleep that was asked for. */
+/* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
 void session_finish_local(struct session_request *r);
 bool session_has_unrun_input(const struct session *session);
-/* It sleeps, or CLIENT PAUSE holds its next command: nothing more is taken up. */
+/* Returns whether the connection sleeps or is postponed by CLIENT PAUSE, so no command starts. */
 bool session_is_waiting(const struct session *session);
 void session_sleep_due(struct env_timer *timer);
 
@@ -36,32 +36,32 @@ static inline struct session_request *session_request_of(struct list *link)
     return container_of(link, struct session_request, link);
 }
 struct session_request *session_request_create(struct session *session);
-/* Takes it out of the session without a reply. */
+/* Removes a request from its connection without a reply. */
 void session_request_release(struct session_request *r);
 void session_request_destroy(struct session_request *r);
-/* It never was executed, and its client is gone: no statistics know it. Maybe the session goes. */
+/* Discards an unexecuted request of a departed client, uncounted. May free the connection. */
 void session_forget(struct session_request *r);
-/* The output waits for the reply that comes next. */
+/* Returns whether the output waits to be sent together with the reply to EXEC. */
 bool session_is_corked(const struct session *session);
-/* The reply is complete. */
+/* Finishes a request whose reply is complete. */
 void session_finish(struct session_request *r, uint64_t now_us);
 /*
- * The rest of the replies is dropped, an error says so, the connection ends. STATUS_BUSY: there is
- * no rest, and nothing more is run.
+ * Replaces all pending replies with one error, after which the connection ends. Pass STATUS_BUSY if
+ * no reply is lost, so that the error can promise that nothing more was executed.
  */
 void session_cut(struct session *session, enum status status, const char *why);
 
 /* read_ahead.c */
 void server_read_ahead_init(struct server *s);
-/* May the socket be read though nothing of it can be run now? */
+/* Returns whether the socket may be read although its commands cannot run yet. */
 bool session_may_read_ahead(const struct session *session);
-/* Looks from now on whether clients take their replies. */
+/* Schedules a check for clients that do not read their replies. */
 void server_mind_stuck(struct server *s);
 
 /* session_monitor.c */
 void session_monitor_start(struct session *session);
 void session_monitor_stop(struct session *session);
-/* Shows a command of `from` to the monitors; may close one of them, also `from` itself. */
+/* Shows a command of `from` to the monitors. May close any monitor, including `from`. */
 void session_monitor_feed(struct session *from,
                           const struct command *command,
                           const struct bytes *args,
@@ -71,11 +71,11 @@ void server_monitors_init(struct server *s);
 
 /* server_clients.c */
 void server_clients_init(struct server *s);
-/* No more input: who sleeps is woken, no timer of this file fires any more. */
+/* Wakes sleeping connections and stops the pause, idle and stuck timers, for shutdown. */
 void server_clients_stop(struct server *s);
 /* Watches for idle connections from now on, if a timeout is set. */
 void server_mind_idle(struct server *s);
-/* Never NULL; read it each time. */
+/* Returns the current settings, never NULL. They can change, so do not cache them. */
 const struct settings *server_settings(const struct server *s);
 
 #endif

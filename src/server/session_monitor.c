@@ -1,4 +1,4 @@
-/* MONITOR: a line for each command that a client of this node runs. */
+/* MONITOR shows one line for each command that a client of this node runs. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -7,9 +7,9 @@
 
 #define SECOND_MS 1000u
 #define LINE_BYTES_KEPT (4u * KIB)
-/* Beyond what is limited: the time, a database, an address, "... (n more arguments)". */
+/* This leaves space for the time, the database, the address and "... (n more arguments)". */
 #define LINE_EXTRA_BYTES (1u * KIB)
-#define ESCAPED_BYTES_MAX 4u /* "\x00" */
+#define ESCAPED_BYTES_MAX 4u /* as in "\x00" */
 /* The last argument that is shown may begin just below the limit of a line. */
 #define LINE_BYTES_MAX                                                                             \
     (LIMIT_MONITOR_LINE_BYTES + ESCAPED_BYTES_MAX * LIMIT_MONITOR_ARGUMENT_BYTES + LINE_EXTRA_BYTES)
@@ -33,7 +33,7 @@ void session_monitor_stop(struct session *session)
     list_remove(&session->monitor_link);
 }
 
-/* As Redis shows strings to people. */
+/* Escapes a string as Redis does for display. */
 static void append_escaped(struct bytes text, struct buf *out)
 {
     static const char letters[] = "\n\r\t\a\b";
@@ -114,7 +114,7 @@ void session_monitor_feed(struct session *from,
     write_line(from, command, args, arg_count, &s->monitor_line);
     struct list *next = NULL;
     for (struct list *link = s->monitors.next; link != &s->monitors; link = next) {
-        next = link->next; /* giving a line may close the one that gets it */
+        next = link->next; /* give_line may close and unlink this monitor */
         give_line(container_of(link, struct session, monitor_link), buf_bytes(&s->monitor_line));
     }
     buf_clear(&s->monitor_line, LINE_BYTES_KEPT);

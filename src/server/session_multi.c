@@ -1,6 +1,7 @@
 /*
- * MULTI, WATCH and EXEC of one connection. Commands with keys go to src/txn as one; LOCAL ones run
- * here, in their place among the replies, once its outcome is known.
+ * This file implements MULTI, WATCH and EXEC for a connection. Commands on data go to src/txn as
+ * one transaction. LOCAL commands run here once it has committed, and their replies are merged in
+ * order.
  */
 #include "server/session_multi.h"
 
@@ -10,7 +11,7 @@
 #include "server/session_internal.h"
 #include "server/session_txn.h"
 
-/* ---- what a connection has of it ------------------------------------------------------------- */
+/* ---- connection state ------------------------------------------------------------------------ */
 
 void session_multi_init(struct session_multi *multi)
 {
@@ -36,7 +37,7 @@ static void unwatch(struct session *session)
     struct session_multi *multi = &session->multi;
     watch_list_clear(&multi->watches);
     multi->is_watch_failed = false;
-    multi->epoch++; /* what comes of WATCHes under way is for nobody */
+    multi->epoch++; /* results of pending WATCHes will be ignored */
 }
 
 void session_multi_forget(struct session *session)
@@ -49,9 +50,9 @@ void session_multi_forget(struct session *session)
     unwatch(session);
 }
 
-/* ---- gathering ------------------------------------------------------------------------------- */
+/* ---- queueing -------------------------------------------------------------------------------- */
 
-/* The transaction will not run: no need to keep its commands. */
+/* The transaction will not run, so its commands need not be kept. */
 static void abort_multi(struct session *session)
 {
     session->client.is_aborted = true;
@@ -84,7 +85,7 @@ static bool is_sub(const struct command *command, const char *container, const c
            strcmp(command->name, name) == 0;
 }
 
-/* NULL: it may be in a transaction. */
+/* Returns the error text if a transaction may not contain the command, otherwise NULL. */
 static const char *refuse(const struct session *session,
                           const struct command *command,
                           const struct bytes *args)
@@ -107,7 +108,7 @@ static const char *refuse(const struct session *session,
     return NULL;
 }
 
-/* SELECT takes effect at EXEC; the commands behind it are of its database already. */
+/* SELECT takes effect only at EXEC, but commands queued after it must already use its database. */
 static void mind_select(struct session_multi *multi,
                         const struct command *command,
                         const struct bytes *args)
@@ -146,9 +147,9 @@ void session_multi_add(struct session *session,
     resp_write_simple(reply, "QUEUED");
 }
 
-/* ---- what the handlers wished ---------------------------------------------------------------- */
+/* ---- actions that handlers request ----------------------------------------------------------- */
 
-/* CLIENT PAUSE holds writes: these are some. */
+/* CLIENT PAUSE treats EXEC as a write if any queued command writes. */
 static bool is_postponed_by_pause(const struct session *session)
 {
     return session->server->is_pausing && session->multi.queue.has_writes &&

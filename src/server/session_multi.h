@@ -1,4 +1,4 @@
-/* MULTI and WATCH of one connection, and what it has under way in src/txn. Inside the room only. */
+/* This is the MULTI and WATCH state of one connection. Only src/server may include this header. */
 #ifndef SERVER_SESSION_MULTI_H
 #define SERVER_SESSION_MULTI_H
 
@@ -13,24 +13,26 @@ struct session_watch;
 struct session_multi {
     struct multi_queue queue;
     struct watch_list watches;
-    uint8_t database;         /* of the next command that is gathered */
-    bool is_watch_failed;     /* a WATCH had an error: what follows must not run unguarded */
+    uint8_t database;         /* database of the next queued command */
+    bool is_watch_failed;     /* a WATCH failed, so EXEC must not run unguarded */
     uint32_t watches_pending; /* WATCHes that are not answered */
-    size_t keys_pending;      /* of those */
+    size_t keys_pending;      /* keys of those WATCHes */
     size_t bytes_pending;
-    uint64_t epoch;         /* of what is watched: counts how often it was forgotten */
-    uint64_t memory_in_txn; /* of transactions under way */
+    uint64_t epoch;         /* incremented whenever the watch list is cleared */
+    uint64_t memory_in_txn; /* bytes used by running transactions */
 };
 
 void session_multi_init(struct session_multi *multi);
 void session_multi_deinit(struct session_multi *multi);
 uint64_t session_multi_memory(const struct session_multi *multi);
 
-/* What is gathered, and what is watched. */
+/* Leaves MULTI and discards the queued commands and watched keys. */
 void session_multi_forget(struct session *session);
-/* A command was refused before it ran: no EXEC may run the others as if nothing had been. */
+/*
+ * Notes that a command was refused before it ran, so that EXEC does not run the others without it.
+ */
 void session_multi_rejected(struct session *session, struct bytes name, struct buf *reply);
-/* Inside MULTI, of a command that is gathered: its whole reply. */
+/* Queues a command inside MULTI and writes its reply: QUEUED or an error. */
 void session_multi_add(struct session *session,
                        const struct command *command,
                        const struct bytes *args,
@@ -39,21 +41,21 @@ void session_multi_add(struct session *session,
 
 enum session_multi_next {
     SESSION_MULTI_ANSWERED, /* the reply is complete */
-    SESSION_MULTI_GOES_ON,  /* it will be: session_finish is called */
-    SESSION_MULTI_WAITS,    /* bring the command again when the session takes up input */
+    SESSION_MULTI_GOES_ON,  /* session_finish will be called later */
+    SESSION_MULTI_WAITS,    /* leave the command in the input and run it again later */
 };
-/* Does what the handler of r's command wished. */
+/* Carries out the action that the command's handler requested in client.wish. */
 enum session_multi_next session_multi_mind(struct session_request *r,
                                            const struct bytes *args,
                                            size_t arg_count);
 
-/* A single command whose keys lie in several groups. session_finish follows. */
+/* Runs one command whose keys span groups as a transaction. session_finish is called later. */
 void session_multi_submit(struct session_request *r,
                           const struct command *command,
                           const struct bytes *args,
                           size_t arg_count);
 
-/* What a request has under way, or had. NULL is fine. */
+/* These free a request's transaction or WATCH state. They accept NULL. */
 void session_exec_destroy(struct session_exec *exec);
 void session_watch_destroy(struct session_watch *watch);
 

@@ -1,5 +1,7 @@
-/* The replies of one connection: kept until everything older is answered, and cut off when nobody
- * takes them. */
+/*
+ * This file keeps each reply until all earlier commands of the connection are answered, and ends
+ * the connection if too many replies go unread.
+ */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/admin.h"
@@ -9,7 +11,7 @@
 #define MS_US 1000u
 #define FREE_REQUESTS_MAX 4096u
 #define NOTE_BYTES_KEPT 256u
-/* More replies than this to MULTI and what it gathers do not wait for EXEC. */
+/* MULTI and QUEUED replies wait for the reply to EXEC only up to this total size. */
 #define CORKED_BYTES_MAX (4u * KIB)
 
 struct session_request *session_request_create(struct session *session)
@@ -75,9 +77,9 @@ void session_request_release(struct session_request *r)
 }
 
 /*
- * Most clients send MULTI, all commands and EXEC together, and wait for the last reply. The others
- * leave with it: a write of their own would cost more than the transaction. Not where replies that
- * have not left are what others wait for.
+ * Most clients send MULTI, the commands and EXEC together and wait for the last reply. The earlier
+ * replies are sent with it, because a separate socket write would cost more than the transaction.
+ * They do not wait when memory is short, since unsent replies then stall commands.
  */
 bool session_is_corked(const struct session *session)
 {
@@ -89,7 +91,7 @@ bool session_is_corked(const struct session *session)
            session_request_of(session->requests.next)->exec != NULL;
 }
 
-/* Replies move to the output as soon as nothing older is missing. */
+/* Moves finished replies to the output, up to the first unfinished request. */
 static void move_replies(struct session *session)
 {
     while (!list_is_empty(&session->requests)) {
@@ -102,15 +104,15 @@ static void move_replies(struct session *session)
         session->multi_bytes = r->is_of_multi ? multi_bytes + r->reply.size : 0;
         output_take(&session->output, &r->reply);
         if (r->starts_monitor) {
-            session_monitor_start(session); /* its lines come behind its +OK */
+            session_monitor_start(session); /* monitor lines must follow the +OK */
         }
         session_request_release(r);
     }
 }
 
 /*
- * More replies than a client may have us hold. What is complete still goes out, the next reply says
- * that the outcome is not told, and the connection ends (DUP-7).
+ * Replies already in the output are still sent. The error takes the place of the next reply and the
+ * connection ends, so the client cannot match a reply to the wrong command (DUP-7).
  */
 void session_cut(struct session *session, enum status status, const char *why)
 {
@@ -133,13 +135,13 @@ void session_cut(struct session *session, enum status status, const char *why)
 }
 
 /*
- * Reads that wait in the router would bring replies which nobody takes now. Writes go on: they hold
- * memory until they are done.
+ * Reads are paused because they would produce replies that the client is not reading. Writes
+ * continue, because finishing them frees memory.
  */
 void session_mind_stream(struct session *session)
 {
     const struct server *s = session->server;
-    /* Not reply_bytes: those wait for what is older, which may be a read that this would stop. */
+    /* reply_bytes does not count: those replies may be waiting for a read that this would pause. */
     uint64_t held = output_waiting(&session->output);
     bool must_pause =
         held >= LIMIT_OUTPUT_PAUSE_BYTES || (s->is_over_budget && held > 0) || s->is_above_max;
@@ -150,7 +152,7 @@ void session_mind_stream(struct session *session)
     }
 }
 
-/* SLOWLOG and LATENCY: how long the client waited for this reply. */
+/* Records for SLOWLOG and LATENCY how long the client waited for this reply. */
 static void note_time(struct session_request *r, uint64_t now_us, bool has_failed)
 {
     struct session *session = r->session;
@@ -182,7 +184,7 @@ void session_finish(struct session_request *r, uint64_t now_us)
     struct session *session = r->session;
     struct server *s = session->server;
     r->is_done = true;
-    s->stats->commands_processed += r->command != NULL ? 1 : 0; /* else it did not run */
+    s->stats->commands_processed += r->command != NULL ? 1 : 0; /* NULL means it did not run */
     bool has_failed = r->reply.size > 0 && r->reply.data[0] == '-';
     if (has_failed) {
         s->stats->commands_failed++;
@@ -216,7 +218,7 @@ void session_forget(struct session_request *r)
     struct session *session = r->session;
     ensure(session->is_gone);
     session_request_release(r);
-    move_replies(session); /* what is done may have stood behind it */
+    move_replies(session); /* finished requests may have been waiting for this one */
     session_count_memory(session);
     session_destroy_if_unused(session);
 }

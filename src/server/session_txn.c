@@ -8,27 +8,27 @@
 
 struct session_exec {
     struct txn_request request;
-    struct txn_watch_request look; /* in place of it, if nothing but watches is to be looked at */
+    struct txn_watch_request look; /* replaces `request` if only watches need checking */
     struct session_request *owner;
     struct buf replies;
-    struct multi_queue queue; /* until no argument is needed any more */
+    struct multi_queue queue; /* kept while any argument is still needed */
     struct watch_list watches;
-    struct txn_command *commands; /* all of the queue; NULL: a single command, not of EXEC */
+    struct txn_command *commands; /* all queued commands; NULL for a command outside MULTI */
     struct bytes *args;
     size_t count;
     size_t keyed;
-    uint64_t *versions; /* of watches, as they are now */
+    uint64_t *versions; /* current versions of the watched keys */
     uint64_t memory;
 };
 
 struct session_watch {
     struct txn_watch_request request;
     struct session_request *owner;
-    struct txn_key *keys; /* they are in `bytes` */
+    struct txn_key *keys; /* the keys point into `bytes` */
     uint8_t *bytes;
     uint64_t *versions;
     size_t byte_count;
-    uint64_t epoch; /* of session.multi */
+    uint64_t epoch; /* session.multi.epoch when the WATCH started */
 };
 
 static struct txn_manager *manager_of(const struct session_request *r)
@@ -57,7 +57,7 @@ static void on_watched(struct txn_watch_request *request, bool is_good)
     multi->watches_pending--;
     multi->keys_pending -= request->key_count;
     multi->bytes_pending -= w->byte_count;
-    bool is_wanted = w->epoch == multi->epoch; /* not after UNWATCH */
+    bool is_wanted = w->epoch == multi->epoch; /* false after UNWATCH */
     for (size_t i = 0; i < request->key_count && is_good && is_wanted; i++) {
         watch_list_add(&multi->watches, &w->keys[i], w->versions[i]);
     }
@@ -111,7 +111,7 @@ void session_watch_start(struct session_request *r,
     txn_watch(manager_of(r), &w->request);
 }
 
-/* ---- transactions: life ---------------------------------------------------------------------- */
+/* ---- transaction lifecycle ------------------------------------------------------------------- */
 
 static struct session_exec *create(struct session_request *r)
 {
@@ -148,7 +148,7 @@ void session_exec_destroy(struct session_exec *e)
     }
 }
 
-/* What src/txn has copied, and nobody here needs any more. */
+/* Frees the data that src/txn has copied, unless LOCAL commands still need it. */
 static void trim(struct session_exec *e)
 {
     if (e->keyed == e->count) {
@@ -162,17 +162,18 @@ static void trim(struct session_exec *e)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-/* A LOCAL command of EXEC. What it asks of the connection happens; but nobody waits for one that is
- * gone. */
+/*
+ * Runs a LOCAL command of EXEC. Changes to the connection apply at once, but sleeps are added up.
+ */
 static void run_local(struct session *session, const struct txn_command *c, struct buf *reply)
 {
     size_t before = reply->size;
-    uint64_t sleep_us = session->client.sleep_us; /* of those before it */
+    uint64_t sleep_us = session->client.sleep_us; /* requested by earlier commands */
     session->client.sleep_us = 0;
     session->client.is_executing = true;
     session_run_handler(session, c->command, c->args, c->arg_count, reply);
     session->client.is_executing = false;
-    session->client.wish = CLIENT_WISH_NONE; /* UNWATCH: nothing is watched any more */
+    session->client.wish = CLIENT_WISH_NONE; /* UNWATCH has nothing left to clear */
     session->client.sleep_us += sleep_us;
     ensure(reply->size > before);
 }
@@ -186,7 +187,7 @@ static void append_next(struct bytes *replies, struct buf *out)
     *replies = bytes_of(replies->data + size, replies->size - size);
 }
 
-/* LOCAL commands can answer far more than they say: nobody holds that much for one client. */
+/* Short LOCAL commands can have huge replies, so their total size is limited. */
 static void write_too_large(struct buf *reply)
 {
     reached("server: replies of EXEC are too large");
@@ -198,7 +199,7 @@ static void write_too_large(struct buf *reply)
                       LIMIT_REPLY_VALUES_BYTES);
 }
 
-/* INFO counts each: it ran as long as all together, as none can be told apart. */
+/* INFO counts each command with the whole transaction's duration, as they are not timed apart. */
 static void count_reply(struct server *s,
                         const struct command *command,
                         struct bytes reply,
@@ -255,7 +256,7 @@ static void write_outcome(struct session_exec *e, enum txn_outcome outcome)
     if (e->commands == NULL) {
         ensure(outcome != TXN_CHANGED && outcome != TXN_FAILED);
         ensure(reply->size == 0);
-        struct buf replies = e->replies; /* maybe large: not copied */
+        struct buf replies = e->replies; /* swap, because the reply may be large */
         e->replies = *reply;
         *reply = replies;
         return;
@@ -294,7 +295,7 @@ static void finish(struct session_exec *e, enum txn_outcome outcome)
         session->awaits_txn = false;
     }
     if (session->is_gone || s->is_stopping) {
-        session->client.sleep_us = 0; /* nobody would wake it */
+        session->client.sleep_us = 0; /* nothing would wake the connection */
     }
     session_finish_local(r);
     session_destroy_if_unused(session);
@@ -307,7 +308,7 @@ static void on_done(struct txn_request *request, enum txn_outcome outcome)
     finish(container_of(request, struct session_exec, request), outcome);
 }
 
-/* Nothing to be done in any group: it is as if all had been done when the last version was read. */
+/* No group has anything to run, so the outcome depends only on the watched keys' versions. */
 static void on_looked(struct txn_watch_request *look, bool is_good)
 {
     struct session_exec *e = container_of(look, struct session_exec, look);
@@ -368,7 +369,7 @@ static void submit(struct session_exec *e)
     trim(e);
 }
 
-/* Lines of what EXEC runs stand before its own. May close a connection, also this one. */
+/* Shows the queued commands to monitors before EXEC itself. May close this connection. */
 static void show_to_monitors(struct session_exec *e)
 {
     struct session *session = e->owner->session;
@@ -381,7 +382,7 @@ static void show_to_monitors(struct session_exec *e)
     session->client.database = database;
 }
 
-/* Moves them from the session to e. */
+/* Moves the queued commands and watched keys from the connection to e. */
 static void take_over(struct session_exec *e, struct session_multi *multi)
 {
     e->queue = multi->queue;
@@ -408,14 +409,15 @@ enum session_multi_next session_exec_start(struct session_request *r)
     session_multi_forget(session);
     show_to_monitors(e);
     if (session->is_closing) {
-        return SESSION_MULTI_ANSWERED; /* a monitor that was shown too much: nobody is there */
+        /* The connection was a monitor, and these lines overflowed its output. */
+        return SESSION_MULTI_ANSWERED;
     }
     bool needs_watches = e->watches.count > 0;
     if (e->keyed == 0 && !needs_watches) {
         write_outcome(e, TXN_COMMITTED);
         return SESSION_MULTI_ANSWERED;
     }
-    /* What LOCAL commands change of the connection comes before whatever is behind EXEC. */
+    /* LOCAL commands may change the connection, so commands after EXEC must wait for them. */
     session->awaits_txn = e->keyed < e->count;
     if (e->keyed > 0) {
         submit(e);

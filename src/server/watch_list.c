@@ -4,7 +4,7 @@
 
 struct watch_row {
     uint64_t version;
-    size_t offset; /* of the key */
+    size_t offset; /* position of the key in watch_list.keys */
     uint32_t size;
     uint32_t database;
 };

@@ -1,4 +1,6 @@
-/* The keys that one connection watches, with the versions they had then. */
+/*
+ * This list stores the keys that one connection watches, with their versions at the time of WATCH.
+ */
 #ifndef SERVER_WATCH_LIST_H
 #define SERVER_WATCH_LIST_H
 
@@ -7,7 +9,7 @@
 struct watch_list {
     size_t count;
     /* private */
-    struct buf keys; /* one after the other */
+    struct buf keys; /* all keys, concatenated */
     struct buf rows; /* struct watch_row */
 };
 
@@ -15,12 +17,12 @@ void watch_list_init(struct watch_list *w);
 void watch_list_deinit(struct watch_list *w);
 void watch_list_clear(struct watch_list *w);
 uint64_t watch_list_memory(const struct watch_list *w);
-/* Bytes of all keys. */
+/* Returns the total size of the keys. */
 size_t watch_list_bytes(const struct watch_list *w);
 
-/* Of a key that is watched already the first version stays: it is the one the client has seen. */
+/* Adds a key. A key that is already watched keeps its first version, which the client relies on. */
 void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t version);
-/* out[count], in the order added; borrows from the list until it is changed. */
+/* Fills out[w->count] in the order added. The keys are valid until the list changes. */
 void watch_list_compares(const struct watch_list *w, struct txn_compare *out);
 
 #endif

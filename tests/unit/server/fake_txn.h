@@ -1,6 +1,6 @@
 /*
- * Stands in for the room txn: each function is defined here under its real name. It writes down
- * what it is given, and answers when the test says so.
+ * This fake replaces the functions of src/txn under their real names. It records each request and
+ * answers when the test tells it to.
  */
 #ifndef SERVER_FAKE_TXN_H
 #define SERVER_FAKE_TXN_H

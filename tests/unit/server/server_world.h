@@ -1,6 +1,6 @@
 /*
- * What the tests of the server share: one server on a fake network, over the router and the fakes
- * below it (router/router_world.h), and clients that type words and look at the bytes that come.
+ * The server tests share this fixture: one server on a fake network, over the real router and its
+ * fakes (router/router_world.h), with clients that send commands and check the bytes returned.
  */
 #ifndef SERVER_SERVER_WORLD_H
 #define SERVER_SERVER_WORLD_H

@@ -1,4 +1,4 @@
-/* Clients that are gone, in each way there is: nothing more of what they sent starts. */
+/* However a client goes away, none of its remaining commands start. */
 #include "server_world.h"
 
 #define PIPELINE "SET b 1\r\nSET c 1\r\nMULTI\r\nSET b 2\r\nEXEC\r\nKEYS *\r\nSET b 3\r\n"

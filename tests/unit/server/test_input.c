@@ -1,4 +1,4 @@
-/* What a connection has sent: the same commands however it comes and is taken, at a fair price. */
+/* The input yields the same commands, at linear cost, however the bytes arrive and are consumed. */
 #include <time.h>
 
 #include "base/mem.h"

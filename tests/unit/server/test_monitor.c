@@ -1,4 +1,4 @@
-/* MONITOR: who sees what, in which words, and when it ends. */
+/* These tests cover which commands MONITOR shows, in what format, and when it ends. */
 #include "server_world.h"
 
 #define WALL_MS 1700000000123u

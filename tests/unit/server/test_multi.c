@@ -154,7 +154,7 @@ TEST(replies_leave_with_that_of_exec)
     o.s.server.options.buffer_memory = budget;
     end(&o, TXN_COMMITTED, "+OK\r\n");
     CHECK_TEXT(heard(&o.a), "*1\r\n+OK\r\n");
-    pass(&o.s, 1000); /* the famine is looked after no more */
+    pass(&o.s, 1000); /* the over-budget timer has stopped */
     one_stop(&o);
 }
 
@@ -237,7 +237,7 @@ TEST(too_many_commands)
     one_stop(&o);
 }
 
-/* A few words can ask for many long replies: they are not all held for one client. */
+/* Short commands can ask for many long replies, so their total size is limited. */
 TEST(too_long_replies_of_local_commands)
 {
     struct one o;

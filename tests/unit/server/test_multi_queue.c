@@ -1,4 +1,4 @@
-/* The buffer of commands that MULTI gathers. */
+/* These tests cover the buffer of commands queued after MULTI. */
 #include "base/mem.h"
 #include "harness.h"
 #include "server/multi_queue.h"

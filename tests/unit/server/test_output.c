@@ -1,4 +1,4 @@
-/* Replies on their way out: every byte once and in order, a large one from where it was written. */
+/* The output sends every byte once and in order, and does not copy large replies. */
 #include "base/limits.h"
 #include "base/prng.h"
 #include "harness.h"
@@ -83,7 +83,7 @@ TEST(large_replies_are_not_copied)
     buf_deinit(&reply);
 }
 
-/* A reply that has begun to leave is not cut in the middle: what follows would be taken for it. */
+/* A partly sent reply is never truncated, or the client would take later bytes for its rest. */
 TEST(only_replies_that_have_not_begun_are_dropped)
 {
     struct prng prng;

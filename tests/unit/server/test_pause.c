@@ -1,4 +1,4 @@
-/* What makes a connection wait: CLIENT PAUSE and sleeping; and what ends an idle one. */
+/* These tests cover CLIENT PAUSE, DEBUG SLEEP and the idle timeout. */
 #include "server_world.h"
 
 #define MINUTE_MS 60000u
@@ -100,7 +100,7 @@ TEST(pause_ends_after_its_limit)
     scene_stop(&s);
 }
 
-/* A client that goes while it is held is noticed, and what is held of it is not run. */
+/* The server notices a client that leaves while postponed, and does not run its commands. */
 TEST(held_client_leaves)
 {
     struct scene s;
@@ -122,7 +122,7 @@ TEST(held_client_leaves)
     scene_stop(&s);
 }
 
-/* A command in pieces is held whole; the node may stop with it. */
+/* A command that arrives in pieces is postponed whole, and the node can stop meanwhile. */
 TEST(stop_while_held)
 {
     struct scene s;
@@ -282,7 +282,7 @@ TEST(idle_connections_are_closed)
     scene_stop(&s);
 }
 
-/* Whoever takes a large reply slowly is there; whoever takes no more of it is idle. */
+/* A client that reads a large reply slowly is active; one that stops reading is idle. */
 TEST(slow_readers_are_not_idle)
 {
     struct scene s;

@@ -1,4 +1,4 @@
-/* Clients that write all before they read: they get all, or an error, and never stop anybody. */
+/* A client that writes before it reads gets all replies or an error, and never blocks others. */
 #include "server_world.h"
 
 #define ECHO_BYTES (10u * KIB)
@@ -151,7 +151,7 @@ TEST(who_never_reads_is_closed_all_the_same)
     scene_stop(&s);
 }
 
-/* However much it has sent, its end is seen while CLIENT PAUSE holds it: nothing of it is run. */
+/* However much a postponed client has sent, its disconnect is noticed and nothing of it runs. */
 TEST(client_that_leaves_during_a_pause_is_noticed)
 {
     struct scene s;
@@ -178,7 +178,7 @@ TEST(client_that_leaves_during_a_pause_is_noticed)
     scene_stop(&s);
 }
 
-/* What is held by a pause alone takes no more than half of the memory: nobody is closed for it. */
+/* Postponed input takes at most half of the memory budget, so it causes no eviction. */
 TEST(pause_does_not_fill_the_memory)
 {
     struct scene s;
@@ -202,7 +202,7 @@ TEST(pause_does_not_fill_the_memory)
     scene_stop(&s);
 }
 
-/* Each of them holds little: those who are needed go at once, and not one more. */
+/* Each client uses little memory. As many as necessary are evicted at once, and no more. */
 TEST(many_who_write_without_reading_stop_nobody)
 {
     struct scene s;
@@ -235,7 +235,7 @@ TEST(many_who_write_without_reading_stop_nobody)
     scene_stop(&s);
 }
 
-/* The log stands still, and groups hold the memory: that is not the clients' doing. */
+/* The log is stalled and the groups use the memory, which is not the clients' fault. */
 TEST(who_holds_little_does_not_go_with_others)
 {
     struct scene s;
@@ -252,7 +252,7 @@ TEST(who_holds_little_does_not_go_with_others)
     CHECK(s.server.session_count >= MANY - 1);
     server_set_memory_below(&s.server, 0);
     settle(&s);
-    pass(&s, 1000); /* the last look whether memory came back */
+    pass(&s, 1000); /* the last over-budget check */
     for (unsigned i = 0; i < MANY; i++) {
         caller_leave(&many[i]);
     }
@@ -284,7 +284,7 @@ TEST(unfinished_command_above_the_budget_is_refused)
     CHECK(strncmp(told, "+PONG\r\n-TRYAGAIN ", 17) == 0);
     CHECK(strstr(told, " were not executed\r\n") != NULL);
     CHECK(a.has_ended);
-    pass(&s, 1000); /* the last look whether memory came back */
+    pass(&s, 1000); /* the last over-budget check */
     caller_leave(&a);
     caller_leave(&b);
     scene_stop(&s);

@@ -1,4 +1,4 @@
-/* CLIENT REPLY, LIST and KILL, SLOWLOG: what a connection answers, and what is told about it. */
+/* These tests cover CLIENT REPLY, CLIENT LIST, CLIENT KILL and SLOWLOG. */
 #include "server_world.h"
 
 TEST(reply_skip_is_one)
