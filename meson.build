@@ -76,7 +76,7 @@ if not cc.has_header('bsd/sys/tree.h')
     error('header bsd/sys/tree.h (libbsd) not found; run `make setup`')
 endif
 
-# Other versions lose acknowledged writes or have another interface (docs/decisions).
+# Other versions lose acknowledged writes or have another interface (src/consensus/README.md).
 raft_dep = dependency('raft', required: false)
 if not raft_dep.found() or raft_dep.version() != '0.22.1'
     raft_found = raft_dep.found() ? 'version ' + raft_dep.version() : 'none'

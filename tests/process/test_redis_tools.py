@@ -89,7 +89,7 @@ def test_redis_cli_selects_databases():
 
 def test_redis_cli_pipe_inserts_in_bulk():
     server = Server().start()
-    count = 5000  # one sync each where the group changes: see docs/decisions/0007
+    count = 5000  # one sync each where the group changes: see src/router/README.md
     with server.client() as client:
         data = b"".join(client.encode("SET", f"bulk:{i}", i) for i in range(count))
     said = cli(server, "--pipe", stdin=data)
