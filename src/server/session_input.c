@@ -202,7 +202,7 @@ static bool reject(struct session_request *r, const struct bytes *args, size_t a
 {
     struct session *session = r->session;
     command_stats_reject(&session->server->command_stats, command_find(args, arg_count));
-    session_multi_rejected(session, args[0], &r->reply);
+    session_multi_rejected(session, args, arg_count, &r->reply);
     mind_client(r, session->client.is_monitor);
     session_finish(r, session->taken_us);
     return true;

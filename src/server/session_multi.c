@@ -59,10 +59,13 @@ static void abort_multi(struct session *session)
     multi_queue_clear(&session->multi.queue);
 }
 
-void session_multi_rejected(struct session *session, struct bytes name, struct buf *reply)
+void session_multi_rejected(struct session *session,
+                            const struct bytes *args,
+                            size_t arg_count,
+                            struct buf *reply)
 {
     static const size_t prefix = sizeof "-ERR " - 1;
-    if (bytes_equal_nocase(name, "exec")) {
+    if (bytes_equal_nocase(args[0], "exec")) {
         char text[128];
         ensure(reply->size > prefix + 2);
         size_t size = reply->size - prefix - 2;
@@ -76,6 +79,8 @@ void session_multi_rejected(struct session *session, struct bytes name, struct b
         session_multi_forget(session);
     } else if (session->client.is_multi) {
         abort_multi(session);
+    } else if (arg_count > 1 && bytes_equal_nocase(args[0], "watch")) {
+        session->multi.is_watch_failed = true; /* Its keys are not guarded (SERVER-15). */
     }
 }
 

@@ -31,7 +31,10 @@ void session_multi_forget(struct session *session);
 /*
  * Notes that a command was refused before it ran, so that EXEC does not run the others without it.
  */
-void session_multi_rejected(struct session *session, struct bytes name, struct buf *reply);
+void session_multi_rejected(struct session *session,
+                            const struct bytes *args,
+                            size_t arg_count,
+                            struct buf *reply);
 /* Queues a command inside MULTI and writes its reply: QUEUED or an error. */
 void session_multi_add(struct session *session,
                        const struct command *command,

@@ -340,6 +340,17 @@ def test_strict():
         check_eq(client.call("GET", "word"), b"8", "nothing was done there")
 
 
+def test_a_rejected_watch_fails_exec():
+    """A client that pipelines WATCH with its transaction must not run it unguarded."""
+    if IS_REDIS:
+        return
+    transaction = [["MULTI"], ["INCR", "a"], ["EXEC"]]
+    with World().client() as client:
+        replies = client.pipeline([["WATCH", "a", "k" * (64 * 1024 + 1)], *transaction])
+        check(str(replies[-1]).startswith("EXECABORT"), f"after too long a key: {replies}")
+        check_eq(client.pipeline([["WATCH"], *transaction])[-1], [1], "after a WATCH of nothing")
+
+
 def test_shown():
     """INFO transactions, DOUGONG TRANSACTIONS and `dougong transactions`."""
     if IS_REDIS:
@@ -406,6 +417,7 @@ if __name__ == "__main__":
             test_no_watch_no_conflict,
             test_commands_over_groups,
             test_strict,
+            test_a_rejected_watch_fails_exec,
             test_shown,
             test_gateway_dies,
         ],
