@@ -298,18 +298,21 @@ static void answer(struct read_rounds *r,
     }
 }
 
+/*
+ * Rebuilt followers come back under new ids, so a long leadership can fill the table. The oldest
+ * answer then makes way, which is safe: a missing answer only delays reads until the next round.
+ */
 static void note_answer(struct round_group *g, uint64_t id, uint64_t round)
 {
     unsigned i = 0;
-    while (i < g->count && g->answers[i].id != id) {
-        i++;
+    unsigned oldest = 0;
+    for (; i < g->count && g->answers[i].id != id; i++) {
+        oldest = g->answers[i].round < g->answers[oldest].round ? i : oldest;
     }
     if (i == g->count) {
-        if (g->count == ENGINE_MEMBERS_MAX) {
-            return;
-        }
-        g->answers[g->count].id = id;
-        g->answers[g->count++].round = 0;
+        i = g->count < ENGINE_MEMBERS_MAX ? g->count++ : oldest;
+        g->answers[i].id = id;
+        g->answers[i].round = 0;
     }
     if (round > g->answers[i].round) {
         g->answers[i].round = round;

@@ -753,3 +753,25 @@ TEST(malformed_message)
     CHECK_EQ(w.peers.count, 0u);
     world_stop(&w);
 }
+
+/* Each rebuild gives a follower a new id, and one leadership may see any number of them. */
+TEST(more_rebuilt_followers_than_members)
+{
+    struct rounds_world w;
+    world_start(&w);
+    for (uint32_t epoch = 1; epoch <= 2 * ENGINE_MEMBERS_MAX; epoch++) {
+        struct message_read_round_item item = {
+            .group = 5,
+            .sender = SELF,
+            .receiver = replica_id_of(2, epoch),
+            .term = 7,
+        };
+        w.replicas[0].config.members[1].id = item.receiver;
+        uint64_t round = ask(&w, 0);
+        read_rounds_flush(w.rounds);
+        receive(&w, 2, MESSAGE_READ_ROUND_RESULT, round, &item, 1);
+        CHECK_EQ(confirmed(&w, 0), round);
+        forget_sent(&w);
+    }
+    world_stop(&w);
+}
