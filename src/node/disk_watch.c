@@ -205,10 +205,10 @@ static void look(struct disk_watch *w, bool may_reserve)
     }
     enum disk_action action = DISK_ACTION_NONE;
     w->next = disk_judge(w->from, &w->look, &action);
+    w->has_given_up = w->has_given_up && w->next == DISK_STATE_OK;
     if (action == DISK_ACTION_RELEASE) {
         w->status = release_file(w);
         w->look_released = w->status == STATUS_OK ? w->look.file_bytes : 0;
-        w->has_given_up = false;
     } else if (action == DISK_ACTION_RESERVE && may_reserve && !w->has_given_up) {
         w->status = make_file(w);
         w->has_given_up = w->status != STATUS_OK && w->from == DISK_STATE_OK;

@@ -271,6 +271,12 @@ TEST(file_cannot_be_made)
     look();
     CHECK_EQ(env.operations, before + 1);
     CHECK_EQ(changes, 0u);
+
+    fill_to(1024u * KIB - 1); /* It is tried again once the disk has been full. */
+    look();
+    fill_to(1);
+    look();
+    CHECK(!is_full && has_reserve());
     end();
 }
 
