@@ -15,7 +15,7 @@
 /* A zero-initialized struct is empty. */
 struct percentiles {
     uint64_t total;
-    uint32_t counts[PERCENTILES_COUNTS];
+    uint64_t counts[PERCENTILES_COUNTS];
 };
 
 void percentiles_add(struct percentiles *p, uint64_t time_us);

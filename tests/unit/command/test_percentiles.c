@@ -64,3 +64,11 @@ TEST(longer_than_anything)
     percentiles_add(&p, UINT64_MAX);
     CHECK_EQ(percentiles_at(&p, 500), ((uint64_t)1 << 40) - 1);
 }
+
+/* A busy node counts 2^32 calls of one command within a day. */
+TEST(more_samples_than_32_bits)
+{
+    struct percentiles p = {.total = UINT32_MAX, .counts[3] = UINT32_MAX};
+    percentiles_add(&p, 3);
+    CHECK_EQ(percentiles_at(&p, 500), 3u);
+}
