@@ -17,13 +17,22 @@
 
 #define READ_BYTES 65536u
 #define REQUEST_BYTES_MAX ((size_t)1024 * 1024)
-#define REFUSAL_BYTES 120 /* how much of an error reply is shown */
 
 struct call {
     const char *address;
     int fd;
     uint64_t end_ms;
 };
+
+void ask_printable(struct bytes text, char out_text[ASK_PRINTABLE_BYTES])
+{
+    size_t size = text.size < ASK_PRINTABLE_BYTES ? text.size : ASK_PRINTABLE_BYTES - 1;
+    for (size_t i = 0; i < size; i++) {
+        uint8_t c = text.data[i];
+        out_text[i] = (char)(c < ' ' || c == 0x7f ? '?' : c);
+    }
+    out_text[size] = '\0';
+}
 
 uint64_t ask_now_ms(void)
 {
@@ -138,13 +147,13 @@ static enum status take_replies(const struct call *c,
     enum status s = resp_reply_size(input, &hello_size);
     if (s == STATUS_OK && resp_value_read(&first, &hello) == STATUS_OK &&
         hello.type != RESP_TYPE_MAP) {
-        int shown = hello.text.size < REFUSAL_BYTES ? (int)hello.text.size : REFUSAL_BYTES;
+        char text[ASK_PRINTABLE_BYTES];
+        ask_printable(hello.text, text);
         return error_set(error,
                          STATUS_MALFORMED,
-                         "%s: it does not speak RESP3 (%.*s); is it a dougong node?",
+                         "%s: it does not speak RESP3 (%s); is it a dougong node?",
                          c->address,
-                         shown,
-                         shown > 0 ? (const char *)hello.text.data : "");
+                         text);
     }
     struct bytes rest = bytes_of(input.data + hello_size, input.size - hello_size);
     if (s == STATUS_OK) {

@@ -11,6 +11,7 @@
 #include "base/status.h"
 
 #define ASK_TIMEOUT_MS 5000u
+#define ASK_PRINTABLE_BYTES 160u
 #define ASK_REPLY_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 /*
@@ -25,6 +26,9 @@ MUST_CHECK enum status ask_node(const char *address,
                                 unsigned timeout_ms,
                                 struct buf *out_reply,
                                 struct error *error);
+
+/* Copies the start of a text that the other side sent, without control characters (MAIN-3). */
+void ask_printable(struct bytes text, char out_text[ASK_PRINTABLE_BYTES]);
 
 /* Returns a monotonic time in milliseconds. */
 uint64_t ask_now_ms(void);

@@ -34,13 +34,8 @@ static enum status check_reply(const char *address, struct bytes reply, struct e
         (v.type != RESP_TYPE_ERROR && v.type != RESP_TYPE_BULK_ERROR)) {
         return STATUS_OK;
     }
-    char text[160];
-    size_t size = v.text.size < sizeof text - 1 ? v.text.size : sizeof text - 1;
-    for (size_t i = 0; i < size; i++) {
-        uint8_t c = v.text.data[i];
-        text[i] = (char)(c < ' ' || c == 0x7f ? '?' : c);
-    }
-    text[size] = '\0';
+    char text[ASK_PRINTABLE_BYTES];
+    ask_printable(v.text, text);
     const char *hint =
         strstr(text, "unknown command") != NULL ? "; is it a dougong node of this version?" : "";
     return error_set(error, STATUS_INVALID, "%s: %s%s", address, text, hint);

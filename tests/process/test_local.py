@@ -401,7 +401,7 @@ def test_tables_and_json_of_an_answer():
 def test_failed_questions_are_one_line():
     closed = free_port()
     with FakeNode(b"-ERR unknown command 'DOUGONG'\r\n") as redis, FakeNode(
-        b"", b"-NOPROTO unsupported protocol\r\n-ERR x\r\n"
+        b"", b"-NOPROTO \x1b[2J\r\n-ERR x\r\n"
     ) as old, FakeNode(b"", b"HTTP/1.1 400 Bad Request\r\n\r\n") as http, FakeNode(
         b"%2\r\n+a\r\n:1\r\n"
     ) as short, FakeNode(
@@ -412,7 +412,7 @@ def test_failed_questions_are_one_line():
         cases = [
             (f"127.0.0.1:{closed}", "refused; is a node running there?"),
             (f"127.0.0.1:{redis.port}", "is it a dougong node"),
-            (f"127.0.0.1:{old.port}", "does not speak RESP3"),
+            (f"127.0.0.1:{old.port}", "does not speak RESP3 (NOPROTO ?[2J)"),
             (f"127.0.0.1:{http.port}", "is that the port for clients"),
             (f"127.0.0.1:{short.port}", "closed the connection"),
             (f"127.0.0.1:{simple.port}", "cannot be shown"),
