@@ -434,11 +434,16 @@ bool bootstrap_judge(struct bootstrap *f, const struct peer_hello *hello, const 
     return is_good;
 }
 
+static bool ends_with(const char *text, const char *end)
+{
+    size_t size = strlen(text);
+    return size >= strlen(end) && strcmp(text + size - strlen(end), end) == 0;
+}
+
+/* Older builds end their final refusals with advice that names an option they do not have. */
 static bool is_final(const char *reason)
 {
-    size_t size = strlen(reason);
-    size_t end = sizeof(BOOTSTRAP_FINAL) - 1;
-    return size >= end && strcmp(reason + size - end, BOOTSTRAP_FINAL) == 0;
+    return ends_with(reason, BOOTSTRAP_ADVICE) || ends_with(reason, "use --join");
 }
 
 void bootstrap_refused(struct bootstrap *f, uint32_t number, const char *reason)

@@ -57,9 +57,7 @@
 #define BOOTSTRAP_TICK_MS 200u
 #define BOOTSTRAP_TEXT_BYTES 256u
 /* Every final refusal ends with this text. A node that receives one can never become a member. */
-#define BOOTSTRAP_FINAL "use --join"
-/* Joining is not implemented, so only the node's old directory can help. */
-#define BOOTSTRAP_ADVICE "use the directory it had or, in a later version, " BOOTSTRAP_FINAL
+#define BOOTSTRAP_ADVICE "use the directory it had"
 
 /*
  * With up to this many initial members, every node holds every key, so extra groups would gain
@@ -159,7 +157,7 @@ void bootstrap_connected(struct bootstrap *f, uint32_t number);
 /* Handles a message of kind MESSAGE_BOOTSTRAP. */
 void bootstrap_received(struct bootstrap *f, uint32_t number, struct bytes message);
 /*
- * Reports that this initial member refused us. Only a reason ending in BOOTSTRAP_FINAL stops the
+ * Reports that this initial member refused us. Only a reason ending in BOOTSTRAP_ADVICE stops the
  * state machine. Other reasons may come from a misconfigured node, which must not take the correct
  * ones down.
  */

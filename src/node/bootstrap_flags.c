@@ -64,7 +64,7 @@ enum status bootstrap_parse_list(const char *initial_members,
         if (count == IDENTITY_INITIAL_MEMBERS_MAX) {
             return error_set(error,
                              STATUS_INVALID,
-                             "--cluster: more than %u founders; more nodes join later",
+                             "--cluster: more than %u founders",
                              IDENTITY_INITIAL_MEMBERS_MAX);
         }
     }

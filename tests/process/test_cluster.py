@@ -186,7 +186,7 @@ def test_wiped_founder_is_refused():
     victim.spawn()
     status = victim.wait(20)
     check(status not in (0, None), f"a wiped founder ended with {status}")
-    advice = "use the directory it had or, in a later version"
+    advice = "use the directory it had"
     check(advice in victim.said(), f"it does not say what to do: {victim.said()}")
     for node in cluster.living():
         with node.client() as client:

@@ -181,8 +181,7 @@ TEST(other_list_or_groups)
 static void check_refusal(const char *says)
 {
     CHECK(strstr(world.refusal, says) != NULL);
-    CHECK(strstr(world.refusal, "use the directory it had or, in a later version, use --join") !=
-          NULL);
+    CHECK(strstr(world.refusal, "use the directory it had") != NULL);
 }
 
 TEST(emptied_before_formed)
@@ -296,7 +295,7 @@ TEST(only_final_refusals_stop)
     struct peer_hello hello = {.number = 2, .node_id = {1}};
     const char *reason = NULL;
     CHECK(!bootstrap_judge(&site_of(1)->bootstrap, &hello, &reason));
-    CHECK(strstr(reason, "--join") == NULL);
+    CHECK(strstr(reason, BOOTSTRAP_ADVICE) == NULL);
     bootstrap_received(&site_of(1)->bootstrap, 2, bytes_of_text("6"));
     bootstrap_tick(&site_of(1)->bootstrap);
     CHECK_EQ(world.letter_count, 0u);
