@@ -133,7 +133,7 @@ static void check_replies(struct bytes input, uint8_t choice)
             size_t prefix = size * choice / 256;
             size_t none = 0;
             enum status early = resp_reply_size(bytes_of(rest.data, prefix), &none);
-            ensure(early == STATUS_NOT_CACHED);
+            ensure(early == STATUS_INCOMPLETE);
         }
         drop(rest);
         if (status != STATUS_OK) {

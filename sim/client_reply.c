@@ -410,8 +410,8 @@ void client_take_replies(struct workload_client *c)
     for (;;) {
         struct resp_value value = {0};
         size_t size = 0;
-        enum status s = rest.size > 0 ? resp_reply_size(rest, &size) : STATUS_NOT_CACHED;
-        if (s == STATUS_NOT_CACHED) {
+        enum status s = rest.size > 0 ? resp_reply_size(rest, &size) : STATUS_INCOMPLETE;
+        if (s == STATUS_INCOMPLETE) {
             break;
         }
         struct bytes items = bytes_of(rest.data, size);

@@ -396,7 +396,7 @@ void deal_take_replies(struct dealer *c)
         struct resp_value value = {0};
         size_t size = 0;
         enum status s = resp_reply_size(rest, &size);
-        if (s == STATUS_NOT_CACHED) {
+        if (s == STATUS_INCOMPLETE) {
             break;
         }
         struct bytes parts = bytes_of(rest.data, size);

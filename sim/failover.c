@@ -111,7 +111,7 @@ static void on_read(void *owner, struct bytes bytes)
     struct bytes rest = buf_bytes(&b->input);
     struct resp_value value = {0};
     enum status s = resp_value_read(&rest, &value);
-    if (s == STATUS_NOT_CACHED) {
+    if (s == STATUS_INCOMPLETE) {
         return;
     }
     bool is_ok = s == STATUS_OK && value.type == RESP_TYPE_SIMPLE;

@@ -201,7 +201,7 @@ static void on_read(void *owner, struct bytes bytes)
     if (s == STATUS_OK) {
         take_reply(g, &value);
         buf_clear(&g->input, SIZE_MAX);
-    } else if (s != STATUS_NOT_CACHED) {
+    } else if (s != STATUS_INCOMPLETE) {
         world_fail(g->world, "a malformed reply on full disks");
     }
 }

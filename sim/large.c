@@ -170,7 +170,7 @@ static void on_read(void *owner, struct bytes bytes)
     struct bytes rest = buf_bytes(&c->input);
     struct resp_value v = {0};
     enum status s = resp_value_read(&rest, &v);
-    if (s == STATUS_NOT_CACHED) {
+    if (s == STATUS_INCOMPLETE) {
         return;
     }
     if (s != STATUS_OK || rest.size > 0 || !c->is_waiting) {

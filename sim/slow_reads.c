@@ -110,7 +110,7 @@ static void on_read(void *owner, struct bytes bytes)
     struct bytes rest = buf_bytes(&a->input);
     struct resp_value value = {0};
     enum status status = resp_value_read(&rest, &value);
-    if (status == STATUS_NOT_CACHED) {
+    if (status == STATUS_INCOMPLETE) {
         return;
     }
     if (status != STATUS_OK || rest.size > 0 || !a->is_waiting) {

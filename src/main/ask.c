@@ -133,7 +133,7 @@ static enum status send_all(const struct call *c, struct bytes bytes, struct err
 
 /*
  * Checks that the reply to HELLO is a map, and points *out_reply at the next reply in input.
- * Returns NOT_CACHED if more input is needed.
+ * Returns INCOMPLETE if more input is needed.
  */
 static enum status take_replies(const struct call *c,
                                 struct bytes input,
@@ -198,7 +198,7 @@ static enum status receive(const struct call *c, struct buf *input, struct error
             buf_drop_front(input, before);
             input->size = reply.size;
         }
-        if (s != STATUS_NOT_CACHED) {
+        if (s != STATUS_INCOMPLETE) {
             return s;
         }
     }

@@ -309,7 +309,7 @@ static void step_proof(struct peer_conn *c)
     enum status status = peer_greeting_decode(buf_bytes(&c->in), &size, &kind);
     if (status == STATUS_MALFORMED && c->in.size < PEER_GREETING_HEADER_BYTES) {
         step_frame(c);
-    } else if (status == STATUS_NOT_CACHED) {
+    } else if (status == STATUS_INCOMPLETE) {
         c->wanted = PEER_GREETING_HEADER_BYTES;
     } else {
         step_greeting(c);

@@ -59,7 +59,7 @@ enum status peer_greeting_decode(struct bytes bytes, size_t *out_size, enum peer
         return STATUS_MALFORMED;
     }
     if (bytes.size < PEER_GREETING_HEADER_BYTES) {
-        return STATUS_NOT_CACHED;
+        return STATUS_INCOMPLETE;
     }
     uint32_t size = get_u32_le(bytes.data + AT_SIZE);
     unsigned kind = get_u16_le(bytes.data + AT_KIND);

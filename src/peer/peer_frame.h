@@ -42,7 +42,7 @@ struct peer_intro {
 };
 
 /*
- * Gets the size and kind of the greeting that begins with these bytes. Returns NOT_CACHED if more
+ * Gets the size and kind of the greeting that begins with these bytes. Returns INCOMPLETE if more
  * input is needed, at most PEER_GREETING_HEADER_BYTES in all. Returns MALFORMED if this is not a
  * greeting, as early as the first wrong byte of the magic.
  */

@@ -26,10 +26,10 @@ static enum status read_line(struct reading *r, struct bytes *out_line)
         return STATUS_MALFORMED;
     }
     if (cr == NULL) {
-        return searched == RESP_REPLY_LINE_BYTES_MAX ? STATUS_MALFORMED : STATUS_NOT_CACHED;
+        return searched == RESP_REPLY_LINE_BYTES_MAX ? STATUS_MALFORMED : STATUS_INCOMPLETE;
     }
     if (left == size + 1) {
-        return STATUS_NOT_CACHED;
+        return STATUS_INCOMPLETE;
     }
     if (cr[1] != '\n') {
         return STATUS_MALFORMED;
@@ -60,7 +60,7 @@ static enum status read_framed(struct reading *r,
         return STATUS_MALFORMED;
     }
     if (left < needed) {
-        return STATUS_NOT_CACHED;
+        return STATUS_INCOMPLETE;
     }
     if (body[size + 1] != '\n') {
         return STATUS_MALFORMED;
@@ -203,7 +203,7 @@ enum status resp_value_read(struct bytes *inout_rest, struct resp_value *out)
     struct bytes rest = *inout_rest;
     struct resp_value value = {0};
     if (rest.size == 0) {
-        return STATUS_NOT_CACHED;
+        return STATUS_INCOMPLETE;
     }
     if (!type_of(rest.data[0], &value.type)) {
         return STATUS_MALFORMED;

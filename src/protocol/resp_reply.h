@@ -53,14 +53,14 @@ static inline bool resp_value_is_null(const struct resp_value *v)
 }
 
 /*
- * Finds the size of the first reply in input, including nested values. Returns NOT_CACHED if the
+ * Finds the size of the first reply in input, including nested values. Returns INCOMPLETE if the
  * reply is still incomplete, and MALFORMED if it is invalid. Each call parses from the start.
  */
 MUST_CHECK enum status resp_reply_size(struct bytes input, size_t *out_size);
 
 /*
  * Reads one value and advances *inout_rest past it. For an aggregate it reads only the header, and
- * the caller then reads `count` values. NOT_CACHED (incomplete input) and MALFORMED leave both
+ * the caller then reads `count` values. INCOMPLETE (incomplete input) and MALFORMED leave both
  * arguments unchanged.
  */
 MUST_CHECK enum status resp_value_read(struct bytes *inout_rest, struct resp_value *out);

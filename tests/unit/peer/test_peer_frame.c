@@ -143,7 +143,7 @@ TEST(a_greeting_is_known_by_its_first_bytes)
     size_t size = 0;
     enum peer_greeting kind = PEER_GREETING_HELLO;
     for (size_t i = 0; i < PEER_GREETING_HEADER_BYTES; i++) {
-        CHECK_EQ(peer_greeting_decode(bytes_of(hello.data, i), &size, &kind), STATUS_NOT_CACHED);
+        CHECK_EQ(peer_greeting_decode(bytes_of(hello.data, i), &size, &kind), STATUS_INCOMPLETE);
     }
     for (size_t i = 1; i <= 8; i++) {
         golden[i - 1] ^= 0x20;

@@ -99,7 +99,7 @@ TEST(complete_replies_and_all_their_prefixes)
         size_t size = strlen(complete[i]);
         size_t found = 777;
         for (size_t prefix = 0; prefix < size; prefix++) {
-            CHECK_EQ(size_of(bytes_of(complete[i], prefix), &found), STATUS_NOT_CACHED);
+            CHECK_EQ(size_of(bytes_of(complete[i], prefix), &found), STATUS_INCOMPLETE);
             CHECK_EQ(found, 777);
         }
         CHECK_EQ(size_of(bytes_of(complete[i], size), &found), STATUS_OK);
@@ -156,7 +156,7 @@ TEST(endless_lines_are_malformed)
     memset(line, 'a', sizeof(line));
     line[0] = '+';
     size_t found = 0;
-    CHECK_EQ(size_of(bytes_of(line, sizeof(line) - 1), &found), STATUS_NOT_CACHED);
+    CHECK_EQ(size_of(bytes_of(line, sizeof(line) - 1), &found), STATUS_INCOMPLETE);
     CHECK_EQ(size_of(bytes_of(line, sizeof(line)), &found), STATUS_MALFORMED);
 }
 
@@ -284,7 +284,7 @@ TEST(what_the_writer_writes_is_read)
         CHECK_EQ(size_of(buf_bytes(&out), &found), STATUS_OK);
         CHECK_EQ(found, out.size);
         size_t prefix = (size_t)prng_below(&prng, out.size);
-        CHECK_EQ(size_of(bytes_of(out.data, prefix), &found), STATUS_NOT_CACHED);
+        CHECK_EQ(size_of(bytes_of(out.data, prefix), &found), STATUS_INCOMPLETE);
 
         struct bytes rest = buf_bytes(&out);
         int64_t left = 1;
