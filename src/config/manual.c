@@ -20,9 +20,8 @@ static const char about_all[] =
     "A durable store that speaks the Redis protocol. Every acknowledged write is on disk.\n";
 
 static const char exit_status[] =
-    "0 done, or stopped as asked; 1 could not start, no answer, an error for an\n"
-    "answer, or (local) a node that ended by itself; 2 wrong arguments; 70 halted to protect\n"
-    "the data.\n";
+    "0: done, or stopped on request. 1: a node could not start, a query failed, or\n"
+    "a node of local ended by itself. 2: wrong arguments. 70: halted to protect the data.\n";
 
 static const struct verb verbs[] = {
     {
@@ -30,7 +29,7 @@ static const struct verb verbs[] = {
         .usage = "server --data DIR [options]",
         .about = "runs one node.\n",
         .options = options_server_table,
-        .behind = "SIGTERM or SIGINT stop it after what was taken is answered.\n",
+        .behind = "SIGTERM or SIGINT stops it, once the accepted commands are answered.\n",
     },
     {
         .names = {"local"},
@@ -56,7 +55,8 @@ static const struct verb verbs[] = {
         .usage = "rebuild --data DIR",
         .about = "for a node that refuses to start because its log or data is damaged: moves both\n"
                  "aside, to DIR/damaged.N. Start the node again then: it takes its data from the "
-                 "others,\nof which a majority must run. For clusters of three nodes or more.\n",
+                 "others,\nof which a majority must run. For clusters of three nodes or more.\n"
+                 "Run by root, it acts as the user who owns the node's files.\n",
         .options = options_rebuild_table,
     },
 };
@@ -254,10 +254,10 @@ void manual_markdown(struct buf *out)
 {
     buf_append_text(out,
                     "# Configuration\n\n"
-                    "All options stand on the command line; there is no configuration file. The "
-                    "service takes them from\n`DOUGONG_OPTIONS` in `/etc/default/dougong`. Sizes "
-                    "may end in `kb`, `mb` or `gb`. Of an option that is\ngiven twice the last one "
-                    "counts, but for `--listen`, which adds an address each time.\n\n"
+                    "All options are given on the command line; there is no configuration file.\n"
+                    "The service takes them from `DOUGONG_OPTIONS` in `/etc/default/dougong`.\n"
+                    "Sizes may end in `kb`, `mb` or `gb`. If an option is repeated, the last\n"
+                    "value counts, except that each `--listen` adds an address.\n\n"
                     "This page is made by `tools/configuration-doc` from the table that the "
                     "program itself reads.\n");
     for (size_t i = 0; i < VERB_COUNT; i++) {

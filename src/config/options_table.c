@@ -17,25 +17,24 @@ const struct option options_server_table[] = {
         .type = OPTION_ADDRESSES,
         .fallback = "127.0.0.1:7379",
         .offset = offsetof(struct options, listen),
-        .help =
-            "address for clients; up to 16 of them, with commas or each with its own --listen.\n"
-            "The first one is what others are told",
+        .help = "address for clients. Give up to 16, separated by commas or in repeated\n"
+                "options. Other nodes report the first one",
     },
     {
         .name = "--cluster",
         .value = "P1,P2,P3",
         .type = OPTION_TEXT,
         .offset = offsetof(struct options, cluster),
-        .help = "peer addresses of the nodes that found the cluster, this one among them: up to\n"
-                "16, the same list on each. Without it: a cluster of one.",
+        .help = "peer addresses of the initial members (the founders), including this node: up\n"
+                "to 16, and the same list on each. Default: a cluster of one.",
     },
     {
         .name = "--peer",
         .value = "HOST:PORT",
         .type = OPTION_TEXT,
         .offset = offsetof(struct options, peer),
-        .help = "this node's own address for the others, as it stands in --cluster.\n"
-                "Default: host of the first --listen, its port + 10000.",
+        .help = "this node's address for the other nodes, as written in --cluster. Default: the\n"
+                "first --listen address, with its port + 10000.",
     },
     {
         .name = "--groups",
@@ -73,17 +72,16 @@ const struct option options_server_table[] = {
         .type = OPTION_BYTES,
         .min = OPTIONS_BUFFER_MEMORY_MIN,
         .offset = offsetof(struct options, buffer_memory),
-        .help = "memory for input, replies and proposals of all clients (64mb, 2gb).\n"
-                "Default: an eighth of the machine's memory.",
+        .help = "memory for the input, replies and pending writes of all clients. At most 1gb\n"
+                "is used. Default: an eighth of the machine's memory.",
     },
     {
         .name = "--cache-memory",
         .value = "SIZE",
         .type = OPTION_BYTES,
         .offset = offsetof(struct options, cache_memory),
-        .help = "memory for data that is kept at hand, half of it rows, half of it blocks of the\n"
-                "files they are in. Default: an eighth of the machine's memory, at least 64mb.\n"
-                "Never more than all of it.",
+        .help = "memory for cached data: half for rows, half for blocks of RocksDB's files. At\n"
+                "most the machine's memory is used. Default: an eighth of it, at least 64mb.",
     },
     {
         .name = "--log-size",
@@ -91,8 +89,8 @@ const struct option options_server_table[] = {
         .type = OPTION_BYTES,
         .fallback = "256mb",
         .offset = offsetof(struct options, log_size),
-        .help = "the log is freed when it is longer; under load it may be four times as long.\n"
-                "A longer one takes more time to start from. At least 2mb",
+        .help = "size above which old parts of the log are freed; under load it may grow to\n"
+                "four times that. A longer log takes longer to replay at a start. At least 2mb",
     },
     {
         .name = "--snapshot-rate",
@@ -100,17 +98,17 @@ const struct option options_server_table[] = {
         .type = OPTION_BYTES,
         .fallback = "64mb",
         .offset = offsetof(struct options, snapshot_rate),
-        .help = "bytes a second, at most, that this node sends to others that were away for long",
+        .help = "most bytes per second that this node sends in snapshots, which fill nodes that\n"
+                "are far behind",
     },
     {
         .name = "--disk-reserve",
         .value = "SIZE",
         .type = OPTION_BYTES,
         .offset = offsetof(struct options, disk_reserve),
-        .help =
-            "writes are refused while less is free on the disk of DIR, but for deletions, down\n"
-            "to a quarter of it. Default: 5 % of the disk, from 64mb to 1gb, but never more\n"
-            "than a quarter.",
+        .help = "free space on the disk of DIR below which writes are refused. Deletions work\n"
+                "down to a quarter of it. Default: 5 % of the disk, between 64mb and 1gb, but\n"
+                "at most a quarter of the disk.",
     },
     {
         .name = "--store",
@@ -168,7 +166,7 @@ const struct option options_local_table[] = {
         .max = UINT16_MAX - OPTIONS_PEER_PORT_DISTANCE,
         .fallback = "7379",
         .offset = offsetof(struct options_local, port),
-        .help = "for clients of node 1 on 127.0.0.1 and [::1]; node 2 has the next, and so on.\n"
+        .help = "client port of node 1, on 127.0.0.1 and [::1]; node 2 has the next, and so on.\n"
                 "Peer ports are 10000 higher",
     },
     {
@@ -178,7 +176,7 @@ const struct option options_local_table[] = {
         .min = 1,
         .max = LIMIT_GROUPS,
         .offset = offsetof(struct options_local, groups),
-        .help = "as of server",
+        .help = "groups that share the keys, as for server",
     },
     {.name = NULL},
 };
@@ -196,7 +194,7 @@ const struct option options_query_table[] = {
         .name = "--json",
         .type = OPTION_FLAG,
         .offset = offsetof(struct options_query, is_json),
-        .help = "one JSON array or object instead of a table; bytes that are no UTF-8 are\n"
+        .help = "one JSON array or object instead of a table; bytes that are not UTF-8 are\n"
                 "written \\u00XX.",
     },
     {.name = NULL},
