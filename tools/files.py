@@ -1,10 +1,16 @@
 """Which files make up the tree."""
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
+# In C: a comment, a string of one or more adjacent literals, or a character.
+LITERAL = r'"(?:\\.|[^"\\\n])*"'
+COMMENT_OR_TEXT = re.compile(
+    rf"/\*.*?\*/|//[^\n]*|{LITERAL}(?:[\s\\]*{LITERAL})*|'(?:\\.|[^'\\\n])+'", re.DOTALL
+)
 
 
 def tracked() -> list[str]:

@@ -1,0 +1,75 @@
+#!/usr/bin/env python3
+"""tools/tidy-tree must find each mistake that is planted in a small tree, and nothing else."""
+
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent.parent
+TOOLS = ["tools/tidy-tree", "tools/citations.py", "tools/files.py"]
+TREE = {
+    "Makefile": "run:\n",
+    "docs/rules.md": "## LOG\n\n- **LOG-1** A rule.\n",
+    "docs/configuration.md": "## server\n| `--data DIR` | |\n## status, nodes\n| `--json` | |\n",
+    "docs/commands.md": "| `GET` | yes |\n| `XADD` | not yet |\n| `CLIENT ID` | yes |\n",
+}
+LONG = "word " * 24 + "x"
+# The kind of file, its text, and the complaint that it must get, if any.
+CASES = [
+    ("c", "/* LOG-1, UTF-8 */", None),
+    ("c", "/* LOG-2 */", "no rule LOG-2"),
+    ("py", "# G7", "no rule G7"),
+    ("md", "TXN-8 says so.", "no rule TXN-8"),
+    ("c", 'f("run dougong server --data DIR; use GET, CLIENT ID"); --count;', None),
+    ("c", 'f("start it with --join");', "no option --join"),
+    ("c", 'f("run `dougong "\n  "repair`");', "no command dougong repair"),
+    ("c", 'f("ERR no; use XADD");', "no command XADD"),
+    ("c", 'f("ERR see CLIENT IDS");', "no command CLIENT IDS"),
+    ("md", "`dougong nodes --json`, `redis-cli --pipe`, `make run`, `XADD`, `--data`", None),
+    ("md", "Give --fast.", "no option --fast"),
+    ("md", "Give `--fast N`.", "no option --fast"),
+    ("md", "```sh\n$ sudo dougong server --json\n```", "no option --json"),
+    ("md", "Run:\n\n    make run && build/dougong drain 3", "no command dougong drain"),
+    ("md", "`make tea`", "no command make tea"),
+    ("md", "`GETALL key`", "no command GETALL"),
+    ("md", "[a](../docs/rules.md#log), `tools/files.py`, `src/<room>`", None),
+    ("md", "[a](rules.md)", "no page rules.md"),
+    ("md", "[a](../docs/rules.md#txn)", "no heading"),
+    ("md", "`src/gone.c`", "no file src/gone.c"),
+    ("md", f"{LONG[1:]}\n| {LONG} |\n\n    {LONG}\n```\n{LONG}\n```", None),
+    ("md", f"{LONG[10:]} [a](../docs/rules.md)", None),
+    ("md", LONG, "121 columns"),
+    ("md", f"- a\n  - b\n    {LONG}", "125 columns"),
+]
+
+
+def tidy(texts: dict[str, str]) -> subprocess.CompletedProcess[str]:
+    with tempfile.TemporaryDirectory() as root:
+        for folder in ("docs", "src", "tools"):
+            Path(root, folder).mkdir()
+        for name in TOOLS:
+            shutil.copy(ROOT / name, Path(root, name))
+        for name, text in texts.items():
+            Path(root, name).write_text(text)
+        return subprocess.run([Path(root, TOOLS[0])], capture_output=True, text=True)
+
+
+def main() -> int:
+    planted = {f"src/case{i}.{kind}": text for i, (kind, text, _) in enumerate(CASES)}
+    done = tidy(TREE | planted)
+    statuses = (tidy(TREE).returncode, done.returncode)
+    failures = [] if statuses == (0, 1) else [f"exit statuses {statuses}: {done.stderr}"]
+    for name, (_, text, wanted) in zip(planted, CASES):
+        got = [line for line in done.stdout.splitlines() if line.startswith(f"FAIL {name}:")]
+        if len(got) != (wanted is not None) or (wanted and wanted not in got[0]):
+            failures.append(f"{text!r}: got {got}, wanted {wanted}")
+    for failure in failures:
+        print(f"FAIL {failure}")
+    print(f"{len(CASES) + 1 - len(failures)} passed, {len(failures)} failed")
+    return 1 if failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
