@@ -413,6 +413,6 @@ void node_disk_stats(const struct node *node, struct node_disk_stats *out_stats)
         out_stats->snapshots_taken = s->taken;
         out_stats->snapshots_failed = s->failed;
         out_stats->snapshots_sending = s->sending;
-        out_stats->snapshots_taking = s->taking;
+        out_stats->snapshots_taking = s->receiving;
     }
 }

@@ -83,7 +83,7 @@ static void create_group(struct node *node, uint16_t number, struct router_group
         .snapshots = node->snapshots,
         .level_newest = node_level_newest(node),
         .is_expiring = &node->settings.is_expiring,
-        .expiry_look_us = NODE_EXPIRY_LOOKS_US / node->identity.groups,
+        .expiry_scan_us = NODE_EXPIRY_SCANS_US / node->identity.groups,
     };
     if (number != NODE_GROUP_METADATA) {
         shard_options.slot_first = node_first_slot(node->identity.groups, number);

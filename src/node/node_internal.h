@@ -30,7 +30,7 @@
 #define NODE_METADATA_REPLICAS 5u
 #define NODE_ELECTION_TIMEOUT_MS_DEFAULT 300u
 /* All groups share this time budget for finding expired keys, ten times a second. */
-#define NODE_EXPIRY_LOOKS_US 10000u
+#define NODE_EXPIRY_SCANS_US 10000u
 /* With this many heartbeats per election timeout, a few can be late without an election. */
 #define NODE_HEARTBEATS 5u
 /*

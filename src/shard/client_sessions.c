@@ -243,7 +243,7 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
     if (g == NULL) {
         g = gateway_add(d, id->node, id->start_number);
     } else if (id->start_number < g->start_number) {
-        reached("dup: copy from a dead incarnation");
+        reached("client sessions: copy from an earlier start");
         return is_anonymous ? REQUEST_NEW : REQUEST_FINISHED;
     } else if (id->start_number > g->start_number) {
         gateway_renew(g, id->start_number);
@@ -253,13 +253,13 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
         return REQUEST_NEW;
     }
     if (!is_in_window(g, id->sequence)) {
-        reached("dup: copy of a finished request");
+        reached("client sessions: copy of a finished request");
         return REQUEST_FINISHED;
     }
     if (id->sequence > g->newest || !record_at(g, id->sequence)->is_done) {
         return REQUEST_NEW;
     }
-    reached("dup: retry of an executed request");
+    reached("client sessions: retry of an executed request");
     *out_reply = record_reply(record_at(g, id->sequence));
     return REQUEST_EXECUTED;
 }
@@ -298,7 +298,7 @@ void client_sessions_remember(struct client_sessions *d,
     struct gateway *g = gateway_find(d, id->node);
     ensure(g != NULL && g->start_number == id->start_number);
     if (reply.size > CLIENT_SESSION_REPLY_BYTES_MAX) {
-        reached("dup: reply too large to remember");
+        reached("client sessions: reply too large to remember");
         reply.size = 0;
     }
     (void)record_add(g, id->sequence, reply);

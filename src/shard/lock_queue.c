@@ -225,7 +225,7 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
     struct txn_id holder;
     bool is_exclusive = false;
     (void)is_written;
-    if (participant_lock(s->participant, database, key, &holder, &is_exclusive)) {
+    if (participant_find_lock(s->participant, database, key, &holder, &is_exclusive)) {
         return false;
     }
     if (h->tail_count == 0 && h->write_count == 0) {
@@ -385,15 +385,15 @@ static void release_writes(struct shard *s)
         struct entry_command c;
         const struct command *command = read_request(s, r, &c);
         h->is_needed = true; /* This is conservative; lock_queue_update corrects it later. */
-        bool has_room = shard_has_room_for(s, r);
+        bool has_room = shard_has_space_for(s, r);
         is_refusing = is_refusing || !has_room;
         if (is_refusing) {
             /*
              * All later writes are refused too. The refused write may be retried, and a write left
              * in the queue could then overtake it (ORD-7).
              */
-            reached("shard: held write refused, disks are full");
-            r->done(r, has_room ? SHARD_REFUSED : shard_without_room(s));
+            reached("shard: queued write refused, disks are full");
+            r->done(r, has_room ? SHARD_REFUSED : shard_no_space_verdict(s));
         } else if (must_wait(s, r, command, &c)) {
             enqueue_write(s, r, command, &c);
         } else {
@@ -410,7 +410,7 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
     struct txn_id holder;
     bool is_exclusive = false;
     (void)is_written;
-    return !participant_lock(s->participant, database, key, &holder, &is_exclusive) ||
+    return !participant_find_lock(s->participant, database, key, &holder, &is_exclusive) ||
            !is_exclusive;
 }
 

@@ -27,7 +27,7 @@ shard_lib = static_library(
         'snapshot_rows.c',
         'snapshots.c',
         'snapshots_send.c',
-        'snapshots_take.c',
+        'snapshots_receive.c',
         'state_row.c',
         'txn_message.c',
         'txn_record.c',

@@ -164,15 +164,15 @@ static struct bytes lock_key(struct buf *scratch, const struct txn_lock *l)
 static struct bytes holders_of(const struct participant *p, const struct txn_lock *l)
 {
     struct omap_item item;
-    bool is_queued = omap_get(&p->locks, lock_key(p->lock_key, l), &item);
-    return is_queued ? blob_bytes(item.value) : (struct bytes){0};
+    bool is_locked = omap_get(&p->locks, lock_key(p->lock_key, l), &item);
+    return is_locked ? blob_bytes(item.value) : (struct bytes){0};
 }
 
 static struct bytes holder_of_database(const struct participant *p, uint8_t database)
 {
     struct txn_lock all = {.database = database, .is_database = true};
-    bool is_queued = (p->whole_databases & 1u << database) != 0;
-    return is_queued ? holders_of(p, &all) : (struct bytes){0};
+    bool is_locked = (p->whole_databases & 1u << database) != 0;
+    return is_locked ? holders_of(p, &all) : (struct bytes){0};
 }
 
 static bool is_exclusive(struct bytes holders)
@@ -286,11 +286,11 @@ bool participant_conflicts(const struct participant *p, struct bytes locks, uint
     return false;
 }
 
-bool participant_lock(const struct participant *p,
-                      uint8_t database,
-                      struct bytes key,
-                      struct txn_id *out_id,
-                      bool *out_is_exclusive)
+bool participant_find_lock(const struct participant *p,
+                           uint8_t database,
+                           struct bytes key,
+                           struct txn_id *out_id,
+                           bool *out_is_exclusive)
 {
     struct txn_lock of_key = {.database = database, .key = key};
     struct bytes holders = holders_of(p, &of_key);
@@ -397,7 +397,7 @@ enum participant_outcome participant_judge(const struct participant *p,
         enum participant_outcome abort;
         enum participant_outcome commit;
     } outcomes[] = {
-        [TXN_STATE_NONE] = {PARTICIPANT_REFUSES, PARTICIPANT_VIOLATED},
+        [TXN_STATE_NONE] = {PARTICIPANT_EARLY_ABORT, PARTICIPANT_VIOLATED},
         [TXN_STATE_YES] = {PARTICIPANT_APPLIES, PARTICIPANT_APPLIES},
         [TXN_STATE_NO_CONFLICT] = {PARTICIPANT_REPEATED, PARTICIPANT_VIOLATED},
         [TXN_STATE_NO_COMPARE] = {PARTICIPANT_REPEATED, PARTICIPANT_VIOLATED},

@@ -42,10 +42,10 @@ enum txn_state participant_check_or_abort(struct participant *p, const struct tx
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
 enum participant_outcome {
-    PARTICIPANT_APPLIES,  /* The transaction is prepared: apply or discard its effects. */
-    PARTICIPANT_REPEATED, /* The transaction already has this outcome, or is finished. */
-    PARTICIPANT_REFUSES,  /* The abort arrived before PREPARE and leaves a tombstone. */
-    PARTICIPANT_VIOLATED, /* The outcome contradicts the record: halt the replica (TXN-7). */
+    PARTICIPANT_APPLIES,     /* The transaction is prepared: apply or discard its effects. */
+    PARTICIPANT_REPEATED,    /* The transaction already has this outcome, or is finished. */
+    PARTICIPANT_EARLY_ABORT, /* The abort arrived before PREPARE and leaves a tombstone. */
+    PARTICIPANT_VIOLATED,    /* The outcome contradicts the record: halt the replica (TXN-7). */
 };
 
 /* Returns what a COMMIT or ABORT would mean now, without changing anything. */
@@ -86,11 +86,11 @@ MUST_CHECK bool participant_end(struct participant *p, uint32_t node, uint32_t s
  * Finds the transaction that locks the key or its whole database; for a shared lock, one of the
  * holders. Returns false if the key is not locked. This call takes no lock.
  */
-bool participant_lock(const struct participant *p,
-                      uint8_t database,
-                      struct bytes key,
-                      struct txn_id *out_id,
-                      bool *out_is_exclusive);
+bool participant_find_lock(const struct participant *p,
+                           uint8_t database,
+                           struct bytes key,
+                           struct txn_id *out_id,
+                           bool *out_is_exclusive);
 /* Returns true if the database, or any key in it, is locked. */
 bool participant_has_locks(const struct participant *p, uint8_t database);
 uint64_t participant_prepared_count(const struct participant *p);

@@ -389,8 +389,8 @@ void shard_submit(struct shard *s, struct shard_request *r)
         r->done(r, SHARD_REFUSED);
         return;
     }
-    if (!shard_has_room_for(s, r)) {
-        r->done(r, shard_without_room(s));
+    if (!shard_has_space_for(s, r)) {
+        r->done(r, shard_no_space_verdict(s));
         return;
     }
     r->id = c.request;

@@ -100,7 +100,7 @@ struct shard_options {
     /* Active expiry runs while this flag, read anew each time, is true. NULL disables it. */
     const bool *is_expiring;
     /* An expiry scan stops after this time, once it has found a key. 0 means no limit. */
-    uint64_t expiry_look_us;
+    uint64_t expiry_scan_us;
     struct snapshots *snapshots; /* NULL if snapshots are neither sent nor received */
     /*
      * This is the highest level (base/level.h) that the node understands: LEVEL_NEWEST, or less to

@@ -93,7 +93,7 @@ static enum status run(struct shard *s,
         return shard_txn_apply(s, command, seed, reply);
     }
     struct view_local *v = &s->apply_view;
-    struct keyspace space = shard_space(s, c->database);
+    struct keyspace space = shard_keyspace(s, c->database);
     view_local_begin(v, &space, s->time_ms, 0);
     struct command_call call = {
         .command = command,
@@ -168,7 +168,7 @@ static enum status execute(struct shard *s,
         }
         break;
     case REQUEST_FINISHED:
-        reached("shard: a request below its mark");
+        reached("shard: a request below its watermark");
         shard_write_lost(reply, command, "came too late to say whether it was executed before");
         break;
     }

@@ -350,7 +350,7 @@ enum command_result shard_run_read(struct shard *s,
                                    struct buf *reply)
 {
     struct view_local *v = &s->read_view;
-    struct keyspace space = shard_space(s, c->database);
+    struct keyspace space = shard_keyspace(s, c->database);
     view_local_begin(v, &space, s->time_ms, wall_ms);
     struct command_call call = {
         .command = command,

@@ -75,7 +75,7 @@ static bool is_locked(const struct shard *s, uint8_t database, struct bytes key)
     struct txn_id holder;
     bool is_exclusive = false;
     return participant_prepared_count(s->participant) > 0 &&
-           participant_lock(s->participant, database, key, &holder, &is_exclusive);
+           participant_find_lock(s->participant, database, key, &holder, &is_exclusive);
 }
 
 /* ---- one database ---------------------------------------------------------------------------- */
@@ -94,8 +94,8 @@ static void set_soonest(struct database *d, uint64_t expires_ms, struct bytes ke
  */
 static bool is_late(const struct shard *s, uint64_t since_us)
 {
-    uint64_t look_us = s->options.expiry_look_us;
-    return look_us > 0 && env_now_us(s->env) - since_us >= look_us;
+    uint64_t scan_us = s->options.expiry_scan_us;
+    return scan_us > 0 && env_now_us(s->env) - since_us >= scan_us;
 }
 
 /*
@@ -159,7 +159,7 @@ static void propose_due(struct shard *s, uint8_t database, const struct due *due
 /* Returns NOT_CACHED if no key was found because the row at `from` must be fetched first. */
 static enum status expire_database(struct shard *s, uint8_t database, struct buf *from)
 {
-    struct keyspace space = shard_space(s, database);
+    struct keyspace space = shard_keyspace(s, database);
     const struct database *d = &s->databases[database];
     uint64_t wall_ms = env_wall_ms(s->env);
     uint64_t now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;

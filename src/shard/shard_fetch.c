@@ -26,7 +26,7 @@ static bool is_lacking_row(struct shard *s, struct bytes row_key, enum status *o
 
 bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum status *out_damage)
 {
-    struct keyspace space = shard_space(s, database);
+    struct keyspace space = shard_keyspace(s, database);
     buf_clear(&s->row_key, SIZE_MAX);
     row_key_append(&s->row_key, &space, key);
     return is_lacking_row(s, buf_bytes(&s->row_key), out_damage);
@@ -50,7 +50,7 @@ static void gather_start(struct gathered_keys *g, struct shard *s)
 static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct gathered_keys *g = ctx;
-    struct keyspace space = shard_space(g->shard, database);
+    struct keyspace space = shard_keyspace(g->shard, database);
     (void)is_written;
     row_key_append(&g->shard->row_keys, &space, key);
     g->ends[g->count++] = g->shard->row_keys.size;

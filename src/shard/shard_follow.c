@@ -173,7 +173,7 @@ static struct list *behind_order_token(const struct list *reads, const struct sh
 }
 
 /* Moves r and the following reads with its order token to the list `to`. */
-static void take_order_token(struct list *reads, struct shard_request *r, struct list *to)
+static void take_reads_with_token(struct list *reads, struct shard_request *r, struct list *to)
 {
     const struct list *end = behind_order_token(reads, r);
     struct list *link = &r->link;
@@ -185,11 +185,11 @@ static void take_order_token(struct list *reads, struct shard_request *r, struct
     }
 }
 
-static void refuse_order_token(struct list *reads, struct shard_request *r)
+static void refuse_reads_with_token(struct list *reads, struct shard_request *r)
 {
     struct list order_token;
     list_init(&order_token);
-    take_order_token(reads, r, &order_token);
+    take_reads_with_token(reads, r, &order_token);
     refuse_all(&order_token);
 }
 
@@ -222,11 +222,11 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
         r->done(r, is_full ? SHARD_FULL : SHARD_DONE);
         return;
     case FOLLOW_REFUSED:
-        refuse_order_token(reads, r);
+        refuse_reads_with_token(reads, r);
         return;
     case FOLLOW_BLOCKED:
         r->since_us = env_now_us(s->env);
-        take_order_token(reads, r, &f->blocked);
+        take_reads_with_token(reads, r, &f->blocked);
         watch_time(s);
         return;
     }
@@ -242,7 +242,7 @@ static void run_blocked(struct shard *s)
     while (!list_is_empty(&blocked)) {
         struct shard_request *r = request_of(blocked.next);
         if (r->fetch != NULL || r->copy != NULL) {
-            take_order_token(&blocked, r, &f->blocked);
+            take_reads_with_token(&blocked, r, &f->blocked);
         } else {
             answer(s, &blocked, r);
         }

@@ -252,9 +252,9 @@ uint64_t shard_gather_own(struct shard *s,
 /* Returns true if there is not even space to expire a due key. */
 bool shard_is_out_of_space(const struct shard *s);
 /* Returns true if the disks have space for this write, which must already be validated. */
-bool shard_has_room_for(struct shard *s, const struct shard_request *r);
+bool shard_has_space_for(struct shard *s, const struct shard_request *r);
 /* Returns the verdict for a write that the disks have no space for. */
-enum shard_verdict shard_without_room(const struct shard *s);
+enum shard_verdict shard_no_space_verdict(const struct shard *s);
 
 /* Implements replica_events.apply. */
 MUST_CHECK enum status shard_apply(void *owner, uint64_t index, struct bytes entry);
@@ -270,7 +270,7 @@ void shard_halt_damaged(struct shard *s, enum status status);
 /* Returns the advice to the operator that goes into the message about such a row. */
 const char *shard_hint(const struct shard *s, enum status status);
 
-static inline struct keyspace shard_space(const struct shard *s, uint8_t database)
+static inline struct keyspace shard_keyspace(const struct shard *s, uint8_t database)
 {
     return (struct keyspace){
         .group = s->options.group,

@@ -36,7 +36,7 @@ static bool add_row(void *ctx, uint8_t database, struct bytes key, bool is_writt
 {
     struct sum *sum = ctx;
     struct shard *s = sum->shard;
-    struct keyspace space = shard_space(s, database);
+    struct keyspace space = shard_keyspace(s, database);
     struct blob *row = NULL;
     (void)is_written;
     buf_clear(&s->row_key, SIZE_MAX);

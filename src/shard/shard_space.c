@@ -67,7 +67,7 @@ static bool work_only_frees(struct shard *s, struct bytes argument)
     return true;
 }
 
-bool shard_has_room_for(struct shard *s, const struct shard_request *r)
+bool shard_has_space_for(struct shard *s, const struct shard_request *r)
 {
     enum shard_space space = space_of(s);
     if (space == SHARD_SPACE_ENOUGH) {
@@ -91,7 +91,7 @@ bool shard_has_room_for(struct shard *s, const struct shard_request *r)
                                                     : only_frees(s, command, &c, s->args.list));
 }
 
-enum shard_verdict shard_without_room(const struct shard *s)
+enum shard_verdict shard_no_space_verdict(const struct shard *s)
 {
     if (replica_is_transferring(s->replica)) {
         reached("shard: write refused until another node leads");
@@ -121,7 +121,7 @@ static void append_flushed(const struct keyspace *now, enum row_kind kind, struc
 void shard_flushed_rows(const struct shard *s, struct buf *out_drops)
 {
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        struct keyspace now = shard_space(s, i);
+        struct keyspace now = shard_keyspace(s, i);
         if (now.epoch > 0) {
             append_flushed(&now, ROW_KIND_OBJECT, out_drops);
             append_flushed(&now, ROW_KIND_EXPIRY, out_drops);

@@ -503,7 +503,7 @@ struct view_counts shard_counts(const struct shard *s, uint8_t database)
 bool shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value)
 {
     struct view_local *v = &s->read_view;
-    struct keyspace space = shard_space(s, database);
+    struct keyspace space = shard_keyspace(s, database);
     view_local_begin(v, &space, s->time_ms, 0);
     struct object object;
     enum status status = view_get(&v->base, key, &object);

@@ -206,7 +206,7 @@ static bool take_time(struct shard *s, uint64_t time_ms, struct buf *reply)
 
 static void begin_view(struct shard *s)
 {
-    struct keyspace space = shard_space(s, 0);
+    struct keyspace space = shard_keyspace(s, 0);
     view_local_begin(&s->apply_view, &space, s->time_ms, 0);
 }
 
@@ -225,10 +225,10 @@ static enum status do_effects(struct shard *s, struct bytes effects)
  * Runs the commands on the write set first, so that they can be discarded. Strict transactions need
  * this, as do those that may turn out too large.
  */
-static enum status run_apart(struct shard *s,
-                             struct exec *e,
-                             const struct txn_work *work,
-                             bool is_strict)
+static enum status run_on_write_set(struct shard *s,
+                                    struct exec *e,
+                                    const struct txn_work *work,
+                                    bool is_strict)
 {
     struct buf effects;
     enum status status = STATUS_OK;
@@ -277,7 +277,7 @@ static enum status run_exec(struct shard *s,
     enum status status = STATUS_OK;
     exec_init(&e, &s->apply_view.base, s->time_ms, seed);
     if (is_strict || shard_work_grows(s, work)) {
-        status = run_apart(s, &e, work, is_strict);
+        status = run_on_write_set(s, &e, work, is_strict);
     } else if (!exec_run(s, &e, work)) {
         status = damaged(s);
     }
@@ -387,7 +387,7 @@ static bool is_locked(const struct shard *s, uint8_t database, struct bytes key)
 {
     struct txn_id holder;
     bool is_exclusive = false;
-    return participant_lock(s->participant, database, key, &holder, &is_exclusive);
+    return participant_find_lock(s->participant, database, key, &holder, &is_exclusive);
 }
 
 /*
@@ -610,7 +610,7 @@ static enum status apply_outcome(struct shard *s,
             settle(s, id, is_commit);
         }
         break;
-    case PARTICIPANT_REFUSES:
+    case PARTICIPANT_EARLY_ABORT:
         settle(s, id, is_commit);
         break;
     case PARTICIPANT_REPEATED:

@@ -73,7 +73,7 @@ static enum status collect(struct shard *s, uint8_t database, const struct named
 
 static void begin_database(struct shard *s, uint8_t database)
 {
-    struct keyspace space = shard_space(s, database);
+    struct keyspace space = shard_keyspace(s, database);
     s->walk.bytes = 0;
     buf_clear(&s->walk.from, SIZE_MAX);
     row_key_append_space(&s->walk.from, &space, ROW_KIND_OBJECT);

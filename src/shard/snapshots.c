@@ -27,7 +27,7 @@ static void on_tick(struct env_timer *timer)
     }
     for (struct list *item = s->takings.next; item != &s->takings; item = next) {
         next = item->next;
-        taking_tick(container_of(item, struct taking, link));
+        receiving_tick(container_of(item, struct receiving, link));
     }
     snapshots_pump(s);
     if (!list_is_empty(&s->sendings) || !list_is_empty(&s->takings)) {
@@ -79,7 +79,7 @@ void snapshots_destroy(struct snapshots *s)
         sending_destroy(container_of(item, struct sending, link));
     }
     while ((item = list_take_first(&s->takings)) != NULL) {
-        taking_destroy(container_of(item, struct taking, link));
+        receiving_destroy(container_of(item, struct receiving, link));
     }
     omap_deinit(&s->taken);
     buf_deinit(&s->message);
@@ -93,9 +93,9 @@ static void end_takings(struct snapshots *s)
     struct list *next;
     for (struct list *item = s->takings.next; item != &s->takings; item = next) {
         next = item->next;
-        struct taking *t = container_of(item, struct taking, link);
-        if (t->state < TAKING_STAGED) {
-            taking_end(t, true);
+        struct receiving *t = container_of(item, struct receiving, link);
+        if (t->state < RECEIVING_STAGED) {
+            receiving_end(t, true);
         }
     }
 }
@@ -121,7 +121,7 @@ bool snapshots_is_busy(const struct snapshots *s)
         }
     }
     list_each(item, &s->takings) {
-        if (container_of(item, struct taking, link)->is_working) {
+        if (container_of(item, struct receiving, link)->is_working) {
             return true;
         }
     }
@@ -190,15 +190,15 @@ static enum status dispatch(struct snapshots *s,
                             const struct snapshot_message *m,
                             struct bytes bytes)
 {
-    struct taking *t = g->taking;
+    struct receiving *t = g->receiving;
     if (t != NULL && t->sender == m->route.sender && t->session == m->session) {
-        return taking_receive(t, m, bytes);
+        return receiving_receive(t, m, bytes);
     }
     struct sending *x = find_sending(s, m);
     if (x != NULL) {
         sending_receive(x, m);
     } else if (m->type == SNAPSHOT_OFFER) {
-        taking_offered(s, m);
+        receiving_offered(s, m);
     } else {
         reached("snapshots: message of a session that is over");
     }
@@ -236,10 +236,10 @@ void snapshots_disconnected(struct snapshots *s, uint32_t node)
     }
     for (struct list *item = s->takings.next; item != &s->takings; item = next) {
         next = item->next;
-        struct taking *t = container_of(item, struct taking, link);
-        if (replica_node(t->sender) == node && t->state < TAKING_STAGED) {
+        struct receiving *t = container_of(item, struct receiving, link);
+        if (replica_node(t->sender) == node && t->state < RECEIVING_STAGED) {
             reached("snapshots: sender lost");
-            taking_end(t, false);
+            receiving_end(t, false);
         }
     }
 }
@@ -290,8 +290,8 @@ void snapshots_write_back_starts(struct snapshots *s, bool is_sync)
     }
     s->is_settling = true;
     list_each(item, &s->takings) {
-        struct taking *t = container_of(item, struct taking, link);
-        t->is_sync_started = t->state == TAKING_SYNCS;
+        struct receiving *t = container_of(item, struct receiving, link);
+        t->is_sync_started = t->state == RECEIVING_SYNCS;
     }
 }
 
@@ -299,9 +299,9 @@ void snapshots_synced(struct snapshots *s)
 {
     s->is_settled = s->is_settling;
     list_each(item, &s->takings) {
-        struct taking *t = container_of(item, struct taking, link);
-        if (t->state == TAKING_SYNCS && t->is_sync_started) {
-            taking_synced(t);
+        struct receiving *t = container_of(item, struct receiving, link);
+        if (t->state == RECEIVING_SYNCS && t->is_sync_started) {
+            receiving_synced(t);
         }
     }
 }
@@ -314,8 +314,9 @@ bool snapshots_is_staged(const struct snapshots *s,
                          uint64_t term,
                          uint32_t *out_generation)
 {
-    const struct taking *t = group < s->group_count ? s->groups[group].taking : NULL;
-    if (t == NULL || t->state != TAKING_STAGED || t->base.index != index || t->base.term != term) {
+    const struct receiving *t = group < s->group_count ? s->groups[group].receiving : NULL;
+    if (t == NULL || t->state != RECEIVING_STAGED || t->base.index != index ||
+        t->base.term != term) {
         return false;
     }
     *out_generation = t->generation;
@@ -326,14 +327,14 @@ const struct omap *snapshots_take(struct snapshots *s, uint16_t group, uint32_t 
 {
     struct snapshots_group *g = snapshots_group(s, group);
     ensure(g != NULL);
-    struct taking *t = g->taking;
-    if (t == NULL || t->state != TAKING_STAGED || t->generation != generation) {
+    struct receiving *t = g->receiving;
+    if (t == NULL || t->state != RECEIVING_STAGED || t->generation != generation) {
         return NULL;
     }
     omap_deinit(&s->taken);
     s->taken = t->head;
     omap_init(&t->head);
-    taking_forget(t);
+    receiving_forget(t);
     snapshots_watch(s); /* The next tick frees the rows. */
     return &s->taken;
 }

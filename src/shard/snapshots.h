@@ -53,7 +53,7 @@ struct snapshots_stats {
     uint64_t taken_bytes;
     uint64_t failed;  /* transfers in either direction that ended before being staged */
     uint32_t sending; /* transfers running now */
-    uint32_t taking;
+    uint32_t receiving;
 };
 
 /* Creates the instance without any I/O. It copies the options and borrows all pointers. */

@@ -46,24 +46,24 @@ struct sending {
     uint64_t match;    /* STAGED: last log index that the receiver has */
 };
 
-enum taking_state {
-    TAKING_CHUNKS, /* The receiver waits for the next chunk. */
-    TAKING_WRITES, /* A worker is writing a chunk. */
-    TAKING_SYNCS,  /* The receiver waits for a sync that starts after the last write. */
-    TAKING_READS,  /* A worker is reading the head rows. */
-    TAKING_STAGED, /* The state is complete and durable. */
-    TAKING_OVER,   /* The transfer is dropped once its worker has finished. */
+enum receiving_state {
+    RECEIVING_CHUNKS, /* The receiver waits for the next chunk. */
+    RECEIVING_WRITES, /* A worker is writing a chunk. */
+    RECEIVING_SYNCS,  /* The receiver waits for a sync that starts after the last write. */
+    RECEIVING_READS,  /* A worker is reading the head rows. */
+    RECEIVING_STAGED, /* The state is complete and durable. */
+    RECEIVING_OVER,   /* The transfer is dropped once its worker has finished. */
 };
 
 /* Describes one incoming transfer. */
-struct taking {
+struct receiving {
     struct list link; /* in snapshots.takings */
     struct snapshots *snapshots;
     struct replica *replica;
     uint64_t sender; /* replica id */
     uint64_t session;
     struct replica_base base; /* as offered */
-    enum taking_state state;
+    enum receiving_state state;
     uint32_t generation; /* the staging generation */
     uint16_t group;
 
@@ -85,9 +85,9 @@ struct taking {
 };
 
 struct snapshots_group {
-    struct replica *replica;  /* NULL if the group is not on this node */
-    struct taking *taking;    /* current incoming transfer, or NULL */
-    uint32_t generation_last; /* highest generation given to an incoming transfer */
+    struct replica *replica;     /* NULL if the group is not on this node */
+    struct receiving *receiving; /* current incoming transfer, or NULL */
+    uint32_t generation_last;    /* highest generation given to an incoming transfer */
 };
 
 struct snapshots {
@@ -147,17 +147,17 @@ void sending_destroy(struct sending *x);
 /* ---- receiving ------------------------------------------------------------------------------- */
 
 /* Handles an OFFER to the local replica. The caller has verified the sender. */
-void taking_offered(struct snapshots *s, const struct snapshot_message *m);
+void receiving_offered(struct snapshots *s, const struct snapshot_message *m);
 /* Handles a message from this transfer's sender. A MALFORMED chunk ends the transfer. */
-MUST_CHECK enum status taking_receive(struct taking *t,
-                                      const struct snapshot_message *m,
-                                      struct bytes bytes);
+MUST_CHECK enum status receiving_receive(struct receiving *t,
+                                         const struct snapshot_message *m,
+                                         struct bytes bytes);
 /* Continues once the received rows are durable. It must not free any transfer. */
-void taking_synced(struct taking *t);
-void taking_tick(struct taking *t);
-void taking_end(struct taking *t, bool tells);
+void receiving_synced(struct receiving *t);
+void receiving_tick(struct receiving *t);
+void receiving_end(struct receiving *t, bool tells);
 /* Frees the transfer without dropping its rows, as when they have become the group's state. */
-void taking_forget(struct taking *t);
-void taking_destroy(struct taking *t);
+void receiving_forget(struct receiving *t);
+void receiving_destroy(struct receiving *t);
 
 #endif

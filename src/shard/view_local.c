@@ -182,7 +182,7 @@ static bool is_locked(const struct view_local *v, struct bytes key)
     struct txn_id holder;
     bool is_exclusive = false;
     return v->participant != NULL &&
-           participant_lock(v->participant, v->space.database, key, &holder, &is_exclusive);
+           participant_find_lock(v->participant, v->space.database, key, &holder, &is_exclusive);
 }
 
 /* Handles a due or expired key that an undecided transaction has locked. */

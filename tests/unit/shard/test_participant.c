@@ -74,8 +74,8 @@ TEST(locks_last_until_the_outcome)
         CHECK(!conflicts(p, "other", true));
         CHECK(participant_has_locks(p, 0));
         CHECK(!participant_has_locks(p, 1));
-        CHECK(!participant_lock(p, 1, bytes_of_text("written"), &owner, &is_exclusive));
-        CHECK(participant_lock(p, 0, bytes_of_text("written"), &owner, &is_exclusive));
+        CHECK(!participant_find_lock(p, 1, bytes_of_text("written"), &owner, &is_exclusive));
+        CHECK(participant_find_lock(p, 0, bytes_of_text("written"), &owner, &is_exclusive));
         CHECK(is_exclusive);
         CHECK_EQ(owner.sequence, 1u);
         CHECK_EQ(participant_prepared_count(p), 1u);
@@ -136,9 +136,9 @@ TEST(a_database_is_locked_as_a_whole)
         CHECK(conflicts_with_database(p, 0));
         CHECK(!conflicts_with_database(p, 1));
         CHECK(participant_has_locks(p, 0));
-        CHECK(participant_lock(p, 0, bytes_of_text("any"), &owner, &is_held_alone));
+        CHECK(participant_find_lock(p, 0, bytes_of_text("any"), &owner, &is_held_alone));
         CHECK_EQ(is_held_alone, is_exclusive == 1);
-        CHECK(!participant_lock(p, 1, bytes_of_text("any"), &owner, &is_held_alone));
+        CHECK(!participant_find_lock(p, 1, bytes_of_text("any"), &owner, &is_held_alone));
         participant_settle(p, &id, true);
         CHECK(!participant_has_locks(p, 0));
         CHECK(!conflicts(p, "any", true));
@@ -197,7 +197,7 @@ TEST(outcomes_that_contradict_are_violations)
     CHECK(participant_raise(p, 7, 1, 1));
 
     CHECK_EQ(participant_judge(p, &none, true), PARTICIPANT_VIOLATED);
-    CHECK_EQ(participant_judge(p, &none, false), PARTICIPANT_REFUSES);
+    CHECK_EQ(participant_judge(p, &none, false), PARTICIPANT_EARLY_ABORT);
     CHECK_EQ(participant_judge(p, &refused, true), PARTICIPANT_VIOLATED);
     CHECK_EQ(participant_judge(p, &refused, false), PARTICIPANT_REPEATED);
     CHECK_EQ(participant_judge(p, &committed, true), PARTICIPANT_REPEATED);
@@ -494,7 +494,7 @@ static void random_step(struct participant *p, struct prng *r)
         return;
     default: {
         enum participant_outcome outcome = participant_judge(p, &id, is_commit);
-        if (outcome == PARTICIPANT_APPLIES || outcome == PARTICIPANT_REFUSES) {
+        if (outcome == PARTICIPANT_APPLIES || outcome == PARTICIPANT_EARLY_ABORT) {
             participant_settle(p, &id, is_commit);
             CHECK_EQ(participant_judge(p, &id, is_commit), PARTICIPANT_REPEATED);
             CHECK_EQ(participant_judge(p, &id, !is_commit), PARTICIPANT_VIOLATED);

@@ -240,11 +240,11 @@ TEST(a_look_ends_in_time)
     struct env_ops moving = *ops;
     moving.now_us = now_us_moving;
     w.env.base.ops = &moving;
-    w.shard->options.expiry_look_us = 205;
+    w.shard->options.expiry_scan_us = 205;
     fake_env_advance(&w.env, TICK);
     turn(&w);
     CHECK_EQ(keys(&w), 79u);
-    w.shard->options.expiry_look_us = 1;
+    w.shard->options.expiry_scan_us = 1;
     fake_env_advance(&w.env, TICK);
     turn(&w);
     CHECK_EQ(keys(&w), 78u); /* Each scan expires some key. */

@@ -686,7 +686,7 @@ TEST(replicas_agree_whatever_is_at_hand)
 static void put_garbage(struct shard_world *w, const char *key)
 {
     struct buf row_key;
-    struct keyspace space = shard_space(w->shard, 0);
+    struct keyspace space = shard_keyspace(w->shard, 0);
     struct blob *blob = blob_create(3);
     memcpy(blob->data, "bad", 3);
     buf_init(&row_key, 256);

@@ -182,7 +182,7 @@ TEST(restart_keeps_flushes)
     world_start_missing(&w, store_medium_create(), 0);
     check_command(&w, "SET gone v PX 100000", OK);
     write_back(&w);
-    struct keyspace space = shard_space(w.shard, 0);
+    struct keyspace space = shard_keyspace(w.shard, 0);
     view_local_begin(&w.shard->apply_view, &space, w.shard->time_ms, 0);
     view_flush(&w.shard->apply_view.base);
     check_command(&w, "SET k v PX 100000", OK);

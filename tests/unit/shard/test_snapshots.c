@@ -31,7 +31,7 @@ static void check_one_transfer(struct world *w)
     CHECK_EQ(stats_of(w, 1)->failed, 0u);
     CHECK_EQ(stats_of(w, 2)->failed, 0u);
     CHECK_EQ(stats_of(w, 1)->sending, 0u);
-    CHECK_EQ(stats_of(w, 2)->taking, 0u);
+    CHECK_EQ(stats_of(w, 2)->receiving, 0u);
     CHECK_EQ(w->malformed, 0u);
 }
 
@@ -297,11 +297,11 @@ TEST(not_too_many_are_taken_at_once)
         m.route.group = (uint16_t)(GROUP + 1 + i);
         CHECK_EQ(say(&w, &m), STATUS_OK);
     }
-    CHECK_EQ(stats_of(&w, 2)->taking, SNAPSHOTS_TAKEN_MAX);
+    CHECK_EQ(stats_of(&w, 2)->receiving, SNAPSHOTS_TAKEN_MAX);
     struct snapshot_message m = hand_made(SNAPSHOT_OFFER, 99);
     m.route.group = GROUP + 1;
     CHECK_EQ(say(&w, &m), STATUS_OK); /* takes the place of the other one of its group */
-    CHECK_EQ(stats_of(&w, 2)->taking, SNAPSHOTS_TAKEN_MAX);
+    CHECK_EQ(stats_of(&w, 2)->receiving, SNAPSHOTS_TAKEN_MAX);
     CHECK_EQ(stats_of(&w, 2)->failed, 1u);
     world_destroy(&w);
 }
@@ -445,7 +445,7 @@ static void check_forgotten(bool is_synced)
     CHECK(machine_of(&w, 1)->env.now_us - start_us < 5u * SNAPSHOT_AGAIN_MS * 1000u);
     CHECK_EQ(stats_of(&w, 1)->sent, 2u);
     world_settle(&w);
-    CHECK_EQ(stats_of(&w, 2)->taking, 0u);
+    CHECK_EQ(stats_of(&w, 2)->receiving, 0u);
     world_destroy(&w);
 }
 
@@ -598,12 +598,12 @@ TEST(offers_that_are_refused)
     snapshots_set_full(m->snapshots, true);
     CHECK_EQ(answer_of(&w, &offer), SNAPSHOT_REFUSED);
     snapshots_set_full(m->snapshots, false);
-    CHECK_EQ(stats_of(&w, 2)->taking, 0u);
+    CHECK_EQ(stats_of(&w, 2)->receiving, 0u);
     CHECK_EQ(answer_of(&w, &offer), SNAPSHOT_PULL);
     CHECK_EQ(answer_of(&w, &offer), 0); /* a copy of it */
-    CHECK_EQ(stats_of(&w, 2)->taking, 1u);
+    CHECK_EQ(stats_of(&w, 2)->receiving, 1u);
     snapshots_set_full(m->snapshots, true); /* what comes now would fill the reserve */
-    CHECK_EQ(stats_of(&w, 2)->taking, 0u);
+    CHECK_EQ(stats_of(&w, 2)->receiving, 0u);
     world_settle(&w);
     world_destroy(&w);
 }
@@ -640,10 +640,10 @@ TEST(nothing_is_staged_before_the_first_sync)
     struct snapshot_message offer = hand_made(SNAPSHOT_OFFER, 1);
     machine_of(&w, 1)->is_up = false;
     CHECK_EQ(answer_of(&w, &offer), 0); /* REFUSED reaches nobody */
-    CHECK_EQ(stats_of(&w, 2)->taking, 0u);
+    CHECK_EQ(stats_of(&w, 2)->receiving, 0u);
     world_settle(&w); /* it asked for the sync itself */
     CHECK_EQ(say(&w, &offer), STATUS_OK);
-    CHECK_EQ(stats_of(&w, 2)->taking, 1u);
+    CHECK_EQ(stats_of(&w, 2)->receiving, 1u);
     world_destroy(&w);
 }
 
@@ -658,7 +658,7 @@ TEST(a_follower_sends_nothing)
     world_settle(&w);
     CHECK_EQ(stats_of(&w, 1)->sending, 0u);
     CHECK_EQ(stats_of(&w, 1)->failed, 1u);
-    CHECK_EQ(stats_of(&w, 2)->taking, 0u); /* it was told */
+    CHECK_EQ(stats_of(&w, 2)->receiving, 0u); /* it was told */
     machine_of(&w, 1)->replica.is_leader = true;
     CHECK(run_until(&w, SNAPSHOT_PULL));
     letter_destroy(container_of(list_take_first(&w.letters), struct letter, link));
@@ -686,10 +686,10 @@ TEST(a_side_that_falls_silent)
     world_settle(&w);
     world_advance(&w, SNAPSHOT_SILENCE_MS - 1000);
     CHECK_EQ(stats_of(&w, 1)->sending, 1u);
-    CHECK_EQ(stats_of(&w, 2)->taking, 1u);
+    CHECK_EQ(stats_of(&w, 2)->receiving, 1u);
     world_advance(&w, 2000);
     CHECK_EQ(stats_of(&w, 1)->sending, 0u);
-    CHECK_EQ(stats_of(&w, 2)->taking, 0u);
+    CHECK_EQ(stats_of(&w, 2)->receiving, 0u);
     store_write_back_soon(&machine_of(&w, 2)->store);
     world_settle(&w);
     CHECK_EQ(leftovers(&w, 2), 0u);
@@ -719,7 +719,7 @@ TEST(stopped_at_each_step)
                 snapshots_is_staged(machine_of(&w, 2)->snapshots, GROUP, index, 5, &generation);
             snapshots_stop(m->snapshots);
             CHECK_EQ(stats_of(&w, number)->sending, 0u);
-            CHECK_EQ(stats_of(&w, number)->taking, 0u);
+            CHECK_EQ(stats_of(&w, number)->receiving, 0u);
             world_settle(&w);
             CHECK(!snapshots_is_busy(m->snapshots));
             world_heartbeat(&w, 2);

@@ -45,7 +45,7 @@ static void check_clean(struct world *w)
     world_settle(w);
     for (uint32_t i = 1; i <= 2; i++) {
         CHECK_EQ(stats_of(w, i)->sending, 0u);
-        CHECK_EQ(stats_of(w, i)->taking, 0u);
+        CHECK_EQ(stats_of(w, i)->receiving, 0u);
         CHECK(!snapshots_is_busy(machine_of(w, i)->snapshots));
     }
     store_write_back_soon(&machine_of(w, 2)->store);
@@ -252,7 +252,7 @@ TEST(a_sync_that_began_before_the_last_rows_proves_nothing)
     while (fake_env_run(&m->env)) {
     }
     CHECK(!snapshots_is_staged(m->snapshots, GROUP, w.index_last, 5, &generation));
-    CHECK_EQ(stats_of(&w, 2)->taking, 1u);
+    CHECK_EQ(stats_of(&w, 2)->receiving, 1u);
     w.is_install_held = false;
     CHECK(world_run(&w, 1000));
     check_end(&w);
@@ -350,7 +350,7 @@ static void start_by_hand(struct world *w)
     CHECK_EQ(snapshots_received(machine_of(w, 2)->snapshots, 1, buf_bytes(&out)), STATUS_OK);
     buf_deinit(&out);
     settle(w);
-    CHECK_EQ(stats_of(w, 2)->taking, 1u);
+    CHECK_EQ(stats_of(w, 2)->receiving, 1u);
 }
 
 static bool is_staged(struct world *w)
@@ -364,7 +364,7 @@ static void check_failed(struct world *w)
 {
     settle(w);
     CHECK(!is_staged(w));
-    CHECK_EQ(stats_of(w, 2)->taking, 0u);
+    CHECK_EQ(stats_of(w, 2)->receiving, 0u);
     CHECK_EQ(stats_of(w, 2)->failed, 1u);
     store_write_back_soon(&machine_of(w, 2)->store);
     settle(w);
@@ -417,7 +417,7 @@ TEST(a_state_without_all_its_rows)
         CHECK_EQ(send_chunk(&w, 0, false, head, 1), STATUS_OK);
         settle(&w);
         CHECK_EQ(send_chunk(&w, 1, true, cases[i], counts[i]), STATUS_OK);
-        CHECK_EQ(stats_of(&w, 2)->taking, 0u);
+        CHECK_EQ(stats_of(&w, 2)->receiving, 0u);
         check_failed(&w);
     }
 }
@@ -494,7 +494,7 @@ TEST(a_state_that_is_not_the_one_offered)
     struct world w;
     start_by_hand(&w);
     CHECK_EQ(send_chunk(&w, 0, true, none, 2), STATUS_OK);
-    CHECK_EQ(stats_of(&w, 2)->taking, 0u); /* before anything is synced */
+    CHECK_EQ(stats_of(&w, 2)->receiving, 0u); /* before anything is synced */
     check_failed(&w);
     start_by_hand(&w);
     CHECK_EQ(send_chunk(&w, 0, true, other, 1), STATUS_OK);

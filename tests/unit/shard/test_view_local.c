@@ -9,7 +9,7 @@
 static struct view *writer(struct shard_world *w, uint64_t now_ms)
 {
     struct view_local *v = &w->shard->apply_view;
-    struct keyspace space = shard_space(w->shard, 0);
+    struct keyspace space = shard_keyspace(w->shard, 0);
     view_local_begin_entry(v);
     view_local_begin(v, &space, now_ms, 0);
     return &v->base;
@@ -18,7 +18,7 @@ static struct view *writer(struct shard_world *w, uint64_t now_ms)
 static struct view *reader(struct shard_world *w, uint64_t now_ms, uint64_t wall_ms)
 {
     struct view_local *v = &w->shard->read_view;
-    struct keyspace space = shard_space(w->shard, 0);
+    struct keyspace space = shard_keyspace(w->shard, 0);
     view_local_begin(v, &space, now_ms, wall_ms);
     return &v->base;
 }

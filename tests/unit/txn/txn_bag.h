@@ -179,7 +179,7 @@ static void look_at_lock(void *ctx, struct bytes key, bool is_written)
     bool is_exclusive = false;
     (void)is_written;
     b->is_blocked =
-        b->is_blocked || participant_lock(b->group->participant, 0, key, &id, &is_exclusive);
+        b->is_blocked || participant_find_lock(b->group->participant, 0, key, &id, &is_exclusive);
 }
 
 static bool is_blocked(struct world *w, const struct message *m)

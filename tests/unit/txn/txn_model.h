@@ -357,7 +357,7 @@ static void settle(struct group *g, const struct txn_id *id, bool is_commit)
         }
         participant_settle(g->participant, id, is_commit);
         return;
-    case PARTICIPANT_REFUSES:
+    case PARTICIPANT_EARLY_ABORT:
         participant_settle(g->participant, id, is_commit);
         return;
     case PARTICIPANT_REPEATED:

@@ -15,7 +15,7 @@
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
-static void say(struct taking *t, enum snapshot_type type)
+static void say(struct receiving *t, enum snapshot_type type)
 {
     struct snapshot_message m = {
         .route =
@@ -54,12 +54,12 @@ static void refuse(struct snapshots *s, const struct snapshot_message *offer)
 static void on_write(struct store_write *w);
 static void on_range(struct store_range *range);
 
-static void taking_start(struct snapshots *s, const struct snapshot_message *m)
+static void receiving_start(struct snapshots *s, const struct snapshot_message *m)
 {
     struct snapshots_group *g = snapshots_group(s, m->route.group);
     uint32_t current = replica_generation(g->replica);
     g->generation_last = g->generation_last > current ? g->generation_last : current;
-    struct taking *t = mem_alloc_zero(sizeof *t);
+    struct receiving *t = mem_alloc_zero(sizeof *t);
     t->snapshots = s;
     t->group = m->route.group;
     t->replica = g->replica;
@@ -75,13 +75,13 @@ static void taking_start(struct snapshots *s, const struct snapshot_message *m)
     t->range.done = on_range;
     omap_init(&t->head);
     list_append(&s->takings, &t->link);
-    g->taking = t;
-    s->stats.taking++;
+    g->receiving = t;
+    s->stats.receiving++;
     say(t, SNAPSHOT_PULL);
     snapshots_watch(s);
 }
 
-void taking_destroy(struct taking *t)
+void receiving_destroy(struct receiving *t)
 {
     omap_deinit(&t->head);
     store_range_deinit(&t->range);
@@ -90,19 +90,19 @@ void taking_destroy(struct taking *t)
     mem_free(t);
 }
 
-void taking_forget(struct taking *t)
+void receiving_forget(struct receiving *t)
 {
     ensure(!t->is_working);
     struct snapshots_group *g = snapshots_group(t->snapshots, t->group);
-    if (g->taking == t) {
-        g->taking = NULL;
+    if (g->receiving == t) {
+        g->receiving = NULL;
     }
     list_remove(&t->link);
-    taking_destroy(t);
+    receiving_destroy(t);
 }
 
 /* Drops the rows of a transfer in state OVER and frees it. No worker may be using it. */
-static void drop(struct taking *t)
+static void drop(struct receiving *t)
 {
     if (t->has_written) {
         struct buf from;
@@ -115,21 +115,21 @@ static void drop(struct taking *t)
         buf_deinit(&from);
         buf_deinit(&to);
     }
-    taking_forget(t);
+    receiving_forget(t);
 }
 
-void taking_end(struct taking *t, bool tells)
+void receiving_end(struct receiving *t, bool tells)
 {
     struct snapshots *s = t->snapshots;
-    if (t->state < TAKING_STAGED) {
-        s->stats.taking--;
+    if (t->state < RECEIVING_STAGED) {
+        s->stats.receiving--;
         s->stats.failed++;
     }
     if (tells) {
         say(t, SNAPSHOT_ENDED);
     }
-    t->state = TAKING_OVER;
-    snapshots_group(s, t->group)->taking = NULL;
+    t->state = RECEIVING_OVER;
+    snapshots_group(s, t->group)->receiving = NULL;
     if (!t->is_working) {
         drop(t);
     }
@@ -156,26 +156,26 @@ static bool is_wanted(struct snapshots *s,
     }
     unsigned count = 0;
     list_each(item, &s->takings) {
-        const struct taking *t = container_of(item, struct taking, link);
-        bool is_replaced = t == g->taking && !t->is_working;
-        count += t->state != TAKING_STAGED && !is_replaced ? 1 : 0;
+        const struct receiving *t = container_of(item, struct receiving, link);
+        bool is_replaced = t == g->receiving && !t->is_working;
+        count += t->state != RECEIVING_STAGED && !is_replaced ? 1 : 0;
     }
     return count < SNAPSHOTS_TAKEN_MAX && !replica_is_leader(g->replica) &&
            m->base.index > replica_applied(g->replica);
 }
 
-void taking_offered(struct snapshots *s, const struct snapshot_message *m)
+void receiving_offered(struct snapshots *s, const struct snapshot_message *m)
 {
     struct snapshots_group *g = snapshots_group(s, m->route.group);
     if (!is_wanted(s, g, m)) {
         refuse(s, m);
         return;
     }
-    if (g->taking != NULL) {
+    if (g->receiving != NULL) {
         reached("snapshots: a newer offer replaces what was taken");
-        taking_end(g->taking, true);
+        receiving_end(g->receiving, true);
     }
-    taking_start(s, m);
+    receiving_start(s, m);
 }
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
@@ -196,14 +196,17 @@ static bool is_same_base(const struct replica_base *a, const struct replica_base
 }
 
 /* Returns true if the group row describes the state that was offered. */
-static bool fits_offer(const struct taking *t, struct bytes group_row, struct state_row *out_row)
+static bool fits_offer(const struct receiving *t, struct bytes group_row, struct state_row *out_row)
 {
     return state_row_decode(group_row, out_row) == STATUS_OK &&
            is_same_base(&out_row->base, &t->base);
 }
 
 /* Adds a row to the pending write. Returns false if it is out of order or contradicts the offer. */
-static bool take_row(struct taking *t, struct bytes key, struct bytes value, struct buf *full_key)
+static bool take_row(struct receiving *t,
+                     struct bytes key,
+                     struct bytes value,
+                     struct buf *full_key)
 {
     static const uint8_t group_key[] = {ROW_KIND_GROUP};
     if (bytes_compare(buf_bytes(&t->last_key), key) >= 0) {
@@ -233,7 +236,7 @@ static bool take_row(struct taking *t, struct bytes key, struct bytes value, str
     return true;
 }
 
-static bool take_rows(struct taking *t, struct bytes rows)
+static bool take_rows(struct receiving *t, struct bytes rows)
 {
     struct buf full_key;
     buf_init(&full_key, KEY_BYTES_MAX);
@@ -248,7 +251,7 @@ static bool take_rows(struct taking *t, struct bytes rows)
 }
 
 /* Checks after the last chunk that no row is missing (SNAP-7). */
-static bool has_all_rows(const struct taking *t)
+static bool has_all_rows(const struct receiving *t)
 {
     if (!t->has_base) {
         return false;
@@ -267,9 +270,9 @@ static bool has_all_rows(const struct taking *t)
 }
 
 /* Requests a sync once all chunks are written. */
-static void sync_all(struct taking *t)
+static void sync_all(struct receiving *t)
 {
-    t->state = TAKING_SYNCS;
+    t->state = RECEIVING_SYNCS;
     t->is_sync_started = false; /* A sync that is already running may miss the last rows. */
     t->said_us = env_now_us(t->snapshots->env);
     store_sync_soon(t->snapshots->store);
@@ -277,23 +280,23 @@ static void sync_all(struct taking *t)
 
 static void on_write(struct store_write *w)
 {
-    struct taking *t = container_of(w, struct taking, write);
+    struct receiving *t = container_of(w, struct receiving, write);
     t->is_working = false;
-    if (t->state == TAKING_OVER) {
+    if (t->state == RECEIVING_OVER) {
         reached("snapshots: ended while a chunk was written");
         drop(t);
         return;
     }
-    ensure(t->state == TAKING_WRITES);
+    ensure(t->state == RECEIVING_WRITES);
     if (t->is_last) {
         sync_all(t);
     } else {
-        t->state = TAKING_CHUNKS;
+        t->state = RECEIVING_CHUNKS;
         say(t, SNAPSHOT_PULL);
     }
 }
 
-static enum status take_chunk(struct taking *t,
+static enum status take_chunk(struct receiving *t,
                               const struct snapshot_message *m,
                               struct bytes bytes)
 {
@@ -301,14 +304,14 @@ static enum status take_chunk(struct taking *t,
         return STATUS_OK; /* This chunk has been received before. */
     }
     enum status status = STATUS_OK;
-    bool is_good = t->state == TAKING_CHUNKS && m->number == t->number;
+    bool is_good = t->state == RECEIVING_CHUNKS && m->number == t->number;
     if (is_good) {
         status = snapshot_chunk_check(bytes, SNAPSHOT_CHUNK_BYTES);
         is_good = status == STATUS_OK && take_rows(t, m->rows) && (!m->is_last || has_all_rows(t));
     }
     if (!is_good) {
         reached("snapshots: bad chunk");
-        taking_end(t, true);
+        receiving_end(t, true);
         return status;
     }
     t->number++;
@@ -318,7 +321,7 @@ static enum status take_chunk(struct taking *t,
         sync_all(t); /* The last chunk may be empty. */
         return STATUS_OK;
     }
-    t->state = TAKING_WRITES;
+    t->state = RECEIVING_WRITES;
     t->said_us = env_now_us(t->snapshots->env);
     t->has_written = true;
     t->is_working = true;
@@ -328,10 +331,10 @@ static enum status take_chunk(struct taking *t,
 
 /* ---- head rows ------------------------------------------------------------------------------- */
 
-void taking_synced(struct taking *t)
+void receiving_synced(struct receiving *t)
 {
-    ensure(t->state == TAKING_SYNCS && !t->is_working);
-    t->state = TAKING_READS;
+    ensure(t->state == RECEIVING_SYNCS && !t->is_working);
+    t->state = RECEIVING_READS;
     row_key_append_generation(&t->range.from, t->group, t->generation);
     row_key_append_head_end(&t->range.to, t->group, t->generation);
     t->range.bytes_max = HEAD_RANGE_BYTES;
@@ -340,7 +343,7 @@ void taking_synced(struct taking *t)
 }
 
 /* Returns true if the group row, as read back from the store, matches the offer. */
-static bool head_fits_offer(const struct taking *t)
+static bool head_fits_offer(const struct receiving *t)
 {
     struct buf key;
     buf_init(&key, KEY_BYTES_MAX);
@@ -355,14 +358,14 @@ static bool head_fits_offer(const struct taking *t)
 
 static void on_range(struct store_range *range)
 {
-    struct taking *t = container_of(range, struct taking, range);
+    struct receiving *t = container_of(range, struct receiving, range);
     t->is_working = false;
-    if (t->state == TAKING_OVER) {
+    if (t->state == RECEIVING_OVER) {
         reached("snapshots: ended while head rows were read");
         drop(t);
         return;
     }
-    ensure(t->state == TAKING_READS);
+    ensure(t->state == RECEIVING_READS);
     omap_merge(&t->head, &t->range.rows);
     if (!t->range.is_end) {
         t->is_working = true;
@@ -370,23 +373,25 @@ static void on_range(struct store_range *range)
         return;
     }
     if (!head_fits_offer(t)) {
-        taking_end(t, true);
+        receiving_end(t, true);
         return;
     }
-    t->state = TAKING_STAGED;
-    t->snapshots->stats.taking--;
+    t->state = RECEIVING_STAGED;
+    t->snapshots->stats.receiving--;
     t->snapshots->stats.taken++;
     say(t, SNAPSHOT_STAGED);
 }
 
 /* ---- messages and time ----------------------------------------------------------------------- */
 
-enum status taking_receive(struct taking *t, const struct snapshot_message *m, struct bytes bytes)
+enum status receiving_receive(struct receiving *t,
+                              const struct snapshot_message *m,
+                              struct bytes bytes)
 {
     t->heard_us = env_now_us(t->snapshots->env);
     switch (m->type) {
     case SNAPSHOT_OFFER:
-        if (t->state == TAKING_STAGED) {
+        if (t->state == RECEIVING_STAGED) {
             say(t, SNAPSHOT_STAGED);
         }
         return STATUS_OK;
@@ -394,7 +399,7 @@ enum status taking_receive(struct taking *t, const struct snapshot_message *m, s
         return take_chunk(t, m, bytes);
     case SNAPSHOT_ENDED:
         if (!replica_is_installing(t->replica)) {
-            taking_end(t, false);
+            receiving_end(t, false);
         }
         return STATUS_OK;
     case SNAPSHOT_PULL:
@@ -407,30 +412,30 @@ enum status taking_receive(struct taking *t, const struct snapshot_message *m, s
 }
 
 /* Returns true if no INSTALL will come: the replica caught up by log, or the sender is gone. */
-static bool is_useless(const struct taking *t)
+static bool is_useless(const struct receiving *t)
 {
     return !replica_is_installing(t->replica) &&
            (replica_applied(t->replica) >= t->base.index ||
             snapshots_is_over(t->snapshots, t->heard_us, SNAPSHOT_STAGED_MS));
 }
 
-void taking_tick(struct taking *t)
+void receiving_tick(struct receiving *t)
 {
-    if (t->state == TAKING_OVER) {
+    if (t->state == RECEIVING_OVER) {
         return;
     }
     if (t->unsaid != 0) {
         say(t, t->unsaid);
     }
-    if (t->state == TAKING_STAGED) {
+    if (t->state == RECEIVING_STAGED) {
         if (is_useless(t)) {
             reached("snapshots: staged state of no use");
-            taking_end(t, false);
+            receiving_end(t, false);
         }
-    } else if (t->state == TAKING_CHUNKS) {
+    } else if (t->state == RECEIVING_CHUNKS) {
         if (snapshots_is_over(t->snapshots, t->heard_us, SNAPSHOT_SILENCE_MS)) {
             reached("snapshots: silent sender");
-            taking_end(t, true);
+            receiving_end(t, true);
         }
     } else if (snapshots_is_over(t->snapshots, t->said_us, SNAPSHOT_ALIVE_MS)) {
         say(t, SNAPSHOT_ALIVE);
