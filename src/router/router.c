@@ -204,7 +204,7 @@ struct router_task *router_task_create(struct router *r,
     t->is_freeing = (command->flags & COMMAND_FREES) != 0;
     t->is_stamped = false;
     t->is_sent = false;
-    t->is_possible = false;
+    t->may_have_executed = false;
     t->is_answered = false;
     struct entry_command c = {
         .id = (uint16_t)command->id,
@@ -609,7 +609,7 @@ enum status router_received(struct router *r, uint32_t node, struct bytes messag
     } else if (reader.start_number == r->options.start_number) {
         router_receive_replies(r, node, &reader);
     } else {
-        reached("router: replies to an earlier incarnation");
+        reached("router: replies to an earlier start");
     }
     router_leave(r);
     return STATUS_OK;
@@ -617,7 +617,7 @@ enum status router_received(struct router *r, uint32_t node, struct bytes messag
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
-bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
+bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number)
 {
     if (node == 0 || node > PEER_NODES_MAX || start_number == 0 ||
         r->peer_table[node].heard != start_number) {

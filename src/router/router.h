@@ -155,7 +155,7 @@ void router_disconnected(struct router *r, uint32_t node);
 void router_leader_changed(struct router *r, uint32_t group);
 
 /* Returns whether that process is alive: it has sent requests, and its node sent data recently. */
-bool router_hears(const struct router *r, uint32_t node, uint32_t start_number);
+bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number);
 
 /* Returns the bytes of memory that commands use in the router, not counting the shards. */
 uint64_t router_memory(const struct router *r);

@@ -69,7 +69,7 @@ static void void_attempt(struct router_batch *b)
     ensure(b->in_shard == 0);
     list_each(link, &b->tasks) {
         struct router_task *t = task_of(link);
-        t->is_possible |= t->is_sent;
+        t->may_have_executed |= t->is_sent;
         t->is_sent = false;
         t->is_answered = false;
         t->reply.size = 0;
@@ -267,7 +267,7 @@ static bool answer_no_space(struct router_task *t)
         b->is_turned_away = true; /* without the writes it needs no space (leave_places) */
         return false;
     }
-    if (t->is_possible) {
+    if (t->may_have_executed) {
         reached("router: disks full, and an older copy may be in a log");
         return false;
     }
@@ -307,7 +307,7 @@ static void judge(struct router *r,
         }
         return;
     case SHARD_LOST:
-        t->is_possible = true;
+        t->may_have_executed = true;
         break;
     case SHARD_NO_SPACE:
         if (answer_no_space(t)) {
@@ -541,7 +541,7 @@ static void stamp(struct router_batch *b)
 static void leave_places(struct router_batch *b)
 {
     list_each(link, &b->tasks) {
-        if (!task_of(link)->has_place || task_of(link)->is_possible) {
+        if (!task_of(link)->has_place || task_of(link)->may_have_executed) {
             return;
         }
     }

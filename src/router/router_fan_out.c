@@ -107,11 +107,11 @@ bool router_part_is_possible(const struct router_task *t)
 /* An ordinary error promises "not executed" (DUP-6), which must hold for every part of a write. */
 static void merge_error(struct router_request *request, const struct router_task *error)
 {
-    bool is_possible = false;
+    bool may_have_executed = false;
     for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
-        is_possible |= t->is_write && router_part_is_possible(t);
+        may_have_executed |= t->is_write && router_part_is_possible(t);
     }
-    if (!is_possible) {
+    if (!may_have_executed) {
         buf_append_bytes(request->reply, buf_bytes(&error->reply));
         return;
     }

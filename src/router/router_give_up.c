@@ -25,7 +25,7 @@ static void leave_batch(struct router *r, struct router_task *t)
  */
 void router_give_up(struct router *r, struct router_request *request)
 {
-    bool is_possible = false;
+    bool may_have_executed = false;
     bool is_named = false;
     bool has_started = !request->is_queued;
     uint32_t group = request->task->route->group;
@@ -37,16 +37,17 @@ void router_give_up(struct router *r, struct router_request *request)
         if (t->batch != NULL) {
             group = is_named ? group : t->route->group;
             is_named = true;
-            is_possible |= t->is_write && !t->has_place && (t->is_sent || t->is_possible);
+            may_have_executed |=
+                t->is_write && !t->has_place && (t->is_sent || t->may_have_executed);
             leave_batch(r, t);
         } else if (has_started) {
-            is_possible |= t->is_write && router_part_is_possible(t);
+            may_have_executed |= t->is_write && router_part_is_possible(t);
         }
     }
     router_parts_release(request);
     r->stats->requests_given_up++;
-    request->outcome = is_possible ? ROUTER_UNKNOWN : ROUTER_REFUSED;
-    if (is_possible) {
+    request->outcome = may_have_executed ? ROUTER_UNKNOWN : ROUTER_REFUSED;
+    if (may_have_executed) {
         reached("router: outcome unknown");
         resp_write_errorf(request->reply,
                           "%s the command may or may not have been executed (no answer from group "
@@ -96,7 +97,7 @@ static bool is_untouched(const struct router_request *request)
 {
     for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
         if (t->batch == NULL || t->batch->state != BATCH_STATE_WAITING ||
-            (t->is_write && t->is_possible)) {
+            (t->is_write && t->may_have_executed)) {
             return false;
         }
     }

@@ -89,19 +89,19 @@ struct router_task {
     struct fan_out *fan_out;           /* set only on the first part of a fan-out */
     struct cluster_scan *cluster_scan; /* set only on a step of KEYS or RANDOMKEY */
     struct route *route;
-    uint64_t sequence;     /* assigned to a write when its run starts */
-    uint32_t item;         /* index within the current attempt */
-    bool is_write;         /* the command goes into the log */
-    bool has_place;        /* a read logged among writes; is_write is set too */
-    bool is_freeing;       /* a write that is accepted even when the disks are full */
-    bool is_stamped;       /* a large command already has its sequence and watermark */
-    bool is_sent;          /* sent in the current attempt, with no verdict yet */
-    bool is_possible;      /* an earlier attempt may have proposed it */
-    bool is_answered;      /* a read whose reply waits for those of earlier reads */
-    bool is_in_shard;      /* the local shard has the task */
-    uint64_t charged;      /* its share of router.memory */
-    struct bytes command;  /* the encoded command, in `bytes` or, if large, in `memory` */
-    struct shared *memory; /* NULL unless a large command was encoded in place */
+    uint64_t sequence;      /* assigned to a write when its run starts */
+    uint32_t item;          /* index within the current attempt */
+    bool is_write;          /* the command goes into the log */
+    bool has_place;         /* a read logged among writes; is_write is set too */
+    bool is_freeing;        /* a write that is accepted even when the disks are full */
+    bool is_stamped;        /* a large command already has its sequence and watermark */
+    bool is_sent;           /* sent in the current attempt, with no verdict yet */
+    bool may_have_executed; /* an earlier attempt may have proposed it */
+    bool is_answered;       /* a read whose reply waits for those of earlier reads */
+    bool is_in_shard;       /* the local shard has the task */
+    uint64_t charged;       /* its share of router.memory */
+    struct bytes command;   /* the encoded command, in `bytes` or, if large, in `memory` */
+    struct shared *memory;  /* NULL unless a large command was encoded in place */
     struct buf bytes;
     struct buf reply;
     struct shard_request shard;

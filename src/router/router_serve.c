@@ -128,7 +128,7 @@ static void append_reply(struct router *r,
                          struct buf *memory)
 {
     if (peer->start_number != start_number) {
-        reached("router: reply for a dead incarnation");
+        reached("router: reply for an earlier start");
         return;
     }
     if (is_late(r, peer, reply)) {

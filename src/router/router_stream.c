@@ -141,13 +141,13 @@ static void take_place(struct router_task *t)
     reached("router: a read goes into the log");
     t->is_write = true;
     t->has_place = true;
-    t->is_freeing = true;   /* a read takes no space */
-    t->is_possible = false; /* earlier copies were plain reads, so no log has one */
+    t->is_freeing = true;         /* a read takes no space */
+    t->may_have_executed = false; /* earlier copies were plain reads, so no log has one */
 }
 
 void router_leave_place(struct router_task *t)
 {
-    ensure(t->has_place && !t->is_possible && !t->is_sent);
+    ensure(t->has_place && !t->may_have_executed && !t->is_sent);
     close_write(t);
     entry_stamp(t->bytes.data, 0, 0);
     t->is_write = false;

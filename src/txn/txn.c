@@ -426,11 +426,11 @@ void txn_begin(struct txn *t)
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->plan.error));
         return;
     case TXN_WAY_READ:
-        if (t->looked >= TXN_READS_MAX) {
+        if (t->failed_validations >= TXN_READS_MAX) {
             reached("txn: a read votes, as its keys change all the time");
             txn_vote(t);
         } else {
-            txn_reading(t);
+            txn_read(t);
         }
         return;
     case TXN_WAY_VOTE:
@@ -440,7 +440,7 @@ void txn_begin(struct txn *t)
         txn_read_rows(t);
         return;
     case TXN_WAY_WATCH:
-        txn_reading(t);
+        txn_read(t);
         return;
     case TXN_WAY_ONE:
         break;

@@ -201,12 +201,12 @@ struct txn_reading {
 };
 
 enum txn_phase {
-    TXN_PHASE_QUEUED,   /* waiting for earlier commands of its stream */
-    TXN_PHASE_LOOKING,  /* reading with EXECREAD, ROWS or, for WATCH, VERSIONS */
-    TXN_PHASE_PROVING,  /* validating with VERSIONS */
-    TXN_PHASE_VOTING,   /* an attempt is open */
-    TXN_PHASE_PAUSING,  /* backing off before the next attempt */
-    TXN_PHASE_ANSWERED, /* the client has its answer, but reads are still in the router */
+    TXN_PHASE_QUEUED,     /* waiting for earlier commands of its stream */
+    TXN_PHASE_READING,    /* reading with EXECREAD, ROWS or, for WATCH, VERSIONS */
+    TXN_PHASE_VALIDATING, /* validating with VERSIONS */
+    TXN_PHASE_VOTING,     /* an attempt is open */
+    TXN_PHASE_PAUSING,    /* backing off before the next attempt */
+    TXN_PHASE_ANSWERED,   /* the client has its answer, but reads are still in the router */
 };
 
 /* A txn is one client's transaction or WATCH, across all its attempts. */
@@ -226,9 +226,9 @@ struct txn {
     struct txn_attempt *attempt;  /* the open attempt, or NULL */
     struct txn_reading *readings; /* [plan.group_count]; or NULL */
     uint32_t reads_busy;
-    unsigned attempts;  /* failed attempts */
-    unsigned conflicts; /* attempts that failed on a lock conflict */
-    unsigned looked;    /* failed validations */
+    unsigned attempts;           /* failed attempts */
+    unsigned conflicts;          /* attempts that failed on a lock conflict */
+    unsigned failed_validations; /* failed validations */
     uint64_t deadline_us;
     uint64_t charged;
     struct view_recorded recorded;  /* for GATEWAY: the fetched rows */
@@ -277,7 +277,6 @@ struct txn_manager {
     uint64_t timer_us; /* when the timer fires; 0 if it is not running */
     bool is_stopped;
     struct txn_group *groups; /* [0 … group_count] */
-    bool is_closing;          /* unused */
     uint32_t closed_count;
     struct txn_due recovery_due;
     struct txn_due watermark_due;
@@ -392,7 +391,7 @@ const char *txn_attempt_state(const struct txn_attempt *attempt);
 
 /* txn_read.c */
 /* Starts the read phase with EXECREAD or, for WATCH, with VERSIONS. */
-void txn_reading(struct txn *t);
+void txn_read(struct txn *t);
 /* Starts the read phase of a GATEWAY transaction with ROWS. */
 void txn_read_rows(struct txn *t);
 /* Starts validation: reads the versions again, to compare them with each group's `expected`. */

@@ -91,7 +91,7 @@ uint32_t plan_place(const struct txn_plan *plan, uint32_t group)
     return (uint32_t)(found - plan->groups);
 }
 
-static void watermark_group(struct txn_plan *plan, struct txn_manager *m, uint32_t group)
+static void include_group(struct txn_plan *plan, struct txn_manager *m, uint32_t group)
 {
     uint32_t *place = &m->place_of_group[group];
     if (*place == 0) {
@@ -100,11 +100,11 @@ static void watermark_group(struct txn_plan *plan, struct txn_manager *m, uint32
     }
 }
 
-static void watermark_key(struct txn_plan *plan, struct txn_manager *m, struct bytes key)
+static void include_key(struct txn_plan *plan, struct txn_manager *m, struct bytes key)
 {
     plan->key_count++;
     plan->key_bytes += txn_key_bytes(key.size);
-    watermark_group(plan, m, group_of(m, key));
+    include_group(plan, m, group_of(m, key));
 }
 
 /* Creates a plan_group for each group flagged in place_of_group, in ascending order. */
@@ -132,26 +132,26 @@ static void find_groups(struct txn_plan *plan, struct txn_manager *m, const stru
 {
     for (size_t i = 0; i < r->command_count; i++) {
         for (size_t k = 0; k < key_count(&r->commands[i]); k++) {
-            watermark_key(plan, m, key_of(&r->commands[i], k).key);
+            include_key(plan, m, key_of(&r->commands[i], k).key);
         }
     }
     for (size_t i = 0; i < r->watch_count; i++) {
-        watermark_key(plan, m, r->watches[i].key);
+        include_key(plan, m, r->watches[i].key);
     }
     for (uint32_t g = 1; plan->has_whole && g <= m->options.group_count; g++) {
-        watermark_group(plan, m, g);
+        include_group(plan, m, g);
     }
     create_groups(plan, m);
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-static void append_row(struct buf *out,
-                       const struct command *command,
-                       uint8_t database,
-                       uint8_t resp,
-                       const struct bytes *args,
-                       size_t arg_count)
+static void append_encoded(struct buf *out,
+                           const struct command *command,
+                           uint8_t database,
+                           uint8_t resp,
+                           const struct bytes *args,
+                           size_t arg_count)
 {
     struct entry_command e = {
         .id = (uint16_t)command->id,
@@ -169,7 +169,7 @@ static void append_command(struct buf *out,
                            const struct bytes *args,
                            size_t arg_count)
 {
-    append_row(out, c->command, c->database, resp, args, arg_count);
+    append_encoded(out, c->command, c->database, resp, args, arg_count);
 }
 
 /* An MSET with a missing value is not fanned out, so that its handler reports the error. */
@@ -211,7 +211,7 @@ static void add_whole(struct txn_plan *plan, struct plan_command *p, const struc
     p->fan_out.part_count = plan->group_count;
     for (uint32_t i = 0; i < plan->group_count; i++) {
         struct plan_group *group = &plan->groups[i];
-        append_row(&group->body, q.command, c->database, plan->resp, q.args, q.arg_count);
+        append_encoded(&group->body, q.command, c->database, plan->resp, q.args, q.arg_count);
         group->command_count++;
     }
 }
@@ -442,7 +442,7 @@ void plan_make_watch(struct txn_plan *plan,
     buf_init(&plan->flat, SIZE_MAX / 2);
     buf_init(&plan->error, SIZE_MAX / 2);
     for (size_t i = 0; i < r->key_count; i++) {
-        watermark_key(plan, m, r->keys[i].key);
+        include_key(plan, m, r->keys[i].key);
     }
     create_groups(plan, m);
     plan->place_of = mem_alloc(r->key_count * sizeof plan->place_of[0]);

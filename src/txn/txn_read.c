@@ -74,10 +74,10 @@ static void append_work(const struct txn *t,
 
 static void check_reads(struct txn *t);
 
-void txn_reading(struct txn *t)
+void txn_read(struct txn *t)
 {
     create_reads(t);
-    t->phase = TXN_PHASE_LOOKING;
+    t->phase = TXN_PHASE_READING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         const struct plan_group *group = &t->plan.groups[i];
         if (t->plan.way == TXN_WAY_WATCH) {
@@ -93,7 +93,7 @@ void txn_reading(struct txn *t)
 void txn_read_rows(struct txn *t)
 {
     create_reads(t);
-    t->phase = TXN_PHASE_LOOKING;
+    t->phase = TXN_PHASE_READING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         if (t->plan.groups[i].key_count > 0) {
             ask(&t->readings[i], COMMAND_ID_ROWS, buf_bytes(&t->plan.groups[i].keys));
@@ -103,7 +103,7 @@ void txn_read_rows(struct txn *t)
 
 void txn_validate(struct txn *t)
 {
-    t->phase = TXN_PHASE_PROVING;
+    t->phase = TXN_PHASE_VALIDATING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         struct buf *argument = txn_scratch(t->m);
         buf_append_bytes(argument, buf_bytes(&t->plan.groups[i].keys));
@@ -184,33 +184,33 @@ static void first_read_done(struct txn *t)
 
 /* ---- validating ------------------------------------------------------------------------------ */
 
-enum proof {
-    PROOF_EQUAL,
-    PROOF_DIFFERS,
-    PROOF_CHANGED,
-    PROOF_STRANGE
+enum validation {
+    VALIDATION_EQUAL,
+    VALIDATION_DIFFERS,
+    VALIDATION_CHANGED,
+    VALIDATION_STRANGE
 };
 
 /* A changed watched key ends the transaction. Any other change only means reading again. */
-static enum proof validate_one(const struct txn_reading *reading)
+static enum validation validate_one(const struct txn_reading *reading)
 {
     struct txn_answer answer;
     const struct plan_group *group = group_of(reading);
     uint64_t watch_bytes = group->watch_versions.size;
     if (!txn_exchange_answer(&reading->exchange, &answer) ||
         answer.versions.size != reading->expected.size || answer.versions.size < watch_bytes) {
-        return PROOF_STRANGE;
+        return VALIDATION_STRANGE;
     }
     size_t own_bytes = reading->expected.size - watch_bytes;
     for (size_t at = own_bytes; at < answer.versions.size; at += sizeof(uint64_t)) {
         uint64_t version = txn_version(get_u64_le(answer.versions.data + at));
         if (version != get_u64_le(reading->expected.data + at)) {
-            return PROOF_CHANGED;
+            return VALIDATION_CHANGED;
         }
     }
     bool is_equal =
         own_bytes == 0 || memcmp(answer.versions.data, reading->expected.data, own_bytes) == 0;
-    return is_equal ? PROOF_EQUAL : PROOF_DIFFERS;
+    return is_equal ? VALIDATION_EQUAL : VALIDATION_DIFFERS;
 }
 
 static void answer_seen(struct txn *t)
@@ -234,39 +234,39 @@ static void answer_seen(struct txn *t)
     }
 }
 
-static void second_read_done(struct txn *t)
+static void validation_done(struct txn *t)
 {
-    enum proof worst = PROOF_EQUAL;
+    enum validation worst = VALIDATION_EQUAL;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        enum proof proof = validate_one(&t->readings[i]);
-        worst = proof > worst ? proof : worst;
+        enum validation validation = validate_one(&t->readings[i]);
+        worst = validation > worst ? validation : worst;
     }
     switch (worst) {
-    case PROOF_EQUAL:
+    case VALIDATION_EQUAL:
         if (t->plan.way == TXN_WAY_GATEWAY) {
             txn_gateway_answer(t);
         } else {
             answer_seen(t);
         }
         return;
-    case PROOF_DIFFERS:
-        reached("txn: the second look differs");
-        t->looked++;
+    case VALIDATION_DIFFERS:
+        reached("txn: a validation fails");
+        t->failed_validations++;
         t->m->counts.read_again++;
-        if (t->looked <= TXN_READS_MAX && t->plan.way == TXN_WAY_READ) {
+        if (t->failed_validations <= TXN_READS_MAX && t->plan.way == TXN_WAY_READ) {
             txn_begin(t);
         } else {
             txn_again(t);
         }
         return;
-    case PROOF_CHANGED:
+    case VALIDATION_CHANGED:
         txn_finish(t, TXN_CHANGED);
         return;
-    case PROOF_STRANGE:
+    case VALIDATION_STRANGE:
         finish_strange(t);
         return;
     }
-    unreachable("every proof means something");
+    unreachable("every validation means something");
 }
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -300,10 +300,10 @@ static void check_reads(struct txn *t)
     if (t->reads_busy > 0) {
         return;
     }
-    if (t->phase == TXN_PHASE_LOOKING) {
+    if (t->phase == TXN_PHASE_READING) {
         first_read_done(t);
     } else {
-        second_read_done(t);
+        validation_done(t);
     }
 }
 
@@ -389,7 +389,7 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
     struct buf *argument = txn_scratch(t->m);
     enum command_id command = COMMAND_ID_VERSIONS;
     create_reads(t);
-    t->phase = TXN_PHASE_LOOKING;
+    t->phase = TXN_PHASE_READING;
     if (t->plan.way == TXN_WAY_WATCH) {
         buf_append_bytes(argument, buf_bytes(&group->keys));
     } else {

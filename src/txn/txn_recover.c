@@ -73,7 +73,7 @@ static void begin(struct search *s, const struct txn_id *id, const struct txn_re
  */
 static uint64_t patience_us(const struct txn_manager *m, const struct txn_id *id)
 {
-    bool is_heard = router_hears(m->router, id->node, id->start_number);
+    bool is_heard = router_is_alive(m->router, id->node, id->start_number);
     return (is_heard ? TXN_RECOVERY_HEARD_MS : TXN_RECOVERY_MS) * UINT64_C(1000);
 }
 

@@ -100,7 +100,7 @@ static void watermark_due(struct txn_due *due)
 
 /* ---- earlier start numbers ------------------------------------------------------------------- */
 
-static void bury_again(struct txn_group *group)
+static void close_again(struct txn_group *group)
 {
     group->again.fn = close_due;
     txn_due_set(group->m,
@@ -113,7 +113,7 @@ static void bury_again(struct txn_group *group)
  * reports that no such transaction is prepared, none ever will be. When all groups have reported
  * that, END lets them forget the records.
  */
-static void bury(struct txn_group *group)
+static void close_old_starts(struct txn_group *group)
 {
     struct txn_manager *m = group->m;
     bool is_all_closed = m->closed_count == m->options.group_count;
@@ -124,7 +124,7 @@ static void bury(struct txn_group *group)
         return;
     }
     if (group->exchange.is_busy) {
-        bury_again(group); /* a MARK is in flight */
+        close_again(group); /* a MARK is in flight */
         return;
     }
     group->exchange.done = on_close;
@@ -138,7 +138,7 @@ static void on_close(struct txn_exchange *e,
     struct txn_group *group = container_of(e, struct txn_group, exchange);
     struct txn_manager *m = group->m;
     if (result != TXN_RESULT_ANSWER || answer->prepared > 0) {
-        bury_again(group);
+        close_again(group);
         return;
     }
     group->failures = 0;
@@ -149,13 +149,13 @@ static void on_close(struct txn_exchange *e,
     group->is_closed = true;
     m->closed_count++;
     for (uint32_t g = 1; m->closed_count == m->options.group_count && g <= m->closed_count; g++) {
-        bury(&m->groups[g]);
+        close_old_starts(&m->groups[g]);
     }
 }
 
 static void close_due(struct txn_due *due)
 {
-    bury(container_of(due, struct txn_group, again));
+    close_old_starts(container_of(due, struct txn_group, again));
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */

@@ -104,7 +104,7 @@ static void deliver_copy(struct stage *s, const char *number)
 }
 
 /* What the group has, as its leader's replica shows it. */
-static void reading(struct group *g)
+static void print_group(struct group *g)
 {
     struct shard_txn_counts counts = shard_txn_counts(g->shard);
     const struct router *router = &g->world->gateways[LEADER].router;
@@ -204,10 +204,10 @@ static void direct(struct stage *s, char *line)
         group_change_leader(group_named(s, rest), true);
     } else if ((rest = after(line, "restart ")) != NULL) {
         group_restart(group_named(s, rest), false);
-    } else if ((rest = after(line, "fold and restart ")) != NULL) {
+    } else if ((rest = after(line, "write back and restart ")) != NULL) {
         group_restart(group_named(s, rest), true);
     } else if ((rest = after(line, "look ")) != NULL) {
-        reading(group_named(s, rest));
+        print_group(group_named(s, rest));
     } else {
         (void)printf("    what is: %s\n", line);
         CHECK(false);
@@ -344,7 +344,7 @@ TRANSCRIPT(pessimistic)
 TRANSCRIPT(watched_key_changed)
 TRANSCRIPT(strict_error)
 TRANSCRIPT(strict_error_at_the_gateway)
-TRANSCRIPT(two_looks)
+TRANSCRIPT(read_and_validate)
 TRANSCRIPT(at_the_gateway)
 TRANSCRIPT(reads_and_writes_wait)
 TRANSCRIPT(late_prepare)
@@ -353,14 +353,14 @@ TRANSCRIPT(gateway_dies_before_votes)
 TRANSCRIPT(gateway_dies_after_votes)
 TRANSCRIPT(leader_changes)
 TRANSCRIPT(prepared_survives_restart)
-TRANSCRIPT(marks)
+TRANSCRIPT(watermarks)
 TRANSCRIPT(answers_lost)
 TRANSCRIPT(new_leader_waits)
 TRANSCRIPT(expiry_waits)
 TRANSCRIPT(prepare_yields)
-TRANSCRIPT(looks_end_in_votes)
-TRANSCRIPT(closed_incarnation)
-TRANSCRIPT(cut_commands)
+TRANSCRIPT(reads_end_in_votes)
+TRANSCRIPT(closed_start)
+TRANSCRIPT(fan_out)
 TRANSCRIPT(outcome_is_repeated)
 TRANSCRIPT(refused_part)
 TRANSCRIPT(live_coordinator)

@@ -219,7 +219,7 @@ void router_stream_init(struct router_stream *stream)
     list_init(&stream->queue);
 }
 
-bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
+bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number)
 {
     (void)r;
     return node != 0 && start_number == 0; /* nobody: recovery is what is tested */

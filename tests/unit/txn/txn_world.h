@@ -98,7 +98,7 @@ bool router_is_ready(const struct router *r)
     return the_world->is_router_ready;
 }
 
-bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
+bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number)
 {
     (void)r;
     (void)start_number;

@@ -327,7 +327,7 @@ void router_end_barrier(struct router *r, struct router_request *request)
 }
 
 /* A process is known to be alive for as long as it runs. */
-bool router_hears(const struct router *r, uint32_t node, uint32_t start_number)
+bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number)
 {
     const struct world *w = container_of(r, const struct gateway, router)->world;
     return node >= 1 && node <= GATEWAYS && w->gateways[node].m != NULL &&
