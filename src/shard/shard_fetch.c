@@ -32,7 +32,7 @@ bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum s
     return is_lacking_row(s, buf_bytes(&s->row_key), out_damage);
 }
 
-/* Collects row keys for one call of store_prefetch. */
+/* Collects row keys for one call of store_warm_cpu_cache. */
 struct gathered_keys {
     struct shard *shard; /* The keys are in shard->row_keys. */
     unsigned count;
@@ -64,7 +64,7 @@ static void gather_end(const struct gathered_keys *g, struct bytes out_keys[STOR
         out_keys[i] = bytes_of(g->shard->row_keys.data + at, g->ends[i] - at);
         at = g->ends[i];
     }
-    store_prefetch(g->shard->store, out_keys, g->count);
+    store_warm_cpu_cache(g->shard->store, out_keys, g->count);
 }
 
 enum prefetch_mode {

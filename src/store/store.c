@@ -175,7 +175,7 @@ static enum status get_behind(struct store *s, struct bytes key, struct blob **o
 }
 
 /* Returns true if the write buffer knows the key. *out_value is NULL if deleted or dropped. */
-static bool get_overlaid(struct store *s, struct bytes key, uint64_t hash, struct blob **out_value)
+static bool get_buffered(struct store *s, struct bytes key, uint64_t hash, struct blob **out_value)
 {
     struct omap_item item = {0};
     struct bytes to;
@@ -194,7 +194,7 @@ enum status store_get(struct store *s, struct bytes key, struct blob **out_value
     uint64_t hash = omap_hash(key, s->seed);
     struct blob *value = NULL;
     ensure_slow(s->options.is_read == NULL || s->options.is_read(key));
-    if (get_overlaid(s, key, hash, &value)) {
+    if (get_buffered(s, key, hash, &value)) {
         return answer(value, out_value);
     }
     if (s->has_cache) {
@@ -207,7 +207,7 @@ enum status store_get(struct store *s, struct bytes key, struct blob **out_value
     return get_behind(s, key, out_value);
 }
 
-void store_prefetch(const struct store *s, const struct bytes *keys, unsigned count)
+void store_warm_cpu_cache(const struct store *s, const struct bytes *keys, unsigned count)
 {
     ensure(count <= STORE_PREFETCH_MAX);
     uint64_t hashes[STORE_PREFETCH_MAX];

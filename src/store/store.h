@@ -50,7 +50,7 @@
 /* A long fetch is read in pieces of this many keys and rejoins the queue after each piece. */
 #define STORE_READ_KEYS_MAX 64u
 
-enum store_haste {
+enum store_priority {
     STORE_HASTE_NONE,  /* Fetches for readers queue in FIFO order. */
     STORE_HASTE_AHEAD, /* Prefetches for entries have their own FIFO queue. */
     STORE_HASTE_APPLY, /* An entry is waiting for the rows, so the fetch does not queue. */
@@ -168,7 +168,7 @@ MUST_CHECK enum status store_get(struct store *s, struct bytes key, struct blob 
  * Warms the CPU cache for up to STORE_PREFETCH_MAX keys that are about to be looked up. A lookup
  * mostly waits for memory, and this overlaps the waits. It reads nothing from disk.
  */
-void store_prefetch(const struct store *s, const struct bytes *keys, unsigned count);
+void store_warm_cpu_cache(const struct store *s, const struct bytes *keys, unsigned count);
 /*
  * Finds the first row with a key >= from that shares its first same_bytes bytes with from. This
  * prefix keeps a worker from scanning deleted rows beyond the range. Results, and the lifetime of
@@ -209,7 +209,7 @@ void store_drop(struct store *s, struct bytes from, struct bytes to);
  */
 struct store_fetch {
     void (*done)(struct store_fetch *f);
-    enum store_haste haste; /* The caller must keep the number of urgent fetches small. */
+    enum store_priority haste; /* The caller must keep the number of urgent fetches small. */
     bool is_seek;
     size_t same_bytes;    /* seeks: length of the common prefix */
     uint64_t rows_wanted; /* seeks: consecutive rows that the caller will visit */

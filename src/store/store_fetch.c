@@ -104,7 +104,7 @@ void store_fetches_written_back(struct store *s)
             struct bytes key = next_key(f, &at);
             struct omap_item item;
             if (omap_get(&s->writing_back, key, &item)) {
-                reached("store: a fold overtakes a fetch");
+                reached("store: a write-back overtakes a fetch");
                 omap_put(&f->newer, key, item.value != NULL ? blob_ref(item.value) : NULL);
             }
         }
@@ -169,7 +169,7 @@ static bool keep_seen(struct store_fetch *f)
     s->is_judging = false;
     f->count = count;
     if (f->keys.size > size) {
-        reached("store: a seek goes on behind rows deleted in the overlay");
+        reached("store: a seek goes on behind rows deleted in the write buffer");
         list_move_all(&f->found, &s->seen);
         bool is_again = f->keys_read > f->keys_given;
         f->rows_ahead = is_again ? clamp_ahead(f->rows_ahead * ROWS_AHEAD_GROWTH) : f->rows_ahead;
@@ -211,7 +211,7 @@ static void submit(struct store_fetch *f)
     env_work_submit(s->env, &f->work);
 }
 
-static void start_queued(struct store *s, enum store_haste haste)
+static void start_queued(struct store *s, enum store_priority haste)
 {
     struct list *queue = &s->queues[haste];
     while (s->running[haste] < running_max[haste] && !list_is_empty(queue)) {
@@ -235,7 +235,7 @@ static bool is_complete(struct store_fetch *f)
         return true;
     }
     if (f->is_stale) {
-        reached("store: a fold overtakes a seek");
+        reached("store: a write-back overtakes a seek");
         store_seen_destroy_all(&f->found);
         f->keys.size = f->keys_given; /* The skipped rows are now deleted in the engine. */
         f->keys_read = 0;

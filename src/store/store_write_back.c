@@ -33,7 +33,7 @@ static void start_write_back(struct store *s, bool is_sync)
     if (s->options.write_back_starts != NULL) {
         s->options.write_back_starts(s->options.owner, is_sync);
     }
-    reached("store: overlay folded");
+    reached("store: write buffer written back");
     s->is_write_back_wanted = false;
     struct omap emptied = s->writing_back; /* Its hash table is reused. */
     s->writing_back = s->active;

@@ -71,7 +71,10 @@ static void reader_done(struct store_fetch *fetch)
     fake_env_note(&r->w->env, "%s", r->name);
 }
 
-static void reader_start(struct reader *r, struct world *w, unsigned number, enum store_haste haste)
+static void reader_start(struct reader *r,
+                         struct world *w,
+                         unsigned number,
+                         enum store_priority haste)
 {
     *r = (struct reader){.fetch = {.done = reader_done, .haste = haste}, .w = w};
     (void)snprintf(r->name, sizeof r->name, "%u", number);

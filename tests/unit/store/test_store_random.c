@@ -393,7 +393,7 @@ static void random_prefetch(struct world *w)
         random_key(w, names[i]);
         keys[i] = bytes_of_text(names[i]);
     }
-    store_prefetch(&w->store, keys, count);
+    store_warm_cpu_cache(&w->store, keys, count);
 }
 
 static void random_read(struct world *w)
