@@ -207,7 +207,7 @@ static void write_batch(struct writer *w, uint32_t flags)
         .flags = flags,
         .synced = {.segment = segment + 1, .offset = w->offset},
     };
-    log_batch_seal(w->batch.data, &h, &place, w->offset);
+    log_batch_finish(w->batch.data, &h, &place, w->offset);
     memcpy(w->disk->files[segment].bytes + w->offset, w->batch.data, w->batch.size);
     w->offset += w->batch.size;
     buf_append_bytes(&w->written, buf_bytes(&w->pending));

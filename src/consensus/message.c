@@ -65,7 +65,7 @@ enum piece_field {
 };
 
 enum piece_type {
-    PIECE_WISH = 1,
+    PIECE_REQUEST = 1,
     PIECE_BYTES = 2,
 };
 
@@ -367,7 +367,7 @@ void message_piece_encode(const struct message_route *route,
     put_u16_le(p + AT_GROUP, route->group);
     put_u64_le(p + AT_SENDER, route->sender);
     put_u64_le(p + AT_RECEIVER, route->receiver);
-    p[AT_TYPE] = piece->bytes.data == NULL ? PIECE_WISH : PIECE_BYTES;
+    p[AT_TYPE] = piece->bytes.data == NULL ? PIECE_REQUEST : PIECE_BYTES;
     put_u64_le(p + AT_TERM, piece->term);
     put_u64_le(p + PIECE_INDEX, piece->index);
     put_u32_le(p + PIECE_OFFSET, piece->offset);
@@ -389,7 +389,7 @@ enum status message_piece_decode(struct bytes bytes,
     }
     size_t size = get_u32_le(p + PIECE_SIZE);
     size_t here = bytes.size - MESSAGE_PIECE_HEADER_BYTES;
-    bool is_wish = p[AT_TYPE] == PIECE_WISH;
+    bool is_wish = p[AT_TYPE] == PIECE_REQUEST;
     if (size == 0 || here != (is_wish ? 0 : size) || (!is_wish && p[AT_TYPE] != PIECE_BYTES)) {
         return STATUS_MALFORMED;
     }

@@ -53,7 +53,7 @@ static bool ask_again(struct read_rounds *r, uint64_t round)
             has_later = true;
             continue;
         }
-        reached("consensus: probes sent again");
+        reached("consensus: read round sent again");
         g->sent = 0;
         want(r, g);
     }
@@ -211,7 +211,7 @@ static void send_items(struct read_rounds *r,
     struct bytes part = buf_bytes(&r->message);
     /* If the send fails, the retry timer treats it like a lost answer. */
     if (!peers_send(r->peers, number, PEER_URGENT, &part, 1)) {
-        reached("consensus: probe not sent");
+        reached("consensus: read round not sent");
     }
 }
 

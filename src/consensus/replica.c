@@ -413,7 +413,7 @@ bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_ro
         return false;
     }
     *out_index = r->index_commit > r->barrier ? r->index_commit : r->barrier;
-    *out_round = replica_is_sole_voter(r) ? 0 : read_rounds_ask(r->rounds, &r->round);
+    *out_round = replica_has_one_voter(r) ? 0 : read_rounds_ask(r->rounds, &r->round);
     return true;
 }
 
@@ -496,7 +496,7 @@ bool replica_has_room(const struct replica *r, uint64_t bytes)
     if (r->is_full || replica_is_transferring(r)) {
         return false;
     }
-    if (replica_is_sole_voter(r)) {
+    if (replica_has_one_voter(r)) {
         return true; /* No voter can lag, and all groups must propose in the same turn (node.c). */
     }
     return r->entry_last - r->index_applied < WINDOW_ENTRIES && r->pending_bytes < WINDOW_BYTES &&

@@ -325,6 +325,6 @@ bool replica_send(struct replica *r, const struct engine_message *m);
 void replica_send_deferred(struct replica *r);
 void replica_deferred_destroy(struct deferred_message *h);
 void replica_timer_fired(struct env_timer *timer);
-bool replica_is_sole_voter(const struct replica *r);
+bool replica_has_one_voter(const struct replica *r);
 
 #endif

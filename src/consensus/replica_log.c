@@ -75,7 +75,7 @@ static uint64_t room_in_batch(const struct replica *r)
  */
 static bool goes_at_once(const struct replica *r)
 {
-    return r->engine != NULL && replica_is_sole_voter(r);
+    return r->engine != NULL && replica_has_one_voter(r);
 }
 
 static enum log_kind piece_kind(const struct replica *r, bool is_last)

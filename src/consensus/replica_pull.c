@@ -200,7 +200,7 @@ static void deliver(struct replica *r, const struct engine_message *m)
 /*
  * Delivers `m` as a heartbeat that ends just before the missing entry, to show the leader is alive.
  */
-static void deliver_sign(struct replica *r, const struct engine_message *m)
+static void deliver_as_heartbeat(struct replica *r, const struct engine_message *m)
 {
     struct engine_message sign = *m;
     sign.append.prev_index = r->pull.index - 1;
@@ -258,7 +258,7 @@ static void take_append(struct replica *r,
     struct pull *p = &r->pull;
     if (p->index != 0 && m->term == p->leader_term && m->append.prev_index + 1 >= p->index) {
         put_waiting(r, route, m);
-        deliver_sign(r, m);
+        deliver_as_heartbeat(r, m);
         ask_again(r);
         return;
     }

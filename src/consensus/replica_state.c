@@ -98,7 +98,7 @@ static uint32_t trailing_before(const struct replica *r, uint64_t index)
 }
 
 /* Returns how many entries up to `index` are pinned by a snapshot or a fetching follower. */
-static uint32_t held_before(struct replica *r, uint64_t index)
+static uint32_t pinned_before(struct replica *r, uint64_t index)
 {
     uint64_t count = r->entry_last + 1 - r->entry_first;
     uint64_t fetched = replica_pull_first(r);
@@ -124,13 +124,13 @@ void replica_pin_entries(struct replica *r, uint64_t index)
  * The engine keeps as many entries as may be in flight, whatever their size (G3), but needs only
  * their terms. So payloads beyond a byte limit are dropped, except the newest and the pinned ones.
  */
-static void drop_payloads(struct replica *r, uint64_t index, uint32_t held)
+static void drop_payloads(struct replica *r, uint64_t index, uint32_t pinned)
 {
     uint64_t bytes = 0;
     uint64_t first = index + 1;
     while (first > r->payload_first && replica_has_entry(r, first - 1)) {
         bytes += replica_entry(r, first - 1)->size;
-        if (bytes > r->options.payload_bytes && first <= index && index + 1 - first >= held) {
+        if (bytes > r->options.payload_bytes && first <= index && index + 1 - first >= pinned) {
             reached("consensus: payloads leave before their entries");
             break;
         }
@@ -161,8 +161,8 @@ enum status replica_compact(struct replica *r)
     struct replica_base base;
     replica_state_at(r, index, &base);
     uint32_t trailing = trailing_before(r, index);
-    uint32_t held = held_before(r, index);
-    trailing = trailing > held ? trailing : held;
+    uint32_t pinned = pinned_before(r, index);
+    trailing = trailing > pinned ? trailing : pinned;
     r->index_compacted = index;
     enum status s = engine_compacted(r->engine,
                                      replica_now_ms(r),
@@ -172,7 +172,7 @@ enum status replica_compact(struct replica *r)
                                      trailing);
     if (s == STATUS_OK) {
         replica_drop(r, engine_log_offset(r->engine));
-        drop_payloads(r, index, held);
+        drop_payloads(r, index, pinned);
     }
     return s;
 }

@@ -82,7 +82,7 @@ bool replica_send(struct replica *r, const struct engine_message *m)
     enum peer_class class = class_of(m->type);
     uint32_t node = replica_node(m->peer);
     if (node == replica_node(r->options.id)) {
-        reached("consensus: nothing is sent to an earlier life of this node");
+        reached("consensus: nothing is sent to an earlier replica of this node");
         return false;
     }
     buf_clear(&r->scratch, REPLICA_SCRATCH_BYTES_KEPT);
@@ -95,7 +95,7 @@ bool replica_send(struct replica *r, const struct engine_message *m)
         }
         return is_sent;
     }
-    reached("consensus: message held for a sync");
+    reached("consensus: message deferred for a sync");
     struct deferred_message *h = mem_alloc_zero(sizeof *h);
     h->batch = r->state_batch;
     h->node = node;
@@ -227,7 +227,7 @@ const struct engine_events replica_engine_events = {
     .install = on_install,
 };
 
-bool replica_is_sole_voter(const struct replica *r)
+bool replica_has_one_voter(const struct replica *r)
 {
     struct engine_config config;
     engine_config(r->engine, &config);
@@ -261,7 +261,7 @@ static bool is_stuck(struct replica *r)
     uint64_t limit_ms = (uint64_t)STUCK_ELECTIONS * r->options.election_timeout_ms;
     limit_ms = limit_ms > STUCK_MS_MIN ? limit_ms : STUCK_MS_MIN;
     return r->role == ENGINE_LEADER && r->index_durable < r->entry_last &&
-           replica_now_ms(r) - r->log_since_ms >= limit_ms && !replica_is_sole_voter(r);
+           replica_now_ms(r) - r->log_since_ms >= limit_ms && !replica_has_one_voter(r);
 }
 
 /*

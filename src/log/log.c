@@ -241,7 +241,7 @@ static enum status write_seal(struct log *log)
         .flags = LOG_BATCH_SEAL,
         .synced = log->synced,
     };
-    log_batch_seal(seal, &header, &place, log->offset);
+    log_batch_finish(seal, &header, &place, log->offset);
     enum status s = env_file_write(log->env, log->file, log->offset, bytes_of(seal, sizeof seal));
     return s == STATUS_OK ? env_file_sync(log->env, log->file) : s;
 }
@@ -252,7 +252,7 @@ static enum status write_batch(struct log *log,
                                uint64_t offset)
 {
     struct log_place place = {.segment = segment->id, .salt = segment->salt};
-    log_batch_seal(log->writing.data, &log->writing_header, &place, offset);
+    log_batch_finish(log->writing.data, &log->writing_header, &place, offset);
     enum status s = env_file_write(log->env, file, offset, buf_bytes(&log->writing));
     return s == STATUS_OK ? env_file_sync(log->env, file) : s;
 }

@@ -149,10 +149,10 @@ static void record_seal(uint8_t *record,
     put_u32_le(record + RECORD_CRC, crc);
 }
 
-void log_batch_seal(uint8_t *batch,
-                    const struct log_batch_header *h,
-                    const struct log_place *place,
-                    uint64_t offset)
+void log_batch_finish(uint8_t *batch,
+                      const struct log_batch_header *h,
+                      const struct log_place *place,
+                      uint64_t offset)
 {
     ensure(offset % 8 == 0 && h->size % 8 == 0);
     memset(batch, 0, LOG_BATCH_HEADER_BYTES);

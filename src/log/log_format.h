@@ -106,17 +106,17 @@ enum status log_segment_header_decode(const uint8_t *bytes, struct log_segment_h
 /* Returns UNSUPPORTED for an unknown kind, and CORRUPT if the record violates its kind's traits. */
 MUST_CHECK enum status log_record_check(const struct log_record *r, uint64_t payload_size);
 
-/* Appends a record. log_batch_seal fills in its magic, CRC and batch number later. */
+/* Appends a record. log_batch_finish fills in its magic, CRC and batch number later. */
 void log_record_append(struct buf *batch, const struct log_record *r, struct bytes payload);
 
 /*
  * Fills in the header and CRCs of a batch, which holds LOG_BATCH_HEADER_BYTES of space followed by
  * h->count records from log_record_append. The result is valid only at `offset` in that segment.
  */
-void log_batch_seal(uint8_t *batch,
-                    const struct log_batch_header *h,
-                    const struct log_place *place,
-                    uint64_t offset);
+void log_batch_finish(uint8_t *batch,
+                      const struct log_batch_header *h,
+                      const struct log_place *place,
+                      uint64_t offset);
 
 /*
  * These decode the batch header or record at `offset` in a segment of `size` bytes. They return

@@ -401,7 +401,7 @@ static enum status clean_tail(struct recovery *r, const struct segment *seg, boo
             .flags = LOG_BATCH_SEAL,
             .synced = {.segment = seg->header.id, .offset = seg->end},
         };
-        log_batch_seal(seal, &h, &seg->place, seg->end);
+        log_batch_finish(seal, &h, &seg->place, seg->end);
         s = env_file_write(r->env, file, seg->end, bytes_of(seal, sizeof seal));
         if (s == STATUS_OK) {
             s = env_file_sync(r->env, file);

@@ -223,7 +223,7 @@ static void bootstrap_send(void *owner, uint32_t number, struct bytes message)
 {
     struct node *node = owner;
     if (!peers_send(node->peers, number, PEER_URGENT, &message, 1)) {
-        reached("node: founding message dropped"); /* The timer resends it. */
+        reached("node: bootstrap message dropped"); /* The timer resends it. */
     }
 }
 

@@ -171,7 +171,7 @@ static void take_hello(struct peer_conn *c)
         fail(c, PEER_FAILURE_STRANGE, "damaged hello");
         return;
     }
-    if (!theirs.is_same_machine) {
+    if (!theirs.has_same_number_format) {
         refuse(c, "another byte order or floating point format");
         return;
     }

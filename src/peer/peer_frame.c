@@ -147,7 +147,7 @@ enum status peer_hello_decode(struct bytes bytes, struct peer_intro *out_intro)
         *out_intro = intro;
         return STATUS_UNSUPPORTED;
     }
-    intro.is_same_machine = has_our_marks(at + AT_ORDER);
+    intro.has_same_number_format = has_our_marks(at + AT_ORDER);
     intro.about.number = get_u32_le(at + AT_NUMBER);
     intro.target = get_u32_le(at + AT_TARGET);
     intro.count = get_u32_le(at + AT_COUNT);

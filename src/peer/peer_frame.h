@@ -38,7 +38,7 @@ struct peer_intro {
     uint16_t version_min;
     uint16_t version_max;
     uint8_t nonce[PEER_NONCE_BYTES];
-    bool is_same_machine; /* Decoding sets this if byte order and float format match ours. */
+    bool has_same_number_format; /* Decoding sets this if byte order and float format match ours. */
 };
 
 /*

@@ -103,7 +103,7 @@ static size_t put_batch(void)
         .count = 2,
         .synced = {.segment = 3, .offset = BATCH_AT},
     };
-    log_batch_seal(batch.data, &h, &place, BATCH_AT);
+    log_batch_finish(batch.data, &h, &place, BATCH_AT);
     size_t size = batch.size;
     memcpy(segment + BATCH_AT, batch.data, size);
     buf_deinit(&batch);
@@ -244,7 +244,7 @@ static void check_golden(const struct sample *samples, uint32_t count, const cha
         .count = count,
         .synced = {.segment = 3, .offset = BATCH_AT},
     };
-    log_batch_seal(batch.data, &h, &place, BATCH_AT);
+    log_batch_finish(batch.data, &h, &place, BATCH_AT);
     memcpy(segment + BATCH_AT, batch.data, batch.size);
     CHECK_EQ(batch.size, strlen(golden) / 2);
     check_hex(segment + BATCH_AT, golden);
@@ -343,7 +343,7 @@ TEST(mark_golden)
         .flags = LOG_BATCH_END_MARKER,
         .synced = {.segment = 3, .offset = 8320},
     };
-    log_batch_seal(segment + 8320, &h, &place, 8320);
+    log_batch_finish(segment + 8320, &h, &place, 8320);
     check_hex(segment + 8320, golden_mark);
     CHECK(batch_at(8320, &place));
 }

@@ -381,7 +381,7 @@ static void open_record_of(uint8_t kind, uint64_t index, enum status status, con
         .count = 1,
         .synced = {.segment = 1, .offset = FIRST},
     };
-    log_batch_seal(batch, &h, &place, FIRST);
+    log_batch_finish(batch, &h, &place, FIRST);
     if (status == STATUS_OK) {
         world_open(&p.next);
         CHECK_EQ(p.next.status, STATUS_OK);

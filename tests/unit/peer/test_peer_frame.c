@@ -87,7 +87,7 @@ TEST(golden_bytes_of_a_hello)
     CHECK_EQ(got.version_min, 1u);
     CHECK_EQ(got.version_max, 1u);
     CHECK_EQ(got.about.level_newest, 0x55667788u);
-    CHECK(got.is_same_machine);
+    CHECK(got.has_same_number_format);
     CHECK_BYTES(bytes_of(got.about.node_id, 16), bytes_of(intro.about.node_id, 16));
     CHECK_BYTES(bytes_of(got.about.cluster_id, 16), bytes_of(intro.about.cluster_id, 16));
     CHECK_BYTES(bytes_of(got.nonce, 16), bytes_of(intro.nonce, 16));
@@ -214,7 +214,7 @@ TEST(another_machine_is_told_by_its_marks)
         golden[at] ^= 1;
         renew_crc(golden, sizeof golden);
         CHECK_EQ(peer_hello_decode(hello, &intro), STATUS_OK);
-        CHECK(!intro.is_same_machine);
+        CHECK(!intro.has_same_number_format);
         golden[at] ^= 1;
     }
 }
