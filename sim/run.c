@@ -203,7 +203,7 @@ static bool is_borne(const struct run *r)
     return heavy_is_idle(&r->heavy);
 }
 
-static bool is_probed(const struct run *r)
+static bool are_rounds_over(const struct run *r)
 {
     return failover_is_idle(&r->failover) && orphans_is_idle(&r->orphans);
 }
@@ -379,7 +379,7 @@ static void heal(struct run *r)
     ghosts_stop(&r->ghosts);
     writers_stop(&r->writers);
     large_stop(&r->large);
-    expect(r, is_probed, ROUND_PATIENCE_US, "a round of deaths did not end");
+    expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
     faults_heal(&r->faults);
     workload_expect_answers(&r->workload);
     workload_expect_space(&r->workload, SPACE_PATIENCE_US);

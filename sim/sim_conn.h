@@ -47,7 +47,7 @@ struct sim_end {
     /* These fields are for a client's end. */
     const struct sim_client_events *events; /* NULL once closed */
     void *owner;
-    bool is_unwilling; /* the client is paused; input collects in `received` */
+    bool is_client_paused; /* the client is paused; input collects in `received` */
     /* These fields are for a node's end. */
     struct sim_env *env;       /* NULL for a client, or until accepted */
     struct sim_socket *socket; /* exists from connect or accept to closed() */

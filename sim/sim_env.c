@@ -10,7 +10,7 @@
 #include "sim/sim_internal.h"
 
 #define MILLION 1000000
-#define TIGHT_BUDGET_BYTES 16384u /* disk space that a node needs beyond one log segment */
+#define DISK_HEADROOM_BYTES 16384u /* disk space that a node needs beyond one log segment */
 #define DISK_BYTES_DEFAULT ((uint64_t)1 << 40)
 /* A node has PATIENCE_US to halt after an I/O error, or to stop when asked to. */
 #define PAUSE_LOOK_US (200 * MS_US)
@@ -40,12 +40,12 @@ void sim_env_check_loop(struct sim_env *e, const char *call)
 }
 
 /* Returns whether the disk filled up before the node could notice. It may then halt and restart. */
-static bool has_tight_budget(const struct sim_env *e)
+static bool was_surprised_by_full_disk(const struct sim_env *e)
 {
     bool was_hindered = e->booted_at_us >= e->filled_at_us ||
                         e->paused_until_us > e->filled_at_us ||
                         e->slow_jobs_until_us > e->filled_at_us;
-    uint64_t least_bytes = e->options.log_segment_bytes + TIGHT_BUDGET_BYTES;
+    uint64_t least_bytes = e->options.log_segment_bytes + DISK_HEADROOM_BYTES;
     return e->disk.others_bytes > 0 && was_hindered && sim_disk_free(&e->disk) < least_bytes;
 }
 
@@ -53,7 +53,7 @@ static bool has_tight_budget(const struct sim_env *e)
 static bool is_excused(const struct sim_env *e)
 {
     return e->disk.is_dead || e->disk.has_failed || e->is_start_allowed_to_fail || e->is_rotten ||
-           has_tight_budget(e);
+           was_surprised_by_full_disk(e);
 }
 
 /* ---- clocks, random numbers, timers ---------------------------------------------------------- */
@@ -619,7 +619,7 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
         sim_env_end(e, SIM_CRASH_KILL); /* any other problem shows at a later start */
     } else if (!is_ok && e->is_rotten) {
         sim_env_call_operator(e, e->env.is_halted ? e->halt_text : error->text);
-    } else if (!is_ok && has_tight_budget(e)) {
+    } else if (!is_ok && was_surprised_by_full_disk(e)) {
         sim_env_end(e, SIM_CRASH_POWER_LOSS);
     } else if (!is_ok) {
         world_fail(e->world, "%s did not start: %s", e->name, error->text);

@@ -162,7 +162,7 @@ void sim_end_arrive(struct sim_end *to, const struct sim_chunk *chunk)
         sim_pipe_reset(to); /* no process owns the connection any more */
     } else if (to->env != NULL) {
         sim_net_receive(to, chunk);
-    } else if (to->is_unwilling && to->events != NULL && chunk->kind == SIM_CHUNK_BYTES) {
+    } else if (to->is_client_paused && to->events != NULL && chunk->kind == SIM_CHUNK_BYTES) {
         buf_append(&to->received, chunk->data, chunk->size);
     } else {
         sim_pipe_consumed(sim_end_other(to), chunk->size);
@@ -212,7 +212,7 @@ void sim_conn_send(struct sim_conn *conn, struct bytes bytes)
 
 void sim_conn_pause(struct sim_conn *conn)
 {
-    conn->end[0].is_unwilling = true;
+    conn->end[0].is_client_paused = true;
 }
 
 void sim_conn_resume(struct sim_conn *conn)
@@ -220,7 +220,7 @@ void sim_conn_resume(struct sim_conn *conn)
     struct sim_end *end = &conn->end[0];
     struct buf came = end->received;
     ensure(end->events != NULL);
-    end->is_unwilling = false;
+    end->is_client_paused = false;
     buf_init(&end->received, RECEIVE_BYTES_MAX);
     sim_pipe_consumed(&conn->end[1], came.size);
     if (came.size > 0) {

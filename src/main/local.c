@@ -477,7 +477,8 @@ static bool wait_all(struct local *l, unsigned limit_ms)
     uint64_t end_ms = ask_now_ms() + limit_ms;
     bool is_cut = false;
     for (;;) {
-        (void)reap(l, true); // last of all once more: who ended meanwhile needs no SIGKILL
+        /* Reaping comes last, because a node that has just exited needs no SIGKILL. */
+        (void)reap(l, true);
         if (child_count(l) == 0 || is_cut) {
             return child_count(l) == 0;
         }

@@ -178,7 +178,7 @@ static bool keep(struct bootstrap *f, const struct identity *next)
     ensure(!f->identity->is_formed);
     enum status s = f->callbacks->store(f->owner, next);
     if (s == STATUS_NO_SPACE) {
-        reached("founding: no space to write down what was heard");
+        reached("bootstrap: no space to write down what was heard");
         return false;
     }
     if (s != STATUS_OK) {
@@ -321,7 +321,7 @@ static void receive_new(struct bootstrap *f, uint32_t number, const struct messa
         return;
     }
     if (!is_same_id(id, member_of(f, number))) {
-        reached("founding: late word of an emptied founder");
+        reached("bootstrap: late word of an emptied founder");
         return;
     }
     uint32_t contradiction = find_contradiction(f, m);
