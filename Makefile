@@ -25,9 +25,11 @@ define build
 @ninja -C $(1) --quiet $(3)
 endef
 
+# Ninja uses all cores by itself, and a set-up must end before its build begins.
+.NOTPARALLEL:
 .DEFAULT_GOAL = help
 .PHONY: help setup build build-check build-sim build-all install run quick test sim soak mutants fuzz \
-	bench fmt lint clean deb package-test
+	bench fmt lint clean deb package-test build-for-prefix
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
@@ -49,30 +51,36 @@ help:
 setup:
 	@tools/setup
 
+setup-%:
+	@tools/setup $*
+
 build: setup
 	$(call build,build,release)
 
-build-check: setup
-	@tools/setup check
+build-check: setup-check
 	$(call build,build/check,check)
 
 build-sim: setup
 	$(call build,build/sim,sim,dougong-sim)
 
-build-all: build build-check build-sim
+build-all: setup-check build build-check build-sim
 
-# Below PREFIX, or for a package below DESTDIR. It stays built for PREFIX until the next time.
-install: build
+# The systemd unit names the program's path, so the build stays one for PREFIX until the next time.
+build-for-prefix: build
 	@meson configure build -Dprefix='$(abspath $(PREFIX))' >build/configure.log
 	@ninja -C build >>build/configure.log || { cat build/configure.log; exit 1; }
-	@meson install -C build --no-rebuild --quiet
 
-deb:
-	@tools/setup deb
+# Files of root in build/ would break the user's next make. So under sudo the owner of the checkout
+# builds, and the log of the installation goes.
+IS_SUDO = $(filter 0:$(SUDO_UID),$(shell id -u):$(shell stat -c %u .))
+install: setup
+	@$(if $(IS_SUDO),sudo -u '#$(SUDO_UID)') $(MAKE) -s build-for-prefix PREFIX='$(PREFIX)'
+	@trap 'rm -f build/meson-logs/install-log.txt' EXIT; meson install -C build --no-rebuild --quiet
+
+deb: setup-deb
 	@tools/build-deb
 
-package-test:
-	@tools/setup package-test
+package-test: setup-package-test
 	@DEBIAN='$(DEBIAN)' tests/package/test_package.py
 
 run: build
@@ -81,8 +89,7 @@ run: build
 quick: build-all
 	@tools/run-tests quick
 
-test: build-all
-	@tools/setup test
+test: setup-test build-all
 	@tools/run-tests all
 
 sim: build-sim
@@ -97,18 +104,15 @@ mutants: build-sim
 fuzz: build-check
 	@tools/run-tests fuzz --fuzz-seconds 300
 
-bench: build
-	@tools/setup bench
+bench: setup-bench build
 	@bench/run
 	@bench/run transactions
 	@bench/run goals
 
-fmt:
-	@tools/setup lint
+fmt: setup-lint
 	@tools/lint --fix
 
-lint: build-check
-	@tools/setup lint
+lint: setup-lint build-check
 	@tools/lint
 
 clean:

@@ -63,7 +63,17 @@ def prepare(root: Path, script: str) -> None:
     call("cp", "-a", BASE, root)
     binds = ["--bind-ro=/etc/hosts", f"--bind={root.parent / 'exchange'}:/mnt"]
     script = f"export DEBIAN_FRONTEND=noninteractive; apt-get update -q; {script}"
-    call(*CONTAINER, *binds, "--pipe", "--directory", root, "sh", "-ec", script)
+    call(
+        *CONTAINER,
+        *binds,
+        "--hostname=localhost",
+        "--pipe",
+        "--directory",
+        root,
+        "sh",
+        "-ec",
+        script,
+    )
 
 
 class Machine:
@@ -118,10 +128,12 @@ def test_systemd_accepts_the_unit() -> None:
 
 
 def test_local_answers_redis_cli() -> None:
-    machine.sh("systemd-run --unit local --uid nobody dougong local --data /tmp/local")
-    machine.wait_for("redis-cli -p 7379 SET greeting hello", "OK")
-    machine.wait_for("redis-cli -p 7381 GET greeting", "hello")
-    machine.sh("systemctl stop local")
+    """The program in /opt is the one that `make install` has installed from the clone."""
+    for program in ("/usr/bin/dougong", "/opt/dougong"):
+        machine.sh(f"systemd-run --collect --unit local --uid nobody {program} local --data /tmp/d")
+        machine.wait_for(f"redis-cli -p 7379 SET program {program}", "OK")
+        machine.wait_for("redis-cli -p 7381 GET program", program)
+        machine.sh("systemctl stop local")
 
 
 def test_the_service_is_a_node_of_a_cluster() -> None:
@@ -179,15 +191,24 @@ def test_exit_status_70_is_not_restarted() -> None:
     machine.wait_for("systemctl show --value --property SubState dougong", "failed")
 
 
+# An ordinary user installs from a clone and builds the package, without a file of root in the clone.
 BUILD = f"""
-    {INSTALL} git make
-    git clone file:///mnt/dougong.git /root/clone
-    cd /root/clone
-    make deb
-    cp build/dougong_*.deb /mnt
+    {INSTALL} git make sudo
+    useradd --create-home builder
+    echo 'builder ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/builder
+    chown -R builder /mnt
+    sudo -u builder sh -exc '
+        git clone file:///mnt/dougong.git ~/clone
+        cd ~/clone
+        sudo make install
+        sudo tools/setup --packages deb
+        test -z "$(find . -user root)"
+        make deb
+        cp build/dougong_*.deb /usr/local/bin/dougong /mnt'
 """
 DOWNLOAD = f"""
     cp /mnt/dougong_*.deb /root
+    cp /mnt/dougong /opt
     {INSTALL} --download-only /root/dougong_*.deb redis-tools man-db
 """
 

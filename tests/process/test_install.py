@@ -7,7 +7,17 @@ import signal
 import subprocess
 from pathlib import Path
 
-from lib import ROOT, check, check_eq, die_with_parent, free_ports, run, temp_dir, wait_until
+from lib import (
+    ROOT,
+    Server,
+    check,
+    check_eq,
+    die_with_parent,
+    free_ports,
+    run,
+    temp_dir,
+    wait_until,
+)
 
 WATCHDOG_SECONDS = 120
 COMMAND_SECONDS = 60
@@ -71,6 +81,13 @@ def test_a_cluster_runs_from_there():
         check_eq(local.wait(COMMAND_SECONDS), 0, "exit status of local")
 
 
+def test_a_server_runs_from_there():
+    node = Server(binary=str(install(temp_dir()) / "bin/dougong")).start()
+    with node.client() as client:
+        check_eq(client.call("SET", "k", "v"), "OK", "SET")
+    check_eq(node.stop(), 0, "exit status")
+
+
 def test_the_manual_has_every_option():
     folder = temp_dir()
     prefix = install(folder)
@@ -124,6 +141,7 @@ if __name__ == "__main__":
         [
             test_all_files_are_there,
             test_a_cluster_runs_from_there,
+            test_a_server_runs_from_there,
             test_the_manual_has_every_option,
             test_bash_completes,
             test_systemd_takes_the_unit,
