@@ -72,8 +72,10 @@ def test_clients_free_a_full_disk():
         with node.client() as client:
             check_eq(client.call("FLUSHALL"), "OK", "FLUSHALL on a full disk")
         wait_until(lambda: takes_writes(node), RESUME_SECONDS, "writes resume after a flush")
-        again = fill_with_keys(node)
-        check(again > count // 8, f"{again} keys behind a flush, {count} before it")
+        # Writes resume before all space is back, so the first refusal says nothing about how much is.
+        again = fill_with_keys(node, FULL_SECONDS)
+        print(f"    {again} keys after a flush")
+        check(again > count // 2, f"{again} keys behind a flush, {count} before it")
         node.kill()
         node.start()
         with node.client() as client:
