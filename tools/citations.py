@@ -11,16 +11,22 @@ from collections.abc import Iterator
 import files
 
 RULE = re.compile(r"\b(?!(?:UTF|CRC|SHA|L?GPL|LICENSE)-)(?:[A-Z]{2,}-|G)[1-9]\d*\b")
-OPTION = re.compile(r"(?<![\w-])--[a-z]+(?:-[a-z]+)*(?![\w-])")
+OPTION = re.compile(r"(?<![\w-])--[a-z]\w*(?:-\w+)*(?![\w-])")
 CAPITALS = r"[A-Z][A-Z_-]*[A-Z](?![\w-])"
-ADVICE = re.compile(rf"(?i:[;:.] (?:see|use|try|run|send)) ({CAPITALS})")
+ADVICE = re.compile(rf"(?i:[;:.,] (?:see|use|try|run|send)) ({CAPITALS})")
 # A word after a bracket is an optional argument.
 TWO_WORDS = re.compile(rf"(?<![\w\[])({CAPITALS}) (?=({CAPITALS}))")
 SPAN = re.compile(r"`([^`]+)`")
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)(?:#([^)]*))?\)")
-PATH = re.compile(r"(?<![\w./-])(?:adapters|bench|docs|fuzz|sim|src|tests|tools)/[a-z][\w./-]*")
+PATH = re.compile(
+    r"(?<![\w./-])(?:adapters|bench|docs|fuzz|install|sim|src|tests|tools)/[a-z][\w./-]*"
+)
 # What may stand before the program in a command line: prompts, sudo, environment variables.
-PRELUDE = re.compile(r"^\s*(?:(?:\$|[\d.:]+(?:\(TX\))?>|sudo(?: -u \w+)?|[A-Z_]+=\S*) +)*")
+PRELUDE = re.compile(r"^\s*(?:(?:\$|sudo(?: -u \w+)?|[A-Z_]+=\S*) +)*")
+# A command that is typed into redis-cli, at its prompt or as its arguments.
+TYPED = re.compile(r"\s*(?:[\d.:]*(?:\(TX\))?>|(?:\$ )?redis-cli(?: -[hnp] \S+)*) ([A-Z]+)\b")
+# Prose may name a source file by the end of its path.
+SOURCE_FILE = re.compile(r"(?<![\w./*<>-])[a-z][\w/]*\.[ch]\b(?![.>]\w)")
 COMMON_OPTIONS = {"--help", "--version"}
 # The program recognizes these texts in what older builds send, and never shows them itself.
 FOREIGN_TEXTS = {"use --join"}
@@ -72,6 +78,7 @@ class Tree:
         self.working = {name.split()[0] for name, how in rows if how not in ("not yet", "refused")}
         # Arguments of commands, error prefixes and constants are in capitals, too.
         code = "".join(text for name, text in texts.items() if not name.endswith(".md"))
+        self.headers = set(re.findall(r"#include <(.*)>", code))
         self.words = set(re.findall(r"[A-Z]+", code)) | self.commands | self.containers
         self.words |= {word.upper() for word in re.findall(r'"([a-z]+)"', code)}
 
@@ -95,7 +102,12 @@ class Tree:
         """Checks one command line. The options of other people's programs are not known here."""
         program, word, *_ = [*PRELUDE.sub("", code).split(), "", ""]
         is_verb = re.fullmatch(r"[a-z][a-z-]*", word) is not None
-        if posixpath.basename(program) == "dougong":
+        if typed := TYPED.match(code):
+            if typed[1] not in self.commands | self.containers:
+                yield f"no command {typed[1]}"
+        elif "DOUGONG_OPTIONS=" in code:
+            yield from self.check_options(code, self.verbs["server"])
+        elif posixpath.basename(program) == "dougong":
             if is_verb and word not in self.verbs:
                 yield f"no command dougong {word}"
             yield from self.check_options(code, self.verbs.get(word, self.options))
@@ -106,7 +118,7 @@ class Tree:
         elif program in self.texts:
             known = COMMON_OPTIONS | self.options_below(posixpath.dirname(program))
             yield from self.check_options(code, known)
-        elif program.startswith(("--", "DOUGONG_OPTIONS")) or program in self.verbs:
+        elif program.startswith("--") or program in self.verbs:
             yield from self.check_options(code, bare_options)
         elif re.fullmatch(r"[A-Z]{3,}", program) and program not in self.words:
             yield f"no command {program}"
@@ -118,9 +130,9 @@ class Tree:
         yield from self.check_options(text, self.options)
         yield from self.check_subcommands(text)
         yield from (f"no command {w}" for w in ADVICE.findall(text) if w not in self.working)
-        for verb in re.findall(r"\bdougong ([a-z]+)(?=`|$| --| [A-Z%])", text):
-            if verb not in self.verbs:
-                yield f"no command dougong {verb}"
+        # After an article, as in "a dougong node", the name does not begin a command line.
+        for code in re.findall(r"(?<!\ba )\bdougong [a-z][^`;,.:)]*", text):
+            yield from self.check_code(code, self.options)
 
     def check_links(self, page: str, line: str) -> Iterator[str]:
         for path, anchor in LINK.findall(line):
@@ -135,6 +147,9 @@ class Tree:
             is_pattern = line.startswith(("*", "<", "{"), match.end()) or not match[0].islower()
             if not is_pattern and not self.has_path(match[0].rstrip("./")):
                 yield f"no file {match[0]}"
+        for end in SOURCE_FILE.findall(PATH.sub("", line)):
+            if not any(name.endswith(f"/{end}") for name in self.texts) and end not in self.headers:
+                yield f"no file {end}"
 
     def check_page(self, page: str) -> Iterator[tuple[int, str]]:
         # The README of a folder may speak of the options of that folder's programs.
@@ -160,6 +175,9 @@ class Tree:
                 yield text.count("\n", 0, match.start()) + 1, f"no rule {match[0]} in docs/rules.md"
         if name.endswith(".md"):
             yield from self.check_page(name)
+        elif name.startswith("install/dougong."):
+            for number, line in enumerate(text.splitlines(), 1):
+                yield from ((number, complaint) for complaint in self.check_message(line))
         elif name.startswith(("src/", "adapters/")) and name.endswith((".c", ".h", ".def")):
             for number, message in strings(text):
                 yield from ((number, complaint) for complaint in self.check_message(message))
