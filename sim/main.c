@@ -1,5 +1,7 @@
 /* Command line of the simulator. Each seed of a suite runs in a process of its own. */
 #include <inttypes.h>
+#include <limits.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -521,6 +523,9 @@ static int command_suite(const struct arguments *a, bool hash_only)
 
 int main(int argc, char **argv)
 {
+    /* Freed memory stays in the process, because faulting it in again is a large part of a run. */
+    (void)mallopt(M_MMAP_MAX, 0);
+    (void)mallopt(M_TRIM_THRESHOLD, INT_MAX);
     struct arguments a;
     if (argc < 2 || !parse_arguments(argc, argv, &a)) {
         return usage();
