@@ -288,7 +288,7 @@ static enum status replay(void *ctx,
 /* Mixes the replica epoch into the id, so that a log from before a rebuild is refused (MOVE-1). */
 static void log_owner(const struct identity *identity, uint8_t out_id[LOG_NODE_ID_BYTES])
 {
-    static_assert(LOG_NODE_ID_BYTES == IDENTITY_ID_BYTES, "the id of the node, but for the life");
+    static_assert(LOG_NODE_ID_BYTES == IDENTITY_ID_BYTES, "a log's owner is a node id");
     memcpy(out_id, identity->node, LOG_NODE_ID_BYTES);
     put_u32_le(out_id, get_u32_le(out_id) ^ identity->replica_epoch);
 }
