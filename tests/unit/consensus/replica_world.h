@@ -60,7 +60,7 @@ struct node {
     struct buf applied;
     enum status apply_status; /* what apply answers from now on */
     unsigned miss_per_mille;  /* so often it lacks rows first */
-    bool is_starved;          /* until replica_resume */
+    bool is_over_budget;      /* until replica_resume */
     unsigned need_calls;
     uint32_t life;
     /* These are the store's stages: being written back, written back but volatile, and durable. */
@@ -204,9 +204,9 @@ static inline void deliver_to(struct world *w, uint32_t number)
 static inline enum status on_apply(void *owner, uint64_t index, struct bytes entry)
 {
     struct node *n = owner;
-    CHECK(!n->is_starved);
+    CHECK(!n->is_over_budget);
     if (n->replica->engine != NULL && prng_chance(&n->env.prng, n->miss_per_mille)) {
-        n->is_starved = true;
+        n->is_over_budget = true;
         n->need_calls++;
         return STATUS_NOT_CACHED;
     }
@@ -278,7 +278,7 @@ static inline void state_clear(struct state *s)
 }
 
 /* The store closes its write buffer, writes it back, and makes it durable. */
-static inline void fold_begin(struct node *n)
+static inline void write_back_begin(struct node *n)
 {
     state_put(&n->writing_back, n);
     if (n->writing_back.base.index < ENGINE_SNAPSHOT_INDEX_MIN) {
@@ -287,7 +287,7 @@ static inline void fold_begin(struct node *n)
     }
 }
 
-static inline void fold_end(struct node *n)
+static inline void write_back_end(struct node *n)
 {
     uint64_t index = n->writing_back.base.index;
     if (n->writing_back.generation == replica_generation(n->replica)) {
@@ -296,17 +296,17 @@ static inline void fold_end(struct node *n)
     replica_written_back(n->replica, index);
 }
 
-static inline void fold_sync(struct node *n)
+static inline void write_back_sync(struct node *n)
 {
     state_copy(&n->synced, &n->written_back);
     replica_synced(n->replica, n->written_back.base.index);
 }
 
-static inline void fold_all(struct node *n)
+static inline void write_back_all(struct node *n)
 {
-    fold_begin(n);
-    fold_end(n);
-    fold_sync(n);
+    write_back_begin(n);
+    write_back_end(n);
+    write_back_sync(n);
 }
 
 static inline enum status on_restore(void *owner,
@@ -317,7 +317,7 @@ static inline enum status on_restore(void *owner,
     struct node *n = owner;
     (void)error;
     n->restore_calls++;
-    n->is_starved = false;
+    n->is_over_budget = false;
     if (n->staged.base.index > 0 && n->staged.generation == generation &&
         n->written_back.generation != generation) {
         state_copy(&n->written_back, &n->staged);
@@ -361,7 +361,7 @@ static inline void stage(struct node *to, const struct node *from)
 
 static inline void node_feed(struct node *n)
 {
-    n->is_starved = false;
+    n->is_over_budget = false;
     replica_resume(n->replica);
 }
 
@@ -483,7 +483,7 @@ static inline void node_open(struct node *n)
     n->answered = 0;
     n->point = 0;
     n->restore_calls = 0;
-    n->is_starved = false;
+    n->is_over_budget = false;
     n->wanted = 0;
     n->release_segment = 0;
     enum status s =
@@ -547,7 +547,7 @@ static inline void node_states_deinit(struct node *n)
 }
 
 /* The store loses what it took after its last sync. While the node is down. */
-static inline void node_lose_folds(struct node *n)
+static inline void node_lose_write_backs(struct node *n)
 {
     state_copy(&n->written_back, &n->synced);
 }

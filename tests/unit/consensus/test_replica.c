@@ -134,7 +134,7 @@ TEST(failed_apply_halts)
 /* ---- elections ------------------------------------------------------------------------------- */
 
 /* Nothing is sent before the bootstrap records are synced, since a crash would start over. */
-TEST(nothing_leaves_before_the_founding_is_synced)
+TEST(nothing_leaves_before_the_bootstrap_is_synced)
 {
     struct world *w = world_create(3, SEGMENT_BYTES);
     CHECK_EQ(replica_durable_term(w->nodes[1].replica), 0u);

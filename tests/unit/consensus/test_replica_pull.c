@@ -503,7 +503,7 @@ TEST(an_entry_that_has_left_the_memory)
     }
     CHECK_EQ(replica_applied(leader->replica), index + 100);
     leader->replica->index_fetched = 0; /* the follower was silent for long */
-    fold_all(leader);
+    write_back_all(leader);
     CHECK(!replica_has_entry(leader->replica, index));
     for (unsigned ms = 0; ms < 1200; ms += HEARTBEAT_MS) {
         world_settle(w);
@@ -530,7 +530,7 @@ TEST(an_entry_stays_while_it_is_fetched)
         CHECK(propose(leader, "x") > index);
         settle_without_pieces(w, follower->number);
     }
-    fold_all(leader);
+    write_back_all(leader);
     CHECK_EQ(leader->written_back.base.index, index + 100);
     CHECK(replica_has_entry(leader->replica, index - 1)); /* the append may have to be repeated */
     for (unsigned ms = 0; ms < 1500; ms += HEARTBEAT_MS) {
@@ -542,7 +542,7 @@ TEST(an_entry_stays_while_it_is_fetched)
     CHECK(propose(leader, "y") > index);
     world_advance(w, 2000);
     world_calm(w);
-    fold_all(leader);
+    write_back_all(leader);
     CHECK(!replica_has_entry(leader->replica, index)); /* nobody fetches it any more */
     world_destroy(w);
 }

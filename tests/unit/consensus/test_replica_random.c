@@ -42,13 +42,13 @@ struct chaos {
     unsigned restarts;
     unsigned checked;
     bool has_states;
-    unsigned fold_steps[NODES_MAX + 1]; /* of the write-back in progress */
-    bool is_settled;                    /* the leader's members are those that are wished */
+    unsigned write_back_steps[NODES_MAX + 1]; /* of the write-back in progress */
+    bool is_settled;                          /* the leader's members are those that are wished */
     unsigned replaced;
     unsigned transfers;
     unsigned staged;
     unsigned released;
-    unsigned starved;
+    unsigned over_budget;
 };
 
 /* Sums over the runs: the test says nothing if these did not happen. */
@@ -57,7 +57,7 @@ static struct {
     unsigned released;
     unsigned replaced;
     unsigned transfers;
-    unsigned starved;
+    unsigned over_budget;
     unsigned followed;
 } total;
 
@@ -248,12 +248,12 @@ static void crash(struct chaos *c, struct node *n, bool is_lost)
 {
     unsigned calls = n->leadership_calls;
     c->restarts++;
-    c->fold_steps[n->number] = 0;
+    c->write_back_steps[n->number] = 0;
     if (is_lost) {
         node_replace(n);
     } else {
         if (prng_chance(&c->prng, 500)) {
-            node_lose_folds(n);
+            node_lose_write_backs(n);
         }
         node_restart(n);
     }
@@ -269,15 +269,15 @@ static void crash(struct chaos *c, struct node *n, bool is_lost)
 
 /* ---- states ---------------------------------------------------------------------------------- */
 
-static void fold_step(struct chaos *c, struct node *n)
+static void write_back_step(struct chaos *c, struct node *n)
 {
-    unsigned *step = &c->fold_steps[n->number];
+    unsigned *step = &c->write_back_steps[n->number];
     if (*step == 0) {
-        fold_begin(n);
+        write_back_begin(n);
     } else if (*step == 1) {
-        fold_end(n);
+        write_back_end(n);
     } else {
-        fold_sync(n);
+        write_back_sync(n);
     }
     *step = (*step + 1) % 3;
 }
@@ -287,8 +287,8 @@ static void free_log(struct chaos *c, struct node *n)
     uint64_t oldest = log_segment_oldest(&n->log);
     uint64_t newest = log_segment_newest(&n->log);
     if (newest > oldest + SEGMENTS_MAX) {
-        c->fold_steps[n->number] = 0;
-        fold_all(n);
+        c->write_back_steps[n->number] = 0;
+        write_back_all(n);
     }
     if (newest > oldest + 1) {
         c->released += node_free_log(n, prng_between(&c->prng, oldest, newest - 1)) ? 1 : 0;
@@ -330,7 +330,7 @@ static void set_members(struct chaos *c, struct node *n)
 static void random_state(struct chaos *c, struct node *n)
 {
     if (prng_chance(&c->prng, 50)) {
-        fold_step(c, n);
+        write_back_step(c, n);
     }
     if (prng_chance(&c->prng, 30)) {
         free_log(c, n);
@@ -338,7 +338,7 @@ static void random_state(struct chaos *c, struct node *n)
     if (prng_chance(&c->prng, 100)) {
         serve_install(c, n, prng_chance(&c->prng, 700));
     }
-    if (prng_chance(&c->prng, n->is_starved ? 200 : 5)) {
+    if (prng_chance(&c->prng, n->is_over_budget ? 200 : 5)) {
         node_feed(n);
     }
     if (prng_chance(&c->prng, 3)) {
@@ -417,7 +417,7 @@ static void heal(struct chaos *c)
     for (uint32_t i = 1; i <= c->world->count; i++) {
         struct node *n = &c->world->nodes[i];
         c->world->is_cut[i] = false;
-        c->starved += n->need_calls;
+        c->over_budget += n->need_calls;
         n->miss_per_mille = 0;
         replica_set_full(n->replica, false);
         node_feed(n);
@@ -448,7 +448,7 @@ static uint64_t come_together(struct chaos *c)
         world_calm(c->world);
         struct node *leader = world_elect(c->world);
         if (c->has_states) {
-            fold_all(leader);
+            write_back_all(leader);
             serve_install(c, leader, true);
             set_members(c, leader);
         }
@@ -495,7 +495,7 @@ static void run_seed(uint64_t seed, bool has_states)
     total.released += c.released;
     total.replaced += c.replaced;
     total.transfers += c.transfers;
-    total.starved += c.starved;
+    total.over_budget += c.over_budget;
     total.followed += c.reads_followed;
     buf_deinit(&c.truth);
     world_destroy(c.world);
@@ -531,6 +531,6 @@ TEST(chaos_of_states_contradicts_nothing)
     CHECK(total.released >= 4 * seeds);
     CHECK(total.replaced >= seeds);
     CHECK(total.transfers >= seeds);
-    CHECK(total.starved >= 4 * seeds);
+    CHECK(total.over_budget >= 4 * seeds);
     CHECK(total.followed >= 10 * seeds);
 }

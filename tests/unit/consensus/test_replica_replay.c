@@ -123,7 +123,7 @@ TEST(start_refuses_terms_without_entries)
 }
 
 /* The log ends after its first record (LOG-11), so the bootstrap starts over. */
-TEST(start_after_a_torn_founding)
+TEST(start_after_a_torn_bootstrap)
 {
     struct replay_world r;
     replay_start(&r);

@@ -22,7 +22,7 @@ static void propose_many(struct world *w, struct node *leader, unsigned count)
 
 /* ---- written back, synced -------------------------------------------------------------------- */
 
-TEST(folded_entries_leave_the_memory)
+TEST(written_back_entries_leave_the_memory)
 {
     struct node *leader = NULL;
     struct world *w = world_with_leader(&leader);
@@ -32,10 +32,10 @@ TEST(folded_entries_leave_the_memory)
     uint64_t last = replica_last_index(r);
     CHECK_EQ(r->entry_first, 1u); /* nothing was written back */
     r->options.trailing_bytes = 1;
-    fold_begin(leader);
+    write_back_begin(leader);
     propose_many(w, leader, 10);
     CHECK_EQ(r->entry_first, 1u);
-    fold_end(leader);
+    write_back_end(leader);
     CHECK(r->entry_first > 1);
     CHECK(replica_has_entry(r, last - INFLIGHT_ENTRIES_MAX)); /* they may be in flight (G3) */
     CHECK(!replica_has_entry(r, last - INFLIGHT_ENTRIES_MAX - 20));
@@ -44,7 +44,7 @@ TEST(folded_entries_leave_the_memory)
     replica_written_back(r, last - 3); /* an older one says nothing */
     CHECK_EQ(r->entry_first, first);
     CHECK_EQ(replica_synced_index(r), 0u);
-    fold_sync(leader);
+    write_back_sync(leader);
     CHECK_EQ(replica_synced_index(r), last);
     replica_synced(r, last - 3);
     CHECK_EQ(replica_synced_index(r), last);
@@ -53,14 +53,14 @@ TEST(folded_entries_leave_the_memory)
 }
 
 /* Entries for followers that lag a little are kept, up to a size. */
-TEST(folded_entries_trail)
+TEST(written_back_entries_trail)
 {
     struct node *leader = NULL;
     struct world *w = world_with_leader(&leader);
     struct replica *r = leader->replica;
     propose_many(w, leader, MANY);
     r->options.trailing_bytes = 400; /* of 1 to 3 bytes each */
-    fold_all(leader);
+    write_back_all(leader);
     CHECK(r->entry_last - r->entry_first > 100);
     CHECK(r->entry_last - r->entry_first < MANY);
     world_destroy(w);
@@ -77,22 +77,22 @@ TEST(entries_behind_a_snapshot_stay)
     uint64_t base = replica_last_index(r);
     replica_pin_entries(r, base);
     propose_many(w, leader, MANY);
-    fold_all(leader);
+    write_back_all(leader);
     CHECK_EQ(r->entry_first, base);
     replica_pin_entries(r, 0); /* not known yet: no more goes */
     propose_many(w, leader, MANY);
-    fold_all(leader);
+    write_back_all(leader);
     CHECK_EQ(r->entry_first, base);
     replica_pin_entries(r, REPLICA_PIN_NONE);
     propose_many(w, leader, 10);
-    fold_all(leader);
+    write_back_all(leader);
     CHECK(r->entry_first > base + MANY);
     CHECK_EQ(r->entry_first, engine_log_offset(r->engine) + 1);
     base = replica_last_index(r);
     r->options.pinned_bytes = 1;
     replica_pin_entries(r, base);
     propose_many(w, leader, MANY);
-    fold_all(leader);
+    write_back_all(leader);
     CHECK(r->entry_first > base + 1);
     world_destroy(w);
 }
@@ -212,7 +212,7 @@ TEST(segments_go)
     for (unsigned round = 0; round < 12; round++) {
         propose_many(w, n, 40);
         if (round % 4 == 0) {
-            fold_all(n);
+            write_back_all(n);
         }
         uint64_t newest = log_segment_newest(&n->log);
         if (newest > 2) {
@@ -246,13 +246,13 @@ TEST(nothing_is_copied_that_is_not_in_memory)
     n->replica->options.trailing_bytes = 1;
     node_sync(n);
     propose_many(w, n, MANY);
-    fold_begin(n);
-    fold_end(n);
+    write_back_begin(n);
+    write_back_end(n);
     CHECK(n->replica->entry_first > 1);
     uint64_t batch = log_segment_batch_last(&n->log, log_segment_oldest(&n->log));
     uint64_t records = n->log.stats.records;
     CHECK(!replica_relocate(n->replica, batch));
-    fold_sync(n);
+    write_back_sync(n);
     CHECK(replica_relocate(n->replica, batch)); /* nothing to copy */
     node_sync(n);
     CHECK_EQ(n->log.stats.records, records);
@@ -273,7 +273,7 @@ TEST(live_entries_are_copied_once)
     }
     CHECK(live > 5);
     CHECK(live < MANY);
-    fold_begin(n);
+    write_back_begin(n);
     uint64_t before = n->log.gathering_count;
     CHECK(replica_relocate(n->replica, batch));
     CHECK_EQ(n->log.gathering_count, before + live);
@@ -328,7 +328,7 @@ static struct world *world_with_one_behind(struct node **out_leader, struct node
     w->is_cut[behind->number] = true;
     leader->replica->options.trailing_bytes = 1;
     propose_many(w, leader, MANY);
-    fold_all(leader);
+    write_back_all(leader);
     propose_many(w, leader, 10); /* and some that were not written back */
     leader->wanted = 0;
     w->is_cut[behind->number] = false;
@@ -368,7 +368,7 @@ TEST(follower_gets_a_snapshot)
     CHECK(replica_send_install(leader->replica, replica_id(behind->replica), &wrong));
     world_calm(w);
     CHECK(replica_applied(behind->replica) < MANY);
-    fold_all(leader);
+    write_back_all(leader);
     stage(behind, leader);
     CHECK_EQ(behind->staged.base.index, replica_last_index(leader->replica));
     uint64_t before = replica_applied(behind->replica);
@@ -383,7 +383,7 @@ TEST(follower_gets_a_snapshot)
     CHECK_EQ(replica_applied(behind->replica), before);
     CHECK_EQ(replica_synced_index(behind->replica), 0u);
     CHECK(!replica_relocate(behind->replica, 1));
-    fold_all(behind); /* of what goes */
+    write_back_all(behind); /* of what goes */
     unsigned restored = behind->restore_calls;
     node_sync(behind);
     CHECK(!replica_is_installing(behind->replica));
@@ -410,13 +410,13 @@ TEST(one_snapshot_is_enough)
     struct node *behind = NULL;
     struct world *w = world_with_one_behind(&leader, &behind);
     replica_pin_entries(leader->replica, 0);
-    fold_all(leader);
+    write_back_all(leader);
     stage(behind, leader);
     replica_pin_entries(leader->replica, behind->staged.base.index);
     propose_many(w, leader, 2 * MANY);
-    fold_all(leader);
+    write_back_all(leader);
     propose_many(w, leader, MANY);
-    fold_all(leader);
+    write_back_all(leader);
     send_staged(leader, behind);
     world_calm(w);
     CHECK_EQ(replica_generation(behind->replica), 1u);
@@ -439,8 +439,8 @@ TEST(payloads_leave_before_their_entries)
     w->is_cut[behind->number] = true;
     propose_many(w, leader, 20);
     r->options.payload_bytes = 1;
-    fold_begin(leader);
-    fold_end(leader);
+    write_back_begin(leader);
+    write_back_end(leader);
     uint64_t last = replica_last_index(r);
     CHECK_EQ(r->entry_first, 1u);
     CHECK_EQ(r->payload_first, last);
@@ -454,7 +454,7 @@ TEST(payloads_leave_before_their_entries)
     CHECK_EQ(leader->wanted, replica_id(behind->replica));
     pass_time(w, 3000); /* it may have no room for it */
     CHECK_EQ(replica_leader(behind->replica), leader->number);
-    fold_all(leader);
+    write_back_all(leader);
     stage(behind, leader);
     send_staged(leader, behind);
     world_calm(w);
@@ -547,7 +547,7 @@ TEST(install_while_apply_waits)
     CHECK_EQ(behind->need_calls, 1u);
     w->is_cut[behind->number] = true;
     propose_many(w, leader, MANY);
-    fold_all(leader);
+    write_back_all(leader);
     w->is_cut[behind->number] = false;
     for (unsigned i = 0; i < 10 && leader->wanted == 0; i++) {
         world_calm(w);
@@ -634,7 +634,7 @@ TEST(node_without_anything_is_another_member)
     CHECK(is_done);
     leader->replica->options.trailing_bytes = 1;
     propose_many(w, leader, MANY);
-    fold_all(leader);
+    write_back_all(leader);
     node_replace(lost);
     CHECK_EQ(replica_id(lost->replica), replica_id_of(lost->number, 1));
     world_calm(w);

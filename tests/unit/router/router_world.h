@@ -26,7 +26,7 @@
 #define STREAMS 8u
 #define HELD_MAX 64u
 #define WORDS_MAX 8u
-#define INCARNATION 7u
+#define START_NUMBER 7u
 #define TIMEOUT_MS 5000u
 
 enum fake_mode {
@@ -224,7 +224,7 @@ static inline void note_requests(const char *how, uint32_t node, struct bytes me
 {
     struct forward_reader reader;
     enum status status = forward_requests_read(message, &reader);
-    ensure(status == STATUS_OK && reader.start_number == INCARNATION);
+    ensure(status == STATUS_OK && reader.start_number == START_NUMBER);
     struct forward_batch batch;
     while (forward_next_batch(&reader, &batch)) {
         struct buf line;
@@ -373,7 +373,7 @@ static inline void world_start(struct world *w)
     }
     struct router_options options = {
         .node = 1,
-        .start_number = INCARNATION,
+        .start_number = START_NUMBER,
         .group_count = GROUPS,
         .groups = w->groups,
         .request_timeout_ms = TIMEOUT_MS,
@@ -496,7 +496,7 @@ static inline void receive(struct world *w,
 {
     struct buf message;
     buf_init(&message, SIZE_MAX / 2);
-    forward_replies_start(&message, INCARNATION);
+    forward_replies_start(&message, START_NUMBER);
     for (size_t i = 0; i < count; i++) {
         struct forward_reply reply = {
             .ticket = answers[i].ticket,

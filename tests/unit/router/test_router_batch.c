@@ -591,7 +591,7 @@ TEST(answers_of_strangers)
     refused(&w, 2, 77, 0, 200);          /* a node that is none */
     struct buf old;
     buf_init(&old, 100);
-    forward_replies_start(&old, INCARNATION - 1); /* for the process before us */
+    forward_replies_start(&old, START_NUMBER - 1); /* for the process before us */
     struct forward_reply reply = {
         .ticket = 1,
         .verdict = FORWARD_DONE,

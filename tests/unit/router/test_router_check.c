@@ -6,7 +6,7 @@
 #include "shard/txn_message.h"
 
 #define PEER 2u
-#define PEER_INCARNATION 5u
+#define PEER_START_NUMBER 5u
 
 /* True if the shard of group 1 got it. */
 static bool is_taken(enum command_id id, struct bytes argument)
@@ -22,11 +22,11 @@ static bool is_taken(enum command_id id, struct bytes argument)
         .id = (uint16_t)id,
         .semantics = 1,
         .resp = 2,
-        .request = {.node = PEER, .start_number = PEER_INCARNATION, .sequence = is_write ? 1 : 0},
+        .request = {.node = PEER, .start_number = PEER_START_NUMBER, .sequence = is_write ? 1 : 0},
         .arg_count = 1,
     };
     entry_append(&command, &c, &argument);
-    forward_requests_start(&message, PEER_INCARNATION);
+    forward_requests_start(&message, PEER_START_NUMBER);
     forward_batch_append(&message, &(struct forward_batch){.group = 1, .count = 1, .ticket = 1});
     forward_command_append(&message, buf_bytes(&command));
     CHECK_EQ(router_received(w.router, PEER, buf_bytes(&message)), STATUS_OK);
@@ -58,7 +58,7 @@ struct parts {
 static const struct parts plain = {
     .work =
         {
-            .id = {.node = PEER, .start_number = PEER_INCARNATION, .sequence = 7},
+            .id = {.node = PEER, .start_number = PEER_START_NUMBER, .sequence = 7},
             .watermark = 6,
             .participant_count = 2,
         },
@@ -194,7 +194,7 @@ static bool is_order_taken(enum command_id id, struct txn_order order)
 
 TEST(orders)
 {
-    const struct txn_order own = {{PEER, PEER_INCARNATION, 9}, 4};
+    const struct txn_order own = {{PEER, PEER_START_NUMBER, 9}, 4};
     const struct txn_order others = {{3, 8, 9}, 0};
     static const enum command_id outcomes[] = {
         COMMAND_ID_TXNCHECK,
@@ -206,13 +206,13 @@ TEST(orders)
         CHECK(is_order_taken(outcomes[i], others)); /* anyone may recover */
         CHECK(
             !is_order_taken(outcomes[i], (struct txn_order){{3, 8, 9}, 4})); /* foreign watermark */
-        CHECK(!is_order_taken(outcomes[i], (struct txn_order){{PEER, PEER_INCARNATION, 9}, 9}));
-        CHECK(!is_order_taken(outcomes[i], (struct txn_order){{PEER, PEER_INCARNATION, 0}, 0}));
+        CHECK(!is_order_taken(outcomes[i], (struct txn_order){{PEER, PEER_START_NUMBER, 9}, 9}));
+        CHECK(!is_order_taken(outcomes[i], (struct txn_order){{PEER, PEER_START_NUMBER, 0}, 0}));
     }
-    CHECK(is_order_taken(COMMAND_ID_TXNMARK, (struct txn_order){{PEER, PEER_INCARNATION, 0}, 4}));
+    CHECK(is_order_taken(COMMAND_ID_TXNMARK, (struct txn_order){{PEER, PEER_START_NUMBER, 0}, 4}));
     CHECK(!is_order_taken(COMMAND_ID_TXNMARK, (struct txn_order){{3, 8, 0}, 4}));
     CHECK(!is_order_taken(COMMAND_ID_TXNMARK,
-                          (struct txn_order){{PEER, PEER_INCARNATION - 1, 0}, 4}));
+                          (struct txn_order){{PEER, PEER_START_NUMBER - 1, 0}, 4}));
 }
 
 /* TXN-12: a node closes what it was before, and nothing else. */
@@ -220,9 +220,9 @@ TEST(the_dead)
 {
     static const enum command_id orders[] = {COMMAND_ID_TXNCLOSE, COMMAND_ID_TXNEND};
     for (size_t i = 0; i < 2; i++) {
-        CHECK(is_order_taken(orders[i], (struct txn_order){{PEER, PEER_INCARNATION - 1, 0}, 0}));
-        CHECK(!is_order_taken(orders[i], (struct txn_order){{PEER, PEER_INCARNATION, 0}, 0}));
-        CHECK(!is_order_taken(orders[i], (struct txn_order){{3, PEER_INCARNATION - 1, 0}, 0}));
+        CHECK(is_order_taken(orders[i], (struct txn_order){{PEER, PEER_START_NUMBER - 1, 0}, 0}));
+        CHECK(!is_order_taken(orders[i], (struct txn_order){{PEER, PEER_START_NUMBER, 0}, 0}));
+        CHECK(!is_order_taken(orders[i], (struct txn_order){{3, PEER_START_NUMBER - 1, 0}, 0}));
     }
 }
 

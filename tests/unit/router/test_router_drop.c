@@ -134,7 +134,7 @@ TEST(drop_takes_back_all_parts)
 }
 
 /* KEYS is a SCAN after the other: the next one does not come. */
-TEST(drop_ends_a_sweep)
+TEST(drop_ends_a_cluster_scan)
 {
     struct world w;
     struct ask a = {0};

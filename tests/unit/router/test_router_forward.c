@@ -18,7 +18,7 @@ static const char golden_replies[] =
     "0000000000040302010000000000000000030000000400000000000000020000"
     "00010000000000000005000000";
 
-#define INCARNATION 0x01020304u
+#define START_NUMBER 0x01020304u
 #define TICKET 0x1122334455667788u
 #define MUTATIONS 20000
 
@@ -35,14 +35,14 @@ static struct buf sample_requests(void)
 {
     struct buf out;
     buf_init(&out, 4096);
-    forward_requests_start(&out, INCARNATION);
+    forward_requests_start(&out, START_NUMBER);
     forward_batch_append(&out, &(struct forward_batch){.group = 5, .count = 2, .ticket = TICKET});
     const struct bytes set[] = {bytes_of_text("key"), bytes_of_text("value")};
     struct entry_command c = {
         .id = 1,
         .semantics = 1,
         .resp = 2,
-        .request = {.node = 9, .start_number = INCARNATION, .sequence = 7},
+        .request = {.node = 9, .start_number = START_NUMBER, .sequence = 7},
         .watermark = 6,
         .arg_count = 2,
     };
@@ -69,7 +69,7 @@ static struct buf sample_replies(void)
     };
     struct buf out;
     buf_init(&out, 4096);
-    forward_replies_start(&out, INCARNATION);
+    forward_replies_start(&out, START_NUMBER);
     for (size_t i = 0; i < sizeof replies / sizeof replies[0]; i++) {
         forward_reply_append(&out, &replies[i]);
     }
@@ -107,7 +107,7 @@ TEST(requests_and_back)
     struct forward_reader reader;
     struct forward_batch batch;
     CHECK_EQ(forward_requests_read(buf_bytes(&message), &reader), STATUS_OK);
-    CHECK_EQ(reader.start_number, INCARNATION);
+    CHECK_EQ(reader.start_number, START_NUMBER);
     CHECK(forward_next_batch(&reader, &batch));
     CHECK_EQ(batch.group, 5u);
     CHECK_EQ(batch.count, 2u);

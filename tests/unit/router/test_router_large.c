@@ -3,7 +3,7 @@
 #include "router_world.h"
 
 #define PEER 2u
-#define PEER_INCARNATION 5u
+#define PEER_START_NUMBER 5u
 #define ROOM 256u
 
 static void start(struct world *w)
@@ -200,7 +200,7 @@ TEST(large_reply_keeps_the_memory_of_its_message)
         submit(&w, &a, 0, "get c");
         turn(&w);
         buf_init(&message, 4 * MIB);
-        forward_replies_start(&message, INCARNATION);
+        forward_replies_start(&message, START_NUMBER);
         reply_large(&message, 1, MIB);
         if (is_last == 0) {
             reply_large(&message, 77, 1);
@@ -239,7 +239,7 @@ static void append_command(struct buf *message, const char *text, size_t value_s
         .id = (uint16_t)row->id,
         .semantics = row->semantics,
         .resp = 2,
-        .request = {PEER, PEER_INCARNATION, is_write ? 1 : 0},
+        .request = {PEER, PEER_START_NUMBER, is_write ? 1 : 0},
         .arg_count = (uint32_t)count - 1,
     };
     buf_init(&command, 4 * MIB);
@@ -268,7 +268,7 @@ static void receive_requests(struct world *w, struct buf *message)
 static void start_requests(struct buf *message)
 {
     buf_init(message, 4 * MIB);
-    forward_requests_start(message, PEER_INCARNATION);
+    forward_requests_start(message, PEER_START_NUMBER);
 }
 
 /* The last command of a message may have it; the shard makes an entry of that memory. */

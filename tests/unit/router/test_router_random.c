@@ -26,7 +26,7 @@
 #define MESSAGES_MAX 20000u
 #define SEEDS 200u
 #define STEPS_MAX 1000000u
-#define INCARNATION 3u
+#define START_NUMBER 3u
 
 /* This says where an answer goes. It is cleared when the request's connection is lost. */
 struct caller {
@@ -170,7 +170,7 @@ static void answer(const struct caller *c, enum shard_verdict verdict, const cha
     }
     struct buf message;
     buf_init(&message, 1000);
-    forward_replies_start(&message, INCARNATION);
+    forward_replies_start(&message, START_NUMBER);
     static const enum forward_verdict verdicts[] = {
         [SHARD_DONE] = FORWARD_DONE,
         [SHARD_REFUSED] = FORWARD_REFUSED,
@@ -661,7 +661,7 @@ static void start(struct random_world *w, uint64_t seed)
         router_stream_init(&w->streams[s]);
     }
     struct router_options options = {.node = 1,
-                                     .start_number = INCARNATION,
+                                     .start_number = START_NUMBER,
                                      .group_count = GROUPS,
                                      .groups = w->groups};
     w->router = router_create(&w->env.base, &w->peers, &w->stats, &options);

@@ -3,7 +3,7 @@
 #include "router_world.h"
 
 #define PEER 2u
-#define PEER_INCARNATION 5u
+#define PEER_START_NUMBER 5u
 
 /* A command as node 2 would send it; sequence 0: a read. */
 struct sent {
@@ -30,7 +30,7 @@ static void encode(struct buf *out, const struct sent *s, struct entry_command c
 
 static const struct entry_command plain = {
     .resp = 2,
-    .request = {.node = PEER, .start_number = PEER_INCARNATION},
+    .request = {.node = PEER, .start_number = PEER_START_NUMBER},
 };
 
 static void append_batch(struct buf *out,
@@ -53,7 +53,7 @@ static void append_batch(struct buf *out,
 static void start_message(struct buf *out)
 {
     buf_init(out, SIZE_MAX / 2);
-    forward_requests_start(out, PEER_INCARNATION);
+    forward_requests_start(out, PEER_START_NUMBER);
 }
 
 /* Hands it to the router, from memory that is gone afterwards. */
@@ -228,7 +228,7 @@ TEST(bad_commands)
     c.request.node = 3;
     check_refused(&good, c);
     c = plain;
-    c.request.start_number = PEER_INCARNATION + 1;
+    c.request.start_number = PEER_START_NUMBER + 1;
     check_refused(&good, c);
     check_refused(&(struct sent){"set b", 2, 0}, plain); /* arity */
     check_refused(&(struct sent){"get b c", 0, 0}, plain);
@@ -409,8 +409,8 @@ TEST(peer_restarts)
     buf_init(&message, 1000);
     buf_init(&command, 1000);
     struct entry_command newer = plain;
-    newer.request.start_number = PEER_INCARNATION + 1;
-    forward_requests_start(&message, PEER_INCARNATION + 1);
+    newer.request.start_number = PEER_START_NUMBER + 1;
+    forward_requests_start(&message, PEER_START_NUMBER + 1);
     forward_batch_append(&message, &(struct forward_batch){.group = 1, .count = 1, .ticket = 1});
     encode(&command, &c, newer);
     forward_command_append(&message, buf_bytes(&command));
@@ -431,18 +431,18 @@ TEST(a_process_is_heard)
     world_start(&w);
     const struct sent c = {"set b 1", 1, 0};
     w.peers.heard_us = env_now_us(&w.env.base) + 1;
-    CHECK(!router_is_alive(w.router, 2, PEER_INCARNATION)); /* connected: which process is it? */
+    CHECK(!router_is_alive(w.router, 2, PEER_START_NUMBER)); /* connected: which process is it? */
     ask_batch(&w, 1, 1, &c, 1);
-    CHECK(router_is_alive(w.router, 2, PEER_INCARNATION));
-    CHECK(!router_is_alive(w.router, 2, PEER_INCARNATION - 1));
-    CHECK(!router_is_alive(w.router, 3, PEER_INCARNATION));
-    CHECK(!router_is_alive(w.router, 0, PEER_INCARNATION) && !router_is_alive(w.router, 9999, 1));
+    CHECK(router_is_alive(w.router, 2, PEER_START_NUMBER));
+    CHECK(!router_is_alive(w.router, 2, PEER_START_NUMBER - 1));
+    CHECK(!router_is_alive(w.router, 3, PEER_START_NUMBER));
+    CHECK(!router_is_alive(w.router, 0, PEER_START_NUMBER) && !router_is_alive(w.router, 9999, 1));
     fake_env_advance(&w.env, ROUTER_HEARD_MS + 1);
-    CHECK(!router_is_alive(w.router, 2, PEER_INCARNATION));
+    CHECK(!router_is_alive(w.router, 2, PEER_START_NUMBER));
     w.peers.heard_us = env_now_us(&w.env.base);
-    CHECK(router_is_alive(w.router, 2, PEER_INCARNATION));
+    CHECK(router_is_alive(w.router, 2, PEER_START_NUMBER));
     router_disconnected(w.router, 2); /* the next connection may be another process */
-    CHECK(!router_is_alive(w.router, 2, PEER_INCARNATION));
+    CHECK(!router_is_alive(w.router, 2, PEER_START_NUMBER));
     answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
     fake_env_forget(&w.env);
     turn(&w);

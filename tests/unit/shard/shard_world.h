@@ -14,7 +14,7 @@
 
 #define GROUP 3u
 #define NODE 7u
-#define INCARNATION 2u
+#define START_NUMBER 2u
 #define ARGS_MAX 16u
 
 /* The snapshots below: one that is staged for the group, or none. */
@@ -184,12 +184,12 @@ static inline enum shard_space on_world_space(void *owner, uint32_t group)
     return w->space;
 }
 
-static inline void on_world_fold_starts(void *owner, bool is_sync)
+static inline void on_world_write_back_starts(void *owner, bool is_sync)
 {
     shard_write_back_starts(((struct shard_world *)owner)->shard, is_sync);
 }
 
-static inline void on_world_folded(void *owner)
+static inline void on_world_written_back(void *owner)
 {
     shard_written_back(((struct shard_world *)owner)->shard);
 }
@@ -204,8 +204,8 @@ static inline void world_open(struct shard_world *w)
 {
     struct store_options store_options = {
         .write_back_rows = 3,
-        .write_back_starts = on_world_fold_starts,
-        .written_back = on_world_folded,
+        .write_back_starts = on_world_write_back_starts,
+        .written_back = on_world_written_back,
         .synced = on_world_synced,
         .owner = w,
         .damage_hint = "run: dougong rebuild --data DIR",
@@ -325,7 +325,7 @@ static inline void ask_args(struct shard_world *w,
     const struct command *row = command_resolve(args, count, &a->reply);
     CHECK(row != NULL);
     if ((row->flags & COMMAND_WRITE) != 0 && id.sequence == 0) {
-        a->id = (struct request_id){NODE, INCARNATION, ++w->sequence};
+        a->id = (struct request_id){NODE, START_NUMBER, ++w->sequence};
     }
     struct entry_command c = {
         .id = (uint16_t)row->id,

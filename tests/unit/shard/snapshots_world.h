@@ -381,7 +381,7 @@ static inline uint32_t engine_digest(struct machine *m, uint32_t generation, uin
 
 /* ---- machines -------------------------------------------------------------------------------- */
 
-static inline void on_fold_starts(void *owner, bool is_sync)
+static inline void on_write_back_starts(void *owner, bool is_sync)
 {
     struct machine *m = owner;
     if (m->number == 1 && m->world->index_last > 0) {
@@ -390,7 +390,7 @@ static inline void on_fold_starts(void *owner, bool is_sync)
     snapshots_write_back_starts(m->snapshots, is_sync);
 }
 
-static inline void on_folded(void *owner)
+static inline void on_written_back(void *owner)
 {
     struct machine *m = owner;
     uint64_t count = 0;
@@ -429,8 +429,8 @@ static inline void machine_start(struct world *w, uint32_t number)
     struct store_options options = {
         .write_back_rows = UINT64_MAX,
         .write_back_bytes = UINT64_MAX,
-        .write_back_starts = on_fold_starts,
-        .written_back = on_folded,
+        .write_back_starts = on_write_back_starts,
+        .written_back = on_written_back,
         .synced = on_synced,
         .owner = m,
         .damage_hint = "",

@@ -119,7 +119,7 @@ TEST(marks_are_per_gateway)
 }
 
 /* DUP-1: a restarted gateway counts from 1 again, and its dead process runs nothing any more. */
-TEST(newer_incarnation_ends_the_older)
+TEST(newer_start_number_ends_the_older)
 {
     struct client_sessions *d = client_sessions_create();
     execute(d, id_of(1, 3, 1), 0, "a reply that needs memory of its own");
@@ -137,7 +137,7 @@ TEST(newer_incarnation_ends_the_older)
 }
 
 /* Any request with a newer start number reveals the restart. */
-TEST(incarnation_without_a_sequence)
+TEST(start_number_without_a_sequence)
 {
     struct client_sessions *d = client_sessions_create();
     execute(d, id_of(1, 1, 1), 0, "old");
@@ -447,7 +447,7 @@ TEST(like_a_naive_twin)
     }
 }
 
-TEST(hash_tells_marks_and_incarnations_apart)
+TEST(hash_tells_marks_and_start_numbers_apart)
 {
     const struct sent sent[] = {
         {{0}, 0},

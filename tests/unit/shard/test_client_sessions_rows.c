@@ -172,7 +172,7 @@ TEST(late_record_is_saved)
 }
 
 /* DUP-1: no row of an old start number is left, and the new one can reuse its sequences. */
-TEST(renewed_incarnation_deletes_the_older)
+TEST(renewed_start_number_deletes_the_older)
 {
     struct rows rows = {0};
     omap_init(&rows.map);
@@ -225,7 +225,7 @@ struct random_run {
     struct prng prng;
     struct client_sessions *client_sessions;
     struct rows rows;
-    uint32_t incarnations[4];
+    uint32_t start_numbers[4];
     uint64_t marks[4];
 };
 
@@ -234,7 +234,7 @@ static struct request_id random_id(struct random_run *r, uint64_t *out_mark)
     struct prng *p = &r->prng;
     uint32_t node = (uint32_t)prng_between(p, 1, 3);
     if (prng_chance(p, 3)) {
-        r->incarnations[node] += (uint32_t)prng_between(p, 1, 2);
+        r->start_numbers[node] += (uint32_t)prng_between(p, 1, 2);
         r->marks[node] = prng_chance(p, 500) ? 0 : r->marks[node];
     }
     r->marks[node] += prng_chance(p, 200) ? prng_below(p, prng_chance(p, 10) ? 2 * W : 30) : 0;
@@ -243,7 +243,7 @@ static struct request_id random_id(struct random_run *r, uint64_t *out_mark)
     if (prng_chance(p, 20)) {
         sequence = *out_mark + prng_between(p, W - 2, W + 2);
     }
-    return id_of(node, r->incarnations[node], prng_chance(p, 20) ? 0 : sequence);
+    return id_of(node, r->start_numbers[node], prng_chance(p, 20) ? 0 : sequence);
 }
 
 static void random_step(struct random_run *r)
@@ -267,8 +267,8 @@ static void check_verdicts(struct random_run *r, struct client_sessions *back)
         uint64_t watermark = r->marks[node];
         uint64_t sequence = watermark + prng_below(&r->prng, 70);
         sequence -= sequence > 5 ? 5 : 0;
-        uint32_t older = prng_chance(&r->prng, 100) && r->incarnations[node] > 0 ? 1 : 0;
-        struct request_id id = id_of(node, r->incarnations[node] - older, sequence);
+        uint32_t older = prng_chance(&r->prng, 100) && r->start_numbers[node] > 0 ? 1 : 0;
+        struct request_id id = id_of(node, r->start_numbers[node] - older, sequence);
         struct bytes a;
         struct bytes b;
         CHECK_EQ(client_sessions_judge(back, &id, 0, &a),

@@ -164,7 +164,7 @@ TEST(reads_are_not_remembered)
     struct shard_world w;
     struct ask a;
     world_start(&w);
-    struct request_id id = {NODE, INCARNATION, 0};
+    struct request_id id = {NODE, START_NUMBER, 0};
     ask_again(&w, &a, "GET n", id);
     world_settle(&w);
     check_reply(&a, NIL);
@@ -241,7 +241,7 @@ static const struct entry_command good_set = {
     .id = COMMAND_ID_SET,
     .semantics = 1,
     .resp = 2,
-    .request = {NODE, INCARNATION, 1},
+    .request = {NODE, START_NUMBER, 1},
     .arg_count = 2,
 };
 

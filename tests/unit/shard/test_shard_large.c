@@ -13,7 +13,7 @@ static struct shared *large_set(struct shard_world *w, size_t room, struct bytes
         .id = COMMAND_ID_SET,
         .semantics = command_by_id(COMMAND_ID_SET)->semantics,
         .resp = 2,
-        .request = {NODE, INCARNATION, ++w->sequence},
+        .request = {NODE, START_NUMBER, ++w->sequence},
         .arg_count = 2,
     };
     uint8_t *value = mem_alloc(MIB);

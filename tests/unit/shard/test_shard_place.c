@@ -11,7 +11,7 @@ static void start(struct shard_world *w)
 
 static struct request_id next_id(struct shard_world *w)
 {
-    return (struct request_id){NODE, INCARNATION, ++w->sequence};
+    return (struct request_id){NODE, START_NUMBER, ++w->sequence};
 }
 
 static bool gives_place(struct shard_world *w, const char *text)

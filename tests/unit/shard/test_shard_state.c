@@ -17,7 +17,7 @@ static void write_back(struct shard_world *w)
 }
 
 /* A group that did not change writes nothing, and one that never had an entry has no rows. */
-TEST(fold_puts_rows_of_what_changed)
+TEST(write_back_puts_rows_of_what_changed)
 {
     struct shard_world w;
     world_start(&w);
@@ -36,7 +36,7 @@ TEST(fold_puts_rows_of_what_changed)
 }
 
 /* A write-back starts within one turn, so saving all deletions must not be left to it. */
-TEST(fold_begins_at_once_after_deletions)
+TEST(write_back_begins_at_once_after_deletions)
 {
     struct shard_world w;
     struct ask a;
@@ -55,7 +55,7 @@ TEST(fold_begins_at_once_after_deletions)
 }
 
 /* The replica is told the applied index from the start of the write-back, not from its end. */
-TEST(folded_is_what_went_in)
+TEST(written_back_is_what_went_in)
 {
     struct shard_world w;
     struct ask a;
@@ -398,7 +398,7 @@ TEST(install_switches_the_generation)
 }
 
 /* A write-back that began before the install tells the replica nothing about the new rows. */
-TEST(install_during_a_fold)
+TEST(install_during_a_write_back)
 {
     struct shard_world sender;
     struct shard_world w;

@@ -192,7 +192,7 @@ TEST(entries_leave_when_the_receiver_has_them)
 }
 
 /* The store is still empty. The requested write-back supplies the missing group row. */
-TEST(a_state_that_was_never_folded)
+TEST(a_state_that_was_never_written_back)
 {
     struct world w;
     world_create(&w);

@@ -98,7 +98,7 @@ static inline void ask_internal(struct shard_world *w,
     buf_init(&a->bytes, SIZE_MAX / 2);
     buf_init(&a->reply, SIZE_MAX / 2);
     if ((row->flags & COMMAND_WRITE) != 0 && id.sequence == 0) {
-        a->id = (struct request_id){NODE, INCARNATION, ++w->sequence};
+        a->id = (struct request_id){NODE, START_NUMBER, ++w->sequence};
     }
     struct entry_command c = {
         .id = (uint16_t)number,
@@ -125,7 +125,7 @@ static inline void ask_in_chain(struct shard_world *w,
     const struct command *row = command_resolve(args, count, &a->reply);
     CHECK(row != NULL);
     if ((row->flags & COMMAND_WRITE) != 0) {
-        a->id = (struct request_id){NODE, INCARNATION, ++w->sequence};
+        a->id = (struct request_id){NODE, START_NUMBER, ++w->sequence};
     }
     struct entry_command c = {
         .id = (uint16_t)row->id,

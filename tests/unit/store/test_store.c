@@ -163,7 +163,7 @@ TEST(walk_over_three_layers)
     world_deinit(&w);
 }
 
-TEST(fold_waits_for_rows_and_for_the_last_fold)
+TEST(write_back_waits_for_rows_and_for_the_last_write_back)
 {
     struct world w;
     world_init(&w, 2);
@@ -206,7 +206,7 @@ static void missing_init(struct world *w, uint64_t cache_bytes)
     CHECK(store_may_miss(&w->store));
 }
 
-static void fold_all(struct world *w)
+static void write_back_all(struct world *w)
 {
     store_write_back_soon(&w->store);
     store_flush(&w->store);
@@ -227,7 +227,7 @@ TEST(fetched_rows_stay_for_the_turn)
     missing_init(&w, 0);
     put(&w, "a", 1);
     put(&w, "b", 2);
-    fold_all(&w);
+    write_back_all(&w);
     CHECK_EQ(get_status(&w, "a"), STATUS_NOT_CACHED);
     CHECK_EQ(get_status(&w, "none"), STATUS_NOT_CACHED);
     store_fetch_add(&w.fetch, bytes_of_text("a"));
@@ -251,13 +251,13 @@ TEST(fetched_rows_stay_for_the_turn)
 }
 
 /* A write-back completes between a fetch's read and its done(). The older row must not stay. */
-TEST(fold_overtakes_a_fetch)
+TEST(write_back_overtakes_a_fetch)
 {
     struct world w;
     missing_init(&w, 100000);
     put(&w, "changed", 1);
     put(&w, "deleted", 1);
-    fold_all(&w);
+    write_back_all(&w);
     row_cache_remove(&w.store.cache, bytes_of_text("changed"));
     row_cache_remove(&w.store.cache, bytes_of_text("deleted"));
     store_fetch_add(&w.fetch, bytes_of_text("changed"));
@@ -270,7 +270,7 @@ TEST(fold_overtakes_a_fetch)
     put(&w, "changed", 2);
     put(&w, "added", 2);
     drop(&w, "deleted");
-    fold_all(&w);
+    write_back_all(&w);
     row_cache_remove(&w.store.cache, bytes_of_text("changed")); /* as if others had used it up */
     row_cache_remove(&w.store.cache, bytes_of_text("deleted"));
     row_cache_remove(&w.store.cache, bytes_of_text("added"));
@@ -292,7 +292,7 @@ TEST(fetched_seek_passes_deleted_rows)
         memset(b->data, c, b->size);
         store_put(&w.store, bytes_of_text(key), b);
     }
-    fold_all(&w);
+    write_back_all(&w);
     for (char c = 'a'; c < 'y'; c++) {
         char key[2] = {c, '\0'};
         store_delete(&w.store, bytes_of_text(key));
@@ -334,7 +334,7 @@ TEST(seek_ends_with_its_range)
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         store_put(&w.store, bytes_of_text(keys[i]), blob_create(1));
     }
-    fold_all(&w);
+    write_back_all(&w);
     struct omap_item item;
     CHECK_EQ(store_seek(&w.store, bytes_of_text("b2"), 1, &item), STATUS_NOT_CACHED);
     w.fetch.is_seek = true;
@@ -369,11 +369,11 @@ TEST(deleted_rows_leave_the_cache)
         char key[16];
         (void)snprintf(key, sizeof key, "passes%u", i);
         put(&w, key, i);
-        fold_all(&w);
+        write_back_all(&w);
         CHECK_EQ(w.store.cache.count, 2u);
         drop(&w, key);
         drop(&w, "never was");
-        fold_all(&w);
+        write_back_all(&w);
         CHECK_EQ(w.store.cache.count, 1u);
         CHECK_EQ(get_status(&w, key), STATUS_NOT_CACHED);
     }
@@ -394,12 +394,12 @@ TEST(rows_that_nobody_reads_are_not_cached)
     w.store.options.is_read = is_read;
     put(&w, "read", 1);
     put(&w, "written", 1);
-    fold_all(&w);
+    write_back_all(&w);
     CHECK_EQ(w.store.cache.count, 1u);
     check_get(&w, "read");
     drop(&w, "read");
     drop(&w, "written");
-    fold_all(&w);
+    write_back_all(&w);
     CHECK_EQ(w.store.cache.count, 0u);
     world_deinit(&w);
 }
@@ -435,14 +435,14 @@ TEST(rows_retire_step_by_step)
 
 /* ---- write-backs and syncs ------------------------------------------------------------------- */
 
-static void note_fold_starts(void *owner, bool is_sync)
+static void note_write_back_starts(void *owner, bool is_sync)
 {
     struct world *w = owner;
     fake_env_note(&w->env, "fold starts%s", is_sync ? " sync" : "");
     put(w, "mark", w->store.stats.write_backs + 100);
 }
 
-static void note_folded(void *owner)
+static void note_written_back(void *owner)
 {
     struct world *w = owner;
     fake_env_note(&w->env, "folded");
@@ -461,8 +461,8 @@ static void noting_init(struct world *w, struct store_medium *medium)
     struct store_options options = {
         .write_back_rows = 3,
         .write_back_bytes = 1000,
-        .write_back_starts = note_fold_starts,
-        .written_back = note_folded,
+        .write_back_starts = note_write_back_starts,
+        .written_back = note_written_back,
         .synced = note_synced,
         .owner = w,
     };
@@ -470,7 +470,7 @@ static void noting_init(struct world *w, struct store_medium *medium)
     store_ready(&w->store);
 }
 
-TEST(sync_begins_with_a_fold_even_of_nothing)
+TEST(sync_begins_with_a_write_back_even_of_nothing)
 {
     struct store_medium *medium = store_medium_create();
     struct world w;
@@ -522,7 +522,7 @@ TEST(sync_asked_again_comes_once_more)
     world_deinit(&w);
 }
 
-TEST(folds_go_on_while_the_engine_syncs)
+TEST(write_backs_go_on_while_the_engine_syncs)
 {
     struct world w;
     noting_init(&w, NULL);
@@ -537,7 +537,7 @@ TEST(folds_go_on_while_the_engine_syncs)
     world_deinit(&w);
 }
 
-TEST(fold_by_bytes)
+TEST(write_back_by_bytes)
 {
     struct world w;
     noting_init(&w, NULL);
@@ -553,7 +553,7 @@ TEST(fold_by_bytes)
 
 /* ---- drops ----------------------------------------------------------------------------------- */
 
-TEST(dropped_rows_do_not_survive_a_fold_in_flight)
+TEST(dropped_rows_do_not_survive_a_write_back_in_flight)
 {
     struct store_medium *medium = store_medium_create();
     struct world w;
@@ -671,7 +671,7 @@ TEST(reads_block_until_ready)
     store_engine_mem_miss(engine, 1, 1000);
     struct store_options options = {.write_back_rows = 2,
                                     .cache_bytes = 1000,
-                                    .write_back_starts = note_fold_starts,
+                                    .write_back_starts = note_write_back_starts,
                                     .owner = &w};
     store_init(&w.store, &w.env.base, &options, engine);
     put(&w, "a", 1);
@@ -751,7 +751,7 @@ TEST(damage_is_an_error_at_the_start_and_halts_later)
     }
 }
 
-TEST(failed_fold_halts_and_nothing_follows)
+TEST(failed_write_back_halts_and_nothing_follows)
 {
     struct store_medium *medium = store_medium_create();
     struct world w;

@@ -43,7 +43,7 @@ static void put(struct world *w, const char *key, uint8_t value)
     store_put(&w->store, bytes_of_text(key), b);
 }
 
-static void fold_all(struct world *w)
+static void write_back_all(struct world *w)
 {
     while (w->store.active.count > 0 || w->store.writing_back.count > 0) {
         store_write_back_soon(&w->store);
@@ -120,7 +120,7 @@ TEST(long_fetch_is_read_in_pieces)
     struct world w;
     world_init(&w);
     put(&w, "first", 1);
-    fold_all(&w);
+    write_back_all(&w);
     store_fetch_add(&w.fetch, bytes_of_text("first"));
     for (unsigned i = 0; i < STORE_READ_KEYS_MAX; i++) {
         char key[16];
@@ -162,7 +162,7 @@ static void delete_many(struct world *w)
         (void)snprintf(key, sizeof key, "%05u", i);
         put(w, key, 1);
     }
-    fold_all(w);
+    write_back_all(w);
     for (unsigned i = 0; i < 19999; i++) {
         (void)snprintf(key, sizeof key, "%05u", i);
         store_delete(&w->store, bytes_of_text(key));

@@ -33,7 +33,7 @@ static void world_deinit(struct world *w)
 }
 
 /* The value is read from the write buffer, during write-back, from the cache and the engine. */
-TEST(joined_rows_through_fold_and_cache)
+TEST(joined_rows_through_write_back_and_cache)
 {
     struct world w;
     struct buf text;

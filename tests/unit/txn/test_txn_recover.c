@@ -126,7 +126,7 @@ TEST(own_ones_are_left_alone)
     struct world w;
     world_start(&w);
     prepare_group(&w, 1, NODE, 9);
-    w.shards[1].prepared[0].id.start_number = INCARNATION;
+    w.shards[1].prepared[0].id.start_number = START_NUMBER;
     fake_env_advance(&w.env, RECOVERY_MS);
     CHECK_EVENTS(&w, "");
     world_stop(&w);
@@ -162,7 +162,7 @@ TEST(marks_are_told)
 }
 
 /* TXN-12: closed everywhere, then asked until nothing is prepared, then ended. */
-TEST(older_incarnations_are_closed_and_ended)
+TEST(older_start_numbers_are_closed_and_ended)
 {
     struct world w;
     world_start_as(&w, 4);

@@ -29,7 +29,7 @@
 #define WORDS_MAX 16u
 #define COMMANDS_MAX 16u
 #define NODE 1u
-#define INCARNATION 1u
+#define START_NUMBER 1u
 #define TIMEOUT_MS 5000u
 
 struct held {
@@ -360,7 +360,7 @@ static inline void world_start_as(struct world *w, uint32_t start_number)
 
 static inline void world_start(struct world *w)
 {
-    world_start_as(w, INCARNATION);
+    world_start_as(w, START_NUMBER);
 }
 
 /* The node ends, whatever is under way. */

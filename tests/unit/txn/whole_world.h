@@ -480,12 +480,12 @@ static inline void group_change_leader(struct group *g, bool keeps_tail)
     pump(g->world);
 }
 
-static inline void on_fold_starts(void *owner, bool is_sync)
+static inline void on_write_back_starts(void *owner, bool is_sync)
 {
     shard_write_back_starts(((struct group *)owner)->shard, is_sync);
 }
 
-static inline void on_folded(void *owner)
+static inline void on_written_back(void *owner)
 {
     shard_written_back(((struct group *)owner)->shard);
 }
@@ -501,8 +501,8 @@ static inline void group_open(struct group *g)
     struct world *w = g->world;
     struct store_options store_options = {
         .write_back_rows = 1000,
-        .write_back_starts = on_fold_starts,
-        .written_back = on_folded,
+        .write_back_starts = on_write_back_starts,
+        .written_back = on_written_back,
         .synced = on_synced,
         .owner = g,
         .damage_hint = "",
