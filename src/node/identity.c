@@ -140,8 +140,7 @@ static bool parse_tail(const char *text, unsigned format, struct identity *out)
     unsigned has_log = 0;
     int fields = 0;
     if (format == IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH) {
-        /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
-        fields =
+        fields = /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
             sscanf(text, "incarnation %" SCNu32 "\nlog %u\n", &out->start_number, &has_log) + 1;
     } else {
         /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
