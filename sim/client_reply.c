@@ -7,7 +7,8 @@
 #include "sim/values.h"
 
 #define BESIDE_US (100 * MS_US)
-#define SPENT_LOOK_US (10 * MS_US) /* how often watch.c samples for exhausted disks */
+/* Leaders learn that another disk has room again from a node status, which a link may delay. */
+#define SPENT_NEWS_US SECOND_US
 
 static bool starts_with(struct bytes text, const char *prefix)
 {
@@ -124,11 +125,11 @@ static bool has_expiring_key(const struct workload *w, const struct pending *p)
     return false;
 }
 
-/* Returns whether a disk ran out of even its reserve for deletions while op was in flight. */
+/* Returns whether a disk had no room even for deletions while op was in flight, or just before. */
 static bool may_be_spent(const struct workload *w, const struct linear_operation *op)
 {
     const struct world *world = w->world;
-    bool is_spent = world->spent_us > 0 && world->spent_us + SPENT_LOOK_US >= op->call_us;
+    bool is_spent = world->spent_us > 0 && world->spent_us + SPENT_NEWS_US >= op->call_us;
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         is_spent = is_spent || sim_env_is_spent(w->network->machines[i]); /* not sampled yet */
     }
