@@ -324,6 +324,17 @@ uint64_t log_writing_us(const struct log *log)
     return log->write.is_running ? env_now_us(log->env) - log->write_started_us + 1 : 0;
 }
 
+struct log_wait log_wait(const struct log *log)
+{
+    if (!log->write.is_running && log->prepare.is_running && !fits_in_segment(log)) {
+        return (struct log_wait){
+            .us = env_now_us(log->env) - log->prepare_started_us + 1,
+            .bytes = log->prepared_bytes - log->prepare_from,
+        };
+    }
+    return (struct log_wait){.us = log_writing_us(log), .bytes = log_writing_bytes(log)};
+}
+
 static void count_batch(struct log *log)
 {
     log->last_write_us = env_now_us(log->env) - log->write_started_us;

@@ -97,7 +97,8 @@ struct log {
     struct env_file *prepared;
     uint64_t prepared_bytes; /* target size of the prepared file, or 0 if there is none */
     uint64_t prepare_from;   /* offset from which the running job writes zeros */
-    bool is_full;            /* The disk had no room for that file; full_timer retries. */
+    uint64_t prepare_started_us;
+    bool is_full; /* The disk had no room for that file; full_timer retries. */
     struct env_timer full_timer;
 
     struct env_timer end_marker_timer;
@@ -135,6 +136,14 @@ static inline bool log_is_gathering(const struct log *log)
 
 /* Returns how long the current write and sync has been running, or 0 if none is. */
 uint64_t log_writing_us(const struct log *log);
+
+struct log_wait {
+    uint64_t us;    /* how long the job has been running, or 0 if there is none */
+    uint64_t bytes; /* how much it writes */
+};
+
+/* Describes the job that new records wait for: a batch, or else the segment that they need. */
+struct log_wait log_wait(const struct log *log);
 
 /* Returns the bytes of the records in the gathering batch. */
 static inline uint64_t log_gathering_bytes(const struct log *log)

@@ -120,7 +120,7 @@ void node_lead_update(struct node *node)
  */
 static bool does_any(const struct node *node, bool (*does)(const struct replica *r))
 {
-    bool is_held_up = node->is_behind && log_writing_us(&node->log) > 0;
+    bool is_held_up = node->is_behind && log_wait(&node->log).us > 0;
     for (uint32_t g = 0; g < node_group_count(node); g++) {
         const struct replica *r = node->groups[g].replica;
         if (r != NULL && replica_is_leader(r) && (is_held_up || does(r))) {
@@ -153,7 +153,8 @@ static uint64_t pace_of_others(const struct node *node)
 
 static struct disk_pace_mean pace_now(const struct node *node)
 {
-    return disk_pace_now(&node->pace, log_writing_us(&node->log), log_writing_bytes(&node->log));
+    struct log_wait wait = log_wait(&node->log);
+    return disk_pace_now(&node->pace, wait.us, wait.bytes);
 }
 
 uint64_t node_lead_pace_us(const struct node *node)

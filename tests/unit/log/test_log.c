@@ -293,6 +293,22 @@ TEST(flush_waits_for_an_unprepared_segment)
     world_deinit(&w);
 }
 
+/* No batch is written meanwhile, so only this wait can show that the disk is slow (NODE-17). */
+TEST(waiting_for_a_segment_is_measured)
+{
+    struct log_world w;
+    start(&w);
+    (void)world_append_size(&w, 3 * LOG_SEGMENT_BYTES_MIN);
+    log_flush(&w.log);
+    fake_env_advance(&w.env, 50);
+    CHECK_EQ(log_writing_us(&w.log), 0u);
+    CHECK_EQ(log_wait(&w.log).us / 1000, 50u);
+    CHECK(log_wait(&w.log).bytes > 3 * LOG_SEGMENT_BYTES_MIN);
+    fake_env_run_all(&w.env);
+    CHECK_EQ(log_wait(&w.log).us, 0u);
+    world_deinit(&w);
+}
+
 TEST(batch_larger_than_a_segment)
 {
     struct log_world w;
