@@ -67,12 +67,15 @@ def test_from_url_and_decoding(cluster):
 
 
 def test_password_is_refused_as_redis_does(cluster):
+    # Newer versions of the client have an exception of their own for these errors.
+    is_known = "WRONGPASS" in redis.connection.DefaultParser.EXCEPTION_CLASSES
+    refusal = redis.AuthenticationError if is_known else redis.ResponseError
     check_raises(
-        redis.ResponseError,
+        refusal,
         "AUTH <password> called without any password configured for the default user",
         connect(cluster, password="secret").ping,
     )
-    check_raises(redis.ResponseError, "WRONGPASS invalid", connect(cluster).auth, "x", "nobody")
+    check_raises(refusal, "invalid username-password", connect(cluster).auth, "x", "nobody")
 
 
 def test_set_options(cluster):

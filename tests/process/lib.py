@@ -9,6 +9,7 @@ import ctypes
 import itertools
 import os
 import random
+import resource
 import shutil
 import signal
 import socket
@@ -39,6 +40,18 @@ PEER_DISTANCE = 10000  # nodes talk at ports so much higher, unless told otherwi
 PORTS = range(*map(int, os.environ.get("DOUGONG_PORTS", "20000 22700").split()))
 
 _libc = ctypes.CDLL(None)
+
+
+def allow_files(count):
+    """Raises the limit on open files, also for child processes, and returns what was granted."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft < count:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (min(count, hard), hard))
+    return resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+
+
+# A login shell allows 1024 files, and several tests open more connections than that.
+allow_files(16384)
 
 
 def is_redis(binary):

@@ -104,12 +104,14 @@ def play_shell(block: str, serving: list[Terminal]) -> None:
             Terminal(command).finish()
 
 
+def code_blocks() -> list[tuple[str, str]]:
+    return re.findall(r"(?ms)^```(\w*)\n(.*?)^```", (ROOT / "README.md").read_text())
+
+
 def play() -> None:
     subprocess.run(["mount", "-t", "tmpfs", "prefix", "/usr/local"], check=True)
-    blocks = re.findall(r"(?ms)^```(\w*)\n(.*?)^```", (ROOT / "README.md").read_text())
-    check_eq({kind for kind, _ in blocks}, {"sh", "console"}, "kinds of code in the README")
     serving: list[Terminal] = []
-    for kind, block in blocks:
+    for kind, block in code_blocks():
         if kind == "console":
             play_console(block)
         else:
@@ -124,6 +126,10 @@ def isolated(*words: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(argv, capture_output=True, text=True, timeout=WATCHDOG_SECONDS - 10)
 
 
+def test_all_code_is_of_a_kind_that_is_run() -> None:
+    check_eq({kind for kind, _ in code_blocks()}, {"sh", "console"}, "kinds of code in the README")
+
+
 def test_the_commands_work() -> None:
     trial = isolated("true")
     if trial.returncode != 0:
@@ -136,4 +142,4 @@ if __name__ == "__main__":
     if sys.argv[1:] == ["--isolated"]:
         play()
     else:
-        run([test_the_commands_work], WATCHDOG_SECONDS)
+        run([test_all_code_is_of_a_kind_that_is_run, test_the_commands_work], WATCHDOG_SECONDS)

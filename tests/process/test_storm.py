@@ -9,13 +9,12 @@ CONNECTIONS=n: how many are kept (default: all that a node takes).
 import multiprocessing
 import os
 import random
-import resource
 import socket
 import struct
 import time
 
 from cluster import Cluster
-from lib import Client, Server, check, check_eq, die_with_parent, run, seed, wait_until
+from lib import Client, Server, allow_files, check, check_eq, die_with_parent, run, seed, wait_until
 
 MIB = 1 << 20
 STORM_SECONDS = float(os.environ.get("STORM_SECONDS", 8))
@@ -29,14 +28,6 @@ WATCHDOG_SECONDS = 200
 TCP_REPAIR = 19
 
 SEED = seed()
-
-
-def allow_files(count):
-    """As many files as we need, and the servers we start inherit; fewer where root says so."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft < count:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (min(count, hard), hard))
-    return resource.getrlimit(resource.RLIMIT_NOFILE)[0]
 
 
 def open_files(server):
@@ -215,7 +206,6 @@ def serve_others(cluster, number):
 
 
 def test_connections_come_and_go_in_a_cluster():
-    allow_files(4096)
     cluster = Cluster().start()
     nodes = cluster.nodes
     with nodes[0].client() as client:
