@@ -272,11 +272,20 @@ static bool take_value(struct dealer *c,
     return false;
 }
 
+/*
+ * Keys expire by group time (ORD-5). If a clock was set back while EXEC was in flight, group time
+ * may not have reached the expiry of the watched key.
+ */
+static bool must_be_nil(const struct dealer *c)
+{
+    return c->must_change && (c->kind != DEAL_EXPIRE || c->deals->world->clock_least_ms == 0);
+}
+
 static enum fate take_replies_of_exec(struct dealer *c,
                                       const struct resp_value *v,
                                       struct bytes rest)
 {
-    bool must_not = c->must_fail || c->must_change;
+    bool must_not = c->must_fail || must_be_nil(c);
     if (must_not || v->type != RESP_TYPE_ARRAY || v->count != (int64_t)c->inside.count) {
         return FATE_BAD;
     }
