@@ -326,11 +326,24 @@ static void ask_watch(struct dealer *c, struct buf *out)
 
 /* ---- watched keys that change ---------------------------------------------------------------- */
 
+/*
+ * A write with an unknown outcome may take effect at any time, even between a later deal's SET and
+ * WATCH. It would remove the key or its expiry, and EXEC would rightly see no change. So a key is
+ * used again only if its last deal reached the second round, which proves that all was answered.
+ */
+static void pick_own(struct dealer *c)
+{
+    if (c->round == 0 && c->is_own_in_doubt) {
+        c->own_given_up++;
+    }
+    c->is_own_in_doubt = c->round == 0;
+}
+
 static void put_own(struct dealer *c, struct buf *out, const char *command, const char *px)
 {
     struct words w = {0};
     add(&w, command);
-    add_key(c, &w, "own", c->index);
+    add_key(c, &w, "own", c->own_given_up * DEALS_CLIENTS_MAX + c->index);
     if (command[0] == 'S') {
         add(&w, "v");
     }
@@ -349,6 +362,7 @@ static void put_own(struct dealer *c, struct buf *out, const char *command, cons
  */
 static void ask_touch(struct dealer *c, struct buf *out)
 {
+    pick_own(c);
     if (c->round == 1) {
         ask_multi(c, out, true, false);
         c->must_change = !c->is_untold;
@@ -376,6 +390,7 @@ static void ask_touch(struct dealer *c, struct buf *out)
 
 static void ask_expire(struct dealer *c, struct buf *out)
 {
+    pick_own(c);
     if (c->round == 0) {
         put_own(c, out, "SET", EXPIRE_PX_MS);
         put_own(c, out, "WATCH", NULL);

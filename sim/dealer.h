@@ -83,6 +83,8 @@ struct dealer {
     uint64_t sent_boot; /* the node's `boot` when the commands were sent */
     bool is_active;
     bool is_connected;
+    bool is_own_in_doubt;  /* a write to the client's private key may still take effect */
+    unsigned own_given_up; /* private keys that were replaced for that reason */
     /* The remaining fields describe the current deal. */
     enum deal_kind kind;
     unsigned round;
