@@ -40,6 +40,20 @@ static uint64_t count_orphans(const struct orphans *o)
     return count;
 }
 
+/*
+ * Only a leader's locks make clients wait. A follower that needs a snapshot still shows
+ * transactions that ended long ago. All groups must have a leader.
+ */
+static uint64_t count_orphans_at_leaders(const struct orphans *o)
+{
+    uint64_t count = 0;
+    for (uint32_t g = 0; g < o->watch->group_count; g++) {
+        const struct sim_env *e = o->network->machines[watch_leader(o->watch, g)];
+        count += node_group_prepared_of(e->node, g, o->victim->index + 1);
+    }
+    return count;
+}
+
 static void fire_round(void *owner, void *item, uint64_t tag);
 
 static void schedule_round(struct orphans *o)
@@ -66,8 +80,8 @@ static void end_round(struct orphans *o)
 static bool look(struct orphans *o)
 {
     uint64_t now_us = o->world->now_us;
-    uint64_t count = count_orphans(o);
     if (o->died_us == 0) {
+        uint64_t count = count_orphans(o);
         o->died_us = now_us;
         o->found += count;
         world_trace(o->world, "%" PRIu64 " transactions of %s are open", count, o->victim->name);
@@ -82,6 +96,7 @@ static bool look(struct orphans *o)
         return false;
     }
     o->able_us = o->able_us == 0 ? now_us : o->able_us;
+    uint64_t count = count_orphans_at_leaders(o);
     if (count > 0) {
         uint64_t since_us = now_us - o->able_us;
         o->longest_us = since_us > o->longest_us ? since_us : o->longest_us;

@@ -1,8 +1,8 @@
 /*
  * Measures how long orphans, the transactions of a dead gateway, keep their keys locked. On a quiet
  * network a gateway is repeatedly killed in the middle of a transaction. Two seconds after all
- * groups can commit again, no orphan may still be prepared, and every client that waited for one of
- * their keys must have its reply.
+ * groups can commit again, no leader may still have an orphan, and every client that waited for one
+ * of their keys must have its reply.
  */
 #ifndef SIM_ORPHANS_H
 #define SIM_ORPHANS_H

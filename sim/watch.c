@@ -294,12 +294,26 @@ bool watch_is_led(const struct watch *w)
     return w->group_count > 0;
 }
 
+/* A voter that lacks committed entries cannot acknowledge new ones, and may need a snapshot. */
+static bool has_majority(const struct watch *w, const struct watch_group *group)
+{
+    const struct node_group *leader = &group->seen[group->leader];
+    unsigned count = 0;
+    for (unsigned i = 0; i < w->network->machine_count; i++) {
+        const struct node_group *seen = &group->seen[i];
+        bool votes = w->network->machines[i]->is_up && seen->is_here && seen->is_voter;
+        count += votes && seen->last_index >= leader->commit_index ? 1 : 0;
+    }
+    return count > leader->voters / 2;
+}
+
 bool watch_can_commit(const struct watch *w)
 {
     for (uint32_t g = 0; g < w->group_count; g++) {
         uint32_t leader = watch_leader(w, g);
         const struct watch_group *group = &w->groups[g];
-        if (leader == WATCH_NOBODY || group->seen[leader].applied_index < group->inherited_index) {
+        if (leader == WATCH_NOBODY || group->seen[leader].applied_index < group->inherited_index ||
+            !has_majority(w, group)) {
             return false;
         }
     }

@@ -46,8 +46,8 @@ uint32_t watch_leader(const struct watch *w, uint32_t group);
 /* Returns whether every group has a leader that is up. */
 bool watch_is_led(const struct watch *w);
 /*
- * Returns whether every group has a leader that has applied all the entries it inherited. A leader
- * cannot do so while the followers that it needs for a majority wait for a snapshot.
+ * Returns whether every group has a leader that has applied all the entries it inherited, and a
+ * majority that is up and has the committed entries. Followers that wait for a snapshot do not.
  */
 bool watch_can_commit(const struct watch *w);
 /*
