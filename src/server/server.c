@@ -342,6 +342,29 @@ static bool evict_stuck(struct server *s)
     return true;
 }
 
+/*
+ * Returns the memory that stays in use whoever is evicted. Commands in the router and in
+ * transactions may go with their connection, unless that is closed already.
+ */
+static uint64_t unevictable_memory(const struct server *s)
+{
+    list_each(link, &s->sessions) {
+        const struct session *session = session_of(link);
+        if (is_open(session) && session->request_count > 0) {
+            return s->memory_below;
+        }
+    }
+    return server_memory(s) - s->memory;
+}
+
+/* Evicting every client would free little and would not let reading resume (SERVER-6). */
+static bool is_eviction_futile(const struct server *s)
+{
+    uint64_t stays = unevictable_memory(s);
+    return stays > s->options.buffer_memory / 8 * RESUME_EIGHTHS &&
+           server_memory(s) - stays < s->options.buffer_memory / OVER_BUDGET_PARTS;
+}
+
 static void evict_largest(struct server *s)
 {
     session_is_fn may_go = is_unprotected;
@@ -368,7 +391,8 @@ static void over_budget_due(struct env_timer *timer)
         return;
     }
     uint64_t held = server_memory(s);
-    if (held + s->options.buffer_memory / OVER_BUDGET_PARTS > s->memory_before) {
+    bool is_stalled = held + s->options.buffer_memory / OVER_BUDGET_PARTS > s->memory_before;
+    if (is_stalled && !is_eviction_futile(s)) {
         evict_largest(s);
     }
     s->memory_before = held;

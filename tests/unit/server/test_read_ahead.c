@@ -236,7 +236,7 @@ TEST(many_who_write_without_reading_stop_nobody)
 }
 
 /* The log is stalled and the groups use the memory, which is not the clients' fault. */
-TEST(who_holds_little_does_not_go_with_others)
+TEST(nobody_is_evicted_for_the_memory_of_groups)
 {
     struct scene s;
     struct caller many[MANY];
@@ -248,14 +248,35 @@ TEST(who_holds_little_does_not_go_with_others)
     }
     server_set_memory_below(&s.server, 9 * MIB);
     CHECK_SAYS(&many[0], "01234", "");
-    pass(&s, 1000);
-    CHECK(s.server.session_count >= MANY - 1);
+    pass(&s, 3000);
+    CHECK_EQ(s.server.session_count, MANY);
     server_set_memory_below(&s.server, 0);
     settle(&s);
     pass(&s, 1000); /* the last over-budget check */
     for (unsigned i = 0; i < MANY; i++) {
         caller_leave(&many[i]);
     }
+    scene_stop(&s);
+}
+
+/* The client holds little, but without it the node can read again. */
+TEST(who_tips_the_balance_is_evicted)
+{
+    struct scene s;
+    struct caller a;
+    scene_start(&s);
+    s.server.options.buffer_memory = 8 * MIB;
+    caller_start(&a, &s);
+    CHECK_SAYS(&a, "*2\r\n$4\r\nECHO\r\n$10\r\n", "");
+    server_set_memory_below(&s.server, 9 * MIB);
+    CHECK_SAYS(&a, "01234", "");
+    CHECK(s.server.is_over_budget);
+    server_set_memory_below(&s.server, 7 * MIB);
+    pass(&s, 1000);
+    pass(&s, 1000);
+    CHECK(a.has_ended);
+    pass(&s, 1000); /* the last over-budget check */
+    caller_leave(&a);
     scene_stop(&s);
 }
 
