@@ -67,6 +67,7 @@ struct replica *replica_create(struct env *env,
     r->entry_first = 1;
     r->timer.cb = replica_timer_fired;
     r->log_bytes_max = options->log_bytes_max > 0 ? options->log_bytes_max : LOG_BYTES_MAX;
+    r->append_bytes_max = UINT64_MAX;
     r->batch_bytes = BATCH_BYTES;
     r->piece_bytes = PIECE_BYTES;
     r->pull_bytes = PULL_BYTES;
@@ -274,6 +275,23 @@ static uint64_t payload_bytes(const struct engine_message *m)
     return bytes;
 }
 
+/*
+ * Returns how many of an append's entries the disk has space for. The first always counts, so that
+ * the replica makes progress; the leader sends the rest again.
+ */
+static uint32_t fitting_count(const struct replica *r, const struct engine_message *m)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < m->append.count; i++) {
+        bytes += log_record_size(0) + m->append.entries[i].payload.size;
+        if (i > 0 && bytes > r->append_bytes_max) {
+            reached("consensus: append cut for lack of space");
+            return i;
+        }
+    }
+    return m->append.count;
+}
+
 /* A refused append is treated as a heartbeat, and the leader sends its entries again. */
 bool replica_takes_entries(const struct replica *r, uint64_t bytes)
 {
@@ -298,7 +316,7 @@ void replica_receive(struct replica *r,
     if (m->type == ENGINE_APPEND) {
         struct engine_message fits = *m;
         bool is_taken = m->append.count > 0 && replica_takes_entries(r, payload_bytes(m));
-        fits.append.count = is_taken ? m->append.count : 0;
+        fits.append.count = is_taken ? fitting_count(r, m) : 0;
         replica_pull_append(r, route, &fits);
         return;
     }
@@ -335,6 +353,11 @@ uint64_t replica_propose(struct replica *r, struct bytes entry, struct shared *m
 void replica_set_full(struct replica *r, bool is_full)
 {
     r->is_full = is_full;
+}
+
+void replica_limit_appends(struct replica *r, uint64_t bytes_max)
+{
+    r->append_bytes_max = bytes_max;
 }
 
 /* ---- members --------------------------------------------------------------------------------- */

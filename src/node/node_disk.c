@@ -52,6 +52,22 @@ static void tell_replicas(struct node *node)
     }
 }
 
+/*
+ * A follower that catches up gets many entries at once. If they did not fit on the disk, its log
+ * could write nothing more, not even the deletions that would make space (NODE-9).
+ */
+static void limit_appends(struct node *node)
+{
+    if (node->disk.total == 0) {
+        return; /* The size of the disk is unknown. */
+    }
+    for (uint32_t g = 0; g < node_groups(node); g++) {
+        if (node->groups[g].replica != NULL) {
+            replica_limit_appends(node->groups[g].replica, node->disk.free / NODE_APPEND_FREE_PART);
+        }
+    }
+}
+
 /* ---- from the store -------------------------------------------------------------------------- */
 
 void node_write_back_starts(void *owner, bool is_sync)
@@ -315,6 +331,7 @@ void node_disk_before_flush(struct node *node)
     log_garbage_set_pending(&node->garbage, pending_bytes(node));
     check_behind(node);
     disk_watch_set_failing(&node->disk, log_is_full(&node->log));
+    limit_appends(node);
     tell_replicas(node);
 }
 

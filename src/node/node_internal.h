@@ -50,6 +50,8 @@
 #define NODE_SYNC_RESERVE_PART 16u
 /* Followers of groups that keep growing leave this fraction of the reserve free. */
 #define NODE_GROWTH_RESERVE_PART 2u
+/* A follower takes at most this fraction of the free space from one append. */
+#define NODE_APPEND_FREE_PART 8u
 /* On a full disk, a sync waits until this many consecutive disk checks have found space. */
 #define NODE_SYNC_LOOKS 8u
 /*

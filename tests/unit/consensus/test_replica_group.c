@@ -515,6 +515,34 @@ TEST(follower_with_a_slow_disk_is_not_flooded)
     world_destroy(w);
 }
 
+/* What a follower has missed comes in one append, which may be more than its disk has left. */
+TEST(follower_with_little_space_catches_up_in_steps)
+{
+    struct world *w = world_create(3, 4 * MIB);
+    struct node *leader = world_elect(w);
+    world_calm(w);
+    struct node *tight = other_of(w, leader, NULL);
+    replica_set_full(tight->replica, true);
+    uint8_t data[4 * KIB] = {0};
+    for (unsigned i = 0; i < 12; i++) {
+        CHECK(replica_propose(leader->replica, bytes_of(data, sizeof data), NULL) > 0);
+    }
+    world_calm(w);
+    replica_set_full(tight->replica, false);
+    replica_limit_appends(tight->replica, KIB); /* Even one entry is larger. */
+    for (unsigned i = 0; i < 100; i++) {
+        world_advance(w, HEARTBEAT_MS / 2);
+        for (uint32_t n = 1; n <= 3; n++) {
+            deliver_to(w, n);
+            CHECK(log_pending_bytes(&tight->log) < 3 * sizeof data);
+            node_sync(&w->nodes[n]);
+        }
+    }
+    CHECK_EQ(replica_applied(tight->replica), replica_last_index(leader->replica));
+    CHECK_BYTES(buf_bytes(&tight->applied), buf_bytes(&leader->applied));
+    world_destroy(w);
+}
+
 /* Disks slower than an election time-out: the votes of one term leave before the next one begins.
  */
 TEST(slow_disks_elect_a_leader)
