@@ -14,6 +14,11 @@
 
 #define CURRENT_TEXT "sim store\n"
 #define LOSE_PER_MILLE 300
+/*
+ * RocksDB also compacts without a request, so overwriting a few keys never fills a disk. Here, dead
+ * rows wait for a request only while they take less than this fraction of the disk.
+ */
+#define DEAD_DISK_PART 4u
 
 struct sim_engine {
     struct store_engine base; /* must be first */
@@ -189,10 +194,10 @@ static enum status sim_engine_sync(struct store_engine *e)
     uint64_t before = store_medium_bytes(d->medium);
     enum status status = s->inner->ops->sync(s->inner);
     uint64_t after = store_medium_bytes(d->medium);
-    uint64_t more = after > before ? after - before : 0;
-    /* As in RocksDB, dead rows are reclaimed without a request only when new rows are written. */
-    d->dead_bytes = before > after ? d->dead_bytes + before - after
-                                   : d->dead_bytes - (more < d->dead_bytes ? more : d->dead_bytes);
+    ensure(after <= before); /* Unsynced rows are counted beside those that they replace. */
+    uint64_t dead = d->dead_bytes + before - after;
+    uint64_t most = d->capacity_bytes / DEAD_DISK_PART;
+    d->dead_bytes = dead < most ? dead : most;
     return gate == SIM_GATE_OPEN ? status : STATUS_IO;
 }
 
