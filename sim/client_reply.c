@@ -9,6 +9,7 @@
 #define BESIDE_US (100 * MS_US)
 /* Leaders learn that another disk has room again from a node status, which a link may delay. */
 #define SPENT_NEWS_US SECOND_US
+#define EVICTED_TEXT "this connection held most of the memory"
 
 static bool starts_with(struct bytes text, const char *prefix)
 {
@@ -68,6 +69,13 @@ enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_w
         return FATE_UNKNOWN;
     }
     return promises_not_executed(text) || is_of_clocks(w, text) ? FATE_REFUSED : FATE_BAD;
+}
+
+bool client_is_eviction(const struct workload *w, const struct resp_value *v)
+{
+    return w->options.has_tight_memory && v->type == RESP_TYPE_ERROR &&
+           (starts_with(v->text, "TRYAGAIN " EVICTED_TEXT) ||
+            starts_with(v->text, "UNKNOWNRESULT " EVICTED_TEXT));
 }
 
 static bool take_value(const struct resp_value *v, struct linear_value *out_value)
@@ -279,8 +287,11 @@ static enum fate take_order_get(struct workload_client *c,
 
 /* ---- one reply ------------------------------------------------------------------------------- */
 
-static enum fate take_echo(const struct pending *p, const struct resp_value *v)
+static enum fate take_echo(struct workload *w, const struct pending *p, const struct resp_value *v)
 {
+    if (client_is_eviction(w, v)) {
+        return client_fate_of_error(w, v->text, false);
+    }
     struct linear_value echoed = {0};
     bool is_right =
         v->type == RESP_TYPE_BULK && value_parse(v->text, &echoed) && echoed.number == p->number;
@@ -301,7 +312,7 @@ static enum fate take(struct workload_client *c,
     case PENDING_EXISTS:
         return take_exists(c->workload, p, v);
     case PENDING_ECHO:
-        return take_echo(p, v);
+        return take_echo(c->workload, p, v);
     case PENDING_SET_DATA:
     case PENDING_SET_FLAG:
         return take_order_set(c, p, v);
@@ -382,7 +393,9 @@ static void take_reply(struct workload_client *c, const struct resp_value *v, st
         {"a key", "MGET", "EXISTS", "ECHO", "SET data", "SET flag", "GET flag", "GET data"};
     struct workload *w = c->workload;
     if (c->pending_count == 0) {
-        fail_reply(c, "nothing that was asked", v);
+        if (!client_is_eviction(w, v)) {
+            fail_reply(c, "nothing that was asked", v);
+        }
         return;
     }
     if (c->role == CLIENT_PIPELINER) {

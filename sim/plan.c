@@ -207,6 +207,7 @@ static void pick_workload(struct plan *plan, struct prng *p)
     o->timeout_us = prng_between(p, 1, 6) * SECOND_US;
     o->is_pinned = prng_chance(p, 300);
     o->has_order = true;
+    o->has_tight_memory = plan->env.buffer_memory > 0;
     o->is_calm = plan->kind == PLAN_CALM;
     uint64_t commands = is_sole ? prng_between(p, 1500, 4000) : prng_between(p, 4000, 7000);
     uint64_t batches = commands * 2 / (1 + o->pipeline_max);

@@ -17,12 +17,13 @@ struct workload_options {
     uint64_t wall_start_ms;   /* what a correct clock shows when the run begins */
     unsigned pipeline_max;
     uint64_t think_us_max;
-    uint64_t timeout_us; /* a client hangs up if replies take longer */
-    bool is_pinned;      /* each client reconnects to its first node */
-    bool has_order;      /* adds the writer and reader of order.h */
-    unsigned pipeliners; /* clients of pipeline.h, all on one gateway */
-    bool is_calm;        /* there are no faults, so an error reply fails the run */
-    bool has_full_disks; /* writes may be refused for lack of space */
+    uint64_t timeout_us;   /* a client hangs up if replies take longer */
+    bool is_pinned;        /* each client reconnects to its first node */
+    bool has_order;        /* adds the writer and reader of order.h */
+    unsigned pipeliners;   /* clients of pipeline.h, all on one gateway */
+    bool is_calm;          /* there are no faults, so an error reply fails the run */
+    bool has_tight_memory; /* connections may be evicted */
+    bool has_full_disks;   /* writes may be refused for lack of space */
 };
 
 struct workload_client; /* defined in client.h */
