@@ -377,7 +377,9 @@ static void take_reply(struct dealer *c, const struct resp_value *v, struct byte
     struct workload *w = c->deals->workload;
     struct item none = {.kind = ITEM_OK};
     if (c->direct.first == c->direct.count) {
-        fail_reply(c, &none, v);
+        if (!client_is_eviction(w, v)) {
+            fail_reply(c, &none, v);
+        }
         return;
     }
     struct item item = c->direct.items[c->direct.first++];
