@@ -92,6 +92,8 @@ static void take_filling(struct glut *g, bool is_ok)
         return;
     }
     g->keys += is_ok ? 1 : 0;
+    uint64_t bytes = (uint64_t)g->keys * VALUE_BYTES;
+    g->bytes_most = bytes > g->bytes_most ? bytes : g->bytes_most;
     bool is_enough = g->keys > (g->may_fit ? KEYS_ENOUGH : KEYS_MAX);
     if (is_enough && !g->may_fit) {
         world_fail(g->world, "full disks take all that comes");

@@ -19,6 +19,7 @@ enum glut_state {
 struct glut {
     enum glut_state state; /* read only */
     uint64_t rounds;
+    uint64_t bytes_most; /* the most data that existed at once */
     /* private */
     struct world *world;
     struct sim_network *network;

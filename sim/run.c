@@ -178,7 +178,10 @@ static bool has_risen(const struct run *r)
 /* Waits for the replicas to converge. The check is expensive, so it runs only at intervals. */
 static bool settle(struct run *r)
 {
-    uint64_t until_us = r->world.now_us + ANSWER_PATIENCE_US;
+    /* A snapshot that began while the glut's keys existed carries them all, at the plan's rate. */
+    uint64_t glut_us =
+        r->glut.bytes_most * (r->plan.nodes - 1) * SECOND_US / r->plan.env.snapshot_rate;
+    uint64_t until_us = r->world.now_us + ANSWER_PATIENCE_US + glut_us;
     while (is_running(r) && r->world.now_us < until_us) {
         if (watch_is_settled(&r->watch, r->plan.env.log_segments + LOG_SLACK)) {
             return true;
