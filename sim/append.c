@@ -283,7 +283,7 @@ static bool check_effects(struct append_history *h, uint32_t deal, struct buf *r
 
 /*
  * If EXEC answered nil, some deal must have written a watched key since the WATCH. An absent key is
- * exempt, because it shares its version with other keys (shard/deletions.h).
+ * exempt, because it shares its version with other keys (keyspace/deletions.h).
  */
 static bool check_changed(struct append_history *h, uint32_t deal, struct buf *report)
 {

@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "command/client.h"
-#include "data/view.h"
+#include "keyspace/view.h"
 
 /*
  * Every command that reaches a shard has a number, which identifies it in entries and in messages
@@ -157,7 +157,7 @@ struct command_keys {
 enum command_result {
     COMMAND_DONE,
     COMMAND_ERROR,      /* the reply is an error; nothing was changed */
-    COMMAND_NOT_CACHED, /* see data/view.h; the reply so far is discarded */
+    COMMAND_NOT_CACHED, /* see keyspace/view.h; the reply so far is discarded */
     COMMAND_BLOCK,      /* wait until one of the keys changes (no command does yet) */
 };
 
@@ -210,9 +210,8 @@ struct command_call;
 
 /*
  * Copying a large value into a read's reply would stall the loop. The handler leaves a gap for a
- * value of at least this size, and its caller fills the gap afterwards.
+ * value of at least VIEW_LARGE_BYTES_MIN, and its caller fills the gap afterwards.
  */
-#define COMMAND_GAP_BYTES_MIN (256u * KIB)
 struct command_gap {
     size_t at;          /* offset in call->reply */
     struct bytes bytes; /* borrowed from the view */

@@ -46,10 +46,10 @@ command_lib = static_library(
         'words.c',
     ),
     include_directories: root_inc,
-    dependencies: [data_dep, lzf_dep],
+    dependencies: [keyspace_dep, lzf_dep],
 )
 command_dep = declare_dependency(
     link_with: command_lib,
     include_directories: root_inc,
-    dependencies: [data_dep, lzf_dep],
+    dependencies: [keyspace_dep, lzf_dep],
 )

@@ -265,7 +265,7 @@ enum command_result command_fail(struct command_call *call, const char *text)
 void command_write_value(struct command_call *call, struct bytes value)
 {
     struct command_gaps *gaps = call->gaps;
-    if (gaps == NULL || value.size < COMMAND_GAP_BYTES_MIN) {
+    if (gaps == NULL || value.size < VIEW_LARGE_BYTES_MIN) {
         resp_write_bulk(call->reply, value);
         return;
     }

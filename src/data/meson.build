@@ -1,10 +1,8 @@
 data_lib = static_library(
     'room_data',
     files(
-        'effects.c',
         'row.c',
         'slot.c',
-        'write_set.c',
     ),
     include_directories: root_inc,
     dependencies: [consensus_dep],

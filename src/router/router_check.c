@@ -3,8 +3,8 @@
  * group (ROUTER-9). Whatever passes reaches a shard and its log, so nothing is taken on trust.
  */
 #include "base/endian.h"
-#include "data/effects.h"
 #include "data/slot.h"
+#include "keyspace/effects.h"
 #include "router/router_internal.h"
 #include "shard/txn_message.h"
 

@@ -1,7 +1,6 @@
 shard_lib = static_library(
     'room_shard',
     files(
-        'deletions.c',
         'client_sessions.c',
         'entry.c',
         'participant.c',
@@ -31,7 +30,6 @@ shard_lib = static_library(
         'state_row.c',
         'txn_message.c',
         'txn_record.c',
-        'view_local.c',
     ),
     include_directories: root_inc,
     dependencies: [command_dep],

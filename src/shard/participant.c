@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
-#include "data/effects.h"
+#include "keyspace/effects.h"
 #include "shard/client_sessions.h"
 #include "store/omap.h"
 

@@ -60,7 +60,8 @@ struct shard *shard_create(struct env *env,
     view_local_init(&s->read_view, store, s->databases);
     s->apply_view.base.slot_first = s->read_view.base.slot_first = options->slot_first;
     s->apply_view.base.slot_end = s->read_view.base.slot_end = options->slot_end;
-    s->apply_view.participant = s->read_view.participant = s->participant;
+    s->apply_view.has_lock = s->read_view.has_lock = shard_has_lock;
+    s->apply_view.owner = s->read_view.owner = s;
     s->apply_view.deletions = s->read_view.deletions = s->deletions;
     write_set_init(&s->write_set, &s->apply_view.base);
     buf_init(&s->scratch_reply, SIZE_MAX / 2);

@@ -15,10 +15,10 @@
 #include "command/command.h"
 #include "consensus/replica.h"
 #include "env/env.h"
+#include "keyspace/view_local.h"
 #include "shard/client_sessions.h"
 #include "shard/entry.h"
 #include "shard/txn_record.h"
-#include "shard/view_local.h"
 
 enum shard_verdict {
     SHARD_DONE, /* The reply is complete. */

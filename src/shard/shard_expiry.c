@@ -69,15 +69,6 @@ static enum status next_row(struct shard *s,
     return STATUS_OK;
 }
 
-/* A locked key does not expire until its transaction is decided. */
-static bool is_locked(const struct shard *s, uint8_t database, struct bytes key)
-{
-    struct txn_id holder;
-    bool is_exclusive = false;
-    return participant_prepared_count(s->participant) > 0 &&
-           participant_find_lock(s->participant, database, key, &holder, &is_exclusive);
-}
-
 /* ---- one database ---------------------------------------------------------------------------- */
 
 /* Remembers the first row that a scan found as the start of the next scan. */
@@ -132,7 +123,7 @@ static enum status find_due(struct shard *s,
             return STATUS_OK;
         }
         struct bytes key = bytes_of(due->keys.data + before, due->keys.size - before);
-        if (is_locked(s, space->database, key)) {
+        if (shard_has_lock(s, space->database, key)) {
             reached("shard: a key that is due is locked");
             due->keys.size = before;
             locked++;

@@ -2,7 +2,7 @@
 #ifndef SHARD_SHARD_INTERNAL_H
 #define SHARD_SHARD_INTERNAL_H
 
-#include "data/write_set.h"
+#include "keyspace/write_set.h"
 #include "shard/participant.h"
 #include "shard/shard.h"
 
@@ -467,6 +467,8 @@ MUST_CHECK enum status shard_txn_apply(struct shard *s,
                                        const struct command *command,
                                        uint64_t seed,
                                        struct buf *reply);
+/* Returns true if a prepared transaction has locked the key. It then does not expire. */
+bool shard_has_lock(const void *shard, uint8_t database, struct bytes key);
 /* Returns true if an ordinary command or EXEC meets a lock and so must have no effect (TXN-3). */
 bool shard_txn_blocks(struct shard *s,
                       const struct command *command,

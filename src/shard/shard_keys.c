@@ -4,7 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
-#include "data/effects.h"
+#include "keyspace/effects.h"
 #include "shard/shard_txn.h"
 
 /* ---- commands of a body ---------------------------------------------------------------------- */

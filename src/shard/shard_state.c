@@ -389,8 +389,6 @@ enum status shard_restore(void *owner,
     s->client_sessions = to.client_sessions;
     participant_destroy(s->participant);
     s->participant = to.participant;
-    s->apply_view.participant = s->participant;
-    s->read_view.participant = s->participant;
     omap_deinit(&s->prepared_since);
     omap_init(&s->prepared_since);
     lock_queue_update(s);

@@ -383,11 +383,13 @@ static uint32_t collect_locks(struct shard *s, const struct txn_work *work, stru
     return count;
 }
 
-static bool is_locked(const struct shard *s, uint8_t database, struct bytes key)
+bool shard_has_lock(const void *shard, uint8_t database, struct bytes key)
 {
+    const struct shard *s = shard;
     struct txn_id holder;
     bool is_exclusive = false;
-    return participant_find_lock(s->participant, database, key, &holder, &is_exclusive);
+    return participant_prepared_count(s->participant) > 0 &&
+           participant_find_lock(s->participant, database, key, &holder, &is_exclusive);
 }
 
 /*
@@ -401,7 +403,7 @@ static enum status meets_locked_expiry(struct shard *s, struct bytes locks, bool
     while (locks.size > 0 && !*out_meets) {
         enum status status = txn_lock_take(&locks, &lock);
         ensure(status == STATUS_OK);
-        if (lock.is_database || !is_locked(s, lock.database, lock.key)) {
+        if (lock.is_database || !shard_has_lock(s, lock.database, lock.key)) {
             continue; /* A database lock conflicts with any other lock in it anyway. */
         }
         view_select(&s->apply_view.base, lock.database);
@@ -583,9 +585,9 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
     bool is_there = participant_find(s->participant, id, &record);
     ensure(is_there && record.state == TXN_STATE_YES);
     begin_view(s);
-    s->apply_view.participant = NULL; /* The transaction holds these locks itself. */
+    s->apply_view.has_lock = NULL; /* The transaction holds these locks itself. */
     enum status status = do_effects(s, record.effects);
-    s->apply_view.participant = s->participant;
+    s->apply_view.has_lock = shard_has_lock;
     return status;
 }
 
@@ -691,7 +693,7 @@ enum status shard_txn_apply(struct shard *s,
 static bool key_is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     (void)is_written;
-    return !is_locked(ctx, database, key);
+    return !shard_has_lock(ctx, database, key);
 }
 
 bool shard_txn_blocks(struct shard *s, const struct command *command, const struct entry_command *c)

@@ -10,7 +10,7 @@
 #include "base/level.h"
 #include "base/limits.h"
 #include "consensus/replica.h"
-#include "shard/database.h"
+#include "keyspace/database.h"
 
 /* Counts a group's head rows by kind, excluding the group row. */
 struct head_rows {

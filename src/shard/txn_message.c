@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
-#include "data/effects.h"
+#include "keyspace/effects.h"
 #include "protocol/resp_reply.h"
 
 #define ID_BYTES 16u

@@ -16,7 +16,7 @@ enum txn_flags {
     TXN_STRICT = 1u << 0, /* An error in any command makes the vote no. */
     /* The PREPARE is pessimistic: it waits for locked keys instead of voting no. */
     TXN_WAITS_FOR_LOCKS = 1u << 1,
-    TXN_IS_EFFECTS = 1u << 2, /* `body` holds effects (data/effects.h), not commands. */
+    TXN_IS_EFFECTS = 1u << 2, /* `body` holds effects (keyspace/effects.h), not commands. */
     /*
      * The leader sets this on a PREPARE when writes in its lock queue wait for one of the keys
      * (TXN-16). The vote is then no(conflict), unless the group has already voted.

@@ -9,7 +9,6 @@ txn_lib = static_library(
         'txn_read.c',
         'txn_recover.c',
         'txn_whole.c',
-        'view_recorded.c',
     ),
     include_directories: root_inc,
     dependencies: [router_dep],

@@ -8,7 +8,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "data/slot.h"
-#include "data/write_set.h"
+#include "keyspace/write_set.h"
 #include "protocol/resp_writer.h"
 #include "txn/txn_internal.h"
 

@@ -5,9 +5,9 @@
 #define TXN_TXN_INTERNAL_H
 
 #include "base/prng.h"
+#include "keyspace/view_recorded.h"
 #include "router/fan_out_plan.h"
 #include "txn/txn.h"
-#include "txn/view_recorded.h"
 
 /*
  * A transaction times out this much later than its first router requests, so that those end first.

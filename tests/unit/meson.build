@@ -48,7 +48,11 @@ unit_tests = {
         'log_segments',
     ],
     'peer': ['peer_frame', 'peer_strangers', 'peers', 'peers_large'],
-    'data': ['effects', 'row', 'slot'],
+    'data': ['row', 'slot'],
+    'keyspace': [
+        'deletions',
+        'effects',
+    ],
     'command': [
         'bitfield',
         'bitmap',
@@ -78,7 +82,6 @@ unit_tests = {
         'write_set',
     ],
     'shard': [
-        'deletions',
         'client_sessions',
         'client_sessions_rows',
         'entry',

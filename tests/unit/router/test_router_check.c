@@ -1,6 +1,6 @@
 /* A peer's internal command reaches a shard only if a coordinator there could have sent it. */
 #include "base/endian.h"
-#include "data/effects.h"
+#include "keyspace/effects.h"
 #include "router/router_internal.h"
 #include "router_world.h"
 #include "shard/txn_message.h"

@@ -1,7 +1,7 @@
 /* Tests large values: a write becomes an entry in place, and a worker copies a read's reply. */
 #include "shard_world.h"
 
-#define LARGE COMMAND_GAP_BYTES_MIN
+#define LARGE VIEW_LARGE_BYTES_MIN
 #define OK "+OK\r\n"
 
 /* ---- large writes in memory of their own ----------------------------------------------------- */

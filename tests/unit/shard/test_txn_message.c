@@ -1,8 +1,8 @@
 /* Tests the messages of coordinators and participants against golden bytes and invalid input. */
 #include "base/mem.h"
 #include "command/command.h"
-#include "data/effects.h"
 #include "harness.h"
+#include "keyspace/effects.h"
 #include "shard/txn_message.h"
 
 static const uint8_t groups[] = {3, 0, 16, 1};

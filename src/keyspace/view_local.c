@@ -1,8 +1,7 @@
-#include "shard/view_local.h"
+#include "keyspace/view_local.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "command/command.h"
 
 static struct view_local *local_of(struct view *v)
 {
@@ -149,7 +148,7 @@ static void forget_large(struct view_local *v)
 /* Pins a large row, because the store lends it only briefly and a worker may copy it later. */
 static void pin_large(struct view_local *v)
 {
-    if (v->operations != NULL || v->known_row->size < COMMAND_GAP_BYTES_MIN) {
+    if (v->operations != NULL || v->known_row->size < VIEW_LARGE_BYTES_MIN) {
         return;
     }
     if (v->large_count == v->large_capacity) {
@@ -179,10 +178,7 @@ static bool is_due(const struct view_local *v, const struct object *o)
 
 static bool is_locked(const struct view_local *v, struct bytes key)
 {
-    struct txn_id holder;
-    bool is_exclusive = false;
-    return v->participant != NULL &&
-           participant_find_lock(v->participant, v->space.database, key, &holder, &is_exclusive);
+    return v->has_lock != NULL && v->has_lock(v->owner, v->space.database, key);
 }
 
 /* Handles a due or expired key that an undecided transaction has locked. */

@@ -1,4 +1,4 @@
-#include "shard/deletions.h"
+#include "keyspace/deletions.h"
 
 #include "base/assert.h"
 #include "base/endian.h"

@@ -1,4 +1,4 @@
-#include "data/effects.h"
+#include "keyspace/effects.h"
 
 #include "base/assert.h"
 #include "base/endian.h"

@@ -1,4 +1,4 @@
-#include "txn/view_recorded.h"
+#include "keyspace/view_recorded.h"
 
 #include "base/assert.h"
 #include "base/list.h"

@@ -1,4 +1,4 @@
-#include "data/write_set.h"
+#include "keyspace/write_set.h"
 
 #include "base/assert.h"
 #include "base/list.h"

@@ -2,8 +2,8 @@
  * A shard keeps this metadata for each database of its group. The flush epoch and the counters are
  * replicated state: they are equal on all replicas at the same log index.
  */
-#ifndef SHARD_DATABASE_H
-#define SHARD_DATABASE_H
+#ifndef KEYSPACE_DATABASE_H
+#define KEYSPACE_DATABASE_H
 
 #include <stdint.h>
 

@@ -1,12 +1,12 @@
 /*
  * Effects are the serialized changes that a transaction makes to its keys in one group. They are
  * computed at prepare and applied at commit. The format is in docs/disk-format.md, with golden
- * bytes in tests/unit/data/test_effects.c.
+ * bytes in tests/unit/keyspace/test_effects.c.
  */
-#ifndef DATA_EFFECTS_H
-#define DATA_EFFECTS_H
+#ifndef KEYSPACE_EFFECTS_H
+#define KEYSPACE_EFFECTS_H
 
-#include "data/view.h"
+#include "keyspace/view.h"
 
 /* These numbers are stored on disk, so only append to them. */
 enum effect_kind {

@@ -7,8 +7,8 @@
  * The "time" of a deletion is the version of the deleted object (ORD-3). Every later object has a
  * higher version, so two equal lookups prove that the key did not exist in between.
  */
-#ifndef SHARD_DELETIONS_H
-#define SHARD_DELETIONS_H
+#ifndef KEYSPACE_DELETIONS_H
+#define KEYSPACE_DELETIONS_H
 
 #include "base/bytes.h"
 #include "base/status.h"

@@ -2,7 +2,7 @@
 #include "base/endian.h"
 #include "base/prng.h"
 #include "harness.h"
-#include "shard/deletions.h"
+#include "keyspace/deletions.h"
 #include "store/omap.h"
 
 #define ROW_BYTES 136u

@@ -1,7 +1,7 @@
 /* Tests the encoding of a transaction's effects, and the rejection of invalid bytes. */
 #include "base/mem.h"
-#include "data/effects.h"
 #include "harness.h"
+#include "keyspace/effects.h"
 
 static const uint8_t golden[] = {
     3,   2,   0, 0, 0, 0, 0, 0, 0,  0, 0, 0, /* flush database 2 */

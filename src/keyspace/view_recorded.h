@@ -2,11 +2,11 @@
  * Commands that run at the gateway see this view of rows fetched from their groups
  * (docs/transactions.md). The view is read-only; changes go into a write set on top of it.
  */
-#ifndef TXN_VIEW_RECORDED_H
-#define TXN_VIEW_RECORDED_H
+#ifndef KEYSPACE_VIEW_RECORDED_H
+#define KEYSPACE_VIEW_RECORDED_H
 
 #include "base/limits.h"
-#include "data/view.h"
+#include "keyspace/view.h"
 #include "store/omap.h"
 
 struct view_recorded {

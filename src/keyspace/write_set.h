@@ -3,11 +3,11 @@
  * underlying view. The transaction's later commands see the changes, but nothing else does until it
  * commits.
  */
-#ifndef DATA_WRITE_SET_H
-#define DATA_WRITE_SET_H
+#ifndef KEYSPACE_WRITE_SET_H
+#define KEYSPACE_WRITE_SET_H
 
 #include "base/limits.h"
-#include "data/effects.h"
+#include "keyspace/effects.h"
 #include "store/omap.h"
 
 struct write_set {

@@ -2,15 +2,14 @@
  * The local view gives command handlers access to a group's rows on this node. It is writable while
  * an entry is applied, and read-only for reads.
  */
-#ifndef SHARD_VIEW_LOCAL_H
-#define SHARD_VIEW_LOCAL_H
+#ifndef KEYSPACE_VIEW_LOCAL_H
+#define KEYSPACE_VIEW_LOCAL_H
 
 #include "base/limits.h"
 #include "base/stat.h"
-#include "data/view.h"
-#include "shard/database.h"
-#include "shard/deletions.h"
-#include "shard/participant.h"
+#include "keyspace/database.h"
+#include "keyspace/deletions.h"
+#include "keyspace/view.h"
 #include "store/store.h"
 
 /* A range steps over at most this many deleted rows before it asks its reader to stop. */
@@ -25,11 +24,12 @@ struct view_local {
     uint64_t now_ms;             /* group time; keys that expire at or before it are gone */
 
     /*
-     * An expired key that is locked in this table stays until its transaction is decided (TXN-3); a
-     * read of it gets NOT_CACHED with is_locked set. The pointer is NULL while the lock holder's
-     * own effects are applied.
+     * An expired key for which has_lock is true stays until its transaction is decided (TXN-3); a
+     * read of it gets NOT_CACHED with is_locked set. has_lock is NULL while the lock holder's own
+     * effects are applied.
      */
-    const struct participant *participant;
+    bool (*has_lock)(const void *owner, uint8_t database, struct bytes key);
+    void *owner;
     bool is_locked;
 
     /* These two pointers are set in the apply view and NULL in the read view. */

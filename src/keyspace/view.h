@@ -1,17 +1,20 @@
 /*
  * A view is the interface through which a command handler reads and writes keys. The handler does
- * not know which implementation it runs on: shard/view_local.c, data/write_set.c or
- * txn/view_recorded.c.
+ * not know which implementation it runs on: keyspace/view_local.c, keyspace/write_set.c or
+ * keyspace/view_recorded.c.
  *
  * Any call that returns a status may return STATUS_NOT_CACHED: the row is not cached, or its expiry
  * must be decided first. The handler must then return COMMAND_NOT_CACHED at once, and is rerun from
  * the start later. It must not have changed anything by then, so a handler does all its reads
  * before its first write.
  */
-#ifndef DATA_VIEW_H
-#define DATA_VIEW_H
+#ifndef KEYSPACE_VIEW_H
+#define KEYSPACE_VIEW_H
 
 #include "data/row.h"
+
+/* A read keeps a row of this size alive, so that a worker can copy its value into the reply. */
+#define VIEW_LARGE_BYTES_MIN (256u * KIB)
 
 struct view;
 

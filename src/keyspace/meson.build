@@ -1,0 +1,17 @@
+keyspace_lib = static_library(
+    'room_keyspace',
+    files(
+        'deletions.c',
+        'effects.c',
+        'view_local.c',
+        'view_recorded.c',
+        'write_set.c',
+    ),
+    include_directories: root_inc,
+    dependencies: [data_dep],
+)
+keyspace_dep = declare_dependency(
+    link_with: keyspace_lib,
+    include_directories: root_inc,
+    dependencies: [data_dep],
+)
