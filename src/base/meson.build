@@ -4,6 +4,7 @@ base_lib = static_library(
         'assert.c',
         'bytes.c',
         'crc.c',
+        'fiber.c',
         'glob.c',
         'mem.c',
         'prng.c',
