@@ -216,7 +216,7 @@ static bool is_comparable(const struct watch *w, uint32_t g, unsigned node)
 {
     const struct sim_env *e = w->network->machines[node];
     bool is_alive = e->is_up && !e->env.is_halted && !e->has_rotten_rows;
-    return is_alive && w->groups[g].seen[node].is_here;
+    return is_alive && w->groups[g].seen[node].is_here && !w->groups[g].seen[node].is_inside_entry;
 }
 
 /* Replicas at the same applied index must have the same state. Returns false if they differ. */

@@ -28,7 +28,12 @@ enum level {
      * can contain whole-database commands, which lock the database.
      */
     LEVEL_READS = 2,
-    LEVEL_NEWEST = LEVEL_READS,
+    /*
+     * There are lists and hashes, and large objects have pages. A group's state may lie between two
+     * commands of an entry.
+     */
+    LEVEL_PAGES = 3,
+    LEVEL_NEWEST = LEVEL_PAGES,
 };
 
 #endif

@@ -73,9 +73,16 @@
 #define LIMIT_ENTRY_ROWS_BYTES LIMIT_VALUE_BYTES
 /*
  * Limits the row bytes that a transaction writes in one group, because it can be neither divided
- * nor abandoned halfway. Every write counts the whole row, even if it only extends a string.
+ * nor abandoned halfway. Every write to a string without pages counts its whole row; other rows
+ * count once.
  */
 #define LIMIT_TRANSACTION_ROWS_BYTES (2u * LIMIT_VALUE_BYTES + MIB)
+/*
+ * Limits the pages of one object that a command changes, because they all take effect in one step.
+ * Here and in a transaction's limit, a smaller page counts as LIMIT_PAGE_BYTES.
+ */
+#define LIMIT_CHANGED_PAGES_BYTES (2u * LIMIT_VALUE_BYTES)
+#define LIMIT_PAGE_BYTES (4u * KIB)
 /* Limits a transaction's replies from one group. There is room for the largest value. */
 #define LIMIT_TRANSACTION_REPLIES_BYTES (LIMIT_REPLY_VALUES_BYTES + MIB)
 #define LIMIT_CLIENT_NAME_BYTES 256u

@@ -93,6 +93,7 @@ enum command_id {
     COMMAND_ID_TXNEND = 70,
     COMMAND_ID_LEVEL = 71, /* internal: raises the group's level (base/level.h) */
     COMMAND_ID_WALK = 72,  /* internal: KEYS, SCAN and RANDOMKEY in a transaction */
+    COMMAND_ID_CHORE = 73, /* internal: removes or moves pages (keyspace/chores.h) */
     COMMAND_ID_COUNT
 };
 
@@ -358,6 +359,15 @@ MUST_CHECK enum status command_look_up(struct command_call *call,
 
 /* Writes text as the error reply and returns COMMAND_ERROR. */
 enum command_result command_fail(struct command_call *call, const char *text);
+/*
+ * Ends a command whose pages have failed with this status (keyspace/pages.h). For TOO_LARGE it
+ * replaces what the command has replied since reply_before with an error that names the limit.
+ */
+enum command_result command_stop(struct command_call *call,
+                                 enum status status,
+                                 size_t reply_before);
+/* Appends a bulk string to the reply, a large one in steps. False is as in view_copy. */
+MUST_CHECK bool command_write_bulk(struct command_call *call, struct bytes value);
 
 /* Calls fn for each command in table order, except internal and refused ones and subcommands. */
 void command_each(void (*fn)(void *ctx, const struct command *command), void *ctx);

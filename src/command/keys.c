@@ -277,15 +277,6 @@ static enum command_result expire_due_run(struct command_call *call)
 
 /* ---- TYPE ------------------------------------------------------------------------------------ */
 
-static const char *type_name(enum object_type type)
-{
-    switch (type) {
-    case OBJECT_TYPE_STRING:
-        return "string";
-    }
-    unreachable("every type of object has a name");
-}
-
 static enum command_result type_run(struct command_call *call)
 {
     struct object object;
@@ -293,7 +284,7 @@ static enum command_result type_run(struct command_call *call)
     if (s == STATUS_NOT_CACHED) {
         return COMMAND_NOT_CACHED;
     }
-    resp_write_simple(call->reply, s == STATUS_OK ? type_name(object.type) : "none");
+    resp_write_simple(call->reply, s == STATUS_OK ? object_type_name(object.type) : "none");
     return COMMAND_DONE;
 }
 

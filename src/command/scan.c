@@ -242,15 +242,6 @@ static const char *read_options(const struct command_call *call, struct scan_opt
     return NULL;
 }
 
-static const char *type_name(enum object_type type)
-{
-    switch (type) {
-    case OBJECT_TYPE_STRING:
-        return "string";
-    }
-    unreachable("every type has a name");
-}
-
 /*
  * Holds the progress of one SCAN. The keys of the current place may be incomplete, and are returned
  * only once all of them have been seen.
@@ -273,7 +264,7 @@ struct scan {
 
 static bool is_wanted(const struct scan_options *o, struct bytes key, const struct object *object)
 {
-    return (!o->has_type || bytes_equal_nocase(o->type, type_name(object->type))) &&
+    return (!o->has_type || bytes_equal_nocase(o->type, object_type_name(object->type))) &&
            (!o->has_pattern || glob_matches(o->pattern, key));
 }
 

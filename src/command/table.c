@@ -262,6 +262,28 @@ enum command_result command_fail(struct command_call *call, const char *text)
     return COMMAND_ERROR;
 }
 
+enum command_result command_stop(struct command_call *call, enum status status, size_t reply_before)
+{
+    if (status == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
+    }
+    ensure(status == STATUS_TOO_LARGE);
+    call->reply->size = reply_before;
+    resp_write_errorf(
+        call->reply,
+        "ERR the command is too large: it may change at most %u bytes of pages of one "
+        "key; nothing was changed",
+        LIMIT_CHANGED_PAGES_BYTES);
+    return COMMAND_ERROR;
+}
+
+bool command_write_bulk(struct command_call *call, struct bytes value)
+{
+    size_t at = 0;
+    resp_write_bulk_room(call->reply, value.size, &at);
+    return view_copy(call->view, call->reply->data + at, value);
+}
+
 void command_write_value(struct command_call *call, struct bytes value)
 {
     struct command_gaps *gaps = call->gaps;

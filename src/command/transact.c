@@ -1,8 +1,8 @@
 /*
  * Internal commands that the shard runs itself, without a handler. Most are sent by a transaction's
  * coordinator to its groups (docs/transactions.md). Each of those has one argument, encoded by
- * shard/txn_message.h. It contains the keys, so there is no key spec. LEVEL is proposed by a leader
- * to raise its group's level.
+ * shard/txn_message.h. It contains the keys, so there is no key spec. A leader proposes LEVEL and
+ * CHORE by itself.
  */
 #include "base/level.h"
 #include "command/command.h"
@@ -41,6 +41,20 @@ const struct command command_table_transact[] = {
         .group = "server",
         .since = "1.0.0",
         .summary = "Raise the group's level",
+        .acl = "@transaction",
+    },
+    {
+        .name = "chore",
+        .id = COMMAND_ID_CHORE,
+        .semantics = 1,
+        .level = LEVEL_PAGES,
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_WRITE | COMMAND_INTERNAL,
+        .policy = COMMAND_ONE_SHARD,
+        .group = "server",
+        .since = "1.0.0",
+        .summary = "Remove or move some pages",
         .acl = "@transaction",
     },
     {.name = NULL},

@@ -33,7 +33,7 @@ struct replica_base {
 struct replica_events {
     /*
      * Applies the next committed command entry. Each index is applied once per process, in order.
-     * NOT_CACHED means that rows are being loaded and the entry had no effect yet. The replica then
+     * NOT_CACHED means that the entry is not complete yet. The replica then
      * repeats the call after replica_resume.
      */
     enum status (*apply)(void *owner, uint64_t index, struct bytes entry);

@@ -1,6 +1,7 @@
 data_lib = static_library(
     'room_data',
     files(
+        'extent.c',
         'row.c',
         'slot.c',
     ),

@@ -10,6 +10,7 @@
 #include "data/slot.h"
 
 #define OBJECT_ENCODING_RAW 0u
+#define OBJECT_ENCODING_PAGED 1u /* An extent precedes the value. */
 
 /* 0x00 ends the key, so a zero inside it is written as 0x00 0xff and still sorts as a zero. */
 #define ESCAPE 0x00u
@@ -128,10 +129,25 @@ enum status row_key_decode(struct bytes row_key, struct keyspace *out_space, str
     return s;
 }
 
-bool row_key_is_object(struct bytes row_key)
+bool row_key_is_looked_up(struct bytes row_key)
 {
-    return row_key.size > ROW_GENERATION_BYTES &&
-           row_key.data[ROW_GENERATION_BYTES] == ROW_KIND_OBJECT;
+    uint8_t kind = row_key.size > ROW_GENERATION_BYTES ? row_key.data[ROW_GENERATION_BYTES] : 0;
+    return kind == ROW_KIND_OBJECT || kind == ROW_KIND_PAGE || kind == ROW_KIND_CHORE;
+}
+
+void row_key_append_page(struct buf *out,
+                         const struct keyspace *space,
+                         const struct page_name *name)
+{
+    row_key_append_space(out, space, ROW_KIND_PAGE);
+    page_name_append(out, name);
+}
+
+void row_key_append_chore(struct buf *out, const struct keyspace *space, uint64_t number)
+{
+    row_key_append_space(out, space, ROW_KIND_CHORE);
+    put_u64_be(buf_reserve(out, sizeof number), number);
+    buf_extend(out, sizeof number);
 }
 
 /* ---- the expiry index ------------------------------------------------------------------------ */
@@ -291,12 +307,25 @@ enum object_field {
     OBJECT_EXPIRY = 24,
 };
 
+static const char *const type_names[] = {
+    [OBJECT_TYPE_STRING] = "string",
+    [OBJECT_TYPE_LIST] = "list",
+    [OBJECT_TYPE_HASH] = "hash",
+};
+#define TYPE_END (sizeof type_names / sizeof type_names[0])
+
+const char *object_type_name(enum object_type type)
+{
+    ensure(type > 0 && type < TYPE_END);
+    return type_names[type];
+}
+
 static void encode_header(const struct object *o, uint8_t *out_bytes)
 {
     ensure(o->version > 0 && o->created_version > 0 && o->created_version <= o->version);
     memset(out_bytes, 0, OBJECT_HEADER_BYTES);
     out_bytes[OBJECT_TYPE] = (uint8_t)o->type;
-    out_bytes[OBJECT_ENCODING] = OBJECT_ENCODING_RAW;
+    out_bytes[OBJECT_ENCODING] = object_has_pages(o) ? OBJECT_ENCODING_PAGED : OBJECT_ENCODING_RAW;
     put_u64_le(out_bytes + OBJECT_VERSION, o->version);
     put_u64_le(out_bytes + OBJECT_CREATED_VERSION, o->created_version);
     put_u64_le(out_bytes + OBJECT_EXPIRY, o->expires_ms);
@@ -305,8 +334,11 @@ static void encode_header(const struct object *o, uint8_t *out_bytes)
 void object_encode(const struct object *o, uint8_t *out_bytes)
 {
     encode_header(o, out_bytes);
+    if (object_has_pages(o)) {
+        extent_encode(&o->extent, out_bytes + OBJECT_HEADER_BYTES);
+    }
     if (o->value.size > 0) {
-        memcpy(out_bytes + OBJECT_HEADER_BYTES, o->value.data, o->value.size);
+        memcpy(out_bytes + object_size(o) - o->value.size, o->value.data, o->value.size);
     }
 }
 
@@ -315,25 +347,34 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
     if (bytes.size < OBJECT_HEADER_BYTES || bytes.data[OBJECT_TYPE] == 0) {
         return STATUS_CORRUPT;
     }
-    static const uint8_t known[OBJECT_VERSION] = {OBJECT_TYPE_STRING, OBJECT_ENCODING_RAW};
-    if (memcmp(bytes.data, known, sizeof known) != 0) {
+    static const uint8_t zeros[OBJECT_VERSION - OBJECT_ZEROS];
+    if (bytes.data[OBJECT_TYPE] >= TYPE_END ||
+        bytes.data[OBJECT_ENCODING] > OBJECT_ENCODING_PAGED ||
+        memcmp(bytes.data + OBJECT_ZEROS, zeros, sizeof zeros) != 0) {
         return STATUS_UNSUPPORTED; /* a newer build's type, encoding or reserved bytes */
     }
-    *out_object = (struct object){
-        .type = OBJECT_TYPE_STRING,
+    struct object o = {
+        .type = (enum object_type)bytes.data[OBJECT_TYPE],
         .version = get_u64_le(bytes.data + OBJECT_VERSION),
         .created_version = get_u64_le(bytes.data + OBJECT_CREATED_VERSION),
         .expires_ms = get_u64_le(bytes.data + OBJECT_EXPIRY),
         .value = bytes_of(bytes.data + OBJECT_HEADER_BYTES, bytes.size - OBJECT_HEADER_BYTES),
     };
+    if (bytes.data[OBJECT_ENCODING] == OBJECT_ENCODING_PAGED) {
+        if (extent_decode(o.value, &o.extent) != STATUS_OK) {
+            return STATUS_CORRUPT;
+        }
+        o.value = bytes_of(o.value.data + EXTENT_BYTES, o.value.size - EXTENT_BYTES);
+    }
+    *out_object = o;
     return STATUS_OK;
 }
 
 /* Sharing pins the whole allocation, so the value must fill at least half of it. */
 static bool may_share(const struct object *o, const struct shared *memory)
 {
-    return o->value.size >= OBJECT_SHARED_BYTES_MIN && shared_holds(memory, o->value) &&
-           o->value.size >= memory->buf.capacity / 2;
+    return object_is_plain(o) && o->value.size >= OBJECT_SHARED_BYTES_MIN &&
+           shared_holds(memory, o->value) && o->value.size >= memory->buf.capacity / 2;
 }
 
 struct blob *object_row(const struct object *o, struct shared *memory)

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/status.h"
+#include "data/extent.h"
 #include "store/blob.h"
 
 enum row_kind {
@@ -22,7 +23,9 @@ enum row_kind {
     ROW_KIND_DELETIONS = 'f',      /* when keys were deleted, many per row */
     ROW_KIND_GROUP = 'g',          /* a single row: applied position, clocks, counters */
     /* All other kinds sort after the head rows. */
-    ROW_KIND_OBJECT = 'o', /* one per client key: its metadata and string value */
+    ROW_KIND_OBJECT = 'o', /* one per client key: its metadata and value */
+    ROW_KIND_PAGE = 'p',   /* one per page of a large object */
+    ROW_KIND_CHORE = 'q',  /* one per extent that is to be removed or moved */
     ROW_KIND_EXPIRY = 't', /* one per client key with an expiry; the value is empty */
 };
 
@@ -57,8 +60,14 @@ void row_key_append_prefix(struct buf *out,
 MUST_CHECK enum status row_key_decode(struct bytes row_key,
                                       struct keyspace *out_space,
                                       struct buf *out_key);
-bool row_key_is_object(struct bytes row_key);
+/* Returns true for the kinds of rows that are read by their key, not by a seek. */
+bool row_key_is_looked_up(struct bytes row_key);
 uint32_t row_key_hash(struct bytes key);
+
+void row_key_append_page(struct buf *out,
+                         const struct keyspace *space,
+                         const struct page_name *name);
+void row_key_append_chore(struct buf *out, const struct keyspace *space, uint64_t number);
 
 #define ROW_KEY_EXPIRY_PREFIX_BYTES 26u
 /* The longest row key is an expiry index key in which every byte of the client's key is escaped. */
@@ -127,21 +136,44 @@ MUST_CHECK enum status row_key_decode_deletions(struct bytes row_key, uint32_t *
 /* These numbers are stored on disk, so only append to them. */
 enum object_type {
     OBJECT_TYPE_STRING = 1,
+    OBJECT_TYPE_LIST = 2,
+    OBJECT_TYPE_HASH = 3,
 };
+
+/* Returns the name that TYPE answers. */
+const char *object_type_name(enum object_type type);
 
 struct object {
     enum object_type type;
     uint64_t version;         /* the group's operation counter at the last change (ORD-3) */
     uint64_t created_version; /* that counter when the key was created */
     uint64_t expires_ms;      /* group time since 1970, or 0 for no expiry */
-    struct bytes value;       /* the bytes of a string */
+    struct extent extent;     /* the pages, if the object has any */
+    struct bytes value;       /* the bytes of a string without pages; otherwise up to the type */
 };
 
 #define OBJECT_HEADER_BYTES 32u
 
+static inline bool object_has_pages(const struct object *o)
+{
+    return o->extent.count > 0;
+}
+
+/* Returns true for a string in one row, the only kind of object below LEVEL_PAGES. */
+static inline bool object_is_plain(const struct object *o)
+{
+    return o->type == OBJECT_TYPE_STRING && !object_has_pages(o);
+}
+
+static inline bool object_is_expired(const struct object *o, uint64_t now_ms)
+{
+    return o->expires_ms != 0 && o->expires_ms <= now_ms;
+}
+
+/* Returns the size of the object's row. */
 static inline size_t object_size(const struct object *o)
 {
-    return OBJECT_HEADER_BYTES + o->value.size;
+    return OBJECT_HEADER_BYTES + (object_has_pages(o) ? EXTENT_BYTES : 0) + o->value.size;
 }
 
 /* Writes object_size(o) bytes. */

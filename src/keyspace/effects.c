@@ -3,8 +3,10 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/limits.h"
+#include "data/slot.h"
 
-#define EFFECT_BYTES 12u /* header size; the key follows, then for PUT the object */
+/* The header is followed by a key or a page's name, and then by an object or the page. */
+#define EFFECT_BYTES 12u
 
 enum effect_field {
     EFFECT_AT_KIND = 0,
@@ -14,10 +16,16 @@ enum effect_field {
     EFFECT_AT_OBJECT_BYTES = 8,
 };
 
-void effect_append(struct buf *out, const struct effect *e)
+uint16_t effect_slot(const struct effect *e)
 {
-    size_t key_bytes = e->kind == EFFECT_FLUSH ? 0 : e->key.size;
-    size_t object_bytes = e->kind == EFFECT_PUT ? object_size(&e->object) : 0;
+    return e->kind == EFFECT_PAGE ? e->name.slot : slot_of_key(e->key);
+}
+
+static void append_header(struct buf *out,
+                          const struct effect *e,
+                          size_t key_bytes,
+                          size_t object_bytes)
+{
     ensure(e->database < LIMIT_DATABASES && key_bytes <= LIMIT_KEY_BYTES);
     ensure(object_bytes <= UINT32_MAX);
     uint8_t *p = buf_reserve(out, EFFECT_BYTES + key_bytes + object_bytes);
@@ -26,16 +34,28 @@ void effect_append(struct buf *out, const struct effect *e)
     p[EFFECT_AT_DATABASE] = e->database;
     put_u32_le(p + EFFECT_AT_KEY_BYTES, (uint32_t)key_bytes);
     put_u32_le(p + EFFECT_AT_OBJECT_BYTES, (uint32_t)object_bytes);
-    if (key_bytes > 0) {
-        memcpy(p + EFFECT_BYTES, e->key.data, key_bytes);
+    buf_extend(out, EFFECT_BYTES);
+}
+
+void effect_append(struct buf *out, const struct effect *e)
+{
+    if (e->kind == EFFECT_PAGE) {
+        append_header(out, e, PAGE_NAME_BYTES, e->page.size);
+        page_name_append(out, &e->name);
+        buf_append_bytes(out, e->page);
+        return;
     }
+    struct bytes key = effect_has_key(e) ? e->key : (struct bytes){0};
+    size_t object_bytes = e->kind == EFFECT_PUT ? object_size(&e->object) : 0;
+    append_header(out, e, key.size, object_bytes);
+    buf_append_bytes(out, key);
     if (object_bytes > 0) {
         struct object object = e->object;
         object.version = EFFECT_VERSION;
         object.created_version = EFFECT_VERSION;
-        object_encode(&object, p + EFFECT_BYTES + key_bytes);
+        object_encode(&object, buf_reserve(out, object_bytes));
+        buf_extend(out, object_bytes);
     }
-    buf_extend(out, EFFECT_BYTES + key_bytes + object_bytes);
 }
 
 /* Checks that the key and object sizes are valid for this kind of effect. */
@@ -48,6 +68,8 @@ static bool is_consistent(enum effect_kind kind, uint64_t key_bytes, uint64_t ob
         return key_bytes <= LIMIT_KEY_BYTES && object_bytes == 0;
     case EFFECT_FLUSH:
         return key_bytes == 0 && object_bytes == 0;
+    case EFFECT_PAGE:
+        return key_bytes == PAGE_NAME_BYTES;
     }
     return false;
 }
@@ -58,7 +80,7 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
     if (effects->size < EFFECT_BYTES) {
         return STATUS_MALFORMED;
     }
-    if (p[EFFECT_AT_KIND] > EFFECT_FLUSH || get_u16_le(p + EFFECT_AT_ZEROS) != 0) {
+    if (p[EFFECT_AT_KIND] > EFFECT_PAGE || get_u16_le(p + EFFECT_AT_ZEROS) != 0) {
         return STATUS_UNSUPPORTED;
     }
     struct effect e = {
@@ -82,6 +104,13 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
             return status == STATUS_UNSUPPORTED ? status : STATUS_MALFORMED;
         }
     }
+    if (e.kind == EFFECT_PAGE) {
+        e.name = page_name_decode(p);
+        e.page = bytes_of(p + key_bytes, (size_t)object_bytes);
+        if (e.name.slot >= SLOT_COUNT) {
+            return STATUS_MALFORMED;
+        }
+    }
     p += key_bytes + object_bytes;
     *effects = bytes_of(p, (size_t)(rest - key_bytes - object_bytes));
     *out_effect = e;
@@ -98,6 +127,28 @@ enum status effects_check(struct bytes effects)
     return status;
 }
 
+bool effects_are_plain(struct bytes effects)
+{
+    struct effect e;
+    while (effect_take(&effects, &e) == STATUS_OK) {
+        if (e.kind == EFFECT_PAGE || (e.kind == EFFECT_PUT && !object_is_plain(&e.object))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Effects come in the order of their keys, so a renamed object may go before it is put again. */
+static void spare_extents(struct bytes effects, struct view *view)
+{
+    struct effect e;
+    while (effect_take(&effects, &e) == STATUS_OK) {
+        if (e.kind == EFFECT_PUT && object_has_pages(&e.object)) {
+            view_spare(view, &e.object.extent);
+        }
+    }
+}
+
 static enum status apply_one(const struct effect *e, struct view *view)
 {
     view_select(view, e->database);
@@ -112,6 +163,9 @@ static enum status apply_one(const struct effect *e, struct view *view)
     case EFFECT_FLUSH:
         view_flush(view);
         return STATUS_OK;
+    case EFFECT_PAGE:
+        view->ops->put_page(view, &e->name, blob_copy(e->page));
+        return STATUS_OK;
     }
     unreachable("every kind of effect is applied");
 }
@@ -119,6 +173,7 @@ static enum status apply_one(const struct effect *e, struct view *view)
 enum status effects_apply(struct bytes effects, struct view *view)
 {
     enum status status = STATUS_OK;
+    spare_extents(effects, view);
     while (effects.size > 0 && status == STATUS_OK) {
         struct effect e;
         status = effect_take(&effects, &e);

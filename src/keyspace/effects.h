@@ -13,6 +13,7 @@ enum effect_kind {
     EFFECT_PUT = 1,
     EFFECT_DELETE = 2,
     EFFECT_FLUSH = 3, /* empties a database; precedes its other effects */
+    EFFECT_PAGE = 4,  /* writes a page of an object that the same effects put */
 };
 
 /* Versions are assigned when effects are applied (TXN-18). Until then they have this value. */
@@ -21,9 +22,18 @@ enum effect_kind {
 struct effect {
     enum effect_kind kind;
     uint8_t database;
-    struct bytes key;     /* unused for FLUSH */
-    struct object object; /* for PUT: type, expiry and value (the view sets the versions) */
+    struct bytes key;      /* for PUT and DELETE */
+    struct object object;  /* for PUT: the object (the view sets the versions) */
+    struct page_name name; /* for PAGE */
+    struct bytes page;
 };
+
+static inline bool effect_has_key(const struct effect *e)
+{
+    return e->kind == EFFECT_PUT || e->kind == EFFECT_DELETE;
+}
+/* Returns the slot, and so the group, that an effect other than FLUSH belongs to. */
+uint16_t effect_slot(const struct effect *e);
 
 void effect_append(struct buf *out, const struct effect *effect);
 /*
@@ -33,6 +43,8 @@ void effect_append(struct buf *out, const struct effect *effect);
 MUST_CHECK enum status effect_take(struct bytes *effects, struct effect *out_effect);
 /* Returns OK if all effects are valid, or else the first error of effect_take. */
 MUST_CHECK enum status effects_check(struct bytes effects);
+/* Returns true if valid effects put nothing but plain strings, as every level allows. */
+bool effects_are_plain(struct bytes effects);
 
 /*
  * Applies effects that passed effects_check. All their keys must be cached, and unchanged by others

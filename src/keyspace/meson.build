@@ -1,9 +1,16 @@
 keyspace_lib = static_library(
     'room_keyspace',
     files(
+        'block.c',
+        'chores.c',
         'deletions.c',
         'effects.c',
+        'pages.c',
+        'tree.c',
+        'tree_edit.c',
+        'view.c',
         'view_local.c',
+        'view_local_pages.c',
         'view_recorded.c',
         'write_set.c',
     ),

@@ -1,12 +1,12 @@
 /*
- * A view is the interface through which a command handler reads and writes keys. The handler does
- * not know which implementation it runs on: keyspace/view_local.c, keyspace/write_set.c or
- * keyspace/view_recorded.c.
+ * A view is the port through which a command reads and writes objects and their pages. It has three
+ * bodies: the store (view_local.c), the changes of a running transaction (write_set.c), and rows
+ * fetched from other groups (view_recorded.c).
  *
- * Any call that returns a status may return STATUS_NOT_CACHED: the row is not cached, or its expiry
- * must be decided first. The handler must then return COMMAND_NOT_CACHED at once, and is rerun from
- * the start later. It must not have changed anything by then, so a handler does all its reads
- * before its first write.
+ * Any call that returns a status may return STATUS_NOT_CACHED: a row is not cached, an expiry must
+ * be decided first, or the command takes too long for one step. The handler must then return
+ * COMMAND_NOT_CACHED at once, and is rerun from the start later. It must not have changed anything
+ * by then, so a handler does all its reads, and spends all its work, before its first write.
  */
 #ifndef KEYSPACE_VIEW_H
 #define KEYSPACE_VIEW_H
@@ -15,6 +15,32 @@
 
 /* A read keeps a row of this size alive, so that a worker can copy its value into the reply. */
 #define VIEW_LARGE_BYTES_MIN (256u * KIB)
+
+/*
+ * Work is counted in units of about a nanosecond, because the core has no use for a clock that
+ * differs between runs. Copying a byte into fresh memory costs one unit.
+ */
+#define WORK_ITEM 40u   /* visiting an element */
+#define WORK_SEEK 500u  /* finding a place in a tree, or editing a block */
+#define WORK_PAGE 2000u /* reading or writing a row */
+/* A command pauses after this much work, and lets the loop do other things (STEP-1). */
+#define WORK_STEP 4000000u
+
+/* Whoever runs a command provides this. A write set shares that of the view below it. */
+struct execution {
+    bool has_pages;               /* The level allows new pages. */
+    struct extent_id extent_next; /* id for the next new extent */
+    uint64_t work;
+    uint64_t work_max; /* The command pauses when `work` passes this. */
+    /*
+     * Returns in a later turn, when the pages that were missed are cached and new work is allowed.
+     * False means that the command is cancelled. Without this callback the command ends with
+     * NOT_CACHED instead, and must_pause tells its owner to rerun it where it can pause.
+     */
+    bool (*pause)(struct execution *e);
+    void *owner;
+    bool must_pause;
+};
 
 struct view;
 
@@ -39,10 +65,17 @@ struct view_ops {
     void (*select)(struct view *v, uint8_t database);
     void (*count)(struct view *v, struct view_counts *out_counts);
     void (*flush)(struct view *v);
+    void (*spare)(struct view *v, const struct extent *extent);
+    /* Commands reach the rest through pages.h. get_page lends a page; put_page takes it over. */
+    enum status (*get_page)(struct view *v, const struct page_name *name, struct blob **out_page);
+    void (*put_page)(struct view *v, const struct page_name *name, struct blob *page);
+    void (*damaged)(struct view *v);
 };
 
 struct view {
     const struct view_ops *ops;
+    struct execution *execution; /* NULL means no pages and no pauses. */
+    bool spans_groups;           /* Two slots may belong to different groups. */
     /* The view covers the slots with slot_first <= slot < slot_end. */
     uint32_t slot_first;
     uint32_t slot_end;
@@ -82,7 +115,10 @@ MUST_CHECK static inline enum status view_range(struct view *v,
     return v->ops->range(v, slot, hash, fn, ctx);
 }
 
-/* Stores the object's type, expiry and value. The view assigns version and created version. */
+/*
+ * Stores the object; the view assigns its versions. This and view_delete also see to the removal of
+ * the pages that the key had before, unless the new object has the same extent.
+ */
 MUST_CHECK static inline enum status view_put(struct view *v,
                                               struct bytes key,
                                               const struct object *object)
@@ -114,5 +150,43 @@ static inline void view_flush(struct view *v)
 {
     v->ops->flush(v);
 }
+
+/*
+ * Announces that this command gives the extent to another key of the same database and group, so
+ * its pages stay when the old key goes.
+ */
+static inline void view_spare(struct view *v, const struct extent *extent)
+{
+    v->ops->spare(v, extent);
+}
+
+static inline bool view_has_pages(const struct view *v)
+{
+    return v->execution != NULL && v->execution->has_pages;
+}
+
+/* Returns what a changed page, which may be NULL, counts towards the limits. */
+static inline uint64_t view_page_charge(const struct blob *page)
+{
+    if (page == NULL) {
+        return 0;
+    }
+    return page->size > LIMIT_PAGE_BYTES ? page->size : LIMIT_PAGE_BYTES;
+}
+
+/*
+ * The following calls may pause the command. Its arguments, its reply and the objects that it has
+ * read stay valid and unchanged meanwhile. False means the same as STATUS_NOT_CACHED.
+ */
+MUST_CHECK bool view_pause(struct view *v);
+
+MUST_CHECK static inline bool view_spend(struct view *v, uint64_t work)
+{
+    struct execution *e = v->execution;
+    return e == NULL || (e->work += work) <= e->work_max || view_pause(v);
+}
+
+/* Copies bytes and spends the work for it, piece by piece. */
+MUST_CHECK bool view_copy(struct view *v, uint8_t *to, struct bytes from);
 
 #endif

@@ -2,22 +2,15 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "keyspace/view_local_internal.h"
 
-static struct view_local *local_of(struct view *v)
-{
-    return container_of(v, struct view_local, base);
-}
+static const struct extent no_extent;
 
 static struct bytes row_key_of(struct view_local *v, struct bytes key)
 {
     buf_clear(&v->row_key, SIZE_MAX);
     row_key_append(&v->row_key, &v->space, key);
     return buf_bytes(&v->row_key);
-}
-
-static bool is_expired(const struct object *o, uint64_t now_ms)
-{
-    return o->expires_ms != 0 && o->expires_ms <= now_ms;
 }
 
 /*
@@ -44,25 +37,53 @@ static uint32_t hash_of(const struct view_local *v, struct bytes key)
     return row_key_hash(key) + v->space.database * DELETIONS_DATABASE_STEP;
 }
 
-/* Looks up a key's object, expired or not, and leaves its row key in v->row_key. */
-static enum status find(struct view_local *v, struct bytes key, struct object *out_object)
+enum status local_row(struct view_local *v, struct bytes row_key, struct blob **out_row)
+{
+    struct omap_item item;
+    if (v->is_keeping && omap_get(&v->kept, row_key, &item)) {
+        *out_row = item.value;
+        return item.value != NULL ? STATUS_OK : STATUS_NOT_FOUND;
+    }
+    enum status s = store_get(v->store, row_key, out_row);
+    if (s == STATUS_NOT_CACHED && v->is_keeping) {
+        if (v->missed_first.size == 0) {
+            buf_append_bytes(&v->missed_first, row_key);
+        }
+        omap_put(&v->missed, row_key, NULL);
+    }
+    return s == STATUS_OK || s == STATUS_NOT_FOUND || s == STATUS_NOT_CACHED ? s : damaged(v, s);
+}
+
+/* Notes the current value, or NULL, of the object row at v->row_key. */
+static void keep_row(struct view_local *v, struct blob *row)
+{
+    if (v->is_keeping) {
+        omap_put(&v->kept, buf_bytes(&v->row_key), row != NULL ? blob_ref(row) : NULL);
+    }
+}
+
+/* The row key is left in v->row_key. */
+enum status local_find(struct view_local *v, struct bytes key, struct object *out_object)
 {
     struct bytes row_key = row_key_of(v, key);
     if (!v->is_known || !bytes_equal(row_key, buf_bytes(&v->known_key))) {
-        v->known_status = store_get(v->store, row_key, &v->known_row);
+        v->known_status = local_row(v, row_key, &v->known_row);
         v->is_known = true;
         buf_clear(&v->known_key, SIZE_MAX);
         buf_append_bytes(&v->known_key, row_key);
     }
     if (v->known_status == STATUS_OK) {
+        keep_row(v, v->known_row);
         return decode(v, v->known_row, out_object);
     }
     if (v->known_status == STATUS_NOT_CACHED && (v->flushed & 1u << v->space.database) != 0) {
         reached("shard: look-up behind a flush in the same entry");
-        return STATUS_NOT_FOUND;
+    } else if (v->known_status == STATUS_NOT_CACHED) {
+        v->is_known = false; /* The row may be there after a pause. */
+        return STATUS_NOT_CACHED;
     }
-    bool is_plain = v->known_status == STATUS_NOT_FOUND || v->known_status == STATUS_NOT_CACHED;
-    return is_plain ? v->known_status : damaged(v, v->known_status);
+    keep_row(v, NULL);
+    return STATUS_NOT_FOUND;
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */
@@ -80,7 +101,7 @@ static void index_remove(struct view_local *v, struct bytes key, uint64_t expire
 static void index_add(struct view_local *v, struct bytes key, uint64_t expires_ms)
 {
     if (expires_ms != 0) {
-        struct database *d = &v->databases[v->space.database];
+        struct database *d = local_database(v);
         if (expires_ms <= d->soonest_ms) {
             d->soonest_ms = expires_ms;
             d->soonest_slot = 0;
@@ -103,7 +124,7 @@ static void put_row(struct view_local *v,
                     const struct object *old,
                     const struct object *new)
 {
-    struct database *d = &v->databases[v->space.database];
+    struct database *d = local_database(v);
     uint64_t old_ms = old != NULL ? old->expires_ms : 0;
     d->keys += old == NULL ? 1 : 0;
     d->expiring += new->expires_ms != 0 ? 1 : 0;
@@ -112,7 +133,10 @@ static void put_row(struct view_local *v,
         index_remove(v, key, old_ms);
         index_add(v, key, new->expires_ms);
     }
+    local_change_extent(v, key, old != NULL ? &old->extent : &no_extent, &new->extent);
     struct blob *blob = object_row(new, v->memory);
+    v->stats->row_bytes_written += v->row_key.size + blob->size;
+    keep_row(v, blob);
     v->is_known = false;
     if (is_walked(v)) {
         omap_put(&v->walked_rows, buf_bytes(&v->row_key), blob_ref(blob));
@@ -120,14 +144,27 @@ static void put_row(struct view_local *v,
     store_put(v->store, buf_bytes(&v->row_key), blob);
 }
 
+void local_relocate(struct view_local *v,
+                    struct bytes key,
+                    const struct object *old,
+                    const struct extent *extent)
+{
+    struct object new = *old;
+    new.extent = *extent;
+    (void)row_key_of(v, key);
+    put_row(v, key, old, &new);
+}
+
 static void delete_row(struct view_local *v, struct bytes key, const struct object *old)
 {
-    struct database *d = &v->databases[v->space.database];
+    struct database *d = local_database(v);
     ensure(d->keys > 0 && (old->expires_ms == 0 || d->expiring > 0));
     d->keys--;
     d->expiring -= old->expires_ms != 0 ? 1 : 0;
     index_remove(v, key, old->expires_ms);
     v->is_known = false;
+    local_change_extent(v, key, &old->extent, &no_extent);
+    keep_row(v, NULL);
     v->stats->bytes_deleted += object_size(old);
     store_delete(v->store, buf_bytes(&v->row_key));
     if (is_walked(v)) {
@@ -173,10 +210,10 @@ struct blob *view_local_large(const struct view_local *v, struct bytes bytes)
 /* Returns true if this is a read and the object has expired by the leader's clock. */
 static bool is_due(const struct view_local *v, const struct object *o)
 {
-    return v->operations == NULL && is_expired(o, v->wall_ms);
+    return v->operations == NULL && object_is_expired(o, v->wall_ms);
 }
 
-static bool is_locked(const struct view_local *v, struct bytes key)
+bool local_has_lock(const struct view_local *v, struct bytes key)
 {
     return v->has_lock != NULL && v->has_lock(v->owner, v->space.database, key);
 }
@@ -205,12 +242,12 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
 {
     struct view_local *v = local_of(view);
     struct object object;
-    enum status s = find(v, key, &object);
+    enum status s = local_find(v, key, &object);
     if (s != STATUS_OK) {
         return s;
     }
-    bool has_expired = is_expired(&object, v->now_ms);
-    if ((has_expired || is_due(v, &object)) && is_locked(v, key)) {
+    bool has_expired = object_is_expired(&object, v->now_ms);
+    if ((has_expired || is_due(v, &object)) && local_has_lock(v, key)) {
         return meet_locked(v);
     }
     if (has_expired) {
@@ -236,11 +273,11 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     struct view_local *v = local_of(view);
     ensure(v->operations != NULL);
     struct object old;
-    enum status s = find(v, key, &old);
+    enum status s = local_find(v, key, &old);
     if (s != STATUS_OK && s != STATUS_NOT_FOUND) {
         return s;
     }
-    bool is_there = s == STATUS_OK && !is_expired(&old, v->now_ms);
+    bool is_there = s == STATUS_OK && !object_is_expired(&old, v->now_ms);
     struct object row = *object;
     row.version = ++*v->operations;
     row.created_version = is_there ? old.created_version : row.version;
@@ -266,7 +303,8 @@ static enum status local_delete(struct view *view, struct bytes key)
 
 /* ---- ranges ---------------------------------------------------------------------------------- */
 
-_Static_assert(STORE_HEAD_BYTES >= OBJECT_HEADER_BYTES, "walks see what an object is");
+_Static_assert(STORE_HEAD_BYTES >= OBJECT_HEADER_BYTES + EXTENT_BYTES,
+               "walks see what an object is");
 
 /*
  * Reads the first row at or after v->row_key and advances v->row_key past it. Returns NOT_FOUND at
@@ -319,7 +357,7 @@ static enum status walk_range(struct view_local *v, view_range_fn fn, void *ctx)
         buf_clear(&key, SIZE_MAX);
         s = row_key_decode(item.key, &space, &key) == STATUS_OK ? decode(v, item.value, &object)
                                                                 : damaged(v, STATUS_CORRUPT);
-        bool is_gone = s == STATUS_OK && is_expired(&object, v->now_ms);
+        bool is_gone = s == STATUS_OK && object_is_expired(&object, v->now_ms);
         is_there = s == STATUS_OK && fn(ctx, buf_bytes(&key), is_gone ? NULL : &object) &&
                    omap_next(&v->walked_rows, &at, &item);
     }
@@ -363,8 +401,8 @@ static enum status local_range(struct view *view,
             break;
         }
         v->base.is_range_long = left == 0;
-        bool is_gone = is_deleted || is_expired(&object, v->now_ms);
-        if (!is_gone && is_due(v, &object) && !is_locked(v, buf_bytes(&key))) {
+        bool is_gone = is_deleted || object_is_expired(&object, v->now_ms);
+        if (!is_gone && is_due(v, &object) && !local_has_lock(v, buf_bytes(&key))) {
             s = need_expiry(v, buf_bytes(&key));
             break;
         }
@@ -387,7 +425,7 @@ static void local_select(struct view *view, uint8_t database)
 static void local_count(struct view *view, struct view_counts *out_counts)
 {
     struct view_local *v = local_of(view);
-    const struct database *d = &v->databases[v->space.database];
+    const struct database *d = local_database(v);
     *out_counts = (struct view_counts){.keys = d->keys, .expiring = d->expiring};
 }
 
@@ -411,15 +449,16 @@ static void local_flush(struct view *view)
 {
     struct view_local *v = local_of(view);
     ensure(v->operations != NULL);
-    struct database *d = &v->databases[v->space.database];
-    if (d->keys == 0) {
+    struct database *d = local_database(v);
+    if (d->keys == 0 && database_chores(d) == 0) {
         return;
     }
     ensure(v->space.epoch == d->epoch && d->epoch < UINT32_MAX);
     v->stats->databases_flushed++;
-    drop_rows(v, ROW_KIND_OBJECT);
-    if (d->expiring > 0) {
-        drop_rows(v, ROW_KIND_EXPIRY);
+    for (unsigned i = 0; i < DATABASE_KINDS; i++) {
+        if (database_rows(d, i) > 0) {
+            drop_rows(v, database_kind(i));
+        }
     }
     store_write_back_soon(v->store);
     if (v->is_walking) {
@@ -435,6 +474,11 @@ static void local_flush(struct view *view)
     v->is_known = false;
 }
 
+static void local_damaged(struct view *view)
+{
+    local_of(view)->damage = STATUS_CORRUPT;
+}
+
 static const struct view_ops local_ops = {
     .get = local_get,
     .range = local_range,
@@ -443,12 +487,23 @@ static const struct view_ops local_ops = {
     .select = local_select,
     .count = local_count,
     .flush = local_flush,
+    .spare = local_spare,
+    .get_page = local_get_page,
+    .put_page = local_put_page,
+    .damaged = local_damaged,
 };
 
 void view_local_init(struct view_local *v, struct store *store, struct database *databases)
 {
     *v = (struct view_local){.base.ops = &local_ops, .store = store, .databases = databases};
     omap_init(&v->walked_rows);
+    v->base.execution = &v->execution;
+    v->execution.work_max = UINT64_MAX;
+    omap_init(&v->spared);
+    omap_init(&v->kept);
+    omap_init(&v->kept_extents);
+    omap_init(&v->missed);
+    buf_init(&v->missed_first, ROW_KEY_BYTES_MAX);
     buf_init(&v->due_key, LIMIT_KEY_BYTES);
     buf_init(&v->known_key, ROW_KEY_BYTES_MAX);
     buf_init(&v->row_key, ROW_KEY_BYTES_MAX + 1);
@@ -489,13 +544,59 @@ void view_local_begin(struct view_local *v,
     v->is_range = false;
     v->damage = STATUS_OK;
     forget_large(v);
+    if (v->spared.count > 0) {
+        omap_deinit(&v->spared);
+    }
+}
+
+static void forget_missed(struct view_local *v)
+{
+    omap_deinit(&v->missed);
+    buf_clear(&v->missed_first, 0);
+}
+
+void view_local_set_keeping(struct view_local *v, bool is_keeping)
+{
+    omap_deinit(&v->kept);
+    omap_deinit(&v->kept_extents);
+    forget_missed(v);
+    v->kept_page_bytes = 0;
+    v->is_keeping = is_keeping;
+    v->is_outdated = false;
+    v->is_known = false;
+}
+
+bool view_local_keep(struct view_local *v, uint8_t database, struct bytes key)
+{
+    struct object object;
+    local_select(&v->base, database);
+    enum status s = local_find(v, key, &object);
+    if (s == STATUS_OK && v->is_keeping && object_has_pages(&object)) {
+        omap_put(&v->kept_extents, extent_id_bytes(&object.extent.id), NULL);
+    }
+    return s != STATUS_NOT_CACHED;
+}
+
+void view_local_take_missed(struct view_local *v, struct store_fetch *fetch)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    if (v->missed.count == 0) {
+        return;
+    }
+    store_fetch_add(fetch, buf_bytes(&v->missed_first));
+    omap_remove(&v->missed, buf_bytes(&v->missed_first));
+    while (omap_next(&v->missed, &at, &item)) {
+        store_fetch_add(fetch, item.key);
+    }
+    forget_missed(v);
 }
 
 enum status view_local_has_expired(struct view_local *v, struct bytes key, bool *out_has)
 {
     struct object object;
-    enum status s = find(v, key, &object);
-    *out_has = s == STATUS_OK && is_expired(&object, v->now_ms);
+    enum status s = local_find(v, key, &object);
+    *out_has = s == STATUS_OK && object_is_expired(&object, v->now_ms);
     return s == STATUS_NOT_FOUND ? STATUS_OK : s;
 }
 
@@ -506,7 +607,7 @@ uint64_t view_local_last_version(struct view_local *v, struct bytes key)
     uint64_t last = deletions_last(v->deletions, hash_of(v, key));
     last = last > flushed ? last : flushed;
     /* A row whose time has come is left by a read, and noted when it goes. */
-    bool is_left = find(v, key, &object) == STATUS_OK;
+    bool is_left = local_find(v, key, &object) == STATUS_OK;
     return is_left && object.version > last ? object.version : last;
 }
 
@@ -514,6 +615,9 @@ void view_local_deinit(struct view_local *v)
 {
     forget_large(v);
     omap_deinit(&v->walked_rows);
+    view_local_set_keeping(v, false);
+    omap_deinit(&v->spared);
+    buf_deinit(&v->missed_first);
     mem_free(v->large);
     buf_deinit(&v->due_key);
     buf_deinit(&v->known_key);

@@ -14,9 +14,12 @@
 
 /* A range steps over at most this many deleted rows before it asks its reader to stop. */
 #define VIEW_LOCAL_PASSED_MAX 8192u
+/* A paused read keeps at most this much of the pages that change meanwhile. */
+#define VIEW_LOCAL_KEPT_PAGE_BYTES (8u * MIB)
 
 struct view_local {
     struct view base;
+    struct execution execution; /* The owner sets it for each command. */
     struct store *store;
     struct database *databases;  /* the group's databases; changed only during apply */
     struct deletions *deletions; /* changed only during apply */
@@ -32,8 +35,10 @@ struct view_local {
     void *owner;
     bool is_locked;
 
-    /* These two pointers are set in the apply view and NULL in the read view. */
-    uint64_t *operations; /* the group's operation counter */
+    uint64_t *operations; /* the group's operation counter; NULL in a view for reads */
+    /* This optional callback runs right before a page is written or deleted. */
+    void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);
+    struct omap spared; /* ids of the extents that the command has passed to view_spare */
     struct stats *stats;
     /* If not NULL, this memory holds the entry being applied, and new rows may share it. */
     struct shared *memory;
@@ -82,6 +87,20 @@ struct view_local {
     struct blob *known_row; /* borrowed from the store */
     bool is_known;
 
+    /*
+     * A command that may pause keeps every object row that it has seen, because the store may evict
+     * it or, under a read, replace it. A read also keeps the earlier versions of its objects' pages
+     * (STEP-3). NULL stands for an absent object, or for a page that could not be kept.
+     */
+    bool is_keeping;
+    bool is_outdated; /* The command cannot go on, for example because it needs such a page. */
+    struct omap kept;
+    struct omap kept_extents;
+    uint64_t kept_page_bytes;
+    /* While rows are kept, these hold the keys of those that were not cached. */
+    struct omap missed;
+    struct buf missed_first;
+
     /* A read pins the large rows that the current command has seen. */
     struct blob **large;
     size_t large_count;
@@ -94,7 +113,7 @@ struct view_local {
 
 /* Borrows `databases`, an array of LIMIT_DATABASES. The caller sets the slot range in v->base. */
 void view_local_init(struct view_local *v, struct store *store, struct database *databases);
-/* Call this before the commands of each entry. */
+/* Call this before the commands of each entry, and whenever they go on in a later turn. */
 void view_local_begin_entry(struct view_local *v);
 /* Call these before and after an entry that walks over databases. */
 void view_local_begin_walk(struct view_local *v);
@@ -104,6 +123,14 @@ void view_local_begin(struct view_local *v,
                       const struct keyspace *space,
                       uint64_t now_ms,
                       uint64_t wall_ms);
+/* Starts to keep rows, or stops and releases them. */
+void view_local_set_keeping(struct view_local *v, bool is_keeping);
+/* Looks up a key's row, so that it is kept. Returns false if it is not cached. */
+MUST_CHECK bool view_local_keep(struct view_local *v, uint8_t database, struct bytes key);
+/* Keeps the stored version of a page that is about to change, if it belongs to a kept object. */
+void view_local_keep_page(struct view_local *v, const struct page_name *name, struct bytes row_key);
+/* Moves the keys of the missed rows into a fetch. The row that was missed first comes first. */
+void view_local_take_missed(struct view_local *v, struct store_fetch *fetch);
 /* Returns the pinned row that contains these bytes, which view_get returned in this command. */
 struct blob *view_local_large(const struct view_local *v, struct bytes bytes);
 /* Reports whether the key has an expired row, without deleting it. It may return NOT_CACHED. */

@@ -1,6 +1,7 @@
 #include "keyspace/view_recorded.h"
 
 #include "base/assert.h"
+#include "base/endian.h"
 #include "base/list.h"
 #include "data/slot.h"
 
@@ -32,7 +33,7 @@ static enum status find(struct view_recorded *v,
     struct object object;
     enum status status = object_decode(blob_bytes(item.value), &object);
     ensure(status == STATUS_OK); /* checked by txn_answer_read */
-    if (object.expires_ms != 0 && object.expires_ms <= v->now_ms) {
+    if (object_is_expired(&object, v->now_ms)) {
         v->has_expired = true;
         return STATUS_NOT_FOUND;
     }
@@ -51,29 +52,75 @@ static void recorded_select(struct view *view, uint8_t database)
     recorded_of(view)->database = database;
 }
 
+/* The slot is left out, as it may change between two runs. */
+static struct bytes page_key(struct view_recorded *v, const struct page_name *name)
+{
+    buf_clear(&v->name, SIZE_MAX);
+    buf_append_bytes(&v->name, extent_id_bytes(&name->extent));
+    put_u32_le(buf_reserve(&v->name, sizeof name->number), name->number);
+    buf_extend(&v->name, sizeof name->number);
+    return buf_bytes(&v->name);
+}
+
+static enum status recorded_get_page(struct view *view,
+                                     const struct page_name *name,
+                                     struct blob **out_page)
+{
+    struct view_recorded *v = recorded_of(view);
+    struct bytes key = page_key(v, name);
+    struct omap_item item;
+    if (omap_get(&v->pages, key, &item)) {
+        *out_page = item.value;
+        return STATUS_OK;
+    }
+    omap_put(&v->wanted, key, NULL);
+    omap_put(&v->missed, extent_id_bytes(&name->extent), NULL);
+    v->has_missed = true;
+    return STATUS_NOT_CACHED;
+}
+
+static void recorded_damaged(struct view *view)
+{
+    recorded_of(view)->is_damaged = true;
+}
+
 static const struct view_ops recorded_ops = {
     /* Ranges, counts and flushes never run at the gateway, and writes go to the write set. */
     .get = recorded_get,
     .select = recorded_select,
+    .get_page = recorded_get_page,
+    .damaged = recorded_damaged,
 };
 
 void view_recorded_init(struct view_recorded *v)
 {
-    *v = (struct view_recorded){.base = {.ops = &recorded_ops, .slot_end = SLOT_COUNT}};
+    *v = (struct view_recorded){
+        .base = {.ops = &recorded_ops, .spans_groups = true, .slot_end = SLOT_COUNT},
+    };
     omap_init(&v->rows);
+    omap_init(&v->pages);
+    omap_init(&v->wanted);
+    omap_init(&v->missed);
     buf_init(&v->name, 1 + LIMIT_KEY_BYTES);
 }
 
 void view_recorded_deinit(struct view_recorded *v)
 {
     omap_deinit(&v->rows);
+    omap_deinit(&v->pages);
+    omap_deinit(&v->wanted);
+    omap_deinit(&v->missed);
     buf_deinit(&v->name);
 }
 
 void view_recorded_begin(struct view_recorded *v, uint64_t now_ms)
 {
     omap_deinit(&v->rows);
-    omap_init(&v->rows);
+    omap_deinit(&v->pages);
+    omap_deinit(&v->missed);
+    v->runs = v->has_missed ? v->runs + 1 : 1;
+    v->has_missed = false;
+    v->is_unsettled = false;
     v->now_ms = now_ms;
     v->has_expired = false;
 }
@@ -83,12 +130,46 @@ void view_recorded_add(struct view_recorded *v,
                        struct bytes key,
                        struct bytes row)
 {
-    struct blob *blob = NULL;
-    if (row.size > 0) {
-        blob = blob_create(row.size);
-        memcpy(blob->data, row.data, row.size);
+    struct object object;
+    if (object_decode(row, &object) == STATUS_OK) {
+        v->has_pages = v->has_pages || !object_is_plain(&object);
+        v->is_unsettled = v->is_unsettled || !extent_is_settled(&object.extent, key);
     }
-    omap_put(&v->rows, name_of(v, database, key), blob);
+    omap_put(&v->rows, name_of(v, database, key), row.size > 0 ? blob_copy(row) : NULL);
+}
+
+void view_recorded_add_page(struct view_recorded *v,
+                            const struct page_name *name,
+                            struct bytes page)
+{
+    omap_put(&v->pages, page_key(v, name), blob_copy(page));
+}
+
+bool view_recorded_wants(struct view_recorded *v,
+                         uint8_t database,
+                         struct bytes key,
+                         struct buf *out_numbers)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    struct object object;
+    if (v->wanted.count == 0 || find(v, database, key, &object) != STATUS_OK) {
+        return false;
+    }
+    struct bytes id = extent_id_bytes(&object.extent.id);
+    unsigned runs_max = RECORDED_RUNS * (object.extent.count > RECORDED_WHOLE_PAGES ? 4 : 1);
+    if (v->runs >= runs_max && omap_get(&v->missed, id, &item)) {
+        omap_put(&v->wanted, id, NULL);
+    }
+    if (omap_get(&v->wanted, id, &item)) {
+        return true;
+    }
+    bool is_there = omap_seek_at(&v->wanted, id, &at, &item);
+    while (is_there && memcmp(item.key.data, id.data, id.size) == 0) {
+        buf_append(out_numbers, item.key.data + id.size, item.key.size - id.size);
+        is_there = omap_next(&v->wanted, &at, &item);
+    }
+    return false;
 }
 
 uint64_t view_recorded_version(struct view_recorded *v, uint8_t database, struct bytes key)

@@ -9,10 +9,27 @@
 #include "keyspace/view.h"
 #include "store/omap.h"
 
+/*
+ * A gateway asks for the pages that its commands have missed, and runs them again. After this many
+ * runs it asks for all pages of the objects that still lack some. For an object with more than
+ * RECORDED_WHOLE_PAGES, which may well be too large for that, it waits four times as long.
+ */
+#define RECORDED_RUNS 6u
+#define RECORDED_WHOLE_PAGES 16384u
+
 struct view_recorded {
     struct view base;
+    bool has_missed;   /* A command has needed a page that was not added. */
+    bool has_pages;    /* Some object is not a plain string. */
+    bool is_unsettled; /* The pages of some object are being moved. */
+    bool is_damaged;
     /* private */
-    struct omap rows; /* (database, key) → encoded object, or NULL for an absent key */
+    struct omap rows;  /* (database, key) → encoded object, or NULL for an absent key */
+    struct omap pages; /* (extent, number) → page */
+    struct omap
+        wanted; /* (extent, number) of the pages missed in all runs, or only an extent for all */
+    struct omap missed; /* the extents that have lacked a page in this run */
+    unsigned runs;      /* consecutive runs that have missed a page */
     uint8_t database;
     uint64_t now_ms;  /* keys that expire at or before this time are absent (ORD-6) */
     bool has_expired; /* a lookup has met such an expired key */
@@ -28,6 +45,17 @@ void view_recorded_add(struct view_recorded *v,
                        uint8_t database,
                        struct bytes key,
                        struct bytes row);
+void view_recorded_add_page(struct view_recorded *v,
+                            const struct page_name *name,
+                            struct bytes page);
+/*
+ * Says which pages to fetch with a key for the next run. Returns true for all, and otherwise
+ * appends their numbers as u32.
+ */
+bool view_recorded_wants(struct view_recorded *v,
+                         uint8_t database,
+                         struct bytes key,
+                         struct buf *out_numbers);
 /* Returns whether the view reported a key as expired before its group had logged that (ORD-5). */
 static inline bool view_recorded_has_expired(const struct view_recorded *v)
 {

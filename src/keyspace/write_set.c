@@ -55,13 +55,29 @@ static void count_change(struct write_set *v,
     v->added[v->database].expiring += expiring_after - expiring_before;
 }
 
+/*
+ * Takes over a key's new row, or NULL. Only a plain string stays counted when it is replaced, as
+ * every level must agree on that; a list could otherwise take only a few thousand pushes.
+ */
+static void replace_row(struct write_set *v, struct bytes key, struct blob *row)
+{
+    struct bytes name = row_key(v, key);
+    struct omap_item item;
+    if (omap_get(&v->rows, name, &item) && item.value != NULL) {
+        struct object old = decode(item.value);
+        v->written_bytes -= object_is_plain(&old) ? 0 : item.value->size;
+    }
+    v->written_bytes += row != NULL ? row->size : 0;
+    omap_put(&v->rows, name, row);
+}
+
 static enum status write_set_delete(struct view *view, struct bytes key);
 
 static enum status write_set_put(struct view *view, struct bytes key, const struct object *object)
 {
     struct write_set *v = write_set_of(view);
     struct object before;
-    if (object->expires_ms != 0 && object->expires_ms <= v->now_ms) {
+    if (object_is_expired(object, v->now_ms)) {
         reached("data: a transaction puts what is due");
         enum status deleted = write_set_delete(view, key);
         if (deleted == STATUS_NOT_FOUND && v->says_due) {
@@ -78,10 +94,9 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     row.version = EFFECT_VERSION;
     row.created_version = EFFECT_VERSION;
     struct blob *blob = blob_create(object_size(&row));
-    v->written_bytes += object_size(&row);
     /* Encode before replacing the old row, because the value may borrow from it. */
     object_encode(&row, blob->data);
-    omap_put(&v->rows, row_key(v, key), blob);
+    replace_row(v, key, blob);
     return STATUS_OK;
 }
 
@@ -92,7 +107,7 @@ static enum status write_set_delete(struct view *view, struct bytes key)
     enum status status = write_set_get(view, key, &before);
     if (status == STATUS_OK) {
         count_change(v, &before, NULL);
-        omap_put(&v->rows, row_key(v, key), NULL);
+        replace_row(v, key, NULL);
     }
     return status;
 }
@@ -130,6 +145,79 @@ static void write_set_flush(struct view *view)
     v->flushed |= 1u << v->database;
     v->added[v->database].keys = 0;
     v->added[v->database].expiring = 0;
+}
+
+/* ---- pages ----------------------------------------------------------------------------------- */
+
+static struct bytes page_key(struct write_set *v, const struct page_name *name)
+{
+    (void)row_key(v, (struct bytes){0});
+    page_name_append(&v->row_key, name);
+    return buf_bytes(&v->row_key);
+}
+
+static enum status write_set_get_page(struct view *view,
+                                      const struct page_name *name,
+                                      struct blob **out_page)
+{
+    struct write_set *v = write_set_of(view);
+    struct omap_item item;
+    if (!omap_get(&v->pages, page_key(v, name), &item)) {
+        return v->below->ops->get_page(v->below, name, out_page);
+    }
+    *out_page = item.value;
+    return STATUS_OK;
+}
+
+static void write_set_put_page(struct view *view, const struct page_name *name, struct blob *page)
+{
+    struct write_set *v = write_set_of(view);
+    struct bytes key = page_key(v, name);
+    struct omap_item item;
+    v->written_bytes -= omap_get(&v->pages, key, &item) ? view_page_charge(item.value) : 0;
+    v->written_bytes += view_page_charge(page);
+    omap_put(&v->pages, key, page);
+}
+
+/* Which extents stay follows from the objects that are left at the end. */
+static void write_set_spare(struct view *view, const struct extent *extent)
+{
+    (void)view;
+    (void)extent;
+}
+
+static void write_set_damaged(struct view *view)
+{
+    struct view *below = write_set_of(view)->below;
+    below->ops->damaged(below);
+}
+
+typedef void (*page_fn)(void *ctx,
+                        uint8_t database,
+                        const struct page_name *name,
+                        struct blob *page);
+
+/* Visits the changed pages, except those of objects that the transaction has deleted again. */
+static void each_live_page(const struct write_set *v, page_fn fn, void *ctx)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    struct omap_item found;
+    struct omap live;
+    omap_init(&live);
+    while (v->pages.count > 0 && omap_next(&v->rows, &at, &item)) {
+        struct object object = item.value != NULL ? decode(item.value) : (struct object){0};
+        if (object_has_pages(&object)) {
+            omap_put(&live, extent_id_bytes(&object.extent.id), NULL);
+        }
+    }
+    for (at = NULL; omap_next(&v->pages, &at, &item);) {
+        struct page_name name = page_name_decode(item.key.data + 1);
+        if (omap_get(&live, extent_id_bytes(&name.extent), &found)) {
+            fn(ctx, item.key.data[0], &name, item.value);
+        }
+    }
+    omap_deinit(&live);
 }
 
 /* ---- ranges ---------------------------------------------------------------------------------- */
@@ -196,24 +284,31 @@ static const struct view_ops write_set_ops = {
     .select = write_set_select,
     .count = write_set_count,
     .flush = write_set_flush,
+    .spare = write_set_spare,
+    .get_page = write_set_get_page,
+    .put_page = write_set_put_page,
+    .damaged = write_set_damaged,
 };
 
 void write_set_init(struct write_set *v, struct view *below)
 {
     *v = (struct write_set){
         .base = {.ops = &write_set_ops,
+                 .execution = below->execution,
+                 .spans_groups = below->spans_groups,
                  .slot_first = below->slot_first,
                  .slot_end = below->slot_end},
         .below = below,
     };
     omap_init(&v->rows);
+    omap_init(&v->pages);
     buf_init(&v->row_key, 1 + LIMIT_KEY_BYTES);
 }
 
 void write_set_clear(struct write_set *v)
 {
     omap_deinit(&v->rows);
-    omap_init(&v->rows);
+    omap_deinit(&v->pages);
     v->flushed = 0;
     v->written_bytes = 0;
     memset(v->added, 0, sizeof v->added);
@@ -222,10 +317,11 @@ void write_set_clear(struct write_set *v)
 void write_set_deinit(struct write_set *v)
 {
     omap_deinit(&v->rows);
+    omap_deinit(&v->pages);
     buf_deinit(&v->row_key);
 }
 
-void write_set_effects(const struct write_set *v, struct buf *out_effects)
+static void append_keys(const struct write_set *v, struct buf *out_effects)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
@@ -248,7 +344,50 @@ void write_set_effects(const struct write_set *v, struct buf *out_effects)
     }
 }
 
+static void append_page(void *ctx,
+                        uint8_t database,
+                        const struct page_name *name,
+                        struct blob *page)
+{
+    struct effect e = {
+        .kind = EFFECT_PAGE,
+        .database = database,
+        .name = *name,
+        .page = blob_bytes(page),
+    };
+    effect_append(ctx, &e);
+}
+
+void write_set_effects(const struct write_set *v, struct buf *out_effects)
+{
+    append_keys(v, out_effects);
+    each_live_page(v, append_page, out_effects);
+}
+
+static void commit_page(void *ctx,
+                        uint8_t database,
+                        const struct page_name *name,
+                        struct blob *page)
+{
+    struct view *below = ctx;
+    view_select(below, database);
+    below->ops->put_page(below, name, blob_ref(page));
+}
+
+enum status write_set_commit(const struct write_set *v)
+{
+    struct buf effects;
+    buf_init(&effects, SIZE_MAX / 2);
+    append_keys(v, &effects);
+    enum status status = effects_apply(buf_bytes(&effects), v->below);
+    buf_deinit(&effects);
+    if (status == STATUS_OK) {
+        each_live_page(v, commit_page, v->below);
+    }
+    return status;
+}
+
 uint64_t write_set_bytes(const struct write_set *v)
 {
-    return omap_memory(&v->rows);
+    return omap_memory(&v->rows) + omap_memory(&v->pages);
 }

@@ -22,11 +22,12 @@ struct write_set {
      * did not exist (TXN-22).
      */
     bool says_due;
-    uint64_t written_bytes; /* total size of all rows put, including replaced ones */
+    uint64_t written_bytes; /* what counts towards LIMIT_TRANSACTION_ROWS_BYTES */
     /* private */
     struct view *below;
-    uint8_t database; /* the selected database */
-    struct omap rows; /* (database, key) → object, or NULL if deleted */
+    uint8_t database;  /* the selected database */
+    struct omap rows;  /* (database, key) → object, or NULL if deleted */
+    struct omap pages; /* (database, name) → page */
     struct buf row_key;
     uint32_t flushed; /* one bit per flushed database, whose keys in `below` are hidden */
     struct {
@@ -36,15 +37,17 @@ struct write_set {
 };
 
 /*
- * `below` is borrowed. The write set never writes to it, but a read may make it delete an expired
+ * `below` is borrowed. Only write_set_commit writes to it, but a read may make it delete an expired
  * key.
  */
 void write_set_init(struct write_set *v, struct view *below);
 void write_set_deinit(struct write_set *v);
 /* Forgets all changes. */
 void write_set_clear(struct write_set *v);
-/* Appends the changes as effects: the flushes first, then one effect per changed key. */
+/* Appends the changes as effects: the flushes first, then the keys, then the pages. */
 void write_set_effects(const struct write_set *v, struct buf *out_effects);
+/* Has the same result as applying the effects to `below`, but copies no page. */
+MUST_CHECK enum status write_set_commit(const struct write_set *v);
 /* Returns the memory used by the changes, in bytes. Their effects are smaller than that. */
 uint64_t write_set_bytes(const struct write_set *v);
 

@@ -356,6 +356,7 @@ static void create_txn(struct node *node)
         .group_count = node->identity.groups,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
+        .level = &node->level,
     };
     node->txn = txn_create(node->env, node->router, &node->stats, &options);
 }

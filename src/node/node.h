@@ -93,6 +93,8 @@ struct node_group {
     uint64_t prepared;    /* cross-group transactions whose outcome is unknown here */
     uint64_t txn_records; /* transaction records in any state */
     uint32_t level;       /* enum level that the group's log has reached */
+    bool is_inside_entry; /* The state contains a part of the entry after applied_index. */
+    struct shard_page_counts pages;
     /* This replica votes in a committed configuration that has the intended number of replicas. */
     bool is_settled;
 };

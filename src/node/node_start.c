@@ -211,7 +211,7 @@ enum status node_open_store(struct node *node, struct error *error)
             is_on_disk ? bytes / STORE_WRITE_BACK_ROW_BYTES : STORE_WRITE_BACK_ROWS_MEM,
         .write_back_bytes = bytes,
         .cache_bytes = is_on_disk ? o->cache_memory / 2 : 0, /* The mem engine needs no cache. */
-        .is_read = row_key_is_object,
+        .is_read = row_key_is_looked_up,
         .write_back_starts = node_write_back_starts,
         .written_back = node_written_back,
         .synced = node_synced,

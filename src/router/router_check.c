@@ -110,7 +110,7 @@ static bool are_effects_good(const struct router *r, uint32_t group, struct byte
     while (effects.size > 0) {
         struct effect e;
         if (effect_take(&effects, &e) != STATUS_OK || e.kind == EFFECT_FLUSH ||
-            !is_key_good(r, group, e.key)) {
+            router_group_of_slot(r, effect_slot(&e)) != group) {
             return false;
         }
     }

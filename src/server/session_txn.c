@@ -93,7 +93,8 @@ void session_watch_start(struct session_request *r,
         if (keys[i].size > 0) {
             memcpy(at, keys[i].data, keys[i].size);
         }
-        w->keys[i] = (struct txn_key){session->client.database, bytes_of(at, keys[i].size)};
+        w->keys[i] = (struct txn_key){.database = session->client.database,
+                                      .key = bytes_of(at, keys[i].size)};
         at += keys[i].size;
     }
     multi->watches_pending++;
@@ -330,7 +331,7 @@ static void look(struct session_exec *e)
     struct txn_key *keys = mem_alloc(count * sizeof *keys);
     watch_list_compares(&e->watches, compares);
     for (size_t i = 0; i < count; i++) {
-        keys[i] = (struct txn_key){compares[i].database, compares[i].key};
+        keys[i] = (struct txn_key){.database = compares[i].database, .key = compares[i].key};
     }
     e->versions = mem_alloc_zero(count * sizeof *e->versions);
     e->look = (struct txn_watch_request){

@@ -6,6 +6,7 @@
 #include "protocol/resp_writer.h"
 #include "shard/shard_txn.h"
 #include "shard/snapshots.h"
+#include "shard/task.h"
 
 static struct shard_request *request_of(struct list *link)
 {
@@ -26,6 +27,17 @@ static void forget_bytes(struct proposal *p)
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
+
+void shard_view_init(struct shard *s, struct view_local *v, struct database *databases)
+{
+    view_local_init(v, s->store, databases);
+    v->base.slot_first = s->options.slot_first;
+    v->base.slot_end = s->options.slot_end;
+    v->deletions = s->deletions;
+    v->stats = s->stats;
+    v->has_lock = shard_has_lock;
+    v->owner = s;
+}
 
 struct shard *shard_create(struct env *env,
                            struct store *store,
@@ -49,20 +61,17 @@ struct shard *shard_create(struct env *env,
     shard_ahead_init(s);
     list_init(&s->fetches);
     list_init(&s->copies);
+    list_init(&s->tasks);
+    list_init(&s->readers);
     shard_follow_init(s);
     buf_init(&s->row_key, ROW_KEY_BYTES_MAX);
     buf_init(&s->row_keys, (size_t)STORE_PREFETCH_MAX * ROW_KEY_BYTES_MAX);
     buf_init(&s->walk.from, ROW_KEY_BYTES_MAX + 1);
     s->deletions = deletions_create(0);
-    view_local_init(&s->apply_view, store, s->databases);
+    shard_view_init(s, &s->read_view, s->databases);
+    shard_view_init(s, &s->apply_view, s->databases);
     s->apply_view.operations = &s->operations;
-    s->apply_view.stats = stats;
-    view_local_init(&s->read_view, store, s->databases);
-    s->apply_view.base.slot_first = s->read_view.base.slot_first = options->slot_first;
-    s->apply_view.base.slot_end = s->read_view.base.slot_end = options->slot_end;
-    s->apply_view.has_lock = s->read_view.has_lock = shard_has_lock;
-    s->apply_view.owner = s->read_view.owner = s;
-    s->apply_view.deletions = s->read_view.deletions = s->deletions;
+    s->apply_view.page_changes = shard_page_changes;
     write_set_init(&s->write_set, &s->apply_view.base);
     buf_init(&s->scratch_reply, SIZE_MAX / 2);
     buf_init(&s->answer, SIZE_MAX / 2);
@@ -72,6 +81,16 @@ struct shard *shard_create(struct env *env,
 void shard_attach(struct shard *s, struct replica *replica)
 {
     s->replica = replica;
+}
+
+void shard_stop(struct shard *s)
+{
+    s->is_stopped = true;
+    env_timer_stop(s->env, &s->expiry_timer);
+    env_timer_stop(s->env, &s->resume_timer);
+    env_timer_stop(s->env, &s->follow.timer);
+    env_timer_stop(s->env, &s->chores.timer);
+    tasks_stop(s);
 }
 
 static void proposals_destroy(struct list *proposals)
@@ -89,6 +108,10 @@ void shard_destroy(struct shard *s)
     if (s == NULL) {
         return;
     }
+    s->is_stopped = true; /* The env may be gone, so no timer is touched. */
+    shard_apply_cancel(s);
+    shard_readers_deinit(s);
+    tasks_deinit(s);
     proposals_destroy(&s->gathered);
     proposals_destroy(&s->proposed);
     shard_fetch_deinit(s);
@@ -306,6 +329,7 @@ void shard_flush(struct shard *s)
             refuse_gathered(s);
             shard_refuse_reads(s); /* Reads that wait for an expiry would otherwise hang. */
             lock_queue_refuse(s);
+            shard_watch_chores(s);
             return;
         }
     }
@@ -421,6 +445,7 @@ static void on_leadership(void *owner, bool is_leader)
     shard_follow_refuse(s);
     lock_queue_refuse(s);
     lock_queue_inherit(s);
+    shard_watch_chores(s);
 }
 
 static bool on_is_staged(void *owner, uint64_t index, uint64_t term, uint32_t *out_generation)

@@ -81,7 +81,9 @@ struct shard_request {
     struct read_fetch *fetch; /* read: the fetch it waits for, or NULL */
     bool has_missed;          /* read: has needed a fetch before */
     struct read_copy *copy;   /* read: the copy of large values it waits for, or NULL */
-    bool is_copied;           /* read: that copy is complete */
+    struct reader *reader;    /* read: the task that runs it in steps, or NULL */
+    bool is_copied;           /* read: that copy or task has completed the reply */
+    bool was_outdated;        /* read: a task has failed, so apply waits for the next */
     struct read_line *line;   /* read: the line it waits in, or NULL */
     uint64_t vote;            /* whole-database read: newest vote whose outcome it awaits */
     uint64_t age_ms;          /* transaction time of a PREPARE in the lock queue, else 0 */
@@ -229,6 +231,15 @@ uint64_t shard_memory(const struct shard *s);
  * row.
  */
 uint64_t shard_hash(const struct shard *s);
+/* Returns true if the state contains a part of the entry after the applied index (STEP-2). */
+bool shard_is_inside_entry(const struct shard *s);
+/* Counts the pages of objects, the pages that wait for removal, and the chores of a replica. */
+struct shard_page_counts {
+    uint64_t pages;
+    uint64_t garbage;
+    uint64_t chores;
+};
+struct shard_page_counts shard_page_counts(const struct shard *s);
 /* Returns a database's key counts for INFO, from this replica's possibly stale state. */
 struct view_counts shard_counts(const struct shard *s, uint8_t database);
 /*

@@ -9,7 +9,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "shard/shard_internal.h"
+#include "shard/shard_txn.h"
 
 struct ahead_fetch {
     struct store_fetch fetch;
@@ -106,6 +106,25 @@ static bool read_ahead(void *ctx, uint8_t database, struct bytes key, bool is_wr
     return damage == STATUS_OK; /* Damage is reported when the entry is applied. */
 }
 
+static void rehearse_body(struct shard *s, struct bytes argument)
+{
+    struct txn_work work;
+    struct entry_reader reader;
+    if (argument.size > LIMIT_ENTRY_BYTES || txn_work_read(argument, &work) != STATUS_OK) {
+        return;
+    }
+    entry_reader_of(work.body, &reader);
+    for (uint32_t i = 0; i < work.command_count; i++) {
+        struct entry_command c;
+        const struct command *command = NULL;
+        const uint8_t *at = reader.at;
+        if (shard_read_body(s, &reader, &c, &command) != STATUS_OK) {
+            return;
+        }
+        shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), command, &c, s->body_args.list);
+    }
+}
+
 void shard_entry_arrived(void *owner, struct bytes entry)
 {
     struct shard *s = owner;
@@ -117,12 +136,18 @@ void shard_entry_arrived(void *owner, struct bytes entry)
     for (uint32_t i = 0; i < reader.header.count && s->ahead_commands > 0; i++) {
         struct entry_command c;
         const struct command *command = NULL;
+        const uint8_t *at = reader.at;
         if (s->ahead_count >= SHARD_AHEAD_MAX ||
             shard_read_command(s, &reader, &c, &command) != STATUS_OK) {
             return; /* An invalid command is reported when the entry is applied. */
         }
         s->ahead_commands--;
         (void)shard_each_key(s, command, &c, read_ahead, s);
+        if (command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE) {
+            rehearse_body(s, s->args.list[1]);
+        } else {
+            shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), command, &c, s->args.list);
+        }
     }
 }
 

@@ -4,10 +4,9 @@
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_txn.h"
+#include "shard/task.h"
 
 #define SCRATCH_BYTES_KEPT 4096u
-/* While the store is under pressure, apply polls it at this interval. */
-#define RESUME_MS 1u
 
 /* ---- decoding -------------------------------------------------------------------------------- */
 
@@ -67,57 +66,54 @@ static bool is_same_request(const struct request_id *a, const struct request_id 
     return a->node == b->node && a->start_number == b->start_number && a->sequence == b->sequence;
 }
 
-/* Takes the local request that waits for this command. Returns NULL if there is none. */
-static struct shard_request *take_waiting(struct proposal *p, const struct request_id *id)
+/* Finds the local request that waits for this command. Returns NULL if there is none. */
+static struct shard_request *find_waiting(struct proposal *p, const struct request_id *id)
 {
     if (p == NULL || list_is_empty(&p->writes) || id->sequence == 0) {
         return NULL;
     }
     struct shard_request *r = container_of(p->writes.next, struct shard_request, link);
     ensure(is_same_request(&r->id, id)); /* The entry must be the one we proposed. */
-    list_remove(&r->link);
     return r;
+}
+
+enum status shard_apply_stopped(const struct shard *s)
+{
+    const struct view_local *v = &s->apply_view;
+    if (!v->is_outdated && s->env->is_halted) {
+        return STATUS_CORRUPT; /* The store has already reported the cause. */
+    }
+    /* Without pages, shard_prefetch_entry has cached all rows. */
+    ensure(v->damage != STATUS_OK || s->level >= LEVEL_PAGES);
+    return v->damage != STATUS_OK ? v->damage : STATUS_NOT_CACHED;
 }
 
 static enum status run(struct shard *s,
                        const struct command *command,
                        const struct entry_command *c,
-                       uint64_t seed,
                        struct buf *reply)
 {
+    struct view_local *v = &s->apply_view;
+    struct keyspace space = shard_keyspace(s, c->database);
+    /* The commands of an entry share its seed, and each takes a range of its own from there. */
+    uint64_t own = (uint64_t)s->progress.commands << 32;
+    view_local_begin(v, &space, s->time_ms, 0);
+    v->execution.extent_next.serial = own;
     if (command->id == COMMAND_ID_LEVEL) {
         shard_level_apply(s, reply);
         return STATUS_OK;
     }
+    if (command->id == COMMAND_ID_CHORE) {
+        return shard_chore_apply(s);
+    }
     if (command->handler == NULL) {
-        return shard_txn_apply(s, command, seed, reply);
+        return shard_txn_apply(s, command, s->progress.seed + own, reply);
     }
-    struct view_local *v = &s->apply_view;
-    struct keyspace space = shard_keyspace(s, c->database);
-    view_local_begin(v, &space, s->time_ms, 0);
-    struct command_call call = {
-        .command = command,
-        .args = s->args.list,
-        .arg_count = (size_t)c->arg_count + 1,
-        .resp = c->resp,
-        .database = c->database,
-        .reply = reply,
-        .view = &v->base,
-        .now_ms = s->time_ms,
-        .seed = seed,
-        .level = s->level,
-        .lookups = &s->lookups,
-    };
+    struct command_call call = shard_call(s, command, c, &v->base, reply);
+    call.seed = s->progress.seed + own;
     enum command_result result = command->handler(&call);
-    if (result == COMMAND_NOT_CACHED) {
-        if (s->env->is_halted) {
-            return STATUS_CORRUPT; /* The store has already reported the cause. */
-        }
-        ensure(v->damage != STATUS_OK); /* shard_prefetch_entry has cached all rows. */
-        return v->damage;
-    }
-    ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
-    return STATUS_OK;
+    ensure(result != COMMAND_BLOCK);
+    return result == COMMAND_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
 
 /* Returns true if the command meets a locked key (TXN-3). No correct leader proposes that. */
@@ -139,7 +135,6 @@ static bool is_blocked(struct shard *s,
 static enum status execute(struct shard *s,
                            const struct command *command,
                            const struct entry_command *c,
-                           uint64_t seed,
                            struct buf *reply,
                            bool *out_is_blocked)
 {
@@ -152,7 +147,7 @@ static enum status execute(struct shard *s,
         if (*out_is_blocked) {
             break;
         }
-        status = run(s, command, c, seed, reply);
+        status = run(s, command, c, reply);
         if (status == STATUS_OK) {
             client_sessions_remember(s->client_sessions,
                                      &c->request,
@@ -175,45 +170,157 @@ static enum status execute(struct shard *s,
     return status;
 }
 
-static enum status apply_command(struct shard *s, struct entry_reader *reader, struct proposal *p)
+static enum status check_logged(struct shard *s,
+                                const struct command *command,
+                                const struct entry_command *c)
 {
-    struct entry_command c;
-    const struct command *command = NULL;
-    enum status status = shard_read_command(s, reader, &c, &command);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    bool has_place = shard_has_place(command, &c);
+    bool has_place = shard_has_place(command, c);
     if ((command->flags & COMMAND_WRITE) == 0 &&
         (!has_place || !shard_can_have_place(command) || s->level < LEVEL_READS)) {
         return STATUS_CORRUPT; /* The only reads in a log are placed reads. */
     }
-    if (command->handler == NULL) {
-        status = shard_txn_check(s, command, s->args.list[1]);
-        if (status != STATUS_OK) {
-            return status;
-        }
-    }
-    struct shard_request *r = take_waiting(p, &c.request);
-    struct buf *reply = r != NULL ? r->reply : &s->scratch_reply;
-    size_t before = reply->size;
-    bool is_refused = false;
-    s->lookups = (struct command_lookups){0};
-    status = execute(s, command, &c, reader->header.seed, reply, &is_refused);
+    return command->handler == NULL ? shard_txn_check(s, command, s->args.list[1]) : STATUS_OK;
+}
+
+/* Ends a command. Its reply starts at `before` in that of r, if a request waits here. */
+static enum status conclude(struct shard *s,
+                            struct shard_request *r,
+                            size_t before,
+                            enum status status)
+{
+    const struct progress *at = &s->progress;
     if (status != STATUS_OK) {
+        ensure(status != STATUS_NOT_CACHED);
         if (!s->env->is_halted) {
             shard_halt_damaged(s, status);
         }
         return status; /* The node has halted and answers no more requests. */
     }
-    if (r != NULL && has_place) {
-        shard_bound_placed(s, reply, before);
+    if (r != NULL && at->has_place) {
+        shard_bound_placed(s, r->reply, before);
     }
     if (r != NULL) {
+        list_remove(&r->link);
         shard_count_lookups(s);
-        r->done(r, is_refused ? SHARD_REFUSED : SHARD_DONE);
+        r->done(r, at->is_blocked ? SHARD_REFUSED : SHARD_DONE);
     }
     buf_clear(&s->scratch_reply, SCRATCH_BYTES_KEPT);
+    s->progress.commands++;
+    return STATUS_OK;
+}
+
+/* ---- a command in steps ---------------------------------------------------------------------- */
+
+static void run_task(struct task *t, const struct command *command, const struct entry_command *c)
+{
+    struct shard *s = t->shard;
+    struct keyspace space = shard_keyspace(s, c->database);
+    view_local_begin(&s->apply_view, &space, s->time_ms, 0);
+    s->progress.status = task_keep_keys(t, command, c)
+                             ? execute(s, command, c, &t->reply, &s->progress.is_blocked)
+                             : shard_apply_stopped(s);
+}
+
+static void wake_task(struct task *t)
+{
+    replica_resume(t->shard->replica);
+}
+
+static void start_task(struct shard *s, struct bytes command)
+{
+    struct task_options options = {
+        .command = command,
+        .memory = s->apply_view.memory,
+        .view = &s->apply_view,
+        .haste = STORE_HASTE_APPLY,
+        .run = run_task,
+        .wake = wake_task,
+    };
+    reached("shard: a write goes on in steps");
+    s->stats->commands_paused++;
+    s->progress.task = task_create(s, &options);
+}
+
+void shard_apply_cancel(struct shard *s)
+{
+    if (s->progress.task != NULL) {
+        task_destroy(s->progress.task);
+        s->progress.task = NULL;
+    }
+}
+
+/* Returns NOT_CACHED if the task has paused again. */
+static enum status step_task(struct shard *s, struct proposal *p)
+{
+    struct task *t = s->progress.task;
+    bool has_ended = task_resume(t, WORK_STEP);
+    s->apply_work += s->apply_view.execution.work;
+    if (!has_ended) {
+        if (t->is_fetching) {
+            shard_ahead_begin(s);
+        }
+        return STATUS_NOT_CACHED;
+    }
+    struct shard_request *r = find_waiting(p, &s->progress.request);
+    size_t before = r != NULL ? r->reply->size : 0;
+    if (r != NULL) {
+        task_take_reply(t, r->reply);
+    }
+    s->lookups = t->lookups;
+    shard_apply_cancel(s);
+    return conclude(s, r, before, s->progress.status);
+}
+
+/* ---- the next command ------------------------------------------------------------------------ */
+
+/* Below LEVEL_PAGES the group row cannot say that an entry is half done, and replay has no turns.
+ */
+static bool may_pause(const struct shard *s)
+{
+    return s->level >= LEVEL_PAGES && !s->store->is_starting;
+}
+
+static bool is_cached(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    enum status damage = STATUS_OK;
+    (void)is_written;
+    return !shard_lacks_row(ctx, database, key, &damage); /* The command itself reports damage. */
+}
+
+/* Completes the reader's next command, or leaves a task for it. */
+static enum status apply_command(struct shard *s,
+                                 struct entry_reader *reader,
+                                 struct proposal *p,
+                                 bool is_prefetched)
+{
+    struct execution *e = &s->apply_view.execution;
+    struct entry_command c;
+    const struct command *command = NULL;
+    const uint8_t *start = reader->at;
+    enum status status = shard_read_command(s, reader, &c, &command);
+    status = status == STATUS_OK ? check_logged(s, command, &c) : status;
+    if (status != STATUS_OK) {
+        return status;
+    }
+    struct shard_request *r = find_waiting(p, &c.request);
+    struct buf *reply = r != NULL ? r->reply : &s->scratch_reply;
+    size_t before = reply->size;
+    s->progress.request = c.request;
+    s->progress.has_place = shard_has_place(command, &c);
+    s->progress.is_blocked = false;
+    s->lookups = (struct command_lookups){0};
+    e->has_pages = s->level >= LEVEL_PAGES;
+    e->work = 0;
+    e->work_max = may_pause(s) ? WORK_STEP : UINT64_MAX;
+    status = is_prefetched || shard_each_key(s, command, &c, is_cached, s)
+                 ? execute(s, command, &c, reply, &s->progress.is_blocked)
+                 : STATUS_NOT_CACHED;
+    s->apply_work += e->work;
+    if (status != STATUS_NOT_CACHED) {
+        return conclude(s, r, before, status);
+    }
+    reply->size = before;
+    start_task(s, bytes_of(start, (size_t)(reader->at - start)));
     return STATUS_OK;
 }
 
@@ -228,55 +335,100 @@ void shard_advance_time(struct shard *s, uint64_t stamp_ms)
     }
 }
 
-/* Takes our proposal for this index. Returns NULL if the entry is from another leadership. */
-static struct proposal *take_proposal(struct shard *s, uint64_t index)
+/* Finds our proposal for this index. Returns NULL if the entry is from another leadership. */
+static struct proposal *find_proposal(struct shard *s, uint64_t index)
 {
     if (list_is_empty(&s->proposed)) {
         return NULL;
     }
     struct proposal *p = container_of(s->proposed.next, struct proposal, link);
     ensure(p->index >= index);
-    if (p->index > index) {
-        return NULL;
-    }
-    list_remove(&p->link);
-    return p;
+    return p->index == index ? p : NULL;
 }
 
 static void finish_proposal(struct shard *s, struct proposal *p)
 {
     ensure(list_is_empty(&p->writes));
+    list_remove(&p->link);
     stat_stage_add(&s->stats->stage_commit, env_now_us(s->env) - p->since_us);
     s->proposal_applied = p->number;
     lock_queue_settle(s, p);
     mem_free(p);
 }
 
+/* Returns true if the store must write back first, or if other events or a reader need a turn. */
+static bool must_wait(const struct shard *s)
+{
+    return store_is_pressed(s->store) ||
+           (may_pause(s) && (s->apply_work > SHARD_TURN_WORK || s->holding_count > 0));
+}
+
 static void on_resume(struct env_timer *timer)
 {
     struct shard *s = container_of(timer, struct shard, resume_timer);
-    if (store_is_pressed(s->store)) {
-        env_timer_start(s->env, timer, RESUME_MS);
+    if (must_wait(s)) {
+        env_timer_start(s->env, timer, SHARD_RESUME_MS);
     } else {
         replica_resume(s->replica);
     }
 }
 
-/*
- * Returns NOT_CACHED if the store must write back first or other events need a turn. A timer then
- * calls replica_resume.
- */
+/* Returns NOT_CACHED if must_wait holds. A timer then calls replica_resume. */
 static enum status wait_for_room(struct shard *s)
 {
-    if (!store_is_pressed(s->store)) {
+    if (!must_wait(s)) {
         return STATUS_OK;
     }
     reached("shard: apply waits for room in the store");
     if (!s->is_stopped) {
         s->resume_timer.cb = on_resume;
-        env_timer_start(s->env, &s->resume_timer, RESUME_MS);
+        env_timer_start(s->env, &s->resume_timer, SHARD_RESUME_MS);
     }
     return STATUS_NOT_CACHED;
+}
+
+/* Places the reader behind the commands that have run, here or before the state was restored. */
+static enum status open_entry(struct shard *s, struct bytes entry, struct entry_reader *out_reader)
+{
+    enum status status = entry_read(entry, out_reader);
+    if (status == STATUS_OK && s->progress.offset > 0) {
+        out_reader->at = entry.data + s->progress.offset;
+        return STATUS_OK;
+    }
+    for (uint32_t i = 0; i < s->progress.commands && status == STATUS_OK; i++) {
+        struct entry_command c;
+        const struct command *command = NULL;
+        reached("shard: a restored state contains part of an entry");
+        status = shard_read_command(s, out_reader, &c, &command);
+    }
+    return status;
+}
+
+/* Returns NOT_CACHED if the entry is left unfinished, and replica_resume will be called. */
+static enum status apply_commands(struct shard *s, struct entry_reader *reader, struct proposal *p)
+{
+    bool is_prefetched = s->progress.offset == 0;
+    enum status status = STATUS_OK;
+    while (s->progress.commands < reader->header.count && status == STATUS_OK) {
+        status = may_pause(s) ? wait_for_room(s) : STATUS_OK;
+        if (status == STATUS_OK) {
+            status = s->progress.task != NULL ? step_task(s, p)
+                                              : apply_command(s, reader, p, is_prefetched);
+        }
+    }
+    return status == STATUS_OK && !entry_is_read(reader) ? STATUS_CORRUPT : status;
+}
+
+static void finish_entry(struct shard *s, struct proposal *p)
+{
+    s->progress = (struct progress){0};
+    shard_walk_end(s);
+    if (p != NULL) {
+        finish_proposal(s, p);
+    }
+    shard_watch_expiry(s);
+    shard_watch_chores(s);
+    s->stats->entries_applied++;
 }
 
 enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
@@ -284,38 +436,41 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     struct shard *s = owner;
     uint64_t started_us = env_now_us(s->env);
     struct entry_reader reader;
+    if (s->progress.task != NULL && s->progress.task->is_asleep) {
+        return STATUS_NOT_CACHED;
+    }
     enum status status = wait_for_room(s);
-    if (status == STATUS_OK) {
+    if (status == STATUS_OK && s->progress.offset == 0) {
         status = shard_prefetch_entry(s, index, entry);
     }
     if (status == STATUS_OK) {
-        status = entry_read(entry, &reader);
+        status = open_entry(s, entry, &reader);
     }
     if (status != STATUS_OK) {
         return status;
     }
+    s->progress.seed = reader.header.seed;
     s->stamp_ms = reader.header.stamp_ms;
     shard_advance_time(s, s->stamp_ms);
-    struct proposal *p = take_proposal(s, index);
+    struct proposal *p = find_proposal(s, index);
     view_local_begin_entry(&s->apply_view);
+    s->apply_view.execution.extent_next.origin = index;
     s->apply_view.memory = replica_entry_memory(s->replica, index);
-    for (uint32_t i = 0; i < reader.header.count && status == STATUS_OK; i++) {
-        status = apply_command(s, &reader, p);
-    }
-    if (status == STATUS_OK && !entry_is_read(&reader)) {
-        status = STATUS_CORRUPT;
-    }
+    status = apply_commands(s, &reader, p);
     s->apply_view.memory = NULL;
-    shard_walk_end(s);
     shard_save_deletions(s);
-    if (p != NULL && status == STATUS_OK) {
-        finish_proposal(s, p);
-    } else if (p != NULL) {
-        list_append(&s->proposed, &p->link); /* The node halts, and shard_destroy frees p. */
+    if (status == STATUS_OK) {
+        finish_entry(s, p);
+    } else if (status == STATUS_NOT_CACHED) {
+        s->progress.is_inside = true;
+        s->progress.offset = (size_t)(reader.at - entry.data);
     }
     lock_queue_update(s);
-    shard_watch_expiry(s);
-    s->stats->entries_applied++;
     stat_stage_add(&s->stats->stage_apply, env_now_us(s->env) - started_us);
     return status;
+}
+
+bool shard_is_inside_entry(const struct shard *s)
+{
+    return s->progress.is_inside;
 }

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/level.h"
+#include "keyspace/pages.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_txn.h"
 
@@ -46,20 +47,14 @@ static enum command_result run_one(struct shard *s,
                                    const struct command *command,
                                    const struct entry_command *c)
 {
-    struct command_call call = {
-        .command = command,
-        .args = s->body_args.list,
-        .arg_count = (size_t)c->arg_count + 1,
-        .resp = c->resp,
-        .database = c->database,
-        .reply = &e->replies,
-        .view = e->view,
-        .now_ms = e->now_ms,
-        .seed = e->seed,
-        .level = s->level,
-        .lookups = &s->lookups,
-        .walked = &e->walked,
-    };
+    struct command_call call = shard_call(s, command, c, e->view, &e->replies);
+    call.args = s->body_args.list;
+    call.now_ms = e->now_ms;
+    call.seed = e->seed + e->reply_count;
+    call.walked = &e->walked;
+    if (!view_spend(e->view, WORK_PAGE)) {
+        return COMMAND_NOT_CACHED;
+    }
     view_select(e->view, c->database);
     return command->handler(&call);
 }
@@ -170,6 +165,13 @@ void exec_answer(struct shard *s, struct buf *reply, const struct txn_answer *an
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
+/* The seed of a read only has to differ from those of other reads. */
+static uint64_t next_seed(struct shard *s)
+{
+    s->read_seed += LIMIT_MULTI_COMMANDS;
+    return s->read_seed + s->time_ms;
+}
+
 struct versions {
     struct shard *shard;
     struct view_local *view;
@@ -243,7 +245,7 @@ static bool read_exec(struct shard *s,
         exec_answer(s, reply, &answer);
         return true;
     }
-    exec_init(&e, &versions->view->base, now_ms, 0);
+    exec_init(&e, &versions->view->base, now_ms, next_seed(s));
     bool is_done = add_versions(s, &work, versions) && exec_run(s, &e, &work);
     if (is_done) {
         answer_exec(s, &e, &work, buf_bytes(&versions->out), reply);
@@ -291,39 +293,86 @@ static bool add_row(struct view *view, const struct txn_key *key, struct buf *ro
     return true;
 }
 
+/* Appends, as effects, the pages that are asked for and exist, until `out` has passed bytes_max. */
+static bool add_pages(struct view *view,
+                      const struct txn_key *key,
+                      size_t bytes_max,
+                      struct buf *out)
+{
+    struct object object;
+    struct pages p;
+    view_select(view, key->database);
+    if (view_get(view, key->key, &object) != STATUS_OK) {
+        return true; /* The key is absent, as add_row has found its row cached. */
+    }
+    size_t count = key->wants_all ? object.extent.count : key->pages.size / sizeof(uint32_t);
+    pages_open(&p, view, key->key, &object.extent);
+    for (size_t i = 0; i < count && p.status == STATUS_OK && out->size <= bytes_max; i++) {
+        uint32_t number =
+            key->wants_all ? (uint32_t)i : get_u32_le(key->pages.data + i * sizeof number);
+        uint32_t last = key->wants_all ? object.extent.count - 1 : number;
+        struct blob *page =
+            number < object.extent.count ? pages_get_towards(&p, number, last) : NULL;
+        if (page != NULL && pages_spend(&p, page->size)) {
+            struct effect e = {
+                .kind = EFFECT_PAGE,
+                .database = key->database,
+                .name = extent_page(&object.extent, number),
+                .page = blob_bytes(page),
+            };
+            effect_append(out, &e);
+        }
+        blob_unref(page);
+    }
+    pages_close(&p);
+    return p.status == STATUS_OK;
+}
+
+/* Pages come last, because the read may pause for them and versions are only right before that. */
 static bool read_rows(struct shard *s, struct versions *versions, struct buf *reply)
 {
+    struct view *view = &versions->view->base;
     struct bytes keys = s->args.list[1];
     struct buf rows;
     struct txn_key key;
     bool is_done = true;
     buf_init(&rows, SIZE_MAX / 2);
-    while (keys.size > 0 && is_done && rows.size <= SHARD_TXN_ROWS_BYTES) {
-        enum status status = txn_key_take(&keys, &key);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        is_done = add_row(&versions->view->base, &key, &rows) &&
-                  add_version(versions, key.database, key.key, false);
+    while (is_done && rows.size <= SHARD_TXN_ROWS_BYTES && txn_key_take(&keys, &key) == STATUS_OK) {
+        is_done = add_row(view, &key, &rows) && add_version(versions, key.database, key.key, false);
+    }
+    size_t objects_bytes = rows.size;
+    keys = s->args.list[1];
+    while (is_done && rows.size <= SHARD_TXN_ROWS_BYTES && txn_key_take(&keys, &key) == STATUS_OK) {
+        is_done = !txn_key_wants_pages(&key) || add_pages(view, &key, SHARD_TXN_ROWS_BYTES, &rows);
     }
     if (is_done && rows.size > SHARD_TXN_ROWS_BYTES) {
-        resp_write_error(reply, "ERR the values that the transaction reads are too large");
+        resp_write_errorf(
+            reply,
+            "ERR the values that the transaction reads are too large: over several groups, "
+            "at most %u bytes from each",
+            SHARD_TXN_ROWS_BYTES);
     } else if (is_done) {
         struct txn_answer answer = {
             .state = TXN_STATE_COMMITTED,
             .versions = buf_bytes(&versions->out),
-            .rows = buf_bytes(&rows),
+            .rows = bytes_of(rows.data, objects_bytes),
         };
+        if (rows.size > objects_bytes) {
+            answer.pages = bytes_of(rows.data + objects_bytes, rows.size - objects_bytes);
+        }
         exec_answer(s, reply, &answer);
     }
     buf_deinit(&rows);
     return is_done;
 }
 
-enum command_result shard_exec_read(struct shard *s,
-                                    const struct command *command,
-                                    uint64_t now_ms,
-                                    struct buf *reply)
+static enum command_result read_internal(struct shard *s,
+                                         struct view_local *view,
+                                         const struct command *command,
+                                         uint64_t now_ms,
+                                         struct buf *reply)
 {
-    struct versions versions = {.shard = s, .view = &s->read_view};
+    struct versions versions = {.shard = s, .view = view};
     bool is_done = false;
     buf_init(&versions.out, SIZE_MAX / 2);
     switch ((int)command->id) {
@@ -343,6 +392,38 @@ enum command_result shard_exec_read(struct shard *s,
     return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
+enum command_result shard_read_on(struct shard *s,
+                                  struct view_local *v,
+                                  const struct command *command,
+                                  const struct entry_command *c,
+                                  uint64_t wall_ms,
+                                  struct buf *reply)
+{
+    struct keyspace space = shard_keyspace(s, c->database);
+    view_local_begin(v, &space, s->time_ms, wall_ms);
+    struct command_call call = shard_call(s, command, c, &v->base, reply);
+    call.gaps = v == &s->read_view ? &s->gaps : NULL;
+    call.now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
+    call.seed = next_seed(s);
+    s->lookups = (struct command_lookups){0};
+    size_t reply_before = reply->size;
+    enum command_result result = command->handler != NULL
+                                     ? command->handler(&call)
+                                     : read_internal(s, v, command, call.now_ms, reply);
+    if (result == COMMAND_NOT_CACHED) {
+        reply->size = reply_before;
+    }
+    return result;
+}
+
+static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct object object;
+    (void)is_written;
+    view_select(ctx, database);
+    return view_get(ctx, key, &object) != STATUS_NOT_CACHED;
+}
+
 enum command_result shard_run_read(struct shard *s,
                                    const struct command *command,
                                    const struct entry_command *c,
@@ -350,29 +431,14 @@ enum command_result shard_run_read(struct shard *s,
                                    struct buf *reply)
 {
     struct view_local *v = &s->read_view;
-    struct keyspace space = shard_keyspace(s, c->database);
-    view_local_begin(v, &space, s->time_ms, wall_ms);
-    struct command_call call = {
-        .command = command,
-        .args = s->args.list,
-        .arg_count = (size_t)c->arg_count + 1,
-        .resp = c->resp,
-        .database = c->database,
-        .reply = reply,
-        .gaps = &s->gaps,
-        .view = &v->base,
-        .now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms,
-        .level = s->level,
-        .lookups = &s->lookups,
-    };
+    v->execution = (struct execution){.work_max = WORK_STEP};
     s->gaps.count = 0;
-    s->lookups = (struct command_lookups){0};
-    size_t reply_before = reply->size;
-    enum command_result result = command->handler != NULL
-                                     ? command->handler(&call)
-                                     : shard_exec_read(s, command, call.now_ms, reply);
-    if (result == COMMAND_NOT_CACHED) {
-        reply->size = reply_before;
+    enum command_result result = shard_read_on(s, v, command, c, wall_ms, reply);
+    s->read_work += v->execution.work;
+    if (v->execution.must_pause) {
+        ensure(result == COMMAND_NOT_CACHED);
+        v->execution.must_pause =
+            v->damage == STATUS_OK && shard_each_key(s, command, c, is_readable, &v->base);
     }
     return result;
 }

@@ -258,11 +258,3 @@ void shard_watch_expiry(struct shard *s)
     s->expiry_timer.cb = on_tick;
     start_timer(s);
 }
-
-void shard_stop(struct shard *s)
-{
-    s->is_stopped = true;
-    env_timer_stop(s->env, &s->expiry_timer);
-    env_timer_stop(s->env, &s->resume_timer);
-    env_timer_stop(s->env, &s->follow.timer);
-}

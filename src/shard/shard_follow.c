@@ -36,6 +36,7 @@ static void refuse_all(struct list *reads)
         struct shard_request *r = request_of(link);
         shard_forget_fetch(r);
         shard_forget_copy(r);
+        shard_forget_reader(r);
         r->done(r, SHARD_REFUSED);
     }
 }
@@ -108,7 +109,9 @@ bool shard_follow(struct shard *s, struct shard_request *r)
     r->fetch = NULL;
     r->has_missed = false;
     r->copy = NULL;
+    r->reader = NULL;
     r->is_copied = false;
+    r->was_outdated = false;
     r->copied_bytes = 0;
     r->since_us = env_now_us(s->env);
     list_append(&s->follow.asking, &r->link);
@@ -155,6 +158,9 @@ static enum follow_step run(struct shard *s, struct shard_request *r)
     if (v->damage != STATUS_OK) {
         shard_halt_damaged(s, v->damage);
         return FOLLOW_REFUSED;
+    }
+    if (v->execution.must_pause) {
+        return shard_start_reader(s, r) ? FOLLOW_BLOCKED : FOLLOW_REFUSED;
     }
     reached("shard: a follower's read waits for rows");
     shard_fetch_read(s, r, v);
@@ -211,8 +217,8 @@ static void pass_on(const struct list *reads, const struct shard_request *r)
 static void answer(struct shard *s, struct list *reads, struct shard_request *r)
 {
     struct follow *f = &s->follow;
-    bool is_full = !r->is_copied && (s->reply_bytes > SHARD_TURN_REPLY_BYTES ||
-                                     r->copied_bytes > SHARD_TURN_REPLY_BYTES);
+    bool is_full =
+        !r->is_copied && (shard_is_turn_full(s) || r->copied_bytes > SHARD_TURN_REPLY_BYTES);
     enum follow_step step = is_full || r->is_copied ? FOLLOW_ANSWERED : run(s, r);
     switch (step) {
     case FOLLOW_ANSWERED:
@@ -241,7 +247,7 @@ static void run_blocked(struct shard *s)
     list_move_all(&blocked, &f->blocked);
     while (!list_is_empty(&blocked)) {
         struct shard_request *r = request_of(blocked.next);
-        if (r->fetch != NULL || r->copy != NULL) {
+        if (shard_read_is_busy(r)) {
             take_reads_with_token(&blocked, r, &f->blocked);
         } else {
             answer(s, &blocked, r);

@@ -4,6 +4,7 @@
  * decides which commands share an entry.
  */
 #include "base/assert.h"
+#include "base/level.h"
 #include "shard/shard_txn.h"
 
 /* A row that is not cached is charged so that this many of them fill an entry's budget. */
@@ -78,7 +79,7 @@ bool shard_work_grows(struct shard *s, const struct txn_work *work)
     for (uint32_t i = 0; i < work->command_count; i++) {
         enum status status = shard_read_body(s, &reader, &c, &command);
         ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        if (is_growing(command)) {
+        if (is_growing(command) || command->level >= LEVEL_PAGES) {
             return true;
         }
     }

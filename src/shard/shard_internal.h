@@ -22,6 +22,15 @@
 #define SHARD_AHEAD_BUCKETS 64u
 /* After a cache miss, rows are prefetched for this many arriving commands. */
 #define SHARD_AHEAD_COMMANDS 4096u
+/* Apply and reads each start nothing more in a turn after this much work (keyspace/view.h). */
+#define SHARD_TURN_WORK (3u * WORK_STEP)
+/* Work that was put off goes on after this time. */
+#define SHARD_RESUME_MS 1u
+/* At most this many reads, and this many rehearsals, run as tasks (shard_readers.c). */
+#define SHARD_READERS_MAX 128u
+#define SHARD_REHEARSALS_MAX 64u
+
+struct task;
 
 /* A proposal is a log entry that is being filled, is full, or is proposed but not yet applied. */
 struct proposal {
@@ -132,6 +141,28 @@ struct walk {
     uint64_t bytes;   /* bytes of keys collected from the current database */
 };
 
+/* Says how far the entry after the applied index has come. */
+struct progress {
+    bool is_inside;    /* The entry has begun to change the state. This is part of the state. */
+    uint32_t commands; /* So many of its commands are complete. This is too. */
+    size_t offset;     /* of the first command not begun; 0 until this process begins the entry */
+    uint64_t seed;
+    /* These describe the running command. */
+    struct request_id request;
+    bool has_place;
+    bool is_blocked;
+    struct task *task;  /* NULL unless it runs in steps */
+    enum status status; /* the task's result */
+};
+
+/* The leader paces its CHORE entries with this (shard_chores.c). */
+struct chores {
+    struct env_timer timer;
+    bool is_watched;   /* The timer runs. */
+    bool has_advanced; /* The last entry got some work done. */
+    uint64_t proposal; /* the last such entry; only one is in flight */
+};
+
 struct shard {
     struct env *env;
     struct store *store;
@@ -186,6 +217,18 @@ struct shard {
     uint64_t copy_large_bytes; /* total of larger running copies */
     struct command_gaps gaps;  /* scratch for the running read */
 
+    /* These fields serve commands that run in steps. */
+    struct progress progress;
+    struct list tasks;   /* struct task */
+    struct list readers; /* struct reader */
+    uint32_t reader_count;
+    uint32_t rehearsal_count;
+    uint32_t holding_count; /* readers that apply waits for */
+    uint64_t apply_work;    /* in this turn */
+    uint64_t read_work;
+    uint64_t read_seed;
+
+    struct chores chores;
     struct follow follow;
 
     /* These fields drive the resumption of apply, and active expiry. */
@@ -195,7 +238,8 @@ struct shard {
     uint64_t expiry_proposal; /* last active expiry proposal; only one is in flight */
     uint64_t expiry_took_us;  /* duration of the last expiry scan */
 
-    uint64_t level_proposal; /* last LEVEL proposal; only one is in flight */
+    uint64_t level_proposal; /* last LEVEL proposal; it is not repeated while in flight */
+    unsigned level_proposed;
 
     /* These fields serve transactions. */
     struct lock_queue lock_queue;
@@ -249,6 +293,7 @@ uint64_t shard_gather_own(struct shard *s,
 
 /* ---- shard_space.c --------------------------------------------------------------------------- */
 
+enum shard_space shard_space(const struct shard *s);
 /* Returns true if there is not even space to expire a due key. */
 bool shard_is_out_of_space(const struct shard *s);
 /* Returns true if the disks have space for this write, which must already be validated. */
@@ -256,6 +301,13 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r);
 /* Returns the verdict for a write that the disks have no space for. */
 enum shard_verdict shard_no_space_verdict(const struct shard *s);
 
+/* ---- shard_apply.c --------------------------------------------------------------------------- */
+
+/* Explains a NOT_CACHED of the apply view. Returns damage, or NOT_CACHED if a task must take over.
+ */
+MUST_CHECK enum status shard_apply_stopped(const struct shard *s);
+/* Cancels a paused command, because the state is replaced or freed. */
+void shard_apply_cancel(struct shard *s);
 /* Implements replica_events.apply. */
 MUST_CHECK enum status shard_apply(void *owner, uint64_t index, struct bytes entry);
 
@@ -265,6 +317,8 @@ void shard_gather_write(struct shard *s,
                         struct shard_request *r,
                         const struct command *command,
                         const struct entry_command *c);
+/* Sets up a view for reads. */
+void shard_view_init(struct shard *s, struct view_local *v, struct database *databases);
 /* Halts the node because a row is unreadable, invalid, or written by a newer build. */
 void shard_halt_damaged(struct shard *s, enum status status);
 /* Returns the advice to the operator that goes into the message about such a row. */
@@ -278,6 +332,39 @@ static inline struct keyspace shard_keyspace(const struct shard *s, uint8_t data
         .database = database,
         .epoch = s->databases[database].epoch,
     };
+}
+
+/* Describes the command in s->args to its handler, at group time. */
+static inline struct command_call shard_call(struct shard *s,
+                                             const struct command *command,
+                                             const struct entry_command *c,
+                                             struct view *view,
+                                             struct buf *reply)
+{
+    return (struct command_call){
+        .command = command,
+        .args = s->args.list,
+        .arg_count = (size_t)c->arg_count + 1,
+        .resp = c->resp,
+        .database = c->database,
+        .reply = reply,
+        .view = view,
+        .now_ms = s->time_ms,
+        .level = s->level,
+        .lookups = &s->lookups,
+    };
+}
+
+/* Returns true if reads have used up this turn. */
+static inline bool shard_is_turn_full(const struct shard *s)
+{
+    return s->reply_bytes > SHARD_TURN_REPLY_BYTES || s->read_work > 2 * SHARD_TURN_WORK;
+}
+
+/* Returns true while a fetch, a copy or a task works for the read. */
+static inline bool shard_read_is_busy(const struct shard_request *r)
+{
+    return r->fetch != NULL || r->copy != NULL || r->reader != NULL;
 }
 
 /* Adds the running command's hits and misses to INFO. Call it when its client is answered. */
@@ -337,6 +424,30 @@ void shard_fetch_expiry(struct shard *s, struct bytes from);
 void shard_fetch_row(struct shard *s, struct bytes row_key);
 /* Frees memory only; no request is answered. */
 void shard_fetch_deinit(struct shard *s);
+
+/* ---- shard_readers.c ------------------------------------------------------------------------- */
+/* Reruns as a task the read that has just ended with must_pause. Returns false if too many run. */
+MUST_CHECK bool shard_start_reader(struct shard *s, struct shard_request *r);
+/* Cancels the task of a request that is about to end. */
+void shard_forget_reader(struct shard_request *r);
+/* Has the pages fetched that a command will probably need when it is applied. */
+void shard_rehearse(struct shard *s,
+                    struct bytes encoded,
+                    const struct command *command,
+                    const struct entry_command *c,
+                    const struct bytes *args);
+/* Implements view_local.page_changes. */
+void shard_page_changes(void *shard, const struct page_name *name, struct bytes row_key);
+/* Frees memory only; no request is answered. */
+void shard_readers_deinit(struct shard *s);
+
+/* ---- shard_chores.c -------------------------------------------------------------------------- */
+/* Starts the timer for the next CHORE entry if this node leads and there are chores. */
+void shard_watch_chores(struct shard *s);
+/* Validates the argument of CHORE. */
+MUST_CHECK enum status shard_chore_check(struct bytes argument);
+/* Applies the CHORE in s->args to the database that the apply view has selected. */
+MUST_CHECK enum status shard_chore_apply(struct shard *s);
 
 /* ---- shard_follow.c -------------------------------------------------------------------------- */
 void shard_follow_init(struct shard *s);
@@ -446,12 +557,18 @@ static inline uint32_t shard_any_database(struct shard_databases databases)
  */
 uint64_t shard_rows_bytes(struct shard *s, struct bytes write);
 
-/* Runs an internal read command whose argument has been validated (shard_exec.c). */
-enum command_result shard_exec_read(struct shard *s,
-                                    const struct command *command,
-                                    uint64_t now_ms,
-                                    struct buf *reply);
-/* Runs the read in s->args on s->read_view. wall_ms is the leader's clock. */
+/* ---- shard_exec.c ---------------------------------------------------------------------------- */
+/* Runs the read in s->args on a view. wall_ms is the leader's clock. */
+enum command_result shard_read_on(struct shard *s,
+                                  struct view_local *v,
+                                  const struct command *command,
+                                  const struct entry_command *c,
+                                  uint64_t wall_ms,
+                                  struct buf *reply);
+/*
+ * Runs it on s->read_view, which explains a NOT_CACHED. If that has execution.must_pause set, all
+ * the read's keys are cached, and none is due.
+ */
 enum command_result shard_run_read(struct shard *s,
                                    const struct command *command,
                                    const struct entry_command *c,
@@ -460,8 +577,8 @@ enum command_result shard_run_read(struct shard *s,
 
 /* ---- shard_txn.c ----------------------------------------------------------------------------- */
 /*
- * Applies the validated transaction command in s->args and appends its reply. An error means that
- * the replica has been halted or that a row is unreadable.
+ * Applies the validated transaction command in s->args and appends its reply. Errors are those of
+ * shard_apply_stopped.
  */
 MUST_CHECK enum status shard_txn_apply(struct shard *s,
                                        const struct command *command,

@@ -135,6 +135,8 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
         return check_order(argument, false);
     case COMMAND_ID_LEVEL:
         return shard_level_check(s, argument);
+    case COMMAND_ID_CHORE:
+        return shard_chore_check(argument);
     default:
         unreachable("no other command is the shard's own");
     }
@@ -174,7 +176,7 @@ static bool each_effect(struct bytes effects, shard_key_fn fn, void *ctx)
 {
     struct effect e;
     while (effects.size > 0 && effect_take(&effects, &e) == STATUS_OK) {
-        if (e.kind != EFFECT_FLUSH && !fn(ctx, e.database, e.key, true)) {
+        if (effect_has_key(&e) && !fn(ctx, e.database, e.key, true)) {
             return false;
         }
     }

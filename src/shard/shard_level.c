@@ -22,12 +22,13 @@ void shard_raise_level(struct shard *s, unsigned level)
 {
     ensure(level <= s->options.level_newest);
     if (!replica_is_leader(s->replica) || level <= s->level ||
-        s->level_proposal > s->proposal_applied) {
+        (s->level_proposal > s->proposal_applied && level <= s->level_proposed)) {
         return;
     }
     uint8_t bytes[LEVEL_BYTES];
     put_u32_le(bytes, level);
     struct bytes argument = bytes_of(bytes, sizeof bytes);
+    s->level_proposed = level;
     s->level_proposal = shard_gather_own(s, COMMAND_ID_LEVEL, 0, &argument, 1);
 }
 
@@ -120,9 +121,14 @@ static void find_highest_inside(struct bytes command, struct need *highest)
     struct bytes argument;
     struct txn_work work;
     entry_reader_of(command, &reader);
-    if (entry_next(&reader, &c) == STATUS_OK && entry_next_arg(&reader, &argument) == STATUS_OK &&
-        txn_work_read(argument, &work) == STATUS_OK && (work.flags & TXN_IS_EFFECTS) == 0) {
+    if (entry_next(&reader, &c) != STATUS_OK || entry_next_arg(&reader, &argument) != STATUS_OK ||
+        txn_work_read(argument, &work) != STATUS_OK) {
+        return;
+    }
+    if ((work.flags & TXN_IS_EFFECTS) == 0) {
         find_highest(work.body, highest);
+    } else if (!effects_are_plain(work.body)) {
+        highest->level = LEVEL_PAGES;
     }
 }
 
@@ -142,6 +148,11 @@ bool shard_level_permits(struct shard *s, struct shard_request *r, const struct 
         find_highest_inside(r->bytes, &highest);
     }
     if (highest.level <= s->level) {
+        return true;
+    }
+    if (highest.level >= LEVEL_PAGES && highest.level <= s->options.level_newest) {
+        /* A gateway sends this only once all nodes have confirmed the level, so it can rise now. */
+        shard_raise_level(s, highest.level);
         return true;
     }
     if (!replica_is_leader(s->replica) || !replica_is_settled(s->replica)) {

@@ -38,13 +38,15 @@ static bool add_row(void *ctx, uint8_t database, struct bytes key, bool is_writt
     struct shard *s = sum->shard;
     struct keyspace space = shard_keyspace(s, database);
     struct blob *row = NULL;
+    struct object object;
     (void)is_written;
     buf_clear(&s->row_key, SIZE_MAX);
     row_key_append(&s->row_key, &space, key);
     enum status status = store_get(s->store, buf_bytes(&s->row_key), &row);
     sum->bytes += status == STATUS_OK ? row->size : ROW_KEY_PREFIX_BYTES;
-    return (status == STATUS_OK || status == STATUS_NOT_FOUND) &&
-           sum->bytes <= PLACED_ROWS_BYTES_MAX;
+    bool is_whole = status == STATUS_OK && object_of_row(row, &object) == STATUS_OK &&
+                    !object_has_pages(&object);
+    return (is_whole || status == STATUS_NOT_FOUND) && sum->bytes <= PLACED_ROWS_BYTES_MAX;
 }
 
 bool shard_gives_place(struct shard *s, struct bytes encoded)

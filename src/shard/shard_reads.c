@@ -47,7 +47,8 @@ static void refuse_due(struct shard_request *r)
                       status_prefix(STATUS_NO_SPACE));
 }
 
-/* Handles the reason why the handler stopped: a due key, damage, or a row that is not cached. */
+/* Handles the reason why the handler stopped: a due key, a pause, damage, or a row that is not
+ * cached. */
 static enum read_step wait_for_view(struct shard *s, struct shard_request *r)
 {
     struct view_local *v = &s->read_view;
@@ -60,6 +61,9 @@ static enum read_step wait_for_view(struct shard *s, struct shard_request *r)
         struct bytes key = buf_bytes(&v->due_key);
         r->proposal = shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, v->space.database, &key, 1);
         return READ_WAITS_FOR_EXPIRY;
+    }
+    if (v->execution.must_pause) {
+        return shard_start_reader(s, r) ? READ_WAITS_FOR_WORKER : READ_IS_FULL;
     }
     if (v->damage != STATUS_OK) {
         shard_halt_damaged(s, v->damage);
@@ -119,7 +123,7 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
          */
         shard_forget_fetch(r);
     }
-    if (r->fetch != NULL || r->copy != NULL) {
+    if (shard_read_is_busy(r)) {
         return READ_WAITS_FOR_WORKER;
     }
     if (r->proposal > s->proposal_applied) {
@@ -129,7 +133,7 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
         refuse_due(r);
         return READ_IS_ANSWERED;
     }
-    return s->reply_bytes > SHARD_TURN_REPLY_BYTES ? READ_IS_FULL : run_read(s, r);
+    return shard_is_turn_full(s) ? READ_IS_FULL : run_read(s, r);
 }
 
 /*
@@ -304,7 +308,9 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
     r->fetch = NULL;
     r->has_missed = false;
     r->copy = NULL;
+    r->reader = NULL;
     r->is_copied = false;
+    r->was_outdated = false;
     r->line = NULL;
     r->vote = 0;
     bool is_next = list_is_empty(&s->reads) && is_at_read_point(s, r);
@@ -329,6 +335,8 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
 void shard_flush_reads(struct shard *s)
 {
     s->reply_bytes = 0;
+    s->read_work = 0;
+    s->apply_work = 0;
     run_expired(s); /* If space has run out, reads would wait for an expiry in vain. */
 }
 
@@ -339,6 +347,7 @@ static void refuse(struct list *reads)
         struct shard_request *r = request_of(link);
         shard_forget_fetch(r);
         shard_forget_copy(r);
+        shard_forget_reader(r);
         r->done(r, SHARD_REFUSED);
     }
 }

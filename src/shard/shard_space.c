@@ -8,7 +8,7 @@
 
 /* ---- space for writes ------------------------------------------------------------------------ */
 
-static enum shard_space space_of(const struct shard *s)
+enum shard_space shard_space(const struct shard *s)
 {
     return s->options.space != NULL ? s->options.space(s->options.owner, s->options.group)
                                     : SHARD_SPACE_ENOUGH;
@@ -16,7 +16,7 @@ static enum shard_space space_of(const struct shard *s)
 
 bool shard_is_out_of_space(const struct shard *s)
 {
-    return space_of(s) == SHARD_SPACE_NONE;
+    return shard_space(s) == SHARD_SPACE_NONE;
 }
 
 /* Returns true if the command, judged by its arguments, cannot grow the state. Reads qualify. */
@@ -69,7 +69,7 @@ static bool work_only_frees(struct shard *s, struct bytes argument)
 
 bool shard_has_space_for(struct shard *s, const struct shard_request *r)
 {
-    enum shard_space space = space_of(s);
+    enum shard_space space = shard_space(s);
     if (space == SHARD_SPACE_ENOUGH) {
         return true; /* This is the fast path, as every write comes through here. */
     }
@@ -122,9 +122,8 @@ void shard_flushed_rows(const struct shard *s, struct buf *out_drops)
 {
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         struct keyspace now = shard_keyspace(s, i);
-        if (now.epoch > 0) {
-            append_flushed(&now, ROW_KIND_OBJECT, out_drops);
-            append_flushed(&now, ROW_KIND_EXPIRY, out_drops);
+        for (unsigned kind = 0; now.epoch > 0 && kind < DATABASE_KINDS; kind++) {
+            append_flushed(&now, database_kind(kind), out_drops);
         }
     }
 }

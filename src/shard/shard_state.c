@@ -24,9 +24,7 @@ static void put_row(struct shard *s, const struct bytes *value)
         store_delete(s->store, buf_bytes(&s->row_key));
         return;
     }
-    struct blob *row = blob_create(value->size);
-    memcpy(row->data, value->data, value->size);
-    store_put(s->store, buf_bytes(&s->row_key), row);
+    store_put(s->store, buf_bytes(&s->row_key), blob_copy(*value));
 }
 
 static void put_client_sessions_row(void *ctx,
@@ -77,6 +75,8 @@ static void put_group_row(struct shard *s, const struct replica_base *base)
         .level = s->level,
         .time_ms = s->time_ms,
         .operations = s->operations,
+        .is_inside = s->progress.is_inside,
+        .commands = s->progress.commands,
         .deletions_floor = deletions_floor(s->deletions),
         .heads =
             {
@@ -102,7 +102,7 @@ void shard_write_back_starts(struct shard *s, bool is_sync)
     }
     replica_base(s->replica, &base);
     ensure(base.index >= s->saved_index);
-    if (base.index > s->saved_index) {
+    if (base.index > s->saved_index || s->progress.is_inside) {
         client_sessions_save(s->client_sessions, put_client_sessions_row, s);
         participant_save(s->participant, put_txn_row, s);
         put_group_row(s, &base);
@@ -385,6 +385,9 @@ enum status shard_restore(void *owner,
         reached("shard: another generation takes over");
         drop_generations(s, s->generation, s->generation);
     }
+    shard_apply_cancel(s);
+    shard_walk_end(s);
+    s->progress = (struct progress){.is_inside = to.row.is_inside, .commands = to.row.commands};
     client_sessions_destroy(s->client_sessions);
     s->client_sessions = to.client_sessions;
     participant_destroy(s->participant);
@@ -484,6 +487,7 @@ uint64_t shard_hash(const struct shard *s)
         const struct database *d = &s->databases[i];
         hash = mix(mix(mix(hash, d->epoch), d->keys), d->expiring);
         hash = s->level >= LEVEL_DELETIONS ? mix(hash, d->flushed_at) : hash;
+        hash = mix(mix(mix(mix(hash, d->pages), d->garbage), d->chore_first), d->chore_end);
     }
     hash = s->level >= LEVEL_DELETIONS ? mix(hash, deletions_hash(s->deletions)) : hash;
     hash = hash_rows(s, hash, &status);

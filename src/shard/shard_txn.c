@@ -14,6 +14,12 @@
 #define SINCE_KEY_BYTES 16u
 #define SINCE_BYTES 16u /* time of the vote in microseconds, then its number */
 #define SINCE_NUMBER 8u
+/*
+ * A transaction on plain strings within these sizes runs in one step and needs no write set. That
+ * changes the order of its versions, so the numbers are part of LEVEL_PAGES.
+ */
+#define LIGHT_COMMANDS 256u
+#define LIGHT_VALUE_BYTES (64u * KIB)
 
 /* ---- age of votes ---------------------------------------------------------------------------- */
 
@@ -175,19 +181,6 @@ static enum status raise_watermark(struct shard *s, const struct txn_id *id, uin
 }
 
 /*
- * Explains a NOT_CACHED during apply, when all rows are cached: either a row is damaged or the
- * store has halted the node.
- */
-static enum status damaged(const struct shard *s)
-{
-    if (s->env->is_halted) {
-        return STATUS_CORRUPT;
-    }
-    ensure(s->apply_view.damage != STATUS_OK);
-    return s->apply_view.damage;
-}
-
-/*
  * Raises group time to the transaction's time (ORD-4). If that is too far ahead of the leader's
  * clock, writes an error reply and returns false. The bound is not relative to group time, which
  * gateways could then push arbitrarily far in small steps.
@@ -204,45 +197,80 @@ static bool take_time(struct shard *s, uint64_t time_ms, struct buf *reply)
     return true;
 }
 
+struct settling {
+    struct view *view;
+    bool is_heavy;
+};
+
+static bool settle_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct settling *keys = ctx;
+    struct object object;
+    (void)is_written;
+    view_select(keys->view, database);
+    enum status status = view_get(keys->view, key, &object);
+    if (status == STATUS_OK &&
+        (!object_is_plain(&object) || object.value.size > LIGHT_VALUE_BYTES)) {
+        keys->is_heavy = true;
+    }
+    return status != STATUS_NOT_CACHED;
+}
+
+/*
+ * Deletes the transaction's expired keys before anything is compared or counted. A replica that
+ * starts the transaction again would otherwise find fewer of them than one that does not (STEP-4).
+ * Reports whether the transaction may have to pause, and returns false on NOT_CACHED.
+ */
+static bool settle_keys(struct shard *s, const struct txn_work *work, bool *out_is_heavy)
+{
+    struct settling keys = {
+        .view = &s->apply_view.base,
+        .is_heavy = work->command_count > LIGHT_COMMANDS || work->body.size > LIMIT_ENTRY_BYTES,
+    };
+    bool is_done = s->level < LEVEL_PAGES || shard_each_work_key(s, work, settle_key, &keys);
+    *out_is_heavy = s->level >= LEVEL_PAGES && keys.is_heavy;
+    return is_done;
+}
+
 static void begin_view(struct shard *s)
 {
     struct keyspace space = shard_keyspace(s, 0);
     view_local_begin(&s->apply_view, &space, s->time_ms, 0);
 }
 
-/* Applies effects to the rows. Every key that they delete counts as having existed (TXN-22). */
-static enum status do_effects(struct shard *s, struct bytes effects)
+/* Applies effects, or without them the write set, to the rows. Every key that they delete counts as
+ * having existed (TXN-22). */
+static enum status do_effects(struct shard *s, const struct bytes *effects)
 {
     s->apply_view.notes_absent = s->level >= LEVEL_DELETIONS;
-    enum status status = effects_apply(effects, &s->apply_view.base);
+    enum status status = effects != NULL ? effects_apply(*effects, &s->apply_view.base)
+                                         : write_set_commit(&s->write_set);
     s->apply_view.notes_absent = false;
-    return status == STATUS_OK ? STATUS_OK : damaged(s);
+    status = status == STATUS_OK ? STATUS_OK : shard_apply_stopped(s);
+    ensure(status != STATUS_NOT_CACHED); /* All keys are cached or kept. */
+    return status;
 }
 
 /* ---- single-group transactions --------------------------------------------------------------- */
 
 /*
  * Runs the commands on the write set first, so that they can be discarded. Strict transactions need
- * this, as do those that may turn out too large.
+ * this, as do those that may pause or turn out too large.
  */
 static enum status run_on_write_set(struct shard *s,
                                     struct exec *e,
                                     const struct txn_work *work,
                                     bool is_strict)
 {
-    struct buf effects;
     enum status status = STATUS_OK;
     e->view = &s->write_set.base;
     e->write_set = &s->write_set;
     s->write_set.now_ms = e->now_ms;
     s->write_set.says_due = s->level >= LEVEL_DELETIONS;
     if (!exec_run(s, e, work)) {
-        status = damaged(s);
+        status = shard_apply_stopped(s);
     } else if (!e->writes_too_much && !(is_strict && e->has_failed)) {
-        buf_init(&effects, SIZE_MAX / 2);
-        write_set_effects(&s->write_set, &effects);
-        status = do_effects(s, buf_bytes(&effects));
-        buf_deinit(&effects);
+        status = do_effects(s, NULL);
     }
     write_set_clear(&s->write_set);
     return status;
@@ -269,6 +297,7 @@ static void answer_exec(struct shard *s, const struct exec *e, bool is_strict, s
 
 static enum status run_exec(struct shard *s,
                             const struct txn_work *work,
+                            bool is_heavy,
                             uint64_t seed,
                             struct buf *reply)
 {
@@ -276,10 +305,12 @@ static enum status run_exec(struct shard *s,
     bool is_strict = (work->flags & TXN_STRICT) != 0;
     enum status status = STATUS_OK;
     exec_init(&e, &s->apply_view.base, s->time_ms, seed);
-    if (is_strict || shard_work_grows(s, work)) {
+    if (is_strict || is_heavy || shard_work_grows(s, work)) {
         status = run_on_write_set(s, &e, work, is_strict);
-    } else if (!exec_run(s, &e, work)) {
-        status = damaged(s);
+    } else {
+        s->apply_view.execution.work_max = UINT64_MAX;
+        status = exec_run(s, &e, work) ? STATUS_OK : shard_apply_stopped(s);
+        ensure(status != STATUS_NOT_CACHED); /* Its keys are cached and have no pages. */
     }
     if (status == STATUS_OK) {
         answer_exec(s, &e, is_strict, reply);
@@ -295,19 +326,21 @@ static enum status apply_exec(struct shard *s,
 {
     bool differs = false;
     bool is_watched = false;
+    bool is_heavy = false;
     if (!take_time(s, work->time_ms, reply)) {
         return STATUS_OK;
     }
     begin_view(s);
-    if (!exec_compare(s, &s->apply_view, work, &differs, &is_watched)) {
-        return damaged(s);
+    if (!settle_keys(s, work, &is_heavy) ||
+        !exec_compare(s, &s->apply_view, work, &differs, &is_watched)) {
+        return shard_apply_stopped(s);
     }
     if (differs) {
         struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
         exec_answer(s, reply, &answer);
         return STATUS_OK;
     }
-    return run_exec(s, work, seed, reply);
+    return run_exec(s, work, is_heavy, seed, reply);
 }
 
 /* ---- locks of a vote ------------------------------------------------------------------------- */
@@ -409,7 +442,7 @@ static enum status meets_locked_expiry(struct shard *s, struct bytes locks, bool
         view_select(&s->apply_view.base, lock.database);
         status = view_local_has_expired(&s->apply_view, lock.key, out_meets);
         if (status != STATUS_OK) {
-            return damaged(s);
+            return shard_apply_stopped(s);
         }
     }
     return STATUS_OK;
@@ -474,7 +507,7 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
     s->write_set.now_ms = s->time_ms;
     s->write_set.says_due = s->level >= LEVEL_DELETIONS;
     if (!exec_run(s, &e, v->work)) {
-        status = damaged(s);
+        status = shard_apply_stopped(s);
     } else if (e.writes_too_much) {
         v->is_too_large = true;
     } else if (e.has_failed && (v->work->flags & TXN_STRICT) != 0) {
@@ -492,6 +525,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
 {
     static const uint8_t one = 1;
     bool meets = false;
+    bool is_heavy = false;
     bool differs = false;
     bool is_watched = false;
     if ((v->work->flags & TXN_MUST_NOT_OVERTAKE) != 0) {
@@ -514,8 +548,9 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
         return STATUS_OK;
     }
-    if (!exec_compare(s, &s->apply_view, v->work, &differs, &is_watched)) {
-        return damaged(s);
+    if (!settle_keys(s, v->work, &is_heavy) ||
+        !exec_compare(s, &s->apply_view, v->work, &differs, &is_watched)) {
+        return shard_apply_stopped(s);
     }
     if (differs) {
         give(s, v, TXN_STATE_NO_COMPARE, bytes_of(&one, is_watched ? 1 : 0));
@@ -586,7 +621,7 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
     ensure(is_there && record.state == TXN_STATE_YES);
     begin_view(s);
     s->apply_view.has_lock = NULL; /* The transaction holds these locks itself. */
-    enum status status = do_effects(s, record.effects);
+    enum status status = do_effects(s, &record.effects);
     s->apply_view.has_lock = shard_has_lock;
     return status;
 }

@@ -5,13 +5,15 @@
 #include "base/level.h"
 #include "data/row.h"
 
-#define PART_OBJECTS 1u
-#define PART_EXPIRY (PART_OBJECTS + LIMIT_DATABASES)
-
 /* These offsets refer to a key without group and generation, which starts with the row kind. */
 #define KEY_DATABASE 1u
 #define KEY_EPOCH 2u
 #define KEY_SPACE_BYTES (ROW_KEY_SPACE_BYTES - ROW_GENERATION_BYTES)
+
+static unsigned part_of(unsigned kind, unsigned database)
+{
+    return SNAPSHOT_PART_HEAD + 1 + kind * LIMIT_DATABASES + database;
+}
 
 void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row)
 {
@@ -20,8 +22,9 @@ void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row)
     r->are_heads_said = row->level >= LEVEL_DELETIONS;
     for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
         r->epochs[i] = row->databases[i].epoch;
-        r->missing[PART_OBJECTS + i] = row->databases[i].keys;
-        r->missing[PART_EXPIRY + i] = row->databases[i].expiring;
+        for (unsigned kind = 0; kind < DATABASE_KINDS; kind++) {
+            r->missing[part_of(kind, i)] = database_rows(&row->databases[i], kind);
+        }
     }
 }
 
@@ -41,13 +44,16 @@ bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key)
         count_head(&r->heads, key.data[0]);
         return true;
     }
-    bool is_object = key.data[0] == ROW_KIND_OBJECT;
-    if ((!is_object && key.data[0] != ROW_KIND_EXPIRY) || key.size < KEY_SPACE_BYTES ||
+    unsigned kind = 0;
+    while (kind < DATABASE_KINDS && database_kind(kind) != key.data[0]) {
+        kind++;
+    }
+    if (kind == DATABASE_KINDS || key.size < KEY_SPACE_BYTES ||
         key.data[KEY_DATABASE] >= LIMIT_DATABASES) {
         return false;
     }
     unsigned database = key.data[KEY_DATABASE];
-    uint64_t *missing = &r->missing[(is_object ? PART_OBJECTS : PART_EXPIRY) + database];
+    uint64_t *missing = &r->missing[part_of(kind, database)];
     if (get_u32_be(key.data + KEY_EPOCH) != r->epochs[database] || *missing == 0) {
         return false;
     }
@@ -85,8 +91,8 @@ void snapshot_rows_range(const struct snapshot_rows *r,
         row_key_append_head_end(out_to, group, generation);
         return;
     }
-    enum row_kind kind = part < PART_EXPIRY ? ROW_KIND_OBJECT : ROW_KIND_EXPIRY;
-    uint8_t database = (uint8_t)(part - (part < PART_EXPIRY ? PART_OBJECTS : PART_EXPIRY));
+    enum row_kind kind = database_kind((part - part_of(0, 0)) / LIMIT_DATABASES);
+    uint8_t database = (uint8_t)((part - part_of(0, 0)) % LIMIT_DATABASES);
     struct keyspace space = {
         .group = group,
         .generation = generation,

@@ -1,6 +1,6 @@
 /*
- * A snapshot travels in parts: the head rows, then each database's objects, then each database's
- * expiry index. The group row, which is the last head row, says how many rows each part has (for
+ * A snapshot travels in parts: the head rows, then one part for each other kind of row and
+ * each database. The group row, which is the last head row, says how many rows each part has (for
  * the head, from LEVEL_DELETIONS on). Both sides count the rows, so they notice if a store has
  * silently lost some.
  */
@@ -10,7 +10,7 @@
 #include "shard/state_row.h"
 
 #define SNAPSHOT_PART_HEAD 0u
-#define SNAPSHOT_PARTS (1u + 2u * LIMIT_DATABASES)
+#define SNAPSHOT_PARTS (1u + DATABASE_KINDS * LIMIT_DATABASES)
 
 struct snapshot_rows {
     uint32_t epochs[LIMIT_DATABASES];

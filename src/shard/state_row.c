@@ -10,6 +10,9 @@
 /* LEVEL_DELETIONS adds this many bytes to the row and to each database. */
 #define DELETIONS_BYTES 32u
 #define DATABASE_DELETIONS_BYTES 8u
+/* LEVEL_PAGES adds these. */
+#define PROGRESS_BYTES 8u
+#define DATABASE_PAGES_BYTES 32u
 
 enum state_field {
     STATE_VERSION = 0,
@@ -31,6 +34,11 @@ enum deletions_field {
     DELETIONS_ROWS = 24,
 };
 
+enum progress_field {
+    PROGRESS_IS_INSIDE = 0,
+    PROGRESS_COMMANDS = 4,
+};
+
 enum database_field {
     DATABASE_NUMBER = 0,
     DATABASE_ZEROS = 1, /* three bytes */
@@ -38,17 +46,23 @@ enum database_field {
     DATABASE_KEYS = 8,
     DATABASE_EXPIRING = 16,
     DATABASE_FLUSHED = 24, /* from LEVEL_DELETIONS on */
+    DATABASE_PAGES = 32,   /* this and the rest from LEVEL_PAGES on */
+    DATABASE_GARBAGE = 40,
+    DATABASE_CHORE_FIRST = 48,
+    DATABASE_CHORE_END = 56,
 };
 
 /* Returns the size of the per-level fields between the fixed fields and the databases. */
 static size_t added_bytes(unsigned level)
 {
-    return level >= LEVEL_DELETIONS ? DELETIONS_BYTES : 0;
+    return (level >= LEVEL_DELETIONS ? DELETIONS_BYTES : 0) +
+           (level >= LEVEL_PAGES ? PROGRESS_BYTES : 0);
 }
 
 static size_t database_bytes(unsigned level)
 {
-    return DATABASE_BYTES + (level >= LEVEL_DELETIONS ? DATABASE_DELETIONS_BYTES : 0);
+    return DATABASE_BYTES + (level >= LEVEL_DELETIONS ? DATABASE_DELETIONS_BYTES : 0) +
+           (level >= LEVEL_PAGES ? DATABASE_PAGES_BYTES : 0);
 }
 
 /* ---- databases ------------------------------------------------------------------------------- */
@@ -56,7 +70,7 @@ static size_t database_bytes(unsigned level)
 /* A database that is still in its initial state is not stored. */
 static bool is_untouched(const struct database *d)
 {
-    return d->epoch == 0 && d->keys == 0 && d->expiring == 0;
+    return d->epoch == 0 && d->keys == 0 && d->expiring == 0 && d->chore_end == 0;
 }
 
 static uint8_t append_databases(struct buf *out, const struct database *databases, unsigned level)
@@ -77,6 +91,12 @@ static uint8_t append_databases(struct buf *out, const struct database *database
         put_u64_le(p + DATABASE_EXPIRING, d->expiring);
         if (level >= LEVEL_DELETIONS) {
             put_u64_le(p + DATABASE_FLUSHED, d->flushed_at);
+        }
+        if (level >= LEVEL_PAGES) {
+            put_u64_le(p + DATABASE_PAGES, d->pages);
+            put_u64_le(p + DATABASE_GARBAGE, d->garbage);
+            put_u64_le(p + DATABASE_CHORE_FIRST, d->chore_first);
+            put_u64_le(p + DATABASE_CHORE_END, d->chore_end);
         }
         buf_extend(out, size);
         count++;
@@ -99,9 +119,15 @@ static enum status decode_databases(const uint8_t *p,
             .expiring = get_u64_le(p + DATABASE_EXPIRING),
             .flushed_at = level >= LEVEL_DELETIONS ? get_u64_le(p + DATABASE_FLUSHED) : 0,
         };
+        if (level >= LEVEL_PAGES) {
+            d.pages = get_u64_le(p + DATABASE_PAGES);
+            d.garbage = get_u64_le(p + DATABASE_GARBAGE);
+            d.chore_first = get_u64_le(p + DATABASE_CHORE_FIRST);
+            d.chore_end = get_u64_le(p + DATABASE_CHORE_END);
+        }
         unsigned number = p[DATABASE_NUMBER];
         if (number < next || number >= LIMIT_DATABASES || is_untouched(&d) || d.expiring > d.keys ||
-            (d.epoch == 0 && d.flushed_at > 0) ||
+            (d.epoch == 0 && d.flushed_at > 0) || d.chore_first > d.chore_end ||
             memcmp(p + DATABASE_ZEROS, zeros, sizeof zeros) != 0) {
             return STATUS_CORRUPT;
         }
@@ -133,6 +159,22 @@ static void take_deletions(const uint8_t *p, struct state_row *row)
     };
 }
 
+static void append_progress(struct buf *out, const struct state_row *row)
+{
+    uint8_t *p = buf_reserve(out, PROGRESS_BYTES);
+    put_u32_le(p + PROGRESS_IS_INSIDE, row->is_inside ? 1 : 0);
+    put_u32_le(p + PROGRESS_COMMANDS, row->commands);
+    buf_extend(out, PROGRESS_BYTES);
+}
+
+static bool take_progress(const uint8_t *p, struct state_row *row)
+{
+    uint32_t is_inside = get_u32_le(p + PROGRESS_IS_INSIDE);
+    row->is_inside = is_inside == 1;
+    row->commands = get_u32_le(p + PROGRESS_COMMANDS);
+    return is_inside == 1 || (is_inside == 0 && row->commands == 0);
+}
+
 void state_row_encode(struct buf *out, const struct state_row *row)
 {
     const struct replica_base *base = &row->base;
@@ -151,6 +193,9 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     buf_extend(out, STATE_ROW_BYTES);
     if (row->level >= LEVEL_DELETIONS) {
         append_deletions(out, row);
+    }
+    if (row->level >= LEVEL_PAGES) {
+        append_progress(out, row);
     }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[at + STATE_DATABASES] = count;
@@ -183,6 +228,10 @@ static enum status decode_parts(struct bytes value, struct state_row *row)
     }
     if (row->level >= LEVEL_DELETIONS) {
         take_deletions(value.data + STATE_ROW_BYTES, row);
+    }
+    if (row->level >= LEVEL_PAGES &&
+        !take_progress(value.data + STATE_ROW_BYTES + DELETIONS_BYTES, row)) {
+        return STATUS_CORRUPT;
     }
     enum status s = decode_databases(value.data + databases_at, count, row->level, row->databases);
     if (s != STATUS_OK) {

@@ -28,6 +28,9 @@ struct state_row {
     /* These fields are stored from LEVEL_DELETIONS on. */
     uint64_t deletions_floor;
     struct head_rows heads; /* used to detect lost head rows */
+    /* From LEVEL_PAGES on, the state may contain the first commands of the next entry (STEP-2). */
+    bool is_inside;
+    uint32_t commands;
 };
 
 /* Appends the row's value. At LEVEL_FIRST it uses the format of the first released build. */

@@ -48,7 +48,7 @@ enum answer_field {
     ANSWER_REPLIES_BYTES = 16,
     ANSWER_VERSIONS_BYTES = 20,
     ANSWER_ROWS_BYTES = 24,
-    ANSWER_MORE_ZEROS = 28,
+    ANSWER_PAGES_BYTES = 28,
 };
 
 /* ---- pieces ---------------------------------------------------------------------------------- */
@@ -278,27 +278,46 @@ uint64_t txn_key_bytes(size_t key_size)
     return KEY_BYTES + (uint64_t)key_size;
 }
 
+/* A key says which pages it asks for. The numbers of SOME follow the key, framed like a row. */
+enum wants {
+    WANTS_NONE = 0,
+    WANTS_SOME = 1,
+    WANTS_ALL = 2,
+};
+
 void txn_key_append(struct buf *out, const struct txn_key *key)
 {
     ensure(key->database < LIMIT_DATABASES && key->key.size <= LIMIT_KEY_BYTES);
     uint8_t *p = buf_reserve(out, KEY_BYTES);
-    put_u32_le(p, key->database);
+    put_u16_le(p, key->database);
+    put_u16_le(p + 2, key->wants_all ? WANTS_ALL : key->pages.size > 0 ? WANTS_SOME : WANTS_NONE);
     put_u32_le(p + 4, (uint32_t)key->key.size);
     buf_extend(out, KEY_BYTES);
     buf_append_bytes(out, key->key);
+    if (!key->wants_all && key->pages.size > 0) {
+        txn_row_append(out, key->pages);
+    }
 }
 
 enum status txn_key_take(struct bytes *keys, struct txn_key *out_key)
 {
     struct bytes head;
-    struct bytes key;
+    struct bytes size;
+    struct txn_key key = {0};
     struct bytes rest = *keys;
-    if (!take(&rest, KEY_BYTES, &head) || get_u32_le(head.data) >= LIMIT_DATABASES ||
-        get_u32_le(head.data + 4) > LIMIT_KEY_BYTES ||
-        !take(&rest, get_u32_le(head.data + 4), &key)) {
+    if (!take(&rest, KEY_BYTES, &head) || get_u16_le(head.data) >= LIMIT_DATABASES ||
+        get_u16_le(head.data + 2) > WANTS_ALL || get_u32_le(head.data + 4) > LIMIT_KEY_BYTES ||
+        !take(&rest, get_u32_le(head.data + 4), &key.key)) {
         return STATUS_MALFORMED;
     }
-    *out_key = (struct txn_key){.database = head.data[0], .key = key};
+    if (get_u16_le(head.data + 2) == WANTS_SOME &&
+        (!take(&rest, ROW_BYTES, &size) || !take(&rest, get_u32_le(size.data), &key.pages) ||
+         key.pages.size == 0 || key.pages.size % sizeof(uint32_t) != 0)) {
+        return STATUS_MALFORMED;
+    }
+    key.database = head.data[0];
+    key.wants_all = get_u16_le(head.data + 2) == WANTS_ALL;
+    *out_key = key;
     *keys = rest;
     return STATUS_OK;
 }
@@ -317,10 +336,12 @@ void txn_answer_append(struct buf *out, const struct txn_answer *a)
     put_u32_le(p + ANSWER_REPLIES_BYTES, (uint32_t)a->replies.size);
     put_u32_le(p + ANSWER_VERSIONS_BYTES, (uint32_t)a->versions.size);
     put_u32_le(p + ANSWER_ROWS_BYTES, (uint32_t)a->rows.size);
+    put_u32_le(p + ANSWER_PAGES_BYTES, (uint32_t)a->pages.size);
     buf_extend(out, ANSWER_BYTES);
     buf_append_bytes(out, a->replies);
     buf_append_bytes(out, a->versions);
     buf_append_bytes(out, a->rows);
+    buf_append_bytes(out, a->pages);
 }
 
 /* Returns true if the bytes are exactly `count` RESP values. */
@@ -362,12 +383,13 @@ enum status txn_answer_read(struct bytes reply, struct txn_answer *out_answer)
         .prepared = get_u64_le(p + ANSWER_PREPARED),
     };
     bool is_good = p[ANSWER_STATE] <= TXN_STATE_FINISHED && p[ANSWER_IS_WATCHED] <= 1 &&
-                   get_u16_le(p + ANSWER_ZEROS) == 0 && get_u32_le(p + ANSWER_MORE_ZEROS) == 0 &&
+                   get_u16_le(p + ANSWER_ZEROS) == 0 &&
                    take(&rest, get_u32_le(p + ANSWER_REPLIES_BYTES), &a.replies) &&
                    take(&rest, get_u32_le(p + ANSWER_VERSIONS_BYTES), &a.versions) &&
-                   take(&rest, get_u32_le(p + ANSWER_ROWS_BYTES), &a.rows) && rest.size == 0;
+                   take(&rest, get_u32_le(p + ANSWER_ROWS_BYTES), &a.rows) &&
+                   take(&rest, get_u32_le(p + ANSWER_PAGES_BYTES), &a.pages) && rest.size == 0;
     if (!is_good || a.versions.size % VERSION_BYTES != 0 || !are_rows(a.rows) ||
-        !are_replies(a.replies, a.reply_count)) {
+        effects_check(a.pages) != STATUS_OK || !are_replies(a.replies, a.reply_count)) {
         return STATUS_MALFORMED;
     }
     *out_answer = a;

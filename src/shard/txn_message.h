@@ -110,7 +110,14 @@ MUST_CHECK enum status txn_order_read(struct bytes argument, struct txn_order *o
 struct txn_key {
     uint8_t database;
     struct bytes key;
+    /* ROWS can ask for all pages of the key's object, or for those with these u32 numbers. */
+    bool wants_all;
+    struct bytes pages;
 };
+static inline bool txn_key_wants_pages(const struct txn_key *key)
+{
+    return key->wants_all || key->pages.size > 0;
+}
 void txn_key_append(struct buf *out, const struct txn_key *key);
 /* Returns the number of bytes that txn_key_append writes for a key of this size. */
 uint64_t txn_key_bytes(size_t key_size);
@@ -134,7 +141,8 @@ struct txn_answer {
      * order in which its commands name the keys.
      */
     struct bytes versions;
-    struct bytes rows; /* ROWS: one per key, in request order; read with txn_row_take */
+    struct bytes rows;  /* ROWS: one per key, in request order; read with txn_row_take */
+    struct bytes pages; /* ROWS: the pages that were asked for and exist, as effects */
 };
 void txn_answer_append(struct buf *out, const struct txn_answer *answer);
 MUST_CHECK enum status txn_answer_read(struct bytes reply, struct txn_answer *out_answer);

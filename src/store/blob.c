@@ -19,6 +19,15 @@ struct blob *blob_create(size_t size)
     return create(size, size);
 }
 
+struct blob *blob_copy(struct bytes bytes)
+{
+    struct blob *b = blob_create(bytes.size);
+    if (bytes.size > 0) {
+        memcpy(b->data, bytes.data, bytes.size);
+    }
+    return b;
+}
+
 struct blob *blob_create_joined(size_t head_size,
                                 struct bytes rest,
                                 struct shared *memory,

@@ -30,6 +30,8 @@ static inline const struct blob_join *blob_join_of(const struct blob *b)
 
 /* Returns a blob with one reference. The caller fills in the bytes before sharing it. */
 struct blob *blob_create(size_t size);
+/* Returns a blob with one reference and a copy of the bytes. */
+struct blob *blob_copy(struct bytes bytes);
 /*
  * Returns a joined blob: head_size bytes that the caller fills in at *out_head, followed by rest,
  * which must lie in memory. The blob adds its own reference to memory.

@@ -40,6 +40,7 @@ uint64_t omap_memory(const struct omap *m);
 uint64_t omap_hash(struct bytes key, uint64_t seed);
 
 void omap_init(struct omap *m);
+/* Frees all memory. The map is then empty and may be used again. */
 void omap_deinit(struct omap *m);
 /* Inserts or replaces a row. Copies the key and takes over the reference to value. */
 void omap_put(struct omap *m, struct bytes key, struct blob *value);

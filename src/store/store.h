@@ -214,6 +214,7 @@ struct store_fetch {
     size_t same_bytes;    /* seeks: length of the common prefix */
     uint64_t rows_wanted; /* seeks: consecutive rows that the caller will visit */
     uint64_t passed_max;  /* seeks: skip limit of store_step; 0 for store_seek */
+    uint64_t bytes_max;   /* if not 0, the keys that follow this many bytes of rows are skipped */
     /* private */
     struct list link;   /* in store.fetches, from the first piece to the last */
     struct list queued; /* in store.queues */

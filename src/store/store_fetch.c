@@ -31,7 +31,7 @@ size_t store_fetch_count(const struct store_fetch *f)
 
 static bool has_more(const struct store_fetch *f)
 {
-    return f->keys_read < f->keys.size;
+    return f->keys_read < f->keys.size && (f->bytes_max == 0 || f->rows.bytes < f->bytes_max);
 }
 
 static struct bytes next_key(const struct store_fetch *f, size_t *at)
@@ -304,5 +304,6 @@ void store_fetch_deinit(struct store_fetch *f)
         .same_bytes = f->same_bytes,
         .rows_wanted = f->rows_wanted,
         .passed_max = f->passed_max,
+        .bytes_max = f->bytes_max,
     };
 }

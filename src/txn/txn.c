@@ -55,6 +55,7 @@ void txn_stop(struct txn_manager *m)
 
 static void txn_free(struct txn *t)
 {
+    fiber_destroy(t->fiber);
     txn_due_clear(&t->pause);
     list_remove(&t->link);
     list_remove(&t->deadline_link);

@@ -37,6 +37,8 @@ struct txn_options {
     uint32_t group_count;
     const struct router_group *groups; /* borrowed for the manager's lifetime */
     uint32_t request_timeout_ms;
+    const uint32_t
+        *level; /* borrowed: the level that all nodes have confirmed; NULL for the first */
 };
 
 struct txn_manager *txn_create(struct env *env,

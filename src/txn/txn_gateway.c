@@ -2,15 +2,22 @@
  * Commands that need values from several groups run at the gateway, on rows fetched from those
  * groups (TXN-20). Their changes go to the groups as effects, with a compare for every key read.
  * The client sees the replies only once those keys are known to be unchanged.
+ *
+ * Which pages the commands need shows only as they run. A run that has missed some is discarded,
+ * and the rows are fetched again together with those pages, so that both are of the same moment.
  */
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "data/slot.h"
 #include "keyspace/write_set.h"
 #include "protocol/resp_writer.h"
 #include "txn/txn_internal.h"
+
+/* A run may create this many extents, which is more than its limit on written bytes allows. */
+#define RUN_EXTENTS (UINT64_C(1) << 20)
+/* A long run goes on after this time. */
+#define RUN_PAUSE_MS 1u
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
@@ -37,6 +44,12 @@ static bool record_rows(struct txn *t, uint32_t place)
             return false;
         }
         view_recorded_add(&t->recorded, key.database, key.key, row);
+    }
+    for (struct effect e; effect_take(&answer.pages, &e) == STATUS_OK;) {
+        if (e.kind != EFFECT_PAGE || !view_spend(&t->recorded.base, WORK_PAGE + e.page.size)) {
+            return false;
+        }
+        view_recorded_add_page(&t->recorded, &e.name, e.page);
     }
     buf_append_bytes(expected, answer.versions); /* needed for validation */
     buf_append_bytes(expected, buf_bytes(&t->plan.groups[place].watch_versions));
@@ -75,11 +88,11 @@ static bool run_one(struct txn *t,
         .now_ms = t->recorded.now_ms,
         .seed = seed,
         .lookups = &t->lookups,
-        .level = LEVEL_NEWEST, /* safe: replicas get only rows, which all builds understand */
+        .level =
+            LEVEL_NEWEST, /* Replicas get only rows, and the view knows if they may be pages. */
     };
     view_select(view, c->database);
     enum command_result result = call.command->handler(&call);
-    ensure(result == COMMAND_DONE || result == COMMAND_ERROR); /* all its keys were recorded */
     return result == COMMAND_ERROR;
 }
 
@@ -90,13 +103,16 @@ static bool run_one(struct txn *t,
 static bool run_commands(struct txn *t, struct write_set *write_set)
 {
     struct entry_reader reader;
-    uint64_t seed = env_random(t->m->env);
+    uint64_t seed = t->plan.seed; /* The same choices need the same pages in the next run. */
     entry_reader_of(buf_bytes(&t->plan.flat), &reader);
     buf_clear(&t->replies, TXN_SCRATCH_BYTES_KEPT);
     t->has_error = false;
     t->lookups = (struct command_lookups){0};
     while (!entry_is_read(&reader) && !t->has_error) {
         struct entry_command c;
+        if (!view_spend(&write_set->base, WORK_PAGE)) {
+            return false;
+        }
         enum status status = entry_next(&reader, &c);
         ensure(status == STATUS_OK);
         struct bytes *args = mem_alloc(((size_t)c.arg_count + 1) * sizeof args[0]);
@@ -123,9 +139,9 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
 
 /* ---- effects and compares -------------------------------------------------------------------- */
 
-static struct plan_group *group_of_key(struct txn *t, struct bytes key)
+static struct plan_group *group_of_slot(struct txn *t, uint16_t slot)
 {
-    uint32_t group = router_group_of_slot(t->m->router, slot_of_key(key));
+    uint32_t group = router_group_of_slot(t->m->router, slot);
     return &t->plan.groups[plan_place(&t->plan, group)];
 }
 
@@ -133,7 +149,7 @@ static void keep_effects(struct txn *t, const struct write_set *write_set)
 {
     struct buf all;
     buf_init(&all, SIZE_MAX / 2);
-    if (!t->has_error) {
+    if (!t->has_error && !t->recorded.has_missed) {
         write_set_effects(write_set, &all);
     }
     t->has_effects = all.size > 0;
@@ -141,7 +157,7 @@ static void keep_effects(struct txn *t, const struct write_set *write_set)
         struct effect e;
         enum status status = effect_take(&rest, &e);
         ensure(status == STATUS_OK && e.kind != EFFECT_FLUSH);
-        effect_append(&group_of_key(t, e.key)->body, &e);
+        effect_append(&group_of_slot(t, effect_slot(&e))->body, &e);
     }
     buf_deinit(&all);
 }
@@ -208,40 +224,71 @@ static bool is_too_large(const struct txn *t)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-void txn_gateway_run(struct txn *t)
+/* A missed page ends only its command, so that one run finds the missing pages of all. */
+static bool on_pause(struct execution *e)
 {
+    struct txn *t = e->owner;
+    if (e->work <= e->work_max || !fiber_pause(t->fiber)) {
+        return false;
+    }
+    e->work = 0;
+    return true;
+}
+
+static void run(void *ctx)
+{
+    struct txn *t = ctx;
+    const struct txn_options *o = &t->m->options;
     struct write_set write_set;
-    struct omap watched;
-    if (txn_is_dropped(t)) {
-        /* The transaction has only read so far, so there is nothing to undo. */
-        return;
-    }
-    if (!record_all(t)) {
-        txn_finish_text(t,
-                        TXN_NOT_EXECUTED,
-                        "ERR the rows of these keys are too large, or make no sense; nothing was "
-                        "executed");
-        return;
-    }
+    struct execution execution = {
+        .extent_next.origin = EXTENT_ORIGIN_GATEWAY | (uint64_t)o->node << 32 | o->start_number,
+        .extent_next.serial = t->m->runs++ * RUN_EXTENTS,
+        .work_max = WORK_STEP,
+        .pause = on_pause,
+        .owner = t,
+    };
+    t->recorded.base.execution = &execution;
+    t->recorded.is_damaged = !record_all(t);
+    execution.has_pages = t->recorded.has_pages || (o->level != NULL && *o->level >= LEVEL_PAGES);
     forget_last_run(t);
     write_set_init(&write_set, &t->recorded.base);
     write_set.now_ms = t->recorded.now_ms;
     write_set.says_due = true;
-    bool fits = run_commands(t, &write_set);
-    if (fits) {
+    t->fits =
+        !t->recorded.is_damaged && run_commands(t, &write_set) && view_spend(&write_set.base, 0);
+    if (t->fits) {
         keep_effects(t, &write_set);
     }
     write_set_deinit(&write_set);
+    t->recorded.base.execution = NULL;
+}
+
+static void refuse_size(struct txn *t)
+{
+    resp_write_errorf(t->request->replies,
+                      "ERR the transaction is too large: over several groups it may write at most "
+                      "%u bytes, %u in one group, and answer at most %u; nothing was executed",
+                      LIMIT_TRANSACTION_ROWS_BYTES,
+                      TXN_BYTES_MAX,
+                      LIMIT_TRANSACTION_REPLIES_BYTES);
+    txn_finish(t, TXN_NOT_EXECUTED);
+}
+
+/* Goes on from a run that had all its rows. */
+static void conclude(struct txn *t)
+{
+    struct omap watched;
     collect_watched(t, &watched);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         add_compares(t, i, &watched);
     }
     omap_deinit(&watched);
-    if (!fits || is_too_large(t)) {
-        txn_finish_text(t,
-                        TXN_NOT_EXECUTED,
-                        "ERR the transaction is too large: what it would write or answer is more "
-                        "than is allowed; nothing was executed");
+    if (!t->fits || is_too_large(t)) {
+        refuse_size(t);
+    } else if (t->has_effects && t->recorded.is_unsettled) {
+        /* No compare would notice that the pages have moved on before the vote (PAGE-4). */
+        reached("txn: a run at the gateway waits for pages to move");
+        txn_again(t);
     } else if (t->has_effects || t->plan.watches_absent ||
                view_recorded_has_expired(&t->recorded)) {
         /* A vote also makes the groups log an expiry before the client sees it (ORD-5). */
@@ -249,6 +296,39 @@ void txn_gateway_run(struct txn *t)
     } else {
         /* There is nothing to write, but the reads must still form one snapshot (TXN-20). */
         txn_validate(t);
+    }
+}
+
+static void on_step(struct txn_due *due)
+{
+    txn_gateway_run(container_of(due, struct txn, pause));
+}
+
+void txn_gateway_run(struct txn *t)
+{
+    if (txn_is_dropped(t)) {
+        /* The transaction has only read so far, so there is nothing to undo. */
+        return;
+    }
+    t->plan.seed = t->plan.seed != 0 ? t->plan.seed : env_random(t->m->env);
+    t->fiber = t->fiber != NULL ? t->fiber : fiber_create(run, t);
+    if (!fiber_resume(t->fiber)) {
+        t->pause.fn = on_step;
+        txn_due_set(t->m, &t->pause, RUN_PAUSE_MS);
+        return;
+    }
+    fiber_destroy(t->fiber);
+    t->fiber = NULL;
+    if (t->recorded.is_damaged) {
+        txn_finish_text(t,
+                        TXN_NOT_EXECUTED,
+                        "ERR the rows of these keys are too large, or make no sense; nothing was "
+                        "executed");
+    } else if (t->recorded.has_missed) {
+        reached("txn: a run at the gateway needs more pages");
+        txn_read_rows(t);
+    } else {
+        conclude(t);
     }
 }
 

@@ -4,6 +4,7 @@
 #ifndef TXN_TXN_INTERNAL_H
 #define TXN_TXN_INTERNAL_H
 
+#include "base/fiber.h"
 #include "base/prng.h"
 #include "keyspace/view_recorded.h"
 #include "router/fan_out_plan.h"
@@ -116,7 +117,7 @@ struct txn_plan {
     bool has_whole;  /* some command works on whole databases */
     bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
     uint8_t resp;
-    uint64_t seed; /* random seed for RANDOMKEY */
+    uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
     uint32_t group_count;
     struct plan_group *groups; /* sorted by group number */
     size_t command_count;
@@ -236,6 +237,8 @@ struct txn {
     struct command_lookups lookups; /* for GATEWAY: keyspace hits and misses */
     bool has_error;                 /* for strict GATEWAY: `replies` has only the error */
     bool has_effects;
+    bool fits;           /* for GATEWAY: the run stayed within the limits */
+    struct fiber *fiber; /* for GATEWAY: runs the commands in steps, or NULL */
 };
 
 /* ---- the manager ----------------------------------------------------------------------------- */
@@ -272,6 +275,7 @@ struct txn_manager {
     struct list dues;
     size_t attempt_count; /* length of `attempts` */
     uint64_t sequence_last;
+    uint64_t runs; /* runs of commands at this gateway, which number their extents by it */
     uint64_t memory;
     struct env_timer timer;
     uint64_t timer_us; /* when the timer fires; 0 if it is not running */

@@ -90,13 +90,30 @@ void txn_read(struct txn *t)
     }
 }
 
+/* Lists a group's keys, each with the pages that earlier runs have missed. */
+static void append_wanted(struct txn *t, struct bytes keys, struct buf *out)
+{
+    struct txn_key key;
+    struct buf numbers;
+    buf_init(&numbers, SIZE_MAX / 2);
+    while (txn_key_take(&keys, &key) == STATUS_OK) {
+        buf_clear(&numbers, SIZE_MAX);
+        key.wants_all = view_recorded_wants(&t->recorded, key.database, key.key, &numbers);
+        key.pages = buf_bytes(&numbers);
+        txn_key_append(out, &key);
+    }
+    buf_deinit(&numbers);
+}
+
 void txn_read_rows(struct txn *t)
 {
     create_reads(t);
     t->phase = TXN_PHASE_READING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         if (t->plan.groups[i].key_count > 0) {
-            ask(&t->readings[i], COMMAND_ID_ROWS, buf_bytes(&t->plan.groups[i].keys));
+            struct buf *argument = txn_scratch(t->m);
+            append_wanted(t, buf_bytes(&t->plan.groups[i].keys), argument);
+            ask(&t->readings[i], COMMAND_ID_ROWS, buf_bytes(argument));
         }
     }
 }

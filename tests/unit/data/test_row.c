@@ -443,7 +443,7 @@ TEST(object_of_a_newer_build)
         uint8_t bytes[OBJECT_HEADER_BYTES];
         struct object back = {0};
         object_encode(&o, bytes);
-        bytes[at]++;
+        bytes[at] = 0x7f;
         CHECK_EQ(object_decode(bytes_of(bytes, sizeof bytes), &back), STATUS_UNSUPPORTED);
     }
 }

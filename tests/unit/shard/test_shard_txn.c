@@ -137,7 +137,9 @@ TEST(prepare_with_effects)
     check_command(&w, "MSET from v gone v", OK);
     work_init(&k);
     struct object object = {.type = OBJECT_TYPE_STRING, .value = bytes_of_text("new")};
-    effect_append(&k.body, &(struct effect){EFFECT_PUT, 0, bytes_of_text("to"), object});
+    effect_append(
+        &k.body,
+        &(struct effect){.kind = EFFECT_PUT, .key = bytes_of_text("to"), .object = object});
     effect_append(&k.body, &(struct effect){.kind = EFFECT_DELETE, .key = bytes_of_text("gone")});
     work_compare(&k, "from", version_at(&w, "from"), false);
     k.work.flags = TXN_IS_EFFECTS;

@@ -165,8 +165,8 @@ TEST(keys_one_after_the_other)
     struct buf out;
     struct txn_key key;
     buf_init(&out, 256);
-    txn_key_append(&out, &(struct txn_key){15, bytes_of_text("ab")});
-    txn_key_append(&out, &(struct txn_key){0, bytes_of_text("")});
+    txn_key_append(&out, &(struct txn_key){.database = 15, .key = bytes_of_text("ab")});
+    txn_key_append(&out, &(struct txn_key){.database = 0, .key = bytes_of_text("")});
     CHECK_BYTES(buf_bytes(&out), bytes_of(golden, sizeof golden));
     struct bytes rest = buf_bytes(&out);
     CHECK_EQ(txn_key_take(&rest, &key), STATUS_OK);

@@ -370,8 +370,9 @@ TEST(runs_at_the_gateway_are_bounded)
         answer_row(&w, 1, "value", 7);
         answer_row(&w, 2, NULL, 0);
         CHECK_EVENTS(&w,
-                     "barrier ends\nnot executed: -ERR the transaction is too large: what it would "
-                     "write or answer is more than is allowed; nothing was executed\n");
+                     "barrier ends\nnot executed: -ERR the transaction is too large: over several "
+                     "groups it may write at most 135266304 bytes, 82837504 in one group, and "
+                     "answer at most 68157440; nothing was executed\n");
         deal_end(&d);
         world_end(&w);
     }

@@ -1,0 +1,90 @@
+#include "data/extent.h"
+
+#include "base/endian.h"
+#include "data/slot.h"
+
+enum extent_field {
+    EXTENT_ORIGIN = 0,
+    EXTENT_SERIAL = 8,
+    EXTENT_COUNT = 16,
+    EXTENT_UNMOVED = 20,
+    EXTENT_SLOT = 24,
+    EXTENT_OLD_SLOT = 26,
+};
+
+enum name_field {
+    NAME_SLOT = 0,
+    NAME_ORIGIN = 2,
+    NAME_SERIAL = 10,
+    NAME_NUMBER = 18,
+};
+
+void extent_encode(const struct extent *e, uint8_t out_bytes[EXTENT_BYTES])
+{
+    put_u64_le(out_bytes + EXTENT_ORIGIN, e->id.origin);
+    put_u64_le(out_bytes + EXTENT_SERIAL, e->id.serial);
+    put_u32_le(out_bytes + EXTENT_COUNT, e->count);
+    put_u32_le(out_bytes + EXTENT_UNMOVED, e->unmoved);
+    put_u16_le(out_bytes + EXTENT_SLOT, e->slot);
+    put_u16_le(out_bytes + EXTENT_OLD_SLOT, e->old_slot);
+}
+
+enum status extent_decode(struct bytes bytes, struct extent *out_extent)
+{
+    if (bytes.size < EXTENT_BYTES) {
+        return STATUS_CORRUPT;
+    }
+    struct extent e = {
+        .id.origin = get_u64_le(bytes.data + EXTENT_ORIGIN),
+        .id.serial = get_u64_le(bytes.data + EXTENT_SERIAL),
+        .count = get_u32_le(bytes.data + EXTENT_COUNT),
+        .unmoved = get_u32_le(bytes.data + EXTENT_UNMOVED),
+        .slot = get_u16_le(bytes.data + EXTENT_SLOT),
+        .old_slot = get_u16_le(bytes.data + EXTENT_OLD_SLOT),
+    };
+    if (e.count == 0 || e.unmoved > e.count || e.slot >= SLOT_COUNT || e.old_slot >= SLOT_COUNT) {
+        return STATUS_CORRUPT;
+    }
+    *out_extent = e;
+    return STATUS_OK;
+}
+
+bool extent_is_same(const struct extent *a, const struct extent *b)
+{
+    return a->count > 0 && b->count > 0 && a->id.origin == b->id.origin &&
+           a->id.serial == b->id.serial;
+}
+
+bool extent_is_settled(const struct extent *e, struct bytes key)
+{
+    return e->count == 0 || (e->unmoved == 0 && e->slot == slot_of_key(key));
+}
+
+struct page_name extent_page(const struct extent *e, uint32_t number)
+{
+    return (struct page_name){
+        .slot = number < e->unmoved ? e->old_slot : e->slot,
+        .extent = e->id,
+        .number = number,
+    };
+}
+
+void page_name_append(struct buf *out, const struct page_name *name)
+{
+    uint8_t *p = buf_reserve(out, PAGE_NAME_BYTES);
+    put_u16_be(p + NAME_SLOT, name->slot);
+    put_u64_be(p + NAME_ORIGIN, name->extent.origin);
+    put_u64_be(p + NAME_SERIAL, name->extent.serial);
+    put_u32_be(p + NAME_NUMBER, name->number);
+    buf_extend(out, PAGE_NAME_BYTES);
+}
+
+struct page_name page_name_decode(const uint8_t bytes[PAGE_NAME_BYTES])
+{
+    return (struct page_name){
+        .slot = get_u16_be(bytes + NAME_SLOT),
+        .extent.origin = get_u64_be(bytes + NAME_ORIGIN),
+        .extent.serial = get_u64_be(bytes + NAME_SERIAL),
+        .number = get_u32_be(bytes + NAME_NUMBER),
+    };
+}

@@ -1,0 +1,145 @@
+#include "keyspace/pages.h"
+
+#include "base/endian.h"
+#include "data/slot.h"
+
+#define NUMBER_BYTES 4u
+
+static struct bytes key_of(uint32_t number, uint8_t out_key[NUMBER_BYTES])
+{
+    put_u32_be(out_key, number);
+    return bytes_of(out_key, NUMBER_BYTES);
+}
+
+static struct blob *find_changed(const struct pages *p, uint32_t number)
+{
+    uint8_t key[NUMBER_BYTES];
+    struct omap_item item;
+    return omap_get(&p->changed, key_of(number, key), &item) ? item.value : NULL;
+}
+
+void pages_open(struct pages *p, struct view *view, struct bytes key, const struct extent *extent)
+{
+    *p = (struct pages){.view = view, .key = key, .extent = *extent};
+    omap_init(&p->changed);
+}
+
+void pages_close(struct pages *p)
+{
+    omap_deinit(&p->changed);
+}
+
+void pages_abandon(struct pages *p)
+{
+    omap_deinit(&p->changed);
+    omap_init(&p->changed);
+    p->charged_bytes = 0;
+    p->extent = (struct extent){0};
+}
+
+void pages_damaged(struct pages *p)
+{
+    if (p->status == STATUS_OK) {
+        p->view->ops->damaged(p->view);
+        p->status = STATUS_NOT_CACHED;
+    }
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+struct blob *pages_peek(struct pages *p, uint32_t number)
+{
+    if (number >= p->extent.count) {
+        pages_damaged(p);
+    }
+    if (p->status != STATUS_OK) {
+        return NULL;
+    }
+    struct blob *page = find_changed(p, number);
+    if (page != NULL) {
+        return blob_ref(page);
+    }
+    struct page_name name = extent_page(&p->extent, number);
+    enum status status = p->view->ops->get_page(p->view, &name, &page);
+    if (status == STATUS_NOT_FOUND) {
+        pages_damaged(p);
+    }
+    if (status != STATUS_OK) {
+        return NULL;
+    }
+    page = blob_ref(page); /* The view lends the page only until the command pauses. */
+    if (!pages_spend(p, WORK_PAGE)) {
+        blob_unref(page);
+        return NULL;
+    }
+    return page;
+}
+
+struct blob *pages_get(struct pages *p, uint32_t number)
+{
+    struct blob *page = NULL;
+    while ((page = pages_peek(p, number)) == NULL && p->status == STATUS_OK) {
+        p->status = view_pause(p->view) ? STATUS_OK : STATUS_NOT_CACHED;
+    }
+    return page;
+}
+
+struct blob *pages_get_towards(struct pages *p, uint32_t number, uint32_t last)
+{
+    struct blob *page = pages_peek(p, number);
+    for (uint32_t i = 0, next = number; page == NULL && i < PAGES_AHEAD_MAX && next != last; i++) {
+        next = next < last ? next + 1 : next - 1;
+        blob_unref(pages_peek(p, next));
+    }
+    return page != NULL ? page : pages_get(p, number);
+}
+
+/* ---- changing -------------------------------------------------------------------------------- */
+
+uint32_t pages_add(struct pages *p)
+{
+    if (!view_has_pages(p->view) || p->extent.count == UINT32_MAX) {
+        p->status = p->status == STATUS_OK ? STATUS_TOO_LARGE : p->status;
+        return 0;
+    }
+    if (p->extent.count == 0) {
+        struct extent_id *next = &p->view->execution->extent_next;
+        p->extent = (struct extent){.id = *next, .slot = slot_of_key(p->key)};
+        next->serial++;
+    }
+    return p->extent.count++;
+}
+
+void pages_set(struct pages *p, uint32_t number, struct blob *page)
+{
+    uint8_t key[NUMBER_BYTES];
+    if (number >= p->extent.count) {
+        pages_damaged(p);
+    }
+    p->charged_bytes -= view_page_charge(find_changed(p, number));
+    p->charged_bytes += view_page_charge(page);
+    omap_put(&p->changed, key_of(number, key), page);
+    if (pages_spend(p, WORK_PAGE) && p->charged_bytes > LIMIT_CHANGED_PAGES_BYTES) {
+        p->status = STATUS_TOO_LARGE;
+    }
+}
+
+bool pages_is_own(const struct pages *p, uint32_t number, const struct blob *page)
+{
+    return page->refs == 2 && find_changed(p, number) == page;
+}
+
+void pages_save(struct pages *p, const struct object *object)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    ensure(p->status == STATUS_OK);
+    while (omap_next(&p->changed, &at, &item)) {
+        struct page_name name = extent_page(&p->extent, get_u32_be(item.key.data));
+        p->view->ops->put_page(p->view, &name, blob_ref(item.value));
+    }
+    struct object saved = *object;
+    saved.extent = p->extent;
+    enum status status = view_put(p->view, p->key, &saved);
+    ensure(status == STATUS_OK); /* The command has read the key. */
+}

@@ -1,0 +1,279 @@
+#include "keyspace/tree_internal.h"
+
+/* The value of the object is this header, followed by the root. */
+enum header_field {
+    HEADER_COUNT = 0,
+    HEADER_FREE_PAGE = 8,
+    HEADER_SEED = 12,
+    HEADER_BYTES = 16,
+};
+
+/* A range reads this many leaves ahead for each that it has passed, so a short one reads none. */
+#define AHEAD_GROWTH 8u
+
+/* ---- the object ------------------------------------------------------------------------------ */
+
+void tree_open(struct tree *t, struct view *view, struct bytes key, const struct object *object)
+{
+    struct bytes value = object->value;
+    *t = (struct tree){
+        .type = object->type,
+        .expires_ms = object->expires_ms,
+        .free_page = TREE_NO_PAGE,
+        .path[0].block = block_empty(),
+    };
+    pages_open(&t->pages, view, key, &object->extent);
+    if (value.size == 0) {
+        return;
+    }
+    size_t root_bytes = value.size > HEADER_BYTES ? value.size - HEADER_BYTES : 0;
+    struct bytes root = bytes_of(value.data + value.size - root_bytes, root_bytes);
+    if (!block_is_valid(root) || root.size > BLOCK_BYTES_MAX ||
+        block_height(root) >= TREE_HEIGHT_MAX) {
+        pages_damaged(&t->pages);
+        return;
+    }
+    t->count = get_u64_le(value.data + HEADER_COUNT);
+    t->free_page = get_u32_le(value.data + HEADER_FREE_PAGE);
+    t->seed = get_u32_le(value.data + HEADER_SEED);
+    t->height = block_height(root);
+    t->path[t->height].block = root;
+}
+
+void tree_close(struct tree *t)
+{
+    for (unsigned i = 0; i <= t->height; i++) {
+        tree_stop_set(&t->path[i], NULL);
+    }
+    pages_close(&t->pages);
+}
+
+void tree_save(struct tree *t)
+{
+    ensure(tree_is_good(t));
+    if (!t->is_changed) {
+        return;
+    }
+    if (t->count == 0) {
+        enum status status = view_delete(t->pages.view, t->pages.key);
+        ensure(status != STATUS_NOT_CACHED); /* The command has read the key. */
+        return;
+    }
+    uint8_t value[HEADER_BYTES + BLOCK_BYTES_MAX];
+    struct bytes root = t->path[t->height].block;
+    ensure(root.size <= BLOCK_BYTES_MAX);
+    put_u64_le(value + HEADER_COUNT, t->count);
+    put_u32_le(value + HEADER_FREE_PAGE, t->free_page);
+    put_u32_le(value + HEADER_SEED, t->seed);
+    memcpy(value + HEADER_BYTES, root.data, root.size);
+    struct object object = {
+        .type = t->type,
+        .expires_ms = t->expires_ms,
+        .value = bytes_of(value, HEADER_BYTES + root.size),
+    };
+    pages_save(&t->pages, &object);
+}
+
+void tree_open_successor(const struct tree *t, struct tree *out_successor)
+{
+    struct object empty = {.type = t->type, .expires_ms = t->expires_ms};
+    tree_open(out_successor, t->pages.view, t->pages.key, &empty);
+    out_successor->is_changed = true;
+}
+
+void tree_adopt(struct tree *t, struct tree *successor)
+{
+    if (!tree_is_good(t)) {
+        successor->pages.status = tree_status(t);
+    }
+    tree_close(t);
+    *t = *successor;
+}
+
+/* ---- paths ----------------------------------------------------------------------------------- */
+
+void tree_stop_set(struct tree_stop *stop, struct blob *blob)
+{
+    blob_unref(stop->blob);
+    stop->blob = blob;
+    stop->block = blob != NULL ? blob_bytes(blob) : (struct bytes){0};
+}
+
+/* Asks for the leaves that the range will enter after the one at `at`. */
+static void read_ahead(struct tree *t, uint32_t at)
+{
+    struct bytes parent = t->path[1].block;
+    uint64_t window = (uint64_t)t->range.leaves * AHEAD_GROWTH;
+    uint64_t covered = block_link(parent, at).count;
+    for (uint32_t i = 0; i < window && i < PAGES_AHEAD_MAX; i++) {
+        at = t->range.direction == TREE_FORWARD ? at + 1 : at - 1;
+        if (at >= block_count(parent) || covered >= t->range.left) {
+            return;
+        }
+        struct link link = block_link(parent, at);
+        blob_unref(pages_peek(&t->pages, link.page));
+        covered += link.count;
+    }
+}
+
+struct blob *tree_child(struct tree *t, unsigned height, uint32_t at)
+{
+    struct link link = block_link(t->path[height].block, at);
+    struct blob *child = pages_peek(&t->pages, link.page);
+    if (child == NULL && height == 1) {
+        read_ahead(t, at);
+    }
+    child = child != NULL ? child : pages_get(&t->pages, link.page);
+    if (child == NULL) {
+        return NULL;
+    }
+    struct bytes block = blob_bytes(child);
+    if (!block_is_valid(block) || block_height(block) != height - 1 ||
+        (height == 1 && block_count(block) != link.count)) {
+        pages_damaged(&t->pages);
+        blob_unref(child);
+        return NULL;
+    }
+    return child;
+}
+
+/* Loads the block that the path leads to from this height, unless it is loaded already. */
+static bool descend(struct tree *t, unsigned height)
+{
+    const struct tree_stop *stop = &t->path[height];
+    struct tree_stop *below = &t->path[height - 1];
+    uint32_t page = block_link(stop->block, stop->at).page;
+    if (below->blob == NULL || below->page != page) {
+        tree_stop_set(below, tree_child(t, height, stop->at));
+        below->page = page;
+    }
+    return below->blob != NULL;
+}
+
+static bool start_seek(struct tree *t)
+{
+    t->range.leaves = 0;
+    return pages_spend(&t->pages, WORK_SEEK);
+}
+
+bool tree_seek_rank(struct tree *t, uint64_t rank)
+{
+    uint64_t total = t->count;
+    bool is_behind = rank == total;
+    if (!start_seek(t)) {
+        return false;
+    }
+    for (unsigned height = t->height; height > 0; height--) {
+        struct tree_stop *stop = &t->path[height];
+        stop->at = block_find_rank(stop->block, total, &rank);
+        total = block_link(stop->block, stop->at).count;
+        if (!descend(t, height)) {
+            return false;
+        }
+    }
+    if (total != block_count(t->path[0].block) || (is_behind ? rank != total : rank >= total)) {
+        pages_damaged(&t->pages);
+    }
+    t->path[0].at = (uint32_t)rank;
+    return tree_is_good(t);
+}
+
+/*
+ * The key of a link is at least every key to its left and at most every key below it. That of a
+ * block's first link means nothing.
+ */
+bool tree_seek_key(struct tree *t, struct bytes key)
+{
+    if (!start_seek(t)) {
+        return false;
+    }
+    for (unsigned height = t->height; height > 0; height--) {
+        t->path[height].at = block_find_key(t->path[height].block, 1, key) - 1;
+        if (!descend(t, height)) {
+            return false;
+        }
+    }
+    t->path[0].at = block_find_key(t->path[0].block, 0, key);
+    return true;
+}
+
+uint64_t tree_rank_of(struct tree *t, struct bytes key)
+{
+    uint64_t rank = 0;
+    if (!tree_seek_key(t, key)) {
+        return 0;
+    }
+    for (unsigned height = 0; height <= t->height; height++) {
+        rank += block_elements(t->path[height].block, t->path[height].at);
+    }
+    if (rank > t->count) {
+        pages_damaged(&t->pages);
+        return 0;
+    }
+    return rank;
+}
+
+/* ---- ranges ---------------------------------------------------------------------------------- */
+
+void tree_range(struct tree *t, uint64_t rank, uint64_t count, enum tree_direction direction)
+{
+    if (count > 0 && tree_is_good(t)) {
+        ensure(rank < t->count);
+        ensure(count <= (direction == TREE_FORWARD ? t->count - rank : rank + 1));
+    }
+    t->rank = rank;
+    t->range.direction = direction;
+    t->range.left = count;
+    t->range.leaves = 0;
+}
+
+/* Moves a stop to its next item. Returns false if there is none. */
+static bool advance(struct tree_stop *stop, bool is_forward)
+{
+    stop->at = is_forward ? stop->at + 1 : stop->at - 1;
+    return stop->at < block_count(stop->block);
+}
+
+static bool enter_next_leaf(struct tree *t, bool is_forward)
+{
+    unsigned height = 1;
+    while (height <= t->height && !advance(&t->path[height], is_forward)) {
+        height++;
+    }
+    if (height > t->height) {
+        pages_damaged(&t->pages); /* The counts promised more items. */
+        return false;
+    }
+    for (; height > 0 && descend(t, height); height--) {
+        struct tree_stop *below = &t->path[height - 1];
+        below->at = is_forward ? 0 : block_count(below->block) - 1;
+    }
+    t->range.leaves++;
+    return tree_is_good(t);
+}
+
+bool tree_next(struct tree *t, struct item *out_item)
+{
+    bool is_forward = t->range.direction == TREE_FORWARD;
+    if (t->range.left == 0 || !pages_spend(&t->pages, WORK_ITEM)) {
+        return false;
+    }
+    if (t->range.leaves == 0) {
+        if (!tree_seek_rank(t, t->rank)) {
+            return false;
+        }
+        t->range.leaves = 1;
+    } else if (advance(&t->path[0], is_forward) || enter_next_leaf(t, is_forward)) {
+        t->rank = is_forward ? t->rank + 1 : t->rank - 1;
+    } else {
+        return false;
+    }
+    t->range.left--;
+    *out_item = block_item(t->path[0].block, t->path[0].at);
+    return true;
+}
+
+struct blob *tree_hold(struct tree *t)
+{
+    return t->path[0].blob != NULL ? blob_ref(t->path[0].blob) : NULL;
+}

@@ -1,0 +1,94 @@
+/*
+ * A counted B+tree holds the elements of a list or hash. Each link says how many elements lie below
+ * it, so an element is found by its rank. In a sorted tree it is also found by its key.
+ *
+ * The root is part of the object's row. While the root is the only leaf the object is *packed* and
+ * has no pages. Every other block is a page.
+ *
+ * Changes stay in the handle until tree_save. Failures stick as described in pages.h: check
+ * tree_status before a result is used or the tree is saved.
+ */
+#ifndef KEYSPACE_TREE_H
+#define KEYSPACE_TREE_H
+
+#include "keyspace/block.h"
+#include "keyspace/pages.h"
+
+/* No tree gets this high with 2^32 pages, even if all keys have the maximum size. */
+#define TREE_HEIGHT_MAX 12u
+
+/* A path from the root to a leaf has one stop at each height. */
+struct tree_stop {
+    struct bytes block; /* empty if no block is loaded */
+    struct blob *blob;  /* holds the block; NULL for a root that is borrowed from the view */
+    uint32_t page;
+    uint32_t at; /* the item that the path takes */
+};
+
+enum tree_direction {
+    TREE_FORWARD,
+    TREE_BACKWARD,
+};
+
+struct tree {
+    uint64_t count; /* number of elements; 0 if the key is absent */
+    uint32_t seed;  /* stored for the type, which may derive its keys from it */
+    uint64_t rank;  /* rank of the item that tree_next has returned last */
+    struct pages pages;
+    /* private */
+    enum object_type type;
+    uint64_t expires_ms;
+    bool is_changed;
+    uint32_t free_page; /* first of the chain of unused pages */
+    unsigned height;    /* The root is path[height]. */
+    struct tree_stop path[TREE_HEIGHT_MAX];
+    struct {
+        enum tree_direction direction;
+        uint64_t left;   /* items still to return */
+        uint32_t leaves; /* leaves entered so far */
+    } range;
+};
+
+/*
+ * Opens the object that view_get returned for the key. For an absent key, pass an object that has
+ * nothing but a type. The key and the object's value are borrowed until tree_close.
+ */
+void tree_open(struct tree *t, struct view *view, struct bytes key, const struct object *object);
+void tree_close(struct tree *t);
+static inline enum status tree_status(const struct tree *t)
+{
+    return t->pages.status;
+}
+/* Writes the changes, if any. It deletes the key if no element is left. The status must be OK. */
+void tree_save(struct tree *t);
+
+/* Opens an empty tree for the key of t. tree_adopt then closes t and puts that tree in its place.
+ */
+void tree_open_successor(const struct tree *t, struct tree *out_successor);
+void tree_adopt(struct tree *t, struct tree *successor);
+
+/* Chooses the `count` items from `rank` on, all of which must exist, for tree_next to return. */
+void tree_range(struct tree *t, uint64_t rank, uint64_t count, enum tree_direction direction);
+/*
+ * Returns false at the end of the range or after a failure. The item is borrowed until the next
+ * call on the tree. Any call other than this one and tree_hold ends the range.
+ */
+bool tree_next(struct tree *t, struct item *out_item);
+/* Returns a reference, or NULL, that keeps the last item valid until it is dropped or t is saved.
+ */
+struct blob *tree_hold(struct tree *t);
+/* Returns the number of items whose key is below this one. The tree must be sorted. */
+uint64_t tree_rank_of(struct tree *t, struct bytes key);
+
+/* The following calls copy the item. It may borrow from the same tree only under tree_hold. */
+
+/* Inserts an item without a key so that it gets this rank. */
+void tree_insert(struct tree *t, uint64_t rank, const struct item *item);
+/* Inserts an item by its key, before any with the same key. */
+void tree_insert_sorted(struct tree *t, const struct item *item);
+/* Replaces an item with one that has the same key. */
+void tree_replace(struct tree *t, uint64_t rank, const struct item *item);
+/* Removes items, all of which must exist. Most leaves that go as a whole are not read. */
+void tree_remove(struct tree *t, uint64_t rank, uint64_t count);
+
+#endif

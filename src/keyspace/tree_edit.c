@@ -1,0 +1,425 @@
+/*
+ * An edit of a block leaves *pieces* in its place: none if it became empty, several if it became
+ * too large. Unless there is exactly one, that is an edit of the parent in turn. Above the last
+ * edited block only the counts change.
+ */
+#include "base/mem.h"
+#include "keyspace/tree_internal.h"
+
+/* The most pieces are: half a block, the items before a large one, that one, and the rest. */
+#define PIECES_MAX 4u
+/* A block that shrinks below the first size joins a neighbour if both fit into the second. */
+#define MERGE_BELOW_BYTES (BLOCK_BYTES_MAX / 4u)
+#define MERGED_BYTES_MAX (BLOCK_BYTES_MAX * 3u / 4u)
+/* An unused page holds only the number of the next one. */
+#define FREE_PAGE_BYTES 4u
+
+struct pieces {
+    struct blob *blocks[PIECES_MAX];
+    uint32_t count;
+    struct item links[PIECES_MAX]; /* the items for the parent, once the blocks are pages */
+    uint8_t link_bytes[PIECES_MAX][BLOCK_LINK_BYTES];
+};
+
+static void pieces_clear(struct pieces *p)
+{
+    while (p->count > 0) {
+        blob_unref(p->blocks[--p->count]);
+    }
+}
+
+/* Takes over a block. NULL is what block_build returns if the command must stop. */
+static void pieces_add(struct tree *t, struct pieces *p, struct blob *block)
+{
+    if (block == NULL) {
+        t->pages.status = STATUS_NOT_CACHED;
+    } else if (p->count == PIECES_MAX || !block_is_valid(blob_bytes(block))) {
+        pages_damaged(&t->pages);
+        blob_unref(block);
+    } else {
+        p->blocks[p->count++] = block;
+    }
+}
+
+/* ---- page numbers ---------------------------------------------------------------------------- */
+
+/* Numbers are reused, or a queue would leave ever more pages to remove when it is deleted. */
+static void free_page(struct tree *t, uint32_t page)
+{
+    struct blob *unused = blob_create(FREE_PAGE_BYTES);
+    put_u32_le(unused->data, t->free_page);
+    pages_set(&t->pages, page, unused);
+    t->free_page = page;
+}
+
+static uint32_t take_page(struct tree *t)
+{
+    uint32_t page = t->free_page;
+    if (page == TREE_NO_PAGE) {
+        return pages_add(&t->pages);
+    }
+    struct blob *unused = pages_get(&t->pages, page);
+    if (unused != NULL && unused->size == FREE_PAGE_BYTES) {
+        t->free_page = get_u32_le(unused->data);
+    } else {
+        pages_damaged(&t->pages);
+    }
+    blob_unref(unused);
+    return page;
+}
+
+/* Stores the pieces and makes their links. The first takes `page`, unless that is TREE_NO_PAGE. */
+static void store_pieces(struct tree *t, struct pieces *p, uint32_t page)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct bytes block = blob_bytes(p->blocks[i]);
+        struct link link = {
+            .page = i == 0 && page != TREE_NO_PAGE ? page : take_page(t),
+            .count = block_elements(block, block_count(block)),
+        };
+        pages_set(&t->pages, link.page, blob_ref(p->blocks[i]));
+        block_link_encode(link, p->link_bytes[i]);
+        p->links[i] = (struct item){
+            .key = block_item(block, 0).key,
+            .value = bytes_of(p->link_bytes[i], BLOCK_LINK_BYTES),
+        };
+    }
+}
+
+/* ---- splitting and merging ------------------------------------------------------------------- */
+
+static struct item *decode_items(struct bytes block, uint32_t first, uint32_t end, struct item *out)
+{
+    for (uint32_t i = first; i < end; i++) {
+        *out++ = block_item(block, i);
+    }
+    return out;
+}
+
+/* Returns true if the path's block at this height is the first, or the last, of that height. */
+static bool is_at_edge(const struct tree *t, unsigned height, bool is_first)
+{
+    while (++height <= t->height) {
+        const struct tree_stop *stop = &t->path[height];
+        if (stop->at != (is_first ? 0 : block_count(stop->block) - 1)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/*
+ * Returns true if a new item should get a leaf of its own beside the unchanged one. That fills the
+ * leaves of a list that grows at its ends, and it avoids copying a huge neighbour.
+ */
+static bool goes_beside(const struct tree *t, const struct block_edit *edit)
+{
+    struct bytes leaf = t->path[0].block;
+    bool is_outside = edit->at == 0 || edit->at == block_count(leaf);
+    return t->height > 0 && edit->removed == 0 && is_outside &&
+           (block_count(leaf) == 1 || is_at_edge(t, 0, edit->at == 0));
+}
+
+static void split(struct tree *t,
+                  struct bytes block,
+                  const struct block_edit *edit,
+                  struct pieces *out)
+{
+    uint32_t count = block_count(block) - edit->removed + edit->count;
+    struct item *items = mem_alloc(count * sizeof items[0]);
+    struct item *next = decode_items(block, 0, edit->at, items);
+    for (uint32_t i = 0; i < edit->count; i++) {
+        *next++ = edit->items[i];
+    }
+    (void)decode_items(block, edit->at + edit->removed, block_count(block), next);
+    size_t enough = BLOCK_BYTES_MAX / 2;
+    for (uint32_t first = 0, end = 0; first < count && tree_is_good(t); first = end) {
+        size_t size = BLOCK_HEADER_BYTES + block_item_bytes(&items[end++]);
+        while (end < count && size < enough &&
+               size + block_item_bytes(&items[end]) <= BLOCK_BYTES_MAX) {
+            size += block_item_bytes(&items[end++]);
+        }
+        pieces_add(t,
+                   out,
+                   block_build(t->pages.view, block_height(block), items + first, end - first));
+        enough = BLOCK_BYTES_MAX;
+    }
+    mem_free(items);
+}
+
+/* Computes what the edit leaves of the path's block at this height. */
+static void cut(struct tree *t, unsigned height, const struct block_edit *edit, struct pieces *out)
+{
+    const struct tree_stop *stop = &t->path[height];
+    if (edit->count == 0 && edit->removed == block_count(stop->block)) {
+        return;
+    }
+    struct blob *whole = block_splice(stop->block, edit);
+    if (whole != NULL) {
+        pieces_add(t, out, whole);
+    } else if (height == 0 && goes_beside(t, edit)) {
+        struct blob *old = blob_ref(stop->blob);
+        struct blob *new = block_build(t->pages.view, 0, edit->items, edit->count);
+        pieces_add(t, out, edit->at == 0 ? new : old);
+        pieces_add(t, out, edit->at == 0 ? old : new);
+    } else {
+        split(t, stop->block, edit, out);
+    }
+}
+
+/* Joins two neighbours. `separator` is the key of the parent's link to the right one. */
+static struct blob *join(struct bytes left, struct bytes separator, struct bytes right)
+{
+    struct item *items = mem_alloc(block_count(right) * sizeof items[0]);
+    (void)decode_items(right, 0, block_count(right), items);
+    if (block_height(right) > 0) {
+        items[0].key = separator;
+    }
+    struct block_edit edit = {.at = block_count(left), .items = items, .count = block_count(right)};
+    struct blob *joined = block_splice(left, &edit);
+    mem_free(items);
+    return joined;
+}
+
+/* The ends of a long list are spared, because a queue empties them soon anyway. */
+static bool should_merge(const struct tree *t, unsigned height, const struct pieces *p)
+{
+    if (p->count != 1 || p->blocks[0]->size >= MERGE_BELOW_BYTES ||
+        p->blocks[0]->size >= t->path[height].block.size) {
+        return false;
+    }
+    uint32_t siblings = block_count(t->path[height + 1].block) - 1;
+    return siblings == 1 ||
+           (siblings > 1 && !is_at_edge(t, height, true) && !is_at_edge(t, height, false));
+}
+
+/* Joins the only piece with a neighbour if they fit, and widens the parent's edit to both links. */
+static void merge(struct tree *t, unsigned height, struct pieces *p, struct block_edit *above)
+{
+    bool is_left = above->at == 0;
+    uint32_t left = is_left ? 0 : above->at - 1;
+    struct blob *neighbour = tree_child(t, height + 1, is_left ? 1 : left);
+    if (neighbour != NULL && (size_t)neighbour->size + p->blocks[0]->size <= MERGED_BYTES_MAX) {
+        struct bytes own = blob_bytes(p->blocks[0]);
+        struct bytes other = blob_bytes(neighbour);
+        struct bytes separator = block_item(t->path[height + 1].block, left + 1).key;
+        struct blob *joined = is_left ? join(own, separator, other) : join(other, separator, own);
+        if (joined != NULL) {
+            pieces_clear(p);
+            pieces_add(t, p, joined);
+            *above = (struct block_edit){.at = left, .removed = 2};
+        }
+    }
+    blob_unref(neighbour);
+}
+
+/* ---- the root -------------------------------------------------------------------------------- */
+
+static void forget_path(struct tree *t, unsigned height_end)
+{
+    for (unsigned i = 0; i < height_end; i++) {
+        tree_stop_set(&t->path[i], NULL);
+    }
+}
+
+/* Takes over the reference. NULL makes the tree empty. */
+static void set_root(struct tree *t, struct blob *root)
+{
+    forget_path(t, t->height + 1);
+    t->height = root != NULL ? block_height(blob_bytes(root)) : 0;
+    tree_stop_set(&t->path[t->height], root);
+    if (root == NULL) {
+        t->path[0].block = block_empty();
+    }
+    if (t->height == 0 && t->pages.extent.count > 0) {
+        reached("keyspace: a tree is packed again");
+        pages_abandon(&t->pages);
+        t->free_page = TREE_NO_PAGE;
+    }
+}
+
+/* A root with one child gives way to it, unless that is a huge leaf. */
+static void lower_root(struct tree *t)
+{
+    while (t->height > 0 && tree_is_good(t) && block_count(t->path[t->height].block) == 1) {
+        struct blob *child = tree_child(t, t->height, 0);
+        if (child == NULL || child->size > BLOCK_BYTES_MAX) {
+            blob_unref(child);
+            return;
+        }
+        free_page(t, block_link(t->path[t->height].block, 0).page);
+        set_root(t, child);
+    }
+}
+
+static void replace_root(struct tree *t, struct pieces *p)
+{
+    if (p->count == 0 || (p->count == 1 && p->blocks[0]->size <= BLOCK_BYTES_MAX)) {
+        set_root(t, p->count > 0 ? blob_ref(p->blocks[0]) : NULL);
+        return;
+    }
+    if (t->height + 1 == TREE_HEIGHT_MAX) {
+        t->pages.status = STATUS_TOO_LARGE;
+        return;
+    }
+    reached("keyspace: a tree grows higher");
+    store_pieces(t, p, TREE_NO_PAGE);
+    struct blob *root = block_build(t->pages.view, t->height + 1, p->links, p->count);
+    if (root != NULL) {
+        set_root(t, root);
+    } else {
+        t->pages.status = STATUS_NOT_CACHED;
+    }
+}
+
+/* ---- edits ----------------------------------------------------------------------------------- */
+
+/* Takes over the reference to a new version of the path's block. */
+static void replace_block(struct tree *t, unsigned height, struct blob *block)
+{
+    tree_stop_set(&t->path[height], block);
+    if (height < t->height) {
+        pages_set(&t->pages, t->path[height].page, blob_ref(block));
+    }
+}
+
+/* Adds to the counts of the path's links from this height up. */
+static void recount(struct tree *t, unsigned height, int64_t added)
+{
+    for (; height <= t->height && added != 0; height++) {
+        struct tree_stop *stop = &t->path[height];
+        bool is_own = height < t->height ? pages_is_own(&t->pages, stop->page, stop->blob)
+                                         : stop->blob != NULL && stop->blob->refs == 1;
+        if (!is_own) {
+            replace_block(t, height, blob_copy(stop->block));
+        }
+        struct link link = block_link(stop->block, stop->at);
+        link.count += (uint64_t)added;
+        block_set_link(stop->blob, stop->at, link);
+    }
+}
+
+/*
+ * Puts the pieces in the place of the path's block, which is not the root. Returns true if the
+ * parent needs *out_edit, and false if only its count changes.
+ */
+static bool place(struct tree *t, unsigned height, struct pieces *p, struct block_edit *out_edit)
+{
+    struct bytes parent = t->path[height + 1].block;
+    struct block_edit edit = {.at = t->path[height + 1].at, .removed = 1};
+    if (should_merge(t, height, p)) {
+        merge(t, height, p, &edit);
+    }
+    if (p->count == 1 && edit.removed == 1) {
+        replace_block(t, height, blob_ref(p->blocks[0]));
+        return false;
+    }
+    for (uint32_t i = p->count; i < edit.removed; i++) {
+        free_page(t, block_link(parent, edit.at + i).page);
+    }
+    store_pieces(t, p, block_link(parent, edit.at).page);
+    p->links[0].key = block_item(parent, edit.at).key;
+    edit.items = p->links;
+    edit.count = p->count;
+    *out_edit = edit;
+    return true;
+}
+
+/* Edits the path's block at this height, which adds `added` elements to the tree. */
+static void edit_path(struct tree *t, unsigned height, struct block_edit edit, int64_t added)
+{
+    /* An edit borrows from the pieces of the height below, so two sets take turns. */
+    struct pieces sets[2];
+    sets[0].count = sets[1].count = 0;
+    t->count += (uint64_t)added;
+    t->is_changed = true;
+    for (; pages_spend(&t->pages, WORK_SEEK); height++) {
+        struct pieces *p = &sets[height % 2];
+        pieces_clear(p);
+        cut(t, height, &edit, p);
+        forget_path(t, height);
+        if (!tree_is_good(t)) {
+            break;
+        }
+        if (height == t->height) {
+            replace_root(t, p);
+            break;
+        }
+        if (!place(t, height, p, &edit)) {
+            recount(t, height + 1, added);
+            break;
+        }
+    }
+    pieces_clear(&sets[0]);
+    pieces_clear(&sets[1]);
+    lower_root(t);
+}
+
+static void put_item(struct tree *t, const struct item *item, uint32_t removed)
+{
+    struct block_edit edit = {.at = t->path[0].at, .removed = removed, .items = item, .count = 1};
+    edit_path(t, 0, edit, 1 - (int64_t)removed);
+}
+
+void tree_insert(struct tree *t, uint64_t rank, const struct item *item)
+{
+    ensure(rank <= t->count || !tree_is_good(t));
+    if (tree_seek_rank(t, rank)) {
+        put_item(t, item, 0);
+    }
+}
+
+void tree_insert_sorted(struct tree *t, const struct item *item)
+{
+    if (tree_seek_key(t, item->key)) {
+        put_item(t, item, 0);
+    }
+}
+
+void tree_replace(struct tree *t, uint64_t rank, const struct item *item)
+{
+    ensure(rank < t->count || !tree_is_good(t));
+    if (tree_seek_rank(t, rank)) {
+        put_item(t, item, 1);
+    }
+}
+
+/* Removes the path's leaf and as many of its next siblings as `count` elements cover. */
+static uint64_t remove_leaves(struct tree *t, uint64_t count)
+{
+    struct bytes parent = t->path[1].block;
+    struct block_edit edit = {.at = t->path[1].at};
+    uint64_t removed = 0;
+    for (; edit.at + edit.removed < block_count(parent); edit.removed++) {
+        struct link link = block_link(parent, edit.at + edit.removed);
+        if (link.count > count - removed) {
+            break;
+        }
+        removed += link.count;
+        free_page(t, link.page);
+    }
+    edit_path(t, 1, edit, -(int64_t)removed);
+    return removed;
+}
+
+void tree_remove(struct tree *t, uint64_t rank, uint64_t count)
+{
+    ensure((rank <= t->count && count <= t->count - rank) || !tree_is_good(t));
+    if (count > 0 && count == t->count) {
+        t->count = 0;
+        t->is_changed = true;
+        set_root(t, NULL);
+        return;
+    }
+    while (count > 0 && tree_seek_rank(t, rank)) {
+        uint32_t at = t->path[0].at;
+        uint32_t rest = block_count(t->path[0].block) - at;
+        if (at == 0 && rest <= count && t->height > 0) {
+            count -= remove_leaves(t, count);
+            continue;
+        }
+        struct block_edit edit = {.at = at, .removed = count < rest ? (uint32_t)count : rest};
+        edit_path(t, 0, edit, -(int64_t)edit.removed);
+        count -= edit.removed;
+    }
+}

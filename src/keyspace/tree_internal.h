@@ -1,0 +1,25 @@
+/* tree.c finds paths in a tree, and tree_edit.c changes the blocks along them. */
+#ifndef KEYSPACE_TREE_INTERNAL_H
+#define KEYSPACE_TREE_INTERNAL_H
+
+#include "keyspace/tree.h"
+
+#define TREE_NO_PAGE UINT32_MAX
+
+static inline bool tree_is_good(const struct tree *t)
+{
+    return tree_status(t) == STATUS_OK;
+}
+
+/* Replaces the block of a stop and takes over the reference. NULL leaves the stop without one. */
+void tree_stop_set(struct tree_stop *stop, struct blob *blob);
+/* Returns a new reference to a child of path[height], or NULL after a failure. */
+struct blob *tree_child(struct tree *t, unsigned height, uint32_t at);
+/*
+ * These set the path to an item or to the place behind the last one of a leaf. They return false
+ * after a failure.
+ */
+MUST_CHECK bool tree_seek_rank(struct tree *t, uint64_t rank);
+MUST_CHECK bool tree_seek_key(struct tree *t, struct bytes key);
+
+#endif

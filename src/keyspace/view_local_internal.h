@@ -1,0 +1,52 @@
+/* view_local.c keeps the rows of objects, view_local_pages.c those of pages, and chores.c its own.
+ */
+#ifndef KEYSPACE_VIEW_LOCAL_INTERNAL_H
+#define KEYSPACE_VIEW_LOCAL_INTERNAL_H
+
+#include "keyspace/view_local.h"
+
+static inline struct view_local *local_of(struct view *v)
+{
+    return container_of(v, struct view_local, base);
+}
+
+static inline struct database *local_database(const struct view_local *v)
+{
+    return &v->databases[v->space.database];
+}
+
+/* ---- view_local.c ---------------------------------------------------------------------------- */
+
+/* Works like store_get, but prefers kept rows, notes a miss, and turns damage into NOT_CACHED. */
+MUST_CHECK enum status local_row(struct view_local *v, struct bytes row_key, struct blob **out_row);
+/* Looks up a key's object, expired or not. */
+MUST_CHECK enum status local_find(struct view_local *v,
+                                  struct bytes key,
+                                  struct object *out_object);
+/* Records that an object's pages lie elsewhere. Its version stays, so WATCH does not notice. */
+void local_relocate(struct view_local *v,
+                    struct bytes key,
+                    const struct object *old,
+                    const struct extent *extent);
+bool local_has_lock(const struct view_local *v, struct bytes key);
+
+/* ---- view_local_pages.c ---------------------------------------------------------------------- */
+
+enum status local_get_page(struct view *view, const struct page_name *name, struct blob **out_page);
+/* A NULL page deletes the row. */
+void local_put_page(struct view *view, const struct page_name *name, struct blob *page);
+void local_spare(struct view *view, const struct extent *extent);
+/* Counts the pages, and adds the chores, when a key's extent changes from `old` to `new`. */
+void local_change_extent(struct view_local *v,
+                         struct bytes key,
+                         const struct extent *old,
+                         const struct extent *new);
+
+/* ---- chores.c -------------------------------------------------------------------------------- */
+
+/* Has the pages of an extent removed that no object owns any more. */
+void chores_remove(struct view_local *v, const struct extent *extent);
+/* Has the pages of the key's object moved under the key's slot. */
+void chores_move(struct view_local *v, struct bytes key);
+
+#endif

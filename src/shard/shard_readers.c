@@ -1,0 +1,260 @@
+/*
+ * A reader is a task that reads the state of the moment when it started, while entries go on being
+ * applied. It keeps the rows of its keys, and apply hands it the old version of each of their pages
+ * that changes (STEP-3). If that fails, the read starts again, and this time apply waits for it.
+ *
+ * A reader without a request is a *rehearsal*: it runs a write that has entered the log, and
+ * discards the result. The pages that the write needs are then cached when its entry is applied.
+ */
+#include "base/level.h"
+#include "base/mem.h"
+#include "shard/task.h"
+
+/* This is enough work to look up some elements, and yields no reply worth counting. */
+#define SHORT_WORK (64u * KIB)
+
+struct reader {
+    struct list link; /* in shard.readers, oldest first */
+    struct task *task;
+    struct shard_request *request; /* NULL for a rehearsal */
+    struct view_local view;
+    struct database databases[LIMIT_DATABASES]; /* as they were at the start */
+    uint64_t wall_ms;
+    uint64_t work; /* in all steps so far */
+    enum command_result result;
+};
+
+static struct reader *reader_of(struct list *link)
+{
+    return container_of(link, struct reader, link);
+}
+
+static void on_wake(struct task *t);
+
+static struct reader *reader_create(struct shard *s, struct task_options options)
+{
+    struct reader *reader = mem_alloc_zero(sizeof *reader);
+    struct keyspace space = shard_keyspace(s, 0);
+    memcpy(reader->databases, s->databases, sizeof reader->databases);
+    shard_view_init(s, &reader->view, reader->databases);
+    reader->view.has_lock = NULL; /* Locks that are taken later do not concern this read. */
+    view_local_begin(&reader->view, &space, s->time_ms, 0);
+    options.view = &reader->view;
+    options.wake = on_wake;
+    options.owner = reader;
+    reader->task = task_create(s, &options);
+    list_append(&s->readers, &reader->link);
+    return reader;
+}
+
+static void reader_destroy(struct reader *reader)
+{
+    list_remove(&reader->link);
+    task_destroy(reader->task);
+    view_local_deinit(&reader->view);
+    mem_free(reader);
+}
+
+void shard_forget_reader(struct shard_request *r)
+{
+    if (r->reader != NULL) {
+        struct shard *s = r->reader->task->shard;
+        s->reader_count--;
+        s->holding_count -= r->was_outdated ? 1 : 0;
+        reader_destroy(r->reader);
+        r->reader = NULL;
+    }
+}
+
+void shard_readers_deinit(struct shard *s)
+{
+    while (!list_is_empty(&s->readers)) {
+        reader_destroy(reader_of(s->readers.next));
+    }
+}
+
+void shard_page_changes(void *shard, const struct page_name *name, struct bytes row_key)
+{
+    struct shard *s = shard;
+    list_each(link, &s->readers) {
+        view_local_keep_page(&reader_of(link)->view, name, row_key);
+    }
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+static bool step(struct reader *reader, uint64_t work_max)
+{
+    bool has_ended = task_resume(reader->task, work_max);
+    reader->work += reader->view.execution.work;
+    reader->task->shard->read_work += reader->view.execution.work;
+    return has_ended;
+}
+
+/* The first step is taken at once, because it notes the state that is read. */
+static void start(struct reader *reader)
+{
+    if (step(reader, SHORT_WORK)) {
+        task_sleep(reader->task);
+    }
+}
+
+/* A flush or a snapshot drops rows without handing them over. */
+static bool has_lost_rows(const struct shard *s, const struct reader *reader)
+{
+    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+        if (reader->databases[i].epoch != s->databases[i].epoch) {
+            return true;
+        }
+    }
+    return reader->view.space.generation != s->generation;
+}
+
+/* A long read yields to older ones once the turn's work is done or their replies are large. */
+static bool must_yield(struct shard *s, const struct reader *reader)
+{
+    uint64_t bytes = 0;
+    bool is_oldest = true;
+    bool is_older = true;
+    list_each(link, &s->readers) {
+        const struct reader *other = reader_of(link);
+        is_older = is_older && other != reader;
+        is_oldest = is_oldest && !(is_older && other->work >= SHORT_WORK);
+        bytes += other->task->reply.size;
+    }
+    return !is_oldest && (s->read_work > SHARD_TURN_WORK || bytes > SHARD_COPY_BYTES);
+}
+
+static void finish(struct shard *s, struct reader *reader, bool is_answered)
+{
+    struct shard_request *r = reader->request;
+    struct task *t = reader->task;
+    if (r == NULL) {
+        s->rehearsal_count--;
+        reader_destroy(reader);
+        return;
+    }
+    if (is_answered) {
+        s->lookups = t->lookups;
+        shard_count_read(s, t->reply.size);
+        task_take_reply(t, r->reply);
+    }
+    shard_forget_reader(r);
+    r->is_copied = is_answered;
+    r->was_outdated = !is_answered;
+    shard_resume_read(s, r);
+    shard_follow_run(s);
+}
+
+static void on_wake(struct task *t)
+{
+    struct reader *reader = t->options.owner;
+    struct shard *s = t->shard;
+    bool is_long = reader->work >= SHORT_WORK;
+    if (has_lost_rows(s, reader) || (is_long && reader->request == NULL)) {
+        finish(s, reader, false);
+    } else if (is_long && must_yield(s, reader)) {
+        task_sleep(t);
+    } else if (!step(reader, is_long ? WORK_STEP : SHORT_WORK)) {
+        return;
+    } else if (reader->view.damage != STATUS_OK) {
+        shard_halt_damaged(s, reader->view.damage);
+    } else if (!s->env->is_halted) {
+        finish(s, reader, reader->result != COMMAND_NOT_CACHED);
+    }
+}
+
+/* ---- reads ----------------------------------------------------------------------------------- */
+
+static void run_read(struct task *t, const struct command *command, const struct entry_command *c)
+{
+    struct reader *reader = t->options.owner;
+    bool is_kept = task_keep_keys(t, command, c);
+    ensure(is_kept && reader->work == 0); /* shard_run_read has just found all these rows. */
+    reader->result = shard_read_on(t->shard, &reader->view, command, c, reader->wall_ms, &t->reply);
+}
+
+bool shard_start_reader(struct shard *s, struct shard_request *r)
+{
+    if (s->reader_count >= SHARD_READERS_MAX) {
+        return false;
+    }
+    reached("shard: a read goes on in steps");
+    s->stats->commands_paused++;
+    s->reader_count++;
+    s->holding_count += r->was_outdated ? 1 : 0;
+    r->reader = reader_create(s, (struct task_options){.command = r->bytes, .run = run_read});
+    r->reader->request = r;
+    r->reader->wall_ms = s->read_view.wall_ms;
+    start(r->reader);
+    return true;
+}
+
+/* ---- rehearsals ------------------------------------------------------------------------------ */
+
+/* Runs a write whose first key has pages. Returns false if it lacked a row. */
+static bool rehearse_on(struct shard *s,
+                        struct view_local *v,
+                        const struct command *command,
+                        const struct entry_command *c,
+                        const struct bytes *args)
+{
+    struct object object;
+    struct write_set discarded;
+    struct buf reply;
+    view_select(&v->base, c->database);
+    enum status status = view_get(&v->base, args[command->keys.first], &object);
+    if (status != STATUS_OK || !object_has_pages(&object)) {
+        return status != STATUS_NOT_CACHED;
+    }
+    v->execution.has_pages = true;
+    write_set_init(&discarded, &v->base);
+    view_select(&discarded.base, c->database);
+    buf_init(&reply, SIZE_MAX / 2);
+    struct command_call call = shard_call(s, command, c, &discarded.base, &reply);
+    call.args = args;
+    call.lookups = NULL;
+    enum command_result result = command->handler(&call);
+    buf_deinit(&reply);
+    write_set_deinit(&discarded);
+    return result != COMMAND_NOT_CACHED || v->execution.work > v->execution.work_max;
+}
+
+static void run_rehearsal(struct task *t,
+                          const struct command *command,
+                          const struct entry_command *c)
+{
+    if (task_keep_keys(t, command, c)) {
+        (void)rehearse_on(t->shard, t->options.view, command, c, t->shard->args.list);
+    }
+}
+
+void shard_rehearse(struct shard *s,
+                    struct bytes encoded,
+                    const struct command *command,
+                    const struct entry_command *c,
+                    const struct bytes *args)
+{
+    struct keyspace space = shard_keyspace(s, c->database);
+    bool edits = (command->flags & COMMAND_WRITE) != 0 && command->keys.first != 0 &&
+                 (command->level >= LEVEL_PAGES || (command->flags & COMMAND_REWRITES) != 0);
+    if (!edits || s->databases[c->database].pages == 0 || encoded.size > SHORT_WORK ||
+        s->rehearsal_count >= SHARD_REHEARSALS_MAX || s->read_work > SHARD_TURN_WORK) {
+        return;
+    }
+    view_local_begin(&s->read_view, &space, s->time_ms, 0);
+    s->read_view.execution = (struct execution){.work_max = SHORT_WORK};
+    bool is_cached = rehearse_on(s, &s->read_view, command, c, args);
+    s->read_work += s->read_view.execution.work;
+    if (!is_cached) {
+        struct task_options options = {
+            .command = encoded,
+            .haste = STORE_HASTE_AHEAD,
+            .run = run_rehearsal,
+        };
+        reached("shard: pages are read ahead of their entry");
+        shard_ahead_begin(s);
+        s->rehearsal_count++;
+        start(reader_create(s, options));
+    }
+}

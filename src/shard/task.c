@@ -1,0 +1,204 @@
+#include "shard/task.h"
+
+#include "base/mem.h"
+
+static void task_free(struct task *t)
+{
+    list_remove(&t->link);
+    store_fetch_deinit(&t->fetch);
+    mem_free(t);
+}
+
+static void wake(struct task *t)
+{
+    t->is_asleep = false;
+    t->options.wake(t);
+}
+
+static void on_timer(struct env_timer *timer)
+{
+    wake(container_of(timer, struct task, timer));
+}
+
+static void on_fetched(struct store_fetch *fetch)
+{
+    struct task *t = container_of(fetch, struct task, fetch);
+    t->is_fetching = false;
+    store_fetch_deinit(fetch);
+    if (t->fiber != NULL) {
+        wake(t);
+    } else {
+        task_free(t);
+    }
+}
+
+/* ---- on the fiber ---------------------------------------------------------------------------- */
+
+static bool on_pause(struct execution *e)
+{
+    struct task *t = e->owner;
+    const struct view_local *v = t->options.view;
+    return !v->is_outdated && v->damage == STATUS_OK && !t->shard->env->is_halted &&
+           fiber_pause(t->fiber);
+}
+
+static void run(void *ctx)
+{
+    struct task *t = ctx;
+    struct entry_reader reader;
+    struct entry_command c;
+    const struct command *command = NULL;
+    entry_reader_of(t->options.command, &reader);
+    enum status status = shard_read_command(t->shard, &reader, &c, &command);
+    ensure(status == STATUS_OK); /* The command was decoded before it became a task. */
+    t->options.run(t, command, &c);
+}
+
+struct keeping {
+    struct view_local *view;
+    bool is_complete;
+};
+
+static bool keep_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct keeping *k = ctx;
+    (void)is_written;
+    k->is_complete = view_local_keep(k->view, database, key) && k->is_complete;
+    return true;
+}
+
+bool task_keep_keys(struct task *t, const struct command *command, const struct entry_command *c)
+{
+    struct keeping k = {.view = t->options.view};
+    do {
+        k.is_complete = true;
+        (void)shard_each_key(t->shard, command, c, keep_key, &k);
+    } while (!k.is_complete && view_pause(&k.view->base));
+    if (k.is_complete) {
+        t->fetch.bytes_max =
+            TASK_FETCH_BYTES; /* Unlike these rows, pages are not needed at once. */
+    }
+    return k.is_complete;
+}
+
+/* ---- from outside ---------------------------------------------------------------------------- */
+
+struct task *task_create(struct shard *s, const struct task_options *options)
+{
+    struct task *t = mem_alloc_zero(sizeof *t);
+    struct view_local *v = options->view;
+    t->shard = s;
+    t->options = *options;
+    t->timer.cb = on_timer;
+    t->fetch.done = on_fetched;
+    t->fetch.haste = options->haste;
+    buf_init(&t->reply, SIZE_MAX / 2);
+    buf_init(&t->copy, SIZE_MAX / 2);
+    if (shared_holds(options->memory, options->command)) {
+        t->options.memory = shared_ref(options->memory);
+    } else {
+        buf_append_bytes(&t->copy, options->command);
+        t->options.command = buf_bytes(&t->copy);
+        t->options.memory = NULL;
+    }
+    view_local_set_keeping(v, true);
+    v->execution.pause = on_pause;
+    v->execution.owner = t;
+    t->fiber = fiber_create(run, t);
+    list_append(&s->tasks, &t->link);
+    return t;
+}
+
+/* Other commands use the shard's scratch fields during a pause. */
+static void exchange_scratch(struct task *t)
+{
+    struct shard *s = t->shard;
+    struct shard_args args = s->args;
+    struct shard_args body_args = s->body_args;
+    struct command_lookups lookups = s->lookups;
+    s->args = t->args;
+    s->body_args = t->body_args;
+    s->lookups = t->lookups;
+    t->args = args;
+    t->body_args = body_args;
+    t->lookups = lookups;
+}
+
+void task_destroy(struct task *t)
+{
+    struct view_local *v = t->options.view;
+    v->is_outdated = true;
+    exchange_scratch(t);
+    fiber_destroy(t->fiber);
+    exchange_scratch(t);
+    t->fiber = NULL;
+    view_local_set_keeping(v, false);
+    v->execution.pause = NULL;
+    if (!t->shard->is_stopped) {
+        env_timer_stop(t->shard->env, &t->timer);
+    }
+    shared_unref(t->options.memory);
+    buf_deinit(&t->copy);
+    buf_deinit(&t->reply);
+    mem_free(t->args.list);
+    mem_free(t->body_args.list);
+    if (!t->is_fetching) {
+        task_free(t);
+    }
+}
+
+void task_take_reply(struct task *t, struct buf *to)
+{
+    if (to->size == 0) {
+        buf_move(to, &t->reply);
+    } else {
+        buf_append_bytes(to, buf_bytes(&t->reply));
+    }
+}
+
+void task_sleep(struct task *t)
+{
+    t->is_asleep = true;
+    if (!t->shard->is_stopped) {
+        env_timer_start(t->shard->env, &t->timer, SHARD_RESUME_MS);
+    }
+}
+
+bool task_resume(struct task *t, uint64_t work_max)
+{
+    struct view_local *v = t->options.view;
+    ensure(!t->is_asleep);
+    v->execution.work = 0;
+    v->execution.work_max = work_max;
+    exchange_scratch(t);
+    bool has_ended = fiber_resume(t->fiber);
+    exchange_scratch(t);
+    if (has_ended) {
+        return true;
+    }
+    view_local_take_missed(v, &t->fetch);
+    if (store_fetch_count(&t->fetch) == 0 || t->shard->is_stopped) {
+        task_sleep(t);
+        return false;
+    }
+    t->is_asleep = true;
+    t->is_fetching = true;
+    store_fetch_start(t->shard->store, &t->fetch);
+    return false;
+}
+
+void tasks_stop(struct shard *s)
+{
+    list_each(link, &s->tasks) {
+        env_timer_stop(s->env, &container_of(link, struct task, link)->timer);
+    }
+}
+
+void tasks_deinit(struct shard *s)
+{
+    while (!list_is_empty(&s->tasks)) {
+        struct task *t = container_of(s->tasks.next, struct task, link);
+        ensure(t->fiber == NULL);
+        task_free(t);
+    }
+}

@@ -1,0 +1,64 @@
+/*
+ * A task runs one command on a fiber, so that it can pause while pages are fetched or when it has
+ * done a step's work. Every command first runs without a task, and nearly all end there. One that
+ * has to pause starts again, once, as a task (STEP-1). Include this only within src/shard.
+ */
+#ifndef SHARD_TASK_H
+#define SHARD_TASK_H
+
+#include "base/fiber.h"
+#include "shard/shard_internal.h"
+
+/* One fetch of a task reads about this much, however many pages were asked for. */
+#define TASK_FETCH_BYTES (1u * MIB)
+
+struct task_options {
+    struct bytes command;    /* as entry_append encodes it */
+    struct shared *memory;   /* If this holds the command, it is shared instead of copied. */
+    struct view_local *view; /* borrowed until task_destroy; it keeps rows until then */
+    enum store_priority haste;
+    /* Runs the command, which is decoded in shard->args, on the fiber. */
+    void (*run)(struct task *t, const struct command *command, const struct entry_command *c);
+    /* Says from the loop that the task can go on. The owner resumes it then, or later. */
+    void (*wake)(struct task *t);
+    void *owner;
+};
+
+struct task {
+    struct shard *shard;
+    struct task_options options;
+    struct buf reply;
+    struct command_lookups lookups;
+    bool is_asleep; /* wake() is still to come. */
+    /* private */
+    struct list link;    /* in shard.tasks */
+    struct fiber *fiber; /* NULL once the task is destroyed and only its fetch is left */
+    struct buf copy;
+    /* These and `lookups` are exchanged with those of the shard while the fiber runs. */
+    struct shard_args args;
+    struct shard_args body_args;
+    struct store_fetch fetch;
+    bool is_fetching;
+    struct env_timer timer;
+};
+
+struct task *task_create(struct shard *s, const struct task_options *options);
+/* Cancels the command if it is paused; it then has had no effect. wake() is not called any more. */
+void task_destroy(struct task *t);
+/* Lets the command do this much work. Returns true if it has ended; otherwise it is asleep. */
+MUST_CHECK bool task_resume(struct task *t, uint64_t work_max);
+/* Appends the reply of an ended command, without a copy if `to` is empty. */
+void task_take_reply(struct task *t, struct buf *to);
+/* Puts a task to sleep until a later turn. */
+void task_sleep(struct task *t);
+/* For run(): waits until the rows of all the command's keys are kept. False is as in view_pause. */
+MUST_CHECK bool task_keep_keys(struct task *t,
+                               const struct command *command,
+                               const struct entry_command *c);
+
+/* Stops the timers of all tasks of the shard for good. */
+void tasks_stop(struct shard *s);
+/* Frees the tasks whose fetches never ended. All others must have been destroyed. */
+void tasks_deinit(struct shard *s);
+
+#endif
