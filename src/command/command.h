@@ -91,9 +91,10 @@ enum command_id {
     COMMAND_ID_TXNMARK = 68,
     COMMAND_ID_TXNCLOSE = 69,
     COMMAND_ID_TXNEND = 70,
-    COMMAND_ID_LEVEL = 71, /* internal: raises the group's level (base/level.h) */
-    COMMAND_ID_WALK = 72,  /* internal: KEYS, SCAN and RANDOMKEY in a transaction */
-    COMMAND_ID_CHORE = 73, /* internal: removes or moves pages (keyspace/chores.h) */
+    COMMAND_ID_LEVEL = 71,      /* internal: raises the group's level (base/level.h) */
+    COMMAND_ID_WALK = 72,       /* internal: KEYS, SCAN and RANDOMKEY in a transaction */
+    COMMAND_ID_CHORE = 73,      /* internal: removes or moves pages (keyspace/chores.h) */
+    COMMAND_ID_TXNRESERVE = 74, /* internal: keeps writes away from keys (HOLD-3) */
     COMMAND_ID_COUNT
 };
 

@@ -7,12 +7,13 @@
 #include "base/level.h"
 #include "command/command.h"
 
-#define TRANSACT(text, number, flag, what)                                                         \
+#define TRANSACT_SINCE(lowest, text, number, flag, what)                                           \
     {                                                                                              \
-        .name = text, .id = number, .semantics = 1, .arity_min = 2, .arity_max = 2,                \
-        .flags = (flag) | COMMAND_INTERNAL, .policy = COMMAND_ONE_SHARD, .group = "transactions",  \
-        .since = "1.0.0", .summary = what, .acl = "@transaction",                                  \
+        .name = text, .id = number, .semantics = 1, .level = lowest, .arity_min = 2,               \
+        .arity_max = 2, .flags = (flag) | COMMAND_INTERNAL, .policy = COMMAND_ONE_SHARD,           \
+        .group = "transactions", .since = "1.0.0", .summary = what, .acl = "@transaction",         \
     }
+#define TRANSACT(...) TRANSACT_SINCE(LEVEL_FIRST, __VA_ARGS__)
 
 const struct command command_table_transact[] = {
     TRANSACT("exec1", COMMAND_ID_EXEC, COMMAND_WRITE, "Run a transaction of one group"),
@@ -29,33 +30,8 @@ const struct command command_table_transact[] = {
     TRANSACT("txnmark", COMMAND_ID_TXNMARK, COMMAND_WRITE, "Drop records that are over everywhere"),
     TRANSACT("txnclose", COMMAND_ID_TXNCLOSE, COMMAND_WRITE, "Give no first yes to the dead"),
     TRANSACT("txnend", COMMAND_ID_TXNEND, COMMAND_WRITE, "Forget dead incarnations"),
-    {
-        .name = "level",
-        .id = COMMAND_ID_LEVEL,
-        .semantics = 1,
-        .level = LEVEL_DELETIONS, /* the first level that a group is raised to */
-        .arity_min = 2,
-        .arity_max = 2,
-        .flags = COMMAND_WRITE | COMMAND_INTERNAL,
-        .policy = COMMAND_ONE_SHARD,
-        .group = "server",
-        .since = "1.0.0",
-        .summary = "Raise the group's level",
-        .acl = "@transaction",
-    },
-    {
-        .name = "chore",
-        .id = COMMAND_ID_CHORE,
-        .semantics = 1,
-        .level = LEVEL_PAGES,
-        .arity_min = 2,
-        .arity_max = 2,
-        .flags = COMMAND_WRITE | COMMAND_INTERNAL,
-        .policy = COMMAND_ONE_SHARD,
-        .group = "server",
-        .since = "1.0.0",
-        .summary = "Remove or move some pages",
-        .acl = "@transaction",
-    },
+    TRANSACT_SINCE(LEVEL_PAGES, "txnreserve", COMMAND_ID_TXNRESERVE, COMMAND_WRITE, "Reserve keys"),
+    TRANSACT_SINCE(LEVEL_DELETIONS, "level", COMMAND_ID_LEVEL, COMMAND_WRITE, "Raise the level"),
+    TRANSACT_SINCE(LEVEL_PAGES, "chore", COMMAND_ID_CHORE, COMMAND_WRITE, "Remove or move pages"),
     {.name = NULL},
 };

@@ -115,12 +115,12 @@ void view_recorded_deinit(struct view_recorded *v)
 
 void view_recorded_begin(struct view_recorded *v, uint64_t now_ms)
 {
-    omap_deinit(&v->rows);
     omap_deinit(&v->pages);
     omap_deinit(&v->missed);
     v->runs = v->has_missed ? v->runs + 1 : 1;
     v->has_missed = false;
     v->is_unsettled = false;
+    v->has_changed = false;
     v->now_ms = now_ms;
     v->has_expired = false;
 }
@@ -131,7 +131,12 @@ void view_recorded_add(struct view_recorded *v,
                        struct bytes row)
 {
     struct object object;
+    struct omap_item before;
     if (object_decode(row, &object) == STATUS_OK) {
+        if (object_has_pages(&object) && omap_get(&v->rows, name_of(v, database, key), &before)) {
+            v->has_changed = v->has_changed || before.value == NULL ||
+                             !bytes_equal(blob_bytes(before.value), row);
+        }
         v->has_pages = v->has_pages || !object_is_plain(&object);
         v->is_unsettled = v->is_unsettled || !extent_is_settled(&object.extent, key);
     }

@@ -22,6 +22,7 @@ struct view_recorded {
     bool has_missed;   /* A command has needed a page that was not added. */
     bool has_pages;    /* Some object is not a plain string. */
     bool is_unsettled; /* The pages of some object are being moved. */
+    bool has_changed;  /* Some object with pages has another version than in the run before. */
     bool is_damaged;
     /* private */
     struct omap rows;  /* (database, key) → encoded object, or NULL for an absent key */
@@ -38,7 +39,7 @@ struct view_recorded {
 
 void view_recorded_init(struct view_recorded *v);
 void view_recorded_deinit(struct view_recorded *v);
-/* Forgets all rows and sets the time against which expiry is checked. */
+/* Starts a run, for which every row must be added anew, at the time that decides expiry. */
 void view_recorded_begin(struct view_recorded *v, uint64_t now_ms);
 /* Copies a row into the view. `row` is an encoded object, or empty if the key is absent. */
 void view_recorded_add(struct view_recorded *v,

@@ -226,6 +226,7 @@ static bool is_transact_good(struct router *r,
         return is_work_good(r, peer, group, true, argument);
     case COMMAND_ID_VERSIONS:
     case COMMAND_ID_ROWS:
+    case COMMAND_ID_TXNRESERVE:
         return are_keys_good(r, group, argument);
     case COMMAND_ID_TXNCHECK:
     case COMMAND_ID_TXNCOMMIT:

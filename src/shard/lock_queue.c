@@ -25,6 +25,8 @@
  * clock cannot jump the queue.
  */
 #define LINE_MS 1000u
+/* Reservations are checked for their age at this interval. */
+#define LAPSE_TICK_MS (RESERVATION_MS / 4u)
 
 static struct shard_request *request_of(struct list *link)
 {
@@ -77,6 +79,7 @@ void lock_queue_init(struct shard *s)
     omap_init(&h->names);
     omap_init(&h->order_tokens);
     omap_init(&h->tail);
+    reservations_init(&h->reserved);
     buf_init(&h->name, 1 + LIMIT_KEY_BYTES);
 }
 
@@ -86,6 +89,7 @@ void lock_queue_deinit(struct shard *s)
     omap_deinit(&h->names);
     omap_deinit(&h->order_tokens);
     omap_deinit(&h->tail);
+    reservations_clear(&h->reserved);
     buf_deinit(&h->name);
 }
 
@@ -93,12 +97,88 @@ void lock_queue_update(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
     h->is_needed = h->is_inheriting || h->tail_count > 0 || h->write_count > 0 ||
-                   participant_prepared_count(s->participant) > 0;
+                   h->reserved.names.count > 0 || participant_prepared_count(s->participant) > 0;
 }
 
 bool shard_may_queue(const struct shard *s)
 {
     return s->lock_queue.is_needed;
+}
+
+/* ---- reservations ---------------------------------------------------------------------------- */
+
+static void watch_lapses(struct shard *s);
+
+static void on_lapse_tick(struct env_timer *timer)
+{
+    struct shard *s = container_of(timer, struct shard, lock_queue.lapse_timer);
+    s->lock_queue.is_lapse_watched = false;
+    if (reservations_lapse(&s->lock_queue.reserved, env_now_us(s->env))) {
+        reached("shard: a reservation lapses");
+        s->lock_queue.has_changed = true;
+        lock_queue_release(s);
+        shard_run_reads(s);
+    }
+    watch_lapses(s);
+}
+
+static void watch_lapses(struct shard *s)
+{
+    struct lock_queue *h = &s->lock_queue;
+    if (!h->is_lapse_watched && !s->is_stopped && h->reserved.names.count > 0) {
+        h->is_lapse_watched = true;
+        h->lapse_timer.cb = on_lapse_tick;
+        env_timer_start(s->env, &h->lapse_timer, LAPSE_TICK_MS);
+    }
+}
+
+struct reserving {
+    struct shard *shard;
+    uint32_t node;
+    bool had_any;
+};
+
+static bool reserve_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    const struct reserving *r = ctx;
+    struct lock_queue *h = &r->shard->lock_queue;
+    (void)is_written;
+    reservations_add(&h->reserved, key_name(h, database, key), r->node, env_now_us(r->shard->env));
+    return true;
+}
+
+void lock_queue_reserve(struct shard *s,
+                        const struct command *command,
+                        const struct entry_command *c)
+{
+    struct reserving r = {.shard = s, .node = c->request.node};
+    (void)shard_each_key(s, command, c, reserve_key, &r);
+    s->lock_queue.is_needed = true;
+    watch_lapses(s);
+}
+
+static bool release_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct reserving *r = ctx;
+    struct lock_queue *h = &r->shard->lock_queue;
+    (void)is_written;
+    r->had_any =
+        reservations_release(&h->reserved, key_name(h, database, key), r->node) || r->had_any;
+    return true;
+}
+
+/* Ends the reservation that the PREPARE in s->args has waited for. Returns false if there is none.
+ */
+static bool take_reservation(struct shard *s, const struct entry_command *c)
+{
+    struct reserving r = {.shard = s, .node = c->request.node};
+    struct txn_work work;
+    if (s->lock_queue.reserved.names.count > 0 &&
+        txn_work_read(s->args.list[1], &work) == STATUS_OK &&
+        (work.flags & TXN_HAS_RESERVED) != 0) {
+        (void)shard_each_work_key(s, &work, release_key, &r);
+    }
+    return r.had_any;
 }
 
 /* ---- PREPAREs in flight ---------------------------------------------------------------------- */
@@ -135,13 +215,14 @@ static bool has_any_of(struct lock_queue *h, const struct omap *names, uint8_t d
            (omap_seek(names, bytes_of(&database, 1), &item) && item.key.data[0] == database);
 }
 
-/* Returns true if no queued write waits for this key. */
+/* Returns true if the key is not reserved and no queued write waits for it. */
 static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct lock_queue *h = &((struct shard *)ctx)->lock_queue;
     (void)is_written;
     return !has(&h->names, database_name(h, database)) &&
-           !has(&h->names, key_name(h, database, key));
+           !has(&h->names, key_name(h, database, key)) &&
+           !has(&h->reserved.names, key_name(h, database, key));
 }
 
 bool lock_queue_expect(struct shard *s,
@@ -157,7 +238,8 @@ bool lock_queue_expect(struct shard *s,
             return false;
         }
     }
-    if (s->lock_queue.write_count > 0 && !shard_each_key(s, command, c, is_unwanted, s)) {
+    bool is_contended = s->lock_queue.write_count > 0 || s->lock_queue.reserved.names.count > 0;
+    if (is_contended && !take_reservation(s, c) && !shard_each_key(s, command, c, is_unwanted, s)) {
         return false;
     }
     if (p->prepare_count++ == 0) {
@@ -199,13 +281,14 @@ void lock_queue_settle(struct shard *s, struct proposal *p)
 /* ---- writes ---------------------------------------------------------------------------------- */
 
 /*
- * Only ordinary commands, EXEC and pessimistic PREPAREs wait for locks. Other PREPAREs risk a no
- * vote, and the remaining internal commands need no free keys (TXN-16).
+ * Only ordinary commands, EXEC, TXNRESERVE and pessimistic PREPAREs wait for locks. Other PREPAREs
+ * risk a no vote, and the remaining internal commands need no free keys (TXN-16).
  */
 static bool may_wait(struct shard *s, const struct command *command)
 {
     struct txn_work work;
-    if (command->handler != NULL || command->id == COMMAND_ID_EXEC) {
+    if (command->handler != NULL || command->id == COMMAND_ID_EXEC ||
+        command->id == COMMAND_ID_TXNRESERVE) {
         return true;
     }
     if (command->id != COMMAND_ID_TXNPREPARE) {
@@ -228,7 +311,7 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
     if (participant_find_lock(s->participant, database, key, &holder, &is_exclusive)) {
         return false;
     }
-    if (h->tail_count == 0 && h->write_count == 0) {
+    if (h->tail_count == 0 && h->write_count == 0 && h->reserved.names.count == 0) {
         return true;
     }
     struct bytes all = database_name(h, database);
@@ -236,7 +319,7 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
         return false;
     }
     struct bytes name = key_name(h, database, key);
-    return !has(&h->tail, name) && !has(&h->names, name);
+    return !has(&h->tail, name) && !has(&h->names, name) && !has(&h->reserved.names, name);
 }
 
 /*
@@ -539,6 +622,7 @@ void lock_queue_refuse(struct shard *s)
     h->write_count = 0;
     h->write_bytes = 0;
     h->read_count = 0;
+    reservations_clear(&h->reserved);
     refuse(&h->writes);
     refuse(&h->reads);
     lock_queue_update(s);

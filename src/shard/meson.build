@@ -4,6 +4,7 @@ shard_lib = static_library(
         'client_sessions.c',
         'entry.c',
         'participant.c',
+        'reservations.c',
         'shard.c',
         'shard_ahead.c',
         'shard_apply.c',

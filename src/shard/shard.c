@@ -90,6 +90,7 @@ void shard_stop(struct shard *s)
     env_timer_stop(s->env, &s->resume_timer);
     env_timer_stop(s->env, &s->follow.timer);
     env_timer_stop(s->env, &s->chores.timer);
+    env_timer_stop(s->env, &s->lock_queue.lapse_timer);
     tasks_stop(s);
 }
 
@@ -228,6 +229,9 @@ void shard_gather_write(struct shard *s,
     p->count++;
     s->gathered_bytes += r->bytes.size;
     list_append(&p->writes, &r->link);
+    if (command->id == COMMAND_ID_TXNRESERVE) {
+        lock_queue_reserve(s, command, c);
+    }
     if (command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, command, c)) {
         size_t argument_bytes = s->args.list[1].size; /* The argument ends the command. */
         txn_work_forbid_overtaking(p->bytes.data + p->bytes.size - argument_bytes);
@@ -341,13 +345,13 @@ void shard_flush(struct shard *s)
 
 /* ---- submitting ------------------------------------------------------------------------------ */
 
-/* Keys are decoded only for a PREPARE or while the lock queue is needed. */
+/* Keys are decoded only for an internal command or while the lock queue is needed. */
 static void submit_write(struct shard *s,
                          struct shard_request *r,
                          const struct command *command,
                          struct entry_command *c)
 {
-    if (s->lock_queue.is_needed || command->id == COMMAND_ID_TXNPREPARE) {
+    if (s->lock_queue.is_needed || command->handler == NULL) {
         struct entry_reader reader;
         entry_reader_of(r->bytes, &reader);
         enum status status = shard_read_command(s, &reader, c, &command);

@@ -4,6 +4,7 @@
 
 #include "keyspace/write_set.h"
 #include "shard/participant.h"
+#include "shard/reservations.h"
 #include "shard/shard.h"
 
 /* The leader scans for due keys at this interval. */
@@ -120,7 +121,10 @@ struct lock_queue {
     bool is_inheriting;  /* Entries of an earlier leader are not applied yet. */
     bool is_needed;      /* Keys must be checked: locks exist or are coming, or writes wait. */
     bool has_changed;    /* A lock may have been released, so the queue must be rechecked. */
-    struct buf name;     /* scratch */
+    struct reservations reserved;
+    struct env_timer lapse_timer;
+    bool is_lapse_watched; /* That timer runs. */
+    struct buf name;       /* scratch */
 };
 
 /* Holds the reads that wait at a follower (shard_follow.c). */
@@ -626,6 +630,10 @@ MUST_CHECK bool lock_queue_expect(struct shard *s,
                                   struct proposal *p,
                                   const struct command *command,
                                   const struct entry_command *c);
+/* Reserves the keys of the TXNRESERVE in s->args, as it joins a proposal. */
+void lock_queue_reserve(struct shard *s,
+                        const struct command *command,
+                        const struct entry_command *c);
 /* Forgets the expected locks of a proposal that has been applied or lost. */
 void lock_queue_settle(struct shard *s, struct proposal *p);
 /* Recomputes is_needed after a change of locks or leadership. */

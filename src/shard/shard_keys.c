@@ -124,6 +124,7 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
         return check_work(s, command, argument);
     case COMMAND_ID_VERSIONS:
     case COMMAND_ID_ROWS:
+    case COMMAND_ID_TXNRESERVE:
         return check_keys(argument);
     case COMMAND_ID_TXNCHECK:
     case COMMAND_ID_TXNCOMMIT:
@@ -252,6 +253,7 @@ bool shard_each_key(struct shard *s,
                shard_each_work_key(s, &work, fn, ctx);
     case COMMAND_ID_VERSIONS:
     case COMMAND_ID_ROWS:
+    case COMMAND_ID_TXNRESERVE:
         return each_asked(argument, fn, ctx);
     case COMMAND_ID_TXNCOMMIT:
         return each_prepared(s, argument, fn, ctx);

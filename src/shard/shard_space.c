@@ -80,6 +80,9 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r)
     enum status status = shard_read_command(s, &reader, &c, &command);
     ensure(status == STATUS_OK); /* Our router encoded or validated it. */
     bool is_work = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE;
+    if (command->id == COMMAND_ID_TXNRESERVE) {
+        return false; /* The PREPARE that follows would be refused. */
+    }
     if (command->handler == NULL && !is_work) {
         /*
          * Outcomes and finished watermarks free locks and rows, so they wait for space instead of

@@ -716,6 +716,11 @@ enum status shard_txn_apply(struct shard *s,
                             struct buf *reply)
 {
     struct txn_work work;
+    if (command->id == COMMAND_ID_TXNRESERVE) {
+        /* The answer only says that the earlier writes to the keys are applied. */
+        answer_state(s, TXN_STATE_COMMITTED, reply);
+        return STATUS_OK;
+    }
     if (command->id != COMMAND_ID_EXEC && command->id != COMMAND_ID_TXNPREPARE) {
         return apply_order(s, command, reply);
     }

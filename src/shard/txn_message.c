@@ -17,7 +17,8 @@
 #define VERSION_BYTES 8u
 #define PARTICIPANT_BYTES 2u
 #define FLAGS_ALL                                                                                  \
-    ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_MUST_NOT_OVERTAKE))
+    ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_MUST_NOT_OVERTAKE |        \
+                TXN_HAS_RESERVED))
 
 enum work_field {
     WORK_ID = 0,

@@ -22,6 +22,8 @@ enum txn_flags {
      * (TXN-16). The vote is then no(conflict), unless the group has already voted.
      */
     TXN_MUST_NOT_OVERTAKE = 1u << 3,
+    /* The gateway has reserved the keys, so the PREPARE goes before the writes that wait. */
+    TXN_HAS_RESERVED = 1u << 4,
 };
 
 /* ---- EXEC, EXECREAD, PREPARE ----------------------------------------------------------------- */

@@ -403,6 +403,7 @@ void txn_again(struct txn *t)
     uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
     t->phase = TXN_PHASE_PAUSING;
     t->attempts++;
+    t->reserved = 0;
     t->pause.fn = pause_over;
     txn_due_set(t->m, &t->pause, goes_in_line(t) ? 0 : pause_ms);
 }

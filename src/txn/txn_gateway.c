@@ -249,7 +249,7 @@ static void run(void *ctx)
     };
     t->recorded.base.execution = &execution;
     t->recorded.is_damaged = !record_all(t);
-    execution.has_pages = t->recorded.has_pages || (o->level != NULL && *o->level >= LEVEL_PAGES);
+    execution.has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
     forget_last_run(t);
     write_set_init(&write_set, &t->recorded.base);
     write_set.now_ms = t->recorded.now_ms;
@@ -289,9 +289,10 @@ static void conclude(struct txn *t)
         /* No compare would notice that the pages have moved on before the vote (PAGE-4). */
         reached("txn: a run at the gateway waits for pages to move");
         txn_again(t);
-    } else if (t->has_effects || t->plan.watches_absent ||
+    } else if (t->has_effects || t->reserved > 0 || t->plan.watches_absent ||
                view_recorded_has_expired(&t->recorded)) {
-        /* A vote also makes the groups log an expiry before the client sees it (ORD-5). */
+        /* A vote also ends reservations, and makes the groups log an expiry before the client sees
+         * it (ORD-5). */
         txn_vote(t);
     } else {
         /* There is nothing to write, but the reads must still form one snapshot (TXN-20). */

@@ -5,6 +5,7 @@
 #define TXN_TXN_INTERNAL_H
 
 #include "base/fiber.h"
+#include "base/level.h"
 #include "base/prng.h"
 #include "keyspace/view_recorded.h"
 #include "router/fan_out_plan.h"
@@ -203,6 +204,7 @@ struct txn_reading {
 
 enum txn_phase {
     TXN_PHASE_QUEUED,     /* waiting for earlier commands of its stream */
+    TXN_PHASE_RESERVING,  /* reserving the keys of GATEWAY, one group after the other */
     TXN_PHASE_READING,    /* reading with EXECREAD, ROWS or, for WATCH, VERSIONS */
     TXN_PHASE_VALIDATING, /* validating with VERSIONS */
     TXN_PHASE_VOTING,     /* an attempt is open */
@@ -237,7 +239,8 @@ struct txn {
     struct command_lookups lookups; /* for GATEWAY: keyspace hits and misses */
     bool has_error;                 /* for strict GATEWAY: `replies` has only the error */
     bool has_effects;
-    bool fits;           /* for GATEWAY: the run stayed within the limits */
+    uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
+    bool fits;         /* for GATEWAY: the run stayed within the limits */
     struct fiber *fiber; /* for GATEWAY: runs the commands in steps, or NULL */
 };
 
@@ -287,6 +290,11 @@ struct txn_manager {
     struct buf scratch;
     uint32_t *place_of_group; /* scratch [group_count + 1], zeros between calls */
 };
+
+static inline bool txn_has_level(const struct txn_manager *m, enum level level)
+{
+    return m->options.level != NULL && *m->options.level >= (uint32_t)level;
+}
 
 /* txn.c */
 void txn_due_set(struct txn_manager *m, struct txn_due *due, uint64_t delay_ms);
@@ -396,7 +404,8 @@ const char *txn_attempt_state(const struct txn_attempt *attempt);
 /* txn_read.c */
 /* Starts the read phase with EXECREAD or, for WATCH, with VERSIONS. */
 void txn_read(struct txn *t);
-/* Starts the read phase of a GATEWAY transaction with ROWS. */
+/* Starts the read phase of a GATEWAY transaction with ROWS, after TXNRESERVE if its keys are busy.
+ */
 void txn_read_rows(struct txn *t);
 /* Starts validation: reads the versions again, to compare them with each group's `expected`. */
 void txn_validate(struct txn *t);

@@ -663,12 +663,12 @@ void txn_vote(struct txn *t)
     name_participants(attempt, &t->plan);
     open_attempt(attempt);
     bool is_gateway = t->plan.way == TXN_WAY_GATEWAY;
-    attempt->is_pessimistic = t->conflicts >= TXN_CONFLICTS_MAX;
+    attempt->is_pessimistic = t->conflicts >= TXN_CONFLICTS_MAX && t->reserved == 0;
     m->counts.pessimistic += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
     attempt->time_ms = is_gateway ? t->recorded.now_ms : env_wall_ms(m->env);
     attempt->flags = (t->is_strict ? TXN_STRICT : 0u) |
                      (attempt->is_pessimistic ? TXN_WAITS_FOR_LOCKS : 0u) |
-                     (is_gateway ? TXN_IS_EFFECTS : 0u);
+                     (is_gateway ? TXN_IS_EFFECTS : 0u) | (t->reserved > 0 ? TXN_HAS_RESERVED : 0u);
     t->attempt = attempt;
     t->phase = TXN_PHASE_VOTING;
     ask_parts(attempt);

@@ -105,9 +105,35 @@ static void append_wanted(struct txn *t, struct bytes keys, struct buf *out)
     buf_deinit(&numbers);
 }
 
+/* Sends all keys of a group, also the watched ones. */
+static void ask_about_keys(struct txn *t, uint32_t place, enum command_id command)
+{
+    struct buf *argument = txn_scratch(t->m);
+    buf_append_bytes(argument, buf_bytes(&t->plan.groups[place].keys));
+    buf_append_bytes(argument, buf_bytes(&t->plan.groups[place].watched));
+    ask(&t->readings[place], command, buf_bytes(argument));
+}
+
+/*
+ * Keys count as busy if an attempt has failed, or if they change while their pages are being found.
+ * Waiting for pages to move takes too long to keep others away.
+ */
+static bool should_reserve(const struct txn *t)
+{
+    return (t->attempts > 0 || (t->recorded.has_missed && t->recorded.has_changed)) &&
+           !t->recorded.is_unsettled && !t->plan.is_reading && txn_has_level(t->m, LEVEL_PAGES);
+}
+
 void txn_read_rows(struct txn *t)
 {
     create_reads(t);
+    if (t->reserved < t->plan.group_count && should_reserve(t)) {
+        /* The groups are in the order of pessimistic PREPAREs, so nobody waits in a circle. */
+        reached("txn: a gateway reserves busy keys");
+        t->phase = TXN_PHASE_RESERVING;
+        ask_about_keys(t, t->reserved++, COMMAND_ID_TXNRESERVE);
+        return;
+    }
     t->phase = TXN_PHASE_READING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         if (t->plan.groups[i].key_count > 0) {
@@ -122,10 +148,7 @@ void txn_validate(struct txn *t)
 {
     t->phase = TXN_PHASE_VALIDATING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        struct buf *argument = txn_scratch(t->m);
-        buf_append_bytes(argument, buf_bytes(&t->plan.groups[i].keys));
-        buf_append_bytes(argument, buf_bytes(&t->plan.groups[i].watched));
-        ask(&t->readings[i], COMMAND_ID_VERSIONS, buf_bytes(argument));
+        ask_about_keys(t, i, COMMAND_ID_VERSIONS);
     }
 }
 
@@ -331,6 +354,8 @@ static void on_read(struct txn_exchange *e, enum txn_result result, const struct
     t->reads_busy--;
     if (t->phase == TXN_PHASE_ANSWERED) {
         txn_release(t);
+    } else if (t->phase == TXN_PHASE_RESERVING && result != TXN_RESULT_REFUSED) {
+        txn_read_rows(t); /* An unknown result costs at most another attempt. */
     } else if (is_read_good(reading, result, answer)) {
         check_reads(t);
     }

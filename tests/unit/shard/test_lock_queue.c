@@ -647,3 +647,59 @@ TEST(outcomes_pass_full_disks)
     check_command(&w, "GET k", "$1\r\n1\r\n");
     world_stop(&w);
 }
+
+/* ---- reservations (HOLD-3) ------------------------------------------------------------------- */
+
+static void ask_reserve(struct shard_world *w, struct ask *a, const char *key)
+{
+    struct request_id id = {.node = NODE, .start_number = START_NUMBER, .sequence = ++w->sequence};
+    struct buf keys;
+    buf_init(&keys, KIB);
+    txn_key_append(&keys, &(struct txn_key){.key = bytes_of_text(key)});
+    ask_internal(w, a, COMMAND_ID_TXNRESERVE, buf_bytes(&keys), id, 0);
+    buf_deinit(&keys);
+}
+
+TEST(a_reserved_key_waits_for_its_prepare)
+{
+    struct shard_world w;
+    struct ask reserve;
+    struct ask write;
+    struct ask prepare;
+    world_start(&w);
+    ask_reserve(&w, &reserve, "k");
+    check_prepare(&w, 1, "SET k other", TXN_STATE_NO_CONFLICT, "");
+    check_answer(&reserve, TXN_STATE_COMMITTED, "");
+    ask(&w, &write, "INCR k");
+    check_command(&w, "GET k", NIL);
+    ask_prepare(&w, &prepare, 2, TXN_HAS_RESERVED, "SET k 5");
+    world_settle(&w);
+    check_answer(&prepare, TXN_STATE_YES, OK);
+    check_order(&w, COMMIT, 2, 0, TXN_STATE_COMMITTED);
+    world_settle(&w);
+    check_reply(&write, ":6\r\n");
+    world_stop(&w);
+}
+
+/* A dead gateway delays the others once, however many of its reservations are queued. */
+TEST(reservations_lapse_together)
+{
+    struct shard_world w;
+    struct ask reserves[3];
+    struct ask write;
+    world_start(&w);
+    for (unsigned i = 0; i < 3; i++) {
+        ask_reserve(&w, &reserves[i], "k");
+    }
+    ask(&w, &write, "INCR k");
+    for (unsigned ms = 0; ms < RESERVATION_MS; ms++) {
+        check_reply(&write, NULL);
+        fake_env_advance(&w.env, 1);
+        world_settle(&w);
+    }
+    check_reply(&write, ":1\r\n");
+    for (unsigned i = 0; i < 3; i++) {
+        check_answer(&reserves[i], TXN_STATE_COMMITTED, "");
+    }
+    world_stop(&w);
+}
