@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "command/command.h"
 #include "command/string_get.h"
+#include "keyspace/copy.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result del_run(struct command_call *call);
@@ -292,11 +293,7 @@ static enum command_result type_run(struct command_call *call)
 
 /* Holds the source and destination of a RENAME, COPY or MOVE. */
 struct passage {
-    struct bytes from_key;
-    struct bytes to_key;
-    uint8_t from_database; /* the selected database */
-    uint8_t to_database;
-    bool stays;           /* for COPY: the source is only read */
+    struct copy_route route;
     struct object object; /* the source object, borrowed; valid if has_from */
     bool has_from;
     bool has_to;
@@ -306,14 +303,14 @@ struct passage {
 static bool passage_read(struct command_call *call, struct passage *p)
 {
     struct object there;
-    enum status from = p->stays ? command_look_up(call, p->from_key, &p->object)
-                                : view_get(call->view, p->from_key, &p->object);
+    enum status from = p->route.stays ? command_look_up(call, p->route.from_key, &p->object)
+                                      : view_get(call->view, p->route.from_key, &p->object);
     if (from == STATUS_NOT_CACHED) {
         return false;
     }
-    view_select(call->view, p->to_database);
-    enum status to = view_get(call->view, p->to_key, &there);
-    view_select(call->view, p->from_database);
+    view_select(call->view, p->route.to_database);
+    enum status to = view_get(call->view, p->route.to_key, &there);
+    view_select(call->view, p->route.from_database);
     p->has_from = from == STATUS_OK;
     p->has_to = to == STATUS_OK;
     return to != STATUS_NOT_CACHED;
@@ -321,33 +318,30 @@ static bool passage_read(struct command_call *call, struct passage *p)
 
 static bool passage_is_to_itself(const struct passage *p)
 {
-    return p->from_database == p->to_database && bytes_equal(p->from_key, p->to_key);
+    return p->route.from_database == p->route.to_database &&
+           bytes_equal(p->route.from_key, p->route.to_key);
 }
 
-/* Writes the object and its expiry to the destination, replacing any value there. */
-static void passage_copy(struct command_call *call, const struct passage *p)
+/* Copies or moves the object if is_wanted, and replies with 1 or 0 accordingly. */
+static enum command_result passage_end(struct command_call *call,
+                                       const struct passage *p,
+                                       bool is_wanted)
 {
-    view_select(call->view, p->to_database);
-    enum status s = view_put(call->view, p->to_key, &p->object);
-    ensure(s == STATUS_OK);
-    view_select(call->view, p->from_database);
-}
-
-static void passage_move(struct command_call *call, const struct passage *p)
-{
-    ensure(!passage_is_to_itself(p));
-    passage_copy(call, p);
-    enum status s = view_delete(call->view, p->from_key);
-    ensure(s == STATUS_OK);
+    enum status s = is_wanted ? copy_object(call->view, &p->route, &p->object) : STATUS_OK;
+    if (s != STATUS_OK) {
+        return command_stop(call, s, call->reply->size);
+    }
+    resp_write_integer(call->reply, is_wanted ? 1 : 0);
+    return COMMAND_DONE;
 }
 
 static bool read_renaming(struct command_call *call, struct passage *out_passage)
 {
     *out_passage = (struct passage){
-        .from_key = call->args[1],
-        .to_key = call->args[2],
-        .from_database = call->database,
-        .to_database = call->database,
+        .route.from_key = call->args[1],
+        .route.to_key = call->args[2],
+        .route.from_database = call->database,
+        .route.to_database = call->database,
     };
     return passage_read(call, out_passage);
 }
@@ -361,8 +355,10 @@ static enum command_result rename_run(struct command_call *call)
     if (!p.has_from) {
         return command_fail(call, "ERR no such key");
     }
-    if (!passage_is_to_itself(&p)) {
-        passage_move(call, &p);
+    enum status s =
+        passage_is_to_itself(&p) ? STATUS_OK : copy_object(call->view, &p.route, &p.object);
+    if (s != STATUS_OK) {
+        return command_stop(call, s, call->reply->size);
     }
     resp_write_simple(call->reply, "OK");
     return COMMAND_DONE;
@@ -377,11 +373,7 @@ static enum command_result renamenx_run(struct command_call *call)
     if (!p.has_from) {
         return command_fail(call, "ERR no such key");
     }
-    if (!p.has_to) {
-        passage_move(call, &p);
-    }
-    resp_write_integer(call->reply, p.has_to ? 0 : 1);
-    return COMMAND_DONE;
+    return passage_end(call, &p, !p.has_to);
 }
 
 /* ---- COPY, MOVE ------------------------------------------------------------------------------ */
@@ -440,14 +432,15 @@ static uint8_t copy_database_of(const struct bytes *args,
 static enum command_result copy_run(struct command_call *call)
 {
     struct passage p = {
-        .from_key = call->args[1],
-        .to_key = call->args[2],
-        .from_database = call->database,
-        .to_database = call->database,
-        .stays = true,
+        .route.from_key = call->args[1],
+        .route.to_key = call->args[2],
+        .route.from_database = call->database,
+        .route.to_database = call->database,
+        .route.stays = true,
     };
     bool is_replacing = false;
-    const char *error = copy_parse(call->args, call->arg_count, &p.to_database, &is_replacing);
+    const char *error =
+        copy_parse(call->args, call->arg_count, &p.route.to_database, &is_replacing);
     if (error == NULL && passage_is_to_itself(&p)) {
         error = SAME_OBJECT;
     }
@@ -457,12 +450,7 @@ static enum command_result copy_run(struct command_call *call)
     if (!passage_read(call, &p)) {
         return COMMAND_NOT_CACHED;
     }
-    bool is_copied = p.has_from && (!p.has_to || is_replacing);
-    if (is_copied) {
-        passage_copy(call, &p);
-    }
-    resp_write_integer(call->reply, is_copied ? 1 : 0);
-    return COMMAND_DONE;
+    return passage_end(call, &p, p.has_from && (!p.has_to || is_replacing));
 }
 
 static uint8_t move_database_of(const struct bytes *args,
@@ -478,11 +466,11 @@ static uint8_t move_database_of(const struct bytes *args,
 static enum command_result move_run(struct command_call *call)
 {
     struct passage p = {
-        .from_key = call->args[1],
-        .to_key = call->args[1],
-        .from_database = call->database,
+        .route.from_key = call->args[1],
+        .route.to_key = call->args[1],
+        .route.from_database = call->database,
     };
-    const char *error = parse_database(call->args[2], &p.to_database);
+    const char *error = parse_database(call->args[2], &p.route.to_database);
     if (error == NULL && passage_is_to_itself(&p)) {
         error = SAME_OBJECT;
     }
@@ -492,10 +480,5 @@ static enum command_result move_run(struct command_call *call)
     if (!passage_read(call, &p)) {
         return COMMAND_NOT_CACHED;
     }
-    bool is_moved = p.has_from && !p.has_to;
-    if (is_moved) {
-        passage_move(call, &p);
-    }
-    resp_write_integer(call->reply, is_moved ? 1 : 0);
-    return COMMAND_DONE;
+    return passage_end(call, &p, p.has_from && !p.has_to);
 }

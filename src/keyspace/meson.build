@@ -3,6 +3,7 @@ keyspace_lib = static_library(
     files(
         'block.c',
         'chores.c',
+        'copy.c',
         'deletions.c',
         'effects.c',
         'pages.c',

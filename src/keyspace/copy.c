@@ -1,0 +1,53 @@
+#include "keyspace/copy.h"
+
+#include "data/slot.h"
+#include "keyspace/pages.h"
+
+static bool can_hand_over(const struct view *view, const struct copy_route *route)
+{
+    return !route->stays && route->from_database == route->to_database &&
+           (!view->spans_groups || slot_of_key(route->from_key) == slot_of_key(route->to_key));
+}
+
+/* The pages keep their numbers, so the links between them need not be understood (PAGE-1). */
+static void copy_pages(struct pages *to, struct bytes from_key, const struct extent *extent)
+{
+    struct pages from;
+    if (extent->count > LIMIT_CHANGED_PAGES_BYTES / LIMIT_PAGE_BYTES) {
+        to->status = STATUS_TOO_LARGE;
+    }
+    pages_open(&from, to->view, from_key, extent);
+    for (uint32_t i = 0; i < extent->count && to->status == STATUS_OK; i++) {
+        struct blob *page = pages_get_towards(&from, i, extent->count - 1);
+        to->status = from.status;
+        if (page != NULL) {
+            pages_set(to, pages_add(to), page);
+        }
+    }
+    pages_close(&from);
+}
+
+enum status copy_object(struct view *view,
+                        const struct copy_route *route,
+                        const struct object *object)
+{
+    struct pages to;
+    pages_open(&to, view, route->to_key, &object->extent);
+    if (object_has_pages(object) && can_hand_over(view, route)) {
+        view_spare(view, &object->extent);
+    } else {
+        pages_abandon(&to);
+        copy_pages(&to, route->from_key, &object->extent);
+    }
+    if (to.status == STATUS_OK) {
+        view_select(view, route->to_database);
+        pages_save(&to, object);
+        view_select(view, route->from_database);
+    }
+    if (to.status == STATUS_OK && !route->stays) {
+        enum status deleted = view_delete(view, route->from_key);
+        ensure(deleted == STATUS_OK);
+    }
+    pages_close(&to);
+    return to.status;
+}
