@@ -52,6 +52,8 @@ unit_tests = {
     'keyspace': [
         'deletions',
         'effects',
+        'pages',
+        'tree',
     ],
     'command': [
         'bitfield',
