@@ -1,8 +1,13 @@
 #include "base/glob.h"
 
+#define METER_STEPS 4096u
+
 struct matcher {
     struct bytes pattern;
     bool is_nocase;
+    glob_meter_fn meter; /* or NULL */
+    void *ctx;
+    size_t steps; /* since the meter was called */
 };
 
 static uint8_t fold(const struct matcher *m, uint8_t byte)
@@ -21,7 +26,7 @@ static bool is_between(uint8_t byte, uint8_t a, uint8_t b)
 }
 
 /* Tests byte against the set whose contents start at *at, and advances *at past the set. */
-static bool is_in_set(const struct matcher *m, size_t *at, uint8_t byte)
+static bool is_in_set(struct matcher *m, size_t *at, uint8_t byte)
 {
     const uint8_t *p = m->pattern.data;
     size_t end = m->pattern.size;
@@ -41,12 +46,13 @@ static bool is_in_set(const struct matcher *m, size_t *at, uint8_t byte)
             i++;
         }
     }
+    m->steps += i - *at;
     *at = i < end ? i + 1 : i;
     return is_found != is_negated;
 }
 
 /* Tests byte against the pattern element at *at (not a star), and advances *at past it. */
-static bool is_match(const struct matcher *m, size_t *at, uint8_t byte)
+static bool is_match(struct matcher *m, size_t *at, uint8_t byte)
 {
     const uint8_t *p = m->pattern.data;
     uint8_t first = p[(*at)++];
@@ -67,17 +73,27 @@ static bool is_star(const struct matcher *m, size_t at)
     return at < m->pattern.size && m->pattern.data[at] == '*';
 }
 
+static bool report_steps(struct matcher *m)
+{
+    size_t steps = m->steps;
+    m->steps = 0;
+    return m->meter == NULL || m->meter(m->ctx, steps);
+}
+
 /*
  * On a mismatch, only the most recent star is retried, with one more byte. Earlier stars matched as
  * little as possible, and letting them match more could not help the rest of the pattern.
  */
-static bool matches(const struct matcher *m, struct bytes text)
+static bool matches(struct matcher *m, struct bytes text)
 {
     size_t at = 0;
     size_t i = 0;
     size_t star_at = SIZE_MAX; /* pattern position after the last star, or SIZE_MAX */
     size_t star_i = 0;         /* text position where that star's match ends */
     while (i < text.size) {
+        if (++m->steps >= METER_STEPS && !report_steps(m)) {
+            return false;
+        }
         if (is_star(m, at)) {
             star_at = ++at;
             star_i = i;
@@ -101,12 +117,19 @@ static bool matches(const struct matcher *m, struct bytes text)
 
 bool glob_matches(struct bytes pattern, struct bytes text)
 {
-    const struct matcher m = {.pattern = pattern};
+    struct matcher m = {.pattern = pattern};
     return matches(&m, text);
 }
 
 bool glob_matches_nocase(struct bytes pattern, struct bytes text)
 {
-    const struct matcher m = {.pattern = pattern, .is_nocase = true};
+    struct matcher m = {.pattern = pattern, .is_nocase = true};
     return matches(&m, text);
+}
+
+bool glob_matches_metered(struct bytes pattern, struct bytes text, glob_meter_fn meter, void *ctx)
+{
+    struct matcher m = {.pattern = pattern, .meter = meter, .ctx = ctx};
+    bool is_matched = matches(&m, text);
+    return report_steps(&m) && is_matched;
 }

@@ -95,6 +95,39 @@ enum command_id {
     COMMAND_ID_WALK = 72,       /* internal: KEYS, SCAN and RANDOMKEY in a transaction */
     COMMAND_ID_CHORE = 73,      /* internal: removes or moves pages (keyspace/chores.h) */
     COMMAND_ID_TXNRESERVE = 74, /* internal: keeps writes away from keys (HOLD-3) */
+    COMMAND_ID_LPUSH = 75,
+    COMMAND_ID_RPUSH = 76,
+    COMMAND_ID_LPUSHX = 77,
+    COMMAND_ID_RPUSHX = 78,
+    COMMAND_ID_LPOP = 79,
+    COMMAND_ID_RPOP = 80,
+    COMMAND_ID_LMPOP = 81,
+    COMMAND_ID_LMOVE = 82,
+    COMMAND_ID_RPOPLPUSH = 83,
+    COMMAND_ID_LLEN = 84,
+    COMMAND_ID_LINDEX = 85,
+    COMMAND_ID_LSET = 86,
+    COMMAND_ID_LRANGE = 87,
+    COMMAND_ID_LTRIM = 88,
+    COMMAND_ID_LINSERT = 89,
+    COMMAND_ID_LREM = 90,
+    COMMAND_ID_LPOS = 91,
+    COMMAND_ID_HGET = 92,
+    COMMAND_ID_HMGET = 93,
+    COMMAND_ID_HEXISTS = 94,
+    COMMAND_ID_HSTRLEN = 95,
+    COMMAND_ID_HSET = 96,
+    COMMAND_ID_HMSET = 97,
+    COMMAND_ID_HSETNX = 98,
+    COMMAND_ID_HDEL = 99,
+    COMMAND_ID_HINCRBY = 100,
+    COMMAND_ID_HINCRBYFLOAT = 101,
+    COMMAND_ID_HLEN = 102,
+    COMMAND_ID_HGETALL = 103,
+    COMMAND_ID_HKEYS = 104,
+    COMMAND_ID_HVALS = 105,
+    COMMAND_ID_HSCAN = 106,
+    COMMAND_ID_HRANDFIELD = 107,
     COMMAND_ID_COUNT
 };
 
@@ -148,6 +181,7 @@ struct command_keys {
     int first;
     int last;
     int step;
+    bool is_counted; /* The argument before `first` says how many of these are keys. */
     /*
      * These are the key spec's flags for COMMAND INFO, separated by spaces. "A|B" declares two key
      * specs: A for the first key and B for the rest.
@@ -306,6 +340,10 @@ extern const struct command command_table_string_range[];
 extern const struct command command_table_lcs[];
 extern const struct command command_table_bitmap[];
 extern const struct command command_table_bitfield[];
+extern const struct command command_table_list_ends[];
+extern const struct command command_table_list[];
+extern const struct command command_table_hash[];
+extern const struct command command_table_hash_scan[];
 extern const struct command command_table_keys[];
 extern const struct command command_table_expire[];
 extern const struct command command_table_object[];
@@ -342,6 +380,8 @@ const struct command *command_resolve(const struct bytes *args,
                                       size_t arg_count,
                                       struct buf *reply);
 
+/* Writes the error for a wrong number of arguments, and returns COMMAND_ERROR. */
+enum command_result command_refuse_arity(const struct command *command, struct buf *reply);
 /* Writes the error for a command that needs a higher level than the current one (base/level.h). */
 void command_refuse_level(const struct command *command,
                           unsigned needed,
@@ -380,8 +420,15 @@ size_t command_count(void);
  */
 bool command_is_of_body(const struct command *command);
 
-/* These return the number of keys among arg_count arguments, and the index of the i-th key. */
-size_t command_key_count(const struct command *command, size_t arg_count);
+/* Returns the number of keys that a command with counted keys states, or 0 if it is invalid. */
+size_t command_stated_key_count(const struct command *command,
+                                const struct bytes *args,
+                                size_t arg_count);
+/*
+ * These return the number of keys among the arguments, and the index of the i-th key. An invalid
+ * stated count is taken as 1, so that the command reaches a group, where its handler refuses it.
+ */
+size_t command_key_count(const struct command *command, const struct bytes *args, size_t arg_count);
 size_t command_key_at(const struct command *command, size_t arg_count, size_t i);
 
 /* These limits on keys are Dougong's own. Redis allows a key to be as large as a value. */

@@ -68,7 +68,7 @@ static const char *access_of(const struct command *c, const struct bytes *args, 
 
 /* ---- the commands ---------------------------------------------------------------------------- */
 
-static const char *problem_of(const struct command *c, size_t arg_count)
+static const char *problem_of(const struct command *c, const struct bytes *args, size_t arg_count)
 {
     bool is_known = c != NULL && (c->flags & COMMAND_REFUSED) == 0;
     if (!is_known || (c->subcommands != NULL && arg_count > 1)) {
@@ -80,6 +80,9 @@ static const char *problem_of(const struct command *c, size_t arg_count)
     if (!command_arity_fits(c, arg_count)) {
         return "ERR Invalid number of arguments specified for command";
     }
+    if (c->keys.is_counted && command_stated_key_count(c, args, arg_count) == 0) {
+        return "ERR Invalid arguments specified for command";
+    }
     return NULL;
 }
 
@@ -88,7 +91,7 @@ enum command_result getkeys_run(struct command_call *call)
     const struct bytes *args = call->args + 2;
     size_t arg_count = call->arg_count - 2;
     const struct command *c = command_find(args, arg_count);
-    const char *problem = problem_of(c, arg_count);
+    const char *problem = problem_of(c, args, arg_count);
     if (problem != NULL) {
         return command_fail(call, problem);
     }
@@ -96,7 +99,7 @@ enum command_result getkeys_run(struct command_call *call)
     struct bytes first;
     struct bytes rest;
     (void)getkeys_access(access_of(c, args, arg_count), &first, &rest);
-    size_t count = command_key_count(c, arg_count);
+    size_t count = command_key_count(c, args, arg_count);
     resp_write_array(call->reply, count);
     for (size_t i = 0; i < count; i++) {
         if (with_flags) {

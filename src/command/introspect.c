@@ -198,9 +198,10 @@ static const char *const categories[] = {
 
 #define CATEGORY_COUNT (sizeof categories / sizeof categories[0])
 
-static void write_flags(struct command_call *call, unsigned flags)
+static void write_flags(struct command_call *call, const struct command *c)
 {
-    size_t count = 0;
+    unsigned flags = c->flags;
+    size_t count = c->keys.is_counted ? 1 : 0;
     for (size_t i = 0; i < FLAG_NAME_COUNT; i++) {
         count += (flags & flag_names[i].flag) != 0 ? 1 : 0;
     }
@@ -209,6 +210,9 @@ static void write_flags(struct command_call *call, unsigned flags)
         if ((flags & flag_names[i].flag) != 0) {
             resp_write_simple(call->reply, flag_names[i].name);
         }
+    }
+    if (c->keys.is_counted) {
+        resp_write_simple(call->reply, "movablekeys");
     }
 }
 
@@ -272,9 +276,15 @@ static void write_key_spec(struct command_call *call,
     getkeys_write_words(call, access);
     write_search(call, "begin_search", "index");
     resp_write_map(out, call->resp, 1);
-    write_number(out, "index", first);
-    write_search(call, "find_keys", "range");
+    write_number(out, "index", keys->is_counted ? first - 1 : first);
+    write_search(call, "find_keys", keys->is_counted ? "keynum" : "range");
     resp_write_map(out, call->resp, 3);
+    if (keys->is_counted) {
+        write_number(out, "keynumidx", 0);
+        write_number(out, "firstkey", 1);
+        write_number(out, "keystep", keys->step);
+        return;
+    }
     write_number(out, "lastkey", last < 0 ? last : last - first);
     write_number(out, "keystep", keys->step);
     write_number(out, "limit", 0);
@@ -303,10 +313,11 @@ static void write_facts(struct command_call *call, const struct command *c)
     resp_write_array(out, 10);
     write_name(out, c);
     resp_write_integer(out, command_arity(c));
-    write_flags(call, c->flags);
-    resp_write_integer(out, c->keys.first);
-    resp_write_integer(out, c->keys.last);
-    resp_write_integer(out, c->keys.step);
+    write_flags(call, c);
+    struct command_keys fixed = c->keys.is_counted ? (struct command_keys){0} : c->keys;
+    resp_write_integer(out, fixed.first);
+    resp_write_integer(out, fixed.last);
+    resp_write_integer(out, fixed.step);
     write_categories(call, c->acl);
     write_tips(call, c->tips);
     write_key_specs(call, &c->keys);

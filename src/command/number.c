@@ -1,4 +1,6 @@
 /* Commands that treat a string as a number: the INCR family. */
+#include "command/number.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <float.h>
@@ -102,12 +104,10 @@ const struct command command_table_number[] = {
 
 /* ---- integers -------------------------------------------------------------------------------- */
 
-#define INTEGER_TEXT_BYTES 24u
-
-static size_t integer_text(int64_t value, uint8_t out_text[INTEGER_TEXT_BYTES])
+size_t number_integer_text(int64_t value, uint8_t out_text[NUMBER_INTEGER_TEXT_BYTES])
 {
     struct buf text;
-    buf_init(&text, INTEGER_TEXT_BYTES);
+    buf_init(&text, NUMBER_INTEGER_TEXT_BYTES);
     buf_printf(&text, "%lld", (long long)value);
     size_t size = text.size;
     memcpy(out_text, text.data, size);
@@ -133,11 +133,11 @@ static enum command_result add(struct command_call *call, int64_t increment)
         return COMMAND_ERROR;
     }
     if (would_overflow(value, increment)) {
-        return command_fail(call, "ERR increment or decrement would overflow");
+        return command_fail(call, NUMBER_OVERFLOW);
     }
     value += increment;
-    uint8_t text[INTEGER_TEXT_BYTES];
-    string.object.value = bytes_of(text, integer_text(value, text));
+    uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
+    string.object.value = bytes_of(text, number_integer_text(value, text));
     string_put(call, call->args[1], &string.object);
     resp_write_integer(call->reply, value);
     return COMMAND_DONE;
@@ -179,17 +179,11 @@ static enum command_result decrby_run(struct command_call *call)
 /* All replicas must compute the same digits as Redis does, which needs x87 extended precision. */
 static_assert(LDBL_MANT_DIG == 64 && LDBL_MAX_EXP == 16384, "INCRBYFLOAT needs 80 bit floats");
 
-/* Longer texts are rejected as floats. Any result fits: all digits of LDBL_MAX plus 17 decimals. */
-#define FLOAT_TEXT_BYTES (5u * KIB)
 #define FLOAT_DIGITS 17
 
-/*
- * Parses like strtold, including hexadecimal and infinity. Rejects surrounding whitespace, NaN, and
- * values that overflow to infinity or underflow to 0.
- */
-static bool float_parse(struct bytes text, long double *out_value)
+bool number_float_parse(struct bytes text, long double *out_value)
 {
-    char copy[FLOAT_TEXT_BYTES];
+    char copy[NUMBER_FLOAT_TEXT_BYTES];
     if (text.size == 0 || text.size >= sizeof copy || strchr(" \t\n\v\f\r", text.data[0]) != NULL) {
         return false;
     }
@@ -206,11 +200,10 @@ static bool float_parse(struct bytes text, long double *out_value)
     return true;
 }
 
-/* Formats value without trailing zeros, an exponent or a negative zero. */
-static size_t float_text(long double value, char out_text[FLOAT_TEXT_BYTES])
+size_t number_float_text(long double value, char out_text[NUMBER_FLOAT_TEXT_BYTES])
 {
-    int printed = snprintf(out_text, FLOAT_TEXT_BYTES, "%.*Lf", FLOAT_DIGITS, value);
-    ensure(printed > FLOAT_DIGITS && (size_t)printed < FLOAT_TEXT_BYTES);
+    int printed = snprintf(out_text, NUMBER_FLOAT_TEXT_BYTES, "%.*Lf", FLOAT_DIGITS, value);
+    ensure(printed > FLOAT_DIGITS && (size_t)printed < NUMBER_FLOAT_TEXT_BYTES);
     size_t size = (size_t)printed;
     while (out_text[size - 1] == '0') {
         size--;
@@ -234,16 +227,16 @@ static enum command_result incrbyfloat_run(struct command_call *call)
     }
     long double value = 0;
     long double increment = 0;
-    if ((string.is_there && !float_parse(string.object.value, &value)) ||
-        !float_parse(call->args[2], &increment)) {
-        return command_fail(call, "ERR value is not a valid float");
+    if ((string.is_there && !number_float_parse(string.object.value, &value)) ||
+        !number_float_parse(call->args[2], &increment)) {
+        return command_fail(call, NUMBER_NOT_A_FLOAT);
     }
     value += increment;
     if (!isfinite(value)) {
-        return command_fail(call, "ERR increment would produce NaN or Infinity");
+        return command_fail(call, NUMBER_NOT_FINITE);
     }
-    char text[FLOAT_TEXT_BYTES];
-    string.object.value = bytes_of(text, float_text(value, text));
+    char text[NUMBER_FLOAT_TEXT_BYTES];
+    string.object.value = bytes_of(text, number_float_text(value, text));
     string_put(call, call->args[1], &string.object);
     resp_write_bulk(call->reply, string.object.value);
     return COMMAND_DONE;

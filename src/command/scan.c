@@ -191,29 +191,21 @@ void scan_write_header(struct buf *out, uint64_t cursor, size_t count)
 
 /* ---- SCAN ------------------------------------------------------------------------------------ */
 
-struct scan_options {
-    uint64_t cursor;
-    int64_t count;
-    struct bytes pattern;
-    struct bytes type;
-    bool has_pattern;
-    bool has_type;
-};
-
 /* Returns the cursor that points at the key. */
 static uint64_t place_of(struct bytes key)
 {
     return (uint64_t)slot_of_key(key) << SCAN_CURSOR_SLOT_SHIFT | row_key_hash(key);
 }
 
-/* Parses the arguments in the same order as Redis. Returns the first error text, or NULL. */
-static const char *read_options(const struct command_call *call, struct scan_options *out)
+const char *scan_options_read(const struct command_call *call, struct scan_options *out)
 {
+    bool has_key = call->command->keys.first != 0;
+    size_t cursor_at = has_key ? 2 : 1;
     *out = (struct scan_options){.count = COUNT_DEFAULT};
-    if (!scan_cursor_read(call->args[1], &out->cursor)) {
+    if (!scan_cursor_read(call->args[cursor_at], &out->cursor)) {
         return scan_invalid_cursor;
     }
-    for (size_t i = 2; i < call->arg_count; i += 2) {
+    for (size_t i = cursor_at + 1; i < call->arg_count; i += 2) {
         if (i + 1 == call->arg_count) {
             return "ERR syntax error";
         }
@@ -232,7 +224,7 @@ static const char *read_options(const struct command_call *call, struct scan_opt
             out->pattern = value;
             /* A lone "*" selects all keys, even the empty one, which glob_matches would reject. */
             out->has_pattern = !bytes_equal_text(value, "*");
-        } else if (bytes_equal_nocase(call->args[i], "type")) {
+        } else if (!has_key && bytes_equal_nocase(call->args[i], "type")) {
             out->type = value;
             out->has_type = true;
         } else {
@@ -336,7 +328,7 @@ static bool collect(struct command_call *call, struct scan *s, uint64_t *out_cur
 static enum command_result scan_run(struct command_call *call)
 {
     struct scan_options options;
-    const char *error = read_options(call, &options);
+    const char *error = scan_options_read(call, &options);
     if (error != NULL) {
         return command_fail(call, error);
     }
@@ -408,7 +400,7 @@ static void write_walked(const struct walk *w, uint64_t looked_at, struct buf *r
 static enum command_result walk_run(struct command_call *call)
 {
     struct scan_options options;
-    const char *error = read_options(call, &options);
+    const char *error = scan_options_read(call, &options);
     if (error != NULL) {
         return command_fail(call, error);
     }

@@ -19,6 +19,17 @@
 
 extern const char scan_invalid_cursor[];
 
+struct scan_options {
+    uint64_t cursor;
+    int64_t count;
+    struct bytes pattern;
+    struct bytes type;
+    bool has_pattern;
+    bool has_type;
+};
+
+/* Parses the arguments of SCAN or HSCAN in the same order as Redis. Returns an error or NULL. */
+const char *scan_options_read(const struct command_call *call, struct scan_options *out);
 /* Parses a cursor. Returns false for text that Redis would reject. */
 bool scan_cursor_read(struct bytes text, uint64_t *out_cursor);
 /* Returns the cursor's slot. SLOT_COUNT or more means that the cursor is past all keys. */

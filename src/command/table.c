@@ -17,6 +17,8 @@ static const struct command *const families[] = {
     command_table_refused,      command_table_cluster,  command_table_string_set,
     command_table_string_multi, command_table_debug,    command_table_transactions,
     command_table_internal,     command_table_transact, command_table_walk,
+    command_table_list_ends,    command_table_list,     command_table_hash,
+    command_table_hash_scan,
 };
 
 #define FAMILY_COUNT (sizeof families / sizeof families[0])
@@ -194,7 +196,7 @@ enum command_keys_verdict command_judge_keys(const struct command *command,
                                              const struct bytes *args,
                                              size_t arg_count)
 {
-    size_t count = command_key_count(command, arg_count);
+    size_t count = command_key_count(command, args, arg_count);
     if (count > LIMIT_COMMAND_KEYS) {
         return COMMAND_KEYS_TOO_MANY;
     }
@@ -224,6 +226,16 @@ static bool keys_fit(const struct command *c,
     unreachable("every verdict on keys is handled");
 }
 
+enum command_result command_refuse_arity(const struct command *command, struct buf *reply)
+{
+    resp_write_errorf(reply,
+                      "ERR wrong number of arguments for '%s%s%s' command",
+                      command->container != NULL ? command->container : "",
+                      command->container != NULL ? "|" : "",
+                      command->name);
+    return COMMAND_ERROR;
+}
+
 const struct command *command_resolve(const struct bytes *args, size_t arg_count, struct buf *reply)
 {
     const struct command *c = command_find(args, arg_count);
@@ -236,11 +248,7 @@ const struct command *command_resolve(const struct bytes *args, size_t arg_count
         return NULL;
     }
     if (!command_arity_fits(c, arg_count) || c->handler == NULL) {
-        resp_write_errorf(reply,
-                          "ERR wrong number of arguments for '%s%s%s' command",
-                          c->container != NULL ? c->container : "",
-                          c->container != NULL ? "|" : "",
-                          c->name);
+        (void)command_refuse_arity(c, reply);
         return NULL;
     }
     return keys_fit(c, args, arg_count, reply) ? c : NULL;
@@ -333,7 +341,7 @@ static size_t last_key(const struct command *c, size_t arg_count)
     return last < (long)arg_count ? (size_t)last : arg_count - 1;
 }
 
-size_t command_key_count(const struct command *command, size_t arg_count)
+static size_t key_count_max(const struct command *command, size_t arg_count)
 {
     if (command->keys.first == 0 || arg_count <= (size_t)command->keys.first) {
         return 0;
@@ -342,9 +350,29 @@ size_t command_key_count(const struct command *command, size_t arg_count)
     return span / (size_t)command->keys.step + 1;
 }
 
+size_t command_stated_key_count(const struct command *command,
+                                const struct bytes *args,
+                                size_t arg_count)
+{
+    size_t most = key_count_max(command, arg_count);
+    int64_t stated = 0;
+    bool is_number = most > 0 && bytes_to_i64(args[command->keys.first - 1], &stated);
+    return is_number && stated > 0 && (uint64_t)stated <= most ? (size_t)stated : 0;
+}
+
+size_t command_key_count(const struct command *command, const struct bytes *args, size_t arg_count)
+{
+    size_t most = key_count_max(command, arg_count);
+    if (!command->keys.is_counted || most == 0) {
+        return most;
+    }
+    size_t stated = command_stated_key_count(command, args, arg_count);
+    return stated > 0 ? stated : 1;
+}
+
 size_t command_key_at(const struct command *command, size_t arg_count, size_t i)
 {
-    ensure(i < command_key_count(command, arg_count));
+    ensure(i < key_count_max(command, arg_count));
     return (size_t)command->keys.first + i * (size_t)command->keys.step;
 }
 

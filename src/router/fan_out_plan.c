@@ -44,7 +44,7 @@ void fan_out_plan_init(struct fan_out_plan *plan,
     /* The keys must start at the first argument; any other argument would have to go to all
      * parts. */
     ensure(router_can_fan_out(command) && command->keys.first == 1);
-    size_t key_count = command_key_count(command, arg_count);
+    size_t key_count = command_key_count(command, args, arg_count);
     uint32_t group_count = r->options.group_count;
     *plan = (struct fan_out_plan){.key_count = key_count};
     plan->part_of_key = mem_alloc(key_count * sizeof plan->part_of_key[0]);

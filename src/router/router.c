@@ -334,7 +334,7 @@ static uint32_t group_of_keys(const struct router *r, const struct router_reques
     if (r->options.group_count == 1) {
         return 1;
     }
-    size_t count = command_key_count(request->command, request->arg_count);
+    size_t count = command_key_count(request->command, request->args, request->arg_count);
     uint32_t group = 0;
     for (size_t i = 0; i < count; i++) {
         size_t at = command_key_at(request->command, request->arg_count, i);

@@ -35,7 +35,7 @@ static uint64_t command_rows_bytes(struct shard *s,
     size_t arg_count = (size_t)c->arg_count + 1;
     uint64_t total = command->growth_of != NULL ? command->growth_of(args, arg_count) : 0;
     struct keyspace space = shard_keyspace(s, c->database);
-    for (size_t i = 0; i < command_key_count(command, arg_count); i++) {
+    for (size_t i = 0; i < command_key_count(command, args, arg_count); i++) {
         buf_clear(&s->row_key, SIZE_MAX);
         row_key_append(&s->row_key, &space, args[command_key_at(command, arg_count, i)]);
         total += row_bytes(s);

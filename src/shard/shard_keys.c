@@ -156,7 +156,7 @@ static bool each_argument(const struct command *command,
                           void *ctx)
 {
     size_t arg_count = (size_t)c->arg_count + 1;
-    size_t count = command_key_count(command, arg_count);
+    size_t count = command_key_count(command, args, arg_count);
     bool is_written = (command->flags & COMMAND_WRITE) != 0;
     for (size_t i = 0; i < count; i++) {
         size_t at = command_key_at(command, arg_count, i);

@@ -32,7 +32,7 @@ bool txn_needs(const struct router *router,
                const struct bytes *args,
                size_t arg_count)
 {
-    size_t count = is_keyed(command) ? command_key_count(command, arg_count) : 0;
+    size_t count = is_keyed(command) ? command_key_count(command, args, arg_count) : 0;
     uint32_t first = 0;
     for (size_t i = 0; i < count; i++) {
         size_t at = command_key_at(command, arg_count, i);
@@ -65,7 +65,7 @@ static struct txn_key key_of(const struct txn_command *c, size_t i)
 
 static size_t key_count(const struct txn_command *c)
 {
-    return command_key_count(c->command, c->arg_count);
+    return command_key_count(c->command, c->args, c->arg_count);
 }
 
 void plan_key_name(struct buf *out, uint8_t database, struct bytes key)

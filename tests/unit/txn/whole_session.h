@@ -206,7 +206,7 @@ static inline void session_single(struct session *s, const struct bytes *words, 
 {
     struct router *router = &s->world->gateways[s->gateway].router;
     const struct command *row = command_resolve(words, count, &s->reply);
-    ensure(row != NULL && command_key_count(row, count) > 0);
+    ensure(row != NULL && command_key_count(row, words, count) > 0);
     if (txn_needs(router, row, words, count)) {
         struct txn_command command = {.command = row, .args = words, .arg_count = count};
         session_transact(s, &command, 1);

@@ -1,0 +1,35 @@
+/*
+ * A hash is a tree whose items have a field and a value. A small hash keeps them in the order of
+ * their insertion, as users know it from Redis, and is searched from the start. Once it outgrows
+ * that, it gets a seed and is *sorted* for good by the *places* of its fields: their 32-bit hashes,
+ * which are the keys of the items. Several fields may share a place.
+ *
+ * Failures stick in the tree, and results mean nothing after one.
+ */
+#ifndef KEYSPACE_HASH_H
+#define KEYSPACE_HASH_H
+
+#include "keyspace/tree.h"
+
+/* These are Redis' default limits of a listpack. As settings they could differ between replicas. */
+#define HASH_SMALL_FIELDS_MAX 512u
+#define HASH_SMALL_ELEMENT_BYTES_MAX 64u
+
+static inline bool hash_is_sorted(const struct tree *t)
+{
+    return t->seed != 0;
+}
+
+/* Returns false if the field is absent. The value is borrowed until the next call on the tree. */
+bool hash_get(struct tree *t, struct bytes field, struct bytes *out_value);
+/* Returns true if the field is new. `seed` must be random, but the same on all replicas. */
+bool hash_set(struct tree *t, struct bytes field, struct bytes value, uint64_t seed);
+/* Returns false if the field is absent. */
+bool hash_delete(struct tree *t, struct bytes field);
+
+/* Works like tree_range for all items from this place on. For a small hash these are all items. */
+void hash_range_from(struct tree *t, uint32_t place);
+/* Returns the place of an item. All items of a small hash share the place 0. */
+uint32_t hash_place(const struct item *item);
+
+#endif
