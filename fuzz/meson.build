@@ -8,6 +8,7 @@ fuzz_targets = {
     'peer': 'peer',
     'resp': 'protocol',
     'snapshot': 'shard',
+    'tree': 'keyspace',
 }
 
 foreach name, room : fuzz_targets

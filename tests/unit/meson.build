@@ -1,7 +1,7 @@
 # tests/unit/<room>/test_<file>.c becomes the program test_<room>_<file>; it links its room and
 # those below. Run one by hand: build/check/tests/unit/test_base_bytes [part of a test's name].
 unit_tests = {
-    'base': ['bytes', 'crc', 'glob', 'list', 'prng', 'shared', 'status'],
+    'base': ['bytes', 'crc', 'fiber', 'glob', 'list', 'prng', 'shared', 'status'],
     'env': ['timers'],
     'adapters': ['uv_connect', 'uv_env', 'uv_net'],
     'config': ['options'],
@@ -52,6 +52,7 @@ unit_tests = {
     'keyspace': [
         'deletions',
         'effects',
+        'page_formats',
         'pages',
         'tree',
     ],

@@ -270,3 +270,25 @@ TEST(work_of_a_newer_build)
         CHECK_EQ(txn_work_read(bytes_of(copy, sizeof copy), &work), STATUS_UNSUPPORTED);
     }
 }
+
+TEST(keys_that_ask_for_pages)
+{
+    static const uint8_t asking[] = {
+        3, 0, 2, 0, 1, 0, 0, 0, 'a', /* all pages */
+        3, 0, 1, 0, 1, 0, 0, 0, 's', /* some pages */
+        4, 0, 0, 0, 7, 0, 0, 0,      /* page 7 */
+    };
+    struct bytes rest = bytes_of(asking, sizeof asking);
+    struct txn_key key;
+    struct buf out;
+    buf_init(&out, sizeof asking);
+    CHECK_EQ(txn_key_take(&rest, &key), STATUS_OK);
+    CHECK(key.wants_all);
+    txn_key_append(&out, &key);
+    CHECK_EQ(txn_key_take(&(struct bytes){rest.data, rest.size - 1}, &key), STATUS_MALFORMED);
+    CHECK_EQ(txn_key_take(&rest, &key), STATUS_OK);
+    CHECK_BYTES(key.pages, bytes_of("\7\0\0\0", 4));
+    txn_key_append(&out, &key);
+    CHECK_BYTES(buf_bytes(&out), bytes_of(asking, sizeof asking));
+    buf_deinit(&out);
+}
