@@ -149,9 +149,11 @@ static enum status execute(struct shard *s,
         }
         status = run(s, command, c, reply);
         if (status == STATUS_OK) {
+            /* A chore has no reply, so the buffer may have no memory. */
+            const uint8_t *start = before > 0 ? reply->data + before : reply->data;
             client_sessions_remember(s->client_sessions,
                                      &c->request,
-                                     bytes_of(reply->data + before, reply->size - before));
+                                     bytes_of(start, reply->size - before));
         }
         break;
     case REQUEST_EXECUTED:
