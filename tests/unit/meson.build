@@ -101,6 +101,7 @@ unit_tests = {
         'shard_not_cached',
         'shard_place',
         'shard_state',
+        'shard_steps',
         'shard_txn',
         'shard_txn_random',
         'shard_watch',

@@ -150,6 +150,15 @@ static inline void world_turn(struct shard_world *w)
     fake_env_run_all(&w->env);
 }
 
+/* Moves all rows into the engine, and out of the write buffer and the cache. */
+static inline void world_push_out(struct shard_world *w)
+{
+    store_write_back_soon(&w->store);
+    for (unsigned i = 0; i < 3; i++) {
+        world_turn(w);
+    }
+}
+
 /* Requests wait, or an entry. */
 static inline bool world_is_busy(const struct shard_world *w)
 {

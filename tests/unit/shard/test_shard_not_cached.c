@@ -10,15 +10,6 @@
 #define NIL "$-1\r\n"
 #define ALL 1000u /* per mille: every row of the engine must be fetched */
 
-/* Moves all rows into the engine, and out of the write buffer and the cache. */
-static void world_push_out(struct shard_world *w)
-{
-    store_write_back_soon(&w->store);
-    for (unsigned i = 0; i < 3; i++) {
-        world_turn(w);
-    }
-}
-
 static unsigned fetches_under_way(struct shard_world *w)
 {
     unsigned count = w->shard->ahead_count + (w->shard->is_apply_fetching ? 1 : 0);

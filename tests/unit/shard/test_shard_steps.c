@@ -1,0 +1,350 @@
+/*
+ * Tests commands that pause, and chores, on a shard that has to fetch every row. Each test ends by
+ * comparing it with a replica that applies the same log and never misses.
+ */
+#include "keyspace/chores.h"
+#include "txn_world.h"
+
+#define ALL 1000u /* per mille */
+#define FIRST "$5\r\nfirst\r\n"
+
+static void tick(struct shard_world *w, uint64_t ms)
+{
+    world_turn(w);
+    world_apply_all(w);
+    if (w->replica.is_leader) {
+        world_confirm(w);
+    }
+    fake_env_advance(&w->env, ms);
+}
+
+static void await(struct shard_world *w, const struct ask *a)
+{
+    for (unsigned i = 0; !a->is_done; i++) {
+        CHECK(i < 200);
+        tick(w, SHARD_RESUME_MS);
+    }
+}
+
+static void expect(struct shard_world *w, const char *text, const char *reply)
+{
+    struct ask a;
+    ask(w, &a, text);
+    await(w, &a);
+    check_reply(&a, reply);
+}
+
+static void idle(struct shard_world *w)
+{
+    for (unsigned i = 0; i < 40; i++) {
+        tick(w, 100);
+    }
+}
+
+/* Appends elements that take a page each. */
+static void push_pages(struct shard_world *w, struct ask *a, const char *key, size_t count)
+{
+    static const uint8_t element[LIMIT_PAGE_BYTES * 3 / 4];
+    struct bytes args[2 + CHORE_PAGES + 1] = {bytes_of_text("RPUSH"), bytes_of_text(key)};
+    for (size_t i = 0; i < count; i++) {
+        args[2 + i] = bytes_of(element, sizeof element);
+    }
+    ask_args(w, a, args, 2 + count, (struct request_id){0}, 0);
+}
+
+/* The list l starts with "first", and nothing of it is cached. */
+static void start(struct shard_world *w, struct store_medium *medium, size_t pages)
+{
+    struct ask a;
+    world_start_missing(w, medium, ALL);
+    shard_raise_level(w->shard, LEVEL_PAGES);
+    world_settle(w);
+    expect(w, "RPUSH l first", ":1\r\n");
+    push_pages(w, &a, "l", pages);
+    await(w, &a);
+    buf_deinit(&a.reply);
+    CHECK(shard_page_counts(w->shard).pages >= pages);
+    world_push_out(w);
+}
+
+static uint64_t count_rows(struct shard_world *w, enum row_kind kind)
+{
+    struct keyspace space = shard_keyspace(w->shard, 0);
+    struct omap_item row;
+    struct buf from;
+    uint64_t count = 0;
+    buf_init(&from, KIB);
+    row_key_append_space(&from, &space, kind);
+    w->store.is_starting = true; /* The store may then block. */
+    for (; store_seek(&w->store, buf_bytes(&from), ROW_KEY_SPACE_BYTES, &row) == STATUS_OK;
+         count++) {
+        buf_clear(&from, KIB);
+        buf_append_bytes(&from, row.key);
+        buf_append(&from, "", 1);
+    }
+    w->store.is_starting = false;
+    buf_deinit(&from);
+    return count;
+}
+
+static void finish(struct shard_world *w, uint64_t pages)
+{
+    struct shard_world warm;
+    idle(w);
+    CHECK_EQ(shard_page_counts(w->shard).pages, pages);
+    CHECK_EQ(shard_page_counts(w->shard).garbage, 0);
+    CHECK_EQ(count_rows(w, ROW_KIND_PAGE), pages);
+    CHECK_EQ(count_rows(w, ROW_KIND_CHORE), 0);
+    world_start(&warm);
+    world_lose(&warm);
+    while (warm.replica.index_last < w->replica.index_last) {
+        uint64_t index = ++warm.replica.index_last;
+        buf_init(&warm.replica.entries[index], SIZE_MAX / 2);
+        buf_append_bytes(&warm.replica.entries[index], buf_bytes(&w->replica.entries[index]));
+    }
+    idle(&warm);
+    CHECK_EQ(shard_hash(warm.shard), shard_hash(w->shard));
+    world_stop(&warm);
+    world_stop(w);
+}
+
+/* ---- writes ---------------------------------------------------------------------------------- */
+
+/* Leaves an entry paused in its second command. No rehearsal fetches pages for an EXEC. */
+static void pause_entry(struct shard_world *w, struct ask *exec, const char *commands)
+{
+    struct ask a;
+    struct work k;
+    ask(w, &a, "INCR n");
+    work_init(&k);
+    work_add_all(&k, commands);
+    ask_work(w, exec, COMMAND_ID_EXEC, &k, 0);
+    work_deinit(&k);
+    shard_flush(w->shard);
+    world_apply_all(w);
+    while (w->shard->progress.task == NULL) {
+        CHECK(fake_env_run(&w->env));
+    }
+    CHECK(shard_is_inside_entry(w->shard));
+    check_reply(&a, ":1\r\n");
+}
+
+TEST(an_exec_ends_its_expired_keys_first_so_a_restart_counts_the_same)
+{
+    struct shard_world w;
+    struct ask a;
+    start(&w, NULL, 5);
+    expect(&w, "SET e v PX 50", OK);
+    idle(&w);
+    pause_entry(&w, &a, "DBSIZE;GET e;INCR n;LPOP l");
+    await(&w, &a);
+    check_answer(&a, TXN_STATE_COMMITTED, ":2\r\n" NIL ":2\r\n" FIRST);
+    finish(&w, 5);
+}
+
+TEST(a_paused_write_outlives_the_leadership)
+{
+    struct shard_world w;
+    struct ask a;
+    start(&w, NULL, 5);
+    pause_entry(&w, &a, "LPOP l");
+    world_lose(&w);
+    await(&w, &a);
+    buf_deinit(&a.reply);
+    idle(&w);
+    world_win(&w);
+    expect(&w, "LLEN l", ":5\r\n");
+    finish(&w, 5);
+}
+
+TEST(a_restart_goes_on_inside_an_entry)
+{
+    struct store_medium *medium = store_medium_create();
+    struct shard_world w;
+    struct ask a;
+    struct replica_base base;
+    struct error error;
+    start(&w, medium, 5);
+    pause_entry(&w, &a, "INCR n;LPOP l");
+    w.replica.apply_to = --w.replica.index_last; /* The task is not resumed before the restart. */
+    world_restart(&w);
+    w.replica.index_last++;
+    forget(&a);
+    CHECK_EQ(shard_replica_events()->restore(w.shard, 0, &base, &error), STATUS_OK);
+    store_ready(&w.store);
+    CHECK(shard_is_inside_entry(w.shard));
+    CHECK_EQ(w.shard->progress.commands, 1);
+    idle(&w);
+    expect(&w, "INCR n", ":3\r\n");
+    finish(&w, 5);
+    store_medium_destroy(medium);
+}
+
+TEST(two_lists_of_one_entry_get_different_extents)
+{
+    struct shard_world w;
+    struct ask a[2];
+    start(&w, NULL, 5);
+    push_pages(&w, &a[0], "{l}a", 3);
+    push_pages(&w, &a[1], "{l}b", 3);
+    await(&w, &a[1]);
+    check_reply(&a[0], ":3\r\n");
+    check_reply(&a[1], ":3\r\n");
+    finish(&w, 11);
+}
+
+TEST(a_rehearsal_saves_the_pause)
+{
+    struct shard_world w;
+    start(&w, NULL, 5);
+    uint64_t paused = w.stats.commands_paused;
+    expect(&w, "LPOP l", FIRST);
+    CHECK_EQ(w.stats.commands_paused, paused);
+    finish(&w, 5);
+}
+
+/* ---- reads ----------------------------------------------------------------------------------- */
+
+/* The read sleeps, with the last page still unread, while the write is applied. */
+static void read_across(const char *write, const char *reply, bool is_rerun, uint64_t pages)
+{
+    struct shard_world w;
+    struct ask read;
+    struct ask a;
+    start(&w, NULL, 60);
+    expect(&w, "RPUSH l last", ":62\r\n");
+    expect(&w, "LPOS l last", ":61\r\n");
+    ask(&w, &read, "LPOS l last");
+    world_push_out(&w);
+    world_confirm(&w);
+    while (w.shard->reader_count == 0) {
+        CHECK(fake_env_run(&w.env));
+    }
+    ask(&w, &a, write);
+    shard_flush(w.shard);
+    world_apply_all(&w);
+    while (!a.is_done) {
+        CHECK(fake_env_run(&w.env));
+    }
+    buf_deinit(&a.reply);
+    CHECK(!read.is_done);
+    await(&w, &read);
+    check_reply(&read, is_rerun ? reply : ":61\r\n");
+    expect(&w, "LPOS l last", reply);
+    finish(&w, pages);
+}
+
+TEST(a_paused_read_sees_one_moment)
+{
+    read_across("LSET l -1 other", NIL, false, 60);
+    read_across("DEL l", NIL, false, 0);
+    read_across("RENAME l m", NIL, false, 60);
+    read_across("FLUSHDB", NIL, true, 0);
+}
+
+TEST(a_read_beyond_the_limit_on_readers_is_turned_away)
+{
+    struct shard_world w;
+    struct ask a[SHARD_READERS_MAX + 1];
+    start(&w, NULL, 5);
+    for (unsigned i = 0; i <= SHARD_READERS_MAX; i++) {
+        ask(&w, &a[i], "LINDEX l 0");
+    }
+    for (unsigned i = 0; i < SHARD_READERS_MAX; i++) {
+        await(&w, &a[i]);
+        check_reply(&a[i], FIRST);
+    }
+    check_verdict(&a[SHARD_READERS_MAX], SHARD_FULL);
+    finish(&w, 5);
+}
+
+/* ---- chores ---------------------------------------------------------------------------------- */
+
+TEST(no_page_outlives_its_key)
+{
+    static const char *const ends[][2] = {
+        {"DEL l", ":1\r\n"},
+        {"SET l v", OK},
+        {"PEXPIRE l 50", ":1\r\n"},
+        {"LTRIM l 0 0", OK},
+    };
+    for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++) {
+        struct shard_world w;
+        start(&w, NULL, i == 0 ? CHORE_PAGES + 1 : CHORE_PAGES_AT_ONCE + 1);
+        w.is_expiring = true;
+        expect(&w, ends[i][0], ends[i][1]);
+        finish(&w, 0);
+    }
+}
+
+TEST(pages_follow_two_renames_without_changing_the_version)
+{
+    struct shard_world w;
+    start(&w, NULL, CHORE_PAGES + 1);
+    expect(&w, "RENAME l m", OK);
+    for (unsigned i = 0; w.shard->databases[0].chore_first == 0; i++) {
+        CHECK(i < 200);
+        tick(&w, 10);
+    }
+    expect(&w, "RENAME m n", OK);
+    uint64_t version = version_at(&w, "n");
+    CHECK(shard_page_counts(w.shard).chores > 0);
+    idle(&w);
+    CHECK_EQ(version_at(&w, "n"), version);
+    expect(&w, "LPOS n first RANK -1", ":0\r\n");
+    finish(&w, CHORE_PAGES + 3); /* Two blocks lie between the root and the leaves. */
+}
+
+TEST(pages_of_a_locked_key_stay)
+{
+    struct shard_world w;
+    start(&w, NULL, 5);
+    expect(&w, "RENAME l m", OK);
+    check_prepare(&w, 1, "LSET m 0 x", TXN_STATE_YES, OK);
+    idle(&w);
+    CHECK_EQ(shard_page_counts(w.shard).chores, 1);
+    check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
+    idle(&w);
+    expect(&w, "LINDEX m 0", "$1\r\nx\r\n");
+    finish(&w, 5);
+}
+
+TEST(a_list_expires_between_prepare_and_commit)
+{
+    static const char *const bodies[] = {"LSET l 0 x;PERSIST l", "LSET l 0 x;EXISTS l"};
+    for (unsigned i = 0; i < 2; i++) {
+        struct shard_world w;
+        start(&w, NULL, 5);
+        w.is_expiring = true;
+        expect(&w, "PEXPIRE l 500", ":1\r\n");
+        check_prepare(&w, 1, bodies[i], TXN_STATE_YES, OK ":1\r\n");
+        idle(&w);
+        check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
+        expect(&w, "LPOS l x RANK -1", i == 0 ? ":0\r\n" : NIL);
+        finish(&w, i == 0 ? 5 : 0);
+    }
+}
+
+TEST(pages_move_only_while_the_disks_have_space)
+{
+    struct shard_world w;
+    start(&w, NULL, 5);
+    expect(&w, "RENAME l m", OK);
+    w.space = SHARD_SPACE_TO_FREE;
+    idle(&w);
+    CHECK_EQ(shard_page_counts(w.shard).chores, 1);
+    expect(&w, "DEL m", ":1\r\n");
+    finish(&w, 0);
+}
+
+TEST(a_new_leadership_takes_up_chores_that_were_only_gathered)
+{
+    struct shard_world w;
+    start(&w, NULL, 5);
+    expect(&w, "DEL l", ":1\r\n");
+    fake_env_advance(&w.env, 100);
+    CHECK(w.shard->chores.proposal > w.shard->proposal_applied);
+    world_lose(&w);
+    world_win(&w);
+    finish(&w, 0);
+}
