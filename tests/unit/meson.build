@@ -134,6 +134,7 @@ unit_tests = {
     'txn': [
         'txn_drop',
         'txn_isolation',
+        'txn_pages',
         'txn_prepare',
         'txn_random',
         'txn_read',

@@ -3,6 +3,7 @@
 #define SHARD_SHARD_WORLD_H
 
 #include "base/assert.h"
+#include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "data/slot.h"
@@ -287,6 +288,46 @@ static inline void world_stop(struct shard_world *w)
     omap_deinit(&w->snapshots.rows);
     store_deinit(&w->store);
     fake_env_deinit(&w->env);
+}
+
+/* All rows of the sender's generation, as a transfer brings them: into the store, and head rows. */
+static inline void world_stage(struct shard_world *to,
+                               struct shard_world *from,
+                               uint32_t generation)
+{
+    struct buf key;
+    struct omap_item item;
+    buf_init(&key, SIZE_MAX / 2);
+    row_key_append_generation(&key, GROUP, from->shard->generation);
+    while (store_seek(&from->store, buf_bytes(&key), 0, &item) == STATUS_OK &&
+           get_u16_be(item.key.data) == GROUP) {
+        struct buf staged;
+        struct bytes value = blob_bytes(item.value);
+        buf_init(&staged, SIZE_MAX / 2);
+        row_key_append_generation(&staged, GROUP, generation);
+        buf_append(&staged,
+                   item.key.data + ROW_GENERATION_BYTES,
+                   item.key.size - ROW_GENERATION_BYTES);
+        for (unsigned i = 0; i < 2; i++) {
+            struct blob *copy = blob_create(value.size);
+            memcpy(copy->data, value.data, value.size);
+            if (i == 0) {
+                store_put(&to->store, buf_bytes(&staged), copy);
+            } else if (item.key.data[ROW_GENERATION_BYTES] <= ROW_KIND_GROUP) {
+                omap_put(&to->snapshots.rows, buf_bytes(&staged), copy);
+            } else {
+                blob_unref(copy);
+            }
+        }
+        buf_deinit(&staged);
+        buf_clear(&key, SIZE_MAX);
+        buf_append_bytes(&key, item.key);
+        buf_append(&key, "", 1);
+    }
+    buf_deinit(&key);
+    to->snapshots.is_staged = true;
+    to->snapshots.base = base_at(from->replica.index_applied);
+    to->snapshots.generation = generation;
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */

@@ -301,44 +301,6 @@ static bool has_generation(struct shard_world *w, uint32_t generation)
     return has;
 }
 
-/* All rows of the sender's generation, as a transfer brings them: into the store, and head rows. */
-static void stage(struct shard_world *to, struct shard_world *from, uint32_t generation)
-{
-    struct buf key;
-    struct omap_item item;
-    buf_init(&key, SIZE_MAX / 2);
-    row_key_append_generation(&key, GROUP, from->shard->generation);
-    while (store_seek(&from->store, buf_bytes(&key), 0, &item) == STATUS_OK &&
-           get_u16_be(item.key.data) == GROUP) {
-        struct buf staged;
-        struct bytes value = blob_bytes(item.value);
-        buf_init(&staged, SIZE_MAX / 2);
-        row_key_append_generation(&staged, GROUP, generation);
-        buf_append(&staged,
-                   item.key.data + ROW_GENERATION_BYTES,
-                   item.key.size - ROW_GENERATION_BYTES);
-        for (unsigned i = 0; i < 2; i++) {
-            struct blob *copy = blob_create(value.size);
-            memcpy(copy->data, value.data, value.size);
-            if (i == 0) {
-                store_put(&to->store, buf_bytes(&staged), copy);
-            } else if (item.key.data[ROW_GENERATION_BYTES] <= ROW_KIND_GROUP) {
-                omap_put(&to->snapshots.rows, buf_bytes(&staged), copy);
-            } else {
-                blob_unref(copy);
-            }
-        }
-        buf_deinit(&staged);
-        buf_clear(&key, SIZE_MAX);
-        buf_append_bytes(&key, item.key);
-        buf_append(&key, "", 1);
-    }
-    buf_deinit(&key);
-    to->snapshots.is_staged = true;
-    to->snapshots.base = base_at(from->replica.index_applied);
-    to->snapshots.generation = generation;
-}
-
 /* LOG-15: the staged rows become the state; those of before go; a restart finds the new ones. */
 TEST(install_switches_the_generation)
 {
@@ -362,7 +324,7 @@ TEST(install_switches_the_generation)
     world_lose(&w);
     const struct replica_events *events = shard_replica_events();
     CHECK(!events->is_staged(w.shard, 2, 1, &generation));
-    stage(&w, &sender, 7);
+    world_stage(&w, &sender, 7);
     CHECK(!events->is_staged(w.shard, 3, 1, &generation));
     CHECK(!events->is_staged(w.shard, 2, 2, &generation));
     CHECK(events->is_staged(w.shard, 2, 1, &generation));
@@ -410,7 +372,7 @@ TEST(install_during_a_write_back)
     world_start(&w);
     check_command(&w, "SET k old", OK);
     world_lose(&w);
-    stage(&w, &sender, 1);
+    world_stage(&w, &sender, 1);
     store_sync_soon(&w.store);
     store_flush(&w.store);
     CHECK_EQ(restore(&w, 1, &base), STATUS_OK);

@@ -180,6 +180,32 @@ TEST(a_restart_goes_on_inside_an_entry)
     store_medium_destroy(medium);
 }
 
+TEST(a_snapshot_from_inside_an_entry_replaces_a_paused_write)
+{
+    struct shard_world w[2];
+    struct ask a[2];
+    struct replica_base base;
+    struct error error;
+    for (unsigned i = 0; i < 2; i++) {
+        start(&w[i], NULL, 5);
+        pause_entry(&w[i], &a[i], "INCR n;LPOP l");
+        world_lose(&w[i]);
+        check_verdict(&a[i], SHARD_LOST);
+    }
+    w[0].replica.apply_to--;
+    world_push_out(&w[0]);
+    w[0].store.is_starting = true;
+    world_stage(&w[1], &w[0], 7);
+    world_stop(&w[0]);
+    CHECK_EQ(shard_replica_events()->restore(w[1].shard, 7, &base, &error), STATUS_OK);
+    CHECK(shard_is_inside_entry(w[1].shard));
+    replica_resume(&w[1].replica);
+    idle(&w[1]);
+    world_win(&w[1]);
+    expect(&w[1], "INCR n", ":3\r\n");
+    finish(&w[1], 5);
+}
+
 TEST(two_lists_of_one_entry_get_different_extents)
 {
     struct shard_world w;
@@ -191,6 +217,15 @@ TEST(two_lists_of_one_entry_get_different_extents)
     check_reply(&a[0], ":3\r\n");
     check_reply(&a[1], ":3\r\n");
     finish(&w, 11);
+}
+
+TEST(a_list_command_raises_the_level)
+{
+    struct shard_world w;
+    world_start_missing(&w, NULL, ALL);
+    expect(&w, "RPUSH l first", ":1\r\n");
+    CHECK_EQ(shard_level(w.shard), LEVEL_PAGES);
+    finish(&w, 0);
 }
 
 TEST(a_rehearsal_saves_the_pause)
@@ -240,6 +275,31 @@ TEST(a_paused_read_sees_one_moment)
     read_across("DEL l", NIL, false, 0);
     read_across("RENAME l m", NIL, false, 60);
     read_across("FLUSHDB", NIL, true, 0);
+}
+
+TEST(apply_waits_for_the_second_run_of_a_read)
+{
+    struct shard_world w;
+    struct ask read;
+    struct ask a;
+    start(&w, NULL, 60);
+    ask(&w, &read, "LPOS l first RANK -1");
+    tick(&w, 0);
+    while (w.shard->reader_count == 0) {
+        CHECK(fake_env_run(&w.env));
+    }
+    w.shard->databases[1].epoch++; /* This is what the reader sees of a flush. */
+    while (w.shard->holding_count == 0) {
+        CHECK(fake_env_run(&w.env));
+    }
+    ask(&w, &a, "FLUSHDB");
+    shard_flush(w.shard);
+    world_apply_all(&w);
+    await(&w, &a);
+    check_reply(&read, ":0\r\n");
+    check_reply(&a, OK);
+    w.shard->databases[1].epoch--;
+    finish(&w, 0);
 }
 
 TEST(a_read_beyond_the_limit_on_readers_is_turned_away)
