@@ -191,6 +191,22 @@ static void write_store(struct node *node, struct buf *out)
     buf_printf(out, "store_cache_misses:%" PRIu64 "\r\n", stats->cache_misses);
 }
 
+/* Counts only the groups with a replica here. */
+static void write_pages(struct node *node, struct buf *out)
+{
+    struct shard_page_counts sum = {0};
+    for (uint32_t g = 0; g < node_group_count(node); g++) {
+        struct node_group group;
+        node_group(node, g, &group);
+        sum.pages += group.pages.pages;
+        sum.garbage += group.pages.garbage;
+        sum.chores += group.pages.chores;
+    }
+    buf_printf(out, "pages:%" PRIu64 "\r\n", sum.pages);
+    buf_printf(out, "pages_to_remove:%" PRIu64 "\r\n", sum.garbage);
+    buf_printf(out, "chores:%" PRIu64 "\r\n", sum.chores);
+}
+
 static void write_disk(struct node *node, struct buf *out)
 {
     buf_printf(out, "disk_full:%d\r\n", node_is_out_of_space(node) ? 1 : 0);
@@ -231,6 +247,7 @@ static void write_persistence(struct node *node, struct buf *out)
     buf_printf(out, "ready_ms:%" PRIu64 "\r\n", node->ready_us / 1000);
     write_log(node, out);
     write_store(node, out);
+    write_pages(node, out);
     write_disk(node, out);
     write_snapshots(node, out);
 }
