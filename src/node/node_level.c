@@ -119,6 +119,19 @@ bool node_level_rises(const struct node *node)
 
 /* ---- raising the level ----------------------------------------------------------------------- */
 
+/* Only connected nodes count, because one that is away may return with a newer build. */
+static uint32_t level_possible(const struct node *node)
+{
+    uint32_t lowest = node_level_newest(node);
+    for (uint32_t n = 1; n <= node->node_count; n++) {
+        if (n != node->identity.number && peers_is_connected(node->peers, n) &&
+            peers_level(node->peers, n) < lowest) {
+            lowest = peers_level(node->peers, n);
+        }
+    }
+    return lowest;
+}
+
 void node_level_update(struct node *node)
 {
     struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX];
@@ -132,8 +145,9 @@ void node_level_update(struct node *node)
     if (confirmed > node->level) {
         env_log(node->env, ENV_LEVEL_INFO, "level confirmed level=%" PRIu32, confirmed);
         node->level = confirmed;
-        server_set_level(&node->server, confirmed);
+        node_status_broadcast(node);
     }
+    server_set_level(&node->server, node->level, level_possible(node));
     raise_groups(node);
     uint32_t understood = levels_understood(facts, node->node_count);
     if (understood > node->identity.level && !node->level_write.is_under_way &&

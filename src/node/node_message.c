@@ -9,6 +9,7 @@
 enum {
     FLAG_FULL = 1u,
     LEVEL_SHIFT = 1u,
+    FLAG_CONFIRMED = 128u,
 };
 
 /* These describe bytes 2 and 3, which older builds require to be zero. */
@@ -29,7 +30,8 @@ void node_message_encode(const struct node_message *m, uint8_t out_bytes[NODE_ME
 {
     out_bytes[0] = MESSAGE_NODE;
     ensure(m->level <= NODE_MESSAGE_LEVEL_MAX);
-    out_bytes[1] = (uint8_t)((m->is_full ? FLAG_FULL : 0) | m->level << LEVEL_SHIFT);
+    out_bytes[1] = (uint8_t)((m->is_full ? FLAG_FULL : 0) | m->level << LEVEL_SHIFT |
+                             (m->is_confirmed ? FLAG_CONFIRMED : 0));
     unsigned flags = (m->is_spent ? FLAG_SPENT : 0) | (m->is_slow ? FLAG_SLOW : 0);
     put_u16_le(out_bytes + 2, (uint16_t)(flags | pace_encode(m->pace_us)));
     put_u32_le(out_bytes + 4, m->replica_epoch);
@@ -47,7 +49,8 @@ enum status node_message_decode(struct bytes message, struct node_message *out_m
         .is_slow = (flags & FLAG_SLOW) != 0,
         .pace_us = (uint64_t)(flags >> PACE_SHIFT) * NODE_MESSAGE_PACE_US,
         .replica_epoch = get_u32_le(message.data + 4),
-        .level = (uint32_t)message.data[1] >> LEVEL_SHIFT,
+        .level = (uint32_t)message.data[1] >> LEVEL_SHIFT & NODE_MESSAGE_LEVEL_MAX,
+        .is_confirmed = (message.data[1] & FLAG_CONFIRMED) != 0,
     };
     return STATUS_OK;
 }

@@ -23,10 +23,12 @@ struct node_message {
     uint64_t pace_us;       /* average duration of a small log write; 0: unknown */
     uint32_t replica_epoch; /* part of the sender's replica ids (MOVE-1) */
     uint32_t level;         /* level in the sender's DIR/node, which rules out older builds */
+    /* All nodes have confirmed that level. Only peers from LEVEL_PAGES on are told. */
+    bool is_confirmed;
 };
 
-/* The message has seven bits for the level. */
-#define NODE_MESSAGE_LEVEL_MAX 127u
+/* The message has six bits for the level. */
+#define NODE_MESSAGE_LEVEL_MAX 63u
 
 /* A pace is sent in this unit and capped at this maximum. */
 #define NODE_MESSAGE_PACE_US 100u

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "node/levels.h"
 #include "node/node_internal.h"
 #include "node/node_members.h"
 
@@ -21,6 +22,7 @@ void node_status_send(struct node *node, uint32_t number)
         .pace_us = level_newest >= LEVEL_READS ? node_lead_pace_us(node) : 0,
         .replica_epoch = node->identity.replica_epoch,
         .level = node->identity.level,
+        .is_confirmed = node->level >= node->identity.level && level_newest >= LEVEL_PAGES,
     };
     uint8_t bytes[NODE_MESSAGE_BYTES];
     node_message_encode(&m, bytes);
@@ -49,7 +51,12 @@ enum status node_status_receive(struct node *node, uint32_t from, struct bytes m
         ensure(from > 0 && from <= node->node_count);
         uint32_t level = node->facts[from - 1].level;
         node_fact_update(&node->facts[from - 1], &m);
-        if (node->facts[from - 1].level > level) {
+        /* While a node is away, one without replicas has no other way to learn the level. */
+        bool is_news = m.is_confirmed && m.level > node->level;
+        if (is_news) {
+            levels_reached(node->facts, node->node_count, m.level);
+        }
+        if (is_news || node->facts[from - 1].level > level) {
             node_level_update(node);
         }
     }

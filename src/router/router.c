@@ -627,6 +627,11 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
     return heard_us > 0 && env_now_us(r->env) < heard_us + (uint64_t)ROUTER_HEARD_MS * 1000;
 }
 
+uint32_t router_request_timeout_ms(const struct router *r)
+{
+    return r->options.request_timeout_ms;
+}
+
 uint64_t router_memory(const struct router *r)
 {
     return r->memory;

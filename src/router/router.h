@@ -159,5 +159,7 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
 
 /* Returns the bytes of memory that commands use in the router, not counting the shards. */
 uint64_t router_memory(const struct router *r);
+/* Returns how long a command may wait for its reply. */
+uint32_t router_request_timeout_ms(const struct router *r);
 
 #endif

@@ -9,6 +9,7 @@ server_lib = static_library(
         'server_clients.c',
         'session.c',
         'session_input.c',
+        'session_level.c',
         'session_monitor.c',
         'session_multi.c',
         'session_reply.c',

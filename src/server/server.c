@@ -199,11 +199,6 @@ uint64_t server_memory(const struct server *s)
     return s->memory + s->memory_below + router_memory(s->router) + txn_memory(s->options.txn);
 }
 
-void server_set_level(struct server *s, unsigned level)
-{
-    s->level = level;
-}
-
 void server_set_memory_below(struct server *s, uint64_t bytes)
 {
     s->memory_below = bytes;

@@ -55,9 +55,10 @@ struct server {
     uint64_t free_request_count;
     uint64_t session_count;
     uint64_t client_id_last;
-    uint64_t memory;        /* bytes used by all connections */
-    uint64_t memory_below;  /* see server_set_memory_below */
-    unsigned level;         /* see server_set_level */
+    uint64_t memory;       /* bytes used by all connections */
+    uint64_t memory_below; /* see server_set_memory_below */
+    unsigned level;        /* see server_set_level */
+    unsigned level_possible;
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct env_timer over_budget_timer;
     struct env_timer stop_timer;
@@ -80,7 +81,7 @@ struct server {
 /* INFO shows these counts of connections. */
 struct server_client_counts {
     uint64_t connected;
-    uint64_t waiting; /* sleeping or postponed by CLIENT PAUSE; "blocked" in Redis */
+    uint64_t waiting; /* sleeping, postponed or waiting for the level; "blocked" in Redis */
     uint64_t monitors;
     uint64_t input_bytes_max; /* the largest input of any connection */
     uint64_t output_bytes_max;
@@ -98,8 +99,11 @@ void server_init(struct server *s,
                  const struct command_server *facts);
 MUST_CHECK enum status server_start(struct server *s, struct error *error);
 
-/* Sets the cluster's level (base/level.h). Commands that need a higher level are refused. */
-void server_set_level(struct server *s, unsigned level);
+/*
+ * Sets the confirmed level (base/level.h), and the highest that no known build rules out. Commands
+ * that need more than the first wait for it. Those that need more than the second are refused.
+ */
+void server_set_level(struct server *s, unsigned level, unsigned level_possible);
 /* Reports the memory that commands use below the router (groups, log, peers). Call every turn. */
 void server_set_memory_below(struct server *s, uint64_t bytes);
 

@@ -27,6 +27,13 @@ struct session_request {
     bool is_of_multi;    /* the command is MULTI or was queued after it */
 };
 
+enum level_wait {
+    LEVEL_WAIT_NONE,
+    LEVEL_WAIT_WAITING, /* The next command needs a level that is not confirmed yet. */
+    LEVEL_WAIT_WOKEN,   /* The levels have changed, so the command is tried again. */
+    LEVEL_WAIT_EXPIRED, /* The commands that have arrived by now do not wait any more. */
+};
+
 struct session {
     struct list link;         /* server.sessions */
     struct list dirty_link;   /* server.dirty */
@@ -53,6 +60,8 @@ struct session {
     uint64_t taken_us;      /* when processing of the current input began */
     struct session_request *sleeper; /* the request in DEBUG SLEEP, or NULL */
     struct env_timer sleep_timer;
+    struct env_timer level_timer;
+    enum level_wait level_wait;
     bool is_paused;    /* the socket is not read */
     bool is_sending;   /* env_conn_write returned false: wait for drained() */
     bool is_stuck;     /* the client reads nothing, perhaps until it has written everything */
@@ -81,7 +90,7 @@ void session_pause_or_resume(struct session *session);
 void session_mind_stream(struct session *session);
 /* Updates the figures in session->client that commands such as CLIENT LIST show. */
 void session_measure(struct session *session, uint64_t now_us);
-/* Ends a DEBUG SLEEP, if there is one, and releases its reply. */
+/* Ends a DEBUG SLEEP, releasing its reply, and a wait for the level. */
 void session_wake(struct session *session);
 /* Sends output; closes the connection if nothing more is to come. */
 void session_flush(struct session *session);

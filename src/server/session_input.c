@@ -11,6 +11,7 @@
 void session_wake(struct session *session)
 {
     struct session_request *r = session->sleeper;
+    session_level_end_wait(session);
     if (r != NULL) {
         session->sleeper = NULL;
         env_timer_stop(session->server->env, &session->sleep_timer);
@@ -231,7 +232,11 @@ static bool run_command(struct session *session, const struct bytes *args, size_
     }
     struct session_request *r = session_request_create(session);
     const struct command *command = command_resolve(args, arg_count, &r->reply);
-    if (command == NULL || !command_level_permits(command, session->server->level, &r->reply)) {
+    if (command != NULL && session_level_awaits(session, command)) {
+        session_request_release(r);
+        return false;
+    }
+    if (command == NULL || !server_level_permits(session->server, command, &r->reply)) {
         return reject(r, args, arg_count);
     }
     session->client.last_command = command;
@@ -273,7 +278,8 @@ static void refuse_input(struct session *session)
 
 bool session_is_waiting(const struct session *session)
 {
-    return session->is_postponed || session->sleeper != NULL;
+    return session->is_postponed || session->sleeper != NULL ||
+           session->level_wait == LEVEL_WAIT_WAITING;
 }
 
 static bool can_take_more(const struct session *session)
@@ -356,6 +362,9 @@ void session_take_input(struct session *session)
     }
     if (session->client.must_close) {
         input_clear(&session->input); /* the remaining input never runs */
+    }
+    if (!session_has_unrun_input(session)) {
+        session_level_end_wait(session);
     }
     session_count_memory(session);
     session_pause_or_resume(session);

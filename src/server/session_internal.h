@@ -26,9 +26,16 @@ void session_run_handler(struct session *session,
 /* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
 void session_finish_local(struct session_request *r);
 bool session_has_unrun_input(const struct session *session);
-/* Returns whether the connection sleeps or is postponed by CLIENT PAUSE, so no command starts. */
+/* Returns whether the connection sleeps, or waits for the level or the end of CLIENT PAUSE. */
 bool session_is_waiting(const struct session *session);
 void session_sleep_due(struct env_timer *timer);
+
+/* session_level.c */
+/* Returns true if the command has to wait for its level, and must be run again. */
+bool session_level_awaits(struct session *session, const struct command *command);
+void session_level_end_wait(struct session *session);
+/* If the command's level is not confirmed, writes the error reply and returns false. */
+bool server_level_permits(const struct server *s, const struct command *command, struct buf *reply);
 
 /* session_reply.c */
 static inline struct session_request *session_request_of(struct list *link)

@@ -59,6 +59,17 @@ TEST(level)
     CHECK_EQ(out.is_full, true);
 }
 
+TEST(confirmed)
+{
+    struct node_message out = {0};
+    uint8_t bytes[NODE_MESSAGE_BYTES];
+    node_message_encode(&(struct node_message){.level = 3, .is_confirmed = true}, bytes);
+    CHECK_EQ(bytes[1], 0x86u);
+    CHECK_EQ(node_message_decode(bytes_of(bytes, sizeof bytes), &out), STATUS_OK);
+    CHECK_EQ(out.level, 3u);
+    CHECK(out.is_confirmed);
+}
+
 /* An older build wants a zero there: it is told less. */
 TEST(spent)
 {

@@ -1,0 +1,70 @@
+/*
+ * A node takes connections before it has confirmed the cluster's level (base/level.h), and no group
+ * may see a command of a higher level. Such a command waits in its connection's input, for at most
+ * the request timeout. It is refused at once only if an older build holds the level back.
+ */
+#include "protocol/resp_writer.h"
+#include "server/session_internal.h"
+
+/* The timer keeps running, so a command that has to wait again keeps its deadline. */
+static void try_again(struct session *session)
+{
+    if (session->level_wait == LEVEL_WAIT_WAITING) {
+        session->level_wait = LEVEL_WAIT_WOKEN;
+        session_mark_dirty(session);
+    }
+}
+
+void server_set_level(struct server *s, unsigned level, unsigned level_possible)
+{
+    if (level == s->level && level_possible == s->level_possible) {
+        return;
+    }
+    s->level = level;
+    s->level_possible = level_possible;
+    list_each(link, &s->sessions) {
+        try_again(container_of(link, struct session, link));
+    }
+}
+
+static void level_due(struct env_timer *timer)
+{
+    struct session *session = container_of(timer, struct session, level_timer);
+    session->level_wait = LEVEL_WAIT_EXPIRED;
+    session_mark_dirty(session);
+}
+
+bool session_level_awaits(struct session *session, const struct command *command)
+{
+    struct server *s = session->server;
+    if (command->level <= s->level || command->level > s->level_possible ||
+        session->level_wait == LEVEL_WAIT_EXPIRED) {
+        return false;
+    }
+    if (session->level_wait == LEVEL_WAIT_NONE) {
+        session->level_timer.cb = level_due;
+        env_timer_start(s->env, &session->level_timer, router_request_timeout_ms(s->router));
+    }
+    session->level_wait = LEVEL_WAIT_WAITING;
+    return true;
+}
+
+void session_level_end_wait(struct session *session)
+{
+    if (session->level_wait != LEVEL_WAIT_NONE) {
+        session->level_wait = LEVEL_WAIT_NONE;
+        env_timer_stop(session->server->env, &session->level_timer);
+    }
+}
+
+bool server_level_permits(const struct server *s, const struct command *command, struct buf *reply)
+{
+    if (command->level > s->level && command->level <= s->level_possible) {
+        resp_write_errorf(reply,
+                          "CLUSTERDOWN not all nodes have confirmed level %u yet; the command was "
+                          "not executed",
+                          (unsigned)command->level);
+        return false;
+    }
+    return command_level_permits(command, s->level, reply);
+}
