@@ -15,7 +15,10 @@
 #include "command/rdb_string.h"
 
 #define VERSION 10u
+#define PIECE_BYTES 100u /* Even short inputs are compressed in pieces. */
 #define FOOTER_BYTES 10u
+
+static struct view unpaused;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -26,9 +29,9 @@ static void check_again(struct bytes value)
     struct bytes again;
     buf_init(&payload, value.size + RDB_PAYLOAD_EXTRA_BYTES);
     buf_init(&scratch, LIMIT_VALUE_BYTES);
-    rdb_string_dump(&payload, value);
+    ensure(rdb_string_dump(&unpaused, &payload, value, PIECE_BYTES));
     ensure(rdb_check_footer(buf_bytes(&payload), false) == RDB_GOOD);
-    ensure(rdb_string_restore(buf_bytes(&payload), &scratch, &again) == RDB_GOOD);
+    ensure(rdb_string_restore(&unpaused, buf_bytes(&payload), &scratch, &again) == RDB_GOOD);
     ensure(bytes_equal(again, value));
     buf_deinit(&payload);
     buf_deinit(&scratch);
@@ -40,7 +43,7 @@ static void check_payload(struct bytes payload)
     struct bytes value;
     buf_init(&scratch, LIMIT_VALUE_BYTES);
     if (rdb_check_footer(payload, true) == RDB_GOOD &&
-        rdb_string_restore(payload, &scratch, &value) == RDB_GOOD) {
+        rdb_string_restore(&unpaused, payload, &scratch, &value) == RDB_GOOD) {
         check_again(value);
     }
     buf_deinit(&scratch);

@@ -1,5 +1,4 @@
 /* BITFIELD and BITFIELD_RO treat a string as an array of small integers. */
-#include "base/mem.h"
 #include "command/bits.h"
 #include "command/string_get.h"
 #include "protocol/resp_writer.h"
@@ -27,8 +26,7 @@ const struct command command_table_bitfield[] = {
                  .note = "This command allows both access and modification of the key"},
         .group = "bitmap",
         .since = "3.2.0",
-        .complexity = "O(N) for each command that writes, where N is the length of the string, "
-                      "plus O(1) for each subcommand.",
+        .complexity = "O(1) for each subcommand, plus O(N) if the string grows by N bytes.",
         .summary = "Perform arbitrary bitfield integer operations on strings",
         .acl = "@write @bitmap @slow",
     },
@@ -245,7 +243,7 @@ static int64_t field_wrap(struct field_type type, uint64_t bits)
     return type.is_signed ? (int64_t)shifted >> unused : (int64_t)(shifted >> unused);
 }
 
-static int64_t field_read(struct bytes string, const struct field_op *op)
+static int64_t field_read(struct string *string, const struct field_op *op)
 {
     return field_wrap(op->type, bits_read(string, op->offset, op->type.width_bits));
 }
@@ -308,8 +306,7 @@ static bool field_next(const struct field_op *op, int64_t old, int64_t *out_valu
 
 static void execute_write(struct command_call *call,
                           const struct field_op *op,
-                          struct bytes string,
-                          uint8_t *data)
+                          struct string *string)
 {
     int64_t old = field_read(string, op);
     int64_t value = 0;
@@ -317,36 +314,23 @@ static void execute_write(struct command_call *call,
         resp_write_null(call->reply, call->resp);
         return;
     }
-    bits_write(data, op->offset, op->type.width_bits, (uint64_t)value);
+    if (value != old) {
+        bits_write(string, op->offset, op->type.width_bits, (uint64_t)value);
+    }
     resp_write_integer(call->reply, op->verb == FIELD_SET ? old : value);
 }
 
-/* data is a writable pointer to the bytes of string, or NULL if no operation writes. */
-static void execute(struct command_call *call, struct bytes string, uint8_t *data)
+static void execute(struct command_call *call, struct string *string)
 {
     struct field_cursor cursor = {.at = 2};
     struct field_op op;
-    while (next_op(call, &cursor, &op) == STEP_OP) {
+    while (pages_spend(&string->pages, WORK_SEEK) && next_op(call, &cursor, &op) == STEP_OP) {
         if (op.verb == FIELD_GET) {
             resp_write_integer(call->reply, field_read(string, &op));
         } else {
-            execute_write(call, &op, string, data);
+            execute_write(call, &op, string);
         }
     }
-}
-
-/* The string grows to fit every write, even one that OVERFLOW FAIL then prevents. */
-static void execute_on_copy(struct command_call *call, struct object *object, size_t size_min)
-{
-    size_t size = 0;
-    uint8_t *data = string_copy_grown(object->value, size_min, &size);
-    struct bytes value = bytes_of(data, size);
-    execute(call, value, data);
-    if (!bytes_equal(value, object->value)) {
-        object->value = value;
-        string_put(call, call->args[1], object);
-    }
-    mem_free(data);
 }
 
 static enum command_result run(struct command_call *call, bool may_write)
@@ -365,13 +349,21 @@ static enum command_result run(struct command_call *call, bool may_write)
     if (!is_read) {
         return stop;
     }
-    resp_write_array(call->reply, p.ops);
-    if (p.size_min > 0) {
-        execute_on_copy(call, &string.object, p.size_min);
-    } else {
-        execute(call, string.object.value, NULL);
+    struct bytes before = string.object.value;
+    if (p.size_min > string.size) {
+        /* The string grows to fit every write, even one that OVERFLOW FAIL then prevents. */
+        string_change(&string, p.size_min, (struct bytes){0});
     }
-    return COMMAND_DONE;
+    if (string_is_ok(&string)) {
+        resp_write_array(call->reply, p.ops);
+        execute(call, &string);
+    }
+    if (string.is_changed && string_is_flat(&string)) {
+        /* Replicas of every level leave a flat string alone if the writes have undone each other.
+         */
+        string.is_changed = !bytes_equal(string.object.value, before);
+    }
+    return string_end(call, &string);
 }
 
 static enum command_result bitfield_run(struct command_call *call)

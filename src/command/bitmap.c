@@ -27,7 +27,7 @@ const struct command command_table_bitmap[] = {
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
         .group = "bitmap",
         .since = "2.2.0",
-        .complexity = "O(N) where N is the length of the string.",
+        .complexity = "O(1), plus O(N) if the string grows by N bytes.",
         .summary = "Sets or clears the bit at offset in the string value stored at key",
         .acl = "@write @bitmap @slow",
     },
@@ -86,7 +86,7 @@ const struct command command_table_bitmap[] = {
         .semantics = 1,
         .arity_min = 4,
         .arity_max = -1,
-        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_GROWS,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_GROWS,
         .policy = COMMAND_ONE_SHARD,
         .keys = {.first = 2, .last = -1, .step = 1, .access = "OW update | RO access"},
         .group = "bitmap",
@@ -101,23 +101,6 @@ const struct command command_table_bitmap[] = {
 /* ---- SETBIT, GETBIT -------------------------------------------------------------------------- */
 
 /* The string grows to include the bit even if it is 0. An unchanged string is not written. */
-static void setbit_put(struct command_call *call,
-                       struct object *object,
-                       uint64_t offset,
-                       uint64_t bit)
-{
-    size_t size_min = offset / BITS_PER_BYTE + 1;
-    if (object->value.size >= size_min && bits_read(object->value, offset, 1) == bit) {
-        return;
-    }
-    size_t size = 0;
-    uint8_t *value = string_copy_grown(object->value, size_min, &size);
-    bits_write(value, offset, 1, bit);
-    object->value = bytes_of(value, size);
-    string_put(call, call->args[1], object);
-    mem_free(value);
-}
-
 static enum command_result setbit_run(struct command_call *call)
 {
     uint64_t offset = 0;
@@ -133,9 +116,11 @@ static enum command_result setbit_run(struct command_call *call)
     if (!string_get(call, call->args[1], &string, &stop)) {
         return stop;
     }
-    resp_write_integer(call->reply, (int64_t)bits_read(string.object.value, offset, 1));
-    setbit_put(call, &string.object, offset, (uint64_t)bit);
-    return COMMAND_DONE;
+    int64_t old = (int64_t)bits_read(&string, offset, 1);
+    if (old != bit || offset / BITS_PER_BYTE >= string.size) {
+        bits_write(&string, offset, 1, (uint64_t)bit);
+    }
+    return string_end_integer(call, &string, old);
 }
 
 static uint64_t setbit_growth(const struct bytes *args, size_t arg_count)
@@ -157,8 +142,7 @@ static enum command_result getbit_run(struct command_call *call)
     if (!string_look_up(call, call->args[1], &string, &stop)) {
         return stop;
     }
-    resp_write_integer(call->reply, (int64_t)bits_read(string.object.value, offset, 1));
-    return COMMAND_DONE;
+    return string_end_integer(call, &string, (int64_t)bits_read(&string, offset, 1));
 }
 
 /* ---- ranges of BITCOUNT and BITPOS ----------------------------------------------------------- */
@@ -192,8 +176,16 @@ static bool range_to_bits(struct string_range *range, bool is_bits, size_t size)
 #define BITCOUNT_ARGS_WITH_RANGE 4u
 #define BITCOUNT_ARGS_WITH_UNIT 5u
 
+static bool count_piece(void *ctx, size_t offset, struct bytes piece)
+{
+    uint64_t *count = ctx;
+    (void)offset;
+    *count += bits_count(piece);
+    return true;
+}
+
 /* Counts whole bytes, then subtracts the bits of the first and last byte that are out of range. */
-static uint64_t count_in(struct bytes value, const struct string_range *bits)
+static uint64_t count_in(struct string *string, const struct string_range *bits)
 {
     uint64_t first = (uint64_t)bits->first;
     uint64_t last = (uint64_t)bits->last;
@@ -201,12 +193,13 @@ static uint64_t count_in(struct bytes value, const struct string_range *bits)
     size_t last_byte = last / BITS_PER_BYTE;
     unsigned before = (unsigned)(first % BITS_PER_BYTE);
     unsigned behind = BITS_PER_BYTE - 1 - (unsigned)(last % BITS_PER_BYTE);
-    uint64_t count = bits_count(bytes_of(value.data + first_byte, last_byte - first_byte + 1));
+    uint64_t count = 0;
+    string_visit(string, first_byte, last_byte - first_byte + 1, count_piece, &count);
     if (before > 0) {
-        count -= (uint64_t)__builtin_popcountll(bits_read(value, first - before, before));
+        count -= (uint64_t)__builtin_popcountll(bits_read(string, first - before, before));
     }
     if (behind > 0) {
-        count -= (uint64_t)__builtin_popcountll(bits_read(value, last + 1, behind));
+        count -= (uint64_t)__builtin_popcountll(bits_read(string, last + 1, behind));
     }
     return count;
 }
@@ -235,10 +228,8 @@ static enum command_result bitcount_run(struct command_call *call)
         !parse_unit(call, call->args[4], &is_bits)) {
         return COMMAND_ERROR;
     }
-    struct bytes value = string.object.value;
-    bool is_any = !is_reversed && range_to_bits(&range, is_bits, value.size);
-    resp_write_integer(call->reply, is_any ? (int64_t)count_in(value, &range) : 0);
-    return COMMAND_DONE;
+    bool is_any = !is_reversed && range_to_bits(&range, is_bits, string.size);
+    return string_end_integer(call, &string, is_any ? (int64_t)count_in(&string, &range) : 0);
 }
 
 /* ---- BITPOS ---------------------------------------------------------------------------------- */
@@ -247,21 +238,35 @@ static enum command_result bitcount_run(struct command_call *call)
 #define BITPOS_ARGS_WITH_END 5u
 #define BITPOS_ARGS_WITH_UNIT 6u
 
-/* Returns the first position of `bit` in the range, or -1. Bytes without it are skipped whole. */
-static int64_t find_bit(struct bytes value, uint64_t bit, const struct string_range *bits)
+struct search {
+    uint8_t hopeless; /* a byte without the wanted bit */
+    struct string_range bits;
+    int64_t found;
+};
+
+static bool search_piece(void *ctx, size_t offset, struct bytes piece)
 {
-    const uint8_t hopeless = bit == 1 ? 0x00 : 0xff;
-    for (int64_t at = bits->first; at <= bits->last;) {
-        bool is_at_byte = at % BITS_PER_BYTE == 0;
-        if (is_at_byte && value.data[at / BITS_PER_BYTE] == hopeless) {
-            at += BITS_PER_BYTE;
-        } else if (bits_read(value, (uint64_t)at, 1) == bit) {
-            return at;
-        } else {
-            at++;
+    struct search *s = ctx;
+    for (size_t i = 0; i < piece.size; i++) {
+        int64_t at = (int64_t)((offset + i) * BITS_PER_BYTE);
+        for (uint8_t hits = piece.data[i] ^ s->hopeless; hits != 0;
+             hits = (uint8_t)(hits << 1), at++) {
+            if (hits >> (BITS_PER_BYTE - 1) != 0 && at >= s->bits.first && at <= s->bits.last) {
+                s->found = at;
+                return false;
+            }
         }
     }
-    return -1;
+    return true;
+}
+
+/* Returns the first position of `bit` in the range, or -1. */
+static int64_t find_bit(struct string *string, uint64_t bit, const struct string_range *bits)
+{
+    struct search s = {.hopeless = bit == 1 ? 0x00 : 0xff, .bits = *bits, .found = -1};
+    size_t first = (size_t)bits->first / BITS_PER_BYTE;
+    string_visit(string, first, (size_t)bits->last / BITS_PER_BYTE + 1 - first, search_piece, &s);
+    return s.found;
 }
 
 /* Parses the optional start, end and unit. On error, writes the reply and returns false. */
@@ -287,17 +292,17 @@ static bool bitpos_parse(struct command_call *call, struct string_range *range, 
  * is empty or the start is past its end.
  */
 static int64_t bitpos_find(const struct command_call *call,
-                           struct bytes value,
+                           struct string *string,
                            uint64_t bit,
                            struct string_range *range,
                            bool is_bits)
 {
-    if (!range_to_bits(range, is_bits, value.size)) {
+    if (!range_to_bits(range, is_bits, string->size)) {
         return -1;
     }
-    int64_t found = find_bit(value, bit, range);
+    int64_t found = find_bit(string, bit, range);
     if (found < 0 && bit == 0 && call->arg_count < BITPOS_ARGS_WITH_END) {
-        found = (int64_t)(value.size * BITS_PER_BYTE);
+        found = (int64_t)(string->size * BITS_PER_BYTE);
     }
     return found;
 }
@@ -325,9 +330,8 @@ static enum command_result bitpos_run(struct command_call *call)
     if (!bitpos_parse(call, &range, &is_bits)) {
         return COMMAND_ERROR;
     }
-    resp_write_integer(call->reply,
-                       bitpos_find(call, string.object.value, (uint64_t)bit, &range, is_bits));
-    return COMMAND_DONE;
+    int64_t found = bitpos_find(call, &string, (uint64_t)bit, &range, is_bits);
+    return string_end_integer(call, &string, found);
 }
 
 /* ---- BITOP ----------------------------------------------------------------------------------- */
@@ -361,6 +365,7 @@ static bool bitop_parse(struct bytes word, enum bitop *out_op)
 /* Holds the sizes of the source strings. */
 struct bitop_sizes {
     size_t longest; /* also the size of the result */
+    size_t shortest;
     uint64_t total;
 };
 
@@ -372,14 +377,15 @@ static bool bitop_read(struct command_call *call,
                        struct bitop_sizes *out_sizes,
                        enum command_result *out_stop)
 {
-    *out_sizes = (struct bitop_sizes){0};
+    *out_sizes = (struct bitop_sizes){.shortest = SIZE_MAX};
     for (size_t i = BITOP_SOURCES_FROM; i < call->arg_count; i++) {
         struct string source;
         if (!string_look_up(call, call->args[i], &source, out_stop)) {
             return false;
         }
-        size_t size = source.object.value.size;
+        size_t size = source.size;
         out_sizes->longest = size > out_sizes->longest ? size : out_sizes->longest;
+        out_sizes->shortest = size < out_sizes->shortest ? size : out_sizes->shortest;
         out_sizes->total += size;
     }
     struct object old;
@@ -422,47 +428,45 @@ static void merge(enum bitop op, uint8_t *result, struct bytes source)
     }
 }
 
-/*
- * A short source counts as padded with zeros, so AND clears the result past its end. Bytes from
- * `end` on are already clear and are skipped. Otherwise many absent keys after one long string
- * would take minutes.
- */
-static size_t merge_and(uint8_t *result, size_t end, struct bytes source)
+struct merging {
+    enum bitop op;
+    uint8_t *result;
+};
+
+static bool merge_piece(void *ctx, size_t offset, struct bytes piece)
 {
-    size_t new_end = source.size < end ? source.size : end;
-    merge(BITOP_AND, result, bytes_of(source.data, new_end));
-    memset(result + new_end, 0, end - new_end);
-    return new_end;
+    const struct merging *m = ctx;
+    merge(m->op, m->result + offset, piece);
+    return true;
 }
 
-static struct bytes bitop_source(struct command_call *call, size_t arg)
+/* A short source counts as padded with zeros, so AND reads nothing past the shortest one's end. */
+static enum command_result bitop_store(struct command_call *call,
+                                       enum bitop op,
+                                       const struct bitop_sizes *sizes)
 {
-    struct string source;
-    enum command_result stop;
-    bool is_read = string_get(call, call->args[arg], &source, &stop);
-    ensure(is_read); /* bitop_read has already checked it */
-    return source.object.value;
-}
-
-/* Returns the result of size bytes (size > 0). The caller frees it. */
-static uint8_t *bitop_compute(struct command_call *call, enum bitop op, size_t size)
-{
-    size_t copied = 0;
-    struct bytes first = bitop_source(call, BITOP_SOURCES_FROM);
-    uint8_t *result = string_copy_grown(first, size, &copied);
-    ensure(copied == size);
-    if (op == BITOP_NOT) {
-        merge(op, result, bytes_of(result, size));
-    }
-    size_t end = first.size; /* for AND: the result is zero from here on */
-    for (size_t i = BITOP_SOURCES_FROM + 1; i < call->arg_count; i++) {
-        struct bytes source = bitop_source(call, i);
-        if (op == BITOP_AND) {
-            end = merge_and(result, end, source);
+    struct merging m = {.op = op, .result = mem_alloc_zero(sizes->longest)};
+    enum command_result result = COMMAND_DONE;
+    for (size_t i = BITOP_SOURCES_FROM; i < call->arg_count && result == COMMAND_DONE; i++) {
+        struct string source;
+        bool is_read = string_get(call, call->args[i], &source, &result);
+        ensure(is_read); /* bitop_read has already checked it. */
+        size_t size = op == BITOP_AND ? sizes->shortest : source.size;
+        if (i == BITOP_SOURCES_FROM && op != BITOP_NOT) {
+            string_read(&source, 0, size, m.result);
         } else {
-            merge(op, result, source);
+            string_visit(&source, 0, size, merge_piece, &m);
         }
+        result = string_end(call, &source);
     }
+    if (result == COMMAND_DONE) {
+        struct object object = {
+            .type = OBJECT_TYPE_STRING,
+            .value = bytes_of(m.result, sizes->longest),
+        };
+        result = string_put(call, call->args[2], &object);
+    }
+    mem_free(m.result);
     return result;
 }
 
@@ -486,18 +490,11 @@ static enum command_result bitop_run(struct command_call *call)
                           LIMIT_BITOP_BYTES);
         return COMMAND_ERROR;
     }
-    if (sizes.longest == 0) {
-        enum status s = view_delete(call->view, call->args[2]);
-        ensure(s == STATUS_OK || s == STATUS_NOT_FOUND);
-    } else {
-        uint8_t *result = bitop_compute(call, op, sizes.longest);
-        struct object object = {
-            .type = OBJECT_TYPE_STRING,
-            .value = bytes_of(result, sizes.longest),
-        };
-        string_put(call, call->args[2], &object);
-        mem_free(result);
-    }
     resp_write_integer(call->reply, (int64_t)sizes.longest);
+    if (sizes.longest > 0) {
+        return bitop_store(call, op, &sizes);
+    }
+    enum status s = view_delete(call->view, call->args[2]);
+    ensure(s == STATUS_OK || s == STATUS_NOT_FOUND);
     return COMMAND_DONE;
 }

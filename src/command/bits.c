@@ -43,27 +43,47 @@ static unsigned bit_shift(uint64_t offset)
     return BITS_PER_BYTE - 1 - (unsigned)(offset % BITS_PER_BYTE);
 }
 
-uint64_t bits_read(struct bytes string, uint64_t offset, unsigned width_bits)
+/* Holds the bytes of a string that a field of up to 64 bits touches. */
+struct window {
+    size_t offset;
+    size_t size;
+    uint8_t data[sizeof(uint64_t) + 1];
+};
+
+static struct window window_read(struct string *string, uint64_t offset, unsigned width_bits)
 {
     ensure(width_bits >= 1 && width_bits <= 64);
+    struct window w = {.offset = offset / BITS_PER_BYTE};
+    w.size = (offset + width_bits - 1) / BITS_PER_BYTE + 1 - w.offset;
+    if (w.offset < string->size) {
+        size_t left = string->size - w.offset;
+        string_read(string, w.offset, w.size < left ? w.size : left, w.data);
+    }
+    return w;
+}
+
+uint64_t bits_read(struct string *string, uint64_t offset, unsigned width_bits)
+{
+    struct window w = window_read(string, offset, width_bits);
     uint64_t value = 0;
-    for (uint64_t at = offset; at < offset + width_bits; at++) {
-        bool is_inside = at / BITS_PER_BYTE < string.size;
-        unsigned byte = is_inside ? string.data[at / BITS_PER_BYTE] : 0;
+    for (unsigned i = 0; i < width_bits; i++) {
+        uint64_t at = offset % BITS_PER_BYTE + i;
+        unsigned byte = w.data[at / BITS_PER_BYTE];
         value = value << 1 | (byte >> bit_shift(at) & 1);
     }
     return value;
 }
 
-void bits_write(uint8_t *data, uint64_t offset, unsigned width_bits, uint64_t value)
+void bits_write(struct string *string, uint64_t offset, unsigned width_bits, uint64_t value)
 {
-    ensure(width_bits >= 1 && width_bits <= 64);
+    struct window w = window_read(string, offset, width_bits);
     for (unsigned i = 0; i < width_bits; i++) {
-        uint64_t at = offset + i;
+        uint64_t at = offset % BITS_PER_BYTE + i;
         unsigned bit = (unsigned)(value >> (width_bits - 1 - i) & 1);
-        unsigned byte = data[at / BITS_PER_BYTE] & ~(1u << bit_shift(at));
-        data[at / BITS_PER_BYTE] = (uint8_t)(byte | bit << bit_shift(at));
+        unsigned byte = w.data[at / BITS_PER_BYTE] & ~(1u << bit_shift(at));
+        w.data[at / BITS_PER_BYTE] = (uint8_t)(byte | bit << bit_shift(at));
     }
+    string_change(string, w.offset, bytes_of(w.data, w.size));
 }
 
 uint64_t bits_count(struct bytes string)

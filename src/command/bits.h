@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "command/command.h"
+#include "keyspace/string.h"
 
 #define BITS_PER_BYTE 8u
 #define BITS_OFFSET_ERROR "ERR bit offset is not an integer or out of range"
@@ -22,9 +23,9 @@ bool bits_parse_field_offset(struct command_call *call,
                              uint64_t *out_offset);
 
 /* Reads 1 to 64 bits at offset as a number. Bits past the end of the string are zero. */
-uint64_t bits_read(struct bytes string, uint64_t offset, unsigned width_bits);
-/* Writes 1 to 64 bits at offset. All of them must lie within data. */
-void bits_write(uint8_t *data, uint64_t offset, unsigned width_bits, uint64_t value);
+uint64_t bits_read(struct string *string, uint64_t offset, unsigned width_bits);
+/* Writes 1 to 64 bits at offset. The string grows to include them. */
+void bits_write(struct string *string, uint64_t offset, unsigned width_bits, uint64_t value);
 
 /* Returns the number of set bits. */
 uint64_t bits_count(struct bytes string);

@@ -150,6 +150,7 @@ enum command_flags {
     COMMAND_NOT_QUEUED = 1u << 15, /* runs immediately inside MULTI */
     COMMAND_REWRITES = 1u << 16,   /* writes rows derived from its keys' existing rows */
     COMMAND_FREES = 1u << 17,      /* only deletes, so it is allowed on a full disk */
+    COMMAND_COPIES = 1u << 18,     /* may write as many pages as its keys have */
 };
 
 /*
@@ -257,8 +258,8 @@ struct command_gaps {
     size_t count;
     size_t capacity;
 };
-/* Appends value to the reply as a bulk string, or leaves a gap for it if it is large. */
-void command_write_value(struct command_call *call, struct bytes value);
+/* Works like command_write_bulk for bytes of an object's row, but may leave a gap for them. */
+MUST_CHECK bool command_write_value(struct command_call *call, struct bytes value);
 
 struct command_call {
     const struct command *command;

@@ -76,12 +76,19 @@ static enum command_result dump_run(struct command_call *call)
     if (object.type != OBJECT_TYPE_STRING) {
         return command_fail(call, "ERR only strings can be dumped here");
     }
+    /* Below this level, a replica may run an older build, whose reply must be the same. */
+    size_t piece_bytes = call->level >= LEVEL_PAGES ? RDB_PIECE_BYTES : LIMIT_VALUE_BYTES;
+    struct string string;
     struct buf payload;
-    buf_init(&payload, object.value.size + RDB_PAYLOAD_EXTRA_BYTES);
-    rdb_string_dump(&payload, object.value);
-    resp_write_bulk(call->reply, buf_bytes(&payload));
+    string_open(&string, call->view, call->args[1], &object);
+    struct bytes value = string_whole(&string);
+    buf_init(&payload, value.size + RDB_PAYLOAD_EXTRA_BYTES);
+    bool is_done =
+        string_is_ok(&string) && rdb_string_dump(call->view, &payload, value, piece_bytes);
+    string_close(&string);
+    is_done = is_done && command_write_bulk(call, buf_bytes(&payload));
     buf_deinit(&payload);
-    return COMMAND_DONE;
+    return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
 /* ---- RESTORE --------------------------------------------------------------------------------- */
@@ -168,6 +175,7 @@ static const char *restore_error(enum rdb_verdict verdict)
 {
     switch (verdict) {
     case RDB_GOOD:
+    case RDB_STOPPED:
         return NULL;
     case RDB_BAD_FOOTER:
         return "ERR DUMP payload version or checksum are wrong";
@@ -182,9 +190,9 @@ static const char *restore_error(enum rdb_verdict verdict)
 }
 
 /* Stores the value. If its expiry is already past, only deletes the old value. */
-static void restore_put(struct command_call *call,
-                        const struct restore_options *o,
-                        struct bytes value)
+static enum command_result restore_put(struct command_call *call,
+                                       const struct restore_options *o,
+                                       struct bytes value)
 {
     /* A time above INT64_MAX counts as past, because it wraps around in Redis. */
     uint64_t expires_ms = (uint64_t)o->ttl_ms;
@@ -200,14 +208,18 @@ static void restore_put(struct command_call *call,
     if (is_past) {
         enum status s = view_delete(call->view, call->args[1]);
         ensure(s == STATUS_OK || s == STATUS_NOT_FOUND);
-    } else {
-        string_put(call, call->args[1], &object);
+        return COMMAND_DONE;
     }
+    return string_put(call, call->args[1], &object);
 }
 
 static enum command_result restore_payload(struct command_call *call,
                                            const struct restore_options *o)
 {
+    if (!view_spend(call->view, call->args[3].size)) { /* for the checksum */
+        return COMMAND_NOT_CACHED;
+    }
+    enum command_result result = COMMAND_NOT_CACHED;
     struct buf scratch;
     buf_init(&scratch, LIMIT_VALUE_BYTES);
     struct bytes value = {0};
@@ -215,16 +227,16 @@ static enum command_result restore_payload(struct command_call *call,
     bool takes_later = call->level >= LEVEL_DELETIONS;
     enum rdb_verdict verdict = rdb_check_footer(call->args[3], takes_later);
     if (verdict == RDB_GOOD) {
-        verdict = rdb_string_restore(call->args[3], &scratch, &value);
+        verdict = rdb_string_restore(call->view, call->args[3], &scratch, &value);
     }
     if (verdict == RDB_GOOD) {
-        restore_put(call, o, value);
         resp_write_simple(call->reply, "OK");
-    } else {
-        resp_write_error(call->reply, restore_error(verdict));
+        result = restore_put(call, o, value);
+    } else if (verdict != RDB_STOPPED) {
+        result = command_fail(call, restore_error(verdict));
     }
     buf_deinit(&scratch);
-    return verdict == RDB_GOOD ? COMMAND_DONE : COMMAND_ERROR;
+    return result;
 }
 
 static enum command_result restore_run(struct command_call *call)

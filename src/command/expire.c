@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "command/command.h"
 #include "command/expiry.h"
+#include "keyspace/string.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result expire_run(struct command_call *call);
@@ -197,11 +198,13 @@ static enum command_result expire_run(struct command_call *call)
     }
     if (expires_ms <= (int64_t)call->now_ms) {
         s = view_delete(call->view, call->args[1]);
+        ensure(s == STATUS_OK);
     } else {
         object.expires_ms = (uint64_t)expires_ms;
-        s = view_put(call->view, call->args[1], &object);
+        if (!string_store(call->view, call->args[1], &object)) {
+            return COMMAND_NOT_CACHED;
+        }
     }
-    ensure(s == STATUS_OK);
     resp_write_integer(call->reply, 1);
     return COMMAND_DONE;
 }
@@ -216,8 +219,9 @@ static enum command_result persist_run(struct command_call *call)
     bool is_expiring = s == STATUS_OK && object.expires_ms != 0;
     if (is_expiring) {
         object.expires_ms = 0;
-        s = view_put(call->view, call->args[1], &object);
-        ensure(s == STATUS_OK);
+        if (!string_store(call->view, call->args[1], &object)) {
+            return COMMAND_NOT_CACHED;
+        }
     }
     resp_write_integer(call->reply, is_expiring ? 1 : 0);
     return COMMAND_DONE;

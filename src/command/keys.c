@@ -23,6 +23,7 @@ static uint8_t move_database_of(const struct bytes *args,
                                 size_t arg,
                                 uint8_t selected);
 
+#define RENAME_COMPLEXITY "O(1) within a group, otherwise O(N) where N is the size of the value."
 #define MULTI_SHARD_SUM "request_policy:multi_shard response_policy:agg_sum"
 
 const struct command command_table_keys[] = {
@@ -133,7 +134,7 @@ const struct command command_table_keys[] = {
         .keys = {.first = 1, .last = 2, .step = 1, .access = "RW access delete | OW update"},
         .group = "generic",
         .since = "1.0.0",
-        .complexity = "O(1)",
+        .complexity = RENAME_COMPLEXITY,
         .summary = "Rename a key",
         .acl = "@keyspace @write @slow",
     },
@@ -149,7 +150,7 @@ const struct command command_table_keys[] = {
         .keys = {.first = 1, .last = 2, .step = 1, .access = "RW access delete | OW insert"},
         .group = "generic",
         .since = "1.0.0",
-        .complexity = "O(1)",
+        .complexity = RENAME_COMPLEXITY,
         .summary = "Rename a key, only if the new key does not exist",
         .acl = "@keyspace @write @fast",
     },
@@ -160,14 +161,13 @@ const struct command command_table_keys[] = {
         .semantics = 1,
         .arity_min = 3,
         .arity_max = -1,
-        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_GROWS,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_GROWS,
         .policy = COMMAND_ONE_SHARD,
         .keys = {.first = 1, .last = 2, .step = 1, .access = "RO access | OW update"},
         .database_of = copy_database_of,
         .group = "generic",
         .since = "6.2.0",
-        .complexity = "O(N) worst case for collections, where N is the number of nested items. "
-                      "O(1) for string values.",
+        .complexity = "O(N) where N is the size of the value.",
         .summary = "Copy a key",
         .acl = "@keyspace @write @slow",
     },
@@ -178,13 +178,13 @@ const struct command command_table_keys[] = {
         .semantics = 1,
         .arity_min = 3,
         .arity_max = 3,
-        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_FAST,
         .policy = COMMAND_ONE_SHARD,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
         .database_of = move_database_of,
         .group = "generic",
         .since = "1.0.0",
-        .complexity = "O(1)",
+        .complexity = "O(N) where N is the size of the value.",
         .summary = "Move a key to another database",
         .acl = "@keyspace @write @fast",
     },

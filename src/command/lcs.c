@@ -81,9 +81,11 @@ struct lcs {
     uint8_t *shrink; /* a.size * b.size bits */
 };
 
-static uint64_t table_cells(struct bytes a, struct bytes b)
+#define WORK_CELL 3u
+
+static uint64_t table_cells(uint64_t a_size, uint64_t b_size)
 {
-    return ((uint64_t)a.size + 1) * ((uint64_t)b.size + 1);
+    return (a_size + 1) * (b_size + 1);
 }
 
 static size_t shrink_bytes(struct bytes a, struct bytes b)
@@ -118,16 +120,25 @@ static void fill_row(struct lcs *l, size_t i)
 
 static void lcs_init(struct lcs *l, struct bytes a, struct bytes b)
 {
-    ensure(table_cells(a, b) <= LIMIT_LCS_CELLS);
+    ensure(table_cells(a.size, b.size) <= LIMIT_LCS_CELLS);
     *l = (struct lcs){
         .a = a,
         .b = b,
         .row = mem_alloc_zero((b.size + 1) * sizeof(uint32_t)),
         .shrink = mem_alloc_zero(shrink_bytes(a, b)),
     };
-    for (size_t i = 1; i <= a.size; i++) {
+}
+
+/* False is as in view_spend. */
+static bool lcs_fill(struct lcs *l, struct view *view)
+{
+    for (size_t i = 1; i <= l->a.size; i++) {
         fill_row(l, i);
+        if (!view_spend(view, (l->b.size + 1) * WORK_CELL)) {
+            return false;
+        }
     }
+    return true;
 }
 
 static void lcs_deinit(struct lcs *l)
@@ -243,7 +254,7 @@ static void write_matches(struct command_call *call,
 static bool read_string(struct command_call *call,
                         struct bytes key,
                         bool is_again,
-                        struct bytes *out_value,
+                        struct string *out_string,
                         enum command_result *out_stop)
 {
     struct object object = {0};
@@ -254,14 +265,27 @@ static bool read_string(struct command_call *call,
         *out_stop = command_fail(call, "ERR The specified keys must contain string values");
         return false;
     }
-    *out_value = object.value;
-    return s != STATUS_NOT_CACHED;
+    string_open(out_string, call->view, key, s == STATUS_OK ? &object : NULL);
+    return s != STATUS_NOT_CACHED && string_is_ok(out_string);
+}
+
+static void write_result(struct command_call *call,
+                         const struct lcs *l,
+                         const struct lcs_options *o)
+{
+    if (o->wants_length) {
+        resp_write_integer(call->reply, (int64_t)lcs_length(l));
+    } else if (o->wants_matches) {
+        write_matches(call, l, o);
+    } else {
+        write_text(call, l);
+    }
 }
 
 static enum command_result lcs_run(struct command_call *call)
 {
-    struct bytes a;
-    struct bytes b;
+    struct string a;
+    struct string b;
     enum command_result stop;
     /* Reading b deletes it if it has expired, which ends the borrow of a. So a is read again. */
     if (!read_string(call, call->args[1], false, &a, &stop) ||
@@ -273,20 +297,20 @@ static enum command_result lcs_run(struct command_call *call)
     if (!parse(call, &o)) {
         return COMMAND_ERROR;
     }
-    if (table_cells(a, b) > LIMIT_LCS_CELLS) {
+    if (table_cells(a.size, b.size) > LIMIT_LCS_CELLS) {
         return command_fail(call,
                             "ERR Insufficient memory, transient memory for LCS exceeds "
                             "proto-max-bulk-len");
     }
     struct lcs l;
-    lcs_init(&l, a, b);
-    if (o.wants_length) {
-        resp_write_integer(call->reply, (int64_t)lcs_length(&l));
-    } else if (o.wants_matches) {
-        write_matches(call, &l, &o);
-    } else {
-        write_text(call, &l);
+    struct bytes a_bytes = string_whole(&a);
+    lcs_init(&l, a_bytes, string_is_ok(&a) ? string_whole(&b) : (struct bytes){0});
+    bool is_done = string_is_ok(&a) && string_is_ok(&b) && lcs_fill(&l, call->view);
+    if (is_done) {
+        write_result(call, &l, &o);
     }
     lcs_deinit(&l);
-    return COMMAND_DONE;
+    string_close(&a);
+    string_close(&b);
+    return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }

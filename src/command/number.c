@@ -102,6 +102,12 @@ const struct command command_table_number[] = {
     {.name = NULL},
 };
 
+/* A string with pages is too long for a number, so it gets a text that no parser accepts. */
+static struct bytes number_text(const struct string *string)
+{
+    return string_is_flat(string) ? string->object.value : (struct bytes){0};
+}
+
 /* ---- integers -------------------------------------------------------------------------------- */
 
 size_t number_integer_text(int64_t value, uint8_t out_text[NUMBER_INTEGER_TEXT_BYTES])
@@ -129,7 +135,7 @@ static enum command_result add(struct command_call *call, int64_t increment)
         return stop;
     }
     int64_t value = 0;
-    if (string.is_there && !string_integer(call, string.object.value, &value)) {
+    if (string.is_there && !string_integer(call, number_text(&string), &value)) {
         return COMMAND_ERROR;
     }
     if (would_overflow(value, increment)) {
@@ -138,9 +144,8 @@ static enum command_result add(struct command_call *call, int64_t increment)
     value += increment;
     uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
     string.object.value = bytes_of(text, number_integer_text(value, text));
-    string_put(call, call->args[1], &string.object);
     resp_write_integer(call->reply, value);
-    return COMMAND_DONE;
+    return string_put(call, call->args[1], &string.object);
 }
 
 static enum command_result incr_run(struct command_call *call)
@@ -227,7 +232,7 @@ static enum command_result incrbyfloat_run(struct command_call *call)
     }
     long double value = 0;
     long double increment = 0;
-    if ((string.is_there && !number_float_parse(string.object.value, &value)) ||
+    if ((string.is_there && !number_float_parse(number_text(&string), &value)) ||
         !number_float_parse(call->args[2], &increment)) {
         return command_fail(call, NUMBER_NOT_A_FLOAT);
     }
@@ -237,7 +242,6 @@ static enum command_result incrbyfloat_run(struct command_call *call)
     }
     char text[NUMBER_FLOAT_TEXT_BYTES];
     string.object.value = bytes_of(text, number_float_text(value, text));
-    string_put(call, call->args[1], &string.object);
     resp_write_bulk(call->reply, string.object.value);
-    return COMMAND_DONE;
+    return string_put(call, call->args[1], &string.object);
 }

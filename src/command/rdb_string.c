@@ -56,6 +56,16 @@ enum encoding {
 #define LZF_BYTES_SAVED 4u
 /* LZF expands by at most this factor: three bytes can produce 264. */
 #define LZF_GROWTH_MAX 88u
+/*
+ * An item of LZF starts with three bits of length and five low bits. Length 0 announces low + 1
+ * literal bytes. Any other repeats length + 2 earlier bytes: the highest length is increased by the
+ * next byte, and then the low bits and one more byte give the distance - 1.
+ */
+#define LZF_LENGTH_SHIFT 5u
+#define LZF_LOW_BITS 0x1fu
+#define LZF_LENGTH_LONG 7u
+#define WORK_COMPRESS_BYTE 5u
+#define WORK_EXPAND_BYTE 2u
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
@@ -106,43 +116,65 @@ static bool append_integer(struct buf *out, struct bytes value)
     return true;
 }
 
-/* Returns false if the value is too short or does not shrink enough. */
-static bool append_compressed(struct buf *out, struct bytes value)
+/*
+ * Leaves `out` empty if the value is too short or does not shrink enough. An item of LZF refers
+ * back by a distance, so pieces can simply follow each other. False is as in view_spend.
+ */
+static bool compress(struct view *view, struct buf *out, struct bytes value, size_t piece_bytes)
 {
-    if (value.size < LZF_BYTES_MIN) {
-        return false;
+    for (size_t at = 0; value.size >= LZF_BYTES_MIN && at < value.size; at += piece_bytes) {
+        /* liblzf reads two bytes even of a shorter input, so a short rest joins the last piece. */
+        if (value.size - at < piece_bytes + LZF_BYTES_MIN) {
+            piece_bytes = value.size - at;
+        }
+        if (!view_spend(view, piece_bytes * WORK_COMPRESS_BYTE)) {
+            return false;
+        }
+        size_t room = value.size - LZF_BYTES_SAVED - out->size;
+        unsigned size = lzf_compress(value.data + at,
+                                     (unsigned)piece_bytes,
+                                     buf_reserve(out, room),
+                                     (unsigned)room);
+        if (size == 0) {
+            buf_clear(out, 0);
+            break;
+        }
+        buf_extend(out, size);
     }
-    struct buf compressed;
-    buf_init(&compressed, value.size);
-    size_t room = value.size - LZF_BYTES_SAVED;
-    unsigned size = lzf_compress(value.data,
-                                 (unsigned)value.size,
-                                 buf_reserve(&compressed, room),
-                                 (unsigned)room);
-    if (size > 0) {
-        append_encoding(out, ENCODING_LZF);
-        append_length(out, size);
-        append_length(out, value.size);
-        buf_append(out, compressed.data, size);
-    }
-    buf_deinit(&compressed);
-    return size > 0;
+    return true;
 }
 
-void rdb_string_dump(struct buf *out, struct bytes value)
+static bool append_text(struct view *view, struct buf *out, struct bytes value, size_t piece_bytes)
+{
+    struct buf compressed;
+    buf_init(&compressed, LIMIT_VALUE_BYTES);
+    bool is_done = compress(view, &compressed, value, piece_bytes);
+    struct bytes body = compressed.size > 0 ? buf_bytes(&compressed) : value;
+    if (compressed.size > 0) {
+        append_encoding(out, ENCODING_LZF);
+        append_length(out, compressed.size);
+    }
+    append_length(out, value.size);
+    is_done = is_done && view_copy(view, buf_reserve(out, body.size + FOOTER_BYTES), body);
+    buf_extend(out, is_done ? body.size : 0);
+    buf_deinit(&compressed);
+    return is_done;
+}
+
+bool rdb_string_dump(struct view *view, struct buf *out, struct bytes value, size_t piece_bytes)
 {
     ensure(value.size <= LIMIT_VALUE_BYTES);
     size_t start = out->size;
     append_byte(out, TYPE_STRING);
-    if (!append_integer(out, value) && !append_compressed(out, value)) {
-        append_length(out, value.size);
-        buf_append_bytes(out, value);
+    if (!append_integer(out, value) && !append_text(view, out, value, piece_bytes)) {
+        return false;
     }
     uint8_t footer[FOOTER_BYTES];
     put_u16_le(footer, RDB_VERSION);
     buf_append(out, footer, FOOTER_BYTES - FOOTER_CRC_BYTES);
     put_u64_le(footer, crc64_jones(0, out->data + start, out->size - start));
     buf_append(out, footer, FOOTER_CRC_BYTES);
+    return view_spend(view, out->size - start); /* for the checksum */
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -238,7 +270,60 @@ static enum rdb_verdict restore_integer(struct bytes *left,
     return RDB_GOOD;
 }
 
-static enum rdb_verdict restore_compressed(struct bytes *left, struct buf *scratch)
+/* Expands one item of LZF to out[at], within out[0 .. end). Returns its length, or 0 if it is bad.
+ */
+static size_t expand_item(struct bytes *left, uint8_t *out, size_t at, size_t end)
+{
+    struct bytes first;
+    struct bytes rest;
+    if (!take(left, 1, &first)) {
+        return 0;
+    }
+    size_t length = first.data[0] >> LZF_LENGTH_SHIFT;
+    size_t low = first.data[0] & LZF_LOW_BITS;
+    if (length == 0) {
+        if (!take(left, low + 1, &rest) || rest.size > end - at) {
+            return 0;
+        }
+        memcpy(out + at, rest.data, rest.size);
+        return rest.size;
+    }
+    if (!take(left, length == LZF_LENGTH_LONG ? 2 : 1, &rest)) {
+        return 0;
+    }
+    length += 2u + (length == LZF_LENGTH_LONG ? rest.data[0] : 0u);
+    size_t distance = (low << 8) + rest.data[rest.size - 1] + 1;
+    if (distance > at || length > end - at) {
+        return 0;
+    }
+    for (size_t i = at; i < at + length; i++) {
+        out[i] = out[i - distance]; /* An item may repeat its own bytes. */
+    }
+    return length;
+}
+
+/* Does what lzf_decompress does, but can pause. */
+static enum rdb_verdict expand(struct view *view,
+                               struct bytes compressed,
+                               uint8_t *out,
+                               size_t size)
+{
+    for (size_t at = 0; at < size;) {
+        size_t length = expand_item(&compressed, out, at, size);
+        if (length == 0) {
+            return RDB_BAD_FORMAT;
+        }
+        if (!view_spend(view, length * WORK_EXPAND_BYTE)) {
+            return RDB_STOPPED;
+        }
+        at += length;
+    }
+    return compressed.size == 0 ? RDB_GOOD : RDB_BAD_FORMAT;
+}
+
+static enum rdb_verdict restore_compressed(struct view *view,
+                                           struct bytes *left,
+                                           struct buf *scratch)
 {
     uint64_t compressed_size = 0;
     uint64_t size = 0;
@@ -255,18 +340,9 @@ static enum rdb_verdict restore_compressed(struct bytes *left, struct buf *scrat
     if (size == 0) {
         return RDB_GOOD; /* as in Redis, the compressed bytes are ignored */
     }
-    if (compressed.size == 0) {
-        return RDB_BAD_FORMAT; /* liblzf would read one byte even of empty input */
-    }
-    unsigned got = lzf_decompress(compressed.data,
-                                  (unsigned)compressed.size,
-                                  buf_reserve(scratch, (size_t)size),
-                                  (unsigned)size);
-    if (got != size) {
-        return RDB_BAD_FORMAT;
-    }
-    buf_extend(scratch, (size_t)size);
-    return RDB_GOOD;
+    enum rdb_verdict verdict = expand(view, compressed, buf_reserve(scratch, size), size);
+    buf_extend(scratch, verdict == RDB_GOOD ? size : 0);
+    return verdict;
 }
 
 static enum rdb_verdict restore_plain(struct bytes *left, uint64_t size, struct bytes *out_value)
@@ -288,7 +364,8 @@ static enum rdb_verdict judge_type(unsigned type, unsigned version)
 }
 
 /* Like Redis, this may read into the footer, and ignores any bytes after the value. */
-enum rdb_verdict rdb_string_restore(struct bytes payload,
+enum rdb_verdict rdb_string_restore(struct view *view,
+                                    struct bytes payload,
                                     struct buf *scratch,
                                     struct bytes *out_value)
 {
@@ -314,7 +391,7 @@ enum rdb_verdict rdb_string_restore(struct bytes payload,
     if (length <= ENCODING_INT32) {
         verdict = restore_integer(&left, (enum encoding)length, scratch);
     } else if (length == ENCODING_LZF) {
-        verdict = restore_compressed(&left, scratch);
+        verdict = restore_compressed(view, &left, scratch);
     }
     if (verdict == RDB_GOOD) {
         *out_value = buf_bytes(scratch);

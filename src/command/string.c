@@ -88,8 +88,7 @@ static enum command_result get_run(struct command_call *call)
     if (!string_look_up(call, call->args[1], &string, &stop)) {
         return stop;
     }
-    string_write(call, &string);
-    return COMMAND_DONE;
+    return string_write(call, &string) ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
 static enum command_result getdel_run(struct command_call *call)
@@ -99,7 +98,9 @@ static enum command_result getdel_run(struct command_call *call)
     if (!string_look_up(call, call->args[1], &string, &stop)) {
         return stop;
     }
-    string_write(call, &string);
+    if (!string_write(call, &string)) {
+        return COMMAND_NOT_CACHED;
+    }
     if (string.is_there) {
         string_delete(call, call->args[1]);
     }
@@ -113,10 +114,11 @@ static enum command_result getset_run(struct command_call *call)
     if (!string_look_up(call, call->args[1], &string, &stop)) {
         return stop;
     }
-    string_write(call, &string);
+    if (!string_write(call, &string)) {
+        return COMMAND_NOT_CACHED;
+    }
     struct object object = {.type = OBJECT_TYPE_STRING, .value = call->args[2]};
-    string_put(call, call->args[1], &object);
-    return COMMAND_DONE;
+    return string_put(call, call->args[1], &object);
 }
 
 /* ---- GETEX ----------------------------------------------------------------------------------- */
@@ -154,14 +156,16 @@ static bool getex_parse(const struct command_call *call, struct getex_options *o
     return true;
 }
 
-static void getex_set_expiry(struct command_call *call, struct object *object, int64_t expires_ms)
+static enum command_result getex_set_expiry(struct command_call *call,
+                                            struct object *object,
+                                            int64_t expires_ms)
 {
     if (expires_ms <= (int64_t)call->now_ms) {
         string_delete(call, call->args[1]);
-        return;
+        return COMMAND_DONE;
     }
     object->expires_ms = (uint64_t)expires_ms;
-    string_put(call, call->args[1], object);
+    return string_put(call, call->args[1], object);
 }
 
 /* As in Redis, the time is not checked if the key is absent. */
@@ -181,12 +185,15 @@ static enum command_result getex_run(struct command_call *call)
         !expiry_parse_positive(call, o.expiry_text, o.form, &expires_ms)) {
         return COMMAND_ERROR;
     }
-    string_write(call, &string);
+    if (!string_write(call, &string)) {
+        return COMMAND_NOT_CACHED;
+    }
     if (string.is_there && o.has_expiry) {
-        getex_set_expiry(call, &string.object, expires_ms);
-    } else if (o.persists && string.object.expires_ms != 0) {
+        return getex_set_expiry(call, &string.object, expires_ms);
+    }
+    if (o.persists && string.object.expires_ms != 0) {
         string.object.expires_ms = 0;
-        string_put(call, call->args[1], &string.object);
+        return string_put(call, call->args[1], &string.object);
     }
     return COMMAND_DONE;
 }

@@ -1,13 +1,13 @@
 #include "command/string_get.h"
 
 #include "base/assert.h"
-#include "base/mem.h"
 #include "protocol/resp_writer.h"
 
 /* Converts the result of view_get into the result of string_get. */
 static bool take(struct command_call *call,
                  enum status s,
-                 struct object object,
+                 struct bytes key,
+                 const struct object *object,
                  struct string *out_string,
                  enum command_result *out_stop)
 {
@@ -15,16 +15,14 @@ static bool take(struct command_call *call,
         *out_stop = COMMAND_NOT_CACHED;
         return false;
     }
-    if (s == STATUS_OK && object.type != OBJECT_TYPE_STRING) {
+    if (s == STATUS_OK && object->type != OBJECT_TYPE_STRING) {
         *out_stop = command_fail(call, STRING_WRONG_TYPE);
         return false;
     }
     ensure(s == STATUS_OK || s == STATUS_NOT_FOUND);
-    if (s == STATUS_NOT_FOUND) {
-        object = (struct object){.type = OBJECT_TYPE_STRING};
-    }
-    *out_string = (struct string){.is_there = s == STATUS_OK, .object = object};
-    return true;
+    string_open(out_string, call->view, key, s == STATUS_OK ? object : NULL);
+    *out_stop = COMMAND_NOT_CACHED;
+    return string_is_ok(out_string);
 }
 
 bool string_get(struct command_call *call,
@@ -34,7 +32,7 @@ bool string_get(struct command_call *call,
 {
     struct object object = {0};
     enum status s = view_get(call->view, key, &object);
-    return take(call, s, object, out_string, out_stop);
+    return take(call, s, key, &object, out_string, out_stop);
 }
 
 bool string_look_up(struct command_call *call,
@@ -44,14 +42,35 @@ bool string_look_up(struct command_call *call,
 {
     struct object object = {0};
     enum status s = command_look_up(call, key, &object);
-    return take(call, s, object, out_string, out_stop);
+    return take(call, s, key, &object, out_string, out_stop);
 }
 
-void string_put(struct command_call *call, struct bytes key, const struct object *object)
+enum command_result string_end(struct command_call *call, struct string *string)
 {
-    ensure(object->value.size <= LIMIT_VALUE_BYTES);
-    enum status s = view_put(call->view, key, object);
-    ensure(s == STATUS_OK); /* the key was just read */
+    enum status s = string->pages.status;
+    if (s == STATUS_OK && string->is_changed) {
+        string_save(string);
+    }
+    string_close(string);
+    return s == STATUS_OK ? COMMAND_DONE : command_stop(call, s, call->reply->size);
+}
+
+enum command_result string_end_integer(struct command_call *call,
+                                       struct string *string,
+                                       int64_t reply)
+{
+    if (string_is_ok(string)) {
+        resp_write_integer(call->reply, reply);
+    }
+    return string_end(call, string);
+}
+
+enum command_result string_put(struct command_call *call,
+                               struct bytes key,
+                               const struct object *object)
+{
+    ensure(!object_is_plain(object) || object->value.size <= LIMIT_VALUE_BYTES);
+    return string_store(call->view, key, object) ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
 void string_delete(struct command_call *call, struct bytes key)
@@ -60,13 +79,28 @@ void string_delete(struct command_call *call, struct bytes key)
     ensure(s == STATUS_OK); /* it was just found */
 }
 
-void string_write(struct command_call *call, const struct string *string)
+bool string_write_part(struct command_call *call, struct string *string, size_t offset, size_t size)
+{
+    if (string_is_flat(string)) {
+        return command_write_value(
+            call,
+            bytes_of(size > 0 ? string->object.value.data + offset : NULL, size));
+    }
+    if (string_expect(string, size)) {
+        size_t at = 0;
+        resp_write_bulk_room(call->reply, size, &at);
+        string_read(string, offset, size, call->reply->data + at);
+    }
+    return string_is_ok(string);
+}
+
+bool string_write(struct command_call *call, struct string *string)
 {
     if (string->is_there) {
-        command_write_value(call, string->object.value);
-    } else {
-        resp_write_null(call->reply, call->resp);
+        return string_write_part(call, string, 0, string->size);
     }
+    resp_write_null(call->reply, call->resp);
+    return true;
 }
 
 bool string_integer(struct command_call *call, struct bytes text, int64_t *out_value)
@@ -76,19 +110,6 @@ bool string_integer(struct command_call *call, struct bytes text, int64_t *out_v
         return false;
     }
     return true;
-}
-
-uint8_t *string_copy_grown(struct bytes value, size_t size_min, size_t *out_size)
-{
-    ensure(size_min <= LIMIT_VALUE_BYTES);
-    size_t size = value.size > size_min ? value.size : size_min;
-    uint8_t *copy = mem_alloc(size > 0 ? size : 1);
-    if (value.size > 0) {
-        memcpy(copy, value.data, value.size);
-    }
-    memset(copy + value.size, 0, size - value.size);
-    *out_size = size;
-    return copy;
 }
 
 bool string_range_is_reversed(const struct string_range *range)

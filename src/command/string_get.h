@@ -8,17 +8,12 @@
 
 #include "base/bytes.h"
 #include "command/command.h"
+#include "keyspace/string.h"
 
 #define STRING_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define STRING_SYNTAX_ERROR "ERR syntax error"
 #define STRING_NOT_AN_INTEGER "ERR value is not an integer or out of range"
 #define STRING_TOO_LONG "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
-
-struct string {
-    bool is_there;
-    /* For an absent key this is an empty string without expiry, ready to be filled in and put. */
-    struct object object;
-};
 
 /*
  * Reads a key that must be a string or absent. The value is borrowed as with view_get. On false,
@@ -36,19 +31,28 @@ bool string_look_up(struct command_call *call,
                     struct string *out_string,
                     enum command_result *out_stop);
 
-/* Stores the object. The handler must already have read the key during this call. */
-void string_put(struct command_call *call, struct bytes key, const struct object *object);
+/* Saves the string if it has changed and not failed, closes it, and returns the handler's result.
+ */
+MUST_CHECK enum command_result string_end(struct command_call *call, struct string *string);
+/* Ends like string_end, with this reply. */
+MUST_CHECK enum command_result string_end_integer(struct command_call *call,
+                                                  struct string *string,
+                                                  int64_t reply);
+
+/* Works like string_store, and returns the handler's result. */
+MUST_CHECK enum command_result string_put(struct command_call *call,
+                                          struct bytes key,
+                                          const struct object *object);
 /* Deletes a key that string_get has found. */
 void string_delete(struct command_call *call, struct bytes key);
 
-/* Writes the string as a bulk reply, or null if the key is absent. */
-void string_write(struct command_call *call, const struct string *string);
-
-/*
- * Returns a copy of value, padded with zeros to at least size_min bytes. size_min must not exceed
- * LIMIT_VALUE_BYTES. The caller frees the copy with mem_free.
- */
-uint8_t *string_copy_grown(struct bytes value, size_t size_min, size_t *out_size);
+/* Writes a range of an unchanged string as a bulk reply. False is as in view_spend. */
+MUST_CHECK bool string_write_part(struct command_call *call,
+                                  struct string *string,
+                                  size_t offset,
+                                  size_t size);
+/* Writes all of the string in the same way, or null if the key is absent. */
+MUST_CHECK bool string_write(struct command_call *call, struct string *string);
 
 /* In a client's range both ends are inclusive, and negative positions count from the end (-1). */
 struct string_range {

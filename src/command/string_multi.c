@@ -3,6 +3,7 @@
  * them as a transaction (src/txn).
  */
 #include "base/assert.h"
+#include "base/mem.h"
 #include "command/string_get.h"
 #include "protocol/resp_writer.h"
 
@@ -79,7 +80,7 @@ static bool mget_size(struct command_call *call, uint64_t *out_size)
         if (s == STATUS_NOT_CACHED) {
             return false;
         }
-        size += s == STATUS_OK && object.type == OBJECT_TYPE_STRING ? object.value.size : 0;
+        size += s == STATUS_OK && object.type == OBJECT_TYPE_STRING ? string_size_of(&object) : 0;
     }
     *out_size = size;
     return true;
@@ -103,10 +104,11 @@ static enum command_result mget_run(struct command_call *call)
         struct object object;
         enum status s = command_look_up(call, call->args[i], &object);
         ensure(s != STATUS_NOT_CACHED); /* mget_size has just read it */
-        if (s == STATUS_OK && object.type == OBJECT_TYPE_STRING) {
-            command_write_value(call, object.value);
-        } else {
-            resp_write_null(call->reply, call->resp);
+        struct string string;
+        bool is_string = s == STATUS_OK && object.type == OBJECT_TYPE_STRING;
+        string_open(&string, call->view, call->args[i], is_string ? &object : NULL);
+        if (!string_write(call, &string)) {
+            return COMMAND_NOT_CACHED;
         }
     }
     return COMMAND_DONE;
@@ -144,13 +146,61 @@ static bool read_keys(struct command_call *call, bool *out_is_any_there)
     return true;
 }
 
-/* Writes the pairs in argument order, so the last value of a repeated key wins. */
-static void put_pairs(struct command_call *call)
+/* Holds the pages of one long value until all pairs can be written. */
+struct long_value {
+    struct long_value *next;
+    size_t arg; /* of its key */
+    struct string string;
+};
+
+static struct object object_of_pair(const struct command_call *call, size_t arg)
 {
+    return (struct object){.type = OBJECT_TYPE_STRING, .value = call->args[arg + 1]};
+}
+
+/* Lists the values that need pages, in argument order. False is as in view_spend. */
+static bool split_long_values(struct command_call *call, struct long_value **out_first)
+{
+    struct long_value **end = out_first;
     for (size_t i = 1; i < call->arg_count; i += 2) {
-        struct object object = {.type = OBJECT_TYPE_STRING, .value = call->args[i + 1]};
-        string_put(call, call->args[i], &object);
+        struct object object = object_of_pair(call, i);
+        if (string_needs_pages(call->view, &object)) {
+            struct long_value *value = mem_alloc_zero(sizeof *value);
+            *end = value;
+            end = &value->next;
+            value->arg = i;
+            string_open(&value->string, call->view, call->args[i], &object);
+            string_split(&value->string);
+            if (!string_is_ok(&value->string)) {
+                return false;
+            }
+        }
     }
+    return true;
+}
+
+/* Writes the pairs in argument order, so the last value of a repeated key wins. */
+static enum command_result put_pairs(struct command_call *call)
+{
+    struct long_value *first = NULL;
+    bool is_ready = split_long_values(call, &first);
+    struct long_value *next = first;
+    for (size_t i = 1; is_ready && i < call->arg_count; i += 2) {
+        if (next != NULL && next->arg == i) {
+            string_save(&next->string);
+            next = next->next;
+        } else {
+            struct object object = object_of_pair(call, i);
+            enum status s = view_put(call->view, call->args[i], &object);
+            ensure(s == STATUS_OK); /* read_keys has read it. */
+        }
+    }
+    for (; first != NULL; first = next) {
+        next = first->next;
+        string_close(&first->string);
+        mem_free(first);
+    }
+    return is_ready ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
 static enum command_result mset_run(struct command_call *call)
@@ -162,9 +212,8 @@ static enum command_result mset_run(struct command_call *call)
     if (!read_keys(call, &is_any_there)) {
         return COMMAND_NOT_CACHED;
     }
-    put_pairs(call);
     resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return put_pairs(call);
 }
 
 static enum command_result msetnx_run(struct command_call *call)
@@ -176,9 +225,6 @@ static enum command_result msetnx_run(struct command_call *call)
     if (!read_keys(call, &is_any_there)) {
         return COMMAND_NOT_CACHED;
     }
-    if (!is_any_there) {
-        put_pairs(call);
-    }
     resp_write_integer(call->reply, is_any_there ? 0 : 1);
-    return COMMAND_DONE;
+    return is_any_there ? COMMAND_DONE : put_pairs(call);
 }

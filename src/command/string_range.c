@@ -1,5 +1,4 @@
 /* Commands on parts of strings: APPEND, GETRANGE, SUBSTR, SETRANGE and STRLEN. */
-#include "base/mem.h"
 #include "command/string_get.h"
 #include "protocol/resp_writer.h"
 
@@ -23,7 +22,7 @@ const struct command command_table_string_range[] = {
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},
         .group = "string",
         .since = "2.0.0",
-        .complexity = "O(N) where N is the length of the resulting string.",
+        .complexity = "O(N) where N is the length of the appended value.",
         .summary = "Append a value to a key",
         .acl = "@write @string @fast",
     },
@@ -94,7 +93,8 @@ const struct command command_table_string_range[] = {
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"},
         .group = "string",
         .since = "2.2.0",
-        .complexity = "O(N) where N is the length of the resulting string.",
+        .complexity = "O(N) where N is the length of the value plus the number of bytes by which "
+                      "the string grows.",
         .summary = "Overwrite part of a string at key starting at the specified offset",
         .acl = "@write @string @slow",
     },
@@ -102,20 +102,13 @@ const struct command command_table_string_range[] = {
 };
 
 /* Overwrites the value with `part` at offset, stores it, and replies with the new length. */
-static void put_part(struct command_call *call,
-                     struct object *object,
-                     size_t offset,
-                     struct bytes part)
+static enum command_result put_part(struct command_call *call,
+                                    struct string *string,
+                                    size_t offset,
+                                    struct bytes part)
 {
-    size_t size = 0;
-    uint8_t *value = string_copy_grown(object->value, offset + part.size, &size);
-    if (part.size > 0) {
-        memcpy(value + offset, part.data, part.size);
-    }
-    object->value = bytes_of(value, size);
-    string_put(call, call->args[1], object);
-    mem_free(value);
-    resp_write_integer(call->reply, (int64_t)size);
+    string_change(string, offset, part);
+    return string_end_integer(call, string, (int64_t)string->size);
 }
 
 /* ---- APPEND, STRLEN -------------------------------------------------------------------------- */
@@ -128,12 +121,11 @@ static enum command_result append_run(struct command_call *call)
         return stop;
     }
     struct bytes tail = call->args[2];
-    size_t old_size = string.object.value.size;
+    size_t old_size = string.size;
     if (old_size + tail.size > LIMIT_VALUE_BYTES) {
         return command_fail(call, STRING_TOO_LONG);
     }
-    put_part(call, &string.object, old_size, tail);
-    return COMMAND_DONE;
+    return put_part(call, &string, old_size, tail);
 }
 
 static enum command_result strlen_run(struct command_call *call)
@@ -143,7 +135,7 @@ static enum command_result strlen_run(struct command_call *call)
     if (!string_look_up(call, call->args[1], &string, &stop)) {
         return stop;
     }
-    resp_write_integer(call->reply, (int64_t)string.object.value.size);
+    resp_write_integer(call->reply, (int64_t)string.size);
     return COMMAND_DONE;
 }
 
@@ -161,13 +153,10 @@ static enum command_result getrange_run(struct command_call *call)
     if (!string_look_up(call, call->args[1], &string, &stop)) {
         return stop;
     }
-    struct bytes value = string.object.value;
-    struct bytes part = {0};
-    if (!string_range_is_reversed(&range) && string_range_clamp(&range, value.size)) {
-        part = bytes_of(value.data + range.first, (size_t)(range.last - range.first) + 1);
-    }
-    resp_write_bulk(call->reply, part);
-    return COMMAND_DONE;
+    bool is_any = !string_range_is_reversed(&range) && string_range_clamp(&range, string.size);
+    size_t offset = is_any ? (size_t)range.first : 0;
+    size_t size = is_any ? (size_t)(range.last - range.first) + 1 : 0;
+    return string_write_part(call, &string, offset, size) ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
 /* ---- SETRANGE -------------------------------------------------------------------------------- */
@@ -188,14 +177,13 @@ static enum command_result setrange_run(struct command_call *call)
     }
     struct bytes part = call->args[3];
     if (part.size == 0) { /* nothing changes, however large the offset */
-        resp_write_integer(call->reply, (int64_t)string.object.value.size);
+        resp_write_integer(call->reply, (int64_t)string.size);
         return COMMAND_DONE;
     }
     if (part.size > LIMIT_VALUE_BYTES || offset > (int64_t)(LIMIT_VALUE_BYTES - part.size)) {
         return command_fail(call, STRING_TOO_LONG);
     }
-    put_part(call, &string.object, (size_t)offset, part);
-    return COMMAND_DONE;
+    return put_part(call, &string, (size_t)offset, part);
 }
 
 static uint64_t setrange_growth(const struct bytes *args, size_t arg_count)

@@ -81,7 +81,9 @@ const struct command command_table_string_set[] = {
     {.name = NULL},
 };
 
-static void put_new(struct command_call *call, struct bytes value, int64_t expires_ms)
+static enum command_result put_new(struct command_call *call,
+                                   struct bytes value,
+                                   int64_t expires_ms)
 {
     ensure(expires_ms >= 0);
     struct object object = {
@@ -89,7 +91,7 @@ static void put_new(struct command_call *call, struct bytes value, int64_t expir
         .expires_ms = (uint64_t)expires_ms,
         .value = value,
     };
-    string_put(call, call->args[1], &object);
+    return string_put(call, call->args[1], &object);
 }
 
 /* ---- SET ------------------------------------------------------------------------------------- */
@@ -202,7 +204,9 @@ static enum command_result set_run(struct command_call *call)
     }
     bool is_set = o.condition == SET_ALWAYS || old.is_there == (o.condition == SET_IF_PRESENT);
     if (o.returns_old) {
-        string_write(call, &old);
+        if (!string_write(call, &old)) {
+            return COMMAND_NOT_CACHED;
+        }
     } else if (is_set) {
         resp_write_simple(call->reply, "OK");
     } else {
@@ -210,7 +214,7 @@ static enum command_result set_run(struct command_call *call)
     }
     if (is_set) {
         bool keeps = o.expiry == SET_KEEPS_EXPIRY && old.is_there;
-        put_new(call, call->args[2], keeps ? (int64_t)old.object.expires_ms : expires_ms);
+        return put_new(call, call->args[2], keeps ? (int64_t)old.object.expires_ms : expires_ms);
     }
     return COMMAND_DONE;
 }
@@ -228,9 +232,8 @@ static enum command_result set_with_expiry(struct command_call *call, enum expir
     if (!set_read(call, false, &old, &stop)) {
         return stop;
     }
-    put_new(call, call->args[3], expires_ms);
     resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return put_new(call, call->args[3], expires_ms);
 }
 
 static enum command_result setex_run(struct command_call *call)
@@ -250,9 +253,6 @@ static enum command_result setnx_run(struct command_call *call)
     if (!set_read(call, false, &old, &stop)) {
         return stop;
     }
-    if (!old.is_there) {
-        put_new(call, call->args[2], 0);
-    }
     resp_write_integer(call->reply, old.is_there ? 0 : 1);
-    return COMMAND_DONE;
+    return old.is_there ? COMMAND_DONE : put_new(call, call->args[2], 0);
 }

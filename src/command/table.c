@@ -292,12 +292,11 @@ bool command_write_bulk(struct command_call *call, struct bytes value)
     return view_copy(call->view, call->reply->data + at, value);
 }
 
-void command_write_value(struct command_call *call, struct bytes value)
+bool command_write_value(struct command_call *call, struct bytes value)
 {
     struct command_gaps *gaps = call->gaps;
     if (gaps == NULL || value.size < VIEW_LARGE_BYTES_MIN) {
-        resp_write_bulk(call->reply, value);
-        return;
+        return command_write_bulk(call, value);
     }
     if (gaps->count == gaps->capacity) {
         gaps->capacity = gaps->capacity > 0 ? 2 * gaps->capacity : 4;
@@ -306,6 +305,7 @@ void command_write_value(struct command_call *call, struct bytes value)
     struct command_gap *gap = &gaps->items[gaps->count++];
     gap->bytes = value;
     resp_write_bulk_room(call->reply, value.size, &gap->at);
+    return true;
 }
 
 /* ---- derived facts --------------------------------------------------------------------------- */

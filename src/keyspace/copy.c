@@ -1,7 +1,7 @@
 #include "keyspace/copy.h"
 
 #include "data/slot.h"
-#include "keyspace/pages.h"
+#include "keyspace/string.h"
 
 static bool can_hand_over(const struct view *view, const struct copy_route *route)
 {
@@ -41,7 +41,11 @@ enum status copy_object(struct view *view,
     }
     if (to.status == STATUS_OK) {
         view_select(view, route->to_database);
-        pages_save(&to, object);
+        if (object_has_pages(object)) {
+            pages_save(&to, object);
+        } else if (!string_store(view, route->to_key, object)) {
+            to.status = STATUS_NOT_CACHED;
+        }
         view_select(view, route->from_database);
     }
     if (to.status == STATUS_OK && !route->stays) {

@@ -10,6 +10,7 @@ keyspace_lib = static_library(
         'hash.c',
         'list.c',
         'pages.c',
+        'string.c',
         'tree.c',
         'tree_edit.c',
         'view.c',
@@ -19,6 +20,7 @@ keyspace_lib = static_library(
         'write_set.c',
     ),
     include_directories: root_inc,
+    implicit_include_directories: false, # This room's string.h must not hide that of the C library.
     dependencies: [data_dep],
 )
 keyspace_dep = declare_dependency(

@@ -5,20 +5,42 @@
  */
 #include "base/assert.h"
 #include "base/level.h"
+#include "keyspace/string.h"
 #include "shard/shard_txn.h"
 
 /* A row that is not cached is charged so that this many of them fill an entry's budget. */
 #define ENTRY_COLD_ROWS_MAX 8u
+/* An empty page, by which a string grows, takes about this much memory as a row. */
+#define EMPTY_PAGE_BYTES 128u
 
-/* Returns the current size of the row at s->row_key. */
-static uint64_t row_bytes(struct shard *s)
+/* Returns the current size of the row at s->row_key, and of its pages if the command copies them.
+ */
+static uint64_t row_bytes(struct shard *s, const struct command *command)
 {
     struct blob *row = NULL;
     enum status status = store_get(s->store, buf_bytes(&s->row_key), &row);
     if (status == STATUS_NOT_CACHED) {
         return LIMIT_ENTRY_ROWS_BYTES / ENTRY_COLD_ROWS_MAX; /* The real size is unknown. */
     }
-    return status == STATUS_OK ? row->size : 0;
+    struct object object;
+    if (status != STATUS_OK || object_of_row(row, &object) != STATUS_OK) {
+        return 0;
+    }
+    uint64_t pages = (command->flags & COMMAND_COPIES) != 0 ? object.extent.count : 0;
+    return row->size + pages * STRING_PAGE_BYTES;
+}
+
+/* With pages, a change far out in a string writes only empty ones up to there. */
+static uint64_t growth_bytes(const struct shard *s,
+                             const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count)
+{
+    uint64_t bytes = command->growth_of != NULL ? command->growth_of(args, arg_count) : 0;
+    bool is_sparse = s->level >= LEVEL_PAGES && (command->flags & COMMAND_REWRITES) != 0 &&
+                     bytes > STRING_EDITED_FLAT_BYTES;
+    return is_sparse ? STRING_EDITED_FLAT_BYTES + bytes / STRING_PAGE_BYTES * EMPTY_PAGE_BYTES
+                     : bytes;
 }
 
 static bool is_growing(const struct command *command)
@@ -33,12 +55,12 @@ static uint64_t command_rows_bytes(struct shard *s,
                                    const struct bytes *args)
 {
     size_t arg_count = (size_t)c->arg_count + 1;
-    uint64_t total = command->growth_of != NULL ? command->growth_of(args, arg_count) : 0;
+    uint64_t total = growth_bytes(s, command, args, arg_count);
     struct keyspace space = shard_keyspace(s, c->database);
     for (size_t i = 0; i < command_key_count(command, args, arg_count); i++) {
         buf_clear(&s->row_key, SIZE_MAX);
         row_key_append(&s->row_key, &space, args[command_key_at(command, arg_count, i)]);
-        total += row_bytes(s);
+        total += row_bytes(s, command);
     }
     return total;
 }

@@ -54,6 +54,7 @@ unit_tests = {
         'effects',
         'page_formats',
         'pages',
+        'string',
         'tree',
     ],
     'command': [
@@ -79,6 +80,7 @@ unit_tests = {
         'slowlog',
         'string',
         'string_multi',
+        'string_pages',
         'string_range',
         'string_set',
         'table',

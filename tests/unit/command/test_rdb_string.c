@@ -1,6 +1,8 @@
 /* Payloads of DUMP. All golden bytes were written by Redis 7.0.15. */
 #include <stdlib.h>
 
+#include <lzf.h>
+
 #include "base/assert.h"
 #include "base/crc.h"
 #include "base/endian.h"
@@ -11,6 +13,8 @@
 #include "harness.h"
 
 #define PAYLOAD_BYTES_MAX (1u * MIB)
+
+static struct view unpaused;
 
 /* Hexadecimal text to bytes. */
 static void append_hex(struct buf *out, const char *hex)
@@ -73,7 +77,8 @@ TEST(dump_golden)
         buf_init(&expected, PAYLOAD_BYTES_MAX);
         buf_init(&payload, strlen(golden[i].value) + RDB_PAYLOAD_EXTRA_BYTES);
         append_hex(&expected, golden[i].payload);
-        rdb_string_dump(&payload, bytes_of_text(golden[i].value));
+        CHECK(
+            rdb_string_dump(&unpaused, &payload, bytes_of_text(golden[i].value), RDB_PIECE_BYTES));
         CHECK_BYTES(buf_bytes(&payload), buf_bytes(&expected));
         buf_deinit(&expected);
         buf_deinit(&payload);
@@ -93,7 +98,7 @@ static enum rdb_verdict restore_of(struct bytes payload, bool takes_later, struc
     buf_init(&scratch, LIMIT_VALUE_BYTES);
     enum rdb_verdict verdict = rdb_check_footer(bytes_of(copy, payload.size), takes_later);
     if (verdict == RDB_GOOD) {
-        verdict = rdb_string_restore(bytes_of(copy, payload.size), &scratch, &value);
+        verdict = rdb_string_restore(&unpaused, bytes_of(copy, payload.size), &scratch, &value);
     }
     if (verdict == RDB_GOOD) {
         buf_append_bytes(out_value, value);
@@ -262,7 +267,7 @@ TEST(claims_without_bytes)
     append_hex(&payload, "00c3028004000000"); /* 64 MiB from two bytes */
     append_hex(&payload, "0061");
     seal(&payload, 10);
-    CHECK_EQ(rdb_string_restore(buf_bytes(&payload), &scratch, &value), RDB_BAD_FORMAT);
+    CHECK_EQ(rdb_string_restore(&unpaused, buf_bytes(&payload), &scratch, &value), RDB_BAD_FORMAT);
     CHECK_EQ(scratch.capacity, 0u);
     buf_deinit(&payload);
     buf_deinit(&scratch);
@@ -313,7 +318,7 @@ TEST(there_and_back)
             uint8_t byte = (uint8_t)prng_below(&prng, count);
             buf_append(&value, &byte, 1);
         }
-        rdb_string_dump(&payload, buf_bytes(&value));
+        CHECK(rdb_string_dump(&unpaused, &payload, buf_bytes(&value), RDB_PIECE_BYTES));
         if (size <= 20 || count == 256) {
             CHECK(payload.size > size); /* and no byte beyond what the header says (buf_init) */
         } else if (size >= 1000 || count == 1) {
@@ -324,5 +329,41 @@ TEST(there_and_back)
         buf_deinit(&value);
         buf_deinit(&payload);
         buf_deinit(&again);
+    }
+}
+
+/* Redis reads with liblzf, and so do replicas of older builds, whose verdict must be ours. */
+TEST(pieces_and_damaged_items_are_read_as_liblzf_reads_them)
+{
+    enum {
+        SIZE = 1000,
+        HEAD_BYTES = 6,
+        FOOTER_BYTES = 10
+    };
+    struct prng prng;
+    prng_init(&prng, 8);
+    for (unsigned round = 0; round < 1000; round++) {
+        uint8_t value[SIZE] = {0};
+        uint8_t theirs[SIZE];
+        struct buf payload;
+        struct buf scratch;
+        struct bytes ours = {0};
+        for (unsigned i = 0; i < 50; i++) {
+            value[prng_below(&prng, SIZE)] = (uint8_t)prng_next(&prng);
+        }
+        buf_init(&payload, SIZE + RDB_PAYLOAD_EXTRA_BYTES);
+        buf_init(&scratch, LIMIT_VALUE_BYTES);
+        CHECK(rdb_string_dump(&unpaused, &payload, bytes_of(value, SIZE), 50 + round));
+        uint8_t *items = payload.data + HEAD_BYTES;
+        unsigned size = (unsigned)payload.size - HEAD_BYTES - FOOTER_BYTES;
+        CHECK_BYTES(bytes_of(theirs, lzf_decompress(items, size, theirs, SIZE)),
+                    bytes_of(value, SIZE));
+        items[size - 1 - prng_below(&prng, round % 2 == 0 ? size : 6)] = (uint8_t)prng_next(&prng);
+        bool is_good = lzf_decompress(items, size, theirs, SIZE) == SIZE;
+        CHECK_EQ(rdb_string_restore(&unpaused, buf_bytes(&payload), &scratch, &ours),
+                 is_good ? RDB_GOOD : RDB_BAD_FORMAT);
+        CHECK_BYTES(ours, bytes_of(theirs, is_good ? SIZE : 0));
+        buf_deinit(&payload);
+        buf_deinit(&scratch);
     }
 }
