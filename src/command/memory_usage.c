@@ -3,6 +3,7 @@
 #include "command/command.h"
 #include "command/help.h"
 #include "command/string_get.h"
+#include "keyspace/pages.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result usage_run(struct command_call *call);
@@ -83,12 +84,14 @@ const struct command command_table_memory[] = {
 
 /* The in-memory row map adds this overhead to key and value: a map node, a bucket and a count. */
 #define ROW_BOOKKEEPING_BYTES 80u
+/* Pages differ much in size, so fewer samples than this would say little. */
+#define SAMPLED_PAGES_MIN 16
 
-/* SAMPLES applies only to collections, so it is checked and ignored. */
-static bool usage_options_fit(struct command_call *call)
+/* Finds out how many pages to sample. On error, writes the reply and returns false. */
+static bool read_samples(struct command_call *call, uint64_t *out_samples)
 {
+    int64_t samples = SAMPLED_PAGES_MIN;
     for (size_t i = 3; i < call->arg_count; i += 2) {
-        int64_t samples = 0;
         bool is_known = bytes_equal_nocase(call->args[i], "samples") && i + 1 < call->arg_count;
         if (is_known && !string_integer(call, call->args[i + 1], &samples)) {
             return false;
@@ -98,12 +101,37 @@ static bool usage_options_fit(struct command_call *call)
             return false;
         }
     }
+    *out_samples = samples > SAMPLED_PAGES_MIN ? (uint64_t)samples : SAMPLED_PAGES_MIN;
+    *out_samples = samples == 0 ? UINT64_MAX : *out_samples;
     return true;
 }
 
+/* Estimates the size of all pages from some that are evenly spread. False means NOT_CACHED. */
+static bool sample_pages(struct command_call *call,
+                         const struct extent *extent,
+                         uint64_t most,
+                         uint64_t *out_bytes)
+{
+    uint64_t count = most < extent->count ? most : extent->count;
+    uint64_t sum = 0;
+    struct pages pages;
+    pages_open(&pages, call->view, call->args[2], extent);
+    for (uint64_t i = 0; i < count && pages.status == STATUS_OK; i++) {
+        uint32_t number = (uint32_t)(i * extent->count / count);
+        uint32_t last = count == extent->count ? extent->count - 1 : number;
+        struct blob *page = pages_get_towards(&pages, number, last);
+        sum += page != NULL ? page->size : 0;
+        blob_unref(page);
+    }
+    bool is_good = pages.status == STATUS_OK;
+    pages_close(&pages);
+    *out_bytes = count > 0 ? sum + sum / count * (extent->count - count) : 0;
+    return is_good;
+}
+
 /*
- * Returns the size of the key's rows in one replica's memory. On disk they take less, because
- * blocks are compressed.
+ * Returns the size of the key's rows in one replica's memory, but for the contents of its pages. On
+ * disk they take less, because blocks are compressed.
  */
 static int64_t rows_bytes(struct bytes key, const struct object *object)
 {
@@ -117,22 +145,28 @@ static int64_t rows_bytes(struct bytes key, const struct object *object)
         row_key_append_expiry(&row_key, &space, object->expires_ms, key);
         size += row_key.size + ROW_BOOKKEEPING_BYTES;
     }
+    buf_clear(&row_key, SIZE_MAX);
+    row_key_append_page(&row_key, &space, &(struct page_name){0});
+    size += (row_key.size + ROW_BOOKKEEPING_BYTES) * object->extent.count;
     buf_deinit(&row_key);
     return (int64_t)size;
 }
 
 static enum command_result usage_run(struct command_call *call)
 {
-    if (!usage_options_fit(call)) {
+    uint64_t samples = 0;
+    uint64_t pages_bytes = 0;
+    if (!read_samples(call, &samples)) {
         return COMMAND_ERROR;
     }
     struct object object;
     enum status s = view_get(call->view, call->args[2], &object);
-    if (s == STATUS_NOT_CACHED) {
+    if (s == STATUS_NOT_CACHED ||
+        (s == STATUS_OK && !sample_pages(call, &object.extent, samples, &pages_bytes))) {
         return COMMAND_NOT_CACHED;
     }
     if (s == STATUS_OK) {
-        resp_write_integer(call->reply, rows_bytes(call->args[2], &object));
+        resp_write_integer(call->reply, rows_bytes(call->args[2], &object) + (int64_t)pages_bytes);
     } else {
         resp_write_null(call->reply, call->resp);
     }

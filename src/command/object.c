@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "command/command.h"
 #include "command/help.h"
+#include "keyspace/hash.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result encoding_run(struct command_call *call);
@@ -100,11 +101,31 @@ static bool look(struct command_call *call,
 
 static bool is_integer(const struct object *object, int64_t *out_number)
 {
-    return object->type == OBJECT_TYPE_STRING && object->value.size <= INTEGER_TEXT_BYTES_MAX &&
+    return object_is_plain(object) && object->value.size <= INTEGER_TEXT_BYTES_MAX &&
            bytes_to_i64(object->value, out_number);
 }
 
-/* All strings are stored alike, so this reports the encoding that SET would choose in Redis. */
+/* A string has no history, so this returns the encoding that SET would choose in Redis. */
+static const char *string_encoding(const struct object *object)
+{
+    int64_t number = 0;
+    if (is_integer(object, &number)) {
+        return "int";
+    }
+    return object_is_plain(object) && object->value.size <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
+}
+
+static enum command_result tell_hash_encoding(struct command_call *call,
+                                              const struct object *object)
+{
+    struct tree tree;
+    tree_open(&tree, call->view, call->args[2], object);
+    resp_write_bulk_text(call->reply, hash_is_sorted(&tree) ? "hashtable" : "listpack");
+    bool is_good = tree_status(&tree) == STATUS_OK;
+    tree_close(&tree);
+    return is_good ? COMMAND_DONE : COMMAND_NOT_CACHED;
+}
+
 static enum command_result encoding_run(struct command_call *call)
 {
     struct object object;
@@ -112,9 +133,11 @@ static enum command_result encoding_run(struct command_call *call)
     if (!look(call, &object, &result)) {
         return result;
     }
-    int64_t number = 0;
-    const char *encoding = object.value.size <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
-    resp_write_bulk_text(call->reply, is_integer(&object, &number) ? "int" : encoding);
+    if (object.type == OBJECT_TYPE_HASH) {
+        return tell_hash_encoding(call, &object);
+    }
+    bool is_list = object.type == OBJECT_TYPE_LIST;
+    resp_write_bulk_text(call->reply, is_list ? "quicklist" : string_encoding(&object));
     return COMMAND_DONE;
 }
 

@@ -55,6 +55,9 @@ static void show_silence(const struct command_admin *admin, struct buf *out);
     {.name = (name_), .type = SETTING_NUMBER, .change = SETTING_LIVE, .min = (min_),               \
      .max = (max_), .offset = offsetof(struct settings, member), .limit = (limit_),                \
      .hint = (hint_)}
+#define THRESHOLD(name_, member, type_, min_, max_)                                                \
+    {.name = (name_), .type = (type_), .change = SETTING_LIVE, .min = (min_), .max = (max_),       \
+     .offset = offsetof(struct settings, thresholds.member)}
 
 const struct setting setting_table[] = {
     /* Settings that can be changed at run time. */
@@ -64,6 +67,20 @@ const struct setting setting_table[] = {
     LIVE("slowlog-log-slower-than", slowlog_slower_than_us, -1, INT64_MAX, 0, NULL),
     LIVE("slowlog-max-len", slowlog_max_len, 0, INT64_MAX, 0, NULL),
     LIVE("timeout", client_timeout_s, 0, INT_MAX_32, 0, NULL),
+
+    /* The thresholds of encodings, with their names from before Redis 7. */
+    THRESHOLD("hash-max-listpack-entries", hash_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("hash-max-ziplist-entries", hash_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("hash-max-listpack-value", hash_value, SETTING_MEMORY, 0, INT64_MAX),
+    THRESHOLD("hash-max-ziplist-value", hash_value, SETTING_MEMORY, 0, INT64_MAX),
+    THRESHOLD("list-max-listpack-size", list_size, SETTING_NUMBER, INT32_MIN, INT_MAX_32),
+    THRESHOLD("list-max-ziplist-size", list_size, SETTING_NUMBER, INT32_MIN, INT_MAX_32),
+    THRESHOLD("list-compress-depth", list_depth, SETTING_NUMBER, 0, INT_MAX_32),
+    THRESHOLD("set-max-intset-entries", set_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("zset-max-listpack-entries", zset_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("zset-max-ziplist-entries", zset_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("zset-max-listpack-value", zset_value, SETTING_MEMORY, 0, INT64_MAX),
+    THRESHOLD("zset-max-ziplist-value", zset_value, SETTING_MEMORY, 0, INT64_MAX),
 
     /* Addresses and storage. */
     {.name = "bind", .show = show_hosts, .hint = HINT_ADDRESS},

@@ -10,6 +10,20 @@
 
 #include "base/limits.h"
 
+/*
+ * Clients set the thresholds of Redis' encodings and read them back. Nothing else may read them:
+ * the layout of rows must follow from the log alone, or replicas would differ.
+ */
+struct settings_thresholds {
+    int64_t hash_entries;
+    int64_t hash_value;
+    int64_t list_size;
+    int64_t list_depth;
+    int64_t set_entries;
+    int64_t zset_entries;
+    int64_t zset_value;
+};
+
 struct settings {
     int64_t slowlog_slower_than_us; /* negative logs nothing, 0 logs everything */
     uint64_t slowlog_max_len;
@@ -17,12 +31,19 @@ struct settings {
     uint64_t client_timeout_s;     /* idle time before a connection is closed; 0 for never */
     uint64_t max_clients;          /* at most LIMIT_CONNECTIONS */
     bool is_expiring;              /* background expiry is on (DEBUG SET-ACTIVE-EXPIRE) */
+    struct settings_thresholds thresholds;
 };
 
 #define SETTINGS_DEFAULT                                                                           \
     {                                                                                              \
         .slowlog_slower_than_us = 10000, .slowlog_max_len = 128, .max_clients = LIMIT_CONNECTIONS, \
         .is_expiring = true,                                                                       \
+        .thresholds = {.hash_entries = 512,                                                        \
+                       .hash_value = 64,                                                           \
+                       .list_size = -2,                                                            \
+                       .set_entries = 512,                                                         \
+                       .zset_entries = 128,                                                        \
+                       .zset_value = 64},                                                          \
     }
 
 #endif

@@ -215,3 +215,18 @@ TEST(resetstat_rewrite_help)
     CHECK(strstr(ask(f, "CONFIG HELP"), "+SET <directive> <value>\r\n") != NULL);
     fake_server_deinit(f);
 }
+
+TEST(thresholds_of_encodings_have_two_names)
+{
+    static const struct fake_case cases[] = {
+        {"CONFIG SET hash-max-ziplist-value 1kb list-max-listpack-size -5", "+OK\r\n"},
+        {"CONFIG GET hash-max-listpack-value",
+         "*2\r\n$23\r\nhash-max-listpack-value\r\n$4\r\n1024\r\n"},
+        {"CONFIG GET list-max-ziplist-size", "*2\r\n$21\r\nlist-max-ziplist-size\r\n$2\r\n-5\r\n"},
+        {"CONFIG SET list-compress-depth -1",
+         FAILED("list-compress-depth") BETWEEN("0", INT_MAX_TEXT)},
+    };
+    struct fake_server *f = begin();
+    CHECK_CASES(f, cases);
+    fake_server_deinit(f);
+}
