@@ -109,9 +109,11 @@ class Execution:
             side.connections[steps[0].connection].send(b"".join(s.bytes_to_send() for s in steps))
         found = []
         for at, step in enumerate(steps, begin):
-            for command in self.answered(step):
-                replies = [side.connections[step.connection].read() for side in self.sides]
-                found += self.compare(at, command, *replies)
+            commands = self.answered(step)
+            connections = [side.connections[step.connection] for side in self.sides]
+            replies = [step.normalize([c.read() for _ in commands]) for c in connections]
+            for compared in zip(commands, *replies, strict=True):
+                found += self.compare(at, *compared)
         if steps[-1].pause_ms:
             time.sleep(steps[-1].pause_ms / 1000)
         return found
@@ -248,14 +250,17 @@ WAYS = {
 
 
 def scan_all(connection, command):
-    """The keys of a whole iteration as a sorted array, or the reply that ended it."""
-    keys, cursor = set(), command[1]
+    """The keys, or fields with values, of a whole iteration as a sorted array, or the reply that ended it."""
+    is_hash = command[0] == b"HSCAN"
+    at = 2 if is_hash else 1
+    keys, cursor = set(), command[at]
     for _ in range(SCAN_STEPS_MAX):
-        reply = connection.call(command[0], cursor, *command[2:])
+        reply = connection.call(*command[:at], cursor, *command[at + 1 :])
         if reply[0] != "*":
             return reply
         cursor = reply[1][0][1]
-        keys |= {key for _, key in reply[1][1][1]}
+        words = [word for _, word in reply[1][1][1]]
+        keys.update(map(b"=".join, zip(words[::2], words[1::2])) if is_hash else words)
         if cursor == b"0":
             return "*", [("$", key) for key in sorted(keys)]
     return "-", b"SCAN does not end"

@@ -180,5 +180,5 @@ class Generator:
         return sequence
 
 
-SPOILED_MODULES = {"grammar_strings", "grammar_keys"}
+SPOILED_MODULES = {"grammar_strings", "grammar_keys", "grammar_lists", "grammar_hashes"}
 NAMING_A_DATABASE = {b"SELECT", b"MOVE", b"COPY"}

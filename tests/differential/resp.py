@@ -9,6 +9,7 @@ import socket
 import time
 
 REPLY_SECONDS = 30.0
+BUFFER_BYTES = 1 << 16
 LINE_KINDS = {b"+": "+", b"-": "-", b":": ":", b"_": "_", b",": ",", b"#": "#", b"(": "("}
 BULK_KINDS = {b"$": "$", b"=": "=", b"!": "!"}
 MANY_KINDS = {b"*": "*", b"~": "~", b">": ">", b"%": "%"}
@@ -35,10 +36,10 @@ class Connection:
     def open(self):
         self.socket = socket.create_connection(("127.0.0.1", self.port), REPLY_SECONDS)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.buffer = b""
-        self.at = 0
+        self.file = self.socket.makefile("rb", BUFFER_BYTES)
 
     def close(self):
+        self.file.close()
         self.socket.close()
 
     def send(self, data):
@@ -58,38 +59,17 @@ class Connection:
         except (EOFError, ConnectionResetError):
             return CLOSED
 
-    def _fill(self):
-        data = self.socket.recv(1 << 16)
-        if not data:
+    def _bulk(self, size: int) -> bytes:
+        data = self.file.read(size + 2)
+        if len(data) < size + 2:
             raise EOFError
-        self.buffer = self.buffer[self.at :] + data
-        self.at = 0
-
-    def _line(self):
-        while (end := self.buffer.find(b"\r\n", self.at)) < 0:
-            self._fill()
-        line = self.buffer[self.at : end]
-        self.at = end + 2
-        return line
-
-    def _exactly(self, size):
-        have = [self.buffer[self.at :]]
-        missing = size - len(have[0])
-        while missing > 0:
-            data = self.socket.recv(1 << 20)
-            if not data:
-                raise EOFError
-            have.append(data)
-            missing -= len(data)
-        if len(have) > 1:
-            self.buffer, self.at = b"".join(have), 0
-        data = self.buffer[self.at : self.at + size]
-        self.at += size
-        return data
+        return data[:-2]
 
     def _reply(self):
-        line = self._line()
-        head, rest = line[:1], line[1:]
+        line = self.file.readline()
+        if line[-2:] != b"\r\n":
+            raise EOFError
+        head, rest = line[:1], line[1:-2]
         if head in LINE_KINDS:
             kind = LINE_KINDS[head]
             if kind == ":":
@@ -97,7 +77,7 @@ class Connection:
             return kind, None if kind == "_" else rest
         if head in BULK_KINDS:
             size = int(rest)
-            return BULK_KINDS[head], None if size < 0 else self._exactly(size + 2)[:-2]
+            return BULK_KINDS[head], None if size < 0 else self._bulk(size)
         if head in MANY_KINDS:
             count = int(rest) * (2 if head == b"%" else 1)
             return MANY_KINDS[head], None if count < 0 else [self._reply() for _ in range(count)]

@@ -13,6 +13,7 @@ import grammar_transactions  # noqa: F401
 from execute import Unsettled, run_sequence
 from generator import DATABASES_PER_LANE, Generator
 from shrink import shrink
+from suites import GENERAL, SUITES, count_on_collections
 
 LANES = 8
 ALONE_EVERY = 20  # one sequence of so many runs by itself, with commands that touch everything
@@ -27,17 +28,21 @@ def databases_of(seed):
     return first, first + 1
 
 
-def generate(seed):
+def generate(seed, suite=GENERAL):
+    if suite != GENERAL:
+        return SUITES[suite](seed, databases_of(seed)).sequence()
     return Generator(seed, databases_of(seed)).sequence(is_alone=seed % ALONE_EVERY == 0)
 
 
 class Run:
-    def __init__(self, reference, subject, known):
+    def __init__(self, reference, subject, known, suite=GENERAL):
+        self.suite = suite
         self.reference = reference
         self.subject = subject
         self.known = known
         self.lock = threading.Lock()
         self.commands = 0
+        self.on_collections = 0  # commands of lists and hashes in the sequences that passed
         self.passed = 0
         self.failed = []  # (sequence, differences)
         self.repeated = 0
@@ -63,7 +68,7 @@ class Run:
         raise last
 
     def one(self, seed):
-        sequence = generate(seed)
+        sequence = generate(seed, self.suite)
         try:
             commands, differences = self.execute(sequence)
         except Exception as error:  # counts like any difference, and the run goes on
@@ -74,6 +79,7 @@ class Run:
                 self.failed.append((sequence, differences))
             else:
                 self.passed += 1
+                self.on_collections += count_on_collections(sequence)
 
     def lane(self, seeds):
         for seed in seeds:
@@ -84,7 +90,8 @@ class Run:
         lanes = [[] for _ in range(LANES)]
         alone = []
         for seed in seeds:
-            (alone if seed % ALONE_EVERY == 0 else lanes[seed % LANES]).append(seed)
+            is_alone = self.suite == GENERAL and seed % ALONE_EVERY == 0
+            (alone if is_alone else lanes[seed % LANES]).append(seed)
         with concurrent.futures.ThreadPoolExecutor(LANES) as pool:
             list(pool.map(self.lane, lanes))
         self.lane(alone)
@@ -130,12 +137,14 @@ class Run:
             return sequence, difference
 
 
-def compare_servers(reference, subject, known, seeds):
-    run = Run(reference, subject, known)
+def compare_servers(reference, subject, known, seeds, suite, groups):
+    run = Run(reference, subject, known, suite)
     started = time.monotonic()
     run.all(seeds)
     took = time.monotonic() - started
-    shown = f"seeds {seeds[0]}-{seeds[-1]}"
+    shown = f"--suite {suite} --groups {groups} --seeds {seeds[0]}-{seeds[-1]}"
+    if run.on_collections:
+        shown += f"; {run.on_collections} are list and hash commands"
     print(f"{run.commands} commands in {len(seeds)} sequences, {took:.1f} s; {shown}")
     if run.repeated:
         print(f"{run.repeated} sequences run again: the cluster was changing")

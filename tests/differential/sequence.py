@@ -5,6 +5,7 @@ a failing sequence is made shorter.
 """
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from resp import encode, show_command
@@ -24,6 +25,8 @@ class Step:
     pause_ms: int = 0  # afterwards
     is_risky: bool = False  # a known difference may change the state: ends its sequence then
     is_of_other: bool = False  # sent on the other connection than what is around it
+    # Takes from the replies of one side what may vary, such as an order, before they are compared.
+    normalize: Callable[[list], list] = list
 
     def bytes_to_send(self):
         return self.raw or b"".join(encode(command) for command in self.commands)

@@ -23,8 +23,8 @@ class Redis(lib.Server):
 
 
 class Dougong:
-    def __init__(self):
-        self.cluster = Cluster(NODES, GROUPS)
+    def __init__(self, groups: int = GROUPS):
+        self.cluster = Cluster(NODES, groups)
 
     def start(self):
         self.cluster.start()
