@@ -79,6 +79,16 @@ const tests = {
     assert.equal(await r.lcs("{l}a", "{l}b", "LEN"), 6);
   },
 
+  async "lists and hashes"() {
+    const r = connect(1);
+    assert.equal(await r.lpush("waiting", "a", "b"), 2);
+    assert.equal(await r.rpoplpush("waiting", "active"), "a");
+    assert.deepEqual(await r.lrange("active", 0, -1), ["a"]);
+    assert.equal(await r.hset("job", { name: "mail", tries: 0 }), 2);
+    assert.equal(await r.hincrby("job", "tries", 1), 1);
+    assert.deepEqual(await r.hgetall("job"), { name: "mail", tries: "1" });
+  },
+
   async "binary values"() {
     const r = connect(2);
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, i) => i));

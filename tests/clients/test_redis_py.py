@@ -78,6 +78,26 @@ def test_password_is_refused_as_redis_does(cluster):
     check_raises(refusal, "invalid username-password", connect(cluster).auth, "x", "nobody")
 
 
+def test_lists(cluster):
+    r = connect(cluster, decode_responses=True)
+    check_eq(r.rpush("jobs", *range(2000)), 2000, "RPUSH")
+    check_eq(r.lmove("jobs", "taken"), "0", "LMOVE")
+    check_eq(r.lmpop(2, "none", "jobs", direction="LEFT", count=2), ["jobs", ["1", "2"]], "LMPOP")
+    check_eq(r.lpos("jobs", 1500), 1497, "LPOS")
+    capped = r.pipeline().lpush("jobs", "new").ltrim("jobs", 0, 1).lrange("jobs", 0, -1)
+    check_eq(capped.execute(), [1998, True, ["new", "3"]], "a capped list in a transaction")
+
+
+def test_hashes(cluster):
+    r = connect(cluster, decode_responses=True)
+    check_eq(r.hset("user", mapping={"name": "Ada", "born": 1815}), 2, "HSET")
+    check_eq(r.hincrbyfloat("user", "score", 1.5), 1.5, "HINCRBYFLOAT")
+    check_eq(list(r.hgetall("user")), ["name", "born", "score"], "the order of insertion")
+    many = {f"field:{number}": str(number) for number in range(2000)}
+    r.hset("many", mapping=many)
+    check_eq(dict(r.hscan_iter("many", count=100)), many, "HSCAN")
+
+
 def test_set_options(cluster):
     r = connect(cluster)
     check_eq(r.set("k", "1", ex=100), True, "EX")

@@ -61,6 +61,7 @@ unit_tests = {
         'bitfield',
         'bitmap',
         'cluster',
+        'collection',
         'config',
         'connection',
         'dump',
