@@ -9,6 +9,7 @@ from lib import BINARY, Server, check, check_eq, run, wait_until
 from load import info, is_whole
 from released import (
     RELOCATED_ENTRY,
+    Row,
     binary_of,
     check_rows,
     damage_identity,
@@ -32,10 +33,29 @@ LEVEL_SECONDS = 10
 OUTCOME_SECONDS = 10
 WATCHDOG_SECONDS = 280
 FIRST = 0  # the level of the first released build
+PAGES = 3  # the level of lists, hashes and pages
+PAGED_BYTES = 300_000
 OLD_REFUSAL = "ERR DUMP payload version or checksum are wrong"
 DUMP_OF_REDIS_7_2 = bytes.fromhex(
     "00036162630b00b0738d4ebced4b6b"
 )  # "abc", in version 11 of the format
+
+
+def check_strings_change(node: Server, rows: list[Row]) -> None:
+    """Appends to all old strings, and to the longest ones so much that they get pages."""
+    longest = sorted(rows, key=lambda row: len(row[3]))[-3:]
+    changed, commands = [], []
+    for row in rows:
+        database, key, kind, value, end = row
+        more = "+" * (PAGED_BYTES if row in longest else 1)
+        commands += [("SELECT", database), ("APPEND", key.encode("latin-1"), more)]
+        changed.append([database, key, kind, value + more, end])
+    with node.client() as client:
+        check_eq(client.call("LPOP", "no list"), None, "a command that waits for the level")
+        wait_until(lambda: status(node)["level"] >= PAGES, LEVEL_SECONDS, "all groups have it")
+        check_eq(client.pipeline(commands)[1::2], [len(row[3]) for row in changed], "APPEND")
+        check_rows(read_rows(client), changed, "after APPEND")
+    wait_until(lambda: info(node)["pages"] > 0, CAUGHT_UP_SECONDS, "there are pages")
 
 
 def test_directory_of_one_node() -> None:
@@ -47,6 +67,7 @@ def test_directory_of_one_node() -> None:
         node.start()
         with node.client() as client:
             check_rows(read_rows(client), wanted_rows(level, "one"), f"level {level}, again")
+        check_strings_change(node, wanted_rows(level, "one"))
 
 
 def recovered(cluster: Cluster) -> int:
@@ -67,6 +88,7 @@ def test_directories_of_three_nodes() -> None:
             with node.client() as client:
                 check_rows(read_rows(client), wanted_rows(level, "three"), f"node {node.number}")
                 check_eq(client.call("DOUGONG", "TRANSACTIONS"), [], "open transactions")
+        check_strings_change(cluster.nodes[0], wanted_rows(level, "three"))
         check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
@@ -176,6 +198,24 @@ def check_awaits(cluster: Cluster, node: Server, builds: dict[int, int]) -> None
     older = [number for number, build in builds.items() if build < builds[node.number]]
     check_eq(status(node)["upgrades_awaited"], older, "who is awaited")
     check_restore(cluster, "OK" if level > FIRST else OLD_REFUSAL)
+    with node.client() as client:
+        pushed, popped = client.pipeline([("LPUSH", "a list", "x"), ("RPOP", "a list")])
+    if level < PAGES:
+        check(f"needs level {PAGES}" in str(pushed), f"LPUSH beside an older build: {pushed}")
+        check_eq(info(node)["pages"], 0, "pages beside an older build")
+    else:
+        check_eq([pushed, popped], [1, b"x"], "LPUSH and RPOP")
+
+
+def change_long_string(cluster: Cluster, node: Server, value: bytearray) -> None:
+    """Whichever build changes it, all builds read the same. `value` is changed along with it."""
+    at = max(len(value), PAGED_BYTES)
+    value += bytes(at - len(value)) + b"more"
+    with node.client() as client:
+        check_eq(client.call("SETRANGE", "long string", at, "more"), len(value), "SETRANGE")
+    for reader in cluster.nodes:
+        with reader.client() as client:
+            check_eq(client.call("GET", "long string"), value, f"GET at node {reader.number}")
 
 
 def test_exchange_under_load() -> None:
@@ -189,6 +229,8 @@ def test_exchange_under_load() -> None:
         node.binary = binaries[FIRST]
     cluster.start()
     visitors = Visitors(cluster.nodes)
+    long_string = bytearray()
+    change_long_string(cluster, cluster.nodes[0], long_string)
     to_newest = [(1, today), (2, today), (1, FIRST), (3, newest), (1, today)]
     for number, build in [*to_newest, (1, newest), (1, today), (3, today)]:
         visitors.check()
@@ -196,6 +238,7 @@ def test_exchange_under_load() -> None:
         builds[number] = build
         if build == today:
             check_awaits(cluster, cluster.nodes[number - 1], builds)
+        change_long_string(cluster, cluster.nodes[number - 1], long_string)
     visitors.check()
     print(f"    {visitors.finish()}")
     for node in cluster.nodes:

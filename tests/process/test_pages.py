@@ -1,0 +1,222 @@
+#!/usr/bin/env python3
+"""Objects of a million elements on three nodes: what they cost in rows, memory and loop time."""
+
+import contextlib
+import random
+import struct
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from cluster import Cluster, Node, group_of
+from lib import BINARY, Client, check, check_eq, run, temp_dir, wait_until
+from load import info
+from released import binary_of, levels
+
+MIB = 1 << 20
+ELEMENTS = 1_000_000
+BATCH = 250_000  # Each HSET rewrites most pages of the hash, so there must be few.
+BULK = b"$20\r\n%020d\r\n"  # an element as it is sent
+SAMPLES = 200
+MEMORY_TRIES = 4
+CHANGE_BYTES_MAX = 16 * 1024
+LINDEX_PAGES_MAX = 8
+MEMORY_BYTES_MAX = 64 * MIB
+STRING_BYTES = 64 * MIB
+TURN_MS_MAX = 50
+WAIT_SECONDS = 60
+WATCHDOG_SECONDS = 280
+
+Command = tuple[object, ...]
+
+
+def element(number: int) -> bytes:
+    return b"%020d" % number
+
+
+class TimedCluster(Cluster):
+    """Its nodes record the longest turn of their loops (longest_turn.c)."""
+
+    def __init__(self, groups: int = 1) -> None:
+        super().__init__(groups=groups, more=["--request-timeout", str(WAIT_SECONDS * 1000)])
+        folder = Path(temp_dir())
+        source, library = Path(__file__).with_name("longest_turn.c"), folder / "longest_turn.so"
+        words = ["cc", "-shared", "-fPIC", "-O1", "-o", str(library), str(source), "-ldl"]
+        subprocess.run(words, check=True, stdin=subprocess.DEVNULL)
+        self.records = [folder / str(node.number) for node in self.nodes]
+        for node, record in zip(self.nodes, self.records):
+            record.write_bytes(bytes(8))
+            node.environment = [f"LD_PRELOAD={library}", f"LONGEST_TURN={record}"]
+
+    def leader(self) -> Node:
+        group = group_of("key", self.groups)
+        wait_until(lambda: group in self.leaders(), WAIT_SECONDS, "a leader")
+        return self.nodes[self.leaders()[group] - 1]
+
+    def follower(self) -> Node:
+        return self.nodes[self.leader().number % len(self.nodes)]
+
+    def call(self, *words: object) -> Any:
+        with self.leader().client(WAIT_SECONDS) as client:
+            return client.call(*words)
+
+    def counts(self, name: str) -> list[int]:
+        return [info(node)[name] for node in self.nodes]
+
+    def is_idle(self) -> bool:
+        applied = {tuple(row["applied"] for row in self.rows(n, "GROUPS")) for n in self.nodes}
+        return len(applied) == 1 and not any(self.counts("chores"))
+
+    def settle(self) -> None:
+        wait_until(self.is_idle, WAIT_SECONDS, "all is applied, and no chore is left")
+
+    @contextlib.contextmanager
+    def in_short_turns(self, what: str) -> Iterator[None]:
+        """Judges the commands of the block and the chores that they leave."""
+        self.settle()
+        terms = self.terms()
+        for record in self.records:
+            with record.open("r+b") as file:
+                file.write(bytes(8))
+        yield
+        self.settle()
+        turns = [struct.unpack("q", record.read_bytes())[0] / 1e6 for record in self.records]
+        print(f"    {what}: longest turns {', '.join(f'{ms:.0f}' for ms in turns)} ms")
+        check(all(0 < ms <= TURN_MS_MAX for ms in turns), f"{what}: turns of {turns} ms")
+        check_eq(self.terms(), terms, f"{what}: terms")
+
+
+def fill(cluster: TimedCluster, command: str) -> None:
+    """A field of a hash has itself as its value."""
+    repeats = 2 if command == "HSET" else 1
+    head = Client.encode(command, "key").removeprefix(b"*2\r\n")
+    with cluster.leader().client(WAIT_SECONDS) as client:
+        for first in range(0, ELEMENTS, BATCH):
+            client.send(b"*%d\r\n" % (2 + BATCH * repeats) + head)
+            client.send(b"".join([BULK % n * repeats for n in range(first, first + BATCH)]))
+            check_eq(client.read(), BATCH if command == "HSET" else first + BATCH, command)
+
+
+def check_cost(cluster: TimedCluster, commands: list[Command], counter: str, most: int) -> Any:
+    """Checks how much the counter grows per command on the leader, and returns the replies."""
+    leader = cluster.leader()
+    before = info(leader)[counter]
+    with leader.client(WAIT_SECONDS) as client:
+        replies = client.pipeline(commands)
+    each = (info(leader)[counter] - before) / len(commands)
+    print(f"    {commands[0][0]}: {counter} {each:.1f}")
+    check(0 < each <= most, f"{commands[0][0]}: {counter} grew by {each} per command")
+    return replies
+
+
+def check_changes(cluster: TimedCluster, commands: list[Command], wanted: list[Any]) -> None:
+    replies = check_cost(cluster, commands, "row_bytes_written", CHANGE_BYTES_MAX)
+    check_eq(replies, wanted, str(commands[0][0]))
+
+
+def check_rename(cluster: TimedCluster) -> None:
+    cluster.settle()
+    pages, written = cluster.counts("pages"), cluster.counts("row_bytes_written")
+    with cluster.in_short_turns("RENAME"):
+        check_eq(cluster.call("RENAME", "key", "renamed"), "OK", "RENAME")
+    check_eq(cluster.counts("pages"), pages, "pages after RENAME")
+    for before, after in zip(written, cluster.counts("row_bytes_written")):
+        check(after - before > ELEMENTS * len(element(0)), "the pages have not moved")
+
+
+def check_delete(cluster: TimedCluster, key: str) -> None:
+    check(all(cluster.counts("pages")), "there are no pages to delete")
+    with cluster.in_short_turns("DEL"):
+        check_eq(cluster.call("DEL", key), 1, "DEL")
+    for name in ("pages", "pages_to_remove"):
+        check_eq(cluster.counts(name), [0, 0, 0], name)
+
+
+def test_list() -> None:
+    cluster = TimedCluster().start()
+    fill(cluster, "RPUSH")
+    places = random.Random(1).sample(range(ELEMENTS), SAMPLES)
+    values = [element(n) for n in places]
+    reads: list[Command] = [("LINDEX", "key", n) for n in places]
+    check_eq(check_cost(cluster, reads, "pages_read", LINDEX_PAGES_MAX), values, "LINDEX")
+    check_changes(cluster, [("LSET", "key", n, element(-n)) for n in places], ["OK"] * SAMPLES)
+    lengths = [ELEMENTS + 1 + n for n in range(SAMPLES)]
+    for push, pop in (("LPUSH", "LPOP"), ("RPUSH", "RPOP")):
+        check_changes(cluster, [(push, "key", value) for value in values], lengths)
+        check_changes(cluster, [(pop, "key")] * SAMPLES, values[::-1])
+    check_rename(cluster)
+    check_eq(cluster.call("LINDEX", "renamed", places[0]), element(-places[0]), "LINDEX")
+    check_delete(cluster, "renamed")
+
+    fill(cluster, "RPUSH")
+    for kept in (ELEMENTS // 2, 1000):
+        length = cluster.call("LLEN", "key")
+        cut, first = (length - kept) // 2, (ELEMENTS - kept) // 2
+        with cluster.in_short_turns(f"LTRIM to {kept}"):
+            check_eq(cluster.call("LTRIM", "key", cut, -cut - 1), "OK", "LTRIM")
+        ends = [cluster.call("LINDEX", "key", at) for at in (0, -1)]
+        check_eq(ends, [element(first), element(first + kept - 1)], "the ends")
+    # A list keeps unused pages for later elements, unless most of it is gone.
+    check(max(cluster.counts("pages")) < 20, f"LTRIM has left {cluster.counts('pages')} pages")
+
+
+def hgetall(cluster: TimedCluster, gateway: Node) -> tuple[bytes, list[int]]:
+    """Returns the elements of the reply, and how much more memory each node had at its peak."""
+    cluster.settle()
+    for node in cluster.nodes:
+        Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")  # This resets VmHWM.
+    before = [node.memory_bytes() for node in cluster.nodes]
+    with gateway.client(WAIT_SECONDS) as client, client.socket.makefile("rb") as stream:
+        client.send(client.encode("HGETALL", "key"))
+        check_eq(stream.readline(), b"*%d\r\n" % (2 * ELEMENTS), "HGETALL")
+        body = stream.read(2 * ELEMENTS * len(BULK % 0))
+    return body, [node.memory_bytes("VmHWM") - b for node, b in zip(cluster.nodes, before)]
+
+
+def check_hgetall(cluster: TimedCluster, gateway: Node, where: str) -> bytes:
+    """Write-back of earlier writes also takes memory, but it does not fall into every try."""
+    for _ in range(MEMORY_TRIES):
+        body, more = hgetall(cluster, gateway)
+        print(f"    HGETALL through {where}: {[size // MIB for size in more]} MiB more")
+        if max(more) <= MEMORY_BYTES_MAX:
+            return body
+    raise AssertionError(f"HGETALL through {where} took {more} bytes")
+
+
+def test_hash() -> None:
+    cluster = TimedCluster().start()
+    fill(cluster, "HSET")
+    fields = [element(n) for n in random.Random(2).sample(range(ELEMENTS), SAMPLES)]
+    check_changes(cluster, [("HDEL", "key", f) for f in fields], [1] * SAMPLES)
+    check_changes(cluster, [("HSET", "key", f, f) for f in fields], [1] * SAMPLES)
+    body = check_hgetall(cluster, cluster.leader(), "the leader")
+    check(check_hgetall(cluster, cluster.follower(), "a follower") == body, "the replies differ")
+    seen = bytearray(ELEMENTS)
+    for field, value in struct.iter_unpack("5x20s7x20s2x", body):
+        seen[int(field)] = field == value
+    check(all(seen), "a field is missing or has a wrong value")
+    check_rename(cluster)
+    check_eq(cluster.call("HMGET", "renamed", *fields), fields, "HMGET")
+    check_delete(cluster, "renamed")
+
+
+def test_string_of_a_released_build() -> None:
+    cluster = TimedCluster()
+    for node in cluster.nodes:
+        node.binary = binary_of(levels()[-1])
+    value = random.Random(3).randbytes(STRING_BYTES)
+    check_eq(cluster.start().call("SET", "key", value), "OK", "SET")
+    check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
+    for node in cluster.nodes:
+        node.binary = BINARY
+    check_eq(cluster.start().call("LPOP", "none"), None, "a command that waits for the level")
+    wait_until(lambda: len(cluster.leaders()) == cluster.groups + 1, WAIT_SECONDS, "leaders")
+    with cluster.in_short_turns("the first SETRANGE"):
+        check_eq(cluster.call("SETRANGE", "key", MIB, "new"), STRING_BYTES, "SETRANGE")
+    check(cluster.call("GET", "key") == value[:MIB] + b"new" + value[MIB + 3 :], "GET")
+    check_delete(cluster, "key")
+
+
+if __name__ == "__main__":
+    run([test_list, test_hash, test_string_of_a_released_build], WATCHDOG_SECONDS)
