@@ -191,17 +191,9 @@ static void write_store(struct node *node, struct buf *out)
     buf_printf(out, "store_cache_misses:%" PRIu64 "\r\n", stats->cache_misses);
 }
 
-/* Counts only the groups with a replica here. */
 static void write_pages(struct node *node, struct buf *out)
 {
-    struct shard_page_counts sum = {0};
-    for (uint32_t g = 0; g < node_group_count(node); g++) {
-        struct node_group group;
-        node_group(node, g, &group);
-        sum.pages += group.pages.pages;
-        sum.garbage += group.pages.garbage;
-        sum.chores += group.pages.chores;
-    }
+    struct shard_page_counts sum = node_page_counts(node);
     buf_printf(out, "pages:%" PRIu64 "\r\n", sum.pages);
     buf_printf(out, "pages_to_remove:%" PRIu64 "\r\n", sum.garbage);
     buf_printf(out, "chores:%" PRIu64 "\r\n", sum.chores);

@@ -183,6 +183,20 @@ uint32_t node_group_count(const struct node *node)
     return node->has_started_groups ? node_groups(node) : 0;
 }
 
+struct shard_page_counts node_page_counts(const struct node *node)
+{
+    struct shard_page_counts sum = {0};
+    for (uint32_t g = 0; g < node_groups(node); g++) {
+        if (node->groups[g].shard != NULL) {
+            struct shard_page_counts counts = shard_page_counts(node->groups[g].shard);
+            sum.pages += counts.pages;
+            sum.garbage += counts.garbage;
+            sum.chores += counts.chores;
+        }
+    }
+    return sum;
+}
+
 void node_group(const struct node *node, uint32_t number, struct node_group *out_group)
 {
     *out_group = (struct node_group){0};

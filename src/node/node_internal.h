@@ -116,12 +116,13 @@ enum reclaim_state {
 /* This is the state of node_reclaim.c. */
 struct reclaim {
     enum reclaim_state state;
-    bool is_unknown;        /* Rows deleted before this start may still take space. */
+    bool is_unknown;        /* Removed pages, or rows deleted before this start, may take space. */
     bool is_full;           /* The disk was full at the last check. */
     uint64_t looks_alike;   /* consecutive earlier checks with the same is_full */
     uint64_t looks;         /* disk_watch.looks as last seen */
     uint64_t bytes_deleted; /* stats.bytes_deleted when reclaiming last began */
     uint64_t databases_flushed;
+    uint64_t pages;   /* stored pages at the last check */
     uint64_t syncs;   /* sync count at which all deletions are in the engine's files */
     struct buf drops; /* key ranges of flushed databases */
 };
@@ -215,6 +216,8 @@ struct node {
 };
 
 /* node_groups.c: groups and messages between nodes. */
+/* Sums over the groups with a replica here. */
+struct shard_page_counts node_page_counts(const struct node *node);
 void node_create_groups(struct node *node);
 /* Starts the replicas, which may then vote. Call it once the cluster is formed. */
 MUST_CHECK enum status node_start_groups(struct node *node, struct error *error);

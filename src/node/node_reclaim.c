@@ -13,7 +13,7 @@
 #define DELETED_PART 8u
 /* Compaction continues for this many disk checks after writes are accepted again. */
 #define LOOKS_WITH_SPACE_MAX (60000u / DISK_WATCH_MS)
-/* Deletions from before the start are unknown, so this many checks of a full disk trigger a run. */
+/* After deletions of unknown size, as before the start, a run waits for this many full checks. */
 #define LOOKS_UNKNOWN (2000u / DISK_WATCH_MS)
 
 void node_reclaim_init(struct node *node)
@@ -26,6 +26,16 @@ void node_reclaim_recount(struct node *node)
 {
     node->reclaim.bytes_deleted -= node->stats.bytes_deleted;
     node->reclaim.databases_flushed -= node->stats.databases_flushed;
+}
+
+/* Pages are removed without being read, so a few of them may have freed any amount of space. */
+static void mind_removed_pages(struct node *node)
+{
+    struct reclaim *r = &node->reclaim;
+    struct shard_page_counts counts = node_page_counts(node);
+    uint64_t pages = counts.pages + counts.garbage;
+    r->is_unknown = r->is_unknown || pages < r->pages;
+    r->pages = pages;
 }
 
 static bool was_enough_deleted(const struct node *node)
@@ -76,6 +86,7 @@ void node_reclaim(struct node *node)
     bool is_full = disk_watch_is_full(&node->disk);
     r->looks_alike = is_full == r->is_full ? r->looks_alike + 1 : 0;
     r->is_full = is_full;
+    mind_removed_pages(node);
     switch (r->state) {
     case RECLAIM_IDLE:
         if (is_full && was_enough_deleted(node)) {
