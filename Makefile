@@ -108,6 +108,7 @@ bench: setup-bench build
 	@bench/run
 	@bench/run transactions
 	@bench/run goals
+	@bench/run collections
 
 fmt: setup-lint
 	@tools/lint --fix

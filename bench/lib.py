@@ -26,6 +26,7 @@ FOLDER = Path(os.environ.get("BENCH_FOLDER", ROOT / "build")) / f"bench/{os.getp
 RESULTS = ROOT / "build/bench-results"
 BINARY = os.environ.get("DOUGONG", str(ROOT / "build/dougong"))
 
+PORTS = range(*map(int, os.environ.get("DOUGONG_PORTS", "20000 32000").split()))
 START_SECONDS = 20
 STOP_SECONDS = 20
 RUN_SECONDS_MAX = 60
@@ -68,7 +69,7 @@ _taken = set()
 
 def free_port():
     for _ in range(100):
-        port = random.SystemRandom().randrange(20000, 32000)
+        port = random.SystemRandom().choice(PORTS)
         if port in _taken:
             continue
         with socket.socket() as probe:

@@ -1,0 +1,284 @@
+#!/usr/bin/env python3
+"""Lists, hashes and large strings on three nodes, checked against the required ratios.
+
+    bench/run collections [PART...] [--seconds 1] [--repeats 3] [--elements N] [--big-mib N]
+
+growth  changes in objects of ten times the elements, and strings of 10 MB beside 100 bytes
+rates   common commands beside SET, and beside redis-server with two replicas
+big     far more lists and hashes than the cache holds, with checked answers and no election
+
+The last lines name what is missed. A run of all parts is saved in build/bench-results.
+"""
+
+import argparse
+import contextlib
+import hashlib
+import random
+import shutil
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from functools import partial
+from itertools import islice
+from typing import Callable
+
+from goals import SET_50, UNIT_OF, VALUE, AnyCell, Client, Goal, Load, Loaded
+from goals import report, request, run_all
+from lib import FOLDER, RESULTS, RUN_SECONDS_MAX, Cell, Dougong, Figures, System
+from lib import add_run_options, machine_lines, now_text
+from run import NODES, Redis
+
+CLIENTS = 50
+FILL_BATCH = 100_000
+SHORT_STRINGS = 5000
+RANGED_ELEMENTS = 5000
+SHORT_BYTES = 100
+LONG_BYTES = 10_000_000
+GROWTH_MAX = 1.5
+STRING_GROWTH_MAX = 3.0
+BIG_CACHE_MIB = 64
+BIG_OBJECTS = 32
+BIG_VALUE_BYTES = 512
+BIG_BATCH = 256
+BIG_SAMPLES = 2000
+
+Words = tuple[object, ...]
+Place = tuple[str, int]  # a key and the number of an element
+Report = tuple[list[str], list[str]]  # the lines to show, and what is missed
+Exchange = tuple[bytes, bytes]  # a request and the reply that it must get
+
+
+@contextlib.contextmanager
+def running(kind: type[System]) -> Iterator[System]:
+    system = kind(NODES)
+    try:
+        system.start()
+        system.wait_ready()
+        system.find_leader()
+        yield system
+    finally:
+        system.stop()
+
+
+def converse(system: System, exchanges: Iterable[Exchange], pipeline: int = 1, at: int = 0) -> None:
+    """Sends the requests to one server, and fails at the first wrong reply."""
+    address, left = ("127.0.0.1", system.servers[at].port), iter(exchanges)
+    with socket.create_connection(address, RUN_SECONDS_MAX) as conn, conn.makefile("rb") as stream:
+        while batch := list(islice(left, pipeline)):
+            conn.sendall(b"".join(sent for sent, _ in batch))
+            for sent, wanted in batch:
+                got = stream.readline()
+                if wanted.startswith(got):
+                    got += stream.read(len(wanted) - len(got))
+                if got != wanted:
+                    raise RuntimeError(f"{system.name}: {sent[:60]!r} got {got[:200]!r}")
+
+
+def integer(number: int) -> bytes:
+    return b":%d\r\n" % number
+
+
+def element(number: int) -> str:
+    return f"{number:020d}"
+
+
+def additions(key: str, numbers: range, value: Callable[[int], str] = element) -> Exchange:
+    """Extends a list or a hash, as the key's name says, that has all lower numbers."""
+    if key.startswith("list"):
+        return request("RPUSH", key, *map(value, numbers)), integer(numbers.stop)
+    words = [word for n in numbers for word in (element(n), value(n))]
+    return request("HSET", key, *words), integer(len(numbers))
+
+
+def fill(system: System, key: str, count: int, value: Callable[[int], str] = element) -> None:
+    batches = (range(count)[n : n + FILL_BATCH] for n in range(0, count, FILL_BATCH))
+    converse(system, (additions(key, numbers, value) for numbers in batches))
+
+
+def compare(systems: list[Loaded], goals: list[Goal], options: argparse.Namespace) -> Report:
+    goals = [goal for goal in goals if options.only.lower() in goal.cell.name.lower()]
+    return report(goals, run_all(systems, goals, options))
+
+
+# ---- growth --------------------------------------------------------------------------------------
+
+# Each gets the object's size and a random place in it. All but APPEND leave the size as it is.
+Unit = Callable[[int, int], list[Words]]
+CHANGES: dict[str, Unit] = {
+    "LPUSH and RPOP": lambda n, at: [("LPUSH", f"list{n}", element(at)), ("RPOP", f"list{n}")],
+    "LSET": lambda n, at: [("LSET", f"list{n}", at, element(-at))],
+    "HSET": lambda n, at: [("HSET", f"hash{n}", element(at), element(-at))],
+}
+STRING_COMMANDS: dict[str, Unit] = {
+    "SETBIT": lambda n, at: [("SETBIT", f"string{n}", at * 8, bit) for bit in (1, 0)],
+    "SETRANGE": lambda n, at: [("SETRANGE", f"string{n}", at, at % 10)],
+    "GETRANGE": lambda n, at: [("GETRANGE", f"string{n}", at, at + 9)],
+    # Appends to a single short string would soon make it a long one.
+    "APPEND": lambda n, at: [("APPEND", f"string{n}" if n > SHORT_BYTES else any_short(), "x")],
+}
+
+
+def any_short() -> str:
+    return f"short{random.randrange(SHORT_STRINGS)}"
+
+
+def load_of(name: str, unit: Unit, size: int) -> Load:
+    def encoded() -> tuple[bytes, int]:
+        commands = unit(size, random.randrange(size))
+        return b"".join(request(*words) for words in commands), len(commands)
+
+    UNIT_OF[name] = encoded
+    return Load(name, name, CLIENTS, 1)
+
+
+def growth(options: argparse.Namespace) -> Report:
+    counts, sizes = (options.elements, options.elements // 10), (LONG_BYTES, SHORT_BYTES)
+    goals = []
+    for units, pair, noun, most in (
+        (CHANGES, counts, "elements", GROWTH_MAX),
+        (STRING_COMMANDS, sizes, "bytes", STRING_GROWTH_MAX),
+    ):
+        for name, unit in units.items():
+            large, small = (load_of(f"{name}, {n:,} {noun}", unit, n) for n in pair)
+            goals += [Goal(large, small, "p50", most), Goal(large, small, "cpu_us", None)]
+    strings = {f"string{n}": n for n in sizes} | {f"short{n}": SHORT_BYTES for n in range(SHORT_STRINGS)}
+    with running(Dougong) as system:
+        for count in counts:
+            fill(system, f"list{count}", count)
+            fill(system, f"hash{count}", count)
+        converse(system, ((request("SET", k, "x" * n), b"+OK\r\n") for k, n in strings.items()), 500)
+        return compare([Loaded(system, Client(options.seconds))], goals, options)
+
+
+# ---- rates ---------------------------------------------------------------------------------------
+
+
+def cell_of(name: str, *words: str) -> Cell:
+    return Cell(f"{name}, {CLIENTS} clients", "", CLIENTS, 1, False, (words,))
+
+
+LPUSH = cell_of("LPUSH", "LPUSH", "pushed", VALUE)
+RPOP = cell_of("RPOP", "RPOP", "list-popped")
+HSET = cell_of("HSET", "HSET", "fields", "field:__rand_int__", VALUE)
+RATES = [
+    *(Goal(cell, SET_50, "rate", 0.9) for cell in (LPUSH, RPOP, HSET)),
+    *(Goal(cell, "redis", "rate", 0.75) for cell in (LPUSH, RPOP, HSET)),
+    Goal(cell_of("LRANGE of 100", "LRANGE", "list", "0", "99"), "redis", "rate", 0.7),
+    Goal(cell_of("HGETALL of 100", "HGETALL", "hash"), "redis", "rate", 0.7),
+]
+
+
+class Stocked(Loaded):
+    """Pushes what a run of RPOP takes, since popping from an empty list costs next to nothing."""
+
+    def measure(self, cell: AnyCell, requests: int) -> Figures:
+        if cell == RPOP:
+            fill(self.system, "list-popped", requests, lambda _: VALUE)
+        return super().measure(cell, requests)
+
+
+def rates(options: argparse.Namespace) -> Report:
+    client = Client(options.seconds)
+    with running(Redis) as redis, running(Dougong) as dougong:
+        for system in (redis, dougong):
+            fill(system, "list", RANGED_ELEMENTS)
+            fill(system, "hash", 100)
+        return compare([Stocked(redis, client), Stocked(dougong, client)], RATES, options)
+
+
+# ---- more than the cache holds -------------------------------------------------------------------
+
+
+class SmallCache(Dougong):
+    more = ("--cache-memory", f"{BIG_CACHE_MIB}mb")
+
+
+def big_value(key: str, number: int) -> str:
+    return hashlib.shake_128(f"{key} {number}".encode()).hexdigest(BIG_VALUE_BYTES // 2)
+
+
+def big_visits(keys: list[str], count: int, changed: dict[Place, str]) -> Iterator[Exchange]:
+    """Reads what has been changed before, then reads and changes random places."""
+    places = [(random.choice(keys), random.randrange(count)) for _ in range(BIG_SAMPLES)]
+    writes = []  # They come last, because each read would wait for the write before it.
+    for key, at in dict.fromkeys([*changed, *places]):
+        old = changed.get((key, at), big_value(key, at))
+        new = changed[key, at] = big_value(old, at)
+        wanted = f"${len(old)}\r\n{old}\r\n".encode()
+        if key.startswith("list"):
+            yield request("LINDEX", key, at), wanted
+            writes.append((request("LSET", key, at, new), b"+OK\r\n"))
+        else:
+            yield request("HGET", key, element(at)), wanted
+            writes.append((request("HSET", key, element(at), new), integer(0)))
+    yield from writes
+
+
+def big(options: argparse.Namespace) -> Report:
+    keys = [f"{kind}{n}" for n in range(BIG_OBJECTS // 2) for kind in ("list", "hash")]
+    count = (options.big_mib << 20) // BIG_VALUE_BYTES // len(keys)
+    batches = [range(count)[n : n + BIG_BATCH] for n in range(0, count, BIG_BATCH)]
+    changed: dict[Place, str] = {}
+    with running(SmallCache) as system:
+        terms, started = data_terms(system), time.monotonic()
+        converse(system, (additions(k, b, partial(big_value, k)) for k in keys for b in batches), 8)
+        filled = time.monotonic()
+        for at in range(NODES):
+            converse(system, big_visits(keys, count, changed), CLIENTS, at)
+        elections = data_terms(system) - terms
+        line = (
+            f"{options.big_mib} MiB of lists and hashes with {BIG_CACHE_MIB} MiB of cache: written "
+            f"in {filled - started:.0f} s; {len(changed):,} places read and changed through all "
+            f"nodes in {time.monotonic() - filled:.0f} s, all answers right; {elections} elections"
+        )
+    return ["", line], [f"- {elections} elections, wanted none"] if elections else []
+
+
+def data_terms(system: Dougong) -> int:
+    """Group 0 has no keys, and may still be in its first election when the others are ready."""
+    (terms,) = system.values("GROUPS", ["term"])
+    return sum(map(int, terms[1:]))
+
+
+# ---- main ----------------------------------------------------------------------------------------
+
+PARTS = {"growth": growth, "rates": rates, "big": big}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("parts", nargs="*", metavar="PART", help=", ".join(PARTS))
+    add_run_options(parser)
+    parser.set_defaults(seconds=1.0)
+    parser.add_argument("--elements", type=int, default=1_000_000, help="of the larger objects")
+    parser.add_argument("--big-mib", type=int, default=1024)
+    options = parser.parse_args()
+    if set(options.parts) - set(PARTS):
+        parser.error(f"the parts are {', '.join(PARTS)}")
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    lines, missed = [f"# Collections, figures of {now_text()}", "", *machine_lines()], []
+    has_failed = False
+    try:
+        for name in options.parts or PARTS:
+            try:
+                shown, more = PARTS[name](options)
+            except (RuntimeError, OSError, subprocess.SubprocessError) as error:
+                shown, more, has_failed = [], [f"- {name} failed: {error}"], True
+            lines += shown
+            missed += more
+    finally:
+        shutil.rmtree(FOLDER, ignore_errors=True)
+    verdict = ["Missed:", "", *missed] if missed else ["All that is required is met."]
+    text = "\n".join([*lines, "", *verdict, ""])
+    print(text)
+    if has_failed:
+        sys.exit(1)
+    if not options.parts and not options.only:
+        RESULTS.mkdir(parents=True, exist_ok=True)
+        (RESULTS / "collections.md").write_text(text)
+
+
+if __name__ == "__main__":
+    main()
