@@ -96,7 +96,9 @@ def exact_commands(g, count: int) -> list:
     while len(commands) < count:
         for step in g.steps_of(MOVES if g.chance(0.1) else g.families[g.family]):
             name, *rest = step.commands[0]
-            may_differ = name.upper() == b"LPOS" and b"%d" % -(2**63) in rest  # a known difference
+            may_differ = (
+                name.upper() == b"LPOS" and b"%d" % -(2**63) in rest
+            )  # a known difference
             if step.how == "plain" and step.normalize is list and not may_differ:
                 commands += step.commands
     return commands

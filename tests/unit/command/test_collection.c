@@ -350,8 +350,9 @@ TEST(memory_usage_includes_pages)
 {
     begin();
     fill(300, 1000);
-    (void)ask("APPEND s #300000");
-    (void)ask("APPEND s x");
+    for (unsigned i = 0; i < 1000; i++) {
+        (void)ask("APPEND s %0300u", i); /* Zero bytes would take no room. */
+    }
     for (const char *key = "lhs"; *key != '\0'; key++) {
         long exact = number_in(ask("MEMORY USAGE %c SAMPLES 0", *key));
         CHECK(exact > 300000 && exact < 330000);
