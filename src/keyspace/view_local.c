@@ -543,6 +543,8 @@ void view_local_begin(struct view_local *v,
     v->is_known = false;
     v->is_range = false;
     v->damage = STATUS_OK;
+    v->pages_put = 0;
+    v->page_bytes_put = 0;
     forget_large(v);
     if (v->spared.count > 0) {
         omap_deinit(&v->spared);

@@ -38,6 +38,8 @@ struct view_local {
     uint64_t *operations; /* the group's operation counter; NULL in a view for reads */
     /* This optional callback runs right before a page is written or deleted. */
     void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);
+    uint64_t pages_put; /* by the current command */
+    uint64_t page_bytes_put;
     struct omap spared; /* ids of the extents that the command has passed to view_spare */
     struct stats *stats;
     /* If not NULL, this memory holds the entry being applied, and new rows may share it. */

@@ -34,7 +34,10 @@ void local_put_page(struct view *view, const struct page_name *name, struct blob
         return;
     }
     v->stats->row_bytes_written += row_key.size + page->size;
+    v->page_bytes_put += row_key.size + page->size;
     store_put(v->store, row_key, page);
+    /* One large value must not make all groups wait for the disk, in pages or not (NODE-10). */
+    store_count_as_one(v->store, ++v->pages_put, v->page_bytes_put);
 }
 
 void view_local_keep_page(struct view_local *v, const struct page_name *name, struct bytes row_key)

@@ -313,7 +313,7 @@ static bool is_write_buffer_large(const struct node *node)
     const struct store *s = &node->store;
     uint64_t times = node->is_behind ? NODE_WRITE_BUFFER_LONG / 2 : NODE_WRITE_BUFFER_LONG;
     return store_waiting_bytes(s) > s->options.write_back_bytes * times ||
-           s->active.count + s->writing_back.count > s->options.write_back_rows * times;
+           store_waiting_rows(s) > s->options.write_back_rows * times;
 }
 
 /* Both conditions have hysteresis, so that is_behind does not flap. */

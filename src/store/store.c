@@ -96,12 +96,30 @@ void store_put(struct store *s, struct bytes key, struct blob *value)
     write_buffer(s, key, value);
 }
 
+void store_count_as_one(struct store *s, uint64_t rows, uint64_t bytes)
+{
+    s->active_parts = rows > s->active_parts ? rows : s->active_parts;
+    s->active_largest = bytes > s->active_largest ? bytes : s->active_largest;
+}
+
+static uint64_t without_larger(uint64_t total, uint64_t a, uint64_t b)
+{
+    uint64_t larger = a > b ? a : b;
+    return total > larger ? total - larger : 0; /* The largest value may already be gone. */
+}
+
 uint64_t store_waiting_bytes(const struct store *s)
 {
-    uint64_t bytes = s->active.bytes + s->writing_back.bytes;
-    uint64_t largest =
-        s->active_largest > s->writing_back_largest ? s->active_largest : s->writing_back_largest;
-    return bytes > largest ? bytes - largest : 0; /* The largest value may already be gone. */
+    return without_larger(s->active.bytes + s->writing_back.bytes,
+                          s->active_largest,
+                          s->writing_back_largest);
+}
+
+uint64_t store_waiting_rows(const struct store *s)
+{
+    return without_larger(s->active.count + s->writing_back.count,
+                          s->active_parts,
+                          s->writing_back_parts);
 }
 
 bool store_is_pressed(const struct store *s)

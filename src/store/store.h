@@ -100,6 +100,8 @@ struct store {
     struct omap writing_back;
     uint64_t active_largest;       /* size of the largest value put into `active` */
     uint64_t writing_back_largest; /* size of the largest value in `writing_back` */
+    uint64_t active_parts;         /* most rows that one value in `active` consists of */
+    uint64_t writing_back_parts;
     struct buf drops;              /* ranges dropped since the last write-back began */
     struct buf writing_back_drops; /* drops of `writing_back`; end_turn clears them */
     struct row_cache cache;        /* empty unless has_cache */
@@ -285,6 +287,10 @@ bool store_compact(struct store *s, struct buf *drops);
  * throttle other writes.
  */
 uint64_t store_waiting_bytes(const struct store *s);
+/* Returns the rows of the write buffer, likewise without those of one value. */
+uint64_t store_waiting_rows(const struct store *s);
+/* Says that these rows, which have just been put, count as one value for the two calls above. */
+void store_count_as_one(struct store *s, uint64_t rows, uint64_t bytes);
 /* Returns true while any job of the store is running. */
 bool store_is_busy(const struct store *s);
 /* Returns the bytes used by the write buffer and the row cache. */

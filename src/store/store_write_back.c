@@ -40,6 +40,8 @@ static void start_write_back(struct store *s, bool is_sync)
     s->active = emptied;
     s->writing_back_largest = s->active_largest;
     s->active_largest = 0;
+    s->writing_back_parts = s->active_parts;
+    s->active_parts = 0;
     struct buf empty = s->writing_back_drops;
     s->writing_back_drops = s->drops;
     s->drops = empty;

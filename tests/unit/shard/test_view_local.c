@@ -1,6 +1,7 @@
 /* What handlers do to rows: objects, the expiry index, counters, flushes, other databases. */
 #include <stdio.h>
 
+#include "keyspace/string.h"
 #include "shard_databases.h"
 
 #define NOW_MS 1000u
@@ -48,6 +49,23 @@ static void check_counts(struct shard_world *w, uint8_t database, uint64_t keys,
 }
 
 /* ---- one key --------------------------------------------------------------------------------- */
+
+TEST(the_pages_of_one_command_wait_for_the_disk_as_one_value)
+{
+    static uint8_t value[STRING_FLAT_BYTES + 1];
+    static const char *const keys[] = {"a", "b"};
+    struct object object = {.type = OBJECT_TYPE_STRING, .value = bytes_of(value, sizeof value)};
+    struct shard_world w;
+    memset(value, 'v', sizeof value);
+    world_start(&w);
+    w.shard->apply_view.execution = (struct execution){.has_pages = true, .work_max = UINT64_MAX};
+    for (size_t i = 0; i < 2; i++) {
+        CHECK(string_store(writer(&w, NOW_MS), bytes_of_text(keys[i]), &object));
+        CHECK_EQ(store_waiting_bytes(w.shard->store) / sizeof value, i);
+        CHECK_EQ(store_waiting_rows(w.shard->store) / (sizeof value / STRING_PAGE_BYTES), i);
+    }
+    world_stop(&w);
+}
 
 TEST(counters_follow_each_change)
 {
