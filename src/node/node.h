@@ -74,6 +74,7 @@ struct node_options {
     bool is_expiry_off; /* Expired keys are removed only when they are accessed. */
     /* Tests imitate an older build by hiding this many of the newest levels from the node. */
     uint32_t levels_unknown;
+    uint32_t step_work; /* Tests make commands pause after this little work; 0: the default */
 };
 
 /* This is a node's view of one group, for tests and tools. */
@@ -164,6 +165,8 @@ MUST_CHECK enum status node_rebuild(struct env *env, const char *data_dir, struc
 
 /* Hashes a local shard's rows, client session table and clocks at applied_index. It is slow. */
 uint64_t node_group_hash(const struct node *node, uint32_t group);
+/* Calls shard_audit_pages for a local shard. */
+bool node_group_audit_pages(const struct node *node, uint32_t group);
 
 /*
  * Frees the memory and calls no env function. The node must be unstarted or stopped, or its env

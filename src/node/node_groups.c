@@ -82,6 +82,7 @@ static void create_group(struct node *node, uint16_t number, struct router_group
         .owner = node,
         .snapshots = node->snapshots,
         .level_newest = node_level_newest(node),
+        .step_work = node->options.step_work,
         .is_expiring = &node->settings.is_expiring,
         .expiry_scan_us = NODE_EXPIRY_SCANS_US / node->identity.groups,
     };
@@ -286,6 +287,12 @@ uint64_t node_group_hash(const struct node *node, uint32_t number)
 {
     ensure(number < node_groups(node) && node->groups[number].shard != NULL);
     return shard_hash(node->groups[number].shard);
+}
+
+bool node_group_audit_pages(const struct node *node, uint32_t number)
+{
+    ensure(number < node_groups(node) && node->groups[number].shard != NULL);
+    return shard_audit_pages(node->groups[number].shard);
 }
 
 /* ---- messages between nodes ------------------------------------------------------------------ */

@@ -109,6 +109,7 @@ struct shard_options {
      * act like an older build. Data of a higher level stops the node with a hint to upgrade.
      */
     unsigned level_newest;
+    uint32_t step_work; /* A command pauses after this much work. 0 means WORK_STEP. */
 };
 
 #define SHARD_ENTRY_BYTES_MAX (MIB + 2u * LIMIT_COMMAND_BYTES)
@@ -231,6 +232,8 @@ uint64_t shard_memory(const struct shard *s);
  * row.
  */
 uint64_t shard_hash(const struct shard *s);
+/* Returns true if no chore is left and the pages are exactly those of the objects. It is slow. */
+bool shard_audit_pages(const struct shard *s);
 /* Returns true if the state contains a part of the entry after the applied index (STEP-2). */
 bool shard_is_inside_entry(const struct shard *s);
 /* Counts the pages of objects, the pages that wait for removal, and the chores of a replica. */

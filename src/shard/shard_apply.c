@@ -255,7 +255,7 @@ void shard_apply_cancel(struct shard *s)
 static enum status step_task(struct shard *s, struct proposal *p)
 {
     struct task *t = s->progress.task;
-    bool has_ended = task_resume(t, WORK_STEP);
+    bool has_ended = task_resume(t, shard_work(s, WORK_STEP));
     s->apply_work += s->apply_view.execution.work;
     if (!has_ended) {
         if (t->is_fetching) {
@@ -313,7 +313,7 @@ static enum status apply_command(struct shard *s,
     s->lookups = (struct command_lookups){0};
     e->has_pages = s->level >= LEVEL_PAGES;
     e->work = 0;
-    e->work_max = may_pause(s) ? WORK_STEP : UINT64_MAX;
+    e->work_max = may_pause(s) ? shard_work(s, WORK_STEP) : UINT64_MAX;
     status = is_prefetched || shard_each_key(s, command, &c, is_cached, s)
                  ? execute(s, command, &c, reply, &s->progress.is_blocked)
                  : STATUS_NOT_CACHED;
@@ -362,7 +362,8 @@ static void finish_proposal(struct shard *s, struct proposal *p)
 static bool must_wait(const struct shard *s)
 {
     return store_is_pressed(s->store) ||
-           (may_pause(s) && (s->apply_work > SHARD_TURN_WORK || s->holding_count > 0));
+           (may_pause(s) &&
+            (s->apply_work > shard_work(s, SHARD_TURN_WORK) || s->holding_count > 0));
 }
 
 static void on_resume(struct env_timer *timer)

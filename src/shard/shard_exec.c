@@ -431,7 +431,7 @@ enum command_result shard_run_read(struct shard *s,
                                    struct buf *reply)
 {
     struct view_local *v = &s->read_view;
-    v->execution = (struct execution){.work_max = WORK_STEP};
+    v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
     s->gaps.count = 0;
     enum command_result result = shard_read_on(s, v, command, c, wall_ms, reply);
     s->read_work += v->execution.work;

@@ -670,4 +670,10 @@ void shard_write_lost(struct buf *reply, const struct command *command, const ch
  */
 void shard_bound_placed(struct shard *s, struct buf *reply, size_t before);
 
+/* Scales an amount of work to the size of this node's steps, which tests make small. */
+static inline uint64_t shard_work(const struct shard *s, uint64_t work)
+{
+    return s->options.step_work == 0 ? work : work * s->options.step_work / WORK_STEP;
+}
+
 #endif
