@@ -1,6 +1,6 @@
 /*
  * Checks that a history of transactions on lists is strictly serializable. This is Elle's
- * list-append checker, with strings as lists and unique tags as elements. Every read shows a key's
+ * list-append checker, with unique tags as elements. Every read shows a key's
  * whole past, which gives the order of its writes and so the dependencies between transactions. A
  * transaction also precedes all those that began after it returned. A cycle in this graph is an
  * anomaly.

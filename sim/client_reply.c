@@ -11,12 +11,6 @@
 #define SPENT_NEWS_US SECOND_US
 #define EVICTED_TEXT "this connection held most of the memory"
 
-static bool starts_with(struct bytes text, const char *prefix)
-{
-    size_t size = strlen(prefix);
-    return text.size > size && memcmp(text.data, prefix, size) == 0;
-}
-
 /* Client libraries retry on these errors, so they promise that nothing was executed (DUP-6). */
 static bool promises_not_executed(struct bytes text)
 {

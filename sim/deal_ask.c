@@ -7,7 +7,6 @@
 #include "sim/dealer.h"
 #include "sim/values.h"
 
-#define LIST_TAGS_MAX 120u /* a list this long is replaced by a new one */
 #define COMMANDS_MAX 5u
 #define WORDS_MAX 24u
 #define BRIEF_KEYS 3u
@@ -25,6 +24,7 @@
 
 struct words {
     unsigned count;
+    const uint32_t *element; /* If set, this element is sent in place of the last word, its tag. */
     char text[WORDS_MAX][DEALER_NAME_BYTES];
 };
 
@@ -72,8 +72,13 @@ static void put(struct dealer *c, struct buf *out, const struct words *w)
     buf_init(&line, KIB);
     buf_printf(out, "*%u\r\n", w->count);
     for (unsigned i = 0; i < w->count; i++) {
-        resp_put_text(out, w->text[i]);
-        buf_printf(&line, " %s", w->text[i]);
+        if (w->element != NULL && i + 1 == w->count) {
+            resp_put_element(out, *w->element);
+        } else {
+            resp_put_text(out, w->text[i]);
+        }
+        buf_append_text(&line, " ");
+        buf_append_text(&line, w->text[i]);
     }
     world_trace(c->deals->world,
                 "dealer %u asks%.*s",
@@ -98,16 +103,6 @@ static void ask_ok(struct dealer *c, struct buf *out, const char *text)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-static uint32_t pick_list(struct dealer *c)
-{
-    struct deals *d = c->deals;
-    unsigned slot = (unsigned)prng_below(&c->prng, d->options.lists);
-    if (d->history.keys[d->lists[slot]].count >= LIST_TAGS_MAX) {
-        d->lists[slot] = append_add_key(&d->history);
-    }
-    return d->lists[slot];
-}
-
 static void add_tag(const struct dealer *c, struct words *w, size_t step)
 {
     ensure(w->count < WORDS_MAX);
@@ -120,7 +115,7 @@ static uint32_t begin(struct dealer *c)
     return append_begin(&c->deals->history, c->index, c->deals->world->now_us);
 }
 
-/* Writes an APPEND or GET on the list and adds the expected reply to `items`. */
+/* Writes an append to the list or a read of it, and adds the expected reply to `items`. */
 static void put_step(struct dealer *c,
                      struct buf *out,
                      struct items *items,
@@ -129,13 +124,18 @@ static void put_step(struct dealer *c,
 {
     struct append_history *h = &c->deals->history;
     struct words w = {0};
+    bool is_real = dealer_is_real(c, list);
     struct item *item = expect(items, is_write ? ITEM_APPEND : ITEM_GET);
     item->step = append_step(h, is_write ? APPEND_WRITE : APPEND_READ, list);
     item->is_write = is_write;
-    add(&w, is_write ? "APPEND" : "GET");
+    add(&w, is_real ? (is_write ? "RPUSH" : "LRANGE") : (is_write ? "APPEND" : "GET"));
     add_key(c, &w, "list", list);
     if (is_write) {
         add_tag(c, &w, item->step);
+        w.element = is_real ? &h->steps[item->step].tag : NULL;
+    } else if (is_real) {
+        add(&w, "0");
+        add(&w, "-1");
     }
     put(c, out, &w);
 }
@@ -159,7 +159,7 @@ static void put_mget(struct dealer *c,
     put(c, out, &w);
 }
 
-/* Writes one APPEND or GET as a deal of its own. */
+/* Writes one append or read as a deal of its own. */
 static void ask_step(struct dealer *c, struct buf *out, bool is_write, uint32_t list)
 {
     uint32_t deal = begin(c);
@@ -167,28 +167,10 @@ static void ask_step(struct dealer *c, struct buf *out, bool is_write, uint32_t 
     c->direct.items[c->direct.count - 1].deal = deal;
 }
 
-/* Picks up to `most` distinct lists and returns their number. */
-static unsigned pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most)
-{
-    unsigned count = (unsigned)prng_between(&c->prng, 1, most);
-    unsigned picked = 0;
-    for (unsigned i = 0; i < count; i++) {
-        uint32_t list = pick_list(c);
-        bool is_new = true;
-        for (unsigned k = 0; k < picked; k++) {
-            is_new = is_new && out_lists[k] != list;
-        }
-        if (is_new) {
-            out_lists[picked++] = list;
-        }
-    }
-    return picked;
-}
-
 static void ask_mget(struct dealer *c, struct buf *out)
 {
     uint32_t lists[DEALER_WATCHED_MAX];
-    unsigned count = pick_lists(c, lists, DEALER_WATCHED_MAX);
+    unsigned count = dealer_pick_lists(c, lists, DEALER_WATCHED_MAX);
     uint32_t deal = begin(c);
     put_mget(c, out, &c->direct, lists, count);
     c->direct.items[c->direct.count - 1].deal = deal;
@@ -222,7 +204,7 @@ static void put_exec(struct dealer *c, struct buf *out, uint32_t deal)
     item->is_write = true;
 }
 
-/* Queues an APPEND and then an INCR, which must fail because the list is not a number. */
+/* Queues an append and then an INCR, which must fail because the list is not a number. */
 static void put_error(struct dealer *c, struct buf *out, uint32_t list)
 {
     put_step(c, out, &c->inside, true, list);
@@ -231,7 +213,7 @@ static void put_error(struct dealer *c, struct buf *out, uint32_t list)
     add(&w, "INCR");
     add_key(c, &w, "list", list);
     put(c, out, &w);
-    (void)expect(&c->inside, ITEM_NO_INTEGER);
+    (void)expect(&c->inside, dealer_is_real(c, list) ? ITEM_WRONG_TYPE : ITEM_NO_INTEGER);
     put_queued(c);
 }
 
@@ -255,14 +237,14 @@ static void put_commands(struct dealer *c, struct buf *out, bool may_write)
 {
     unsigned count = (unsigned)prng_between(&c->prng, 1, COMMANDS_MAX);
     uint32_t lists[DEALER_WATCHED_MAX];
-    unsigned list_count = pick_lists(c, lists, DEALER_WATCHED_MAX);
+    unsigned list_count = dealer_pick_lists(c, lists, DEALER_WATCHED_MAX);
     ensure(list_count > 0);
     if (may_write && prng_chance(&c->prng, 150)) {
         put_brief(c, out, &c->inside, prng_chance(&c->prng, 500));
         put_queued(c);
     }
     for (unsigned i = 0; i < count; i++) {
-        bool is_mget = prng_chance(&c->prng, 100);
+        bool is_mget = prng_chance(&c->prng, 100) && !dealer_is_real(c, lists[0]);
         bool is_write = prng_chance(&c->prng, 600) && may_write && !is_mget;
         if (is_mget) {
             put_mget(c, out, &c->inside, lists, list_count);
@@ -289,7 +271,7 @@ static void ask_multi(struct dealer *c, struct buf *out, bool may_write, bool ha
     put_multi(c, out, is_strict);
     put_commands(c, out, may_write);
     if (has_error) {
-        put_error(c, out, pick_list(c));
+        put_error(c, out, dealer_pick_list(c));
     }
     put_exec(c, out, deal);
 }
@@ -312,7 +294,7 @@ static void ask_watch(struct dealer *c, struct buf *out)
         return;
     }
     struct words w = {0};
-    c->watched_count = pick_lists(c, c->watched, 3);
+    c->watched_count = dealer_pick_lists(c, c->watched, 3);
     add(&w, "WATCH");
     for (unsigned i = 0; i < c->watched_count; i++) {
         add_key(c, &w, "list", c->watched[i]);
@@ -663,7 +645,7 @@ static void ask_single(struct dealer *c, struct buf *out)
         put_brief(c, out, &c->direct, prng_chance(&c->prng, 100));
     } else {
         bool is_write = prng_chance(&c->prng, 600);
-        ask_step(c, out, is_write, pick_list(c));
+        ask_step(c, out, is_write, dealer_pick_list(c));
     }
 }
 
@@ -674,7 +656,12 @@ static void ask_final(struct dealer *c, struct buf *out)
     const struct deals *d = c->deals;
     uint32_t lists[FINAL_LISTS];
     unsigned count = 0;
-    for (uint32_t i = c->final_next; i < d->history.key_count && count < FINAL_LISTS; i++) {
+    uint32_t strings = d->real_first < d->history.key_count ? d->real_first : d->history.key_count;
+    if (c->final_next >= strings && c->final_next < d->history.key_count) {
+        ask_step(c, out, false, c->final_next);
+        return;
+    }
+    for (uint32_t i = c->final_next; i < strings && count < FINAL_LISTS; i++) {
         lists[count++] = i;
     }
     if (count > 0) {
@@ -696,6 +683,9 @@ static void ask_final(struct dealer *c, struct buf *out)
 static void begin_deal(struct dealer *c)
 {
     c->kind = c->is_final ? DEAL_FINAL : dealer_pick_kind(&c->prng);
+    if (c->kind == DEAL_MGET && dealer_is_real(c, c->deals->lists[0])) {
+        c->kind = DEAL_READS; /* No single command reads several real lists. */
+    }
     c->began_us = c->deals->world->now_us;
     c->must_fail = c->must_change = c->may_change = false;
     c->watched_count = 0;

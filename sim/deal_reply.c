@@ -5,40 +5,37 @@
 #include "base/assert.h"
 #include "protocol/resp_reply.h"
 #include "sim/dealer.h"
+#include "sim/values.h"
 
 #define TAGS_MAX 4096u
-#define TAG_DIGITS 6u
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-static bool take_digit(uint8_t c, uint32_t *inout_number)
+/* Parses a string of tags, which may be absent. */
+static bool parse_tags(const struct resp_value *v, uint32_t *out_tags, uint32_t *out_count)
 {
-    static const char digits[] = "0123456789abcdef";
-    const char *at = c != 0 ? strchr(digits, c) : NULL;
-    *inout_number = *inout_number * 16 + (at != NULL ? (uint32_t)(at - digits) : 0);
-    return at != NULL;
+    size_t size = resp_value_is_null(v) ? 0 : v->text.size;
+    *out_count = (uint32_t)(size / TAG_BYTES);
+    bool is_good = v->type == RESP_TYPE_BULK && size % TAG_BYTES == 0 && *out_count <= TAGS_MAX;
+    for (size_t i = 0; is_good && i < *out_count; i++) {
+        is_good = tag_parse(v->text.data + i * TAG_BYTES, &out_tags[i]);
+    }
+    return is_good;
 }
 
-/* Parses a sequence of tags of the form "00002a;". */
-static bool parse_tags(struct bytes text, uint32_t *out_tags, uint32_t *out_count)
+static bool parse_elements(const struct resp_value *v,
+                           struct bytes *rest,
+                           uint32_t *out_tags,
+                           uint32_t *out_count)
 {
-    *out_count = (uint32_t)(text.size / DEALER_TAG_BYTES);
-    if (text.size % DEALER_TAG_BYTES != 0 || *out_count > TAGS_MAX) {
-        return false;
+    *out_count = (uint32_t)v->count;
+    bool is_good = v->type == RESP_TYPE_ARRAY && *out_count <= TAGS_MAX;
+    for (size_t i = 0; is_good && i < *out_count; i++) {
+        struct resp_value element;
+        is_good = resp_value_read(rest, &element) == STATUS_OK && element.type == RESP_TYPE_BULK &&
+                  element_parse(element.text, &out_tags[i]);
     }
-    for (uint32_t i = 0; i < *out_count; i++) {
-        const uint8_t *tag = text.data + (size_t)i * DEALER_TAG_BYTES;
-        out_tags[i] = 0;
-        for (unsigned k = 0; k < TAG_DIGITS; k++) {
-            if (!take_digit(tag[k], &out_tags[i])) {
-                return false;
-            }
-        }
-        if (tag[TAG_DIGITS] != ';') {
-            return false;
-        }
-    }
-    return true;
+    return is_good;
 }
 
 static bool is_ok(const struct resp_value *v)
@@ -53,20 +50,18 @@ static bool is_error(const struct resp_value *v, const char *text)
 
 static bool begins_with(const struct resp_value *v, const char *prefix)
 {
-    size_t size = strlen(prefix);
-    return v->type == RESP_TYPE_ERROR && v->text.size >= size &&
-           memcmp(v->text.data, prefix, size) == 0;
+    return v->type == RESP_TYPE_ERROR && starts_with(v->text, prefix);
 }
 
-static bool take_list(struct dealer *c, size_t step, const struct resp_value *v)
+static bool take_list(struct dealer *c, size_t step, const struct resp_value *v, struct bytes *rest)
 {
     static uint32_t tags[TAGS_MAX];
+    struct append_history *h = &c->deals->history;
     uint32_t count = 0;
-    bool is_text = v->type == RESP_TYPE_BULK && !resp_value_is_null(v);
-    if (!resp_value_is_null(v) && (!is_text || !parse_tags(v->text, tags, &count))) {
+    bool is_real = dealer_is_real(c, h->steps[step].key);
+    if (!(is_real ? parse_elements(v, rest, tags, &count) : parse_tags(v, tags, &count))) {
         return false;
     }
-    struct append_history *h = &c->deals->history;
     if (!append_read(h, step, tags, count)) {
         world_fail(c->deals->world, "dealer %u: %s", c->index, h->failure);
         return false;
@@ -79,12 +74,14 @@ static bool take_list(struct dealer *c, size_t step, const struct resp_value *v)
 
 static bool take_length(struct dealer *c, size_t step, const struct resp_value *v)
 {
-    int64_t size = (int64_t)DEALER_TAG_BYTES;
+    bool is_real = dealer_is_real(c, c->deals->history.steps[step].key);
+    int64_t size = is_real ? 1 : TAG_BYTES;
     if (v->type != RESP_TYPE_INTEGER || v->integer <= 0 || v->integer % size != 0) {
         return false;
     }
     append_told(&c->deals->history, step, v->integer / size);
     c->deals->appended++;
+    tally_add(&c->deals->pushed, c->deals->world, is_real ? 1 : 0);
     return true;
 }
 
@@ -106,7 +103,7 @@ static bool take_lists(struct dealer *c, const struct item *item, struct bytes *
 {
     for (unsigned i = 0; i < item->count; i++) {
         struct resp_value v;
-        if (resp_value_read(rest, &v) != STATUS_OK || !take_list(c, item->step + i, &v)) {
+        if (resp_value_read(rest, &v) != STATUS_OK || !take_list(c, item->step + i, &v, rest)) {
             return false;
         }
     }
@@ -246,7 +243,9 @@ static bool take_value(struct dealer *c,
     case ITEM_APPEND:
         return take_length(c, item->step, v);
     case ITEM_GET:
-        return take_list(c, item->step, v);
+        return take_list(c, item->step, v, rest);
+    case ITEM_WRONG_TYPE:
+        return begins_with(v, "WRONGTYPE ");
     case ITEM_NO_INTEGER:
         return is_error(v, "ERR value is not an integer or out of range");
     case ITEM_INTEGER:
@@ -333,6 +332,9 @@ static enum fate take(struct dealer *c,
     }
     if (take_value(c, item, v, &rest)) {
         return FATE_TOLD;
+    }
+    if (c->deals->network->machines[c->node]->is_wiped && begins_with(v, "ERR the command '")) {
+        return FATE_REFUSED; /* An empty directory lets an older build start again. */
     }
     bool is_error = v->type == RESP_TYPE_ERROR && !c->deals->world->is_failed;
     bool is_of_many = item->count > 1; /* even a read of several groups may need an entry */

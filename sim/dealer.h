@@ -8,11 +8,10 @@
 #define DEALER_ITEMS_MAX 64u
 #define DEALER_WATCHED_MAX 4u
 #define DEALER_NO_DEAL UINT32_MAX
-#define DEALER_TAG_BYTES 7u /* "00002a;" */
 #define DEALER_NAME_BYTES 24
 
 enum deal_kind {
-    DEAL_SINGLE, /* APPEND or GET */
+    DEAL_SINGLE, /* APPEND or GET; RPUSH or LRANGE */
     DEAL_MGET,
     DEAL_MULTI,
     DEAL_READS,  /* MULTI that only reads */
@@ -37,8 +36,9 @@ enum item_kind {
     ITEM_OK,
     ITEM_QUEUED,
     ITEM_EXEC,
-    ITEM_APPEND,
-    ITEM_GET,
+    ITEM_APPEND,     /* or RPUSH */
+    ITEM_GET,        /* or LRANGE */
+    ITEM_WRONG_TYPE, /* the error of INCR on a real list */
     ITEM_MGET,
     ITEM_NO_INTEGER, /* the error of INCR on a text */
     ITEM_INTEGER,
@@ -111,6 +111,14 @@ struct dealer {
 
 /* Picks the kind of the next deal at random, by fixed weights. */
 enum deal_kind dealer_pick_kind(struct prng *p);
+uint32_t dealer_pick_list(struct dealer *c);
+/* Picks up to `most` distinct lists and returns their number. */
+unsigned dealer_pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most);
+/* Returns whether the list is stored as a list, and not as a string of tags. */
+static inline bool dealer_is_real(const struct dealer *c, uint32_t list)
+{
+    return list >= c->deals->real_first;
+}
 void dealer_act_later(struct dealer *c, uint64_t us);
 /* Appends the deal's next round of commands to out, or nothing if the deal is over. */
 void deal_ask(struct dealer *c, struct buf *out);

@@ -7,6 +7,9 @@
 
 #define RECONNECT_US_MAX (100 * MS_US)
 #define INPUT_BYTES_MAX (16u * MIB)
+/* A list this long is replaced by a new one. A real list has pages from about 13 elements on. */
+#define LIST_TAGS_MAX 120u
+#define REAL_LIST_TAGS_MAX 36u
 #define PURPOSE_DEALERS 3000000u
 
 static void dealer_act(struct dealer *c);
@@ -41,6 +44,57 @@ enum deal_kind dealer_pick_kind(struct prng *p)
         kind++;
     }
     return (enum deal_kind)kind;
+}
+
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+static void take_new_lists(struct deals *d)
+{
+    for (unsigned i = 0; i < d->options.lists; i++) {
+        d->lists[i] = append_add_key(&d->history);
+    }
+}
+
+/* Once every node has reached the level, none may ever refuse a list again. */
+static void consider_real_lists(struct deals *d)
+{
+    bool is_due =
+        d->options.has_real_lists && d->real_first == UINT32_MAX && !d->workload->is_draining;
+    for (unsigned i = 0; is_due && i < d->network->machine_count; i++) {
+        is_due = sim_env_has_pages(d->network->machines[i]);
+    }
+    if (is_due) {
+        d->real_first = d->history.key_count;
+        take_new_lists(d);
+    }
+}
+
+uint32_t dealer_pick_list(struct dealer *c)
+{
+    struct deals *d = c->deals;
+    uint32_t *list = &d->lists[prng_below(&c->prng, d->options.lists)];
+    uint32_t most = dealer_is_real(c, *list) ? REAL_LIST_TAGS_MAX : LIST_TAGS_MAX;
+    if (d->history.keys[*list].count >= most) {
+        *list = append_add_key(&d->history);
+    }
+    return *list;
+}
+
+unsigned dealer_pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most)
+{
+    unsigned count = (unsigned)prng_between(&c->prng, 1, most);
+    unsigned picked = 0;
+    for (unsigned i = 0; i < count; i++) {
+        uint32_t list = dealer_pick_list(c);
+        bool is_new = true;
+        for (unsigned k = 0; k < picked; k++) {
+            is_new = is_new && out_lists[k] != list;
+        }
+        if (is_new) {
+            out_lists[picked++] = list;
+        }
+    }
+    return picked;
 }
 
 /* ---- one client ------------------------------------------------------------------------------ */
@@ -199,6 +253,7 @@ static void dealer_act(struct dealer *c)
     struct buf out;
     buf_init(&out, INPUT_BYTES_MAX);
     c->direct = (struct items){0};
+    consider_real_lists(d);
     deal_ask(c, &out);
     if (out.size > 0) {
         dealer_send(c, &out);
@@ -218,6 +273,7 @@ void deals_init(struct deals *d, struct workload *workload, const struct deals_o
         .workload = workload,
         .options = *options,
         .token_since_us = UINT64_MAX,
+        .real_first = UINT32_MAX,
         .value_next = 1,
     };
     append_init(&d->history);
@@ -225,9 +281,7 @@ void deals_init(struct deals *d, struct workload *workload, const struct deals_o
         return;
     }
     ensure(options->clients <= DEALS_CLIENTS_MAX && options->lists <= DEALS_LISTS_MAX);
-    for (unsigned i = 0; i < options->lists; i++) {
-        d->lists[i] = append_add_key(&d->history);
-    }
+    take_new_lists(d);
     d->dealer_count = options->clients + 1;
     ensure(workload->client_count + d->dealer_count <= SIM_CLIENTS_MAX);
     d->dealers = mem_alloc_zero(d->dealer_count * sizeof d->dealers[0]);

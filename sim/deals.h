@@ -13,6 +13,7 @@
 #define SIM_DEALS_H
 
 #include "sim/append.h"
+#include "sim/tally.h"
 #include "sim/workload.h"
 
 #define DEALS_CLIENTS_MAX 10u
@@ -28,6 +29,7 @@ struct deals_options {
     unsigned accounts;
     uint32_t groups; /* data groups */
     uint64_t think_us_max;
+    bool has_real_lists; /* Lists replace the strings of tags as soon as the level allows it. */
 };
 
 struct dealer; /* defined in dealer.h */
@@ -40,17 +42,19 @@ struct deals {
     struct append_history history;
     struct dealer *dealers; /* the last one reads everything at the end */
     unsigned dealer_count;
-    uint64_t done;     /* transactions that took effect */
-    uint64_t changed;  /* EXEC answered nil */
-    uint64_t failed;   /* strict transactions that failed */
-    uint64_t appended; /* acknowledged appends */
-    uint64_t sums;     /* reads of the bank's total */
+    uint64_t done;       /* transactions that took effect */
+    uint64_t changed;    /* EXEC answered nil */
+    uint64_t failed;     /* strict transactions that failed */
+    uint64_t appended;   /* acknowledged appends */
+    uint64_t sums;       /* reads of the bank's total */
+    struct tally pushed; /* acknowledged appends to real lists */
     /* If set, this is called when EXEC or a multi-group command has been sent to a node. */
     void (*sent)(void *owner, unsigned node, const uint32_t *groups, unsigned group_count);
     void *owner;
     /* private */
     uint32_t lists[DEALS_LISTS_MAX]; /* the lists in use, as keys of the history */
     uint64_t token_since_us;         /* since when the token exists; UINT64_MAX until seen */
+    uint32_t real_first; /* This list and all later ones are real; UINT32_MAX until then. */
     int64_t value_next;
 };
 

@@ -314,6 +314,7 @@ struct summary {
     uint64_t heavy_write_us_max;
     uint64_t followed;
     uint64_t with_followed; /* runs with enough follower reads amid faults */
+    uint64_t containing[RUN_CONTENT_COUNT];
     uint64_t fault_count[SIM_FAULT_COUNT];
     uint64_t death_count[DEATH_COUNT];
 };
@@ -334,6 +335,9 @@ static void summary_add(struct summary *s, const struct run_result *r)
     }
     for (unsigned i = 0; i < DEATH_COUNT; i++) {
         s->death_count[i] += r->death_count[i];
+    }
+    for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
+        s->containing[i] += r->contains[i] ? 1 : 0;
     }
     bool has_deals =
         r->deals >= DEALS_MIN && r->deals_appended > 0 && r->deals_sums > 0 && r->faults > 0;
@@ -430,6 +434,20 @@ static void summary_print_deals(const struct summary *s)
     (void)printf("\n");
 }
 
+static void summary_print_pages(const struct summary *s)
+{
+    static const char *const names[RUN_CONTENT_COUNT] = {"lists",
+                                                         "converted",
+                                                         "removed",
+                                                         "renamed",
+                                                         "snapshotted"};
+    (void)printf("runs with pages:");
+    for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
+        (void)printf(" %s=%" PRIu64, names[i], s->containing[i]);
+    }
+    (void)printf("\n");
+}
+
 /* Returns false if the suite is large enough to need a ghost but had none. */
 static bool summary_print_ghosts(const struct summary *s, const struct arguments *a)
 {
@@ -504,6 +522,7 @@ static int command_suite(const struct arguments *a, bool hash_only)
         summary_print(&summary);
         summary_print_disks(&summary);
         summary_print_deals(&summary);
+        summary_print_pages(&summary);
         bool has_ghosts = summary_print_ghosts(&summary, a);
         bool has_slow_reads = summary_print_slow_reads(&summary, a);
         bool has_large = summary_print_large(&summary, a);

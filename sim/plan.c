@@ -13,6 +13,9 @@
 #define HEAVY_PER_MILLE 80 /* share of the eligible runs */
 #define LARGE_DISK_BYTES (1024u * MIB)
 #define LARGE_SNAPSHOT_RATE (8u * MIB)
+#define PAGES_PER_MILLE 560 /* share of the runs with transactions */
+#define PAGES_SNAPSHOT_RATE (512u * KIB)
+#define PAGES_LISTS_MAX 6u
 /* Good clocks differ by at most the supported half second; bad ones differ by far more. */
 #define CLOCK_OFFSET_MS_GOOD 250u
 #define CLOCK_OFFSET_MS_MAX 2000u
@@ -287,6 +290,23 @@ static void pick_large(struct plan *plan, struct prng *p)
     }
 }
 
+/* Objects with pages take the place of some other work, so that these runs cost no more. */
+static void pick_pages(struct plan *plan, struct prng *p)
+{
+    struct deals_options *deals = &plan->deals;
+    bool is_late = plan->env.older_build_per_mille > 0; /* The level may rise only at the end. */
+    if (!prng_chance(p, is_late ? PAGES_PER_MILLE / 2 : PAGES_PER_MILLE) || deals->clients == 0) {
+        return;
+    }
+    plan->has_objects = true;
+    plan->env.has_small_steps = prng_chance(p, 800);
+    plan->env.snapshot_rate += PAGES_SNAPSHOT_RATE;
+    plan->workload.think_us_max += plan->workload.think_us_max / 2;
+    deals->has_real_lists = true;
+    deals->lists = deals->lists < PAGES_LISTS_MAX ? deals->lists : PAGES_LISTS_MAX;
+    deals->think_us_max *= 2;
+}
+
 /* ---- faults ---------------------------------------------------------------------------------- */
 
 struct weight {
@@ -541,4 +561,5 @@ void plan_init(struct plan *plan, struct prng *p, enum plan_kind forced)
     bool has_writers = prng_chance(p, 300);
     plan->has_writers = has_writers && !is_timed(plan);
     pick_large(plan, p);
+    pick_pages(plan, p);
 }

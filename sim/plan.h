@@ -44,6 +44,7 @@ struct plan {
     struct ghosts_options ghosts;
     bool has_writers; /* see writers.h */
     bool has_large;   /* see large.h */
+    bool has_objects; /* see objects.h */
     bool has_heavy;   /* see heavy.h */
     struct faults_options faults;
 };

@@ -12,6 +12,7 @@
 #include "sim/glut.h"
 #include "sim/heavy.h"
 #include "sim/large.h"
+#include "sim/objects.h"
 #include "sim/orphans.h"
 #include "sim/slow_reads.h"
 #include "sim/writers.h"
@@ -60,6 +61,7 @@ struct run {
     struct slow_reads slow_reads;
     struct large large;
     struct heavy heavy;
+    struct objects objects;
     struct prng prng;
     struct buf *report;
 };
@@ -115,9 +117,9 @@ static bool is_formed(const struct run *r)
 static bool is_idle(const struct run *r)
 {
     bool is_lost = !is_cluster(r) && r->nodes[0].has_refused;
-    return is_lost ||
-           (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
-            ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) && large_is_idle(&r->large));
+    return is_lost || (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
+                       ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) &&
+                       large_is_idle(&r->large) && objects_is_idle(&r->objects));
 }
 
 static bool is_all_down(const struct run *r)
@@ -189,6 +191,11 @@ static bool settle(struct run *r)
         run_for(r, SETTLE_GAP_US);
     }
     return false;
+}
+
+static bool are_chores_done(const struct run *r)
+{
+    return !watch_has_chores(&r->watch);
 }
 
 static bool is_freed(const struct run *r)
@@ -417,6 +424,7 @@ static void read_all(struct run *r, unsigned node, const char *what)
     workload_read_all(&r->workload, node);
     deals_read_all(&r->deals, node);
     large_read_all(&r->large, node);
+    objects_read_all(&r->objects, node);
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
     run_for(r, SECOND_US);
     check_open_conns(r);
@@ -439,6 +447,8 @@ static void compare(struct run *r)
         watch_print(&r->watch, r->report);
         world_fail(&r->world, "the replicas do not become equal");
     }
+    expect(r, are_chores_done, ANSWER_PATIENCE_US, "chores are left undone");
+    watch_audit_pages(&r->watch);
 }
 
 /* Has one client fill and free disks: twice all of them, then a random number. */
@@ -489,6 +499,7 @@ static void resize(struct run *r, bool is_large)
         o->store_write_back_bytes = is_large ? 0 : r->plan.env.store_write_back_bytes;
         o->cache_memory = is_large ? 0 : r->plan.env.cache_memory;
         o->trailing_bytes = is_large ? 0 : r->plan.env.trailing_bytes;
+        o->has_small_steps = !is_large && r->plan.env.has_small_steps;
         o->payload_bytes = is_large ? 0 : r->plan.env.payload_bytes;
     }
     stop_all(r);
@@ -550,6 +561,7 @@ static void run_phases(struct run *r)
     ghosts_start(&r->ghosts);
     writers_start(&r->writers);
     large_start(&r->large);
+    objects_start(&r->objects);
     if (r->plan.kind == PLAN_FAILOVER && is_running(r)) {
         failover_start(&r->failover);
     } else if (r->plan.kind == PLAN_GATEWAYS && is_running(r)) {
@@ -646,6 +658,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     writers_init(&r->writers, &r->network, plan->has_writers);
     slow_reads_init(&r->slow_reads, &r->network);
     large_init(&r->large, &r->workload, plan->has_large);
+    objects_init(&r->objects, &r->workload, plan->has_objects);
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     r->network.crashing = on_crashing;
     r->network.owner = r;
@@ -655,6 +668,7 @@ static void run_deinit(struct run *r)
 {
     slow_reads_deinit(&r->slow_reads);
     large_deinit(&r->large);
+    objects_deinit(&r->objects);
     heavy_deinit(&r->heavy);
     failover_deinit(&r->failover);
     glut_deinit(&r->glut);
@@ -713,6 +727,13 @@ static struct run_result run_result(const struct run *r)
     };
     for (unsigned i = 0; i < r->plan.nodes; i++) {
         result.boots += r->nodes[i].boot_count;
+    }
+    if (tally_is_contained(&r->deals.pushed)) {
+        result.contains[RUN_LISTS] = true;
+        result.contains[RUN_CONVERTED] = tally_is_contained(&r->objects.converted);
+        result.contains[RUN_REMOVED] = tally_is_contained(&r->objects.removed);
+        result.contains[RUN_RENAMED] = tally_is_contained(&r->objects.renamed);
+        result.contains[RUN_SNAPSHOTTED] = r->watch.has_snapshot_amid_pages;
     }
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);

@@ -17,6 +17,16 @@
 #define RUN_FAULTS_MIN 5u
 #define RUN_LEADER_CHANGES_MIN 1u
 
+/* What a run with real lists may contain (tally.h). The others count only beside the first. */
+enum run_content {
+    RUN_LISTS,
+    RUN_CONVERTED,
+    RUN_REMOVED,
+    RUN_RENAMED,
+    RUN_SNAPSHOTTED, /* A node with pages has received a snapshot. */
+    RUN_CONTENT_COUNT,
+};
+
 struct run_result {
     bool is_failed;
     char failure[512];
@@ -56,6 +66,7 @@ struct run_result {
     uint64_t followed_faults;     /* faults between the first and last of them */
     uint64_t heavy;               /* maximum-size values written and read */
     uint64_t heavy_write_us;      /* the longest small write meanwhile */
+    bool contains[RUN_CONTENT_COUNT];
     uint64_t fault_count[SIM_FAULT_COUNT];
     uint64_t death_count[DEATH_COUNT];
     uint64_t hash;

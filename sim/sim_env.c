@@ -634,6 +634,18 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
     }
 }
 
+bool sim_env_has_pages(const struct sim_env *e)
+{
+    return e->is_up && !e->env.is_halted && node_level(e->node) >= LEVEL_PAGES;
+}
+
+/* Replicas must stay equal although one pauses at every page and another never does (STEP-4). */
+static uint32_t pick_step_work(struct sim_env *e)
+{
+    static const uint32_t works[] = {WORK_PAGE, 2 * WORK_PAGE, 4 * WORK_PAGE, 10 * WORK_PAGE, 0};
+    return works[prng_below(&e->prng, sizeof works / sizeof works[0])];
+}
+
 static struct node_options node_options_of(struct sim_env *e)
 {
     const struct sim_env_options *o = &e->options;
@@ -660,6 +672,7 @@ static struct node_options node_options_of(struct sim_env *e)
         .request_timeout_ms = o->request_timeout_ms,
         .is_expiry_off = o->is_expiry_off,
         .levels_unknown = e->is_older ? LEVEL_NEWEST - LEVEL_FIRST : 0,
+        .step_work = o->has_small_steps ? pick_step_work(e) : 0,
     };
 }
 

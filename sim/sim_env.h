@@ -93,6 +93,7 @@ struct sim_env_options {
     unsigned older_build_per_mille; /* share of starts, while the directory allows it */
     int64_t skew_ppm;               /* drift of the machine's clocks */
     bool is_expiry_off;
+    bool has_small_steps; /* Each start picks how soon the node's commands pause. */
     int64_t wall_offset_ms;
     const char *cluster; /* peer addresses of all machines; NULL for a single node */
     uint32_t groups;
@@ -236,6 +237,8 @@ void sim_env_scrub(struct sim_env *e);
 /* Gradually takes all disk space except left_bytes, and returns it after `us` or on healing. */
 void sim_env_fill(struct sim_env *e, uint64_t left_bytes, uint64_t us);
 
+/* Returns whether the node runs, and has reached the level of lists, hashes and pages. */
+bool sim_env_has_pages(const struct sim_env *e);
 /* Counts the client connections that the node has accepted and not yet closed. */
 size_t sim_env_open_conns(const struct sim_env *e);
 

@@ -3,7 +3,16 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/limits.h"
 #include "base/prng.h"
+#include "keyspace/hash.h"
+#include "protocol/resp_writer.h"
+
+#define PADDING_BYTES_MAX 500u
+/* One element in so many is larger than a page. */
+#define OVERSIZED_EVERY 64u
+
+static const char digits[] = "0123456789abcdef";
 
 /* Prints "v17." followed by letters whose count is derived from the number. */
 static void print_text_value(struct buf *out, int64_t number)
@@ -49,11 +58,67 @@ bool value_parse(struct bytes text, struct linear_value *out_value)
     return is_equal;
 }
 
+bool is_filled_with(struct bytes text, uint8_t byte)
+{
+    return text.size == 0 ||
+           (text.data[0] == byte && memcmp(text.data, text.data + 1, text.size - 1) == 0);
+}
+
+bool starts_with(struct bytes text, const char *prefix)
+{
+    size_t size = strlen(prefix);
+    return text.size > size && memcmp(text.data, prefix, size) == 0;
+}
+
+bool tag_parse(const uint8_t tag[TAG_BYTES], uint32_t *out_number)
+{
+    *out_number = 0;
+    for (unsigned i = 0; i + 1 < TAG_BYTES; i++) {
+        uint32_t digit = (uint32_t)(tag[i] <= '9' ? tag[i] - '0' : tag[i] - 'a' + 10) % 16;
+        if (tag[i] != (uint8_t)digits[digit]) {
+            return false;
+        }
+        *out_number = *out_number * 16 + digit;
+    }
+    return tag[TAG_BYTES - 1] == ';';
+}
+
+size_t element_size(uint32_t number)
+{
+    if (number < SHORT_ELEMENTS) {
+        return HASH_SMALL_ELEMENT_BYTES_MAX - number % 4;
+    }
+    size_t least = (number + 1) % OVERSIZED_EVERY == 0 ? LIMIT_PAGE_BYTES : TAG_BYTES;
+    return least + prng_mix(number) % PADDING_BYTES_MAX;
+}
+
+static uint8_t padding_of(uint32_t number)
+{
+    return (uint8_t)('a' + number % 26);
+}
+
+bool element_parse(struct bytes text, uint32_t *out_number)
+{
+    return text.size >= TAG_BYTES && tag_parse(text.data, out_number) &&
+           text.size == element_size(*out_number) &&
+           is_filled_with(bytes_of(text.data + TAG_BYTES, text.size - TAG_BYTES),
+                          padding_of(*out_number));
+}
+
+void resp_put_element(struct buf *out, uint32_t number)
+{
+    size_t at = 0;
+    resp_write_bulk_room(out, element_size(number), &at);
+    memset(out->data + at, padding_of(number), element_size(number));
+    out->data[at + TAG_BYTES - 1] = ';';
+    for (size_t i = TAG_BYTES - 1; i > 0; i--, number /= 16) {
+        out->data[at + i - 1] = (uint8_t)digits[number % 16];
+    }
+}
+
 void resp_put_bulk(struct buf *out, struct bytes bytes)
 {
-    buf_printf(out, "$%zu\r\n", bytes.size);
-    buf_append_bytes(out, bytes);
-    buf_append_text(out, "\r\n");
+    resp_write_bulk(out, bytes);
 }
 
 void resp_put_text(struct buf *out, const char *text)

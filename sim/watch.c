@@ -165,6 +165,9 @@ static void look_at_disk(struct watch *w, struct sim_env *e)
     struct node_disk_stats *before = &w->disk[e->index];
     struct node_disk_stats now = {0};
     node_disk_stats(e->node, &now);
+    for (uint32_t g = 0; now.snapshots_taken > before->snapshots_taken && g < w->group_count; g++) {
+        w->has_snapshot_amid_pages |= w->groups[g].seen[e->index].pages.pages > 0;
+    }
     w->snapshots += now.snapshots_taken - before->snapshots_taken;
     w->segments_released += now.segments_released - before->segments_released;
     w->segments_max = now.segments > w->segments_max ? now.segments : w->segments_max;
@@ -396,6 +399,44 @@ bool watch_is_settled(struct watch *w, uint64_t segments_max)
         }
     }
     return w->group_count > 0;
+}
+
+/* A single node is not sampled, so this and its callers ask the nodes themselves. */
+static uint32_t count_groups(const struct sim_env *e)
+{
+    return e->is_up && !e->env.is_halted ? node_group_count(e->node) : 0;
+}
+
+bool watch_has_chores(const struct watch *w)
+{
+    for (unsigned i = 0; i < w->network->machine_count; i++) {
+        const struct sim_env *e = w->network->machines[i];
+        for (uint32_t g = 0; g < count_groups(e); g++) {
+            struct node_group group = {0};
+            node_group(e->node, g, &group);
+            if (group.pages.chores > 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+void watch_audit_pages(struct watch *w)
+{
+    for (unsigned i = 0; i < w->network->machine_count; i++) {
+        const struct sim_env *e = w->network->machines[i];
+        for (uint32_t g = 0; g < count_groups(e) && !w->world->is_failed; g++) {
+            struct node_group group = {0};
+            node_group(e->node, g, &group);
+            if (group.is_here && !node_group_audit_pages(e->node, g)) {
+                world_fail(w->world,
+                           "%s group %" PRIu32 ": pages and objects disagree",
+                           e->name,
+                           g);
+            }
+        }
+    }
 }
 
 void watch_print(const struct watch *w, struct buf *out)

@@ -25,6 +25,7 @@ struct watch {
     uint64_t followed;              /* reads that followers were seen to answer */
     uint64_t followed_faults_first; /* the fault count at the first such read */
     uint64_t followed_faults_last;  /* the fault count at the last one */
+    bool has_snapshot_amid_pages;   /* A node had pages just after it received a snapshot. */
     /* private */
     struct watch_group *groups;
     uint64_t looks;
@@ -65,5 +66,8 @@ bool watch_is_settled(struct watch *w, uint64_t segments_max);
 void watch_print(const struct watch *w, struct buf *out);
 /* Makes any later election fail the run. */
 void watch_fix_terms(struct watch *w);
+bool watch_has_chores(const struct watch *w);
+/* Fails the run unless the pages of each replica are exactly those that its objects own. */
+void watch_audit_pages(struct watch *w);
 
 #endif
