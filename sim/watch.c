@@ -9,6 +9,13 @@
 #define LOOK_US (10 * MS_US)
 #define COMPARE_LOOKS 40u /* samples between two comparisons of a group's states */
 
+/* A replica's state changes only with its applied index or a restart, and hashing it is costly. */
+struct hashed {
+    uint64_t boot;
+    uint64_t index;
+    uint64_t hash;
+};
+
 struct watch_group {
     uint64_t term; /* the highest term with a known leader */
     uint32_t leader;
@@ -18,6 +25,7 @@ struct watch_group {
     uint32_t *leaders;         /* leader of each term, or WATCH_NOBODY */
     size_t leader_capacity;
     struct node_group seen[SIM_NODES_MAX];
+    struct hashed hashed[SIM_NODES_MAX];
     bool is_member[SIM_NODES_MAX]; /* the node has been seen with a replica */
 };
 
@@ -222,6 +230,18 @@ static bool is_comparable(const struct watch *w, uint32_t g, unsigned node)
     return is_alive && w->groups[g].seen[node].is_here && !w->groups[g].seen[node].is_inside_entry;
 }
 
+static uint64_t hash_of(struct watch *w, uint32_t g, unsigned node)
+{
+    const struct sim_env *e = w->network->machines[node];
+    struct hashed *last = &w->groups[g].hashed[node];
+    uint64_t index = w->groups[g].seen[node].applied_index;
+    if (last->boot != e->boot || last->index != index) {
+        *last =
+            (struct hashed){.boot = e->boot, .index = index, .hash = node_group_hash(e->node, g)};
+    }
+    return last->hash;
+}
+
 /* Replicas at the same applied index must have the same state. Returns false if they differ. */
 static bool compare_states(struct watch *w, uint32_t g)
 {
@@ -233,8 +253,7 @@ static bool compare_states(struct watch *w, uint32_t g)
                 group->seen[j].applied_index != index) {
                 continue;
             }
-            uint64_t hash = node_group_hash(w->network->machines[i]->node, g);
-            if (hash != node_group_hash(w->network->machines[j]->node, g)) {
+            if (hash_of(w, g, i) != hash_of(w, g, j)) {
                 world_fail(w->world,
                            "group %" PRIu32 " index %" PRIu64 ": n%u and n%u differ in state",
                            g,
@@ -394,6 +413,8 @@ bool watch_is_settled(struct watch *w, uint64_t segments_max)
         }
     }
     for (uint32_t g = 0; g < w->group_count; g++) {
+        /* The verdict does not trust that a state has stayed as it was. */
+        memset(w->groups[g].hashed, 0, sizeof w->groups[g].hashed);
         if (!compare_states(w, g)) {
             return false;
         }

@@ -55,11 +55,13 @@ static bool is_before(const struct world_event *a, const struct world_event *b)
     return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
 }
 
-static void heap_swap(struct world_event *a, struct world_event *b)
+/* Fills the hole at i with the event, or with its ancestors as far as they are later. */
+static void heap_place(struct world *w, size_t i, const struct world_event *event)
 {
-    struct world_event kept = *a;
-    *a = *b;
-    *b = kept;
+    for (; i > 0 && is_before(event, &w->heap[(i - 1) / 2]); i = (i - 1) / 2) {
+        w->heap[i] = w->heap[(i - 1) / 2];
+    }
+    w->heap[i] = *event;
 }
 
 void world_schedule(struct world *w,
@@ -74,8 +76,7 @@ void world_schedule(struct world *w,
         w->heap_capacity *= 2;
         w->heap = mem_realloc(w->heap, w->heap_capacity * sizeof w->heap[0]);
     }
-    size_t i = w->heap_count++;
-    w->heap[i] = (struct world_event){
+    struct world_event event = {
         .at_us = w->now_us + delay_us,
         .order = w->order_next++,
         .fire = fire,
@@ -83,29 +84,22 @@ void world_schedule(struct world *w,
         .item = item,
         .tag = tag,
     };
-    while (i > 0 && is_before(&w->heap[i], &w->heap[(i - 1) / 2])) {
-        heap_swap(&w->heap[i], &w->heap[(i - 1) / 2]);
-        i = (i - 1) / 2;
-    }
+    heap_place(w, w->heap_count++, &event);
 }
 
 static struct world_event take_next(struct world *w)
 {
     ensure(w->heap_count > 0);
     struct world_event next = w->heap[0];
-    w->heap[0] = w->heap[--w->heap_count];
-    size_t i = 0;
-    for (;;) {
-        size_t least = i;
-        for (size_t child = 2 * i + 1; child <= 2 * i + 2 && child < w->heap_count; child++) {
-            least = is_before(&w->heap[child], &w->heap[least]) ? child : least;
-        }
-        if (least == i) {
-            return next;
-        }
-        heap_swap(&w->heap[i], &w->heap[least]);
-        i = least;
+    struct world_event last = w->heap[--w->heap_count];
+    size_t hole = 0;
+    for (size_t child = 1; child < w->heap_count; hole = child, child = 2 * child + 1) {
+        child +=
+            child + 1 < w->heap_count && is_before(&w->heap[child + 1], &w->heap[child]) ? 1 : 0;
+        w->heap[hole] = w->heap[child];
     }
+    heap_place(w, hole, &last);
+    return next;
 }
 
 bool world_step(struct world *w, uint64_t until_us)
