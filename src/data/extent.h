@@ -10,14 +10,16 @@
 #include "base/status.h"
 
 /*
- * An id is never used twice (PAGE-2). In a group, the origin is the index of the entry that created
- * the extent. At a gateway it is EXTENT_ORIGIN_GATEWAY with the node and its start number.
+ * An id is never used twice in a cluster (PAGE-2), because pages of several groups meet at a
+ * gateway. In a group, the origin is the group's number and the index of the entry that created the
+ * extent. At a gateway it is EXTENT_ORIGIN_GATEWAY with the node and its start number.
  */
 struct extent_id {
     uint64_t origin;
     uint64_t serial;
 };
 #define EXTENT_ORIGIN_GATEWAY (UINT64_C(1) << 63)
+#define EXTENT_ORIGIN_GROUP_SHIFT 47u
 
 struct extent {
     struct extent_id id;

@@ -457,7 +457,8 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     shard_advance_time(s, s->stamp_ms);
     struct proposal *p = find_proposal(s, index);
     view_local_begin_entry(&s->apply_view);
-    s->apply_view.execution.extent_next.origin = index;
+    s->apply_view.execution.extent_next.origin =
+        (uint64_t)s->options.group << EXTENT_ORIGIN_GROUP_SHIFT | index;
     s->apply_view.memory = replica_entry_memory(s->replica, index);
     status = apply_commands(s, &reader, p);
     s->apply_view.memory = NULL;

@@ -42,17 +42,23 @@ static const char *say(struct fixture *f, const char *step)
     return await(f);
 }
 
-/* The list b has three pages, and ends with "last". */
-static void start(struct fixture *f)
+/* The list gets three pages, and ends with "last". */
+static void fill(struct fixture *f, const char *key)
 {
     char push[STEP_BYTES];
-    world_start(&f->world, false);
-    session_init(&f->session, &f->world, "s", 1);
-    (void)snprintf(push, sizeof push, "RPUSH b %0240d", 0);
+    (void)snprintf(push, sizeof push, "RPUSH %s %0240d", key, 0);
     for (unsigned i = 0; i < 36; i++) {
         (void)say(f, push);
     }
-    CHECK_TEXT(say(f, "RPUSH b last"), "37");
+    (void)snprintf(push, sizeof push, "RPUSH %s last", key);
+    CHECK_TEXT(say(f, push), "37");
+}
+
+static void start(struct fixture *f)
+{
+    world_start(&f->world, false);
+    session_init(&f->session, &f->world, "s", 1);
+    fill(f, "b");
 }
 
 static void finish(struct fixture *f, uint64_t pages)
@@ -77,6 +83,18 @@ TEST(pages_are_fetched_in_further_rounds)
     CHECK_TEXT(say(&f, "RENAME b c;LPOS c last;EXISTS b"), "OK 36 0");
     CHECK_TEXT(say(&f, "RPOPLPUSH c b;LLEN c;LLEN b"), "last 36 1");
     finish(&f, 3);
+}
+
+TEST(extents_from_the_same_index_of_two_groups_stay_apart)
+{
+    struct fixture f;
+    start(&f);
+    fill(&f, "c");
+    CHECK_TEXT(say(&f, "LSET c -1 other"), "OK");
+    CHECK_TEXT(say(&f, "RPOPLPUSH b c;RPOPLPUSH c b"), "last other");
+    CHECK_TEXT(say(&f, "RPUSH b mine;RPUSH c yours;LMOVE b c RIGHT RIGHT"), "38 38 mine");
+    CHECK_TEXT(say(&f, "LPOS c yours;LPOS c mine"), "37 38");
+    finish(&f, 6);
 }
 
 TEST(a_write_waits_until_the_pages_have_moved)
