@@ -143,12 +143,16 @@ def growth(options: argparse.Namespace) -> Report:
         for name, unit in units.items():
             large, small = (load_of(f"{name}, {n:,} {noun}", unit, n) for n in pair)
             goals += [Goal(large, small, "p50", most), Goal(large, small, "cpu_us", None)]
-    strings = {f"string{n}": n for n in sizes} | {f"short{n}": SHORT_BYTES for n in range(SHORT_STRINGS)}
+    strings = {f"string{n}": n for n in sizes} | {
+        f"short{n}": SHORT_BYTES for n in range(SHORT_STRINGS)
+    }
     with running(Dougong) as system:
         for count in counts:
             fill(system, f"list{count}", count)
             fill(system, f"hash{count}", count)
-        converse(system, ((request("SET", k, "x" * n), b"+OK\r\n") for k, n in strings.items()), 500)
+        converse(
+            system, ((request("SET", k, "x" * n), b"+OK\r\n") for k, n in strings.items()), 500
+        )
         return compare([Loaded(system, Client(options.seconds))], goals, options)
 
 
