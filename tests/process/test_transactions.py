@@ -8,9 +8,10 @@ import random
 import subprocess
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import Cluster
+from cluster import Cluster, group_of
 from isolation import PLACEMENTS, orders, parse, play
 from lib import BINARY, REDIS, Client, ReplyError, Server, check, check_eq, is_redis, run, seed
 from lib import wait_until
@@ -293,6 +294,38 @@ def test_no_watch_no_conflict():
         check_eq(client.call("MGET", "one", "two"), [b"180", b"180"], "all of them")
 
 
+def test_moves_between_busy_lists():
+    """Writers that never pause on either list cannot starve a move from one group to another."""
+    world = World()
+    check(group_of("todo", 16) != group_of("done", 16), "the lists share a group")
+    jobs = [b"%0100d" % number for number in range(120)]
+    is_over = threading.Event()
+
+    def rotate(node, key):
+        with node.client() as client:
+            while not is_over.is_set():
+                reply = client.call("RPOPLPUSH", key, key)
+                check(not isinstance(reply, ReplyError), f"rotating {key}: {reply}")
+
+    def move(node):
+        with node.client() as client:
+            return [client.call("RPOPLPUSH", "todo", "done") for _ in range(len(jobs) // 6)]
+
+    with world.client() as client, ThreadPoolExecutor(12) as pool:
+        check_eq(client.call("RPUSH", "todo", *jobs), len(jobs), "RPUSH")
+        writers = [pool.submit(rotate, n, key) for n in world.nodes for key in ("todo", "done")]
+        try:
+            moved = sum(pool.map(move, world.nodes * 2), [])
+        finally:
+            is_over.set()
+        for writer in writers:
+            writer.result()
+        check_eq([reply for reply in moved if reply not in jobs], [], "other replies")
+        check_eq(sorted(moved), jobs, "each job is moved once")
+        check_eq(sorted(client.call("LRANGE", "done", 0, -1)), jobs, "the target")
+        check_eq(client.call("EXISTS", "todo"), 0, "the source")
+
+
 # ---- our own -------------------------------------------------------------------------------------
 
 
@@ -415,6 +448,7 @@ if __name__ == "__main__":
             test_isolation_specs,
             test_bank,
             test_no_watch_no_conflict,
+            test_moves_between_busy_lists,
             test_commands_over_groups,
             test_strict,
             test_a_rejected_watch_fails_exec,
