@@ -5,6 +5,7 @@ import contextlib
 import random
 import struct
 import subprocess
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -19,12 +20,12 @@ ELEMENTS = 1_000_000
 BATCH = 250_000  # Each HSET rewrites most pages of the hash, so there must be few.
 BULK = b"$20\r\n%020d\r\n"  # an element as it is sent
 SAMPLES = 200
-MEMORY_TRIES = 4
 CHANGE_BYTES_MAX = 16 * 1024
 LINDEX_PAGES_MAX = 8
 MEMORY_BYTES_MAX = 64 * MIB
 STRING_BYTES = 64 * MIB
 TURN_MS_MAX = 50
+IDLE_SECONDS = 0.3
 WAIT_SECONDS = 60
 WATCHDOG_SECONDS = 280
 
@@ -67,6 +68,18 @@ class TimedCluster(Cluster):
     def is_idle(self) -> bool:
         applied = {tuple(row["applied"] for row in self.rows(n, "GROUPS")) for n in self.nodes}
         return len(applied) == 1 and not any(self.counts("chores"))
+
+    def workers(self) -> list[tuple[str, int]]:
+        """Returns the state and the CPU ticks of each thread but the loops."""
+        pids = [str(node.process.pid) for node in self.nodes]
+        tasks = [t for pid in pids for t in Path(f"/proc/{pid}/task").iterdir() if t.name != pid]
+        stats = [(task / "stat").read_text().rpartition(")")[2].split() for task in tasks]
+        return [(stat[0], int(stat[11]) + int(stat[12])) for stat in stats]
+
+    def are_workers_idle(self) -> bool:
+        before = self.workers()
+        time.sleep(IDLE_SECONDS)
+        return self.workers() == before and all(state == "S" for state, _ in before)
 
     def settle(self) -> None:
         wait_until(self.is_idle, WAIT_SECONDS, "all is applied, and no chore is left")
@@ -175,13 +188,10 @@ def hgetall(cluster: TimedCluster, gateway: Node) -> tuple[bytes, list[int]]:
 
 
 def check_hgetall(cluster: TimedCluster, gateway: Node, where: str) -> bytes:
-    """Write-back of earlier writes also takes memory, but it does not fall into every try."""
-    for _ in range(MEMORY_TRIES):
-        body, more = hgetall(cluster, gateway)
-        print(f"    HGETALL through {where}: {[size // MIB for size in more]} MiB more")
-        if max(more) <= MEMORY_BYTES_MAX:
-            return body
-    raise AssertionError(f"HGETALL through {where} took {more} bytes")
+    body, more = hgetall(cluster, gateway)
+    print(f"    HGETALL through {where}: {[size // MIB for size in more]} MiB more")
+    check(max(more) <= MEMORY_BYTES_MAX, f"HGETALL through {where} took {more} bytes")
+    return body
 
 
 def test_hash() -> None:
@@ -190,6 +200,10 @@ def test_hash() -> None:
     fields = [element(n) for n in random.Random(2).sample(range(ELEMENTS), SAMPLES)]
     check_changes(cluster, [("HDEL", "key", f) for f in fields], [1] * SAMPLES)
     check_changes(cluster, [("HSET", "key", f, f) for f in fields], [1] * SAMPLES)
+    # Write-back and the filling of caches have a budget of their own, so both must be over.
+    cluster.settle()
+    wait_until(cluster.are_workers_idle, WAIT_SECONDS, "the end of write-back")
+    hgetall(cluster, cluster.follower())
     body = check_hgetall(cluster, cluster.leader(), "the leader")
     check(check_hgetall(cluster, cluster.follower(), "a follower") == body, "the replies differ")
     seen = bytearray(ELEMENTS)
