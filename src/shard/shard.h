@@ -83,6 +83,7 @@ struct shard_request {
     struct read_copy *copy;   /* read: the copy of large values it waits for, or NULL */
     struct reader *reader;    /* read: the task that runs it in steps, or NULL */
     bool is_copied;           /* read: that copy or task has completed the reply */
+    bool is_turned_away;      /* read: its task was given up, because others have large replies */
     bool was_outdated;        /* read: a task has failed, so apply waits for the next */
     struct read_line *line;   /* read: the line it waits in, or NULL */
     uint64_t vote;            /* whole-database read: newest vote whose outcome it awaits */

@@ -111,6 +111,7 @@ bool shard_follow(struct shard *s, struct shard_request *r)
     r->copy = NULL;
     r->reader = NULL;
     r->is_copied = false;
+    r->is_turned_away = false;
     r->was_outdated = false;
     r->copied_bytes = 0;
     r->since_us = env_now_us(s->env);
@@ -217,8 +218,8 @@ static void pass_on(const struct list *reads, const struct shard_request *r)
 static void answer(struct shard *s, struct list *reads, struct shard_request *r)
 {
     struct follow *f = &s->follow;
-    bool is_full =
-        !r->is_copied && (shard_is_turn_full(s) || r->copied_bytes > SHARD_TURN_REPLY_BYTES);
+    bool is_full = !r->is_copied && (r->is_turned_away || shard_is_turn_full(s) ||
+                                     r->copied_bytes > SHARD_TURN_REPLY_BYTES);
     enum follow_step step = is_full || r->is_copied ? FOLLOW_ANSWERED : run(s, r);
     switch (step) {
     case FOLLOW_ANSWERED:

@@ -20,7 +20,8 @@ struct reader {
     struct view_local view;
     struct database databases[LIMIT_DATABASES]; /* as they were at the start */
     uint64_t wall_ms;
-    uint64_t work; /* in all steps so far */
+    uint64_t work;        /* in all steps so far */
+    uint64_t older_bytes; /* replies that older readers have delivered since its start */
     enum command_result result;
 };
 
@@ -138,6 +139,9 @@ static void finish(struct shard *s, struct reader *reader, bool is_answered)
     if (is_answered) {
         s->lookups = t->lookups;
         shard_count_read(s, t->reply.size);
+        for (struct list *link = reader->link.next; link != &s->readers; link = link->next) {
+            reader_of(link)->older_bytes += t->reply.size;
+        }
         task_take_reply(t, r->reply);
     }
     shard_forget_reader(r);
@@ -153,6 +157,11 @@ static void on_wake(struct task *t)
     struct shard *s = t->shard;
     bool is_long = reader->work >= SHORT_WORK;
     if (has_lost_rows(s, reader) || (is_long && reader->request == NULL)) {
+        finish(s, reader, false);
+    } else if (is_long && reader->older_bytes > SHARD_COPY_BYTES) {
+        /* Those replies may lie unread, and only the gateway knows if there is room for more. */
+        reached("shard: a long read is turned away after large replies");
+        reader->request->is_turned_away = true;
         finish(s, reader, false);
     } else if (is_long && must_yield(s, reader)) {
         task_sleep(t);

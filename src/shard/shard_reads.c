@@ -116,6 +116,9 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
     if (r->is_copied) {
         return READ_IS_ANSWERED;
     }
+    if (r->is_turned_away) {
+        return READ_IS_FULL;
+    }
     if (r->fetch != NULL && lock_queue_has_order_token(s, r->order_token)) {
         /*
          * run_read must put this read in the lock queue after those with its token. From a line it
@@ -310,6 +313,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
     r->copy = NULL;
     r->reader = NULL;
     r->is_copied = false;
+    r->is_turned_away = false;
     r->was_outdated = false;
     r->line = NULL;
     r->vote = 0;

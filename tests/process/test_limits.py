@@ -201,11 +201,9 @@ def test_unread_replies_of_many_stay_bounded():
     with server.client() as client:
         client.call("SET", "k", b"x" * (16 * MIB))
     before = server.memory_bytes()
-    readers = []
-    for _ in range(30):
-        s = slow_socket(server)
+    readers = [slow_socket(server) for _ in range(30)]
+    for s in readers:
         s.sendall(Client.encode("GET", "k"))
-        readers.append(s)
     end = time.monotonic() + 3
     while time.monotonic() < end:
         check(server.memory_bytes() - before < 300 * MIB, "unread replies are not bounded")
