@@ -369,6 +369,9 @@ TEST(runs_at_the_gateway_are_bounded)
         CHECK_EVENTS(&w, "g1 rows b\ng2 rows c\n");
         answer_row(&w, 1, "value", 7);
         answer_row(&w, 2, NULL, 0);
+        for (unsigned step = 0; step < 200; step++) {
+            fake_env_advance(&w.env, 1);
+        }
         CHECK_EVENTS(&w,
                      "barrier ends\nnot executed: -ERR the transaction is too large: over several "
                      "groups it may write at most 135266304 bytes, 82837504 in one group, and "
