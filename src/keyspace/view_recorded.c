@@ -5,6 +5,18 @@
 #include "base/list.h"
 #include "data/slot.h"
 
+/*
+ * A gateway asks for the pages that its commands have missed, and runs them again. After this many
+ * runs it may ask for a whole object; for one with more than LARGE_PAGES, after four times as many.
+ */
+#define RUNS_BEFORE_WHOLE 6u
+#define LARGE_PAGES 16384u
+#define SMALL_PAGES 16u
+/* A run that misses this many pages is reading ahead through a range. */
+#define SCAN_MISSES 16u
+/* Each run fetches all earlier pages again, so finding them one by one must end somewhere. */
+#define QUIET_RUNS_MAX 128u
+
 static struct view_recorded *recorded_of(struct view *v)
 {
     return container_of(v, struct view_recorded, base);
@@ -118,6 +130,8 @@ void view_recorded_begin(struct view_recorded *v, uint64_t now_ms)
     omap_deinit(&v->pages);
     omap_deinit(&v->missed);
     v->runs = v->has_missed ? v->runs + 1 : 1;
+    v->quiet_runs = v->has_missed && !v->has_changed ? v->quiet_runs + 1 : 1;
+    v->wanted_before = v->wanted.count;
     v->has_missed = false;
     v->is_unsettled = false;
     v->has_changed = false;
@@ -150,6 +164,14 @@ void view_recorded_add_page(struct view_recorded *v,
     omap_put(&v->pages, page_key(v, name), blob_copy(page));
 }
 
+/* A few pops miss one page after another, and must work on a list that is too large to fetch. */
+static bool is_better_whole(const struct view_recorded *v, const struct extent *extent)
+{
+    bool is_scanning = v->wanted.count - v->wanted_before >= SCAN_MISSES;
+    return v->runs >= RUNS_BEFORE_WHOLE * (extent->count > LARGE_PAGES ? 4 : 1) &&
+           (is_scanning || extent->count <= SMALL_PAGES || v->quiet_runs >= QUIET_RUNS_MAX);
+}
+
 bool view_recorded_wants(struct view_recorded *v,
                          uint8_t database,
                          struct bytes key,
@@ -162,8 +184,7 @@ bool view_recorded_wants(struct view_recorded *v,
         return false;
     }
     struct bytes id = extent_id_bytes(&object.extent.id);
-    unsigned runs_max = RECORDED_RUNS * (object.extent.count > RECORDED_WHOLE_PAGES ? 4 : 1);
-    if (v->runs >= runs_max && omap_get(&v->missed, id, &item)) {
+    if (is_better_whole(v, &object.extent) && omap_get(&v->missed, id, &item)) {
         omap_put(&v->wanted, id, NULL);
     }
     if (omap_get(&v->wanted, id, &item)) {

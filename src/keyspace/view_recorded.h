@@ -9,14 +9,6 @@
 #include "keyspace/view.h"
 #include "store/omap.h"
 
-/*
- * A gateway asks for the pages that its commands have missed, and runs them again. After this many
- * runs it asks for all pages of the objects that still lack some. For an object with more than
- * RECORDED_WHOLE_PAGES, which may well be too large for that, it waits four times as long.
- */
-#define RECORDED_RUNS 6u
-#define RECORDED_WHOLE_PAGES 16384u
-
 struct view_recorded {
     struct view base;
     bool has_missed;   /* A command has needed a page that was not added. */
@@ -25,12 +17,13 @@ struct view_recorded {
     bool has_changed;  /* Some object with pages has another version than in the run before. */
     bool is_damaged;
     /* private */
-    struct omap rows;  /* (database, key) → encoded object, or NULL for an absent key */
-    struct omap pages; /* (extent, number) → page */
-    struct omap
-        wanted; /* (extent, number) of the pages missed in all runs, or only an extent for all */
-    struct omap missed; /* the extents that have lacked a page in this run */
-    unsigned runs;      /* consecutive runs that have missed a page */
+    struct omap rows;       /* (database, key) → encoded object, or NULL for an absent key */
+    struct omap pages;      /* (extent, number) → page */
+    struct omap wanted;     /* (extent, number) of each page ever missed; an extent alone for all */
+    struct omap missed;     /* the extents that have lacked a page in this run */
+    unsigned runs;          /* consecutive runs that have missed a page */
+    unsigned quiet_runs;    /* the latest of them, between which no object has changed */
+    uint64_t wanted_before; /* size of `wanted` when this run began */
     uint8_t database;
     uint64_t now_ms;  /* keys that expire at or before this time are absent (ORD-6) */
     bool has_expired; /* a lookup has met such an expired key */

@@ -232,5 +232,25 @@ def test_string_of_a_released_build() -> None:
     check_delete(cluster, "key")
 
 
+def test_moves_between_groups() -> None:
+    """The gateway fetches what the moves need, not the list, which may be too large for that."""
+    cluster = Cluster(count=1, groups=2).start()
+    node, source, target = cluster.nodes[0], cluster.keys[1], cluster.keys[2]
+    jobs = [element(n) * 250 for n in range(1000)]  # Each has a page of its own.
+    with node.client() as client:
+        client.call("DEL", source, target)
+        check_eq(client.call("RPUSH", source, *jobs), len(jobs), "RPUSH")
+        before = info(node)["pages_read"]
+        moves = [("LMOVE", source, target, "LEFT", "RIGHT")] * 10
+        check(client.pipeline([("MULTI",), *moves, ("EXEC",)])[-1] == jobs[:10], "EXEC")
+        pages = info(node)["pages_read"] - before
+        check(0 < pages < len(jobs) // 2, f"ten moves have read {pages} pages")
+        check_eq(client.call("RENAME", source, target), "OK", "RENAME")
+        check(client.call("LRANGE", target, 0, -1) == jobs[10:], "the renamed list")
+
+
 if __name__ == "__main__":
-    run([test_list, test_hash, test_string_of_a_released_build], WATCHDOG_SECONDS)
+    run(
+        [test_list, test_hash, test_moves_between_groups, test_string_of_a_released_build],
+        WATCHDOG_SECONDS,
+    )
