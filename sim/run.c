@@ -527,6 +527,10 @@ static void bear_heavy(struct run *r)
     if (!is_running(r) || !r->plan.has_heavy || !can_log_pieces(r)) {
         return;
     }
+    /* From now on a snapshot may carry the value, as thousands of pages. */
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        r->nodes[i].options.snapshot_chunk_bytes = 0;
+    }
     resize(r, true);
     expect(r, is_formed, FORM_PATIENCE_US, "not all groups have leaders after a clean restart");
     run_for(r, SETTLE_US);
