@@ -43,7 +43,8 @@ void string_open(struct string *s, struct view *view, struct bytes key, const st
     s->is_there = object != NULL;
     s->is_changed = false;
     s->copy = NULL;
-    pages_open(&s->pages, view, key, &s->object.extent);
+    struct extent extent = s->object.extent;
+    pages_open(&s->pages, view, key, &extent);
     if (!string_is_flat(s) &&
         (s->size > LIMIT_VALUE_BYTES || page_count(s->size) != s->pages.extent.count)) {
         pages_damaged(&s->pages);
