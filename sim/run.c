@@ -448,7 +448,7 @@ static void compare(struct run *r)
         world_fail(&r->world, "the replicas do not become equal");
     }
     expect(r, are_chores_done, ANSWER_PATIENCE_US, "chores are left undone");
-    watch_audit_pages(&r->watch);
+    watch_audit(&r->watch);
 }
 
 /* Has one client fill and free disks: twice all of them, then a random number. */

@@ -443,16 +443,16 @@ bool watch_has_chores(const struct watch *w)
     return false;
 }
 
-void watch_audit_pages(struct watch *w)
+void watch_audit(struct watch *w)
 {
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         const struct sim_env *e = w->network->machines[i];
         for (uint32_t g = 0; g < count_groups(e) && !w->world->is_failed; g++) {
             struct node_group group = {0};
             node_group(e->node, g, &group);
-            if (group.is_here && !node_group_audit_pages(e->node, g)) {
+            if (group.is_here && !node_group_audit(e->node, g)) {
                 world_fail(w->world,
-                           "%s group %" PRIu32 ": pages and objects disagree",
+                           "%s group %" PRIu32 ": objects disagree with their pages or bands",
                            e->name,
                            g);
             }

@@ -67,7 +67,7 @@ void watch_print(const struct watch *w, struct buf *out);
 /* Makes any later election fail the run. */
 void watch_fix_terms(struct watch *w);
 bool watch_has_chores(const struct watch *w);
-/* Fails the run unless the pages of each replica are exactly those that its objects own. */
-void watch_audit_pages(struct watch *w);
+/* Fails the run unless the pages and bands of each replica fit its objects. */
+void watch_audit(struct watch *w);
 
 #endif

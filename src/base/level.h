@@ -30,7 +30,7 @@ enum level {
     LEVEL_READS = 2,
     /*
      * There are lists and hashes, and large objects have pages. A group's state may lie between two
-     * commands of an entry.
+     * commands of an entry. Keys are counted and their expiries indexed by band.
      */
     LEVEL_PAGES = 3,
     LEVEL_NEWEST = LEVEL_PAGES,

@@ -128,6 +128,7 @@ enum command_id {
     COMMAND_ID_HVALS = 105,
     COMMAND_ID_HSCAN = 106,
     COMMAND_ID_HRANDFIELD = 107,
+    COMMAND_ID_BAND = 108, /* internal: sorts old keys into their bands (keyspace/bands.h) */
     COMMAND_ID_COUNT
 };
 

@@ -33,5 +33,6 @@ const struct command command_table_transact[] = {
     TRANSACT_SINCE(LEVEL_PAGES, "txnreserve", COMMAND_ID_TXNRESERVE, COMMAND_WRITE, "Reserve keys"),
     TRANSACT_SINCE(LEVEL_DELETIONS, "level", COMMAND_ID_LEVEL, COMMAND_WRITE, "Raise the level"),
     TRANSACT_SINCE(LEVEL_PAGES, "chore", COMMAND_ID_CHORE, COMMAND_WRITE, "Remove or move pages"),
+    TRANSACT_SINCE(LEVEL_PAGES, "band", COMMAND_ID_BAND, COMMAND_WRITE, "Sort keys into bands"),
     {.name = NULL},
 };

@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
-#include "data/slot.h"
 
 #define OBJECT_ENCODING_RAW 0u
 #define OBJECT_ENCODING_PAGED 1u /* An extent precedes the value. */
@@ -21,13 +20,27 @@
 #define DELETIONS_KEY_BYTES (ROW_GENERATION_BYTES + 1u + 4u)
 #define PLACE_BYTES 6u /* slot, hash */
 #define EXPIRY_BYTES 8u
+/* Index rows of BAND_NONE have their expiry in place of the band, and no expiry has this bit. */
+#define BAND_FLAG 0x80u
 
 static_assert(ROW_KEY_SPACE_BYTES + PLACE_BYTES == ROW_KEY_PREFIX_BYTES, "of an object");
-static_assert(ROW_KEY_PREFIX_BYTES + EXPIRY_BYTES == ROW_KEY_EXPIRY_PREFIX_BYTES, "of the index");
+static_assert(ROW_KEY_PREFIX_BYTES + 1 + EXPIRY_BYTES == ROW_KEY_EXPIRY_PREFIX_BYTES,
+              "of the index");
 
 uint32_t row_key_hash(struct bytes key)
 {
     return (uint32_t)(XXH3_64bits(key.data, key.size) >> 32);
+}
+
+uint64_t place_of_key(struct bytes key)
+{
+    return (uint64_t)slot_of_key(key) << 32 | row_key_hash(key);
+}
+
+uint64_t row_key_place(struct bytes row_key)
+{
+    const uint8_t *p = row_key.data + ROW_KEY_SPACE_BYTES;
+    return (uint64_t)get_u16_be(p) << 32 | get_u32_be(p + 2);
 }
 
 static void put_generation(uint8_t *p, uint16_t group, uint32_t generation)
@@ -152,24 +165,40 @@ void row_key_append_chore(struct buf *out, const struct keyspace *space, uint64_
 
 /* ---- the expiry index ------------------------------------------------------------------------ */
 
+size_t row_key_band_bytes(unsigned band)
+{
+    return ROW_KEY_SPACE_BYTES + (band != BAND_NONE ? 1 : 0);
+}
+
+unsigned row_key_band(struct bytes row_key)
+{
+    uint8_t byte = row_key.data[ROW_KEY_SPACE_BYTES];
+    return byte >= BAND_FLAG ? byte - BAND_FLAG : BAND_NONE;
+}
+
 void row_key_append_expiry_from(struct buf *out,
                                 const struct keyspace *space,
-                                uint64_t expires_ms,
-                                uint16_t slot,
-                                uint32_t hash)
+                                unsigned band,
+                                struct expiry_point point)
 {
     row_key_append_space(out, space, ROW_KIND_EXPIRY);
-    put_u64_be(buf_reserve(out, EXPIRY_BYTES), expires_ms);
+    if (band != BAND_NONE) {
+        uint8_t byte = (uint8_t)(BAND_FLAG + band);
+        buf_append(out, &byte, 1);
+    }
+    put_u64_be(buf_reserve(out, EXPIRY_BYTES), point.ms);
     buf_extend(out, EXPIRY_BYTES);
-    append_place(out, slot, hash);
+    append_place(out, place_slot(point.place), (uint32_t)point.place);
 }
 
 void row_key_append_expiry(struct buf *out,
                            const struct keyspace *space,
+                           unsigned band,
                            uint64_t expires_ms,
                            struct bytes key)
 {
-    row_key_append_expiry_from(out, space, expires_ms, slot_of_key(key), row_key_hash(key));
+    struct expiry_point point = {.ms = expires_ms, .place = place_of_key(key)};
+    row_key_append_expiry_from(out, space, band, point);
     append_escaped(out, key);
 }
 
@@ -178,13 +207,18 @@ enum status row_key_decode_expiry(struct bytes row_key,
                                   uint64_t *out_expires_ms,
                                   struct buf *out_key)
 {
-    if (row_key.size < ROW_KEY_EXPIRY_PREFIX_BYTES + 2 || row_key.data[6] != ROW_KIND_EXPIRY) {
+    if (row_key.size <= ROW_KEY_SPACE_BYTES || row_key.data[6] != ROW_KIND_EXPIRY ||
+        row_key.data[ROW_KEY_SPACE_BYTES] >= BAND_FLAG + BAND_COUNT) {
         return STATUS_MALFORMED;
     }
-    enum status s = take_escaped(row_key, ROW_KEY_EXPIRY_PREFIX_BYTES, out_key);
+    size_t at = row_key_band_bytes(row_key_band(row_key));
+    if (row_key.size < at + EXPIRY_BYTES + PLACE_BYTES + 2) {
+        return STATUS_MALFORMED;
+    }
+    enum status s = take_escaped(row_key, at + EXPIRY_BYTES + PLACE_BYTES, out_key);
     if (s == STATUS_OK) {
         *out_space = space_of(row_key.data);
-        *out_expires_ms = get_u64_be(row_key.data + ROW_KEY_SPACE_BYTES);
+        *out_expires_ms = get_u64_be(row_key.data + at);
     }
     return s;
 }

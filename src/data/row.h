@@ -4,8 +4,8 @@
  *
  * Object rows sort by group, generation, kind, database, flush epoch, slot, hash and finally the
  * client's key. A slot is therefore one contiguous range, and slot + hash can serve as a SCAN
- * cursor. Each object with an expiry also has a row in the expiry index. There the expiry time
- * precedes the slot, so the keys of a database that expire soonest come first.
+ * cursor. Each object with an expiry also has a row in the expiry index. There band and expiry time
+ * precede the slot, so the keys of a band that expire soonest come first.
  */
 #ifndef DATA_ROW_H
 #define DATA_ROW_H
@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "base/status.h"
 #include "data/extent.h"
+#include "data/slot.h"
 #include "store/blob.h"
 
 enum row_kind {
@@ -64,26 +65,50 @@ MUST_CHECK enum status row_key_decode(struct bytes row_key,
 bool row_key_is_looked_up(struct bytes row_key);
 uint32_t row_key_hash(struct bytes key);
 
+/* The place of a key is its slot and its hash in one number, which sorts like the object rows. */
+uint64_t place_of_key(struct bytes key);
+/* Returns the same from the valid key of an object row. */
+uint64_t row_key_place(struct bytes row_key);
+static inline uint16_t place_slot(uint64_t place)
+{
+    return (uint16_t)(place >> 32);
+}
+
 void row_key_append_page(struct buf *out,
                          const struct keyspace *space,
                          const struct page_name *name);
 void row_key_append_chore(struct buf *out, const struct keyspace *space, uint64_t number);
 
-#define ROW_KEY_EXPIRY_PREFIX_BYTES 26u
+#define ROW_KEY_EXPIRY_PREFIX_BYTES 27u
 /* The longest row key is an expiry index key in which every byte of the client's key is escaped. */
 #define ROW_KEY_BYTES_MAX (ROW_KEY_EXPIRY_PREFIX_BYTES + 2u * LIMIT_KEY_BYTES + 2u)
+
+/* The index rows of a band sort by this. */
+struct expiry_point {
+    uint64_t ms;
+    uint64_t place;
+};
+
+static inline bool expiry_is_before(struct expiry_point a, struct expiry_point b)
+{
+    return a.ms < b.ms || (a.ms == b.ms && a.place < b.place);
+}
 
 /* Appends the key of an expiry index row. Such a row has an empty value. */
 void row_key_append_expiry(struct buf *out,
                            const struct keyspace *space,
+                           unsigned band,
                            uint64_t expires_ms,
                            struct bytes key);
-/* Appends the lower bound of the expiry index rows at or after (expires_ms, slot, hash). */
+/* Appends the lower bound of the band's index rows at or after the point. */
 void row_key_append_expiry_from(struct buf *out,
                                 const struct keyspace *space,
-                                uint64_t expires_ms,
-                                uint16_t slot,
-                                uint32_t hash);
+                                unsigned band,
+                                struct expiry_point point);
+/* Returns how many bytes the keys of a band's index rows have in common. */
+size_t row_key_band_bytes(unsigned band);
+/* Returns the band in a key that row_key_decode_expiry accepts. */
+unsigned row_key_band(struct bytes row_key);
 /*
  * Reverses row_key_append_expiry and appends the client's key to out_key. Returns MALFORMED if
  * row_key is not the key of an expiry index row.

@@ -9,6 +9,13 @@
 
 #define SLOT_COUNT 16384u
 
+/* A band is a range of this many slots. Groups keep their key counts and expiries by band. */
+#define BAND_SLOTS 256u
+#define BAND_COUNT (SLOT_COUNT / BAND_SLOTS)
+/* This extra band has the keys that were written before there were bands. */
+#define BAND_NONE BAND_COUNT
+#define BAND_END (BAND_NONE + 1u)
+
 uint16_t slot_of_key(struct bytes key);
 
 #endif

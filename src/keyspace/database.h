@@ -7,6 +7,11 @@
 
 #include "data/row.h"
 
+struct band {
+    uint64_t keys;
+    uint64_t expiring;
+};
+
 struct database {
     uint32_t epoch;    /* flush epoch, part of every row key of the database */
     uint64_t keys;     /* number of objects, including expired ones not yet deleted */
@@ -18,17 +23,21 @@ struct database {
     /* The queue of chores has the rows with chore_first <= number < chore_end. */
     uint64_t chore_first;
     uint64_t chore_end;
-
-    /*
-     * These fields are a lower bound for the first row of the expiry index. They come from the last
-     * scan of the index and are not replicated. Without them every scan would step over all rows
-     * deleted since the last write-back. Slot and hash matter because many keys can expire in the
-     * same millisecond.
-     */
-    uint64_t soonest_ms;
-    uint16_t soonest_slot;
-    uint32_t soonest_hash;
+    uint64_t sorted_to; /* While BAND_NONE has keys, it has all those from this place on. */
+    struct band bands[BAND_END]; /* They add up to `keys` and `expiring`. */
 };
+
+static inline uint64_t database_unsorted(const struct database *d)
+{
+    return d->bands[BAND_NONE].keys;
+}
+
+/* Returns the band that counts and indexes a key, from LEVEL_PAGES on. */
+static inline unsigned database_band(const struct database *d, uint64_t place)
+{
+    bool is_sorted = database_unsorted(d) == 0 || place < d->sorted_to;
+    return is_sorted ? place_slot(place) / BAND_SLOTS : BAND_NONE;
+}
 
 static inline uint64_t database_chores(const struct database *d)
 {

@@ -1,6 +1,7 @@
 keyspace_lib = static_library(
     'room_keyspace',
     files(
+        'bands.c',
         'block.c',
         'chores.c',
         'copy.c',

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "keyspace/bands.h"
 #include "keyspace/view_local_internal.h"
 
 static const struct extent no_extent;
@@ -88,31 +89,6 @@ enum status local_find(struct view_local *v, struct bytes key, struct object *ou
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
-/* Removes the key's row from the expiry index, if it has one. */
-static void index_remove(struct view_local *v, struct bytes key, uint64_t expires_ms)
-{
-    if (expires_ms != 0) {
-        buf_clear(&v->index_key, SIZE_MAX);
-        row_key_append_expiry(&v->index_key, &v->space, expires_ms, key);
-        store_delete(v->store, buf_bytes(&v->index_key));
-    }
-}
-
-static void index_add(struct view_local *v, struct bytes key, uint64_t expires_ms)
-{
-    if (expires_ms != 0) {
-        struct database *d = local_database(v);
-        if (expires_ms <= d->soonest_ms) {
-            d->soonest_ms = expires_ms;
-            d->soonest_slot = 0;
-            d->soonest_hash = 0;
-        }
-        buf_clear(&v->index_key, SIZE_MAX);
-        row_key_append_expiry(&v->index_key, &v->space, expires_ms, key);
-        store_put(v->store, buf_bytes(&v->index_key), blob_create(0));
-    }
-}
-
 static bool is_walked(const struct view_local *v)
 {
     return (v->walked & 1u << v->space.database) != 0;
@@ -124,15 +100,7 @@ static void put_row(struct view_local *v,
                     const struct object *old,
                     const struct object *new)
 {
-    struct database *d = local_database(v);
-    uint64_t old_ms = old != NULL ? old->expires_ms : 0;
-    d->keys += old == NULL ? 1 : 0;
-    d->expiring += new->expires_ms != 0 ? 1 : 0;
-    d->expiring -= old_ms != 0 ? 1 : 0;
-    if (old_ms != new->expires_ms) {
-        index_remove(v, key, old_ms);
-        index_add(v, key, new->expires_ms);
-    }
+    bands_change(v, key, old, new);
     local_change_extent(v, key, old != NULL ? &old->extent : &no_extent, &new->extent);
     struct blob *blob = object_row(new, v->memory);
     v->stats->row_bytes_written += v->row_key.size + blob->size;
@@ -157,11 +125,7 @@ void local_relocate(struct view_local *v,
 
 static void delete_row(struct view_local *v, struct bytes key, const struct object *old)
 {
-    struct database *d = local_database(v);
-    ensure(d->keys > 0 && (old->expires_ms == 0 || d->expiring > 0));
-    d->keys--;
-    d->expiring -= old->expires_ms != 0 ? 1 : 0;
-    index_remove(v, key, old->expires_ms);
+    bands_change(v, key, old, NULL);
     v->is_known = false;
     local_change_extent(v, key, &old->extent, &no_extent);
     keep_row(v, NULL);
@@ -306,16 +270,11 @@ static enum status local_delete(struct view *view, struct bytes key)
 _Static_assert(STORE_HEAD_BYTES >= OBJECT_HEADER_BYTES + EXTENT_BYTES,
                "walks see what an object is");
 
-/*
- * Reads the first row at or after v->row_key and advances v->row_key past it. Returns NOT_FOUND at
- * the end. After skipping *inout_left deleted rows it may return a deleted one, with
- * *out_is_deleted set.
- */
-static enum status next_row(struct view_local *v,
-                            uint64_t *inout_left,
-                            struct buf *key,
-                            struct object *out_object,
-                            bool *out_is_deleted)
+enum status local_next_row(struct view_local *v,
+                           uint64_t *inout_left,
+                           struct buf *key,
+                           struct object *out_object,
+                           bool *out_is_deleted)
 {
     struct omap_item item;
     enum status s =
@@ -396,7 +355,7 @@ static enum status local_range(struct view *view,
     for (bool go_on = true; go_on;) {
         struct object object = {0};
         bool is_deleted = false;
-        s = next_row(v, &left, &key, &object, &is_deleted);
+        s = local_next_row(v, &left, &key, &object, &is_deleted);
         if (s != STATUS_OK) {
             break;
         }
@@ -467,7 +426,6 @@ static void local_flush(struct view *view)
     *d = (struct database){
         .epoch = d->epoch + 1,
         .flushed_at = ++*v->operations,
-        .soonest_ms = UINT64_MAX,
     };
     v->space.epoch = d->epoch;
     v->flushed |= 1u << v->space.database;
@@ -583,6 +541,14 @@ void view_local_take_missed(struct view_local *v, struct store_fetch *fetch)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
+    fetch->is_seek = v->is_range;
+    if (v->is_range) {
+        v->is_range = false;
+        fetch->same_bytes = ROW_KEY_SPACE_BYTES;
+        fetch->rows_wanted = v->base.range_keys + 1;
+        store_fetch_add(fetch, buf_bytes(&v->row_key));
+        return;
+    }
     if (v->missed.count == 0) {
         return;
     }
@@ -616,6 +582,7 @@ uint64_t view_local_last_version(struct view_local *v, struct bytes key)
 void view_local_deinit(struct view_local *v)
 {
     forget_large(v);
+    bands_forget_fronts(v);
     omap_deinit(&v->walked_rows);
     view_local_set_keeping(v, false);
     omap_deinit(&v->spared);

@@ -42,6 +42,7 @@ struct view_local {
     uint64_t page_bytes_put;
     struct omap spared; /* ids of the extents that the command has passed to view_spare */
     struct stats *stats;
+    struct fronts *fronts[LIMIT_DATABASES]; /* NULL until bands_fronts is called */
     /* If not NULL, this memory holds the entry being applied, and new rows may share it. */
     struct shared *memory;
     /*
@@ -131,7 +132,7 @@ void view_local_set_keeping(struct view_local *v, bool is_keeping);
 MUST_CHECK bool view_local_keep(struct view_local *v, uint8_t database, struct bytes key);
 /* Keeps the stored version of a page that is about to change, if it belongs to a kept object. */
 void view_local_keep_page(struct view_local *v, const struct page_name *name, struct bytes row_key);
-/* Moves the keys of the missed rows into a fetch. The row that was missed first comes first. */
+/* Moves a missed range or rows into a fetch. The row that was missed first comes first. */
 void view_local_take_missed(struct view_local *v, struct store_fetch *fetch);
 /* Returns the pinned row that contains these bytes, which view_get returned in this command. */
 struct blob *view_local_large(const struct view_local *v, struct bytes bytes);

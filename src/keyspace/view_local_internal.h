@@ -1,5 +1,4 @@
-/* view_local.c keeps the rows of objects, view_local_pages.c those of pages, and chores.c its own.
- */
+/* The files that make up the local view share these functions. */
 #ifndef KEYSPACE_VIEW_LOCAL_INTERNAL_H
 #define KEYSPACE_VIEW_LOCAL_INTERNAL_H
 
@@ -29,6 +28,24 @@ void local_relocate(struct view_local *v,
                     const struct object *old,
                     const struct extent *extent);
 bool local_has_lock(const struct view_local *v, struct bytes key);
+/*
+ * Reads the first row at or after v->row_key and advances v->row_key past it. Returns NOT_FOUND at
+ * the end. After skipping *inout_left deleted rows it may return a deleted one, with
+ * *out_is_deleted set.
+ */
+MUST_CHECK enum status local_next_row(struct view_local *v,
+                                      uint64_t *inout_left,
+                                      struct buf *key,
+                                      struct object *out_object,
+                                      bool *out_is_deleted);
+
+/* ---- bands.c --------------------------------------------------------------------------------- */
+
+/* Counts and indexes the change of the object at v->row_key. NULL means that the key is absent. */
+void bands_change(struct view_local *v,
+                  struct bytes key,
+                  const struct object *old,
+                  const struct object *new);
 
 /* ---- view_local_pages.c ---------------------------------------------------------------------- */
 

@@ -165,8 +165,8 @@ MUST_CHECK enum status node_rebuild(struct env *env, const char *data_dir, struc
 
 /* Hashes a local shard's rows, client session table and clocks at applied_index. It is slow. */
 uint64_t node_group_hash(const struct node *node, uint32_t group);
-/* Calls shard_audit_pages for a local shard. */
-bool node_group_audit_pages(const struct node *node, uint32_t group);
+/* Calls shard_audit_pages and shard_audit_bands for a local shard. */
+bool node_group_audit(const struct node *node, uint32_t group);
 
 /*
  * Frees the memory and calls no env function. The node must be unstarted or stopped, or its env

@@ -289,10 +289,11 @@ uint64_t node_group_hash(const struct node *node, uint32_t number)
     return shard_hash(node->groups[number].shard);
 }
 
-bool node_group_audit_pages(const struct node *node, uint32_t number)
+bool node_group_audit(const struct node *node, uint32_t number)
 {
     ensure(number < node_groups(node) && node->groups[number].shard != NULL);
-    return shard_audit_pages(node->groups[number].shard);
+    const struct shard *shard = node->groups[number].shard;
+    return shard_audit_pages(shard) && shard_audit_bands(shard);
 }
 
 /* ---- messages between nodes ------------------------------------------------------------------ */

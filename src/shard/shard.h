@@ -235,6 +235,8 @@ uint64_t shard_memory(const struct shard *s);
 uint64_t shard_hash(const struct shard *s);
 /* Returns true if no chore is left and the pages are exactly those of the objects. It is slow. */
 bool shard_audit_pages(const struct shard *s);
+/* Returns true if the counters, index rows and fronts of all bands fit the objects. It is slow. */
+bool shard_audit_bands(const struct shard *s);
 /* Returns true if the state contains a part of the entry after the applied index (STEP-2). */
 bool shard_is_inside_entry(const struct shard *s);
 /* Counts the pages of objects, the pages that wait for removal, and the chores of a replica. */

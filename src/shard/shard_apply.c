@@ -106,6 +106,9 @@ static enum status run(struct shard *s,
     if (command->id == COMMAND_ID_CHORE) {
         return shard_chore_apply(s);
     }
+    if (command->id == COMMAND_ID_BAND) {
+        return shard_band_apply(s);
+    }
     if (command->handler == NULL) {
         return shard_txn_apply(s, command, s->progress.seed + own, reply);
     }

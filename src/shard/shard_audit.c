@@ -1,5 +1,49 @@
-/* This file compares a shard's pages with its objects, for tests. */
+/* This file compares a shard's pages, counters and expiry index with its objects, for tests. */
+#include "keyspace/bands.h"
 #include "shard/shard_internal.h"
+
+struct audit {
+    const struct shard *shard;
+    struct omap owned; /* the row keys that the objects call for; objects sort before them */
+    uint64_t found;    /* how many of those exist */
+    struct band bands[LIMIT_DATABASES][BAND_END];
+    uint64_t before_next[LIMIT_DATABASES][BAND_END]; /* index rows before front.next */
+};
+
+/* Returns true if `check` accepts all rows but the head rows, and no claimed row is missing. */
+static bool each_row(struct audit *a, bool (*check)(struct audit *a, const struct omap_item *row))
+{
+    const struct shard *s = a->shard;
+    bool was_starting = s->store->is_starting;
+    bool is_sound = true;
+    struct omap_item row;
+    struct buf from;
+    omap_init(&a->owned);
+    buf_init(&from, SIZE_MAX / 2);
+    row_key_append_head_end(&from, s->options.group, s->generation);
+    s->store->is_starting = true; /* In this mode the store may block. */
+    while (is_sound &&
+           store_seek(s->store, buf_bytes(&from), ROW_GENERATION_BYTES, &row) == STATUS_OK) {
+        is_sound = check(a, &row);
+        buf_clear(&from, SIZE_MAX);
+        buf_append_bytes(&from, row.key);
+        buf_append(&from, "", 1); /* the next possible key */
+    }
+    s->store->is_starting = was_starting;
+    is_sound = is_sound && a->found == a->owned.count;
+    buf_deinit(&from);
+    omap_deinit(&a->owned);
+    return is_sound;
+}
+
+static bool is_owned(struct audit *a, struct bytes row_key)
+{
+    struct omap_item item;
+    a->found++;
+    return omap_get(&a->owned, row_key, &item);
+}
+
+/* ---- pages ----------------------------------------------------------------------------------- */
 
 /* Adds the row keys of an object's pages. Returns false if they are misplaced or have an owner. */
 static bool claim_pages(const struct omap_item *row, struct omap *owned)
@@ -23,36 +67,70 @@ static bool claim_pages(const struct omap_item *row, struct omap *owned)
     return is_sound;
 }
 
+static bool check_pages(struct audit *a, const struct omap_item *row)
+{
+    uint8_t kind = row->key.data[ROW_GENERATION_BYTES];
+    if (kind == ROW_KIND_PAGE) {
+        return is_owned(a, row->key);
+    }
+    return kind == ROW_KIND_OBJECT ? claim_pages(row, &a->owned) : kind != ROW_KIND_CHORE;
+}
+
 bool shard_audit_pages(const struct shard *s)
 {
     struct shard_page_counts counts = shard_page_counts(s);
-    bool is_sound = counts.chores == 0 && counts.garbage == 0;
-    bool was_starting = s->store->is_starting;
-    uint64_t found = 0;
-    struct omap owned;
-    struct omap_item row;
-    struct buf from;
-    omap_init(&owned);
-    buf_init(&from, SIZE_MAX / 2);
-    row_key_append_head_end(&from, s->options.group, s->generation);
-    s->store->is_starting = true; /* In this mode the store may block. */
-    while (is_sound &&
-           store_seek(s->store, buf_bytes(&from), ROW_GENERATION_BYTES, &row) == STATUS_OK) {
-        struct omap_item item;
-        uint8_t kind = row.key.data[ROW_GENERATION_BYTES];
-        if (kind == ROW_KIND_PAGE) {
-            is_sound = omap_get(&owned, row.key, &item); /* All objects sort before all pages. */
-            found++;
-        } else {
-            is_sound = kind == ROW_KIND_OBJECT ? claim_pages(&row, &owned) : kind != ROW_KIND_CHORE;
-        }
-        buf_clear(&from, SIZE_MAX);
-        buf_append_bytes(&from, row.key);
-        buf_append(&from, "", 1); /* the next possible key */
+    struct audit a = {.shard = s};
+    return counts.chores == 0 && counts.garbage == 0 && each_row(&a, check_pages) &&
+           a.found == counts.pages;
+}
+
+/* ---- bands ----------------------------------------------------------------------------------- */
+
+/* Counts an object and claims its index row. Returns false if that lies before its front. */
+static bool claim_band(struct audit *a, const struct keyspace *space, struct bytes key, uint64_t ms)
+{
+    const struct fronts *fronts = a->shard->apply_view.fronts[space->database];
+    struct expiry_point at = {.ms = ms, .place = place_of_key(key)};
+    unsigned band = database_band(&a->shard->databases[space->database], at.place);
+    struct front front = fronts != NULL ? fronts->bands[band] : (struct front){0};
+    struct buf row_key;
+    a->bands[space->database][band].keys++;
+    if (ms == 0) {
+        return true;
     }
-    s->store->is_starting = was_starting;
-    is_sound = is_sound && found == owned.count && found == counts.pages;
-    buf_deinit(&from);
-    omap_deinit(&owned);
+    a->bands[space->database][band].expiring++;
+    a->before_next[space->database][band] += expiry_is_before(at, front.next) ? 1 : 0;
+    buf_init(&row_key, ROW_KEY_BYTES_MAX);
+    row_key_append_expiry(&row_key, space, band, ms, key);
+    omap_put(&a->owned, buf_bytes(&row_key), NULL);
+    buf_deinit(&row_key);
+    return !expiry_is_before(at, front.first) &&
+           (front.between == 0 || front.between >= a->before_next[space->database][band]);
+}
+
+static bool check_bands(struct audit *a, const struct omap_item *row)
+{
+    uint8_t kind = row->key.data[ROW_GENERATION_BYTES];
+    struct keyspace space;
+    struct object object;
+    struct buf key;
+    if (kind != ROW_KIND_OBJECT) {
+        return kind != ROW_KIND_EXPIRY || is_owned(a, row->key);
+    }
+    buf_init(&key, ROW_KEY_BYTES_MAX);
+    bool is_sound = row_key_decode(row->key, &space, &key) == STATUS_OK &&
+                    object_of_row(row->value, &object) == STATUS_OK &&
+                    claim_band(a, &space, buf_bytes(&key), object.expires_ms);
+    buf_deinit(&key);
+    return is_sound;
+}
+
+bool shard_audit_bands(const struct shard *s)
+{
+    struct audit a = {.shard = s};
+    bool is_sound = each_row(&a, check_bands);
+    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+        is_sound = is_sound && memcmp(a.bands[i], s->databases[i].bands, sizeof a.bands[i]) == 0;
+    }
     return is_sound;
 }

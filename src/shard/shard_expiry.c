@@ -8,14 +8,20 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "data/slot.h"
+#include "keyspace/bands.h"
 #include "shard/shard_internal.h"
 
-/* Holds the due keys that one scan found, which become one EXPIREDUE. */
-struct due {
-    struct buf keys; /* the keys, concatenated */
-    size_t ends[SHARD_EXPIRY_KEYS];
+/* A scan visits the bands of one database. The due keys that it finds become one EXPIREDUE. */
+struct scan {
+    struct keyspace space;
+    uint64_t now_ms;
+    uint64_t since_us;
+    struct buf from;   /* where the current band goes on */
+    struct buf missed; /* each `from` whose row is not cached (store_keys_append) */
+    uint32_t locked;   /* due keys that were passed over */
+    struct buf keys;   /* the due keys, concatenated */
     size_t count;
+    size_t ends[SHARD_EXPIRY_KEYS];
 };
 
 /* ---- one row of the index -------------------------------------------------------------------- */
@@ -39,141 +45,139 @@ static bool fits_object(struct shard *s,
 #endif
 
 /*
- * Reads the first index row at or after `from`, appends its key to out_key, and advances `from`
- * past it. Returns NOT_FOUND at the end of the keyspace, or NOT_CACHED.
+ * Reads the band's next row, appends its key to scan->keys, and advances scan->from past it.
+ * Returns NOT_FOUND at the end of the band, or NOT_CACHED.
  */
-static enum status next_row(struct shard *s,
-                            const struct keyspace *space,
-                            struct buf *from,
-                            uint64_t *out_expires_ms,
-                            struct buf *out_key)
+static enum status next_row(struct shard *s, struct scan *scan, unsigned band, uint64_t *out_ms)
 {
     struct omap_item item;
     struct keyspace found;
-    enum status status = store_seek(s->store, buf_bytes(from), ROW_KEY_SPACE_BYTES, &item);
+    enum status status =
+        store_seek(s->store, buf_bytes(&scan->from), row_key_band_bytes(band), &item);
     if (status != STATUS_OK) {
         return status;
     }
-    size_t at = out_key->size;
-    status = row_key_decode_expiry(item.key, &found, out_expires_ms, out_key);
-    if (status != STATUS_OK) {
+    if (row_key_decode_expiry(item.key, &found, out_ms, &scan->keys) != STATUS_OK) {
         return STATUS_CORRUPT;
     }
-    buf_clear(from, SIZE_MAX);
-    buf_append_bytes(from, item.key);
-    buf_append(from, "", 1);
-    ensure_slow(
-        fits_object(s, space, bytes_of(out_key->data + at, out_key->size - at), *out_expires_ms));
-    (void)space;
-    (void)at;
-    return STATUS_OK;
+    buf_clear(&scan->from, SIZE_MAX);
+    buf_append_bytes(&scan->from, item.key);
+    buf_append(&scan->from, "", 1);
+    return row_key_band(item.key) == band ? STATUS_OK : STATUS_NOT_FOUND;
 }
 
 /* ---- one database ---------------------------------------------------------------------------- */
 
-/* Remembers the first row that a scan found as the start of the next scan. */
-static void set_soonest(struct database *d, uint64_t expires_ms, struct bytes key)
-{
-    d->soonest_ms = expires_ms;
-    d->soonest_slot = expires_ms != UINT64_MAX ? slot_of_key(key) : 0;
-    d->soonest_hash = expires_ms != UINT64_MAX ? row_key_hash(key) : 0;
-}
-
 /*
- * Returns true once the scan has used up its time. Applying the result takes time too, and a leader
- * whose loop stalls sends no heartbeats.
+ * A scan also ends when it has used up its time. Applying the result takes time too, and a leader
+ * whose loop stalls sends no heartbeats. Locked keys count, as a database lock covers every key.
  */
-static bool is_late(const struct shard *s, uint64_t since_us)
+static bool is_full(const struct shard *s, const struct scan *scan)
 {
     uint64_t scan_us = s->options.expiry_scan_us;
-    return scan_us > 0 && env_now_us(s->env) - since_us >= scan_us;
+    return scan->count == SHARD_EXPIRY_KEYS || scan->keys.size >= SHARD_EXPIRY_BYTES ||
+           ((scan->count > 0 || scan->locked >= SHARD_EXPIRY_KEYS) && scan_us > 0 &&
+            env_now_us(s->env) - scan->since_us >= scan_us);
 }
 
 /*
- * Collects keys until one is not due or a limit is reached (OK), or until a row is not cached
- * (NOT_CACHED). Returns CORRUPT if the index is empty although its counter is not 0.
+ * Collects the band's due keys. Returns BUSY if the scan is full before that, NOT_CACHED, or
+ * CORRUPT if the index has fewer rows than its counter says.
  */
-static enum status find_due(struct shard *s,
-                            const struct keyspace *space,
-                            uint64_t now_ms,
-                            struct buf *from,
-                            struct due *due)
+static enum status scan_band(struct shard *s, struct scan *scan, unsigned band, struct front *front)
 {
-    struct database *d = &s->databases[space->database];
-    bool is_first = true;
-    uint32_t locked = 0; /* This needs a limit too: a database lock covers every key. */
-    uint64_t since_us = env_now_us(s->env);
-    while (due->count < SHARD_EXPIRY_KEYS && due->keys.size < SHARD_EXPIRY_BYTES &&
-           ((due->count == 0 && locked < SHARD_EXPIRY_KEYS) || !is_late(s, since_us))) {
-        uint64_t expires_ms = UINT64_MAX;
-        size_t before = due->keys.size;
-        enum status status = next_row(s, space, from, &expires_ms, &due->keys);
-        if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
-            return status;
-        }
-        if (is_first && status == STATUS_NOT_FOUND) {
-            return STATUS_CORRUPT;
-        }
-        if (is_first) {
-            set_soonest(d, expires_ms, buf_bytes(&due->keys));
-            is_first = false;
-        }
-        if (status == STATUS_NOT_FOUND || expires_ms > now_ms) {
-            due->keys.size = before;
-            return STATUS_OK;
-        }
-        struct bytes key = bytes_of(due->keys.data + before, due->keys.size - before);
-        if (shard_has_lock(s, space->database, key)) {
-            reached("shard: a key that is due is locked");
-            due->keys.size = before;
-            locked++;
-            continue;
-        }
-        due->ends[due->count++] = due->keys.size;
+    uint64_t rows = s->databases[scan->space.database].bands[band].expiring;
+    if (rows == 0 || front->first.ms > scan->now_ms) {
+        return STATUS_OK;
     }
-    reached("shard: more keys due than one look takes");
-    s->is_expiry_behind = true;
+    buf_clear(&scan->from, SIZE_MAX);
+    row_key_append_expiry_from(&scan->from, &scan->space, band, front->first);
+    for (uint64_t passed = 0; passed < rows; passed++) {
+        uint64_t ms = 0;
+        size_t before = scan->keys.size;
+        enum status status = is_full(s, scan) ? STATUS_BUSY : next_row(s, scan, band, &ms);
+        if (status != STATUS_OK) {
+            return status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status;
+        }
+        struct bytes key = bytes_of(scan->keys.data + before, scan->keys.size - before);
+        ensure_slow(fits_object(s, &scan->space, key, ms));
+        front_note(front, (struct expiry_point){.ms = ms, .place = place_of_key(key)}, passed);
+        if (ms > scan->now_ms) {
+            scan->keys.size = before;
+            break;
+        }
+        if (shard_has_lock(s, scan->space.database, key)) {
+            reached("shard: a key that is due is locked");
+            scan->keys.size = before;
+            scan->locked++;
+        } else {
+            scan->ends[scan->count++] = scan->keys.size;
+        }
+    }
     return STATUS_OK;
 }
 
-static void propose_due(struct shard *s, uint8_t database, const struct due *due)
+/* The bands take turns at being first, so that a busy one starves no other. */
+static enum status scan_bands(struct shard *s, struct scan *scan)
 {
-    struct bytes *keys = mem_alloc(due->count * sizeof keys[0]);
-    for (size_t i = 0; i < due->count; i++) {
-        size_t at = i > 0 ? due->ends[i - 1] : 0;
-        keys[i] = bytes_of(due->keys.data + at, due->ends[i] - at);
+    struct fronts *fronts = bands_fronts(&s->apply_view, scan->space.database);
+    enum status status = STATUS_OK;
+    for (unsigned i = 0; i < BAND_END && status == STATUS_OK; i++) {
+        unsigned band = (fronts->turn + i) % BAND_END;
+        status = scan_band(s, scan, band, &fronts->bands[band]);
+        if (status == STATUS_NOT_CACHED) {
+            store_keys_append(&scan->missed, buf_bytes(&scan->from));
+            status = STATUS_OK;
+        } else if (status == STATUS_BUSY) {
+            reached("shard: more keys due than one look takes");
+            s->is_expiry_behind = true;
+            fronts->turn = i > 0 ? band : band + 1;
+            return STATUS_OK;
+        }
     }
-    s->expiry_proposal = shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, database, keys, due->count);
+    return status;
+}
+
+static void propose_due(struct shard *s, const struct scan *scan)
+{
+    struct bytes *keys = mem_alloc(scan->count * sizeof keys[0]);
+    for (size_t i = 0; i < scan->count; i++) {
+        size_t at = i > 0 ? scan->ends[i - 1] : 0;
+        keys[i] = bytes_of(scan->keys.data + at, scan->ends[i] - at);
+    }
+    reached("shard: keys due that nobody asked for");
+    s->expiry_proposal =
+        shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, scan->space.database, keys, scan->count);
+    s->is_expiry_behind = s->is_expiry_behind || scan->missed.size > 0; /* Those may be due too. */
     mem_free(keys);
 }
 
-/* Returns NOT_CACHED if no key was found because the row at `from` must be fetched first. */
-static enum status expire_database(struct shard *s, uint8_t database, struct buf *from)
+/* Proposes the due keys of a database. If it finds none, it may fetch the rows that it has missed.
+ */
+static void expire_database(struct shard *s, uint8_t database, bool may_fetch)
 {
-    struct keyspace space = shard_keyspace(s, database);
-    const struct database *d = &s->databases[database];
     uint64_t wall_ms = env_wall_ms(s->env);
-    uint64_t now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
-    if (d->expiring == 0 || d->soonest_ms > now_ms) {
-        return STATUS_OK;
+    struct scan *scan = mem_alloc_zero(sizeof *scan);
+    scan->space = shard_keyspace(s, database);
+    scan->now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
+    scan->since_us = env_now_us(s->env);
+    buf_init(&scan->from, ROW_KEY_BYTES_MAX + 1);
+    buf_init(&scan->missed, SIZE_MAX / 2);
+    buf_init(&scan->keys, SHARD_EXPIRY_BYTES + 2u * LIMIT_KEY_BYTES);
+    (void)buf_reserve(&scan->keys, 1); /* Even the empty key needs an address. */
+    enum status status = scan_bands(s, scan);
+    if (status != STATUS_OK) {
+        shard_halt_damaged(s, status);
+    } else if (scan->count > 0) {
+        propose_due(s, scan);
+    } else if (scan->missed.size > 0 && may_fetch && !s->env->is_halted) {
+        s->is_expiry_fetching = true;
+        shard_fetch_expiry(s, buf_bytes(&scan->missed));
     }
-    struct due *due = mem_alloc_zero(sizeof *due);
-    buf_init(&due->keys, SHARD_EXPIRY_BYTES + 2u * LIMIT_KEY_BYTES);
-    (void)buf_reserve(&due->keys, 1); /* Even the empty key needs an address. */
-    buf_clear(from, SIZE_MAX);
-    row_key_append_expiry_from(from, &space, d->soonest_ms, d->soonest_slot, d->soonest_hash);
-    enum status status = find_due(s, &space, now_ms, from, due);
-    if (due->count > 0) {
-        reached("shard: keys due that nobody asked for");
-        propose_due(s, database, due);
-        if (status == STATUS_NOT_CACHED) {
-            s->is_expiry_behind = true; /* The row that is not cached may be due too. */
-            status = STATUS_OK;
-        }
-    }
-    buf_deinit(&due->keys);
-    mem_free(due);
-    return status;
+    buf_deinit(&scan->from);
+    buf_deinit(&scan->missed);
+    buf_deinit(&scan->keys);
+    mem_free(scan);
 }
 
 /* ---- time ------------------------------------------------------------------------------------ */
@@ -198,21 +202,14 @@ static bool may_expire(const struct shard *s)
 /* Proposes the due keys of at most one database. The databases take turns at being first. */
 static void expire(struct shard *s, bool may_fetch)
 {
-    struct buf from;
     uint64_t since_us = env_now_us(s->env);
     s->is_expiry_behind = false;
-    buf_init(&from, ROW_KEY_BYTES_MAX + 1);
     for (unsigned i = 0; i < LIMIT_DATABASES && may_expire(s); i++) {
         uint8_t database = (uint8_t)((s->expiry_database + i) % LIMIT_DATABASES);
-        enum status status = expire_database(s, database, &from);
-        if (status == STATUS_NOT_CACHED && may_fetch && !s->env->is_halted) {
-            s->is_expiry_fetching = true;
-            shard_fetch_expiry(s, buf_bytes(&from));
-        } else if (status != STATUS_OK && status != STATUS_NOT_CACHED) {
-            shard_halt_damaged(s, status);
+        if (s->databases[database].expiring > 0) {
+            expire_database(s, database, may_fetch);
         }
     }
-    buf_deinit(&from);
     s->expiry_took_us = env_now_us(s->env) - since_us;
 }
 

@@ -369,16 +369,22 @@ void shard_fetch_row(struct shard *s, struct bytes row_key)
     store_fetch_start(s->store, &f->fetch);
 }
 
-void shard_fetch_expiry(struct shard *s, struct bytes from)
+void shard_fetch_expiry(struct shard *s, struct bytes keys)
 {
+    struct bytes from;
     struct read_fetch *f = fetch_create(s, NULL);
     f->is_expiry = true;
     /* Expiry would otherwise fall behind under heavy read load. */
     f->fetch.haste = STORE_HASTE_AHEAD;
     f->fetch.is_seek = true;
-    f->fetch.same_bytes = ROW_KEY_SPACE_BYTES;
+    f->fetch.same_bytes = SIZE_MAX;
     f->fetch.rows_wanted = SHARD_EXPIRY_KEYS;
-    store_fetch_add(&f->fetch, from);
+    f->fetch.shares_rows = true;
+    for (size_t at = 0; store_keys_next(keys, &at, &from);) {
+        size_t same = row_key_band_bytes(row_key_band(from));
+        f->fetch.same_bytes = same < f->fetch.same_bytes ? same : f->fetch.same_bytes;
+        store_fetch_add(&f->fetch, from);
+    }
     store_fetch_start(s->store, &f->fetch);
 }
 

@@ -162,9 +162,11 @@ struct progress {
 /* The leader paces its CHORE entries with this (shard_chores.c). */
 struct chores {
     struct env_timer timer;
-    bool is_watched;   /* The timer runs. */
-    bool has_advanced; /* The last entry got some work done. */
-    uint64_t proposal; /* the last such entry; only one is in flight */
+    bool is_watched;                     /* The timer runs. */
+    bool has_advanced;                   /* The last entry got some work done. */
+    uint64_t proposal;                   /* the last such entry; only one is in flight */
+    uint32_t band_keys[LIMIT_DATABASES]; /* The next BAND takes one key more than this. */
+    uint32_t unsynced_keys; /* keys of the BANDs since the last sync that they caused */
 };
 
 struct shard {
@@ -420,8 +422,8 @@ bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum s
 unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_t round);
 /* Resumes applying if all the fetches that the next entry waits for have finished. */
 void shard_resume_apply(struct shard *s);
-/* Fetches rows of the expiry index starting at `from`, then calls shard_expiry_fetched. */
-void shard_fetch_expiry(struct shard *s, struct bytes from);
+/* Seeks from each listed key (store_keys_append) of the index, then calls shard_expiry_fetched. */
+void shard_fetch_expiry(struct shard *s, struct bytes keys);
 /*
  * Fetches a row in the background so that it is cached next time, unless a read fetch is running.
  */
@@ -452,6 +454,9 @@ void shard_watch_chores(struct shard *s);
 MUST_CHECK enum status shard_chore_check(struct bytes argument);
 /* Applies the CHORE in s->args to the database that the apply view has selected. */
 MUST_CHECK enum status shard_chore_apply(struct shard *s);
+/* These do the same for BAND. */
+MUST_CHECK enum status shard_band_check(const struct shard *s, struct bytes argument);
+MUST_CHECK enum status shard_band_apply(struct shard *s);
 
 /* ---- shard_follow.c -------------------------------------------------------------------------- */
 void shard_follow_init(struct shard *s);

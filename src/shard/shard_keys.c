@@ -138,6 +138,8 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
         return shard_level_check(s, argument);
     case COMMAND_ID_CHORE:
         return shard_chore_check(argument);
+    case COMMAND_ID_BAND:
+        return shard_band_check(s, argument);
     default:
         unreachable("no other command is the shard's own");
     }

@@ -7,6 +7,7 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "keyspace/bands.h"
 #include "shard/shard_internal.h"
 #include "shard/snapshots.h"
 #include "shard/state_row.h"
@@ -400,6 +401,7 @@ enum status shard_restore(void *owner,
     s->operations = to.row.operations;
     shard_take_deletions(s, to.deletions);
     memcpy(s->databases, to.row.databases, sizeof s->databases);
+    bands_forget_fronts(&s->apply_view);
     s->generation = generation;
     s->is_restored = true;
     s->saved_index = to.row.base.index;
@@ -488,6 +490,8 @@ uint64_t shard_hash(const struct shard *s)
         hash = mix(mix(mix(hash, d->epoch), d->keys), d->expiring);
         hash = s->level >= LEVEL_DELETIONS ? mix(hash, d->flushed_at) : hash;
         hash = mix(mix(mix(mix(hash, d->pages), d->garbage), d->chore_first), d->chore_end);
+        hash = mix(hash, d->sorted_to);
+        hash = d->keys > 0 ? mix_bytes(hash, bytes_of(d->bands, sizeof d->bands)) : hash;
     }
     hash = s->level >= LEVEL_DELETIONS ? mix(hash, deletions_hash(s->deletions)) : hash;
     hash = hash_rows(s, hash, &status);

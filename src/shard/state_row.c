@@ -12,7 +12,8 @@
 #define DATABASE_DELETIONS_BYTES 8u
 /* LEVEL_PAGES adds these. */
 #define PROGRESS_BYTES 8u
-#define DATABASE_PAGES_BYTES 32u
+#define DATABASE_PAGES_BYTES 48u
+#define BAND_BYTES 16u /* follow a database for each band that has keys */
 
 enum state_field {
     STATE_VERSION = 0,
@@ -50,6 +51,13 @@ enum database_field {
     DATABASE_GARBAGE = 40,
     DATABASE_CHORE_FIRST = 48,
     DATABASE_CHORE_END = 56,
+    DATABASE_SORTED_TO = 64,
+    DATABASE_BANDS = 72, /* a bit for each band that follows */
+};
+
+enum band_field {
+    BAND_KEYS = 0,
+    BAND_EXPIRING = 8,
 };
 
 /* Returns the size of the per-level fields between the fixed fields and the databases. */
@@ -63,6 +71,68 @@ static size_t database_bytes(unsigned level)
 {
     return DATABASE_BYTES + (level >= LEVEL_DELETIONS ? DATABASE_DELETIONS_BYTES : 0) +
            (level >= LEVEL_PAGES ? DATABASE_PAGES_BYTES : 0);
+}
+
+/* ---- bands ----------------------------------------------------------------------------------- */
+
+_Static_assert(BAND_COUNT == 64, "a mask has one bit for each band");
+
+static uint64_t mask_of(const struct database *d)
+{
+    uint64_t mask = 0;
+    for (unsigned i = 0; i < BAND_COUNT; i++) {
+        mask |= d->bands[i].keys > 0 ? UINT64_C(1) << i : 0;
+    }
+    return mask;
+}
+
+static void append_bands(struct buf *out, const struct database *d)
+{
+    for (unsigned i = 0; i < BAND_COUNT; i++) {
+        if (d->bands[i].keys > 0) {
+            uint8_t *p = buf_reserve(out, BAND_BYTES);
+            put_u64_le(p + BAND_KEYS, d->bands[i].keys);
+            put_u64_le(p + BAND_EXPIRING, d->bands[i].expiring);
+            buf_extend(out, BAND_BYTES);
+        }
+    }
+}
+
+/* Removes `size` bytes from the front of *rest and returns them, or NULL if there are fewer. */
+static const uint8_t *take(struct bytes *rest, size_t size)
+{
+    const uint8_t *p = rest->data;
+    if (rest->size < size) {
+        return NULL;
+    }
+    *rest = bytes_of(p + size, rest->size - size);
+    return p;
+}
+
+/* BAND_NONE is not stored. It has the keys that the other bands lack. */
+static bool take_bands(struct bytes *rest, uint64_t mask, struct database *d)
+{
+    struct band none = {.keys = d->keys, .expiring = d->expiring};
+    for (unsigned i = 0; i < BAND_COUNT; i++) {
+        if ((mask >> i & 1) == 0) {
+            continue;
+        }
+        const uint8_t *p = take(rest, BAND_BYTES);
+        if (p == NULL) {
+            return false;
+        }
+        struct band b = {get_u64_le(p + BAND_KEYS), get_u64_le(p + BAND_EXPIRING)};
+        if (b.keys == 0 || b.keys > none.keys || b.expiring > b.keys ||
+            b.expiring > none.expiring) {
+            return false;
+        }
+        d->bands[i] = b;
+        none.keys -= b.keys;
+        none.expiring -= b.expiring;
+    }
+    d->bands[BAND_NONE] = none;
+    return none.expiring <= none.keys && d->sorted_to >> 32 < SLOT_COUNT &&
+           (none.keys > 0 || d->sorted_to == 0);
 }
 
 /* ---- databases ------------------------------------------------------------------------------- */
@@ -97,22 +167,30 @@ static uint8_t append_databases(struct buf *out, const struct database *database
             put_u64_le(p + DATABASE_GARBAGE, d->garbage);
             put_u64_le(p + DATABASE_CHORE_FIRST, d->chore_first);
             put_u64_le(p + DATABASE_CHORE_END, d->chore_end);
+            put_u64_le(p + DATABASE_SORTED_TO, d->sorted_to);
+            put_u64_le(p + DATABASE_BANDS, mask_of(d));
         }
         buf_extend(out, size);
+        append_bands(out, d);
         count++;
     }
     return count;
 }
 
 /* Databases must be in ascending order and not untouched, so that equal states have equal bytes. */
-static enum status decode_databases(const uint8_t *p,
-                                    uint8_t count,
-                                    unsigned level,
-                                    struct database *out_databases)
+static enum status take_databases(struct bytes *rest,
+                                  uint8_t count,
+                                  unsigned level,
+                                  struct database *out_databases)
 {
     static const uint8_t zeros[DATABASE_EPOCH - DATABASE_ZEROS];
     unsigned next = 0;
-    for (uint8_t i = 0; i < count; i++, p += database_bytes(level)) {
+    for (uint8_t i = 0; i < count; i++) {
+        const uint8_t *p = take(rest, database_bytes(level));
+        if (p == NULL) {
+            return STATUS_CORRUPT;
+        }
+        uint64_t mask = 0;
         struct database d = {
             .epoch = get_u32_le(p + DATABASE_EPOCH),
             .keys = get_u64_le(p + DATABASE_KEYS),
@@ -124,11 +202,13 @@ static enum status decode_databases(const uint8_t *p,
             d.garbage = get_u64_le(p + DATABASE_GARBAGE);
             d.chore_first = get_u64_le(p + DATABASE_CHORE_FIRST);
             d.chore_end = get_u64_le(p + DATABASE_CHORE_END);
+            d.sorted_to = get_u64_le(p + DATABASE_SORTED_TO);
+            mask = get_u64_le(p + DATABASE_BANDS);
         }
         unsigned number = p[DATABASE_NUMBER];
-        if (number < next || number >= LIMIT_DATABASES || is_untouched(&d) || d.expiring > d.keys ||
-            (d.epoch == 0 && d.flushed_at > 0) || d.chore_first > d.chore_end ||
-            memcmp(p + DATABASE_ZEROS, zeros, sizeof zeros) != 0) {
+        if (number < next || number >= LIMIT_DATABASES || is_untouched(&d) ||
+            !take_bands(rest, mask, &d) || (d.epoch == 0 && d.flushed_at > 0) ||
+            d.chore_first > d.chore_end || memcmp(p + DATABASE_ZEROS, zeros, sizeof zeros) != 0) {
             return STATUS_CORRUPT;
         }
         out_databases[number] = d;
@@ -221,9 +301,9 @@ static enum status decode_parts(struct bytes value, struct state_row *row)
 {
     uint8_t count = value.data[STATE_DATABASES];
     uint64_t config_index = get_u64_le(value.data + STATE_CONFIG_INDEX);
-    size_t databases_at = STATE_ROW_BYTES + added_bytes(row->level);
-    size_t at = databases_at + count * database_bytes(row->level);
-    if (value.size < at || config_index > row->base.index) {
+    struct bytes rest = value;
+    if (take(&rest, STATE_ROW_BYTES + added_bytes(row->level)) == NULL ||
+        config_index > row->base.index) {
         return STATUS_CORRUPT;
     }
     if (row->level >= LEVEL_DELETIONS) {
@@ -233,12 +313,8 @@ static enum status decode_parts(struct bytes value, struct state_row *row)
         !take_progress(value.data + STATE_ROW_BYTES + DELETIONS_BYTES, row)) {
         return STATUS_CORRUPT;
     }
-    enum status s = decode_databases(value.data + databases_at, count, row->level, row->databases);
-    if (s != STATUS_OK) {
-        return s;
-    }
-    struct bytes config = bytes_of(value.data + at, value.size - at);
-    return decode_config(config, config_index, &row->base.config);
+    enum status s = take_databases(&rest, count, row->level, row->databases);
+    return s == STATUS_OK ? decode_config(rest, config_index, &row->base.config) : s;
 }
 
 /* Decodes the level, which determines how the rest is read. */

@@ -24,7 +24,7 @@ struct state_row {
     unsigned level;           /* the group's level (base/level.h) */
     uint64_t time_ms;
     uint64_t operations;
-    struct database databases[LIMIT_DATABASES]; /* The soonest_* fields are not stored. */
+    struct database databases[LIMIT_DATABASES];
     /* These fields are stored from LEVEL_DELETIONS on. */
     uint64_t deletions_floor;
     struct head_rows heads; /* used to detect lost head rows */

@@ -213,6 +213,7 @@ struct store_fetch {
     void (*done)(struct store_fetch *f);
     enum store_priority haste; /* The caller must keep the number of urgent fetches small. */
     bool is_seek;
+    bool shares_rows;     /* seeks: rows_wanted is the total of all of them */
     size_t same_bytes;    /* seeks: length of the common prefix */
     uint64_t rows_wanted; /* seeks: consecutive rows that the caller will visit */
     uint64_t passed_max;  /* seeks: skip limit of store_step; 0 for store_seek */

@@ -277,6 +277,9 @@ void store_fetch_start(struct store *s, struct store_fetch *f)
     f->keys_read = 0;
     f->keys_given = f->keys.size;
     f->rows_ahead = clamp_ahead(f->rows_wanted);
+    if (f->shares_rows) {
+        f->rows_ahead = (f->rows_ahead + f->count - 1) / f->count;
+    }
     buf_init(&f->hidden, SIZE_MAX / 2);
     f->is_stale = false;
     omap_init(&f->rows);
@@ -301,6 +304,7 @@ void store_fetch_deinit(struct store_fetch *f)
         .done = f->done,
         .haste = f->haste,
         .is_seek = f->is_seek,
+        .shares_rows = f->shares_rows,
         .same_bytes = f->same_bytes,
         .rows_wanted = f->rows_wanted,
         .passed_max = f->passed_max,

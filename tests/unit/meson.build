@@ -95,6 +95,7 @@ unit_tests = {
         'shard',
         'shard_active',
         'shard_apply',
+        'shard_bands',
         'shard_exec',
         'shard_expiry',
         'shard_follow',

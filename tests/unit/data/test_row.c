@@ -53,14 +53,11 @@ TEST(expiry_row_key_golden)
     buf_init(&row, 64);
     buf_init(&from, 64);
     buf_init(&begin, 64);
-    row_key_append_expiry(&row, &space, 0x1122334455667788, bytes_of("a\0b", 3));
+    row_key_append_expiry(&row, &space, BAND_NONE, 0x1122334455667788, bytes_of("a\0b", 3));
     CHECK_BYTES(buf_bytes(&row), bytes_of(golden, sizeof golden));
-    row_key_append_expiry_from(&from,
-                               &space,
-                               0x1122334455667788,
-                               slot_of_key(bytes_of("a\0b", 3)),
-                               row_key_hash(bytes_of("a\0b", 3)));
-    CHECK_BYTES(buf_bytes(&from), bytes_of(golden, ROW_KEY_EXPIRY_PREFIX_BYTES));
+    struct expiry_point point = {0x1122334455667788, place_of_key(bytes_of("a\0b", 3))};
+    row_key_append_expiry_from(&from, &space, BAND_NONE, point);
+    CHECK_BYTES(buf_bytes(&from), bytes_of(golden, ROW_KEY_EXPIRY_PREFIX_BYTES - 1));
     row_key_append_space(&begin, &space, ROW_KIND_EXPIRY);
     CHECK_BYTES(buf_bytes(&begin), bytes_of(golden, ROW_KEY_SPACE_BYTES));
     buf_deinit(&row);
@@ -466,6 +463,25 @@ static void check_decodes_expiry(struct bytes row, uint64_t expires_ms, struct b
     buf_deinit(&key_back);
 }
 
+/* The band stands between the flush epoch and the expiry. */
+TEST(expiry_row_key_of_a_band_golden)
+{
+    static const uint8_t golden[] = {0x00, 0x01, 0x01, 0x02, 0x03, 0x04, 't',  0x03, 0x00,
+                                     0x00, 0x00, 0x05, 0xa0, 0x11, 0x22, 0x33, 0x44, 0x55,
+                                     0x66, 0x77, 0x88, 0x20, 0xbf, 0xd5, 0xa0, 0x6c, 0xd0,
+                                     'a',  0x00, 0xff, 'b',  0x00, 0x00};
+    struct buf row;
+    buf_init(&row, 64);
+    row_key_append_expiry(&row, &space, 0x20, 0x1122334455667788, bytes_of("a\0b", 3));
+    CHECK_BYTES(buf_bytes(&row), bytes_of(golden, sizeof golden));
+    CHECK_EQ(row_key_band(buf_bytes(&row)), 0x20);
+    check_decodes_expiry(buf_bytes(&row), 0x1122334455667788, bytes_of("a\0b", 3));
+    buf_clear(&row, 64);
+    row_key_append_expiry(&row, &space, BAND_NONE, INT64_MAX, bytes_of("a\0b", 3));
+    CHECK_EQ(row_key_band(buf_bytes(&row)), BAND_NONE);
+    buf_deinit(&row);
+}
+
 /* Index rows sort by expiry time regardless of the key, and after all objects. */
 TEST(expiry_rows_sort_by_time)
 {
@@ -481,7 +497,7 @@ TEST(expiry_rows_sort_by_time)
         struct buf row;
         buf_init(&row, 64);
         expires_ms += prng_between(&prng, 1, 300);
-        row_key_append_expiry(&row, &space, expires_ms, bytes_of(key, size));
+        row_key_append_expiry(&row, &space, BAND_NONE, expires_ms, bytes_of(key, size));
         CHECK(bytes_compare(buf_bytes(&last), buf_bytes(&row)) < 0);
         check_decodes_expiry(buf_bytes(&row), expires_ms, bytes_of(key, size));
         buf_deinit(&last);
@@ -498,7 +514,7 @@ TEST(not_an_expiry_row)
     uint64_t expires_ms = 0;
     buf_init(&row, 64);
     buf_init(&key, 64);
-    row_key_append_expiry(&row, &space, 77, bytes_of("a\0", 2));
+    row_key_append_expiry(&row, &space, BAND_NONE, 77, bytes_of("a\0", 2));
     for (size_t size = 0; size < row.size; size++) {
         enum status s = row_key_decode_expiry(bytes_of(row.data, size), &back, &expires_ms, &key);
         CHECK_EQ(s, STATUS_MALFORMED);

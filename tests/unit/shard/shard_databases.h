@@ -28,14 +28,6 @@ static inline uint64_t expiry_of(struct shard_world *w,
     return object.expires_ms;
 }
 
-/* No row of the index is before what the shard thinks is the first one. */
-static inline void check_soonest(const struct database *d, uint64_t expires_ms, struct bytes key)
-{
-    uint64_t first = (uint64_t)d->soonest_slot << 32 | d->soonest_hash;
-    uint64_t place = (uint64_t)slot_of_key(key) << 32 | row_key_hash(key);
-    CHECK(expires_ms > d->soonest_ms || (expires_ms == d->soonest_ms && place >= first));
-}
-
 static inline void tally_row(struct shard_world *w, struct omap_item row, struct tally *tally)
 {
     struct keyspace space;
@@ -51,7 +43,6 @@ static inline void tally_row(struct shard_world *w, struct omap_item row, struct
         CHECK_EQ(row_key_decode_expiry(row.key, &space, &expires_ms, &key), STATUS_OK);
         CHECK_EQ(row.value->size, 0u);
         CHECK_EQ(expiry_of(w, &space, buf_bytes(&key)), expires_ms);
-        check_soonest(&w->shard->databases[space.database], expires_ms, buf_bytes(&key));
         tally->index[space.database]++;
     }
     CHECK_EQ(space.epoch, w->shard->databases[space.database].epoch);
@@ -79,6 +70,7 @@ static inline void check_databases(struct shard_world *w)
     }
     buf_deinit(&from);
     w->store.is_starting = was_starting;
+    CHECK(shard_audit_bands(w->shard));
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         struct view_counts counts = shard_counts(w->shard, i);
         CHECK_EQ(counts.keys, tally.keys[i]);

@@ -282,7 +282,11 @@ static inline void put_object(struct machine *m, unsigned number, size_t size, u
     store_put(&m->store, buf_bytes(&key), blob);
     if (number % 10 == 0) {
         buf_clear(&key, SIZE_MAX);
-        row_key_append_expiry(&key, &space, 1000 + number, bytes_of(text, (size_t)length));
+        row_key_append_expiry(&key,
+                              &space,
+                              BAND_NONE,
+                              1000 + number,
+                              bytes_of(text, (size_t)length));
         store_put(&m->store, buf_bytes(&key), blob_create(0));
     }
     buf_deinit(&key);

@@ -1,6 +1,7 @@
 /* Tests active expiry, which removes keys that no client asks for. */
 #include <stdio.h>
 
+#include "keyspace/bands.h"
 #include "shard_databases.h"
 
 #define OK "+OK\r\n"
@@ -69,7 +70,6 @@ TEST(due_keys_end_unasked)
     world_stop(&w);
 }
 
-/* What is known of the soonest expiry follows new keys. */
 /* An index that ends too early is no index without rows: the state counts them. */
 TEST(an_index_without_its_rows_halts)
 {
@@ -79,7 +79,7 @@ TEST(an_index_without_its_rows_halts)
     start(&w);
     check_command(&w, "SET k v PX 50", OK);
     buf_init(&key, 256);
-    row_key_append_expiry(&key, &space, w.shard->time_ms + 50, bytes_of_text("k"));
+    row_key_append_expiry(&key, &space, BAND_NONE, w.shard->time_ms + 50, bytes_of_text("k"));
     store_delete(&w.store, buf_bytes(&key));
     buf_deinit(&key);
     fake_env_advance(&w.env, 2 * TICK);
@@ -89,6 +89,11 @@ TEST(an_index_without_its_rows_halts)
     world_stop(&w);
 }
 
+static const struct expiry_point *front_of(struct shard_world *w)
+{
+    return &bands_fronts(&w->shard->apply_view, 0)->bands[BAND_NONE].first;
+}
+
 TEST(a_sooner_key_set_later)
 {
     struct shard_world w;
@@ -96,7 +101,7 @@ TEST(a_sooner_key_set_later)
     check_command(&w, "SET later v PX 5000", OK);
     fake_env_advance(&w.env, TICK);
     turn(&w);
-    CHECK(w.shard->databases[0].soonest_ms > w.env.wall_ms);
+    CHECK(front_of(&w)->ms > w.env.wall_ms);
     check_command(&w, "SET sooner v PX 150", OK);
     fake_env_advance(&w.env, 150);
     fake_env_advance(&w.env, TICK);
@@ -111,22 +116,20 @@ TEST(a_look_begins_where_the_last_one_ended)
 {
     struct shard_world w;
     start(&w);
-    const struct database *d = &w.shard->databases[0];
     set_many(&w, 3 * SHARD_EXPIRY_KEYS, 50);
     unsigned last_slot = 0;
     for (unsigned left = 3; left-- > 0;) {
         fake_env_advance(&w.env, TICK);
-        CHECK(d->soonest_slot > last_slot || left == 2);
-        last_slot = d->soonest_slot;
+        CHECK(place_slot(front_of(&w)->place) > last_slot || left == 2);
+        last_slot = place_slot(front_of(&w)->place);
         turn(&w);
         CHECK_EQ(keys(&w), left * (uint64_t)SHARD_EXPIRY_KEYS);
         check_databases(&w);
     }
-    uint64_t soonest_ms = d->soonest_ms;
+    uint64_t soonest_ms = front_of(&w)->ms;
     char text[64];
     (void)snprintf(text, sizeof text, "SET b v PXAT %llu", (unsigned long long)soonest_ms);
     check_command(&w, text, OK); /* the same time, of which all is thought to have ended */
-    CHECK_EQ(d->soonest_slot, 0u);
     check_databases(&w);
     fake_env_advance(&w.env, TICK);
     turn(&w);

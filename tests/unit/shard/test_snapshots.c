@@ -62,7 +62,7 @@ static void lose_a_row(struct machine *m, enum row_kind kind, unsigned number)
     if (kind == ROW_KIND_OBJECT) {
         row_key_append(&key, &space, name);
     } else {
-        row_key_append_expiry(&key, &space, 1000 + number, name);
+        row_key_append_expiry(&key, &space, BAND_NONE, 1000 + number, name);
     }
     omap_put(&rows, buf_bytes(&key), NULL);
     struct store_batch batch = {.rows = &rows};

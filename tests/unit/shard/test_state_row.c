@@ -18,7 +18,7 @@ static const struct state_row some_row = {
         },
     .time_ms = 0x1122334455667788,
     .operations = 0x0a0b,
-    .databases[2] = {.epoch = 0x01020304, .soonest_ms = 5},
+    .databases[2] = {.epoch = 0x01020304},
     .databases[15] = {.keys = 0x0807060504030201, .expiring = 0x0706050403020100},
 };
 
@@ -73,7 +73,7 @@ TEST(golden_and_back)
         CHECK_EQ(row.databases[i].epoch, some_row.databases[i].epoch);
         CHECK_EQ(row.databases[i].keys, some_row.databases[i].keys);
         CHECK_EQ(row.databases[i].expiring, some_row.databases[i].expiring);
-        CHECK_EQ(row.databases[i].soonest_ms, 0u); /* of one replica: not in the row */
+        CHECK_EQ(row.databases[i].bands[BAND_NONE].keys, some_row.databases[i].keys);
     }
     buf_deinit(&out);
 }
@@ -124,6 +124,63 @@ TEST(with_deletions)
     CHECK_EQ(row.databases[2].flushed_at, 0x0a0au);
     CHECK_EQ(row.databases[15].keys, some_row.databases[15].keys);
     CHECK_EQ(row.base.config.count, 2u);
+    buf_deinit(&out);
+}
+
+/* From LEVEL_PAGES on, this follows the first 80 bytes. */
+static const uint8_t golden_pages[] = {
+    1, 0, 0, 0, 6, 0, 0, 0, /* inside an entry, its commands */
+    4, 0, 0, 0, 0, 0, 0, 0, /* database, epoch */
+    9, 0, 0, 0, 0, 0, 0, 0, /* keys */
+    4, 0, 0, 0, 0, 0, 0, 0, /* of them: expiring */
+    0, 0, 0, 0, 0, 0, 0, 0, /* last flush */
+    7, 0, 0, 0, 0, 0, 0, 0, /* pages */
+    8, 0, 0, 0, 0, 0, 0, 0, /* pages to remove */
+    1, 0, 0, 0, 0, 0, 0, 0, /* first chore */
+    2, 0, 0, 0, 0, 0, 0, 0, /* next chore */
+    4, 3, 2, 1, 0, 9, 0, 0, /* sorted up to this hash and slot */
+    2, 1, 0, 0, 0, 0, 0, 0, /* bands 1 and 8 */
+    3, 0, 0, 0, 0, 0, 0, 0, /* keys */
+    1, 0, 0, 0, 0, 0, 0, 0, /* of them: expiring */
+    4, 0, 0, 0, 0, 0, 0, 0, /* the next band */
+    2, 0, 0, 0, 0, 0, 0, 0, /**/
+};
+
+TEST(with_pages_and_bands)
+{
+    static const struct database database = {
+        .keys = 9,
+        .expiring = 4,
+        .pages = 7,
+        .garbage = 8,
+        .chore_first = 1,
+        .chore_end = 2,
+        .sorted_to = 0x090001020304,
+        .bands = {[1] = {3, 1}, [8] = {4, 2}, [BAND_NONE] = {2, 1}},
+    };
+    /* Each pair is an offset in golden_pages and a byte that cannot stand there. */
+    static const uint8_t wrong[][2] = {{77, 0x40}, {80, 3}, {88, 0}, {88, 5}, {88, 6}, {96, 3}};
+    struct state_row row = {.base = {.index = 3, .term = 2}, .level = LEVEL_PAGES};
+    struct buf out;
+    row.is_inside = true;
+    row.commands = 6;
+    row.databases[4] = database;
+    buf_init(&out, 256);
+    state_row_encode(&out, &row);
+    uint8_t *own = out.data + 80;
+    CHECK_BYTES(bytes_of(own, out.size - 80), bytes_of(golden_pages, sizeof golden_pages));
+    row = (struct state_row){0};
+    CHECK_EQ(state_row_decode(buf_bytes(&out), &row), STATUS_OK);
+    CHECK_EQ(row.databases[4].sorted_to, database.sorted_to);
+    CHECK(memcmp(row.databases[4].bands, database.bands, sizeof database.bands) == 0);
+    for (size_t size = 0; size < out.size; size++) {
+        CHECK_EQ(decode(bytes_of(out.data, size)), STATUS_CORRUPT);
+    }
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
+        own[wrong[i][0]] = wrong[i][1];
+        CHECK_EQ(decode(buf_bytes(&out)), STATUS_CORRUPT);
+        memcpy(own, golden_pages, sizeof golden_pages);
+    }
     buf_deinit(&out);
 }
 

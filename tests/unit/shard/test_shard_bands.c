@@ -1,0 +1,205 @@
+/* Tests counts and expiry by band, and how the keys of an earlier level get there. */
+#include <stdio.h>
+
+#include "base/prng.h"
+#include "keyspace/bands.h"
+#include "shard_databases.h"
+
+#define ALL 1000u /* per mille */
+#define KEYS 300u
+#define LIFE_MS 100000u
+
+static void tick(struct shard_world *w, uint64_t ms)
+{
+    world_turn(w);
+    world_apply_all(w);
+    fake_env_advance(&w->env, ms);
+}
+
+static void change(struct shard_world *w, const char *verb, unsigned key, const char *rest)
+{
+    struct ask a;
+    char text[80];
+    (void)snprintf(text, sizeof text, "%s key:%u%s", verb, key, rest);
+    ask(w, &a, text);
+    for (unsigned i = 0; !a.is_done; i++) {
+        CHECK(i < 200);
+        tick(w, 1);
+    }
+    CHECK(a.reply.data[0] != '-');
+    buf_deinit(&a.reply);
+}
+
+static uint64_t unsorted(const struct shard_world *w)
+{
+    return database_unsorted(&w->shard->databases[0]);
+}
+
+/* Every second key has an expiry. All are written before the level rises. */
+static void start(struct shard_world *w, struct store_medium *medium)
+{
+    world_start_missing(w, medium, ALL);
+    w->is_expiring = true;
+    for (unsigned i = 0; i < KEYS; i++) {
+        change(w, "SET", i, i % 2 == 0 ? " v PX 100000" : " v");
+    }
+    world_push_out(w);
+    CHECK_EQ(shard_page_counts(w->shard).chores, 0);
+    shard_raise_level(w->shard, LEVEL_PAGES);
+    world_settle(w);
+    CHECK_EQ(unsorted(w), KEYS);
+    CHECK_EQ(shard_page_counts(w->shard).chores, 1);
+}
+
+static void sort_until(struct shard_world *w, uint64_t left)
+{
+    for (unsigned i = 0; unsorted(w) > left; i++) {
+        CHECK(i < 200);
+        tick(w, 10);
+    }
+    check_databases(w);
+}
+
+static void expire_all(struct shard_world *w)
+{
+    w->env.wall_ms += LIFE_MS;
+    for (unsigned i = 0; shard_counts(w->shard, 0).expiring > 0; i++) {
+        CHECK(i < 50);
+        tick(w, SHARD_EXPIRY_TICK_MS);
+        check_databases(w);
+    }
+}
+
+/* A replica that never waits for the disk must arrive at the same state. */
+static void finish(struct shard_world *w)
+{
+    struct shard_world warm;
+    sort_until(w, 0);
+    expire_all(w);
+    world_settle(w);
+    CHECK_EQ(shard_page_counts(w->shard).chores, 0);
+    world_start(&warm);
+    world_lose(&warm);
+    for (uint64_t i = 1; i <= w->replica.index_last; i++) {
+        buf_init(&warm.replica.entries[i], SIZE_MAX / 2);
+        buf_append_bytes(&warm.replica.entries[i], buf_bytes(&w->replica.entries[i]));
+        warm.replica.index_last = i;
+        tick(&warm, 1);
+    }
+    CHECK_EQ(shard_hash(warm.shard), shard_hash(w->shard));
+    world_stop(&warm);
+    world_stop(w);
+}
+
+TEST(keys_change_on_both_sides_of_the_sorted_part)
+{
+    static const char *const changes[][2] = {
+        {"SET", " w"},
+        {"SET", " w PX 20"},
+        {"DEL", ""},
+        {"PERSIST", ""},
+        {"PEXPIRE", " 150"},
+    };
+    struct shard_world w;
+    struct prng prng;
+    prng_init(&prng, 1);
+    start(&w, NULL);
+    sort_until(&w, KEYS * 2 / 3);
+    for (unsigned i = 0; i < 200; i++) {
+        const char *const *words = changes[prng_below(&prng, sizeof changes / sizeof changes[0])];
+        w.shard->chores.band_keys[0] = 0; /* Short rounds keep the sorting from ending early. */
+        change(&w, words[0], (unsigned)prng_below(&prng, 2 * (uint64_t)KEYS), words[1]);
+        CHECK(shard_audit_bands(w.shard));
+        CHECK(i > 20 || unsorted(&w) > 0);
+    }
+    finish(&w);
+}
+
+TEST(sorting_waits_for_space_while_both_parts_expire)
+{
+    struct shard_world w;
+    start(&w, NULL);
+    sort_until(&w, KEYS * 9 / 10);
+    w.space = SHARD_SPACE_TO_FREE;
+    expire_all(&w);
+    CHECK(unsorted(&w) > 0);
+    CHECK_EQ(shard_counts(w.shard, 0).keys, KEYS / 2);
+    w.space = SHARD_SPACE_ENOUGH;
+    finish(&w);
+}
+
+TEST(sorting_goes_on_after_a_restart)
+{
+    struct store_medium *medium = store_medium_create();
+    struct shard_world w;
+    struct replica_base base;
+    struct error error;
+    start(&w, medium);
+    sort_until(&w, KEYS * 9 / 10);
+    world_settle(&w);
+    uint64_t hash = shard_hash(w.shard);
+    world_restart(&w);
+    CHECK_EQ(shard_replica_events()->restore(w.shard, 0, &base, &error), STATUS_OK);
+    store_ready(&w.store);
+    CHECK(unsorted(&w) > 0);
+    CHECK_EQ(shard_hash(w.shard), hash);
+    world_win(&w);
+    finish(&w);
+    store_medium_destroy(medium);
+}
+
+TEST(a_flush_ends_the_sorting)
+{
+    struct shard_world w;
+    start(&w, NULL);
+    sort_until(&w, KEYS * 9 / 10);
+    check_command(&w, "FLUSHDB", "+OK\r\n");
+    change(&w, "SET", 1, " v PX 500");
+    CHECK_EQ(unsorted(&w), 0);
+    finish(&w);
+}
+
+TEST(keys_of_one_place_are_sorted_together)
+{
+    struct shard_world w;
+    CHECK_EQ(place_of_key(bytes_of_text("{b}52764")), place_of_key(bytes_of_text("{b}61514")));
+    world_start(&w);
+    check_command(&w, "MSET {b}52764 1 {b}61514 2 a 3", "+OK\r\n");
+    shard_raise_level(w.shard, LEVEL_PAGES);
+    sort_until(&w, 2);
+    CHECK_EQ(unsorted(&w), 1);
+    finish(&w);
+}
+
+TEST(one_fetch_and_one_entry_expire_all_bands)
+{
+    struct shard_world w;
+    start(&w, NULL);
+    sort_until(&w, 0);
+    world_settle(&w);
+    world_push_out(&w);
+    uint64_t index = w.replica.index_last;
+    w.env.wall_ms += LIFE_MS;
+    fake_env_advance(&w.env, SHARD_EXPIRY_TICK_MS);
+    world_turn(&w);
+    world_settle(&w);
+    CHECK_EQ(w.replica.index_last, index + 1);
+    CHECK_EQ(w.stats.keys_expired, KEYS / 2);
+    finish(&w);
+}
+
+TEST(a_round_has_a_limit)
+{
+    struct shard_world w;
+    uint8_t bytes[4];
+    world_start(&w);
+    put_u32_le(bytes, BANDS_SORT_KEYS);
+    CHECK_EQ(shard_band_check(w.shard, bytes_of(bytes, 4)), STATUS_CORRUPT);
+    shard_raise_level(w.shard, LEVEL_PAGES);
+    world_settle(&w);
+    CHECK_EQ(shard_band_check(w.shard, bytes_of(bytes, 4)), STATUS_OK);
+    CHECK_EQ(shard_band_check(w.shard, bytes_of(bytes, 3)), STATUS_CORRUPT);
+    put_u32_le(bytes, BANDS_SORT_KEYS + 1);
+    CHECK_EQ(shard_band_check(w.shard, bytes_of(bytes, 4)), STATUS_CORRUPT);
+    world_stop(&w);
+}
