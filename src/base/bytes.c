@@ -166,6 +166,24 @@ void buf_skip_front(struct buf *b, size_t size)
     b->capacity -= size;
 }
 
+void buf_unskip_front(struct buf *b, size_t size)
+{
+    ensure(size <= b->head);
+    b->data -= size;
+    b->head -= size;
+    b->size += size;
+    b->capacity += size;
+}
+
+void buf_take(struct buf *to, struct buf *from)
+{
+    if (to->size == 0) {
+        buf_move(to, from);
+    } else {
+        buf_append_bytes(to, buf_bytes(from));
+    }
+}
+
 void buf_move(struct buf *to, struct buf *from)
 {
     ensure(from->size <= to->size_max);

@@ -72,7 +72,11 @@ void buf_printf(struct buf *b, const char *format, ...) __attribute__((format(pr
 void buf_drop_front(struct buf *b, size_t size);
 /* Removes size bytes from the front without moving the rest. The skipped bytes stay allocated. */
 void buf_skip_front(struct buf *b, size_t size);
+/* Makes the last `size` of the skipped bytes part of the contents again. */
+void buf_unskip_front(struct buf *b, size_t size);
 /* Transfers the memory of `from` to `to`, whose old contents are freed. `from` is left empty. */
 void buf_move(struct buf *to, struct buf *from);
+/* Appends `from`, which is of no use afterwards. If `to` is empty, nothing is copied. */
+void buf_take(struct buf *to, struct buf *from);
 
 #endif

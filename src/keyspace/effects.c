@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/limits.h"
+#include "base/mem.h"
 #include "data/slot.h"
 
 /* The header is followed by a key or a page's name, and then by an object or the page. */
@@ -37,25 +38,26 @@ static void append_header(struct buf *out,
     buf_extend(out, EFFECT_BYTES);
 }
 
-void effect_append(struct buf *out, const struct effect *e)
+bool effect_write(struct view *view, struct buf *out, const struct effect *e)
 {
     if (e->kind == EFFECT_PAGE) {
         append_header(out, e, PAGE_NAME_BYTES, e->page.size);
         page_name_append(out, &e->name);
-        buf_append_bytes(out, e->page);
-        return;
+        return view_append(view, out, e->page);
     }
     struct bytes key = effect_has_key(e) ? e->key : (struct bytes){0};
-    size_t object_bytes = e->kind == EFFECT_PUT ? object_size(&e->object) : 0;
-    append_header(out, e, key.size, object_bytes);
+    struct object object = e->object;
+    object.version = EFFECT_VERSION;
+    object.created_version = EFFECT_VERSION;
+    append_header(out, e, key.size, e->kind == EFFECT_PUT ? object_size(&object) : 0);
     buf_append_bytes(out, key);
-    if (object_bytes > 0) {
-        struct object object = e->object;
-        object.version = EFFECT_VERSION;
-        object.created_version = EFFECT_VERSION;
-        object_encode(&object, buf_reserve(out, object_bytes));
-        buf_extend(out, object_bytes);
-    }
+    return e->kind != EFFECT_PUT || view_append_object(view, out, &object);
+}
+
+void effect_append(struct buf *out, const struct effect *e)
+{
+    bool is_done = effect_write(NULL, out, e);
+    ensure(is_done);
 }
 
 /* Checks that the key and object sizes are valid for this kind of effect. */
@@ -149,7 +151,35 @@ static void spare_extents(struct bytes effects, struct view *view)
     }
 }
 
-static enum status apply_one(const struct effect *e, struct view *view)
+/* The pages of effects are copied first, because that may pause (STEP-1). */
+struct copies {
+    struct blob **pages;
+    size_t count;
+    size_t capacity;
+    size_t taken;
+};
+
+static bool copy_pages(struct bytes effects, struct view *view, struct copies *c)
+{
+    struct effect e;
+    while (effect_take(&effects, &e) == STATUS_OK) {
+        if (e.kind != EFFECT_PAGE) {
+            continue;
+        }
+        struct blob *page = view_spend(view, WORK_PAGE) ? view_copy_blob(view, e.page) : NULL;
+        if (page == NULL) {
+            return false;
+        }
+        if (c->count == c->capacity) {
+            c->capacity = c->capacity > 0 ? 2 * c->capacity : 4;
+            c->pages = mem_realloc(c->pages, c->capacity * sizeof(struct blob *));
+        }
+        c->pages[c->count++] = page;
+    }
+    return true;
+}
+
+static enum status apply_one(const struct effect *e, struct view *view, struct copies *c)
 {
     view_select(view, e->database);
     enum status status = STATUS_OK;
@@ -164,7 +194,8 @@ static enum status apply_one(const struct effect *e, struct view *view)
         view_flush(view);
         return STATUS_OK;
     case EFFECT_PAGE:
-        view->ops->put_page(view, &e->name, blob_copy(e->page));
+        ensure(c->taken < c->count);
+        view->ops->put_page(view, &e->name, c->pages[c->taken++]);
         return STATUS_OK;
     }
     unreachable("every kind of effect is applied");
@@ -172,13 +203,18 @@ static enum status apply_one(const struct effect *e, struct view *view)
 
 enum status effects_apply(struct bytes effects, struct view *view)
 {
-    enum status status = STATUS_OK;
+    struct copies copies = {0};
+    enum status status = copy_pages(effects, view, &copies) ? STATUS_OK : STATUS_BUSY;
     spare_extents(effects, view);
     while (effects.size > 0 && status == STATUS_OK) {
         struct effect e;
         status = effect_take(&effects, &e);
         ensure(status == STATUS_OK); /* effects are checked on arrival */
-        status = apply_one(&e, view);
+        status = apply_one(&e, view, &copies);
     }
+    while (copies.taken < copies.count) {
+        blob_unref(copies.pages[copies.taken++]);
+    }
+    mem_free(copies.pages);
     return status;
 }

@@ -36,6 +36,8 @@ static inline bool effect_has_key(const struct effect *e)
 uint16_t effect_slot(const struct effect *e);
 
 void effect_append(struct buf *out, const struct effect *effect);
+/* Works like effect_append, but may pause as view_append does. */
+MUST_CHECK bool effect_write(struct view *view, struct buf *out, const struct effect *effect);
 /*
  * Removes the first effect from *effects. The result borrows from those bytes. Returns MALFORMED if
  * they do not start with a valid effect, and UNSUPPORTED if a newer build wrote it.
@@ -49,7 +51,8 @@ bool effects_are_plain(struct bytes effects);
 /*
  * Applies effects that passed effects_check. All their keys must be cached, and unchanged by others
  * since the transaction was prepared. NOT_CACHED therefore means damaged data: the view has the
- * details, and the replica must halt.
+ * details, and the replica must halt. Pages may make it pause before it writes; BUSY means that it
+ * could not, and has changed nothing.
  */
 MUST_CHECK enum status effects_apply(struct bytes effects, struct view *view);
 

@@ -26,3 +26,33 @@ bool view_copy(struct view *v, uint8_t *to, struct bytes from)
     }
     return true;
 }
+
+bool view_append(struct view *v, struct buf *out, struct bytes from)
+{
+    if (v == NULL) {
+        buf_append_bytes(out, from);
+        return true;
+    }
+    bool is_done = view_copy(v, buf_reserve(out, from.size), from);
+    buf_extend(out, is_done ? from.size : 0);
+    return is_done;
+}
+
+struct blob *view_copy_blob(struct view *v, struct bytes from)
+{
+    struct blob *copy = blob_create(from.size);
+    if (!view_copy(v, copy->data, from)) {
+        blob_unref(copy);
+        return NULL;
+    }
+    return copy;
+}
+
+bool view_append_object(struct view *v, struct buf *out, const struct object *object)
+{
+    struct object head = *object;
+    head.value = (struct bytes){0};
+    object_encode(&head, buf_reserve(out, object_size(&head)));
+    buf_extend(out, object_size(&head));
+    return view_append(v, out, object->value);
+}

@@ -188,5 +188,11 @@ MUST_CHECK static inline bool view_spend(struct view *v, uint64_t work)
 
 /* Copies bytes and spends the work for it, piece by piece. */
 MUST_CHECK bool view_copy(struct view *v, uint8_t *to, struct bytes from);
+/* Appends bytes in the same way, or all at once if v is NULL. */
+MUST_CHECK bool view_append(struct view *v, struct buf *out, struct bytes from);
+/* Works like view_append for the row of an object. */
+MUST_CHECK bool view_append_object(struct view *v, struct buf *out, const struct object *object);
+/* Returns a blob with a copy of the bytes, or NULL where view_copy returns false. */
+struct blob *view_copy_blob(struct view *v, struct bytes from);
 
 #endif

@@ -139,7 +139,7 @@ void view_recorded_begin(struct view_recorded *v, uint64_t now_ms)
     v->has_expired = false;
 }
 
-void view_recorded_add(struct view_recorded *v,
+bool view_recorded_add(struct view_recorded *v,
                        uint8_t database,
                        struct bytes key,
                        struct bytes row)
@@ -154,14 +154,20 @@ void view_recorded_add(struct view_recorded *v,
         v->has_pages = v->has_pages || !object_is_plain(&object);
         v->is_unsettled = v->is_unsettled || !extent_is_settled(&object.extent, key);
     }
-    omap_put(&v->rows, name_of(v, database, key), row.size > 0 ? blob_copy(row) : NULL);
+    struct blob *copy = row.size > 0 ? view_copy_blob(&v->base, row) : NULL;
+    omap_put(&v->rows, name_of(v, database, key), copy);
+    return row.size == 0 || copy != NULL;
 }
 
-void view_recorded_add_page(struct view_recorded *v,
+bool view_recorded_add_page(struct view_recorded *v,
                             const struct page_name *name,
                             struct bytes page)
 {
-    omap_put(&v->pages, page_key(v, name), blob_copy(page));
+    struct blob *copy = view_spend(&v->base, WORK_PAGE) ? view_copy_blob(&v->base, page) : NULL;
+    if (copy != NULL) {
+        omap_put(&v->pages, page_key(v, name), copy);
+    }
+    return copy != NULL;
 }
 
 /* A few pops miss one page after another, and must work on a list that is too large to fetch. */

@@ -34,14 +34,17 @@ void view_recorded_init(struct view_recorded *v);
 void view_recorded_deinit(struct view_recorded *v);
 /* Starts a run, for which every row must be added anew, at the time that decides expiry. */
 void view_recorded_begin(struct view_recorded *v, uint64_t now_ms);
-/* Copies a row into the view. `row` is an encoded object, or empty if the key is absent. */
-void view_recorded_add(struct view_recorded *v,
-                       uint8_t database,
-                       struct bytes key,
-                       struct bytes row);
-void view_recorded_add_page(struct view_recorded *v,
-                            const struct page_name *name,
-                            struct bytes page);
+/*
+ * Copies a row into the view. `row` is an encoded object, or empty if the key is absent. This and
+ * the next call may pause as view_copy does.
+ */
+MUST_CHECK bool view_recorded_add(struct view_recorded *v,
+                                  uint8_t database,
+                                  struct bytes key,
+                                  struct bytes row);
+MUST_CHECK bool view_recorded_add_page(struct view_recorded *v,
+                                       const struct page_name *name,
+                                       struct bytes page);
 /*
  * Says which pages to fetch with a key for the next run. Returns true for all, and otherwise
  * appends their numbers as u32.

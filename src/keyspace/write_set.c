@@ -321,14 +321,25 @@ void write_set_deinit(struct write_set *v)
     buf_deinit(&v->row_key);
 }
 
-static void append_keys(const struct write_set *v, struct buf *out_effects)
+/* Passes effects on until the callback refuses one. */
+struct visit {
+    write_set_effect_fn fn;
+    void *ctx;
+    bool goes_on;
+};
+
+static void visit(struct visit *to, const struct effect *e)
+{
+    to->goes_on = to->goes_on && to->fn(to->ctx, e);
+}
+
+static void visit_keys(const struct write_set *v, struct visit *to)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
     for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
         if ((v->flushed & 1u << database) != 0) {
-            effect_append(out_effects,
-                          &(struct effect){.kind = EFFECT_FLUSH, .database = database});
+            visit(to, &(struct effect){.kind = EFFECT_FLUSH, .database = database});
         }
     }
     while (omap_next(&v->rows, &at, &item)) {
@@ -340,14 +351,11 @@ static void append_keys(const struct write_set *v, struct buf *out_effects)
         if (item.value != NULL) {
             e.object = decode(item.value);
         }
-        effect_append(out_effects, &e);
+        visit(to, &e);
     }
 }
 
-static void append_page(void *ctx,
-                        uint8_t database,
-                        const struct page_name *name,
-                        struct blob *page)
+static void visit_page(void *ctx, uint8_t database, const struct page_name *name, struct blob *page)
 {
     struct effect e = {
         .kind = EFFECT_PAGE,
@@ -355,13 +363,31 @@ static void append_page(void *ctx,
         .name = *name,
         .page = blob_bytes(page),
     };
-    effect_append(ctx, &e);
+    visit(ctx, &e);
 }
 
-void write_set_effects(const struct write_set *v, struct buf *out_effects)
+bool write_set_each_effect(const struct write_set *v, write_set_effect_fn fn, void *ctx)
 {
-    append_keys(v, out_effects);
-    each_live_page(v, append_page, out_effects);
+    struct visit to = {.fn = fn, .ctx = ctx, .goes_on = true};
+    visit_keys(v, &to);
+    each_live_page(v, visit_page, &to);
+    return to.goes_on;
+}
+
+struct appending {
+    struct view *view;
+    struct buf *out;
+};
+
+static bool append_effect(void *ctx, const struct effect *e)
+{
+    struct appending *to = ctx;
+    return effect_write(to->view, to->out, e);
+}
+
+bool write_set_effects(const struct write_set *v, struct buf *out_effects)
+{
+    return write_set_each_effect(v, append_effect, &(struct appending){v->below, out_effects});
 }
 
 static void commit_page(void *ctx,
@@ -378,8 +404,10 @@ enum status write_set_commit(const struct write_set *v)
 {
     struct buf effects;
     buf_init(&effects, SIZE_MAX / 2);
-    append_keys(v, &effects);
-    enum status status = effects_apply(buf_bytes(&effects), v->below);
+    struct appending appending = {v->below, &effects};
+    struct visit to = {.fn = append_effect, .ctx = &appending, .goes_on = true};
+    visit_keys(v, &to);
+    enum status status = to.goes_on ? effects_apply(buf_bytes(&effects), v->below) : STATUS_BUSY;
     buf_deinit(&effects);
     if (status == STATUS_OK) {
         each_live_page(v, commit_page, v->below);

@@ -44,8 +44,11 @@ void write_set_init(struct write_set *v, struct view *below);
 void write_set_deinit(struct write_set *v);
 /* Forgets all changes. */
 void write_set_clear(struct write_set *v);
-/* Appends the changes as effects: the flushes first, then the keys, then the pages. */
-void write_set_effects(const struct write_set *v, struct buf *out_effects);
+/* Visits the changes as effects: flushes, then keys, then pages. Returns false once fn has. */
+typedef bool (*write_set_effect_fn)(void *ctx, const struct effect *effect);
+MUST_CHECK bool write_set_each_effect(const struct write_set *v, write_set_effect_fn fn, void *ctx);
+/* Appends those effects. It may pause as view_append does. */
+MUST_CHECK bool write_set_effects(const struct write_set *v, struct buf *out_effects);
 /* Has the same result as applying the effects to `below`, but copies no page. */
 MUST_CHECK enum status write_set_commit(const struct write_set *v);
 /* Returns the memory used by the changes, in bytes. Their effects are smaller than that. */

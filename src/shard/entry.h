@@ -18,6 +18,8 @@ enum entry_kind {
 
 #define ENTRY_HEADER_BYTES 24u
 #define ENTRY_COMMAND_HEADER_BYTES 40u
+/* entry_join needs this much space in front of the only argument of a command. */
+#define ENTRY_JOIN_BYTES (ENTRY_HEADER_BYTES + ENTRY_COMMAND_HEADER_BYTES + sizeof(uint32_t))
 
 struct entry_header {
     uint32_t count; /* number of commands */

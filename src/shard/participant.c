@@ -347,27 +347,38 @@ bool participant_is_closed(const struct participant *p, const struct txn_id *id)
     return id->start_number <= closed;
 }
 
+static struct blob *row_of(const struct txn_record *record)
+{
+    struct blob *value = blob_create(txn_record_size(record));
+    txn_record_encode(record, value->data);
+    return value;
+}
+
 static void put_record(struct participant *p,
                        const struct txn_id *id,
                        const struct txn_record *record)
 {
-    struct blob *value = blob_create(txn_record_size(record));
-    txn_record_encode(record, value->data);
-    row_put(p, id, value);
+    row_put(p, id, row_of(record));
+}
+
+void participant_vote_row(struct participant *p, const struct txn_id *id, struct blob *row)
+{
+    struct txn_record record = record_of(blob_bytes(row));
+    bool is_yes = record.state == TXN_STATE_YES;
+    ensure(is_yes || txn_state_is_no(record.state));
+    ensure(participant_state(p, id) == TXN_STATE_NONE);
+    if (is_yes) {
+        ensure(!participant_is_closed(p, id));
+        take_locks(p, id, &record);
+    }
+    row_put(p, id, row);
 }
 
 void participant_vote(struct participant *p,
                       const struct txn_id *id,
                       const struct txn_record *record)
 {
-    bool is_yes = record->state == TXN_STATE_YES;
-    ensure(is_yes || txn_state_is_no(record->state));
-    ensure(participant_state(p, id) == TXN_STATE_NONE);
-    if (is_yes) {
-        ensure(!participant_is_closed(p, id));
-        take_locks(p, id, record);
-    }
-    put_record(p, id, record);
+    participant_vote_row(p, id, row_of(record));
 }
 
 static void put_tombstone(struct participant *p, const struct txn_id *id)
@@ -585,15 +596,15 @@ void participant_each_prepared(const struct participant *p,
 /* ---- saving ---------------------------------------------------------------------------------- */
 
 void participant_save(struct participant *p,
-                      void (*row)(void *ctx, const struct txn_id *id, const struct bytes *value),
+                      void (*row)(void *ctx, const struct txn_id *id, struct blob *value),
                       void *ctx)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
     while (omap_next(&p->unsaved, &at, &item)) {
         struct txn_id id = row_id(item.key);
-        struct bytes value;
-        row(ctx, &id, row_get(p, &id, &value) ? &value : NULL);
+        struct omap_item found;
+        row(ctx, &id, omap_get(&p->rows, item.key, &found) ? found.value : NULL);
     }
     omap_deinit(&p->unsaved);
     omap_init(&p->unsaved);

@@ -36,6 +36,8 @@ bool participant_conflicts(const struct participant *p, struct bytes locks, uint
 void participant_vote(struct participant *p,
                       const struct txn_id *id,
                       const struct txn_record *record);
+/* Does the same with an encoded record, whose reference it takes over. */
+void participant_vote_row(struct participant *p, const struct txn_id *id, struct blob *row);
 /* Implements CHECK (TXN-6): writes a tombstone if the state is NONE, then returns the state. */
 enum txn_state participant_check_or_abort(struct participant *p, const struct txn_id *id);
 
@@ -116,7 +118,7 @@ void participant_each_prepared(const struct participant *p,
  * row that says which start numbers of a node are closed.
  */
 void participant_save(struct participant *p,
-                      void (*row)(void *ctx, const struct txn_id *id, const struct bytes *value),
+                      void (*row)(void *ctx, const struct txn_id *id, struct blob *value),
                       void *ctx);
 /*
  * Loads one row. Start with an empty table and pass the rows in key order. Returns CORRUPT for an

@@ -74,7 +74,6 @@ struct shard *shard_create(struct env *env,
     s->apply_view.page_changes = shard_page_changes;
     write_set_init(&s->write_set, &s->apply_view.base);
     buf_init(&s->scratch_reply, SIZE_MAX / 2);
-    buf_init(&s->answer, SIZE_MAX / 2);
     return s;
 }
 
@@ -131,7 +130,6 @@ void shard_destroy(struct shard *s)
     view_local_deinit(&s->apply_view);
     view_local_deinit(&s->read_view);
     buf_deinit(&s->scratch_reply);
-    buf_deinit(&s->answer);
     mem_free(s->args.list);
     mem_free(s->body_args.list);
     mem_free(s);
@@ -218,10 +216,12 @@ void shard_gather_write(struct shard *s,
                         const struct entry_command *c)
 {
     uint64_t rows_bytes = shard_rows_bytes(s, r->bytes);
-    bool is_shared = becomes_entry(r) && command->id != COMMAND_ID_TXNPREPARE;
+    bool is_shared = becomes_entry(r);
     struct proposal *p = is_shared ? start_proposal(s) : filling(s, r->bytes.size, rows_bytes);
     p->rows_bytes += rows_bytes;
-    if (is_shared) {
+    bool must_yield = command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, command, c);
+    /* The flag that is set below must not reach the sender's bytes. */
+    if (is_shared && !must_yield) {
         share_bytes(p, r);
     } else {
         buf_append_bytes(&p->bytes, r->bytes);
@@ -232,7 +232,7 @@ void shard_gather_write(struct shard *s,
     if (command->id == COMMAND_ID_TXNRESERVE) {
         lock_queue_reserve(s, command, c);
     }
-    if (command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, command, c)) {
+    if (must_yield) {
         size_t argument_bytes = s->args.list[1].size; /* The argument ends the command. */
         txn_work_forbid_overtaking(p->bytes.data + p->bytes.size - argument_bytes);
     }

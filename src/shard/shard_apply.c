@@ -269,7 +269,7 @@ static enum status step_task(struct shard *s, struct proposal *p)
     struct shard_request *r = find_waiting(p, &s->progress.request);
     size_t before = r != NULL ? r->reply->size : 0;
     if (r != NULL) {
-        task_take_reply(t, r->reply);
+        buf_take(r->reply, &t->reply);
     }
     s->lookups = t->lookups;
     shard_apply_cancel(s);

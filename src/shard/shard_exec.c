@@ -7,7 +7,6 @@
 #include "shard/shard_txn.h"
 
 #define VERSION_BYTES 8u
-#define SCRATCH_BYTES_KEPT 4096u
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
@@ -155,12 +154,10 @@ bool exec_compare(struct shard *s,
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-void exec_answer(struct shard *s, struct buf *reply, const struct txn_answer *answer)
+void exec_answer(struct buf *reply, const struct txn_answer *answer)
 {
-    buf_clear(&s->answer, SCRATCH_BYTES_KEPT);
-    txn_answer_append(&s->answer, answer);
-    resp_write_bulk(reply, buf_bytes(&s->answer));
-    buf_clear(&s->answer, SCRATCH_BYTES_KEPT);
+    bool is_done = txn_answer_reply(NULL, reply, answer);
+    ensure(is_done);
 }
 
 /* ---- reads ----------------------------------------------------------------------------------- */
@@ -193,9 +190,8 @@ static bool add_version(void *ctx, uint8_t database, struct bytes key, bool is_w
     return true;
 }
 
-/* Writes the replies of the commands, or the reason why there are none. */
-static void answer_exec(struct shard *s,
-                        const struct exec *e,
+/* Writes the replies of the commands, or the reason why there are none. It may pause. */
+static bool answer_exec(const struct exec *e,
                         const struct txn_work *work,
                         struct bytes versions,
                         struct buf *reply)
@@ -203,7 +199,7 @@ static void answer_exec(struct shard *s,
     struct txn_answer answer = {.state = TXN_STATE_COMMITTED, .versions = versions};
     if (e->is_too_large) {
         resp_write_error(reply, "ERR the replies of the transaction are too large");
-        return;
+        return true;
     }
     if (e->has_failed && (work->flags & TXN_STRICT) != 0) {
         answer.state = TXN_STATE_NO_ERROR;
@@ -213,7 +209,7 @@ static void answer_exec(struct shard *s,
         answer.reply_count = e->reply_count;
         answer.replies = buf_bytes(&e->replies);
     }
-    exec_answer(s, reply, &answer);
+    return txn_answer_reply(e->view, reply, &answer);
 }
 
 /* Adds the versions of the commands' keys only; compares already carry theirs. */
@@ -242,14 +238,12 @@ static bool read_exec(struct shard *s,
     }
     if (differs) {
         struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
-        exec_answer(s, reply, &answer);
+        exec_answer(reply, &answer);
         return true;
     }
     exec_init(&e, &versions->view->base, now_ms, next_seed(s));
-    bool is_done = add_versions(s, &work, versions) && exec_run(s, &e, &work);
-    if (is_done) {
-        answer_exec(s, &e, &work, buf_bytes(&versions->out), reply);
-    }
+    bool is_done = add_versions(s, &work, versions) && exec_run(s, &e, &work) &&
+                   answer_exec(&e, &work, buf_bytes(&versions->out), reply);
     exec_deinit(&e);
     return is_done;
 }
@@ -269,7 +263,7 @@ static bool read_versions(struct shard *s, struct versions *versions, struct buf
         .state = TXN_STATE_COMMITTED,
         .versions = buf_bytes(&versions->out),
     };
-    exec_answer(s, reply, &answer);
+    exec_answer(reply, &answer);
     return true;
 }
 
@@ -277,20 +271,10 @@ static bool read_versions(struct shard *s, struct versions *versions, struct buf
 static bool add_row(struct view *view, const struct txn_key *key, struct buf *rows)
 {
     struct object object;
-    struct buf bytes;
     view_select(view, key->database);
     enum status status = view_get(view, key->key, &object);
-    if (status == STATUS_NOT_CACHED) {
-        return false;
-    }
-    buf_init(&bytes, SIZE_MAX / 2);
-    if (status == STATUS_OK) {
-        object_encode(&object, buf_reserve(&bytes, object_size(&object)));
-        buf_extend(&bytes, object_size(&object));
-    }
-    txn_row_append(rows, buf_bytes(&bytes));
-    buf_deinit(&bytes);
-    return true;
+    return status != STATUS_NOT_CACHED &&
+           txn_row_write(view, rows, status == STATUS_OK ? &object : NULL);
 }
 
 /* Appends, as effects, the pages that are asked for and exist, until `out` has passed bytes_max. */
@@ -313,14 +297,14 @@ static bool add_pages(struct view *view,
         uint32_t last = key->wants_all ? object.extent.count - 1 : number;
         struct blob *page =
             number < object.extent.count ? pages_get_towards(&p, number, last) : NULL;
-        if (page != NULL && pages_spend(&p, page->size)) {
+        if (page != NULL) {
             struct effect e = {
                 .kind = EFFECT_PAGE,
                 .database = key->database,
                 .name = extent_page(&object.extent, number),
                 .page = blob_bytes(page),
             };
-            effect_append(out, &e);
+            p.status = effect_write(view, out, &e) ? STATUS_OK : STATUS_NOT_CACHED;
         }
         blob_unref(page);
     }
@@ -328,7 +312,7 @@ static bool add_pages(struct view *view,
     return p.status == STATUS_OK;
 }
 
-/* Pages come last, because the read may pause for them and versions are only right before that. */
+/* Versions come first, because they are only right before the read has paused. */
 static bool read_rows(struct shard *s, struct versions *versions, struct buf *reply)
 {
     struct view *view = &versions->view->base;
@@ -337,8 +321,12 @@ static bool read_rows(struct shard *s, struct versions *versions, struct buf *re
     struct txn_key key;
     bool is_done = true;
     buf_init(&rows, SIZE_MAX / 2);
+    while (is_done && txn_key_take(&keys, &key) == STATUS_OK) {
+        is_done = add_version(versions, key.database, key.key, false);
+    }
+    keys = s->args.list[1];
     while (is_done && rows.size <= SHARD_TXN_ROWS_BYTES && txn_key_take(&keys, &key) == STATUS_OK) {
-        is_done = add_row(view, &key, &rows) && add_version(versions, key.database, key.key, false);
+        is_done = add_row(view, &key, &rows);
     }
     size_t objects_bytes = rows.size;
     keys = s->args.list[1];
@@ -360,7 +348,7 @@ static bool read_rows(struct shard *s, struct versions *versions, struct buf *re
         if (rows.size > objects_bytes) {
             answer.pages = bytes_of(rows.data + objects_bytes, rows.size - objects_bytes);
         }
-        exec_answer(s, reply, &answer);
+        is_done = txn_answer_reply(view, reply, &answer);
     }
     buf_deinit(&rows);
     return is_done;

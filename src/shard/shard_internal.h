@@ -255,7 +255,6 @@ struct shard {
     uint64_t led_since_us;      /* when leadership was won */
     struct write_set write_set; /* layered over apply_view */
     struct shard_args body_args;
-    struct buf answer; /* scratch */
 
     struct buf row_key;  /* scratch */
     struct buf row_keys; /* scratch for keys that are prefetched together */

@@ -142,7 +142,7 @@ static void finish(struct shard *s, struct reader *reader, bool is_answered)
         for (struct list *link = reader->link.next; link != &s->readers; link = link->next) {
             reader_of(link)->older_bytes += t->reply.size;
         }
-        task_take_reply(t, r->reply);
+        buf_take(r->reply, &t->reply);
     }
     shard_forget_reader(r);
     r->is_copied = is_answered;

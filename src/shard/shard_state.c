@@ -39,7 +39,7 @@ static void put_client_sessions_row(void *ctx,
     put_row(s, value);
 }
 
-static void put_txn_row(void *ctx, const struct txn_id *id, const struct bytes *value)
+static void put_txn_row(void *ctx, const struct txn_id *id, struct blob *value)
 {
     struct shard *s = ctx;
     buf_clear(&s->row_key, SIZE_MAX);
@@ -49,7 +49,11 @@ static void put_txn_row(void *ctx, const struct txn_id *id, const struct bytes *
                        id->node,
                        id->start_number,
                        id->sequence);
-    put_row(s, value);
+    if (value != NULL) {
+        store_put(s->store, buf_bytes(&s->row_key), blob_ref(value)); /* It may be large. */
+    } else {
+        put_row(s, NULL);
+    }
 }
 
 static void put_deletions_row(void *ctx, uint32_t block, const struct bytes *value)

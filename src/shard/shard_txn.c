@@ -119,16 +119,16 @@ static uint32_t count_replies(struct bytes replies)
     return count;
 }
 
-static void answer_state(struct shard *s, enum txn_state state, struct buf *reply)
+static void answer_state(enum txn_state state, struct buf *reply)
 {
     struct txn_answer answer = {.state = state};
-    exec_answer(s, reply, &answer);
+    exec_answer(reply, &answer);
 }
 
-static void answer_count(struct shard *s, uint64_t prepared, struct buf *reply)
+static void answer_count(uint64_t prepared, struct buf *reply)
 {
     struct txn_answer answer = {.prepared = prepared};
-    exec_answer(s, reply, &answer);
+    exec_answer(reply, &answer);
 }
 
 /* Answers with the recorded state and replies, or with NONE or FINISHED if there is no record. */
@@ -144,7 +144,7 @@ static void answer_recorded(struct shard *s, const struct txn_id *id, struct buf
             answer.reply_count = count_replies(record.reply);
         }
     }
-    exec_answer(s, reply, &answer);
+    exec_answer(reply, &answer);
 }
 
 /* Answers a transaction that is too large. Nothing was executed, and no vote is recorded. */
@@ -238,14 +238,20 @@ static void begin_view(struct shard *s)
     view_local_begin(&s->apply_view, &space, s->time_ms, 0);
 }
 
-/* Applies effects, or without them the write set, to the rows. Every key that they delete counts as
- * having existed (TXN-22). */
+/*
+ * Applies effects, or without them the write set, to the rows. Every key that they delete counts as
+ * having existed (TXN-22). It may pause before it writes.
+ */
 static enum status do_effects(struct shard *s, const struct bytes *effects)
 {
     s->apply_view.notes_absent = s->level >= LEVEL_DELETIONS;
     enum status status = effects != NULL ? effects_apply(*effects, &s->apply_view.base)
                                          : write_set_commit(&s->write_set);
     s->apply_view.notes_absent = false;
+    if (status == STATUS_BUSY) {
+        reached("shard: effects are applied in steps");
+        return shard_apply_stopped(s);
+    }
     status = status == STATUS_OK ? STATUS_OK : shard_apply_stopped(s);
     ensure(status != STATUS_NOT_CACHED); /* All keys are cached or kept. */
     return status;
@@ -276,7 +282,7 @@ static enum status run_on_write_set(struct shard *s,
     return status;
 }
 
-static void answer_exec(struct shard *s, const struct exec *e, bool is_strict, struct buf *reply)
+static void answer_exec(const struct exec *e, bool is_strict, struct buf *reply)
 {
     struct txn_answer answer = {
         .state = TXN_STATE_COMMITTED,
@@ -292,7 +298,7 @@ static void answer_exec(struct shard *s, const struct exec *e, bool is_strict, s
         answer.reply_count = 1;
         answer.replies = exec_error(e);
     }
-    exec_answer(s, reply, &answer);
+    exec_answer(reply, &answer);
 }
 
 static enum status run_exec(struct shard *s,
@@ -313,7 +319,7 @@ static enum status run_exec(struct shard *s,
         ensure(status != STATUS_NOT_CACHED); /* Its keys are cached and have no pages. */
     }
     if (status == STATUS_OK) {
-        answer_exec(s, &e, is_strict, reply);
+        answer_exec(&e, is_strict, reply);
     }
     exec_deinit(&e);
     return status;
@@ -337,7 +343,7 @@ static enum status apply_exec(struct shard *s,
     }
     if (differs) {
         struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
-        exec_answer(s, reply, &answer);
+        exec_answer(reply, &answer);
         return STATUS_OK;
     }
     return run_exec(s, work, is_heavy, seed, reply);
@@ -453,39 +459,59 @@ static enum status meets_locked_expiry(struct shard *s, struct bytes locks, bool
 /* Holds a vote under construction. */
 struct vote {
     const struct txn_work *work;
-    struct txn_record record;
     struct buf locks;
     uint32_t lock_count;
     struct buf effects;
     bool is_too_large; /* If set, no vote is recorded. */
 };
 
-static void give(struct shard *s, struct vote *v, enum txn_state state, struct bytes reply)
+static struct txn_record record_of(const struct vote *v, enum txn_state state, struct bytes reply)
 {
-    v->record = (struct txn_record){
+    return (struct txn_record){
         .state = state,
         .content_hash = txn_work_hash(v->work),
         .time_ms = v->work->time_ms,
         .reply = reply,
     };
-    if (state == TXN_STATE_YES) {
-        v->record.participant_count = v->work->participant_count;
-        v->record.participants = v->work->participants;
-        v->record.lock_count = v->lock_count;
-        v->record.locks = buf_bytes(&v->locks);
-        v->record.effects =
-            (v->work->flags & TXN_IS_EFFECTS) != 0 ? v->work->body : buf_bytes(&v->effects);
-        set_since(s, &v->work->id);
+}
+
+/* Votes no. */
+static void give(struct shard *s, struct vote *v, enum txn_state state, struct bytes reply)
+{
+    struct txn_record record = record_of(v, state, reply);
+    participant_vote(s->participant, &v->work->id, &record);
+}
+
+static enum status record_yes(struct shard *s,
+                              struct vote *v,
+                              struct bytes effects,
+                              struct bytes reply)
+{
+    /* Hashing a large body takes a step by itself, and should not happen twice. */
+    if (!view_spend(&s->apply_view.base, v->work->body.size)) {
+        return shard_apply_stopped(s);
     }
-    participant_vote(s->participant, &v->work->id, &v->record);
+    struct txn_record record = record_of(v, TXN_STATE_YES, reply);
+    record.participant_count = v->work->participant_count;
+    record.participants = v->work->participants;
+    record.lock_count = v->lock_count;
+    record.locks = buf_bytes(&v->locks);
+    record.effects = effects;
+    struct blob *row = txn_record_row(&s->apply_view.base, &record);
+    if (row == NULL) {
+        return shard_apply_stopped(s);
+    }
+    set_since(s, &v->work->id);
+    participant_vote_row(s->participant, &v->work->id, row);
+    return STATUS_OK;
 }
 
 /* Votes yes, unless the record is too large by itself or together with those already prepared. */
-static void give_yes(struct shard *s, struct vote *v, const struct exec *e)
+static enum status give_yes(struct shard *s, struct vote *v, const struct exec *e)
 {
     bool is_effects = (v->work->flags & TXN_IS_EFFECTS) != 0;
-    uint64_t effects = is_effects ? v->work->body.size : v->effects.size;
-    uint64_t size = effects + e->replies.size + v->locks.size;
+    struct bytes effects = is_effects ? v->work->body : buf_bytes(&v->effects);
+    uint64_t size = effects.size + e->replies.size + v->locks.size;
     uint64_t prepared = participant_prepared_bytes(s->participant);
     if (e->is_too_large || size > SHARD_TXN_RECORD_BYTES) {
         v->is_too_large = true;
@@ -493,8 +519,9 @@ static void give_yes(struct shard *s, struct vote *v, const struct exec *e)
         reached("shard: too much is prepared already");
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
     } else {
-        give(s, v, TXN_STATE_YES, buf_bytes(&e->replies));
+        return record_yes(s, v, effects, buf_bytes(&e->replies));
     }
+    return STATUS_OK;
 }
 
 /* Computes the effects and replies once the lock checks and compares have passed. */
@@ -513,8 +540,8 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
     } else if (e.has_failed && (v->work->flags & TXN_STRICT) != 0) {
         give(s, v, TXN_STATE_NO_ERROR, exec_error(&e));
     } else {
-        write_set_effects(&s->write_set, &v->effects);
-        give_yes(s, v, &e);
+        status = write_set_effects(&s->write_set, &v->effects) ? give_yes(s, v, &e)
+                                                               : shard_apply_stopped(s);
     }
     write_set_clear(&s->write_set);
     exec_deinit(&e);
@@ -660,7 +687,7 @@ static enum status apply_outcome(struct shard *s,
                                   : "ABORT where it was committed (TXN-7)");
     }
     if (status == STATUS_OK) {
-        answer_state(s, participant_state(s->participant, id), reply);
+        answer_state(participant_state(s->participant, id), reply);
     }
     return status;
 }
@@ -670,7 +697,7 @@ static enum status apply_end(struct shard *s, const struct txn_id *id, struct bu
     if (!participant_end(s->participant, id->node, id->start_number)) {
         return violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
     }
-    answer_count(s, 0, reply);
+    answer_count(0, reply);
     return STATUS_OK;
 }
 
@@ -698,10 +725,10 @@ static enum status apply_order(struct shard *s, const struct command *command, s
         }
         return status;
     case COMMAND_ID_TXNMARK:
-        answer_count(s, 0, reply);
+        answer_count(0, reply);
         return STATUS_OK;
     case COMMAND_ID_TXNCLOSE:
-        answer_count(s, participant_close(s->participant, id->node, id->start_number), reply);
+        answer_count(participant_close(s->participant, id->node, id->start_number), reply);
         return STATUS_OK;
     default:
         return apply_end(s, id, reply);
@@ -718,7 +745,7 @@ enum status shard_txn_apply(struct shard *s,
     struct txn_work work;
     if (command->id == COMMAND_ID_TXNRESERVE) {
         /* The answer only says that the earlier writes to the keys are applied. */
-        answer_state(s, TXN_STATE_COMMITTED, reply);
+        answer_state(TXN_STATE_COMMITTED, reply);
         return STATUS_OK;
     }
     if (command->id != COMMAND_ID_EXEC && command->id != COMMAND_ID_TXNPREPARE) {

@@ -84,6 +84,6 @@ static inline struct bytes exec_error(const struct exec *e)
     return bytes_of(e->replies.data + e->error_at, e->error_bytes);
 }
 /* Writes the answer as one RESP bulk. */
-void exec_answer(struct shard *s, struct buf *reply, const struct txn_answer *answer);
+void exec_answer(struct buf *reply, const struct txn_answer *answer);
 
 #endif

@@ -147,15 +147,6 @@ void task_destroy(struct task *t)
     }
 }
 
-void task_take_reply(struct task *t, struct buf *to)
-{
-    if (to->size == 0) {
-        buf_move(to, &t->reply);
-    } else {
-        buf_append_bytes(to, buf_bytes(&t->reply));
-    }
-}
-
 void task_sleep(struct task *t)
 {
     t->is_asleep = true;

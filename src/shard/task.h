@@ -47,8 +47,6 @@ struct task *task_create(struct shard *s, const struct task_options *options);
 void task_destroy(struct task *t);
 /* Lets the command do this much work. Returns true if it has ended; otherwise it is asleep. */
 MUST_CHECK bool task_resume(struct task *t, uint64_t work_max);
-/* Appends the reply of an ended command, without a copy if `to` is empty. */
-void task_take_reply(struct task *t, struct buf *to);
 /* Puts a task to sleep until a later turn. */
 void task_sleep(struct task *t);
 /* For run(): waits until the rows of all the command's keys are kept. False is as in view_pause. */

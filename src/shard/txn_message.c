@@ -6,6 +6,7 @@
 #include "base/endian.h"
 #include "keyspace/effects.h"
 #include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
 
 #define ID_BYTES 16u
 #define WORK_BYTES 56u /* followed by participants, compares, body */
@@ -136,6 +137,11 @@ static enum status check_compares(struct bytes compares, uint32_t count)
 }
 
 /* ---- work ------------------------------------------------------------------------------------ */
+
+size_t txn_work_head_bytes(uint32_t participant_count, size_t compares_bytes)
+{
+    return WORK_BYTES + (size_t)participant_count * PARTICIPANT_BYTES + compares_bytes;
+}
 
 void txn_work_append(struct buf *out, const struct txn_work *w)
 {
@@ -325,7 +331,7 @@ enum status txn_key_take(struct bytes *keys, struct txn_key *out_key)
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-void txn_answer_append(struct buf *out, const struct txn_answer *a)
+static bool write_answer(struct view *view, struct buf *out, const struct txn_answer *a)
 {
     ensure(a->versions.size % VERSION_BYTES == 0);
     uint8_t *p = buf_reserve(out, ANSWER_BYTES);
@@ -339,10 +345,26 @@ void txn_answer_append(struct buf *out, const struct txn_answer *a)
     put_u32_le(p + ANSWER_ROWS_BYTES, (uint32_t)a->rows.size);
     put_u32_le(p + ANSWER_PAGES_BYTES, (uint32_t)a->pages.size);
     buf_extend(out, ANSWER_BYTES);
-    buf_append_bytes(out, a->replies);
-    buf_append_bytes(out, a->versions);
-    buf_append_bytes(out, a->rows);
-    buf_append_bytes(out, a->pages);
+    return view_append(view, out, a->replies) && view_append(view, out, a->versions) &&
+           view_append(view, out, a->rows) && view_append(view, out, a->pages);
+}
+
+void txn_answer_append(struct buf *out, const struct txn_answer *a)
+{
+    bool is_done = write_answer(NULL, out, a);
+    ensure(is_done);
+}
+
+bool txn_answer_reply(struct view *view, struct buf *reply, const struct txn_answer *a)
+{
+    size_t size = ANSWER_BYTES + a->replies.size + a->versions.size + a->rows.size + a->pages.size;
+    size_t at = 0;
+    resp_write_bulk_room(reply, size, &at);
+    size_t end = reply->size;
+    reply->size = at; /* The answer is appended into the room, which it fills exactly. */
+    bool is_done = write_answer(view, reply, a);
+    reply->size = end;
+    return is_done;
 }
 
 /* Returns true if the bytes are exactly `count` RESP values. */
@@ -403,6 +425,13 @@ void txn_row_append(struct buf *out, struct bytes object)
     put_u32_le(p, (uint32_t)object.size);
     buf_extend(out, ROW_BYTES);
     buf_append_bytes(out, object);
+}
+
+bool txn_row_write(struct view *view, struct buf *out, const struct object *object)
+{
+    put_u32_le(buf_reserve(out, ROW_BYTES), object != NULL ? (uint32_t)object_size(object) : 0);
+    buf_extend(out, ROW_BYTES);
+    return object == NULL || view_append_object(view, out, object);
 }
 
 enum status txn_row_take(struct bytes *rows, struct bytes *out_object)

@@ -9,6 +9,7 @@
 #ifndef SHARD_TXN_MESSAGE_H
 #define SHARD_TXN_MESSAGE_H
 
+#include "keyspace/view.h"
 #include "shard/entry.h"
 #include "shard/txn_record.h"
 
@@ -80,6 +81,8 @@ struct txn_work {
 
 void txn_compare_append(struct buf *compares, const struct txn_compare *compare);
 MUST_CHECK enum status txn_compare_take(struct bytes *compares, struct txn_compare *out_compare);
+/* Returns how many bytes precede the body. */
+size_t txn_work_head_bytes(uint32_t participant_count, size_t compares_bytes);
 void txn_work_append(struct buf *out, const struct txn_work *work);
 /*
  * Decodes and validates everything except the arguments of the commands in the body. Returns
@@ -147,10 +150,16 @@ struct txn_answer {
     struct bytes pages; /* ROWS: the pages that were asked for and exist, as effects */
 };
 void txn_answer_append(struct buf *out, const struct txn_answer *answer);
+/* Appends the answer as one RESP bulk string. It may pause as view_append does. */
+MUST_CHECK bool txn_answer_reply(struct view *view,
+                                 struct buf *reply,
+                                 const struct txn_answer *answer);
 MUST_CHECK enum status txn_answer_read(struct bytes reply, struct txn_answer *out_answer);
 
 /* Appends a key's object, encoded as in its row and with its version. Empty means absent. */
 void txn_row_append(struct buf *out, struct bytes object);
+/* Does the same for a decoded object, or NULL. It may pause as view_append does. */
+MUST_CHECK bool txn_row_write(struct view *view, struct buf *out, const struct object *object);
 MUST_CHECK enum status txn_row_take(struct bytes *rows, struct bytes *out_object);
 
 #endif

@@ -132,7 +132,8 @@ static bool is_consistent(const struct txn_record *r)
     return is_good && (!is_prepared || r->participant_count > 0);
 }
 
-void txn_record_encode(const struct txn_record *r, uint8_t *out_bytes)
+/* Writes what precedes the reply and the effects, and returns their place. */
+static uint8_t *encode_head(const struct txn_record *r, uint8_t *out_bytes)
 {
     ensure(is_consistent(r) && are_participants(r->participants));
     ensure(check_locks(r->locks, r->lock_count) == STATUS_OK);
@@ -146,9 +147,23 @@ void txn_record_encode(const struct txn_record *r, uint8_t *out_bytes)
     put_u32_le(out_bytes + RECORD_LOCKS_BYTES, (uint32_t)r->locks.size);
     put_u32_le(out_bytes + RECORD_REPLY_BYTES, (uint32_t)r->reply.size);
     uint8_t *at = put(out_bytes + RECORD_BYTES, r->participants);
-    at = put(at, r->locks);
-    at = put(at, r->reply);
-    (void)put(at, r->effects);
+    return put(at, r->locks);
+}
+
+void txn_record_encode(const struct txn_record *r, uint8_t *out_bytes)
+{
+    (void)put(put(encode_head(r, out_bytes), r->reply), r->effects);
+}
+
+struct blob *txn_record_row(struct view *view, const struct txn_record *r)
+{
+    struct blob *row = blob_create(txn_record_size(r));
+    uint8_t *at = encode_head(r, row->data);
+    if (!view_copy(view, at, r->reply) || !view_copy(view, at + r->reply.size, r->effects)) {
+        blob_unref(row);
+        return NULL;
+    }
+    return row;
 }
 
 /* Takes `size` bytes off the front of *rest. Returns false if there are too few. */

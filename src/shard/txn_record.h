@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/status.h"
+#include "keyspace/view.h"
 
 /* Identifies a transaction by its coordinator and a sequence number (TXN-11). */
 struct txn_id {
@@ -67,6 +68,8 @@ MUST_CHECK enum status txn_lock_take(struct bytes *locks, struct txn_lock *out_l
 size_t txn_record_size(const struct txn_record *record);
 /* Writes txn_record_size(record) bytes. */
 void txn_record_encode(const struct txn_record *record, uint8_t *out_bytes);
+/* Returns the same bytes as a new blob. It may pause, and fail, as view_copy_blob does. */
+struct blob *txn_record_row(struct view *view, const struct txn_record *record);
 /*
  * Decodes and validates a record, except for the content of its reply and effects. Returns CORRUPT
  * if it is invalid and UNSUPPORTED if a newer build wrote it.

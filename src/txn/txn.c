@@ -251,10 +251,13 @@ void txn_exchange_start(struct txn_exchange *e,
         .resp = resp,
         .stream = stream != NULL ? stream : &e->stream,
         .reply = &e->reply,
+        .memory = e->memory,
         .done = on_replied,
     };
+    e->memory = NULL;
     router_submit_to_group(e->m->router, group, &e->request);
     e->request.args = NULL;
+    e->request.memory = NULL;
 }
 
 struct buf *txn_scratch(struct txn_manager *m)

@@ -40,16 +40,15 @@ static bool record_rows(struct txn *t, uint32_t place)
         struct bytes row;
         enum status status = txn_key_take(&keys, &key);
         ensure(status == STATUS_OK);
-        if (answer.rows.size == 0 || txn_row_take(&answer.rows, &row) != STATUS_OK) {
+        if (answer.rows.size == 0 || txn_row_take(&answer.rows, &row) != STATUS_OK ||
+            !view_recorded_add(&t->recorded, key.database, key.key, row)) {
             return false;
         }
-        view_recorded_add(&t->recorded, key.database, key.key, row);
     }
     for (struct effect e; effect_take(&answer.pages, &e) == STATUS_OK;) {
-        if (e.kind != EFFECT_PAGE || !view_spend(&t->recorded.base, WORK_PAGE + e.page.size)) {
+        if (e.kind != EFFECT_PAGE || !view_recorded_add_page(&t->recorded, &e.name, e.page)) {
             return false;
         }
-        view_recorded_add_page(&t->recorded, &e.name, e.page);
     }
     buf_append_bytes(expected, answer.versions); /* needed for validation */
     buf_append_bytes(expected, buf_bytes(&t->plan.groups[place].watch_versions));
@@ -145,21 +144,21 @@ static struct plan_group *group_of_slot(struct txn *t, uint16_t slot)
     return &t->plan.groups[plan_place(&t->plan, group)];
 }
 
-static void keep_effects(struct txn *t, const struct write_set *write_set)
+/* A body leaves room for all that precedes it in an entry, so that it is never copied again. */
+static bool keep_effect(void *ctx, const struct effect *e)
 {
-    struct buf all;
-    buf_init(&all, SIZE_MAX / 2);
-    if (!t->has_error && !t->recorded.has_missed) {
-        write_set_effects(write_set, &all);
+    struct txn *t = ctx;
+    ensure(e->kind != EFFECT_FLUSH);
+    struct plan_group *group = group_of_slot(t, effect_slot(e));
+    if (group->body.size == 0) {
+        size_t room =
+            ENTRY_JOIN_BYTES + txn_work_head_bytes(t->plan.group_count, group->compares.size);
+        (void)buf_reserve(&group->body, room);
+        buf_extend(&group->body, room);
+        buf_skip_front(&group->body, room);
     }
-    t->has_effects = all.size > 0;
-    for (struct bytes rest = buf_bytes(&all); rest.size > 0;) {
-        struct effect e;
-        enum status status = effect_take(&rest, &e);
-        ensure(status == STATUS_OK && e.kind != EFFECT_FLUSH);
-        effect_append(&group_of_slot(t, effect_slot(&e))->body, &e);
-    }
-    buf_deinit(&all);
+    t->has_effects = true;
+    return effect_write(&t->recorded.base, &group->body, e);
 }
 
 /* Collects the names of the keys that the client watches. */
@@ -199,6 +198,16 @@ static void add_compares(struct txn *t, uint32_t place, const struct omap *watch
             group->compare_count++;
         }
     }
+}
+
+static void add_all_compares(struct txn *t)
+{
+    struct omap watched;
+    collect_watched(t, &watched);
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        add_compares(t, i, &watched);
+    }
+    omap_deinit(&watched);
 }
 
 static void forget_last_run(struct txn *t)
@@ -256,8 +265,10 @@ static void run(void *ctx)
     write_set.says_due = true;
     t->fits =
         !t->recorded.is_damaged && run_commands(t, &write_set) && view_spend(&write_set.base, 0);
-    if (t->fits) {
-        keep_effects(t, &write_set);
+    t->has_effects = false;
+    if (t->fits && !t->recorded.has_missed) {
+        add_all_compares(t);
+        t->fits = t->has_error || write_set_each_effect(&write_set, keep_effect, t);
     }
     write_set_deinit(&write_set);
     t->recorded.base.execution = NULL;
@@ -277,12 +288,6 @@ static void refuse_size(struct txn *t)
 /* Goes on from a run that had all its rows. */
 static void conclude(struct txn *t)
 {
-    struct omap watched;
-    collect_watched(t, &watched);
-    for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        add_compares(t, i, &watched);
-    }
-    omap_deinit(&watched);
     if (!t->fits || is_too_large(t)) {
         refuse_size(t);
     } else if (t->has_effects && t->recorded.is_unsettled) {
@@ -335,6 +340,6 @@ void txn_gateway_run(struct txn *t)
 
 void txn_gateway_answer(struct txn *t)
 {
-    buf_append_bytes(t->request->replies, buf_bytes(&t->replies));
+    buf_take(t->request->replies, &t->replies);
     txn_finish(t, t->has_error ? TXN_FAILED : TXN_COMMITTED);
 }

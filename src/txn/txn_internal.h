@@ -71,7 +71,8 @@ struct txn_exchange {
     struct router_request request;
     struct router_stream stream; /* used unless the caller supplies a stream */
     struct txn_manager *m;
-    struct buf reply; /* valid until the next command starts */
+    struct buf reply;   /* valid until the next command starts */
+    struct buf *memory; /* router_request.memory for the next command only */
     bool is_busy;
     void (*done)(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer);
 };

@@ -92,11 +92,12 @@ const char *txn_attempt_state(const struct txn_attempt *attempt)
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-static void append_prepare(const struct txn_part *part, struct buf *out)
+/* Effects serve only one attempt, so the router may take over their memory. */
+static struct bytes encode_prepare(struct txn_part *part, struct buf *scratch)
 {
     const struct txn_attempt *attempt = part->attempt;
     const struct txn_plan *plan = &attempt->txn->plan;
-    const struct plan_group *group = &plan->groups[plan_place(plan, part->group)];
+    struct plan_group *group = &plan->groups[plan_place(plan, part->group)];
     bool is_effects = plan->way == TXN_WAY_GATEWAY;
     struct txn_work work = {
         .id = attempt->id,
@@ -108,9 +109,18 @@ static void append_prepare(const struct txn_part *part, struct buf *out)
         .command_count = is_effects ? 0 : group->command_count,
         .participants = buf_bytes(&attempt->participants),
         .compares = buf_bytes(&group->compares),
-        .body = buf_bytes(&group->body),
+        .body = is_effects ? (struct bytes){0} : buf_bytes(&group->body),
     };
-    txn_work_append(out, &work);
+    txn_work_append(scratch, &work);
+    if (!is_effects || group->body.size == 0) {
+        return buf_bytes(scratch);
+    }
+    buf_unskip_front(&group->body, scratch->size);
+    memcpy(group->body.data, scratch->data, scratch->size);
+    struct bytes argument = buf_bytes(&group->body);
+    buf_unskip_front(&group->body, ENTRY_JOIN_BYTES);
+    part->exchange.memory = &group->body;
+    return argument;
 }
 
 static void move(struct txn_part *part, enum part_phase phase)
@@ -125,20 +135,17 @@ static void part_send(struct txn_part *part, enum part_phase phase)
     struct txn_manager *m = attempt->m;
     move(part, phase);
     part->watermark = attempt->is_recovery ? 0 : txn_watermark(m, part->group);
-    struct buf *argument = txn_scratch(m);
+    struct buf *scratch = txn_scratch(m);
+    struct bytes argument;
     if (phase == PART_PREPARE) {
-        append_prepare(part, argument);
+        argument = encode_prepare(part, scratch);
     } else {
         struct txn_order order = {.id = attempt->id, .watermark = part->watermark};
-        txn_order_append(argument, &order);
+        txn_order_append(scratch, &order);
+        argument = buf_bytes(scratch);
     }
     uint8_t resp = attempt->txn != NULL ? attempt->txn->resp : 2;
-    txn_exchange_start(&part->exchange,
-                       phases[phase].command,
-                       part->group,
-                       resp,
-                       buf_bytes(argument),
-                       NULL);
+    txn_exchange_start(&part->exchange, phases[phase].command, part->group, resp, argument, NULL);
 }
 
 static bool is_waiting(const struct txn_part *part)
@@ -224,7 +231,7 @@ static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)
 static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
 {
     if (t->plan.way == TXN_WAY_GATEWAY) {
-        buf_append_bytes(t->request->replies, buf_bytes(&t->replies));
+        buf_take(t->request->replies, &t->replies);
         return true;
     }
     struct bytes *replies = mem_alloc(attempt->part_count * sizeof replies[0]);

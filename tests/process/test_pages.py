@@ -232,6 +232,19 @@ def test_string_of_a_released_build() -> None:
     check_delete(cluster, "key")
 
 
+def test_rename_between_groups() -> None:
+    """The pages pass the gateway, a PREPARE and a COMMIT."""
+    cluster = TimedCluster(groups=2).start()
+    target = "{%s}renamed" % cluster.keys[3 - group_of("key", 2)]
+    fill(cluster, "RPUSH")
+    wait_until(lambda: len(cluster.leaders()) == cluster.groups + 1, WAIT_SECONDS, "leaders")
+    with cluster.in_short_turns("RENAME between groups"):
+        check_eq(cluster.call("RENAME", "key", target), "OK", "RENAME")
+        check_eq(cluster.call("LLEN", target), ELEMENTS, "LLEN")
+    for at in range(0, ELEMENTS, ELEMENTS // 7):
+        check_eq(cluster.call("LINDEX", target, at), element(at), "LINDEX")
+
+
 def test_moves_between_groups() -> None:
     """The gateway fetches what the moves need, not the list, which may be too large for that."""
     cluster = Cluster(count=1, groups=2).start()
@@ -251,6 +264,12 @@ def test_moves_between_groups() -> None:
 
 if __name__ == "__main__":
     run(
-        [test_list, test_hash, test_moves_between_groups, test_string_of_a_released_build],
+        [
+            test_list,
+            test_hash,
+            test_rename_between_groups,
+            test_moves_between_groups,
+            test_string_of_a_released_build,
+        ],
         WATCHDOG_SECONDS,
     )

@@ -58,7 +58,7 @@ TEST(what_is_due_is_gone_at_once)
     CHECK_EQ(view_count(&v.base).keys, 1u);
     CHECK_EQ(view_delete(&v.base, bytes_of_text("b")), STATUS_NOT_FOUND);
     buf_init(&effects, SIZE_MAX / 2);
-    write_set_effects(&v, &effects);
+    CHECK(write_set_effects(&v, &effects));
     CHECK_EQ(effects_apply(buf_bytes(&effects), &below.base), STATUS_OK);
     buf_deinit(&effects);
     CHECK_TEXT(get(&below.base, "a"), "(none)");
@@ -129,7 +129,7 @@ TEST(a_flush_tells_what_was_put_before_it)
     CHECK_TEXT(get(&v.base, "k"), "(none)");
     CHECK_EQ(view_count(&v.base).keys, 0u);
     buf_init(&effects, SIZE_MAX / 2);
-    write_set_effects(&v, &effects);
+    CHECK(write_set_effects(&v, &effects));
     struct bytes rest = buf_bytes(&effects);
     CHECK_EQ(effect_take(&rest, &e), STATUS_OK);
     CHECK_EQ(e.kind, EFFECT_FLUSH);
@@ -251,7 +251,7 @@ TEST(effects_make_below_what_was_seen_above)
             random_change(&r, &v.base, &reference.base);
             check_same(&v.base, &reference.base);
         }
-        write_set_effects(&v, &effects);
+        CHECK(write_set_effects(&v, &effects));
         CHECK_EQ(effects_check(buf_bytes(&effects)), STATUS_OK);
         CHECK_EQ(effects_apply(buf_bytes(&effects), &below.base), STATUS_OK);
         check_same(&below.base, &reference.base);

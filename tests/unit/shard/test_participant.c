@@ -329,7 +329,7 @@ TEST(prepared_ones_are_found)
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-static void save_row(void *ctx, const struct txn_id *id, const struct bytes *value)
+static void save_row(void *ctx, const struct txn_id *id, struct blob *value)
 {
     struct omap *rows = ctx;
     uint8_t key[16];
@@ -344,9 +344,7 @@ static void save_row(void *ctx, const struct txn_id *id, const struct bytes *val
         omap_remove(rows, bytes_of(key, sizeof key));
         return;
     }
-    struct blob *blob = blob_create(value->size);
-    memcpy(blob->data, value->data, value->size);
-    omap_put(rows, bytes_of(key, sizeof key), blob);
+    omap_put(rows, bytes_of(key, sizeof key), blob_ref(value));
 }
 
 static struct txn_id id_of_key(struct bytes key)

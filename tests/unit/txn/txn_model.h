@@ -309,7 +309,7 @@ static void vote(struct group *g, const struct txn_work *work)
     } else {
         bool is_effects = (work->flags & TXN_IS_EFFECTS) != 0;
         bool has_failed = !is_effects && run_body(&write_set.base, work, &replies, &reply_count);
-        write_set_effects(&write_set, &effects);
+        CHECK(write_set_effects(&write_set, &effects));
         record.state = has_failed ? TXN_STATE_NO_ERROR : TXN_STATE_YES;
         record.reply = buf_bytes(&replies);
         if (!has_failed) {
@@ -455,7 +455,7 @@ static void read_keys(struct group *g, struct bytes keys, bool is_rows, struct s
     }
 }
 
-static void count_record(void *ctx, const struct txn_id *id, const struct bytes *value)
+static void count_record(void *ctx, const struct txn_id *id, struct blob *value)
 {
     /* Rows arrive as changes, so the set tracks which ones exist. */
     struct omap *records = ctx;
