@@ -3,6 +3,10 @@
 #include "command/string_get.h"
 #include "protocol/resp_writer.h"
 
+/* A range of this many items takes more than a step. Its reply starts with this much room. */
+#define LONG_RANGE_ITEMS (WORK_STEP / WORK_ITEM)
+#define LONG_RANGE_BYTES (8u * MIB)
+
 bool collection_open(struct collection *c,
                      struct command_call *call,
                      struct bytes key,
@@ -94,6 +98,10 @@ void collection_write(struct collection *c, struct bytes element)
 void collection_write_range(struct collection *c, unsigned parts)
 {
     struct item item;
+    /* A long range becomes a task before it writes, and leaves no outgrown buffers behind. */
+    if (tree_left(&c->tree) >= LONG_RANGE_ITEMS && pages_spend(&c->tree.pages, WORK_STEP + 1)) {
+        (void)buf_reserve(c->call->reply, LONG_RANGE_BYTES);
+    }
     while (tree_next(&c->tree, &item)) {
         if ((parts & COLLECTION_NESTED) != 0) {
             resp_write_array(c->call->reply, 2);

@@ -175,6 +175,7 @@ static enum command_result hget_run(struct command_call *call)
     }
     for (size_t i = 2; i < call->arg_count && pages_spend(&c.tree.pages, WORK_ITEM); i++) {
         struct bytes value;
+        hash_expect(&c.tree, call->args + i, call->arg_count - i, 1);
         if (hash_get(&c.tree, call->args[i], &value)) {
             collection_write(&c, value);
         } else if (collection_reply_fits(&c, 0)) {
@@ -220,6 +221,7 @@ static enum command_result hset_run(struct command_call *call)
     }
     int64_t added = 0;
     for (size_t i = 2; i < call->arg_count && collection_is_good(&c); i += 2) {
+        hash_expect(&c.tree, call->args + i, call->arg_count - i, 2);
         added += hash_set(&c.tree, call->args[i], call->args[i + 1], call->seed) ? 1 : 0;
     }
     if (call->command->id == COMMAND_ID_HMSET) {
@@ -251,6 +253,7 @@ static enum command_result hdel_run(struct command_call *call)
     }
     int64_t deleted = 0;
     for (size_t i = 2; i < call->arg_count && c.tree.count > 0 && collection_is_good(&c); i++) {
+        hash_expect(&c.tree, call->args + i, call->arg_count - i, 1);
         deleted += hash_delete(&c.tree, call->args[i]) ? 1 : 0;
     }
     resp_write_integer(call->reply, deleted);

@@ -26,6 +26,11 @@ bool hash_get(struct tree *t, struct bytes field, struct bytes *out_value);
 bool hash_set(struct tree *t, struct bytes field, struct bytes value, uint64_t seed);
 /* Returns false if the field is absent. */
 bool hash_delete(struct tree *t, struct bytes field);
+/*
+ * Announces that every step-th of these `count` arguments is a field that comes next. If the hash
+ * has just waited for a page, theirs are then fetched together, not one by one.
+ */
+void hash_expect(struct tree *t, const struct bytes *args, size_t count, size_t step);
 
 /* Works like tree_range for all items from this place on. For a small hash these are all items. */
 void hash_range_from(struct tree *t, uint32_t place);

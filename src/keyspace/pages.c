@@ -79,6 +79,7 @@ struct blob *pages_get(struct pages *p, uint32_t number)
 {
     struct blob *page = NULL;
     while ((page = pages_peek(p, number)) == NULL && p->status == STATUS_OK) {
+        p->has_waited = true;
         p->status = view_pause(p->view) ? STATUS_OK : STATUS_NOT_CACHED;
     }
     return page;

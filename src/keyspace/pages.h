@@ -19,6 +19,7 @@ struct pages {
     struct view *view;
     struct bytes key;
     struct extent extent; /* includes the pages added so far */
+    bool has_waited;      /* A page was not cached. The caller may reset this. */
     /* private */
     struct omap changed; /* page number → page */
     uint64_t charged_bytes;

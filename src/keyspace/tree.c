@@ -197,6 +197,28 @@ bool tree_seek_key(struct tree *t, struct bytes key)
     return true;
 }
 
+void tree_expect(struct tree *t, struct bytes key)
+{
+    struct bytes block = t->path[t->height].block;
+    struct blob *held = NULL;
+    for (unsigned height = t->height; height > 0; height--) {
+        uint32_t at = block_find_key(block, 1, key);
+        uint32_t next = at < block_count(block) ? block_link(block, at).page : TREE_NO_PAGE;
+        struct link link = block_link(block, at - 1);
+        blob_unref(held);
+        held = pages_peek(&t->pages, link.page);
+        block = held != NULL ? blob_bytes(held) : block_empty();
+        if (!block_is_valid(block) || block_height(block) != height - 1) {
+            break; /* The seek itself waits for the page, or reports the damage. */
+        }
+        if (height == 1 && next != TREE_NO_PAGE &&
+            block_find_key(block, 0, key) == block_count(block)) {
+            blob_unref(pages_peek(&t->pages, next)); /* The key may start the next leaf. */
+        }
+    }
+    blob_unref(held);
+}
+
 uint64_t tree_rank_of(struct tree *t, struct bytes key)
 {
     uint64_t rank = 0;
@@ -244,10 +266,12 @@ static bool enter_next_leaf(struct tree *t, bool is_forward)
         pages_damaged(&t->pages); /* The counts promised more items. */
         return false;
     }
+    t->pages.view->is_passing = t->range.leaves >= TREE_CACHED_LEAVES;
     for (; height > 0 && descend(t, height); height--) {
         struct tree_stop *below = &t->path[height - 1];
         below->at = is_forward ? 0 : block_count(below->block) - 1;
     }
+    t->pages.view->is_passing = false;
     t->range.leaves++;
     return tree_is_good(t);
 }

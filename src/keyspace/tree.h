@@ -16,6 +16,8 @@
 
 /* No tree gets this high with 2^32 pages, even if all keys have the maximum size. */
 #define TREE_HEIGHT_MAX 12u
+/* A read has only this many leaves of a range cached. The others just pass through memory. */
+#define TREE_CACHED_LEAVES 256u
 
 /* A path from the root to a leaf has one stop at each height. */
 struct tree_stop {
@@ -74,11 +76,18 @@ void tree_range(struct tree *t, uint64_t rank, uint64_t count, enum tree_directi
  * call on the tree. Any call other than this one and tree_hold ends the range.
  */
 bool tree_next(struct tree *t, struct item *out_item);
+/* Returns how many items of the range are still to come. */
+static inline uint64_t tree_left(const struct tree *t)
+{
+    return t->range.left;
+}
 /* Returns a reference, or NULL, that keeps the last item valid until it is dropped or t is saved.
  */
 struct blob *tree_hold(struct tree *t);
 /* Returns the number of items whose key is below this one. The tree must be sorted. */
 uint64_t tree_rank_of(struct tree *t, struct bytes key);
+/* Has the next missing page on the way to this key fetched as well, when the command next waits. */
+void tree_expect(struct tree *t, struct bytes key);
 
 /* The following calls copy the item. It may borrow from the same tree only under tree_hold. */
 

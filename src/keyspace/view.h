@@ -88,6 +88,9 @@ struct view {
      * the current key.
      */
     bool is_range_long;
+    /* This hint says that the pages now asked for are part of a long pass, and not worth caching.
+     */
+    bool is_passing;
 };
 
 /*

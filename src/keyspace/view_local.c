@@ -38,14 +38,24 @@ static uint32_t hash_of(const struct view_local *v, struct bytes key)
     return row_key_hash(key) + v->space.database * DELETIONS_DATABASE_STEP;
 }
 
+/*
+ * A long read would replace the whole cache with pages that it needs once. It may hold them itself,
+ * because a page that has changed since its start is among the kept rows (STEP-3).
+ */
+static bool is_passing(const struct view_local *v)
+{
+    return v->base.is_passing && v->is_keeping && v->operations == NULL;
+}
+
 enum status local_row(struct view_local *v, struct bytes row_key, struct blob **out_row)
 {
     struct omap_item item;
-    if (v->is_keeping && omap_get(&v->kept, row_key, &item)) {
+    if (v->is_keeping &&
+        (omap_get(&v->kept, row_key, &item) || omap_get(&v->passing, row_key, &item))) {
         *out_row = item.value;
         return item.value != NULL ? STATUS_OK : STATUS_NOT_FOUND;
     }
-    enum status s = store_get(v->store, row_key, out_row);
+    enum status s = (is_passing(v) ? store_peek : store_get)(v->store, row_key, out_row);
     if (s == STATUS_NOT_CACHED && v->is_keeping) {
         if (v->missed_first.size == 0) {
             buf_append_bytes(&v->missed_first, row_key);
@@ -461,6 +471,7 @@ void view_local_init(struct view_local *v, struct store *store, struct database 
     omap_init(&v->kept);
     omap_init(&v->kept_extents);
     omap_init(&v->missed);
+    omap_init(&v->passing);
     buf_init(&v->missed_first, ROW_KEY_BYTES_MAX);
     buf_init(&v->due_key, LIMIT_KEY_BYTES);
     buf_init(&v->known_key, ROW_KEY_BYTES_MAX);
@@ -519,6 +530,7 @@ void view_local_set_keeping(struct view_local *v, bool is_keeping)
 {
     omap_deinit(&v->kept);
     omap_deinit(&v->kept_extents);
+    omap_deinit(&v->passing);
     forget_missed(v);
     v->kept_page_bytes = 0;
     v->is_keeping = is_keeping;
@@ -552,12 +564,20 @@ void view_local_take_missed(struct view_local *v, struct store_fetch *fetch)
     if (v->missed.count == 0) {
         return;
     }
+    fetch->is_once = is_passing(v);
     store_fetch_add(fetch, buf_bytes(&v->missed_first));
     omap_remove(&v->missed, buf_bytes(&v->missed_first));
     while (omap_next(&v->missed, &at, &item)) {
         store_fetch_add(fetch, item.key);
     }
     forget_missed(v);
+}
+
+void view_local_take_fetched(struct view_local *v, struct store_fetch *fetch)
+{
+    omap_deinit(&v->passing);
+    v->passing = fetch->rows;
+    omap_init(&fetch->rows);
 }
 
 enum status view_local_has_expired(struct view_local *v, struct bytes key, bool *out_has)

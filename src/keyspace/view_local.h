@@ -103,6 +103,7 @@ struct view_local {
     /* While rows are kept, these hold the keys of those that were not cached. */
     struct omap missed;
     struct buf missed_first;
+    struct omap passing; /* the pages of the last fetch, if it went past the cache */
 
     /* A read pins the large rows that the current command has seen. */
     struct blob **large;
@@ -134,6 +135,8 @@ MUST_CHECK bool view_local_keep(struct view_local *v, uint8_t database, struct b
 void view_local_keep_page(struct view_local *v, const struct page_name *name, struct bytes row_key);
 /* Moves a missed range or rows into a fetch. The row that was missed first comes first. */
 void view_local_take_missed(struct view_local *v, struct store_fetch *fetch);
+/* Takes the rows of that fetch that no cache has got. */
+void view_local_take_fetched(struct view_local *v, struct store_fetch *fetch);
 /* Returns the pinned row that contains these bytes, which view_get returned in this command. */
 struct blob *view_local_large(const struct view_local *v, struct bytes bytes);
 /* Reports whether the key has an expired row, without deleting it. It may return NOT_CACHED. */

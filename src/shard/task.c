@@ -24,8 +24,9 @@ static void on_fetched(struct store_fetch *fetch)
 {
     struct task *t = container_of(fetch, struct task, fetch);
     t->is_fetching = false;
-    store_fetch_deinit(fetch);
     if (t->fiber != NULL) {
+        view_local_take_fetched(t->options.view, fetch);
+        store_fetch_deinit(fetch);
         wake(t);
     } else {
         task_free(t);

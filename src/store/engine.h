@@ -45,6 +45,8 @@ struct store_engine_ops {
                         struct blob **out_value);
     /* Worker: works like get, but may do I/O and never returns NOT_CACHED. */
     enum status (*read)(struct store_engine *e, struct bytes key, struct blob **out_value);
+    /* Worker: works like read, but caches nothing. An engine without a cache leaves it NULL. */
+    enum status (*read_once)(struct store_engine *e, struct bytes key, struct blob **out_value);
     /*
      * Worker: reads rows of [from, to) into out_rows until their size reaches bytes_max, but at
      * least one row. snapshot may be NULL. An empty `to` means no upper bound.

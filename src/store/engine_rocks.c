@@ -58,6 +58,7 @@ struct engine_rocks {
     rocksdb_options_t *options;
     rocksdb_readoptions_t *read_memory; /* for the loop */
     rocksdb_readoptions_t *read_all;    /* for workers */
+    rocksdb_readoptions_t *read_once;   /* for workers, past the block cache */
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
     _Atomic int failure_state;
@@ -175,6 +176,13 @@ static enum status rocks_get(struct store_engine *base, struct bytes key, struct
 static enum status rocks_read(struct store_engine *base, struct bytes key, struct blob **out_value)
 {
     return get(rocks_of(base), rocks_of(base)->read_all, key, out_value);
+}
+
+static enum status rocks_read_once(struct store_engine *base,
+                                   struct bytes key,
+                                   struct blob **out_value)
+{
+    return get(rocks_of(base), rocks_of(base)->read_once, key, out_value);
 }
 
 static enum status iterator_status(struct engine_rocks *e, const rocksdb_iterator_t *it)
@@ -651,6 +659,7 @@ static void rocks_destroy(struct store_engine *base)
     }
     rocksdb_readoptions_destroy(e->read_memory);
     rocksdb_readoptions_destroy(e->read_all);
+    rocksdb_readoptions_destroy(e->read_once);
     rocksdb_writeoptions_destroy(e->write);
     rocksdb_flushoptions_destroy(e->flush);
     rocksdb_options_destroy(e->options);
@@ -662,6 +671,7 @@ static const struct store_engine_ops rocks_ops = {
     .get = rocks_get,
     .seek = rocks_seek,
     .read = rocks_read,
+    .read_once = rocks_read_once,
     .read_range = rocks_read_range,
     .read_heads = rocks_read_heads,
     .write = rocks_write,
@@ -684,6 +694,8 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     e->options = options_create(options);
     e->read_memory = readoptions_create(READ_TIER_MEMORY);
     e->read_all = readoptions_create(0);
+    e->read_once = readoptions_create(0);
+    rocksdb_readoptions_set_fill_cache(e->read_once, 0);
     e->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(e->write, 1);
     e->flush = rocksdb_flushoptions_create();

@@ -225,6 +225,16 @@ enum status store_get(struct store *s, struct bytes key, struct blob **out_value
     return get_behind(s, key, out_value);
 }
 
+enum status store_peek(struct store *s, struct bytes key, struct blob **out_value)
+{
+    uint64_t hash = omap_hash(key, s->seed);
+    struct blob *value = NULL;
+    if (get_buffered(s, key, hash, &value) || row_cache_get_hashed(&s->cache, key, hash, &value)) {
+        return answer(value, out_value);
+    }
+    return s->has_cache ? STATUS_NOT_CACHED : get_behind(s, key, out_value);
+}
+
 void store_warm_cpu_cache(const struct store *s, const struct bytes *keys, unsigned count)
 {
     ensure(count <= STORE_PREFETCH_MAX);

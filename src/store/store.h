@@ -166,6 +166,8 @@ bool store_is_pressed(const struct store *s);
  * Before store_ready it may also return IO or CORRUPT, but never NOT_CACHED.
  */
 MUST_CHECK enum status store_get(struct store *s, struct bytes key, struct blob **out_value);
+/* Works like store_get, but adds nothing to the cache, so it returns NOT_CACHED more often. */
+MUST_CHECK enum status store_peek(struct store *s, struct bytes key, struct blob **out_value);
 /*
  * Warms the CPU cache for up to STORE_PREFETCH_MAX keys that are about to be looked up. A lookup
  * mostly waits for memory, and this overlaps the waits. It reads nothing from disk.
@@ -218,6 +220,9 @@ struct store_fetch {
     uint64_t rows_wanted; /* seeks: consecutive rows that the caller will visit */
     uint64_t passed_max;  /* seeks: skip limit of store_step; 0 for store_seek */
     uint64_t bytes_max;   /* if not 0, the keys that follow this many bytes of rows are skipped */
+    /* If set, no cache gets the rows. done() finds them in `rows`, as the engine had them. */
+    bool is_once;
+    struct omap rows; /* what the worker found; NULL: not there */
     /* private */
     struct list link;   /* in store.fetches, from the first piece to the last */
     struct list queued; /* in store.queues */
@@ -229,7 +234,6 @@ struct store_fetch {
     size_t keys_given;   /* bytes of `keys` that the caller added */
     size_t keys_read;    /* bytes of `keys` that workers have processed */
     uint64_t rows_ahead; /* rows that a seek reads in its next job */
-    struct omap rows;    /* what the worker found; NULL: not there */
     struct omap newer;   /* requested rows that were written back during the fetch */
     struct list found;   /* struct store_seen: results of seeks */
     enum status status;

@@ -48,7 +48,9 @@ static enum status read_one(struct store_fetch *f, struct bytes key)
 {
     struct store_engine *engine = f->store->engine;
     struct blob *value = NULL;
-    enum status status = engine->ops->read(engine, key, &value);
+    bool is_once = f->is_once && engine->ops->read_once != NULL;
+    enum status status =
+        (is_once ? engine->ops->read_once : engine->ops->read)(engine, key, &value);
     if (status == STATUS_OK || status == STATUS_NOT_FOUND) {
         omap_put(&f->rows, key, value);
         return STATUS_OK;
@@ -230,6 +232,10 @@ static void enqueue(struct store_fetch *f)
 
 static bool is_complete(struct store_fetch *f)
 {
+    if (f->is_once) {
+        f->store->stats.fetches += f->rows.count;
+        return true;
+    }
     if (!f->is_seek) {
         keep_rows(f);
         return true;

@@ -200,10 +200,11 @@ def test_hash() -> None:
     fields = [element(n) for n in random.Random(2).sample(range(ELEMENTS), SAMPLES)]
     check_changes(cluster, [("HDEL", "key", f) for f in fields], [1] * SAMPLES)
     check_changes(cluster, [("HSET", "key", f, f) for f in fields], [1] * SAMPLES)
-    # Write-back and the filling of caches have a budget of their own, so both must be over.
+    # After a restart nothing is cached, and no write-back takes or frees memory meanwhile.
     cluster.settle()
-    wait_until(cluster.are_workers_idle, WAIT_SECONDS, "the end of write-back")
-    hgetall(cluster, cluster.follower())
+    check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
+    cluster.start()
+    wait_until(cluster.are_workers_idle, WAIT_SECONDS, "the end of compactions")
     body = check_hgetall(cluster, cluster.leader(), "the leader")
     check(check_hgetall(cluster, cluster.follower(), "a follower") == body, "the replies differ")
     seen = bytearray(ELEMENTS)

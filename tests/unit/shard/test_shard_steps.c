@@ -3,6 +3,7 @@
  * comparing it with a replica that applies the same log and never misses.
  */
 #include "keyspace/chores.h"
+#include "keyspace/tree.h"
 #include "txn_world.h"
 
 #define ALL 1000u /* per mille */
@@ -275,6 +276,64 @@ TEST(a_paused_read_sees_one_moment)
     read_across("DEL l", NIL, false, 0);
     read_across("RENAME l m", NIL, false, 60);
     read_across("FLUSHDB", NIL, true, 0);
+}
+
+TEST(a_long_read_passes_the_cache_and_sees_one_moment)
+{
+    struct shard_world w;
+    struct ask read;
+    struct ask a;
+    start(&w, NULL, TREE_CACHED_LEAVES);
+    push_pages(&w, &a, "l", TREE_CACHED_LEAVES);
+    await(&w, &a);
+    check_reply(&a, ":513\r\n");
+    expect(&w, "RPUSH l last", ":514\r\n");
+    world_push_out(&w);
+    w.store.cache.bytes_max = UINT64_MAX;
+    ask(&w, &read, "LPOS l last");
+    tick(&w, 0);
+    while (w.shard->reader_count == 0) {
+        CHECK(fake_env_run(&w.env));
+    }
+    ask(&w, &a, "LSET l -1 other");
+    shard_flush(w.shard);
+    world_apply_all(&w);
+    while (!a.is_done) {
+        CHECK(fake_env_run(&w.env));
+    }
+    check_reply(&a, OK);
+    CHECK(!read.is_done);
+    store_write_back_soon(&w.store);
+    await(&w, &read);
+    check_reply(&read, ":513\r\n");
+    CHECK(w.store.cache.count > TREE_CACHED_LEAVES);
+    CHECK(w.store.cache.count < TREE_CACHED_LEAVES + PAGES_AHEAD_MAX + 10);
+    world_stop(&w);
+}
+
+TEST(the_pages_of_many_fields_are_fetched_together)
+{
+    static const uint8_t bytes[LIMIT_PAGE_BYTES * 3 / 4];
+    struct bytes args[2 + 4 * PAGES_AHEAD_MAX] = {bytes_of_text("HSET"), bytes_of_text("h")};
+    size_t count = sizeof args / sizeof args[0];
+    struct shard_world w;
+    struct ask a;
+    for (size_t i = 2; i < count; i++) {
+        args[i] = bytes_of(bytes, i % 2 == 0 ? i : sizeof bytes);
+    }
+    start(&w, NULL, 5);
+    ask_args(&w, &a, args, count, (struct request_id){0}, 0);
+    await(&w, &a);
+    check_reply(&a, ":128\r\n");
+    world_push_out(&w);
+    ask_args(&w, &a, args, count, (struct request_id){0}, 0);
+    shard_flush(w.shard);
+    world_apply_all(&w);
+    for (unsigned jobs = 0; !a.is_done; jobs++) {
+        CHECK(jobs < 16 && fake_env_run(&w.env));
+    }
+    check_reply(&a, ":0\r\n");
+    world_stop(&w);
 }
 
 TEST(apply_waits_for_the_second_run_of_a_read)
