@@ -1,8 +1,7 @@
 /*
  * This is the interface between the store and a key-value engine. There are two implementations,
- * kept equivalent by one conformance suite and a randomised test: RocksDB (engine_rocks.c, the only
- * file that includes rocksdb/c.h) and the mem engine (engine_mem.c), which models RocksDB's
- * durability for the simulator.
+ * kept equivalent by one conformance suite and a randomised test: RocksDB (engine_rocks.c) and the
+ * mem engine (engine_mem.c), which models RocksDB's durability for the simulator.
  *
  * Each call is labelled with the thread it runs on. "Worker" calls may run concurrently with each
  * other and with "Loop" calls, but at most one write-back and one sync run at a time. The mem
@@ -84,8 +83,9 @@ struct store_engine_ops {
      * Worker: asks the engine to free, gradually and in the background, the space of rows deleted
      * or overwritten before the last sync. Call it repeatedly until it returns true, meaning that
      * nothing is left to free; the work ends soon after the calls stop. drops lists ranges (as in
-     * store_batch) that are durably dropped and have no rows in any snapshot. This is NULL if the
-     * engine needs no compaction.
+     * store_batch) that are durably dropped and have no rows in any snapshot. The call may delete a
+     * row with the empty key, which a node never has. This is NULL if the engine needs no
+     * compaction.
      */
     bool (*compact)(struct store_engine *e, struct bytes drops);
     /* Loop: opens a snapshot of all writes passed to written(), and maybe the one in progress. */

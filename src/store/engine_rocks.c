@@ -7,14 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include <rocksdb/c.h>
-
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "store/engine.h"
+#include "store/engine_rocks_internal.h"
 
-#define FAILURE_BYTES 512u
 #define CACHE_BYTES_MIN (4u * MIB)
 #define CACHE_PART_BYTES (16u * MIB)
 #define CACHE_PART_BITS_MAX 6
@@ -52,25 +49,7 @@ enum failure_state {
     FAILURE_SET,
 };
 
-struct engine_rocks {
-    struct store_engine base;
-    rocksdb_t *db;
-    rocksdb_options_t *options;
-    rocksdb_readoptions_t *read_memory; /* for the loop */
-    rocksdb_readoptions_t *read_all;    /* for workers */
-    rocksdb_readoptions_t *read_once;   /* for workers, past the block cache */
-    rocksdb_writeoptions_t *write;
-    rocksdb_flushoptions_t *flush;
-    _Atomic int failure_state;
-    char failure[FAILURE_BYTES]; /* the first final failure; constant after FAILURE_SET */
-};
-
 /* ---- errors ---------------------------------------------------------------------------------- */
-
-static struct engine_rocks *rocks_of(struct store_engine *e)
-{
-    return (struct engine_rocks *)(void *)e;
-}
 
 static bool starts_with(const char *text, const char *with)
 {
@@ -94,8 +73,7 @@ static bool is_final(enum status status)
     return status != STATUS_NOT_CACHED && status != STATUS_NO_SPACE;
 }
 
-/* Maps RocksDB's error text (NULL: OK) to a status and frees it. Saves the first final failure. */
-static enum status settle(struct engine_rocks *e, char *failure)
+enum status rocks_settle(struct engine_rocks *e, char *failure)
 {
     if (failure == NULL) {
         return STATUS_OK;
@@ -128,11 +106,6 @@ static struct blob *blob_of(const char *data, size_t size)
     return b;
 }
 
-static const char *chars(struct bytes b)
-{
-    return (const char *)b.data;
-}
-
 static enum status get(struct engine_rocks *e,
                        const rocksdb_readoptions_t *options,
                        struct bytes key,
@@ -142,7 +115,7 @@ static enum status get(struct engine_rocks *e,
     rocksdb_pinnableslice_t *slice =
         rocksdb_get_pinned(e->db, options, chars(key), key.size, &failure);
     if (slice == NULL) {
-        enum status status = settle(e, failure);
+        enum status status = rocks_settle(e, failure);
         return status == STATUS_OK ? STATUS_NOT_FOUND : status;
     }
     size_t size = 0;
@@ -189,7 +162,7 @@ static enum status iterator_status(struct engine_rocks *e, const rocksdb_iterato
 {
     char *failure = NULL;
     rocksdb_iter_get_error(it, &failure);
-    return settle(e, failure);
+    return rocks_settle(e, failure);
 }
 
 static struct bytes iterator_key(const rocksdb_iterator_t *it)
@@ -442,7 +415,7 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
     char *failure = NULL;
     rocksdb_write(e->db, e->write, b, &failure);
     rocksdb_writebatch_destroy(b);
-    return settle(e, failure);
+    return rocks_settle(e, failure);
 }
 
 /* Writes all memtables out; RocksDB syncs the tables, and then the manifest that names them. */
@@ -451,69 +424,11 @@ static enum status rocks_sync(struct store_engine *base)
     struct engine_rocks *e = rocks_of(base);
     char *failure = NULL;
     rocksdb_flush(e->db, e->flush, &failure);
-    return settle(e, failure);
+    atomic_store(&e->may_resume, true);
+    return rocks_settle(e, failure);
 }
 
-static unsigned files_at(struct engine_rocks *e, int level)
-{
-    char name[64];
-    (void)snprintf(name, sizeof name, "rocksdb.num-files-at-level%d", level);
-    char *text = rocksdb_property_value(e->db, name);
-    unsigned files = text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
-    rocksdb_free(text);
-    return files;
-}
-
-/*
- * Deletes the table files that lie entirely inside the dropped ranges. One of them may have held
- * the range deletion itself, so that is written again to cover the rows left in other tables.
- */
-static void remove_tables(struct engine_rocks *e, struct bytes drops)
-{
-    struct bytes from;
-    struct bytes to;
-    for (size_t at = 0; store_drops_next(drops, &at, &from, &to);) {
-        char *failure = NULL;
-        rocksdb_delete_file_in_range(e->db, chars(from), from.size, chars(to), to.size, &failure);
-        (void)settle(e, failure);
-    }
-    struct omap none;
-    omap_init(&none);
-    struct store_batch again = {.rows = &none, .drops = drops};
-    (void)rocks_write(&e->base, &again);
-}
-
-/*
- * A deleted row takes space until its deletion has reached the last LSM level. We suggest that
- * RocksDB compact all files above that level, which it does in its own threads, a few at a time. If
- * only level 0 exists, which is small, it needs a blocking compaction instead.
- */
-static bool rocks_compact(struct store_engine *base, struct bytes drops)
-{
-    struct engine_rocks *e = rocks_of(base);
-    if (drops.size > 0) {
-        remove_tables(e, drops);
-    }
-    int last = rocksdb_options_get_num_levels(e->options) - 1;
-    while (last > 0 && files_at(e, last) == 0) {
-        last--;
-    }
-    if (last == 0) {
-        rocksdb_compact_range(e->db, NULL, 0, NULL, 0);
-        return true;
-    }
-    unsigned above = 0;
-    for (int level = 0; level < last; level++) {
-        above += files_at(e, level);
-    }
-    if (above == 0) {
-        return true;
-    }
-    char *failure = NULL;
-    rocksdb_suggest_compact_range(e->db, NULL, 0, NULL, 0, &failure);
-    (void)settle(e, failure); /* The compaction itself will report unreadable data. */
-    return false;
-}
+/* ---- snapshots and sizes --------------------------------------------------------------------- */
 
 static struct store_engine_snapshot *rocks_snapshot_open(struct store_engine *base)
 {
@@ -526,7 +441,7 @@ static void rocks_snapshot_close(struct store_engine *base, struct store_engine_
     rocksdb_release_snapshot(rocks_of(base)->db, snapshot_of(snapshot));
 }
 
-static uint64_t property(struct store_engine *base, const char *name)
+uint64_t rocks_property(struct store_engine *base, const char *name)
 {
     uint64_t value = 0;
     int failed = rocksdb_property_int(rocks_of(base)->db, name, &value);
@@ -535,14 +450,14 @@ static uint64_t property(struct store_engine *base, const char *name)
 
 static uint64_t rocks_disk_bytes(struct store_engine *base)
 {
-    return property(base, "rocksdb.total-sst-files-size");
+    return rocks_property(base, "rocksdb.total-sst-files-size");
 }
 
 /* Index and filter blocks are in the block cache, too. */
 static uint64_t rocks_memory(struct store_engine *base)
 {
-    return property(base, "rocksdb.size-all-mem-tables") +
-           property(base, "rocksdb.block-cache-usage");
+    return rocks_property(base, "rocksdb.size-all-mem-tables") +
+           rocks_property(base, "rocksdb.block-cache-usage");
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */
@@ -663,6 +578,7 @@ static void rocks_destroy(struct store_engine *base)
     rocksdb_writeoptions_destroy(e->write);
     rocksdb_flushoptions_destroy(e->flush);
     rocksdb_options_destroy(e->options);
+    rocks_compact_deinit(e);
     mem_free(e);
 }
 
@@ -692,6 +608,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     struct engine_rocks *e = mem_alloc_zero(sizeof *e);
     e->base.ops = &rocks_ops;
     e->options = options_create(options);
+    rocks_compact_init(e, options->dir);
     e->read_memory = readoptions_create(READ_TIER_MEMORY);
     e->read_all = readoptions_create(0);
     e->read_once = readoptions_create(0);
@@ -706,7 +623,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
         enum status status = status_from_rocks(failure);
         status = status == STATUS_NOT_CACHED ? STATUS_IO : status;
         (void)error_set(error, status, "open store: %s", failure);
-        (void)settle(e, failure);
+        (void)rocks_settle(e, failure);
         rocks_destroy(&e->base);
         return status;
     }

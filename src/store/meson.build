@@ -4,6 +4,7 @@ store_lib = static_library(
         'blob.c',
         'engine_mem.c',
         'engine_rocks.c',
+        'engine_rocks_compact.c',
         'omap.c',
         'row_cache.c',
         'store.c',

@@ -31,6 +31,7 @@ struct place {
     unsigned crashes;
     uint64_t cache_bytes;
     uint64_t table_bytes; /* 0: as usual */
+    uint64_t room_bytes;  /* 0: no limit */
 };
 
 static inline void place_name(struct place *p)
@@ -110,7 +111,8 @@ static inline enum status place_try_open(struct place *p, struct store_engine **
     if (p->kind == ENGINE_ROCKS) {
         struct store_rocks_options options = {.dir = p->dir,
                                               .cache_bytes = p->cache_bytes,
-                                              .table_bytes = p->table_bytes};
+                                              .table_bytes = p->table_bytes,
+                                              .room_bytes = p->room_bytes};
         struct error error;
         return store_engine_rocks_create(&options, out_engine, &error);
     }

@@ -1,4 +1,8 @@
 /* These tests are specific to RocksDB: damaged files, more data than memory, and failures. */
+#include <sched.h>
+#include <sys/mount.h>
+#include <sys/statvfs.h>
+
 #include "engines.h"
 #include "fake_env.h"
 #include "store/store.h"
@@ -373,4 +377,112 @@ TEST(deleted_rows_give_their_room_back)
     buf_deinit(&drops);
     engine->ops->destroy(engine);
     place_deinit(&place);
+}
+
+/* ---- a full disk ----------------------------------------------------------------------------- */
+
+#define ROW_BYTES (64u * KIB)
+#define ROWS_PER_MIB 16u
+
+struct small_disk {
+    int fd;
+    struct place place;
+    struct store_engine *engine;
+};
+
+/* RocksDB's threads may exist already and would not see our mounts, except through this fd. */
+static void small_disk_open(struct small_disk *d, const char *size, uint64_t room_bytes)
+{
+    place_init(&d->place, ENGINE_ROCKS);
+    CHECK_EQ(mount("dougong-test", d->place.base, "tmpfs", 0, size), 0);
+    d->fd = open(d->place.base, O_RDONLY | O_DIRECTORY);
+    (void)snprintf(d->place.dir, sizeof d->place.dir, "/proc/self/fd/%d/0", d->fd);
+    d->place.table_bytes = 16u * MIB;
+    d->place.room_bytes = room_bytes;
+    d->engine = place_open(&d->place);
+}
+
+/* Each table begins with the first row, so all overlap and none lies inside a dropped range. */
+static void write_table(struct store_engine *engine, unsigned mib)
+{
+    fill(engine, 0, mib * ROWS_PER_MIB, ROW_BYTES);
+    CHECK_EQ(engine->ops->sync(engine), STATUS_OK);
+}
+
+/* The compaction of level 0, the only level, fails. Its output is removed a second later. */
+static void overfill_level_0(struct small_disk *d)
+{
+    write_table(d->engine, 7);
+    write_table(d->engine, 1);
+    CHECK(!d->engine->ops->compact(d->engine, bytes_of("", 0)));
+    struct statvfs space = {0};
+    for (unsigned looks = 0; space.f_bavail * space.f_frsize < 4u * MIB; looks++) {
+        CHECK(looks < COMPACT_LOOKS);
+        (void)usleep(10000);
+        CHECK_EQ(fstatvfs(d->fd, &space), 0);
+    }
+}
+
+/* A middle level outgrows its size, so RocksDB compacts it before any deletion in level 0. */
+static void overfill_middle_level(struct small_disk *d)
+{
+    write_table(d->engine, 12);
+    compact(d->engine, bytes_of("", 0));
+    write_table(d->engine, 5);
+}
+
+/* Rows on both sides of each range stay. The ranges are not in the order of their keys. */
+static void drop_most(struct small_disk *d)
+{
+    struct buf drops;
+    buf_init(&drops, KIB);
+    store_drops_append(&drops, bytes_of_text("key 000101"), bytes_of_text("key 000400"));
+    store_drops_append(&drops, bytes_of_text("key 000001"), bytes_of_text("key 000100"));
+    delete_rows(d->engine, 0, 0, buf_bytes(&drops));
+    CHECK_EQ(d->engine->ops->sync(d->engine), STATUS_OK);
+    (void)d->engine->ops->compact(d->engine, buf_bytes(&drops));
+    buf_deinit(&drops);
+}
+
+static void check_freed_and_close(struct small_disk *d)
+{
+    compact(d->engine, bytes_of("", 0));
+    d->engine->ops->destroy(d->engine);
+    d->engine = place_open(&d->place);
+    CHECK(d->engine->ops->disk_bytes(d->engine) < MIB);
+    for (unsigned i = 0; i < ROWS; i++) {
+        char key[16];
+        struct blob *found = NULL;
+        key_of(i, key);
+        enum status s = d->engine->ops->read(d->engine, bytes_of_text(key), &found);
+        CHECK_EQ(s, i == 0 || i == 100 ? STATUS_OK : STATUS_NOT_FOUND);
+        if (s == STATUS_OK) {
+            check_value(found, i, ROW_BYTES);
+            blob_unref(found);
+        }
+    }
+    d->engine->ops->destroy(d->engine);
+    CHECK_EQ(close(d->fd), 0);
+    CHECK_EQ(umount2(d->place.base, MNT_DETACH), 0);
+    place_deinit(&d->place);
+}
+
+/* The two disks share one test so that they wait for RocksDB's five seconds together. */
+TEST(room_comes_back_after_a_compaction_ran_out_of_space)
+{
+    if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
+        (void)puts("no right to mount a small disk: NOTHING ABOUT FULL DISKS WAS TESTED");
+        return;
+    }
+    struct small_disk deep;
+    struct small_disk flat;
+    small_disk_open(&deep, "size=29m", 16u * MIB);
+    small_disk_open(&flat, "size=17m", 0);
+    overfill_middle_level(&deep);
+    overfill_level_0(&flat);
+    /* One thread compacts both disks in turn, so this also waits for the failure on the other. */
+    drop_most(&flat);
+    drop_most(&deep);
+    check_freed_and_close(&deep);
+    check_freed_and_close(&flat);
 }
