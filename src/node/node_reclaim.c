@@ -5,6 +5,8 @@
  *     IDLE ─enough was deleted─► SYNCING ─the deletions are in the engine's files─► COMPACTING
  *       ▲                                                       nothing is left to reclaim │
  *       └─────────────────────────────────────────────────────────────────────────────────◄┘
+ *
+ * Further deletions lead from COMPACTING back to SYNCING, as a compaction may fit only with them.
  */
 #include "base/assert.h"
 #include "node/node_internal.h"
@@ -13,8 +15,6 @@
 #define DELETED_PART 8u
 /* Compaction continues for this many disk checks after writes are accepted again. */
 #define LOOKS_WITH_SPACE_MAX (60000u / DISK_WATCH_MS)
-/* After deletions of unknown size, as before the start, a run waits for this many full checks. */
-#define LOOKS_UNKNOWN (2000u / DISK_WATCH_MS)
 
 void node_reclaim_init(struct node *node)
 {
@@ -41,8 +41,7 @@ static void mind_removed_pages(struct node *node)
 static bool was_enough_deleted(const struct node *node)
 {
     const struct reclaim *r = &node->reclaim;
-    return (r->is_unknown && r->looks_alike > LOOKS_UNKNOWN) ||
-           node->stats.databases_flushed != r->databases_flushed ||
+    return node->stats.databases_flushed != r->databases_flushed ||
            node->stats.bytes_deleted - r->bytes_deleted > node->disk.reserve / DELETED_PART;
 }
 
@@ -57,6 +56,7 @@ static void begin(struct node *node)
     /* A running sync does not count, as it may have begun before the last deletion. */
     r->syncs = node->store.stats.syncs + (node->store.is_syncing ? 2 : 1);
     store_sync_soon(&node->store);
+    buf_clear(&r->drops, 0);
     for (uint32_t g = 0; g < node_groups(node); g++) {
         if (node->groups[g].shard != NULL) {
             shard_flushed_rows(node->groups[g].shard, &r->drops);
@@ -89,7 +89,7 @@ void node_reclaim(struct node *node)
     mind_removed_pages(node);
     switch (r->state) {
     case RECLAIM_IDLE:
-        if (is_full && was_enough_deleted(node)) {
+        if (is_full && (r->is_unknown || was_enough_deleted(node))) {
             begin(node);
         }
         return;
@@ -102,6 +102,8 @@ void node_reclaim(struct node *node)
         if (is_all_back(node)) {
             reached("node: room of what was deleted is back");
             r->state = RECLAIM_IDLE;
+        } else if (is_full && was_enough_deleted(node)) {
+            begin(node);
         }
         return;
     }

@@ -129,6 +129,7 @@ struct store {
     bool is_compacting;       /* A worker owns the next two fields. */
     bool is_compact;          /* The last compact call found nothing left to free. */
     struct buf compact_drops; /* dropped ranges for the compact call */
+    uint64_t compact_syncs;   /* stats.syncs when compact_work was submitted */
     enum status write_back_status;
     enum status sync_status;
     /* These operations failed on a full disk. store_flush retries them once retry_us is reached. */

@@ -29,7 +29,8 @@ bool store_compact(struct store *s, struct buf *drops)
     if (s->is_compacting) {
         return false;
     }
-    if (s->is_compact && drops->size == 0) {
+    /* An answer from before the latest sync does not cover the deletions of that sync. */
+    if (s->is_compact && s->compact_syncs == s->stats.syncs && drops->size == 0) {
         s->is_compact = false;
         return true;
     }
@@ -40,6 +41,7 @@ bool store_compact(struct store *s, struct buf *drops)
         reached("store: dropped rows stay for a snapshot");
     }
     s->is_compacting = true;
+    s->compact_syncs = s->stats.syncs;
     env_work_submit(s->env, &s->compact_work);
     return false;
 }
