@@ -17,7 +17,13 @@
 #define CACHE_PART_BITS_MAX 6
 #define BLOCK_BYTES (4u * KIB)
 #define BLOOM_BITS_PER_KEY 10.0
+/* These are one flush and one compaction. */
 #define BACKGROUND_JOBS 2
+/* With this many tables in level 0 of a large disk, RocksDB delays writes, and then stops them. */
+#define LEVEL_0_TABLES_SLOW 64
+#define LEVEL_0_TABLES_STOP 96
+/* On blocks of BLOCK_BYTES, higher levels of Zstandard mostly cost time. */
+#define ZSTD_LEVEL 1
 #define MEMTABLES_MAX 3
 /* The active memtable gets 1/MEMTABLE_SHARE of the engine's memory. */
 #define MEMTABLE_SHARE 8u
@@ -503,6 +509,10 @@ static void set_tables(rocksdb_options_t *options, uint64_t cache_bytes)
  * starts no compaction that might not fit. So each step must fit into the space that is free then.
  * A step covers one table and about ten times as much in the LSM level below, or level 0 and all of
  * the next level.
+ *
+ * On a large disk such a step may take many seconds. A second compaction then merges the tables
+ * that arrive in level 0, and more of them may wait than by default. Once RocksDB delays writes, a
+ * write-back soon takes longer than clients wait.
  */
 static void set_steps(rocksdb_options_t *options, uint64_t room_bytes)
 {
@@ -512,6 +522,10 @@ static void set_steps(rocksdb_options_t *options, uint64_t room_bytes)
         rocksdb_options_set_target_file_size_base(options, table);
         rocksdb_options_set_max_bytes_for_level_base(options, LEVEL_BASE_TABLES * table);
         rocksdb_options_set_max_compaction_bytes(options, ROOM_TABLES / 2 * table);
+    } else {
+        rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS + 1);
+        rocksdb_options_set_level0_slowdown_writes_trigger(options, LEVEL_0_TABLES_SLOW);
+        rocksdb_options_set_level0_stop_writes_trigger(options, LEVEL_0_TABLES_STOP);
     }
 }
 
@@ -541,6 +555,7 @@ static rocksdb_options_t *options_create(const struct store_rocks_options *from)
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);
     rocksdb_options_set_bottommost_compression(options, rocksdb_zstd_compression);
+    rocksdb_options_set_bottommost_compression_options(options, 0, ZSTD_LEVEL, 0, 0, 1);
     rocksdb_options_set_bytes_per_sync(options, BYTES_PER_SYNC);
     rocksdb_options_compaction_readahead_size(options, READ_AHEAD_BYTES);
     rocksdb_options_set_max_manifest_file_size(options, MANIFEST_BYTES);
