@@ -56,6 +56,9 @@ def check_strings_change(node: Server, rows: list[Row]) -> None:
         check_eq(client.pipeline(commands)[1::2], [len(row[3]) for row in changed], "APPEND")
         check_rows(read_rows(client), changed, "after APPEND")
     wait_until(lambda: info(node)["pages"] > 0, CAUGHT_UP_SECONDS, "there are pages")
+    wait_until(lambda: info(node)["chores"] == 0, CAUGHT_UP_SECONDS, "all keys are in their bands")
+    with node.client() as client:
+        check_rows(read_rows(client), changed, "in bands")
 
 
 def test_directory_of_one_node() -> None:
