@@ -1,17 +1,19 @@
 # Verbs for people; Meson and Ninja do the work. Every verb does its own set-up first.
 #   build/         release (gcc)
-#   build/check/   tests, simulator, fuzzing (clang, sanitizers, slow checks)
+#   build/check/   tests and simulator (clang, sanitizers, slow checks)
+#   build/fuzz/    fuzzing (the same, and coverage marks)
 #   build/sim/     simulator, and programs for planted defects (gcc, slow checks)
 SEED ?= 1
 SEEDS ?= 1-20000
 PORT ?= 7379
 PREFIX ?= /usr/local
 
+SANITIZED = -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Dslow_checks=true
 CONFIGURE_release = CC=gcc meson setup build -Dprograms=node
 # A change low in src/ links 160 programs anew: lld needs a third of the time.
 CONFIGURE_check = CC=clang CC_LD=lld meson setup build/check \
-	-Dprograms=node,sim,unit,fuzz \
-	-Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Dslow_checks=true
+	-Dprograms=node,sim,unit,fuzz $(SANITIZED)
+CONFIGURE_fuzz = CC=clang CC_LD=lld meson setup build/fuzz -Dprograms=fuzz $(SANITIZED)
 CONFIGURE_sim = CC=gcc meson setup build/sim -Dprograms=sim,node,unit -Dslow_checks=true \
 	-Dwerror=false
 
@@ -29,7 +31,7 @@ endef
 .NOTPARALLEL:
 .DEFAULT_GOAL = help
 .PHONY: help setup build build-check build-sim build-all install run quick test sim soak mutants fuzz \
-	bench fmt lint clean deb package-test build-for-prefix
+	bench fmt lint clean deb package-test build-for-prefix build-fuzz
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
@@ -60,6 +62,9 @@ build: setup
 build-check: setup-check
 	$(call build,build/check,check)
 
+build-fuzz: setup-check
+	$(call build,build/fuzz,fuzz,fuzzers)
+
 build-sim: setup
 	$(call build,build/sim,sim,dougong-sim)
 
@@ -89,7 +94,7 @@ run: build
 quick: build-all
 	@tools/run-tests quick
 
-test: setup-test build-all
+test: setup-test build-all build-fuzz
 	@tools/run-tests all
 
 sim: build-sim
@@ -101,7 +106,7 @@ soak: build-check build-sim
 mutants: build-sim
 	@tools/run-tests mutants
 
-fuzz: build-check
+fuzz: build-fuzz
 	@tools/run-tests fuzz --fuzz-seconds 300
 
 bench: setup-bench build

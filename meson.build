@@ -51,8 +51,8 @@ endif
 if get_option('slow_checks')
     add_project_arguments('-DDOUGONG_SLOW_CHECKS', language: 'c')
 endif
-if 'fuzz' in programs
-    # Coverage marks in every room, without libFuzzer's main().
+if programs == ['fuzz']
+    # Coverage marks in every room, without libFuzzer's main(). They would slow other programs.
     add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 

@@ -11,13 +11,17 @@ fuzz_targets = {
     'tree': 'keyspace',
 }
 
+# Only a build of nothing else has coverage marks. Other builds list the targets for the linter.
+fuzzers = []
 foreach name, room : fuzz_targets
-    executable(
+    fuzzers += executable(
         'fuzz_' + name,
         'fuzz_' + name + '.c',
         include_directories: root_inc,
         dependencies: get_variable(room + '_dep'),
         c_args: ['-Wno-missing-prototypes'],
         link_args: ['-fsanitize=fuzzer'],
+        build_by_default: programs == ['fuzz'],
     )
 endforeach
+alias_target('fuzzers', fuzzers)
