@@ -31,7 +31,12 @@ static void buf_grow_zero(struct buf *b, size_t size)
 
 static void buf_write(struct buf *b, uint64_t offset, const void *data, size_t size)
 {
-    buf_grow_zero(b, (size_t)offset + size);
+    buf_grow_zero(b, (size_t)offset);
+    if (offset + size > b->size) {
+        size_t more = (size_t)offset + size - b->size;
+        (void)buf_reserve(b, more);
+        buf_extend(b, more);
+    }
     if (size > 0) {
         memcpy(b->data + offset, data, size);
     }

@@ -6,10 +6,12 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/mem.h"
 
 #define HEAP_CAPACITY_FIRST 256u
 #define TRACE_LINE_BYTES 400
+#define DIGITS_MAX 20
 #define FNV_OFFSET 0xcbf29ce484222325u
 #define FNV_PRIME 0x100000001b3u
 
@@ -133,13 +135,68 @@ static void trace_line(struct world *w, const char *line)
     }
 }
 
+/* Writes at least `width` digits that end at `end`. */
+static inline struct bytes digits_of(uint64_t value, unsigned base, size_t width, char *end)
+{
+    size_t count = 0;
+    for (; value > 0 || count < width; value /= base, count++) {
+        *--end = "0123456789abcdef"[value % base];
+    }
+    return bytes_of(end, count);
+}
+
+/*
+ * Does what vsnprintf does for the conversions of frequent lines, where it would take a tenth of a
+ * run. Returns false for any other conversion, and if the line is too long.
+ */
+static bool format_plain(char line[TRACE_LINE_BYTES], const char *format, va_list args)
+{
+    char digits[DIGITS_MAX];
+    char *end = digits + sizeof digits;
+    size_t size = 0;
+    for (const char *f = format; *f != '\0'; f++) {
+        struct bytes part;
+        if (*f != '%') {
+            part = bytes_of(f, 1);
+        } else if (f[1] == 's') {
+            part = bytes_of_text(va_arg(args, const char *));
+            f += 1;
+        } else if (f[1] == 'u') {
+            part = digits_of(va_arg(args, unsigned), 10, 1, end);
+            f += 1;
+        } else if ((f[1] == 'l' || f[1] == 'z') && f[2] == 'u') {
+            _Static_assert(sizeof(size_t) == sizeof(unsigned long), "%zu is read like %lu");
+            part = digits_of(va_arg(args, unsigned long), 10, 1, end);
+            f += 2;
+        } else if (f[1] == '0' && f[2] == '8' && f[3] == 'x') {
+            part = digits_of(va_arg(args, unsigned), 16, 8, end);
+            f += 3;
+        } else {
+            return false;
+        }
+        if (size + part.size >= TRACE_LINE_BYTES) {
+            return false;
+        }
+        for (size_t i = 0; i < part.size; i++) {
+            line[size++] = (char)part.data[i];
+        }
+    }
+    line[size] = '\0';
+    return true;
+}
+
 void world_trace(struct world *w, const char *format, ...)
 {
     char line[TRACE_LINE_BYTES];
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(line, sizeof line, format, args);
+    bool is_formatted = format_plain(line, format, args);
     va_end(args);
+    if (!is_formatted) {
+        va_start(args, format);
+        (void)vsnprintf(line, sizeof line, format, args);
+        va_end(args);
+    }
     trace_line(w, line);
 }
 
