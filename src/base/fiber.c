@@ -18,6 +18,7 @@
 #define STACK_BYTES (512u * KIB)
 /* An overflow hits this inaccessible end of the stack. It is a multiple of every page size. */
 #define GUARD_BYTES (64u * KIB)
+#define SPARES_MAX 8u
 
 /* A fiber switches between two sides: its own stack and that of fiber_resume. */
 struct side {
@@ -40,13 +41,22 @@ struct fiber {
 /* makecontext cannot pass a pointer to the function that it starts. */
 static _Thread_local struct fiber *starting;
 
+/*
+ * Mapping a stack and faulting it in costs more than a short task, so some are kept. A build with
+ * sanitizers keeps none, so that a pointer into the stack of an ended fiber faults.
+ */
+static _Thread_local void *spares[SPARES_MAX];
+static _Thread_local unsigned spare_count;
+
 /* AddressSanitizer must be told about every change of stacks. */
 #ifdef HAS_SANITIZER
+#define IS_SANITIZED true
 #define announce_leaving(out_saved, to)                                                            \
     __sanitizer_start_switch_fiber((out_saved), (to)->stack, (to)->stack_bytes)
 #define announce_arrival(saved, from)                                                              \
     __sanitizer_finish_switch_fiber((saved), &(from)->stack, &(from)->stack_bytes)
 #else
+#define IS_SANITIZED false
 #define announce_leaving(out_saved, to) ((void)(out_saved))
 #define announce_arrival(saved, from) ((void)(saved))
 #endif
@@ -82,19 +92,33 @@ static void prepare(struct fiber *f)
     makecontext(&f->inside.context, run, 0);
 }
 
+static void *take_stack(void)
+{
+    if (spare_count > 0) {
+        return spares[--spare_count];
+    }
+    int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK;
+    void *memory = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE, flags, -1, 0);
+    bool has_memory = memory != MAP_FAILED && mprotect(memory, GUARD_BYTES, PROT_NONE) == 0;
+    ensure(has_memory);
+    return memory;
+}
+
+static void release_stack(void *memory)
+{
+    if (spare_count < SPARES_MAX && !IS_SANITIZED) {
+        spares[spare_count++] = memory;
+    } else {
+        (void)munmap(memory, STACK_BYTES);
+    }
+}
+
 struct fiber *fiber_create(void (*fn)(void *ctx), void *ctx)
 {
     struct fiber *f = mem_alloc_zero(sizeof *f);
     f->fn = fn;
     f->ctx = ctx;
-    f->memory = mmap(NULL,
-                     STACK_BYTES,
-                     PROT_READ | PROT_WRITE,
-                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK,
-                     -1,
-                     0);
-    bool has_memory = f->memory != MAP_FAILED && mprotect(f->memory, GUARD_BYTES, PROT_NONE) == 0;
-    ensure(has_memory);
+    f->memory = take_stack();
     f->inside.stack = f->memory;
     f->inside.stack_bytes = STACK_BYTES;
     prepare(f);
@@ -110,7 +134,7 @@ void fiber_destroy(struct fiber *f)
         f->is_cancelled = true;
         (void)fiber_resume(f);
     }
-    (void)munmap(f->memory, STACK_BYTES);
+    release_stack(f->memory);
     mem_free(f);
 }
 
