@@ -1,5 +1,6 @@
 """A cluster of real processes on this machine, for the process tests."""
 
+import binascii
 import socket
 import time
 
@@ -21,12 +22,7 @@ def free_port_pair():
 
 
 def crc16(data):
-    crc = 0
-    for byte in data:
-        crc ^= byte << 8
-        for _ in range(8):
-            crc = ((crc << 1) ^ 0x1021 if crc & 0x8000 else crc << 1) & 0xFFFF
-    return crc
+    return binascii.crc_hqx(data, 0)
 
 
 def group_of(key, groups):

@@ -34,12 +34,18 @@ START_SECONDS = 20.0
 STOP_SECONDS = 20.0
 REPLY_SECONDS = 20.0
 PR_SET_PDEATHSIG = 1
+M_TRIM_THRESHOLD = -1
+M_MMAP_MAX = -4
 PEER_DISTANCE = 10000  # nodes talk at ports so much higher, unless told otherwise
 # Also those 10000 higher, where nodes talk, are below what the kernel gives to clients (32768).
 # Tests that run beside each other have ranges of their own, so that none takes what another chose.
 PORTS = range(*map(int, os.environ.get("DOUGONG_PORTS", "20000 22700").split()))
 
 _libc = ctypes.CDLL(None)
+# The test keeps the memory that it frees: faulting in each copy of a large value costs more than
+# the copy. The programs that it starts do not inherit this.
+_libc.mallopt(M_MMAP_MAX, 0)
+_libc.mallopt(M_TRIM_THRESHOLD, 1 << 30)
 
 
 def allow_files(count):
@@ -322,7 +328,8 @@ def check(condition, text):
 
 
 def check_eq(got, wanted, what):
-    check(got == wanted, f"{what}: got {shorten(got)}, wanted {shorten(wanted)}")
+    if got != wanted:  # The text of a large value takes seconds, so only a failure makes it.
+        raise AssertionError(f"{what}: got {shorten(got)}, wanted {shorten(wanted)}")
 
 
 def shorten(value, size=300):

@@ -138,7 +138,8 @@ class Load(threading.Thread):
             for at in range(0, len(keys), 200):
                 some = keys[at : at + 200]
                 for key, value in zip(some, client.pipeline([("GET", key) for key in some])):
-                    check(not isinstance(value, ReplyError), f"{what}: GET {key}: {value}")
+                    if isinstance(value, ReplyError):
+                        raise AssertionError(f"{what}: GET {key}: {value}")
                     if value not in self.may_hold(key):
                         found = "nothing" if value is None else repr(value[:60])
                         raise AssertionError(

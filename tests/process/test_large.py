@@ -213,7 +213,8 @@ def set_while_dying(victim: Node, gateway: Node, value: bytes, seconds: float) -
 def read(node: Node) -> bytes:
     with Client(node.port, WAIT_SECONDS) as client:
         value = client.call("GET", KEY)
-    check(isinstance(value, bytes), f"GET: {value!r}"[:300])
+    if not isinstance(value, bytes):
+        raise AssertionError(f"GET: {value!r}"[:300])
     return value
 
 
