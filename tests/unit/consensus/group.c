@@ -128,7 +128,8 @@ static bool same_config(const struct engine_config *a, const struct engine_confi
 /* The newest configuration at or below index that m's log or snapshot holds; index 0: none. */
 static struct engine_config config_at(const struct group_member *m, uint64_t index)
 {
-    for (uint64_t i = index; i > m->memory.snapshot.index && i >= m->memory.first; i--) {
+    uint64_t from = index < m->memory.change_max ? index : m->memory.change_max;
+    for (uint64_t i = from; i > m->memory.snapshot.index && i >= m->memory.first; i--) {
         const struct group_entry *entry = image_entry(&m->memory, i);
         if (entry != NULL && entry->kind == ENGINE_ENTRY_CHANGE) {
             struct engine_config config;

@@ -31,6 +31,7 @@ struct group_image {
     uint64_t vote;
     struct group_snapshot snapshot;
     uint64_t first;
+    uint64_t change_max; /* No entry above this index changes the configuration. */
     struct group_entry *entries;
     size_t count;
     size_t capacity;

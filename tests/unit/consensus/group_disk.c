@@ -36,6 +36,9 @@ static void image_append(struct group_image *image,
     }
     memcpy(image->entries + image->count, entries, count * sizeof(*entries));
     image->count += count;
+    for (uint32_t i = 0; i < count; i++) {
+        image->change_max = entries[i].kind == ENGINE_ENTRY_CHANGE ? index + i : image->change_max;
+    }
 }
 
 /* Keeps the entries above offset. */

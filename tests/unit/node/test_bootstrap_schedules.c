@@ -89,7 +89,13 @@ struct frame {
 static uint64_t mix(uint64_t seed, const void *data, size_t size)
 {
     const uint8_t *bytes = data;
-    for (size_t i = 0; i < size; i++) {
+    size_t i = 0;
+    seed = prng_mix(prng_mix(seed) ^ size);
+    for (uint64_t word = 0; i + sizeof word <= size; i += sizeof word) {
+        memcpy(&word, bytes + i, sizeof word);
+        seed = prng_mix(seed ^ word);
+    }
+    for (; i < size; i++) {
         seed = prng_mix(seed ^ bytes[i]);
     }
     return seed;
