@@ -317,12 +317,12 @@ static enum status deliver_segment(struct recovery *r, const struct segment *seg
 
 static bool rest_is_zero(const struct segment *seg)
 {
-    for (uint64_t i = seg->end; i < seg->size; i++) {
-        if (seg->bytes[i] != 0) {
-            return false;
-        }
+    if (seg->end >= seg->size) {
+        return true;
     }
-    return true;
+    /* Comparing each byte with the next lets memcmp do the work, many bytes at a time. */
+    const uint8_t *rest = seg->bytes + seg->end;
+    return rest[0] == 0 && memcmp(rest, rest + 1, (size_t)(seg->size - seg->end - 1)) == 0;
 }
 
 /*
