@@ -266,6 +266,32 @@ struct buf *txn_scratch(struct txn_manager *m)
     return &m->scratch;
 }
 
+void txn_leave_room(struct buf *argument, size_t size)
+{
+    ensure(argument->size == 0 && argument->head == 0);
+    (void)buf_reserve(argument, ENTRY_JOIN_BYTES + size);
+    buf_extend(argument, ENTRY_JOIN_BYTES + size);
+    buf_skip_front(argument, ENTRY_JOIN_BYTES + size);
+}
+
+struct bytes txn_exchange_lend(struct txn_exchange *e, struct buf *argument)
+{
+    struct bytes bytes = buf_bytes(argument);
+    if (argument->head > 0) {
+        buf_unskip_front(argument, ENTRY_JOIN_BYTES);
+        e->memory = argument;
+    }
+    return bytes;
+}
+
+void txn_append_work(struct buf *argument, const struct txn_work *work)
+{
+    if (work->body.size >= ROUTER_LARGE_BYTES) {
+        txn_leave_room(argument, 0);
+    }
+    txn_work_append(argument, work);
+}
+
 /* ---- answering ------------------------------------------------------------------------------- */
 
 static void count_outcome(struct txn_counts *counts, enum txn_outcome outcome)

@@ -151,11 +151,8 @@ static bool keep_effect(void *ctx, const struct effect *e)
     ensure(e->kind != EFFECT_FLUSH);
     struct plan_group *group = group_of_slot(t, effect_slot(e));
     if (group->body.size == 0) {
-        size_t room =
-            ENTRY_JOIN_BYTES + txn_work_head_bytes(t->plan.group_count, group->compares.size);
-        (void)buf_reserve(&group->body, room);
-        buf_extend(&group->body, room);
-        buf_skip_front(&group->body, room);
+        txn_leave_room(&group->body,
+                       txn_work_head_bytes(t->plan.group_count, group->compares.size));
     }
     t->has_effects = true;
     return effect_write(&t->recorded.base, &group->body, e);

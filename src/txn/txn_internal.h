@@ -317,6 +317,12 @@ bool txn_exchange_answer(const struct txn_exchange *e, struct txn_answer *out_an
 bool txn_answer_of(struct bytes reply, struct txn_answer *out_answer);
 /* Clears and returns the manager's scratch buffer. */
 struct buf *txn_scratch(struct txn_manager *m);
+/* Skips room in an empty buffer for `size` bytes, and for all that precedes them in an entry. */
+void txn_leave_room(struct buf *argument, size_t size);
+/* Works like txn_work_append on an empty buffer, and leaves that room in front of large work. */
+void txn_append_work(struct buf *argument, const struct txn_work *work);
+/* Returns the bytes for the next command, which may take over their memory if it has that room. */
+struct bytes txn_exchange_lend(struct txn_exchange *e, struct buf *argument);
 /* Answers the client, whose replies must be complete. May free t. */
 void txn_finish(struct txn *t, enum txn_outcome outcome);
 /* These two append an error reply and then call txn_finish. */

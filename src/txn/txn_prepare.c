@@ -111,16 +111,13 @@ static struct bytes encode_prepare(struct txn_part *part, struct buf *scratch)
         .compares = buf_bytes(&group->compares),
         .body = is_effects ? (struct bytes){0} : buf_bytes(&group->body),
     };
-    txn_work_append(scratch, &work);
+    txn_append_work(scratch, &work);
     if (!is_effects || group->body.size == 0) {
-        return buf_bytes(scratch);
+        return txn_exchange_lend(&part->exchange, scratch);
     }
     buf_unskip_front(&group->body, scratch->size);
     memcpy(group->body.data, scratch->data, scratch->size);
-    struct bytes argument = buf_bytes(&group->body);
-    buf_unskip_front(&group->body, ENTRY_JOIN_BYTES);
-    part->exchange.memory = &group->body;
-    return argument;
+    return txn_exchange_lend(&part->exchange, &group->body);
 }
 
 static void move(struct txn_part *part, enum part_phase phase)

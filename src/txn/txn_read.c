@@ -69,7 +69,7 @@ static void append_work(const struct txn *t,
         .compares = is_alone ? buf_bytes(&group->compares) : (struct bytes){0},
         .body = buf_bytes(&group->body),
     };
-    txn_work_append(out, &work);
+    txn_append_work(out, &work);
 }
 
 static void check_reads(struct txn *t);
@@ -444,6 +444,6 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
                        command,
                        group->group,
                        t->resp,
-                       buf_bytes(argument),
+                       txn_exchange_lend(&t->readings[0].exchange, argument),
                        stream);
 }
