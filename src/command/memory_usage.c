@@ -142,7 +142,8 @@ static int64_t rows_bytes(struct bytes key, const struct object *object)
     size_t size = row_key.size + object_size(object) + ROW_BOOKKEEPING_BYTES;
     if (object->expires_ms != 0) {
         buf_clear(&row_key, SIZE_MAX);
-        row_key_append_expiry(&row_key, &space, 0, object->expires_ms, key);
+        /* The byte of the band is left out, so that all builds give the same reply. */
+        row_key_append_expiry(&row_key, &space, BAND_NONE, object->expires_ms, key);
         size += row_key.size + ROW_BOOKKEEPING_BYTES;
     }
     buf_clear(&row_key, SIZE_MAX);

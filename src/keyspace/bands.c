@@ -135,13 +135,9 @@ void bands_change(struct view_local *v,
 struct round {
     struct omap keys; /* key → expiry */
     uint64_t end;     /* the place after the last key */
-    unsigned waits;
 };
 
-static enum status await_row(struct view_local *v,
-                             struct round *r,
-                             struct buf *key,
-                             uint64_t *out_ms)
+static enum status await_row(struct view_local *v, struct buf *key, uint64_t *out_ms)
 {
     struct object object = {0};
     enum status status = STATUS_OK;
@@ -149,7 +145,6 @@ static enum status await_row(struct view_local *v,
         uint64_t left = UINT64_MAX;
         bool is_deleted = false;
         status = local_next_row(v, &left, key, &object, &is_deleted);
-        r->waits += status == STATUS_NOT_CACHED ? 1 : 0;
     } while (status == STATUS_NOT_CACHED && view_pause(&v->base));
     if (status == STATUS_NOT_FOUND) {
         v->damage = STATUS_CORRUPT; /* The counter says that there are more keys. */
@@ -171,7 +166,7 @@ static enum status collect(struct view_local *v, uint32_t count, struct round *r
     row_key_append_prefix(&v->row_key, &v->space, place_slot(d->sorted_to), (uint32_t)d->sorted_to);
     v->base.range_keys = count;
     while (r->keys.count < database_unsorted(d) &&
-           (status = await_row(v, r, &key, &ms)) == STATUS_OK) {
+           (status = await_row(v, &key, &ms)) == STATUS_OK) {
         uint64_t place = row_key_place(buf_bytes(&v->row_key));
         if (place >= r->end && (r->keys.count >= count || r->keys.bytes >= BANDS_SORT_BYTES)) {
             break;
@@ -203,7 +198,7 @@ static void sort_round(struct view_local *v, const struct round *r)
     }
 }
 
-enum status bands_sort(struct view_local *v, uint32_t count, unsigned *out_waits)
+enum status bands_sort(struct view_local *v, uint32_t count)
 {
     struct round r = {0};
     ensure(count > 0);
@@ -213,6 +208,5 @@ enum status bands_sort(struct view_local *v, uint32_t count, unsigned *out_waits
         sort_round(v, &r);
     }
     omap_deinit(&r.keys);
-    *out_waits = r.waits;
     return status;
 }

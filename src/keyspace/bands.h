@@ -35,9 +35,9 @@ void bands_forget_fronts(struct view_local *v);
 void front_note(struct front *f, struct expiry_point row, uint64_t passed);
 
 /*
- * Sorts the next `count` keys of the selected database into their bands, and reports how often it
- * waited for the disk. Returns OK, or NOT_CACHED as a handler does.
+ * Sorts the next `count` keys of the selected database into their bands. Returns OK, or NOT_CACHED
+ * as a handler does.
  */
-MUST_CHECK enum status bands_sort(struct view_local *v, uint32_t count, unsigned *out_waits);
+MUST_CHECK enum status bands_sort(struct view_local *v, uint32_t count);
 
 #endif

@@ -18,11 +18,8 @@
 #define ENTRY_ROUNDS 256u
 #define ENTRY_PAGES 4096u
 #define BAND_ARGUMENT_BYTES 4u
-/* Large values make a BAND wait for the disk more often than this. The next one is then shorter. */
-#define BAND_WAITS 2u
-/* BANDs hardly grow the log, so they ask for syncs. A restart would otherwise replay all of them.
- */
-#define BAND_SYNC_KEYS (256u * BANDS_SORT_KEYS)
+/* BANDs hardly grow the log, so they ask for syncs, or a restart would replay all of them. */
+#define BAND_SYNC_ROUNDS 128u
 
 static bool is_unsorted(const struct shard *s, const struct database *d)
 {
@@ -63,29 +60,85 @@ static void propose(struct shard *s)
     }
 }
 
-static void propose_band(struct shard *s)
+/* Finds a database to sort, and leaves the key of its first unsorted row in s->row_key. */
+static bool find_unsorted(struct shard *s, uint8_t *out_database)
 {
-    uint8_t bytes[BAND_ARGUMENT_BYTES];
-    struct bytes argument = bytes_of(bytes, sizeof bytes);
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if (is_unsorted(s, &s->databases[i]) && shard_space(s) == SHARD_SPACE_ENOUGH) {
-            put_u32_le(bytes, s->chores.band_keys[i] + 1);
-            s->chores.proposal = shard_gather_own(s, COMMAND_ID_BAND, i, &argument, 1);
-            return;
+            struct keyspace space = shard_keyspace(s, i);
+            uint64_t from = s->databases[i].sorted_to;
+            buf_clear(&s->row_key, SIZE_MAX);
+            row_key_append_prefix(&s->row_key, &space, place_slot(from), (uint32_t)from);
+            *out_database = i;
+            return true;
         }
     }
+    return false;
+}
+
+/*
+ * The group waits while a BAND reads its rows, whose values may be large. So it gets as many keys
+ * as the leader has just read in one fetch, less the one at which the round finds its end.
+ */
+static void propose_band(struct shard *s, uint8_t database)
+{
+    uint8_t number[BAND_ARGUMENT_BYTES];
+    struct bytes argument = bytes_of(number, sizeof number);
+    struct omap_item row;
+    enum status status = STATUS_OK;
+    uint32_t keys = 0;
+    uint64_t bytes = 0;
+    while (keys < BANDS_SORT_KEYS && keys <= shard_work(s, BANDS_SORT_KEYS) &&
+           bytes < STORE_HEADS_READ_BYTES &&
+           (status = store_seek(s->store, buf_bytes(&s->row_key), ROW_KEY_SPACE_BYTES, &row)) ==
+               STATUS_OK) {
+        keys++;
+        bytes += row.key.size + row.value->size;
+        buf_clear(&s->row_key, SIZE_MAX);
+        buf_append_bytes(&s->row_key, row.key);
+        buf_append(&s->row_key, "", 1); /* the next possible row */
+    }
+    keys -= keys > 0 && status != STATUS_NOT_FOUND ? 1 : 0;
+    put_u32_le(number, keys > 0 ? keys : 1);
+    s->chores.proposal = shard_gather_own(s, COMMAND_ID_BAND, database, &argument, 1);
+}
+
+static void end_tick(struct shard *s)
+{
+    uint8_t database = 0;
+    s->chores.is_watched = false;
+    s->chores.has_advanced = false;
+    if (!s->is_stopped && replica_is_leader(s->replica) && !shard_is_out_of_space(s)) {
+        propose(s);
+        if (find_unsorted(s, &database)) {
+            propose_band(s, database);
+        }
+    }
+    shard_watch_chores(s);
+}
+
+static void on_fetched(struct store_fetch *fetch)
+{
+    store_fetch_deinit(fetch);
+    end_tick(container_of(fetch, struct shard, chores.fetch));
 }
 
 static void on_tick(struct env_timer *timer)
 {
     struct shard *s = container_of(timer, struct shard, chores.timer);
-    s->chores.is_watched = false;
-    s->chores.has_advanced = false;
-    if (replica_is_leader(s->replica) && !shard_is_out_of_space(s)) {
-        propose(s);
-        propose_band(s);
+    uint8_t database = 0;
+    if (!find_unsorted(s, &database)) {
+        end_tick(s);
+        return;
     }
-    shard_watch_chores(s);
+    s->chores.fetch = (struct store_fetch){
+        .done = on_fetched,
+        .is_seek = true,
+        .same_bytes = ROW_KEY_SPACE_BYTES,
+        .rows_wanted = BANDS_SORT_KEYS,
+    };
+    store_fetch_add(&s->chores.fetch, buf_bytes(&s->row_key));
+    store_fetch_start(s->store, &s->chores.fetch);
 }
 
 void shard_watch_chores(struct shard *s)
@@ -121,19 +174,11 @@ enum status shard_band_check(const struct shard *s, struct bytes argument)
 
 enum status shard_band_apply(struct shard *s)
 {
-    struct chores *c = &s->chores;
-    uint32_t keys = get_u32_le(s->args.list[1].data);
-    unsigned waits = 0;
-    if (bands_sort(&s->apply_view, keys, &waits) != STATUS_OK) {
+    if (bands_sort(&s->apply_view, get_u32_le(s->args.list[1].data)) != STATUS_OK) {
         return shard_apply_stopped(s);
     }
-    uint32_t next = waits > BAND_WAITS ? keys / waits : 2 * keys;
-    c->band_keys[s->apply_view.space.database] =
-        next < BANDS_SORT_KEYS ? next : BANDS_SORT_KEYS - 1;
-    c->has_advanced = true;
-    c->unsynced_keys += keys;
-    if (c->unsynced_keys >= BAND_SYNC_KEYS) {
-        c->unsynced_keys = 0;
+    s->chores.has_advanced = true;
+    if (++s->chores.band_rounds % BAND_SYNC_ROUNDS == 0) {
         store_sync_soon(s->store);
     }
     return STATUS_OK;

@@ -393,6 +393,7 @@ void shard_fetch_deinit(struct shard *s)
     while (!list_is_empty(&s->fetches)) {
         fetch_destroy(container_of(s->fetches.next, struct read_fetch, link));
     }
+    store_fetch_deinit(&s->chores.fetch);
     if (s->is_apply_fetching) {
         store_fetch_deinit(&s->apply_fetch);
     }

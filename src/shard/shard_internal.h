@@ -162,11 +162,11 @@ struct progress {
 /* The leader paces its CHORE entries with this (shard_chores.c). */
 struct chores {
     struct env_timer timer;
-    bool is_watched;                     /* The timer runs. */
-    bool has_advanced;                   /* The last entry got some work done. */
-    uint64_t proposal;                   /* the last such entry; only one is in flight */
-    uint32_t band_keys[LIMIT_DATABASES]; /* The next BAND takes one key more than this. */
-    uint32_t unsynced_keys; /* keys of the BANDs since the last sync that they caused */
+    struct store_fetch fetch; /* reads the rows of the next BAND */
+    bool is_watched;          /* The timer or that fetch runs. */
+    bool has_advanced;        /* The last entry got some work done. */
+    uint64_t proposal;        /* the last such entry; only one is in flight */
+    uint64_t band_rounds;     /* BANDs that this process has applied */
 };
 
 struct shard {

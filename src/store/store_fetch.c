@@ -189,8 +189,8 @@ static const uint32_t running_max[STORE_HASTE_COUNT] = {
 };
 
 /*
- * The list of hidden keys is built only at submission, because many fetches may be queued. One list
- * serves all seeks of a fetch, as they continue close to each other.
+ * The list of hidden keys is built only at submission, because many fetches may be queued. It
+ * starts at the first seek. One that continues far from there reads more rows instead.
  */
 static void take_hidden(struct store_fetch *f)
 {

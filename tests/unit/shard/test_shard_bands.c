@@ -40,6 +40,7 @@ static void start(struct shard_world *w, struct store_medium *medium)
 {
     world_start_missing(w, medium, ALL);
     w->is_expiring = true;
+    w->shard->options.step_work = WORK_STEP / 128; /* A round then takes eight keys. */
     for (unsigned i = 0; i < KEYS; i++) {
         change(w, "SET", i, i % 2 == 0 ? " v PX 100000" : " v");
     }
@@ -107,7 +108,6 @@ TEST(keys_change_on_both_sides_of_the_sorted_part)
     sort_until(&w, KEYS * 2 / 3);
     for (unsigned i = 0; i < 200; i++) {
         const char *const *words = changes[prng_below(&prng, sizeof changes / sizeof changes[0])];
-        w.shard->chores.band_keys[0] = 0; /* Short rounds keep the sorting from ending early. */
         change(&w, words[0], (unsigned)prng_below(&prng, 2 * (uint64_t)KEYS), words[1]);
         CHECK(shard_audit_bands(w.shard));
         CHECK(i > 20 || unsorted(&w) > 0);
@@ -136,6 +136,7 @@ TEST(sorting_goes_on_after_a_restart)
     struct error error;
     start(&w, medium);
     sort_until(&w, KEYS * 9 / 10);
+    w.space = SHARD_SPACE_TO_FREE; /* No further round begins before the restart. */
     world_settle(&w);
     uint64_t hash = shard_hash(w.shard);
     world_restart(&w);
@@ -143,6 +144,7 @@ TEST(sorting_goes_on_after_a_restart)
     store_ready(&w.store);
     CHECK(unsorted(&w) > 0);
     CHECK_EQ(shard_hash(w.shard), hash);
+    w.space = SHARD_SPACE_ENOUGH;
     world_win(&w);
     finish(&w);
     store_medium_destroy(medium);
@@ -165,9 +167,31 @@ TEST(keys_of_one_place_are_sorted_together)
     CHECK_EQ(place_of_key(bytes_of_text("{b}52764")), place_of_key(bytes_of_text("{b}61514")));
     world_start(&w);
     check_command(&w, "MSET {b}52764 1 {b}61514 2 a 3", "+OK\r\n");
+    w.shard->options.step_work = WORK_STEP / BANDS_SORT_KEYS;
     shard_raise_level(w.shard, LEVEL_PAGES);
     sort_until(&w, 2);
     CHECK_EQ(unsorted(&w), 1);
+    finish(&w);
+}
+
+TEST(large_values_make_a_round_short)
+{
+    static const uint8_t value[STORE_HEADS_READ_BYTES / 2];
+    struct shard_world w;
+    world_start_missing(&w, NULL, ALL);
+    for (uint8_t i = 0; i < 5; i++) {
+        struct bytes args[] = {bytes_of_text("SET"),
+                               bytes_of(&i, 1),
+                               bytes_of(value, sizeof value)};
+        struct ask a;
+        ask_args(&w, &a, args, 3, (struct request_id){0}, 0);
+        world_settle(&w);
+        check_reply(&a, "+OK\r\n");
+    }
+    world_push_out(&w);
+    shard_raise_level(w.shard, LEVEL_PAGES);
+    sort_until(&w, 4);
+    CHECK_EQ(unsorted(&w), 4);
     finish(&w);
 }
 
