@@ -533,6 +533,7 @@ void view_local_set_keeping(struct view_local *v, bool is_keeping)
     omap_deinit(&v->passing);
     forget_missed(v);
     v->kept_page_bytes = 0;
+    v->needed = 0;
     v->is_keeping = is_keeping;
     v->is_outdated = false;
     v->is_known = false;
@@ -545,7 +546,9 @@ bool view_local_keep(struct view_local *v, uint8_t database, struct bytes key)
     enum status s = local_find(v, key, &object);
     if (s == STATUS_OK && v->is_keeping && object_has_pages(&object)) {
         omap_put(&v->kept_extents, extent_id_bytes(&object.extent.id), NULL);
+        v->needed |= 1u << database;
     }
+    v->needed |= s == STATUS_NOT_CACHED ? 1u << database : 0;
     return s != STATUS_NOT_CACHED;
 }
 

@@ -100,6 +100,7 @@ struct view_local {
     struct omap kept;
     struct omap kept_extents;
     uint64_t kept_page_bytes;
+    uint32_t needed; /* bit mask of the databases that have rows still to be read */
     /* While rows are kept, these hold the keys of those that were not cached. */
     struct omap missed;
     struct buf missed_first;

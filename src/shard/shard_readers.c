@@ -105,7 +105,8 @@ static void start(struct reader *reader)
 static bool has_lost_rows(const struct shard *s, const struct reader *reader)
 {
     for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
-        if (reader->databases[i].epoch != s->databases[i].epoch) {
+        if ((reader->view.needed & 1u << i) != 0 &&
+            reader->databases[i].epoch != s->databases[i].epoch) {
             return true;
         }
     }

@@ -4,6 +4,7 @@
  */
 #include "keyspace/chores.h"
 #include "keyspace/tree.h"
+#include "shard/task.h"
 #include "txn_world.h"
 
 #define ALL 1000u /* per mille */
@@ -347,7 +348,11 @@ TEST(apply_waits_for_the_second_run_of_a_read)
     while (w.shard->reader_count == 0) {
         CHECK(fake_env_run(&w.env));
     }
-    w.shard->databases[1].epoch++; /* This is what the reader sees of a flush. */
+    w.shard->databases[1].epoch++; /* This is what the reader sees of a flush, which it ignores. */
+    CHECK(fake_env_run(&w.env));
+    struct task *task = container_of(w.shard->tasks.next, struct task, link);
+    CHECK(w.shard->reader_count == 1 && w.shard->holding_count == 0);
+    task->options.view->is_outdated = true;
     while (w.shard->holding_count == 0) {
         CHECK(fake_env_run(&w.env));
     }
