@@ -4,7 +4,7 @@
  * mem engine (engine_mem.c), which models RocksDB's durability for the simulator.
  *
  * Each call is labelled with the thread it runs on. "Worker" calls may run concurrently with each
- * other and with "Loop" calls, but at most one write-back and one sync run at a time. The mem
+ * other and with "Loop" calls, but the store runs one write-back and one sync at a time. The mem
  * engine has no locks: if snapshots or a medium are used, its worker calls must run on the loop
  * thread, as they do in the simulator and in unit tests.
  */
@@ -28,6 +28,8 @@ struct store_batch {
 #define STORE_HEAD_BYTES 64u
 /* read_heads stops after this many bytes. Whole values count, as they are read in full. */
 #define STORE_HEADS_READ_BYTES (4u * MIB)
+/* A larger value that the engine would have to copy counts as not cached, so a worker copies it. */
+#define STORE_GET_BYTES_MAX (2u * MIB)
 
 struct store_engine_ops {
     /* If set, get and seek may return NOT_CACHED, and the store keeps a row cache. */

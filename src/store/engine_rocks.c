@@ -126,9 +126,12 @@ static enum status get(struct engine_rocks *e,
     }
     size_t size = 0;
     const char *data = rocksdb_pinnableslice_value(slice, &size);
-    *out_value = blob_of(data, size);
+    bool is_taken = options != e->read_memory || size <= STORE_GET_BYTES_MAX;
+    if (is_taken) {
+        *out_value = blob_of(data, size);
+    }
     rocksdb_pinnableslice_destroy(slice);
-    return STATUS_OK;
+    return is_taken ? STATUS_OK : STATUS_NOT_CACHED;
 }
 
 /*

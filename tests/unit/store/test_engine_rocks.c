@@ -48,6 +48,27 @@ static void fill(struct store_engine *engine, unsigned from, unsigned to, size_t
     omap_deinit(&rows);
 }
 
+TEST(the_loop_copies_no_large_value)
+{
+    struct place place;
+    place_init(&place, ENGINE_ROCKS);
+    place.cache_bytes = 8 * STORE_GET_BYTES_MAX;
+    struct store_engine *engine = place_open(&place);
+    for (unsigned more = 0; more < 2; more++) {
+        struct bytes key = bytes_of_text("key 000000");
+        struct blob *found = NULL;
+        fill(engine, 0, 1, STORE_GET_BYTES_MAX + more);
+        CHECK_EQ(engine->ops->sync(engine), STATUS_OK);
+        CHECK_EQ(engine->ops->read(engine, key, &found), STATUS_OK);
+        blob_unref(found);
+        found = NULL;
+        CHECK_EQ(engine->ops->get(engine, key, &found), more == 0 ? STATUS_OK : STATUS_NOT_CACHED);
+        blob_unref(found);
+    }
+    engine->ops->destroy(engine);
+    place_deinit(&place);
+}
+
 /* ---- damage ---------------------------------------------------------------------------------- */
 
 struct file_name {
