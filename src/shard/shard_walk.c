@@ -5,6 +5,7 @@
  * then keep the collection up to date.
  */
 #include "base/assert.h"
+#include "base/level.h"
 #include "shard/shard_txn.h"
 
 /* Counts the keys that an entry names, since commands before the walk may delete them. */
@@ -40,6 +41,19 @@ static struct named count_named(struct shard *s, struct bytes entry)
 }
 
 /*
+ * A replica that is restored inside the entry collects at another moment (STEP-4). Both agree only
+ * if keys count as they do in the walk itself. Earlier levels count their escaped form.
+ */
+static size_t key_bytes(struct shard *s, struct bytes row_key)
+{
+    struct keyspace space;
+    buf_clear(&s->row_key, SIZE_MAX);
+    bool is_exact =
+        s->level >= LEVEL_PAGES && row_key_decode(row_key, &space, &s->row_key) == STATUS_OK;
+    return is_exact ? s->row_key.size : row_key.size - ROW_KEY_PREFIX_BYTES;
+}
+
+/*
  * Returns OK once the whole database is collected, or is known to be so large that the walk is
  * refused whatever the entry deletes first.
  */
@@ -61,7 +75,7 @@ static enum status collect(struct shard *s, uint8_t database, const struct named
             return status;
         }
         omap_put(&v->walked_rows, item.key, blob_ref(item.value));
-        w->bytes += item.key.size - ROW_KEY_PREFIX_BYTES;
+        w->bytes += key_bytes(s, item.key);
         buf_clear(&w->from, SIZE_MAX);
         buf_append_bytes(&w->from, item.key);
         buf_append(&w->from, "", 1); /* the next possible row */

@@ -51,3 +51,28 @@ TEST(a_walk_over_too_long_names)
         world_stop(&w);
     }
 }
+
+TEST(zeros_in_keys_count_once)
+{
+    static uint8_t key[LIMIT_KEY_BYTES];
+    struct shard_world w;
+    struct ask a;
+    struct work k;
+    world_start_missing(&w, NULL, 1);
+    shard_raise_level(w.shard, LEVEL_PAGES);
+    for (size_t i = 0; i < LIMIT_MULTI_WALK_BYTES / sizeof key / 2; i++) {
+        key[0] = (uint8_t)i;
+        struct bytes args[] = {bytes_of_text("SET"), bytes_of(key, sizeof key), bytes_of(key, 1)};
+        ask_args(&w, &a, args, 3, (struct request_id){0}, 0);
+        world_settle(&w);
+        check_reply(&a, OK);
+    }
+    work_init(&k);
+    work_add_all(&k, "WALK 0 MATCH z");
+    ask_work(&w, &a, COMMAND_ID_EXEC, &k, 0);
+    world_settle(&w);
+    work_deinit(&k);
+    CHECK_EQ(answer_of(&a).replies.data[0], '*');
+    buf_deinit(&a.reply);
+    world_stop(&w);
+}
