@@ -165,7 +165,7 @@ TEST(damaged_manifest_is_refused)
     struct error error = {0};
     CHECK_EQ(store_engine_rocks_create(&options, &engine, &error), STATUS_CORRUPT);
     CHECK_EQ(error.code, STATUS_CORRUPT);
-    CHECK(strncmp(error.text, "open store: Corruption: ", 24) == 0);
+    CHECK(strstr(error.text, "open store: stored data is damaged: Corruption: ") == error.text);
     place_deinit(&place);
 }
 
