@@ -337,7 +337,8 @@ void node_disk_before_flush(struct node *node)
 
 /*
  * A sync needs disk space. On a full disk it starts only right after a check, once NODE_SYNC_LOOKS
- * checks in a row have found enough. Until then the log keeps growing as far as space allows.
+ * checks in a row have found enough. The log keeps growing meanwhile, so the wait ends early when
+ * half of the space is gone; deletions could otherwise leave none for the sync that frees them.
  */
 static bool has_room_to_sync(struct node *node)
 {
@@ -348,7 +349,11 @@ static bool has_room_to_sync(struct node *node)
     if (!is_full || !has_room) {
         node->looks_with_room = 0;
     } else if (is_fresh) {
-        node->looks_with_room++;
+        if (node->looks_with_room++ == 0) {
+            node->first_room = node->disk.free + node->disk.released;
+        } else if (node->disk.free < node->first_room / 2) {
+            node->looks_with_room = NODE_SYNC_LOOKS;
+        }
     }
     return !is_full || (is_fresh && node->looks_with_room >= NODE_SYNC_LOOKS);
 }

@@ -158,6 +158,7 @@ struct node {
     enum node_state state;
     uint32_t node_count;
     unsigned looks_with_room; /* consecutive checks of a full disk with space for a sync */
+    uint64_t first_room;      /* free bytes at the first of them */
     bool is_store_open;
     bool has_started_groups;
     bool is_members_warned;
