@@ -79,7 +79,10 @@ struct store_engine_ops {
      * engine without may_miss may move rows out of the batch. This may be NULL.
      */
     void (*written)(struct store_engine *e, const struct store_batch *batch);
-    /* Worker: makes all writes that have already returned durable. */
+    /*
+     * Worker: makes all writes that have already returned durable. BUSY means that it has only
+     * begun. Call it again later, and write nothing meanwhile, or it may never end.
+     */
     enum status (*sync)(struct store_engine *e);
     /*
      * Worker: asks the engine to free, gradually and in the background, the space of rows deleted

@@ -405,6 +405,9 @@ static void put(rocksdb_writebatch_t *b, struct bytes key, const struct blob *va
 static enum status rocks_write(struct store_engine *base, const struct store_batch *batch)
 {
     struct engine_rocks *e = rocks_of(base);
+    if (!rocks_begin_write(e)) {
+        return STATUS_NO_SPACE;
+    }
     count_nothing();
     rocksdb_writebatch_t *b = rocksdb_writebatch_create();
     struct bytes from;
@@ -423,18 +426,31 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
     mem_free(items);
     char *failure = NULL;
     rocksdb_write(e->db, e->write, b, &failure);
+    rocks_end_write(e);
     rocksdb_writebatch_destroy(b);
     return rocks_settle(e, failure);
 }
 
-/* Writes all memtables out; RocksDB syncs the tables, and then the manifest that names them. */
-static enum status rocks_sync(struct store_engine *base)
+/*
+ * Writes all memtables out; RocksDB syncs the tables, and then the manifest that names them.
+ *
+ * Once a flush has run out of space, RocksDB 7.8 counts as stopped even after its recovery
+ * (ErrorHandler::ClearBGError). Every later flush then reports success as soon as it has begun.
+ */
+enum status rocks_flush(struct engine_rocks *e)
 {
-    struct engine_rocks *e = rocks_of(base);
     char *failure = NULL;
     rocksdb_flush(e->db, e->flush, &failure);
-    atomic_store(&e->may_resume, true);
-    return rocks_settle(e, failure);
+    enum status status = rocks_settle(e, failure);
+    bool is_unfinished = status == STATUS_OK && rocks_errors(e) > 0 && rocks_is_flushing(e);
+    return is_unfinished ? STATUS_BUSY : status;
+}
+
+static enum status rocks_sync(struct store_engine *base)
+{
+    enum status status = rocks_flush(rocks_of(base));
+    atomic_store(&rocks_of(base)->may_resume, true);
+    return status;
 }
 
 /* ---- snapshots and sizes --------------------------------------------------------------------- */
@@ -626,7 +642,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     struct engine_rocks *e = mem_alloc_zero(sizeof *e);
     e->base.ops = &rocks_ops;
     e->options = options_create(options);
-    rocks_compact_init(e, options->dir);
+    rocks_compact_init(e);
     e->read_memory = readoptions_create(READ_TIER_MEMORY);
     e->read_all = readoptions_create(0);
     e->read_once = readoptions_create(0);

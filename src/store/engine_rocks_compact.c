@@ -1,4 +1,5 @@
 /* This file makes RocksDB free the space of deleted rows, even when the disk is full. */
+#include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,9 +7,10 @@
 #include "base/mem.h"
 #include "store/engine_rocks_internal.h"
 
-/* These values of BottommostLevelCompaction say whether the last level is rewritten, too. */
+/* This value of BottommostLevelCompaction keeps the last level from being rewritten. */
 #define LAST_LEVEL_SKIP 0
-#define LAST_LEVEL_FORCE 2
+/* No number of writers makes up for this. */
+#define ALONE (INT_MIN / 2)
 
 /*
  * A compaction copies dropped rows unless their range deletion is among its input, and on a full
@@ -106,37 +108,55 @@ static void set_drops(struct engine_rocks *e, struct bytes drops)
 }
 
 /* Compacts the tables that cover the key, or all if it is NULL. RocksDB reports no failure. */
-static void compact_now(struct engine_rocks *e, const char *key, unsigned char last_level)
+static void compact_now(struct engine_rocks *e, const char *key)
 {
     size_t size = key != NULL ? strlen(key) : 0;
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_bottommost_level_compaction(options, last_level);
+    rocksdb_compactoptions_set_bottommost_level_compaction(options, LAST_LEVEL_SKIP);
     rocksdb_compact_range_opt(e->db, options, key, size, key, size);
     rocksdb_compactoptions_destroy(options);
 }
 
-/* Adds a table that overlaps no other, because all it holds is a deletion of the empty key. */
-static enum status add_tiny_table(struct engine_rocks *e)
+bool rocks_begin_write(struct engine_rocks *e)
 {
-    const char *path = e->resume_path;
-    char *failure = NULL;
-    rocksdb_envoptions_t *env = rocksdb_envoptions_create();
-    rocksdb_sstfilewriter_t *writer = rocksdb_sstfilewriter_create(env, e->options);
-    rocksdb_sstfilewriter_open(writer, path, &failure);
-    if (failure == NULL) {
-        rocksdb_sstfilewriter_delete(writer, "", 0, &failure);
+    bool is_allowed = atomic_fetch_add(&e->writers, 1) >= 0;
+    if (!is_allowed) {
+        rocks_end_write(e);
     }
-    if (failure == NULL) {
-        rocksdb_sstfilewriter_finish(writer, &failure);
+    return is_allowed;
+}
+
+void rocks_end_write(struct engine_rocks *e)
+{
+    (void)atomic_fetch_sub(&e->writers, 1);
+}
+
+static bool are_memtables_empty(struct engine_rocks *e)
+{
+    return rocks_property(&e->base, "rocksdb.num-entries-active-mem-table") == 0 &&
+           !rocks_is_flushing(e);
+}
+
+/*
+ * Starts a table that overlaps no other, because all it holds is a deletion of the empty key. Other
+ * writes are kept out of its memtable. Ingesting a file instead would fail an assertion in a
+ * RocksDB that counts as stopped (rocks_flush).
+ */
+static bool add_tiny_table(struct engine_rocks *e)
+{
+    int none = 0;
+    if (rocks_flush(e) != STATUS_OK || !atomic_compare_exchange_strong(&e->writers, &none, ALONE)) {
+        return false;
     }
-    rocksdb_sstfilewriter_destroy(writer);
-    rocksdb_envoptions_destroy(env);
-    if (failure == NULL) {
-        rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
-        rocksdb_ingest_external_file(e->db, &path, 1, options, &failure);
-        rocksdb_ingestexternalfileoptions_destroy(options);
+    bool is_added = are_memtables_empty(e);
+    if (is_added) {
+        char *failure = NULL;
+        rocksdb_delete(e->db, e->write, "", 0, &failure);
+        is_added = rocks_settle(e, failure) == STATUS_OK;
+        (void)rocks_flush(e);
     }
-    return rocks_settle(e, failure);
+    (void)atomic_fetch_sub(&e->writers, ALONE);
+    return is_added;
 }
 
 /*
@@ -148,11 +168,16 @@ static enum status add_tiny_table(struct engine_rocks *e)
  */
 static void resume_compactions(struct engine_rocks *e)
 {
-    uint64_t errors = rocks_property(&e->base, "rocksdb.background-errors");
-    if (errors != e->errors_seen && atomic_load(&e->may_resume) && add_tiny_table(e) == STATUS_OK) {
+    uint64_t errors = rocks_errors(e);
+    if (errors == e->errors_seen || !atomic_load(&e->may_resume)) {
+        return;
+    }
+    e->has_tiny_table = e->has_tiny_table || add_tiny_table(e);
+    if (e->has_tiny_table && !rocks_is_flushing(e)) {
         atomic_store(&e->may_resume, false);
         e->errors_seen = errors;
-        compact_now(e, "", LAST_LEVEL_FORCE);
+        e->has_tiny_table = false;
+        compact_now(e, "");
     }
 }
 
@@ -205,7 +230,7 @@ bool rocks_compact(struct store_engine *base, struct bytes drops)
         last--;
     }
     if (last == 0) {
-        compact_now(e, NULL, LAST_LEVEL_SKIP);
+        compact_now(e, NULL);
         return files_at(e, 0) == 0;
     }
     unsigned above = 0;
@@ -221,9 +246,8 @@ bool rocks_compact(struct store_engine *base, struct bytes drops)
     return false;
 }
 
-void rocks_compact_init(struct engine_rocks *e, const char *dir)
+void rocks_compact_init(struct engine_rocks *e)
 {
-    (void)snprintf(e->resume_path, sizeof e->resume_path, "%s/resume", dir);
     rocksdb_options_set_compaction_filter_factory(
         e->options,
         rocksdb_compactionfilterfactory_create(e, keep_engine, filter_create, filter_name));

@@ -167,7 +167,7 @@ void store_flush(struct store *s)
     }
     end_turn(s);
     retry(s);
-    if (s->is_writing_back || s->writing_back.count > 0) {
+    if (s->is_writing_back || s->writing_back.count > 0 || s->is_sync_unfinished) {
         return;
     }
     bool is_sync = s->is_sync_wanted && !s->is_syncing;
@@ -222,7 +222,8 @@ static void sync_run(struct env_work *w)
 static void sync_done(struct env_work *w)
 {
     struct store *s = container_of(w, struct store, sync_work);
-    if (s->sync_status == STATUS_NO_SPACE) {
+    s->is_sync_unfinished = s->sync_status == STATUS_BUSY;
+    if (s->sync_status == STATUS_NO_SPACE || s->is_sync_unfinished) {
         s->is_sync_waiting = true;
         store_wait_for_space(s);
         return;

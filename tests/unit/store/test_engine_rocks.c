@@ -423,11 +423,56 @@ static void small_disk_open(struct small_disk *d, const char *size, uint64_t roo
     d->engine = place_open(&d->place);
 }
 
+static void small_disk_close(struct small_disk *d)
+{
+    d->engine->ops->destroy(d->engine);
+    CHECK_EQ(close(d->fd), 0);
+    CHECK_EQ(umount2(d->place.base, MNT_DETACH), 0);
+    place_deinit(&d->place);
+}
+
+static enum status sync_to_end(struct store_engine *engine)
+{
+    enum status status = engine->ops->sync(engine);
+    for (unsigned looks = 0; status == STATUS_BUSY && looks < COMPACT_LOOKS; looks++) {
+        (void)usleep(10000);
+        status = engine->ops->sync(engine);
+    }
+    return status;
+}
+
 /* Each table begins with the first row, so all overlap and none lies inside a dropped range. */
 static void write_table(struct store_engine *engine, unsigned mib)
 {
     fill(engine, 0, mib * ROWS_PER_MIB, ROW_BYTES);
-    CHECK_EQ(engine->ops->sync(engine), STATUS_OK);
+    CHECK_EQ(sync_to_end(engine), STATUS_OK);
+}
+
+static void take_all_space(const struct small_disk *d)
+{
+    static const uint8_t zeros[4u * KIB];
+    int filler = openat(d->fd, "filler", O_WRONLY | O_CREAT, 0600);
+    CHECK(filler >= 0);
+    while (write(filler, zeros, sizeof zeros) > 0) {
+    }
+    CHECK_EQ(close(filler), 0);
+}
+
+/* No sync may succeed without space, whether or not one has failed before. */
+static void fail_a_sync(const struct small_disk *d)
+{
+    fill(d->engine, 0, 1, ROW_BYTES);
+    take_all_space(d);
+    CHECK_EQ(sync_to_end(d->engine), STATUS_NO_SPACE);
+    CHECK_EQ(unlinkat(d->fd, "filler", 0), 0);
+}
+
+static void await_recovery(const struct small_disk *d)
+{
+    for (unsigned looks = 0; sync_to_end(d->engine) != STATUS_OK; looks++) {
+        CHECK(looks < COMPACT_LOOKS);
+        (void)usleep(10000);
+    }
 }
 
 /* The compaction of level 0, the only level, fails. Its output is removed a second later. */
@@ -460,7 +505,7 @@ static void drop_most(struct small_disk *d)
     store_drops_append(&drops, bytes_of_text("key 000101"), bytes_of_text("key 000400"));
     store_drops_append(&drops, bytes_of_text("key 000001"), bytes_of_text("key 000100"));
     delete_rows(d->engine, 0, 0, buf_bytes(&drops));
-    CHECK_EQ(d->engine->ops->sync(d->engine), STATUS_OK);
+    CHECK_EQ(sync_to_end(d->engine), STATUS_OK);
     (void)d->engine->ops->compact(d->engine, buf_bytes(&drops));
     buf_deinit(&drops);
 }
@@ -482,14 +527,11 @@ static void check_freed_and_close(struct small_disk *d)
             blob_unref(found);
         }
     }
-    d->engine->ops->destroy(d->engine);
-    CHECK_EQ(close(d->fd), 0);
-    CHECK_EQ(umount2(d->place.base, MNT_DETACH), 0);
-    place_deinit(&d->place);
+    small_disk_close(d);
 }
 
-/* The two disks share one test so that they wait for RocksDB's five seconds together. */
-TEST(room_comes_back_after_a_compaction_ran_out_of_space)
+/* The disks share one test so that they wait for RocksDB's five seconds together. */
+TEST(syncs_and_compactions_go_on_rightly_after_running_out_of_space)
 {
     if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
         (void)puts("no right to mount a small disk: NOTHING ABOUT FULL DISKS WAS TESTED");
@@ -497,8 +539,11 @@ TEST(room_comes_back_after_a_compaction_ran_out_of_space)
     }
     struct small_disk deep;
     struct small_disk flat;
+    struct small_disk twice;
     small_disk_open(&deep, "size=29m", 16u * MIB);
     small_disk_open(&flat, "size=17m", 0);
+    small_disk_open(&twice, "size=17m", 0);
+    fail_a_sync(&twice);
     overfill_middle_level(&deep);
     overfill_level_0(&flat);
     /* One thread compacts both disks in turn, so this also waits for the failure on the other. */
@@ -506,4 +551,8 @@ TEST(room_comes_back_after_a_compaction_ran_out_of_space)
     drop_most(&deep);
     check_freed_and_close(&deep);
     check_freed_and_close(&flat);
+    await_recovery(&twice);
+    compact(twice.engine, bytes_of("", 0));
+    fail_a_sync(&twice);
+    small_disk_close(&twice);
 }
