@@ -278,11 +278,14 @@ static enum status step_task(struct shard *s, struct proposal *p)
 
 /* ---- the next command ------------------------------------------------------------------------ */
 
-/* Below LEVEL_PAGES the group row cannot say that an entry is half done, and replay has no turns.
+/*
+ * Only a group row can say that an entry is half done. It cannot below LEVEL_PAGES, and none is
+ * written for a group's very first entries. Replay has no turns.
  */
 static bool may_pause(const struct shard *s)
 {
-    return s->level >= LEVEL_PAGES && !s->store->is_starting;
+    return s->level >= LEVEL_PAGES && !s->store->is_starting &&
+           replica_applied(s->replica) >= ENGINE_SNAPSHOT_INDEX_MIN;
 }
 
 static bool is_cached(void *ctx, uint8_t database, struct bytes key, bool is_written)

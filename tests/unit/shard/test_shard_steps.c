@@ -230,6 +230,22 @@ TEST(a_list_command_raises_the_level)
     finish(&w, 0);
 }
 
+/* No group row is written for so short a log, so rows of half an entry would look like damage. */
+TEST(the_first_entry_of_a_group_does_not_pause)
+{
+    struct shard_world w;
+    struct ask a;
+    world_start_missing(&w, NULL, ALL);
+    w.shard->options.step_work = WORK_PAGE;
+    push_pages(&w, &a, "l", 5);
+    shard_flush(w.shard);
+    CHECK(w.replica.index_last <= ENGINE_SNAPSHOT_INDEX_MIN);
+    await(&w, &a);
+    check_reply(&a, ":5\r\n");
+    CHECK_EQ(w.stats.commands_paused, 0);
+    finish(&w, 5);
+}
+
 TEST(a_rehearsal_saves_the_pause)
 {
     struct shard_world w;
