@@ -9,6 +9,8 @@
 
 /* An int64_t needs at most a sign and 19 digits. */
 #define INTEGER_DIGITS_MAX 20u
+/* "%.17g" writes an integer below this without an exponent. */
+#define PLAIN_DOUBLE_END 1e17
 
 static bool is_version(int version)
 {
@@ -183,8 +185,14 @@ void resp_write_double(struct buf *out, int version, double value)
 {
     ensure(is_version(version));
     char text[40];
+    const char *first = text;
     int size = 0;
-    if (isnan(value)) {
+    if (value > -PLAIN_DOUBLE_END && value < PLAIN_DOUBLE_END && value == (double)(int64_t)value &&
+        (value != 0 || !signbit(value))) {
+        size_t digits = 0; /* Most scores are integers, for which printf is ten times as slow. */
+        first = integer_text((int64_t)value, text, &digits);
+        size = (int)digits;
+    } else if (isnan(value)) {
         size = snprintf(text, sizeof(text), "nan");
     } else if (isinf(value)) {
         size = snprintf(text, sizeof(text), "%s", value > 0 ? "inf" : "-inf");
@@ -194,9 +202,9 @@ void resp_write_double(struct buf *out, int version, double value)
     ensure(size > 0);
     ensure((size_t)size < sizeof(text));
     if (version == 2) {
-        resp_write_bulk(out, bytes_of(text, (size_t)size));
+        resp_write_bulk(out, bytes_of(first, (size_t)size));
     } else {
-        write_line(out, ',', text, (size_t)size);
+        write_line(out, ',', first, (size_t)size);
     }
 }
 
