@@ -33,7 +33,12 @@ enum level {
      * commands of an entry. Keys are counted and their expiries indexed by band.
      */
     LEVEL_PAGES = 3,
-    LEVEL_NEWEST = LEVEL_PAGES,
+    /*
+     * There are sets and sorted sets, and the commands of HyperLogLog, geo and SORT. DUMP and
+     * RESTORE take all types.
+     */
+    LEVEL_SETS = 4,
+    LEVEL_NEWEST = LEVEL_SETS,
 };
 
 #endif

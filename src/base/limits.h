@@ -18,14 +18,20 @@
 /* Limits the total size of the values in the reply to a multi-key read. */
 #define LIMIT_REPLY_VALUES_BYTES LIMIT_VALUE_BYTES
 /*
- * Limits a reply with elements of a list or hash, including the framing of all but the last. There
+ * Limits a reply with elements of a collection, including the framing of all but the last. There
  * is room for the largest value with its key or field.
  */
 #define LIMIT_REPLY_ELEMENTS_BYTES (LIMIT_REPLY_VALUES_BYTES + 512u * KIB)
+/*
+ * These limit the elements that one command sorts or combines, and their total size. They are all
+ * in memory at once, and a write holds back its group meanwhile.
+ */
+#define LIMIT_WORKTABLE_ELEMENTS 4194304u
+#define LIMIT_WORKTABLE_BYTES (256u * MIB)
 /* Limits the total size of the strings that one BITOP reads. It may name a key many times. */
 #define LIMIT_BITOP_BYTES (8u * LIMIT_VALUE_BYTES)
 /*
- * Limits a KEYS, SCAN or HSCAN pattern. In the worst case, every byte of every key is compared with
+ * Limits the pattern of KEYS or a scan. In the worst case, every byte of every key is compared with
  * the whole pattern.
  */
 #define LIMIT_PATTERN_BYTES 256u

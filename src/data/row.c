@@ -345,6 +345,8 @@ static const char *const type_names[] = {
     [OBJECT_TYPE_STRING] = "string",
     [OBJECT_TYPE_LIST] = "list",
     [OBJECT_TYPE_HASH] = "hash",
+    [OBJECT_TYPE_SET] = "set",
+    [OBJECT_TYPE_ZSET] = "zset",
 };
 #define TYPE_END (sizeof type_names / sizeof type_names[0])
 

@@ -163,6 +163,8 @@ enum object_type {
     OBJECT_TYPE_STRING = 1,
     OBJECT_TYPE_LIST = 2,
     OBJECT_TYPE_HASH = 3,
+    OBJECT_TYPE_SET = 4,
+    OBJECT_TYPE_ZSET = 5,
 };
 
 /* Returns the name that TYPE answers. */

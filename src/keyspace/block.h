@@ -52,7 +52,7 @@ static inline uint32_t block_count(struct bytes block)
     return get_u16_le(block.data + 2);
 }
 
-/* Returns an item, which borrows from the block. */
+/* Returns an item, which borrows from the block. Its key, field and value lie side by side. */
 struct item block_item(struct bytes block, uint32_t at);
 struct link block_link(struct bytes block, uint32_t at);
 /* Returns the number of elements in or below the items before `end`. */

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "base/glob.h"
+#include "base/prng.h"
 
 /* The hash of each piece is the seed for the next, so this size is part of the disk format. */
 #define PIECE_BYTES (256u * KIB)
@@ -15,20 +16,32 @@ static size_t piece_bytes(struct bytes element, size_t at)
     return element.size - at < PIECE_BYTES ? element.size - at : PIECE_BYTES;
 }
 
-bool element_equal(struct tree *t, struct bytes a, struct bytes b)
+int element_compare(struct tree *t, struct bytes a, struct bytes b)
 {
-    bool is_equal = a.size == b.size;
-    for (size_t at = 0; is_equal && at < a.size; at += PIECE_BYTES) {
-        size_t size = piece_bytes(a, at);
-        is_equal = pages_spend(&t->pages, size / BYTES_PER_WORK) &&
-                   memcmp(a.data + at, b.data + at, size) == 0;
+    struct bytes shorter = a.size < b.size ? a : b;
+    int order = 0;
+    for (size_t at = 0; order == 0 && at < shorter.size; at += PIECE_BYTES) {
+        size_t size = piece_bytes(shorter, at);
+        order = pages_spend(&t->pages, size / BYTES_PER_WORK)
+                    ? memcmp(a.data + at, b.data + at, size)
+                    : 1;
     }
-    return is_equal;
+    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
 }
 
-uint32_t element_hash(struct tree *t, struct bytes element)
+bool element_equal(struct tree *t, struct bytes a, struct bytes b)
 {
-    uint64_t hash = t->seed;
+    return a.size == b.size && element_compare(t, a, b) == 0;
+}
+
+uint32_t element_seed(uint64_t random)
+{
+    return (uint32_t)(prng_mix(random) % UINT32_MAX) + 1;
+}
+
+uint32_t element_hash(struct tree *t, uint32_t seed, struct bytes element)
+{
+    uint64_t hash = seed;
     for (size_t at = 0; at < element.size; at += PIECE_BYTES) {
         size_t size = piece_bytes(element, at);
         if (!pages_spend(&t->pages, size / BYTES_PER_WORK)) {

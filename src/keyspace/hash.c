@@ -1,24 +1,29 @@
 #include "keyspace/hash.h"
 
-#include "base/prng.h"
 #include "keyspace/element.h"
 
-#define KEY_BYTES 4u
+/* In a sorted set this byte precedes each place, so that those keys follow the ones of scores. */
+#define ZSET_PREFIX 1u
+#define PLACE_BYTES 4u
+#define KEY_BYTES (1u + PLACE_BYTES)
 
 static uint32_t place_of(struct tree *t, struct bytes field)
 {
-    return hash_is_sorted(t) ? element_hash(t, field) : 0;
+    return hash_is_sorted(t) ? element_hash(t, t->seed, field) : 0;
 }
 
 static struct bytes key_of(const struct tree *t, uint32_t place, uint8_t out_key[KEY_BYTES])
 {
-    put_u32_be(out_key, place);
-    return bytes_of(out_key, hash_is_sorted(t) ? KEY_BYTES : 0);
+    size_t size = t->type == OBJECT_TYPE_ZSET ? KEY_BYTES : PLACE_BYTES;
+    out_key[0] = ZSET_PREFIX;
+    put_u32_be(out_key + size - PLACE_BYTES, place);
+    return bytes_of(out_key, hash_is_sorted(t) ? size : 0);
 }
 
 uint32_t hash_place(const struct item *item)
 {
-    return item->key.size == KEY_BYTES ? get_u32_be(item->key.data) : 0;
+    bool has_place = item->key.size == PLACE_BYTES || item->key.size == KEY_BYTES;
+    return has_place ? get_u32_be(item->key.data + item->key.size - PLACE_BYTES) : 0;
 }
 
 void hash_range_from(struct tree *t, uint32_t place)
@@ -61,18 +66,23 @@ void hash_expect(struct tree *t, const struct bytes *args, size_t count, size_t 
     }
 }
 
-/* Rebuilds a small hash. The seed keeps clients from choosing fields that share a place. */
-static void sort(struct tree *t, uint64_t seed)
+void hash_insert(struct tree *t, struct bytes field, struct bytes value)
+{
+    uint8_t key[KEY_BYTES];
+    struct item item = {.key = key_of(t, place_of(t, field), key), .field = field, .value = value};
+    tree_insert_sorted(t, &item);
+}
+
+/* The seed keeps clients from choosing fields that share a place. */
+void hash_sort(struct tree *t, uint64_t seed)
 {
     struct tree sorted;
     struct item item;
-    uint8_t key[KEY_BYTES];
     tree_open_successor(t, &sorted);
-    sorted.seed = (uint32_t)(prng_mix(seed) % UINT32_MAX) + 1;
+    sorted.seed = element_seed(seed);
     hash_range_from(t, 0);
-    while (tree_status(&sorted) == STATUS_OK && tree_next(t, &item)) {
-        item.key = key_of(&sorted, place_of(&sorted, item.field), key);
-        tree_insert_sorted(&sorted, &item);
+    while (tree_is_good(&sorted) && tree_next(t, &item)) {
+        hash_insert(&sorted, item.field, item.value);
     }
     tree_adopt(t, &sorted);
 }
@@ -87,7 +97,7 @@ static bool outgrows_small(struct tree *t, struct bytes field, struct bytes valu
 bool hash_set(struct tree *t, struct bytes field, struct bytes value, uint64_t seed)
 {
     if (!hash_is_sorted(t) && outgrows_small(t, field, value)) {
-        sort(t, seed);
+        hash_sort(t, seed);
     }
     uint8_t key[KEY_BYTES];
     uint32_t place = place_of(t, field);
@@ -113,4 +123,28 @@ bool hash_delete(struct tree *t, struct bytes field)
     }
     tree_remove(t, t->rank, 1);
     return true;
+}
+
+void hash_load_element(struct tree_loader *l, const struct element *e, struct bytes value)
+{
+    uint8_t key[KEY_BYTES];
+    struct item item = {.key = key_of(l->tree, e->place, key),
+                        .field = element_name(e),
+                        .value = value};
+    tree_loader_add(l, &item);
+}
+
+void hash_load(struct worktable *w)
+{
+    struct tree_loader loader;
+    if (w->count > HASH_SMALL_FIELDS_MAX || w->longest > HASH_SMALL_ELEMENT_BYTES_MAX ||
+        w->tree->type == OBJECT_TYPE_SET) {
+        worktable_sort_by_place(w);
+    }
+    tree_loader_begin(&loader, w->tree);
+    for (uint32_t i = 0; i < w->count && tree_is_good(w->tree); i++) {
+        const struct element *e = worktable_at(w, i);
+        hash_load_element(&loader, e, element_value(e));
+    }
+    tree_loader_end(&loader);
 }

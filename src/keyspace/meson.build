@@ -1,6 +1,7 @@
 keyspace_lib = static_library(
     'room_keyspace',
     files(
+        'algebra.c',
         'bands.c',
         'block.c',
         'chores.c',
@@ -11,14 +12,18 @@ keyspace_lib = static_library(
         'hash.c',
         'list.c',
         'pages.c',
+        'set.c',
         'string.c',
         'tree.c',
         'tree_edit.c',
+        'tree_loader.c',
         'view.c',
         'view_local.c',
         'view_local_pages.c',
         'view_recorded.c',
+        'worktable.c',
         'write_set.c',
+        'zset.c',
     ),
     include_directories: root_inc,
     implicit_include_directories: false, # This room's string.h must not hide that of the C library.

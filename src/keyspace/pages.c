@@ -100,7 +100,7 @@ struct blob *pages_get_towards(struct pages *p, uint32_t number, uint32_t last)
 uint32_t pages_add(struct pages *p)
 {
     if (!view_has_pages(p->view) || p->extent.count == UINT32_MAX) {
-        p->status = p->status == STATUS_OK ? STATUS_TOO_LARGE : p->status;
+        pages_fail(p, STATUS_TOO_LARGE);
         return 0;
     }
     if (p->extent.count == 0) {

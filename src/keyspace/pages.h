@@ -40,6 +40,11 @@ static inline bool pages_spend(struct pages *p, uint64_t work)
     }
     return p->status == STATUS_OK;
 }
+/* Fails the handle with this status, unless that is OK or the handle has failed before. */
+static inline void pages_fail(struct pages *p, enum status status)
+{
+    p->status = p->status == STATUS_OK ? status : p->status;
+}
 /* Fails the handle because stored bytes make no sense. */
 void pages_damaged(struct pages *p);
 

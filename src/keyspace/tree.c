@@ -74,11 +74,16 @@ void tree_save(struct tree *t)
     pages_save(&t->pages, &object);
 }
 
+void tree_open_new(struct tree *t, struct view *view, struct bytes key, enum object_type type)
+{
+    tree_open(t, view, key, &(struct object){.type = type});
+    t->is_changed = true;
+}
+
 void tree_open_successor(const struct tree *t, struct tree *out_successor)
 {
-    struct object empty = {.type = t->type, .expires_ms = t->expires_ms};
-    tree_open(out_successor, t->pages.view, t->pages.key, &empty);
-    out_successor->is_changed = true;
+    tree_open_new(out_successor, t->pages.view, t->pages.key, t->type);
+    out_successor->expires_ms = t->expires_ms;
 }
 
 void tree_adopt(struct tree *t, struct tree *successor)

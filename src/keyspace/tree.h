@@ -1,5 +1,5 @@
 /*
- * A counted B+tree holds the elements of a list or hash. Each link says how many elements lie below
+ * A counted B+tree holds the elements of a collection. Each link says how many elements lie below
  * it, so an element is found by its rank. In a sorted tree it is also found by its key.
  *
  * The root is part of the object's row. While the root is the only leaf the object is *packed* and
@@ -33,13 +33,13 @@ enum tree_direction {
 };
 
 struct tree {
-    uint64_t count; /* number of elements; 0 if the key is absent */
+    enum object_type type;
+    uint64_t expires_ms;
+    uint64_t count; /* number of items; 0 if the key is absent */
     uint32_t seed;  /* stored for the type, which may derive its keys from it */
     uint64_t rank;  /* rank of the item that tree_next has returned last */
     struct pages pages;
     /* private */
-    enum object_type type;
-    uint64_t expires_ms;
     bool is_changed;
     uint32_t free_page; /* first of the chain of unused pages */
     unsigned height;    /* The root is path[height]. */
@@ -56,10 +56,16 @@ struct tree {
  * nothing but a type. The key and the object's value are borrowed until tree_close.
  */
 void tree_open(struct tree *t, struct view *view, struct bytes key, const struct object *object);
+/* Opens an empty tree that, if it is saved, replaces whatever the key holds. */
+void tree_open_new(struct tree *t, struct view *view, struct bytes key, enum object_type type);
 void tree_close(struct tree *t);
 static inline enum status tree_status(const struct tree *t)
 {
     return t->pages.status;
+}
+static inline bool tree_is_good(const struct tree *t)
+{
+    return tree_status(t) == STATUS_OK;
 }
 /* Writes the changes, if any. It deletes the key if no element is left. The status must be OK. */
 void tree_save(struct tree *t);
@@ -76,6 +82,16 @@ void tree_range(struct tree *t, uint64_t rank, uint64_t count, enum tree_directi
  * call on the tree. Any call other than this one and tree_hold ends the range.
  */
 bool tree_next(struct tree *t, struct item *out_item);
+/* Announces that the range will be read to its end, which may be worth fetching all pages. */
+static inline void tree_expect_range(struct tree *t)
+{
+    enum {
+        WORTH_ONE_IN = 8
+    };
+    if (t->range.left >= t->count / WORTH_ONE_IN) {
+        view_expect_all(t->pages.view, &t->pages.extent);
+    }
+}
 /* Returns how many items of the range are still to come. */
 static inline uint64_t tree_left(const struct tree *t)
 {
@@ -95,6 +111,8 @@ void tree_expect(struct tree *t, struct bytes key);
 void tree_insert(struct tree *t, uint64_t rank, const struct item *item);
 /* Inserts an item by its key, before any with the same key. */
 void tree_insert_sorted(struct tree *t, const struct item *item);
+/* Inserts an item right behind one that has the same key. */
+void tree_insert_behind(struct tree *t, uint64_t rank, const struct item *item);
 /* Replaces an item with one that has the same key. */
 void tree_replace(struct tree *t, uint64_t rank, const struct item *item);
 /* Removes items, all of which must exist. Most leaves that go as a whole are not read. */

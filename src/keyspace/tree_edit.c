@@ -376,6 +376,15 @@ void tree_insert_sorted(struct tree *t, const struct item *item)
     }
 }
 
+void tree_insert_behind(struct tree *t, uint64_t rank, const struct item *item)
+{
+    ensure(rank < t->count || !tree_is_good(t));
+    if (tree_seek_rank(t, rank)) {
+        t->path[0].at++; /* The next leaf might be reserved for larger keys. */
+        put_item(t, item, 0);
+    }
+}
+
 void tree_replace(struct tree *t, uint64_t rank, const struct item *item)
 {
     ensure(rank < t->count || !tree_is_good(t));

@@ -6,11 +6,6 @@
 
 #define TREE_NO_PAGE UINT32_MAX
 
-static inline bool tree_is_good(const struct tree *t)
-{
-    return tree_status(t) == STATUS_OK;
-}
-
 /* Replaces the block of a stop and takes over the reference. NULL leaves the stop without one. */
 void tree_stop_set(struct tree_stop *stop, struct blob *blob);
 /* Returns a new reference to a child of path[height], or NULL after a failure. */

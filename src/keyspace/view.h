@@ -21,6 +21,7 @@
  * differs between runs. Copying a byte into fresh memory costs one unit.
  */
 #define WORK_ITEM 40u   /* visiting an element */
+#define WORK_MISS 100u  /* waiting for memory that is not in the processor's cache */
 #define WORK_SEEK 500u  /* finding a place in a tree, or editing a block */
 #define WORK_PAGE 2000u /* reading or writing a row */
 /* A command pauses after this much work, and lets the loop do other things (STEP-1). */
@@ -70,6 +71,7 @@ struct view_ops {
     enum status (*get_page)(struct view *v, const struct page_name *name, struct blob **out_page);
     void (*put_page)(struct view *v, const struct page_name *name, struct blob *page);
     void (*damaged)(struct view *v);
+    void (*expect_all)(struct view *v, const struct extent *extent); /* may be NULL */
 };
 
 struct view {
@@ -161,6 +163,14 @@ static inline void view_flush(struct view *v)
 static inline void view_spare(struct view *v, const struct extent *extent)
 {
     v->ops->spare(v, extent);
+}
+
+/* Announces that most pages of the extent will be read, so a gateway fetches them all at once. */
+static inline void view_expect_all(struct view *v, const struct extent *extent)
+{
+    if (v->ops->expect_all != NULL && extent->count > 0) {
+        v->ops->expect_all(v, extent);
+    }
 }
 
 static inline bool view_has_pages(const struct view *v)

@@ -56,7 +56,15 @@ static enum status find(struct view_recorded *v,
 static enum status recorded_get(struct view *view, struct bytes key, struct object *out_object)
 {
     struct view_recorded *v = recorded_of(view);
-    return find(v, v->database, key, out_object);
+    enum status status = find(v, v->database, key, out_object);
+    if (status == STATUS_NOT_CACHED) {
+        v->has_missed = true;
+        if (v->missed_keys.count <= LIMIT_COMMAND_KEYS &&
+            v->missed_keys.bytes <= LIMIT_COMMAND_BYTES) {
+            omap_put(&v->missed_keys, name_of(v, v->database, key), NULL);
+        }
+    }
+    return status;
 }
 
 static void recorded_select(struct view *view, uint8_t database)
@@ -96,12 +104,18 @@ static void recorded_damaged(struct view *view)
     recorded_of(view)->is_damaged = true;
 }
 
+static void recorded_expect_all(struct view *view, const struct extent *extent)
+{
+    omap_put(&recorded_of(view)->wanted, extent_id_bytes(&extent->id), NULL);
+}
+
 static const struct view_ops recorded_ops = {
     /* Ranges, counts and flushes never run at the gateway, and writes go to the write set. */
     .get = recorded_get,
     .select = recorded_select,
     .get_page = recorded_get_page,
     .damaged = recorded_damaged,
+    .expect_all = recorded_expect_all,
 };
 
 void view_recorded_init(struct view_recorded *v)
@@ -113,6 +127,7 @@ void view_recorded_init(struct view_recorded *v)
     omap_init(&v->pages);
     omap_init(&v->wanted);
     omap_init(&v->missed);
+    omap_init(&v->missed_keys);
     buf_init(&v->name, 1 + LIMIT_KEY_BYTES);
 }
 
@@ -122,6 +137,7 @@ void view_recorded_deinit(struct view_recorded *v)
     omap_deinit(&v->pages);
     omap_deinit(&v->wanted);
     omap_deinit(&v->missed);
+    omap_deinit(&v->missed_keys);
     buf_deinit(&v->name);
 }
 
@@ -129,6 +145,7 @@ void view_recorded_begin(struct view_recorded *v, uint64_t now_ms)
 {
     omap_deinit(&v->pages);
     omap_deinit(&v->missed);
+    omap_deinit(&v->missed_keys);
     v->runs = v->has_missed ? v->runs + 1 : 1;
     v->quiet_runs = v->has_missed && !v->has_changed ? v->quiet_runs + 1 : 1;
     v->wanted_before = v->wanted.count;
@@ -146,6 +163,9 @@ bool view_recorded_add(struct view_recorded *v,
 {
     struct object object;
     struct omap_item before;
+    if (!view_spend(&v->base, WORK_PAGE)) {
+        return false;
+    }
     if (object_decode(row, &object) == STATUS_OK) {
         if (object_has_pages(&object) && omap_get(&v->rows, name_of(v, database, key), &before)) {
             v->has_changed = v->has_changed || before.value == NULL ||

@@ -11,11 +11,14 @@
 
 struct view_recorded {
     struct view base;
-    bool has_missed;   /* A command has needed a page that was not added. */
+    bool has_missed;   /* A command has needed a key or a page that was not added. */
     bool has_pages;    /* Some object is not a plain string. */
     bool is_unsettled; /* The pages of some object are being moved. */
     bool has_changed;  /* Some object with pages has another version than in the run before. */
     bool is_damaged;
+    /* These are the missed keys, each behind a byte with its database, up to just beyond the limit.
+     */
+    struct omap missed_keys;
     /* private */
     struct omap rows;       /* (database, key) → encoded object, or NULL for an absent key */
     struct omap pages;      /* (extent, number) → page */

@@ -192,6 +192,11 @@ static void write_set_damaged(struct view *view)
     below->ops->damaged(below);
 }
 
+static void write_set_expect_all(struct view *view, const struct extent *extent)
+{
+    view_expect_all(write_set_of(view)->below, extent);
+}
+
 typedef void (*page_fn)(void *ctx,
                         uint8_t database,
                         const struct page_name *name,
@@ -288,6 +293,7 @@ static const struct view_ops write_set_ops = {
     .get_page = write_set_get_page,
     .put_page = write_set_put_page,
     .damaged = write_set_damaged,
+    .expect_all = write_set_expect_all,
 };
 
 void write_set_init(struct write_set *v, struct view *below)

@@ -242,8 +242,8 @@ TEST(a_trim_writes_few_rows_if_few_elements_go_or_stay)
 
 static uint32_t place_of(uint32_t seed, struct bytes field)
 {
-    struct tree t = {.seed = seed, .pages.view = &w.p.view};
-    return element_hash(&t, field);
+    struct tree t = {.pages.view = &w.p.view};
+    return element_hash(&t, seed, field);
 }
 
 TEST(places_are_those_on_disk)
