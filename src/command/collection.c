@@ -1,5 +1,6 @@
 #include "command/collection.h"
 
+#include "command/number.h"
 #include "command/string_get.h"
 #include "protocol/resp_writer.h"
 
@@ -7,34 +8,67 @@
 #define LONG_RANGE_ITEMS (WORK_STEP / WORK_ITEM)
 #define LONG_RANGE_BYTES (8u * MIB)
 
-bool collection_open(struct collection *c,
-                     struct command_call *call,
-                     struct bytes key,
-                     enum object_type type)
+static bool begin(struct collection *c, struct command_call *call)
 {
-    enum status status = (call->command->flags & COMMAND_READ) != 0
-                             ? command_look_up(call, key, &c->object)
-                             : view_get(call->view, key, &c->object);
-    if (status == STATUS_NOT_CACHED) {
-        c->stop = COMMAND_NOT_CACHED;
-        return false;
-    }
-    if (status == STATUS_NOT_FOUND) {
-        c->object = (struct object){.type = type};
-    }
-    if (c->object.type != type) {
-        c->stop = command_fail(call, STRING_WRONG_TYPE);
-        return false;
-    }
     c->call = call;
     c->reply_before = call->reply->size;
     c->is_reply_too_large = false;
-    tree_open(&c->tree, call->view, key, &c->object);
     if (!collection_is_good(c)) {
         c->stop = collection_finish(c);
         return false;
     }
     return true;
+}
+
+bool collection_open_object(struct collection *c,
+                            struct command_call *call,
+                            struct bytes key,
+                            const struct object *object)
+{
+    c->object = *object;
+    tree_open(&c->tree, call->view, key, object);
+    return begin(c, call);
+}
+
+bool collection_open(struct collection *c,
+                     struct command_call *call,
+                     struct bytes key,
+                     enum object_type type)
+{
+    struct object object;
+    enum status status = (call->command->flags & COMMAND_READ) != 0
+                             ? command_look_up(call, key, &object)
+                             : view_get(call->view, key, &object);
+    if (status == STATUS_NOT_CACHED) {
+        c->stop = COMMAND_NOT_CACHED;
+        return false;
+    }
+    if (status == STATUS_NOT_FOUND) {
+        object = (struct object){.type = type};
+    }
+    if (object.type != type) {
+        c->stop = command_fail(call, STRING_WRONG_TYPE);
+        return false;
+    }
+    return collection_open_object(c, call, key, &object);
+}
+
+bool collection_create(struct collection *c,
+                       struct command_call *call,
+                       const struct bytes *key,
+                       enum object_type type)
+{
+    if (key != NULL && view_get(call->view, *key, &c->object) == STATUS_NOT_CACHED) {
+        c->stop = COMMAND_NOT_CACHED;
+        return false;
+    }
+    c->object = (struct object){.type = type};
+    if (key != NULL) {
+        tree_open_new(&c->tree, call->view, *key, type);
+    } else {
+        tree_open(&c->tree, call->view, (struct bytes){0}, &c->object);
+    }
+    return begin(c, call);
 }
 
 void collection_close(struct collection *c)
@@ -61,6 +95,19 @@ enum command_result collection_finish(struct collection *c)
     return result;
 }
 
+enum command_result collection_finish_both(struct collection *a, struct collection *b)
+{
+    if (!collection_is_good(a)) {
+        collection_close(b);
+        return collection_finish(a);
+    }
+    if (collection_is_good(b)) {
+        tree_save(&a->tree);
+    }
+    collection_close(a);
+    return collection_finish(b);
+}
+
 enum command_result collection_refuse(struct collection *c, const char *text)
 {
     if (!collection_is_good(c)) {
@@ -68,6 +115,20 @@ enum command_result collection_refuse(struct collection *c, const char *text)
     }
     collection_close(c);
     return command_fail(c->call, text);
+}
+
+struct collection_span collection_span(const struct collection *c, int64_t start, int64_t stop)
+{
+    int64_t count = (int64_t)collection_count(c);
+    start += start < 0 ? count : 0;
+    stop += stop < 0 ? count : 0;
+    start = start > 0 ? start : 0;
+    stop = stop < count ? stop : count - 1;
+    if (start > stop) {
+        return (struct collection_span){0};
+    }
+    return (struct collection_span){.first = (uint64_t)start,
+                                    .count = (uint64_t)(stop - start + 1)};
 }
 
 /* ---- replies --------------------------------------------------------------------------------- */
@@ -95,12 +156,48 @@ void collection_write(struct collection *c, struct bytes element)
     }
 }
 
+static void write_score(struct collection *c, int resp, double score)
+{
+    if (collection_reply_fits(c, 0) && pages_spend(&c->tree.pages, NUMBER_FORMAT_WORK)) {
+        resp_write_double(c->call->reply, resp, score);
+    }
+}
+
+void collection_write_score(struct collection *c, double score)
+{
+    write_score(c, c->call->resp, score);
+}
+
+void collection_write_header(struct collection *c, uint64_t count, unsigned parts)
+{
+    bool is_flat = (parts & (COLLECTION_PAIRS | COLLECTION_NESTED)) == COLLECTION_PAIRS;
+    resp_write_array(c->call->reply, is_flat ? 2 * count : count);
+}
+
+void collection_write_member(struct collection *c,
+                             struct bytes member,
+                             double score,
+                             unsigned parts)
+{
+    if ((parts & COLLECTION_NESTED) != 0) {
+        resp_write_array(c->call->reply, 2);
+    }
+    collection_write(c, member);
+    if ((parts & COLLECTION_VALUES) != 0) {
+        write_score(c, (parts & COLLECTION_SCORE_TEXTS) != 0 ? 2 : c->call->resp, score);
+    }
+}
+
 void collection_write_range(struct collection *c, unsigned parts)
 {
     struct item item;
+    double score = 0;
     /* A long range becomes a task before it writes, and leaves no outgrown buffers behind. */
     if (tree_left(&c->tree) >= LONG_RANGE_ITEMS && pages_spend(&c->tree.pages, WORK_STEP + 1)) {
         (void)buf_reserve(c->call->reply, LONG_RANGE_BYTES);
+    }
+    while (c->tree.type == OBJECT_TYPE_ZSET && zset_next(&c->tree, &item.field, &score)) {
+        collection_write_member(c, item.field, score, parts);
     }
     while (tree_next(&c->tree, &item)) {
         if ((parts & COLLECTION_NESTED) != 0) {
@@ -119,6 +216,94 @@ void collection_write_at(struct collection *c, uint64_t rank, unsigned parts)
 {
     tree_range(&c->tree, rank, 1, TREE_FORWARD);
     collection_write_range(c, parts);
+}
+
+/* ---- whole commands -------------------------------------------------------------------------- */
+
+enum command_result collection_tell_count(struct command_call *call, enum object_type type)
+{
+    struct collection c;
+    if (!collection_open(&c, call, call->args[1], type)) {
+        return c.stop;
+    }
+    resp_write_integer(call->reply, (int64_t)collection_count(&c));
+    return collection_finish(&c);
+}
+
+enum command_result collection_remove_named(struct command_call *call,
+                                            enum object_type type,
+                                            bool (*remove_one)(struct tree *t, struct bytes name))
+{
+    struct collection c;
+    if (!collection_open(&c, call, call->args[1], type)) {
+        return c.stop;
+    }
+    int64_t removed = 0;
+    for (size_t i = 2;
+         i < call->arg_count && c.tree.count > 0 && pages_spend(&c.tree.pages, WORK_ITEM);
+         i++) {
+        hash_expect(&c.tree, call->args + i, call->arg_count - i, 1);
+        removed += remove_one(&c.tree, call->args[i]) ? 1 : 0;
+    }
+    resp_write_integer(call->reply, removed);
+    return collection_finish(&c);
+}
+
+struct pop_options {
+    uint64_t key_count;
+    bool is_last;
+    uint64_t most;
+};
+
+/* Parses the arguments in the same order as Redis. Returns the first error text, or NULL. */
+static const char *read_pop(const struct command_call *call,
+                            const char *const ends[2],
+                            struct pop_options *out)
+{
+    *out = (struct pop_options){.most = 1};
+    if (!collection_read_count(call->args[1], 1, &out->key_count)) {
+        return COLLECTION_NO_KEYS;
+    }
+    uint64_t at = 2 + out->key_count;
+    out->is_last = at < call->arg_count && bytes_equal_nocase(call->args[at], ends[1]);
+    if (at >= call->arg_count || (!out->is_last && !bytes_equal_nocase(call->args[at], ends[0]))) {
+        return STRING_SYNTAX_ERROR;
+    }
+    if (at + 2 < call->arg_count && bytes_equal_nocase(call->args[at + 1], "count")) {
+        at += 2;
+        if (!collection_read_count(call->args[at], 1, &out->most)) {
+            return "ERR count should be greater than 0";
+        }
+    }
+    return at + 1 < call->arg_count ? STRING_SYNTAX_ERROR : NULL;
+}
+
+enum command_result collection_pop_any(struct command_call *call,
+                                       enum object_type type,
+                                       const char *const ends[2],
+                                       collection_pop_fn pop)
+{
+    struct pop_options options;
+    const char *error = read_pop(call, ends, &options);
+    if (error != NULL) {
+        return command_fail(call, error);
+    }
+    for (size_t i = 0; i < options.key_count; i++) {
+        struct bytes key = call->args[2 + i];
+        struct collection c;
+        if (!collection_open(&c, call, key, type)) {
+            return c.stop;
+        }
+        if (c.tree.count > 0) {
+            resp_write_array(call->reply, 2);
+            resp_write_bulk(call->reply, key);
+            pop(&c, options.is_last, options.most);
+            return collection_finish(&c);
+        }
+        collection_close(&c);
+    }
+    resp_write_null_array(call->reply, call->resp);
+    return COMMAND_DONE;
 }
 
 /* ---- arguments ------------------------------------------------------------------------------- */

@@ -129,6 +129,57 @@ enum command_id {
     COMMAND_ID_HSCAN = 106,
     COMMAND_ID_HRANDFIELD = 107,
     COMMAND_ID_BAND = 108, /* internal: sorts old keys into their bands (keyspace/bands.h) */
+    COMMAND_ID_SADD = 109,
+    COMMAND_ID_SREM = 110,
+    COMMAND_ID_SISMEMBER = 111,
+    COMMAND_ID_SMISMEMBER = 112,
+    COMMAND_ID_SCARD = 113,
+    COMMAND_ID_SMEMBERS = 114,
+    COMMAND_ID_SMOVE = 115,
+    COMMAND_ID_SPOP = 116,
+    COMMAND_ID_SSCAN = 117,
+    COMMAND_ID_SRANDMEMBER = 118,
+    COMMAND_ID_SINTER = 119,
+    COMMAND_ID_SINTERCARD = 120,
+    COMMAND_ID_SINTERSTORE = 121,
+    COMMAND_ID_SUNION = 122,
+    COMMAND_ID_SUNIONSTORE = 123,
+    COMMAND_ID_SDIFF = 124,
+    COMMAND_ID_SDIFFSTORE = 125,
+    COMMAND_ID_ZADD = 126,
+    COMMAND_ID_ZINCRBY = 127,
+    COMMAND_ID_ZREM = 128,
+    COMMAND_ID_ZSCORE = 129,
+    COMMAND_ID_ZMSCORE = 130,
+    COMMAND_ID_ZCARD = 131,
+    COMMAND_ID_ZRANK = 132,
+    COMMAND_ID_ZREVRANK = 133,
+    COMMAND_ID_ZSCAN = 134,
+    COMMAND_ID_ZRANDMEMBER = 135,
+    COMMAND_ID_ZPOPMIN = 136,
+    COMMAND_ID_ZPOPMAX = 137,
+    COMMAND_ID_ZMPOP = 138,
+    COMMAND_ID_ZRANGE = 139,
+    COMMAND_ID_ZRANGESTORE = 140,
+    COMMAND_ID_ZREVRANGE = 141,
+    COMMAND_ID_ZRANGEBYSCORE = 142,
+    COMMAND_ID_ZREVRANGEBYSCORE = 143,
+    COMMAND_ID_ZRANGEBYLEX = 144,
+    COMMAND_ID_ZREVRANGEBYLEX = 145,
+    COMMAND_ID_ZCOUNT = 146,
+    COMMAND_ID_ZLEXCOUNT = 147,
+    COMMAND_ID_ZREMRANGEBYRANK = 148,
+    COMMAND_ID_ZREMRANGEBYSCORE = 149,
+    COMMAND_ID_ZREMRANGEBYLEX = 150,
+    COMMAND_ID_ZINTER = 151,
+    COMMAND_ID_ZINTERCARD = 152,
+    COMMAND_ID_ZINTERSTORE = 153,
+    COMMAND_ID_ZUNION = 154,
+    COMMAND_ID_ZUNIONSTORE = 155,
+    COMMAND_ID_ZDIFF = 156,
+    COMMAND_ID_ZDIFFSTORE = 157,
+    COMMAND_ID_SORT = 158,
+    COMMAND_ID_SORT_RO = 159,
     COMMAND_ID_COUNT
 };
 
@@ -152,6 +203,8 @@ enum command_flags {
     COMMAND_REWRITES = 1u << 16,   /* writes rows derived from its keys' existing rows */
     COMMAND_FREES = 1u << 17,      /* only deletes, so it is allowed on a full disk */
     COMMAND_COPIES = 1u << 18,     /* may write as many pages as its keys have */
+    /* The result may differ between processors, so the command is never logged (COMMAND-4). */
+    COMMAND_INEXACT = 1u << 19,
 };
 
 /*
@@ -175,6 +228,14 @@ enum command_merge {
     COMMAND_MERGE_WALK,  /* WALK: the original command's reply, built from all keys */
 };
 
+/* This describes to COMMAND INFO the keys that follow an option. */
+struct command_option_key {
+    const char *access;  /* NULL ends a list of these. */
+    const char *keyword; /* NULL if clients cannot find the keys by themselves */
+    int start_from;      /* the first argument that may be the keyword */
+    const char *note;
+};
+
 /*
  * The keys are the arguments first, first + step, …, last. A negative `last` counts from the end.
  * `first` is 0 if the command has no keys.
@@ -183,13 +244,23 @@ struct command_keys {
     int first;
     int last;
     int step;
-    bool is_counted; /* The argument before `first` says how many of these are keys. */
+    bool is_counted;      /* The argument before `first` says how many of these are keys. */
+    bool has_destination; /* args[1] is a key too, and precedes the counted ones. */
     /*
      * These are the key spec's flags for COMMAND INFO, separated by spaces. "A|B" declares two key
      * specs: A for the first key and B for the rest.
      */
     const char *access;
     const char *note; /* the key spec's note, or NULL */
+    /*
+     * Returns the position of a further key to which an option sends the result, or 0. Without that
+     * key, the read-only command `reader` does the same. All three fields may be left out.
+     */
+    size_t (*stored_at)(const struct bytes *args, size_t arg_count);
+    enum command_id reader;
+    const struct command_option_key *options;
+    /* Returns true if the command reads keys that its arguments do not name. This may be NULL. */
+    bool (*finds_more)(const struct bytes *args, size_t arg_count);
 };
 
 enum command_result {
@@ -345,7 +416,15 @@ extern const struct command command_table_bitfield[];
 extern const struct command command_table_list_ends[];
 extern const struct command command_table_list[];
 extern const struct command command_table_hash[];
-extern const struct command command_table_hash_scan[];
+extern const struct command command_table_hash_all[];
+extern const struct command command_table_collection_scan[];
+extern const struct command command_table_collection_random[];
+extern const struct command command_table_set[];
+extern const struct command command_table_zset[];
+extern const struct command command_table_zset_pop[];
+extern const struct command command_table_zset_range[];
+extern const struct command command_table_combine[];
+extern const struct command command_table_sort[];
 extern const struct command command_table_keys[];
 extern const struct command command_table_expire[];
 extern const struct command command_table_object[];
@@ -403,7 +482,7 @@ MUST_CHECK enum status command_look_up(struct command_call *call,
 /* Writes text as the error reply and returns COMMAND_ERROR. */
 enum command_result command_fail(struct command_call *call, const char *text);
 /*
- * Ends a command whose pages have failed with this status (keyspace/pages.h). For TOO_LARGE it
+ * Ends a command whose pages have failed with this status (keyspace/pages.h). Beyond a limit it
  * replaces what the command has replied since reply_before with an error that names the limit.
  */
 enum command_result command_stop(struct command_call *call,
@@ -431,7 +510,18 @@ size_t command_stated_key_count(const struct command *command,
  * stated count is taken as 1, so that the command reaches a group, where its handler refuses it.
  */
 size_t command_key_count(const struct command *command, const struct bytes *args, size_t arg_count);
-size_t command_key_at(const struct command *command, size_t arg_count, size_t i);
+size_t command_key_at(const struct command *command,
+                      const struct bytes *args,
+                      size_t arg_count,
+                      size_t i);
+/* Returns the command that does the work: the same, or its reader if it is to store nothing. */
+const struct command *command_variant(const struct command *command,
+                                      const struct bytes *args,
+                                      size_t arg_count);
+/* Returns true if no group can run the command, even if all the keys that it names are there. */
+bool command_needs_gateway(const struct command *command,
+                           const struct bytes *args,
+                           size_t arg_count);
 
 /* These limits on keys are Dougong's own. Redis allows a key to be as large as a value. */
 enum command_keys_verdict {

@@ -99,13 +99,14 @@ enum command_result getkeys_run(struct command_call *call)
     struct bytes first;
     struct bytes rest;
     (void)getkeys_access(access_of(c, args, arg_count), &first, &rest);
+    rest = c->keys.stored_at != NULL ? bytes_of_text("OW update") : rest;
     size_t count = command_key_count(c, args, arg_count);
     resp_write_array(call->reply, count);
     for (size_t i = 0; i < count; i++) {
         if (with_flags) {
             resp_write_array(call->reply, 2);
         }
-        resp_write_bulk(call->reply, args[command_key_at(c, arg_count, i)]);
+        resp_write_bulk(call->reply, args[command_key_at(c, args, arg_count, i)]);
         if (with_flags) {
             getkeys_write_words(call, i == 0 ? first : rest);
         }

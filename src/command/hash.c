@@ -247,17 +247,7 @@ static enum command_result hsetnx_run(struct command_call *call)
 
 static enum command_result hdel_run(struct command_call *call)
 {
-    struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
-        return c.stop;
-    }
-    int64_t deleted = 0;
-    for (size_t i = 2; i < call->arg_count && c.tree.count > 0 && collection_is_good(&c); i++) {
-        hash_expect(&c.tree, call->args + i, call->arg_count - i, 1);
-        deleted += hash_delete(&c.tree, call->args[i]) ? 1 : 0;
-    }
-    resp_write_integer(call->reply, deleted);
-    return collection_finish(&c);
+    return collection_remove_named(call, OBJECT_TYPE_HASH, hash_delete);
 }
 
 static enum command_result hincrby_run(struct command_call *call)

@@ -201,7 +201,8 @@ static const char *const categories[] = {
 static void write_flags(struct command_call *call, const struct command *c)
 {
     unsigned flags = c->flags;
-    size_t count = c->keys.is_counted ? 1 : 0;
+    bool is_movable = c->keys.is_counted || c->keys.options != NULL;
+    size_t count = is_movable ? 1 : 0;
     for (size_t i = 0; i < FLAG_NAME_COUNT; i++) {
         count += (flags & flag_names[i].flag) != 0 ? 1 : 0;
     }
@@ -211,7 +212,7 @@ static void write_flags(struct command_call *call, const struct command *c)
             resp_write_simple(call->reply, flag_names[i].name);
         }
     }
-    if (c->keys.is_counted) {
+    if (is_movable) {
         resp_write_simple(call->reply, "movablekeys");
     }
 }
@@ -259,35 +260,70 @@ static void write_number(struct buf *out, const char *name, int64_t value)
     resp_write_integer(out, value);
 }
 
-/* Writes the key spec for the arguments first to last, which count as in struct command_keys. */
+static void begin_key_spec(struct command_call *call, struct bytes access, const char *note)
+{
+    resp_write_map(call->reply, call->resp, note != NULL ? 4 : 3);
+    if (note != NULL) {
+        resp_write_bulk_text(call->reply, "notes");
+        resp_write_bulk_text(call->reply, note);
+    }
+    resp_write_bulk_text(call->reply, "flags");
+    getkeys_write_words(call, access);
+}
+
+static void write_range(struct command_call *call, int last, int step)
+{
+    write_search(call, "find_keys", "range");
+    resp_write_map(call->reply, call->resp, 3);
+    write_number(call->reply, "lastkey", last);
+    write_number(call->reply, "keystep", step);
+    write_number(call->reply, "limit", 0);
+}
+
 static void write_key_spec(struct command_call *call,
                            const struct command_keys *keys,
-                           struct bytes access,
-                           int first,
-                           int last)
+                           struct bytes access)
 {
     struct buf *out = call->reply;
-    resp_write_map(out, call->resp, keys->note != NULL ? 4 : 3);
-    if (keys->note != NULL) {
-        resp_write_bulk_text(out, "notes");
-        resp_write_bulk_text(out, keys->note);
-    }
-    resp_write_bulk_text(out, "flags");
-    getkeys_write_words(call, access);
+    begin_key_spec(call, access, keys->note);
     write_search(call, "begin_search", "index");
     resp_write_map(out, call->resp, 1);
-    write_number(out, "index", keys->is_counted ? first - 1 : first);
-    write_search(call, "find_keys", keys->is_counted ? "keynum" : "range");
-    resp_write_map(out, call->resp, 3);
-    if (keys->is_counted) {
-        write_number(out, "keynumidx", 0);
-        write_number(out, "firstkey", 1);
-        write_number(out, "keystep", keys->step);
+    write_number(out, "index", keys->is_counted ? keys->first - 1 : keys->first);
+    if (!keys->is_counted) {
+        write_range(call, keys->last < 0 ? keys->last : keys->last - keys->first, keys->step);
         return;
     }
-    write_number(out, "lastkey", last < 0 ? last : last - first);
+    write_search(call, "find_keys", "keynum");
+    resp_write_map(out, call->resp, 3);
+    write_number(out, "keynumidx", 0);
+    write_number(out, "firstkey", 1);
     write_number(out, "keystep", keys->step);
-    write_number(out, "limit", 0);
+}
+
+static void write_option_spec(struct command_call *call, const struct command_option_key *option)
+{
+    struct buf *out = call->reply;
+    begin_key_spec(call, bytes_of_text(option->access), option->note);
+    if (option->keyword == NULL) {
+        write_search(call, "begin_search", "unknown");
+        resp_write_map(out, call->resp, 0);
+        write_search(call, "find_keys", "unknown");
+        resp_write_map(out, call->resp, 0);
+        return;
+    }
+    write_search(call, "begin_search", "keyword");
+    resp_write_map(out, call->resp, 2);
+    resp_write_bulk_text(out, "keyword");
+    resp_write_bulk_text(out, option->keyword);
+    write_number(out, "startfrom", option->start_from);
+    write_range(call, 0, 1);
+}
+
+/* Returns the range of the very first key. */
+static struct command_keys first_key(const struct command_keys *keys)
+{
+    int at = keys->has_destination ? 1 : keys->first;
+    return (struct command_keys){.first = at, .last = at, .step = keys->step, .note = keys->note};
 }
 
 static void write_key_specs(struct command_call *call, const struct command_keys *keys)
@@ -296,13 +332,23 @@ static void write_key_specs(struct command_call *call, const struct command_keys
         resp_write_set(call->reply, call->resp, 0);
         return;
     }
-    struct bytes first;
-    struct bytes rest;
-    bool are_two = getkeys_access(keys->access, &first, &rest);
-    resp_write_set(call->reply, call->resp, are_two ? 2 : 1);
-    write_key_spec(call, keys, first, keys->first, are_two ? keys->first : keys->last);
+    struct bytes first_access;
+    struct bytes rest_access;
+    struct command_keys first = first_key(keys);
+    struct command_keys rest = *keys;
+    bool are_two = getkeys_access(keys->access, &first_access, &rest_access);
+    size_t options = 0;
+    while (keys->options != NULL && keys->options[options].access != NULL) {
+        options++;
+    }
+    resp_write_set(call->reply, call->resp, (are_two ? 2 : 1) + options);
     if (are_two) {
-        write_key_spec(call, keys, rest, keys->first + keys->step, keys->last);
+        write_key_spec(call, &first, first_access);
+        rest.first += keys->has_destination ? 0 : keys->step;
+    }
+    write_key_spec(call, &rest, rest_access);
+    for (size_t i = 0; i < options; i++) {
+        write_option_spec(call, &keys->options[i]);
     }
 }
 
@@ -315,6 +361,7 @@ static void write_facts(struct command_call *call, const struct command *c)
     resp_write_integer(out, command_arity(c));
     write_flags(call, c);
     struct command_keys fixed = c->keys.is_counted ? (struct command_keys){0} : c->keys;
+    fixed = c->keys.has_destination ? first_key(&c->keys) : fixed;
     resp_write_integer(out, fixed.first);
     resp_write_integer(out, fixed.last);
     resp_write_integer(out, fixed.step);

@@ -143,12 +143,7 @@ const struct command command_table_list[] = {
 
 static enum command_result llen_run(struct command_call *call)
 {
-    struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_LIST)) {
-        return c.stop;
-    }
-    resp_write_integer(call->reply, (int64_t)c.tree.count);
-    return collection_finish(&c);
+    return collection_tell_count(call, OBJECT_TYPE_LIST);
 }
 
 /* ---- by index -------------------------------------------------------------------------------- */
@@ -201,40 +196,27 @@ static enum command_result lset_run(struct command_call *call)
     return collection_finish(&c);
 }
 
-struct span {
-    uint64_t first;
-    uint64_t count;
-};
-
 /* Works like collection_open, and finds the elements from the index args[2] to args[3]. */
-static bool open_span(struct collection *c, struct command_call *call, struct span *out_span)
+static bool open_span(struct collection *c,
+                      struct command_call *call,
+                      struct collection_span *out_span)
 {
     int64_t start = 0;
     int64_t stop = 0;
-    uint64_t first = 0;
-    uint64_t last = 0;
     c->stop = COMMAND_ERROR;
     if (!string_integer(call, call->args[2], &start) ||
         !string_integer(call, call->args[3], &stop) ||
         !collection_open(c, call, call->args[1], OBJECT_TYPE_LIST)) {
         return false;
     }
-    if (!rank_of(&c->tree, start, &first) && start < 0) {
-        first = 0;
-    }
-    uint64_t end = stop < 0 ? 0 : c->tree.count;
-    if (rank_of(&c->tree, stop, &last)) {
-        end = last + 1;
-    }
-    *out_span =
-        first < end ? (struct span){.first = first, .count = end - first} : (struct span){0};
+    *out_span = collection_span(c, start, stop);
     return true;
 }
 
 static enum command_result lrange_run(struct command_call *call)
 {
     struct collection c;
-    struct span span;
+    struct collection_span span;
     if (!open_span(&c, call, &span)) {
         return c.stop;
     }
@@ -247,7 +229,7 @@ static enum command_result lrange_run(struct command_call *call)
 static enum command_result ltrim_run(struct command_call *call)
 {
     struct collection c;
-    struct span span;
+    struct collection_span span;
     if (!open_span(&c, call, &span)) {
         return c.stop;
     }

@@ -217,7 +217,7 @@ static enum command_result pop(struct command_call *call, enum list_end end)
         return command_refuse_arity(call->command, call->reply);
     }
     if (has_count && !collection_read_count(call->args[2], 0, &most)) {
-        return command_fail(call, "ERR value is out of range, must be positive");
+        return command_fail(call, COLLECTION_NOT_POSITIVE);
     }
     struct collection c;
     if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_LIST)) {
@@ -246,72 +246,18 @@ static enum command_result rpop_run(struct command_call *call)
     return pop(call, LIST_END_TAIL);
 }
 
-struct lmpop_options {
-    uint64_t key_count;
-    enum list_end end;
-    uint64_t most;
-};
-
-/* Parses the arguments in the same order as Redis. Returns the first error text, or NULL. */
-static const char *read_lmpop(const struct command_call *call, struct lmpop_options *out)
+static void pop_from_any(struct collection *c, bool is_last, uint64_t most)
 {
-    *out = (struct lmpop_options){.most = 1};
-    if (!collection_read_count(call->args[1], 1, &out->key_count)) {
-        return "ERR numkeys should be greater than 0";
-    }
-    uint64_t at = 2 + out->key_count;
-    if (at >= call->arg_count || !read_end(call->args[at], &out->end)) {
-        return STRING_SYNTAX_ERROR;
-    }
-    if (at + 2 < call->arg_count && bytes_equal_nocase(call->args[at + 1], "count")) {
-        at += 2;
-        if (!collection_read_count(call->args[at], 1, &out->most)) {
-            return "ERR count should be greater than 0";
-        }
-    }
-    return at + 1 < call->arg_count ? STRING_SYNTAX_ERROR : NULL;
+    pop_array(c, is_last ? LIST_END_TAIL : LIST_END_HEAD, most);
 }
 
 static enum command_result lmpop_run(struct command_call *call)
 {
-    struct lmpop_options options;
-    const char *error = read_lmpop(call, &options);
-    if (error != NULL) {
-        return command_fail(call, error);
-    }
-    for (size_t i = 0; i < options.key_count; i++) {
-        struct bytes key = call->args[2 + i];
-        struct collection c;
-        if (!collection_open(&c, call, key, OBJECT_TYPE_LIST)) {
-            return c.stop;
-        }
-        if (c.tree.count > 0) {
-            resp_write_array(call->reply, 2);
-            resp_write_bulk(call->reply, key);
-            pop_array(&c, options.end, options.most);
-            return collection_finish(&c);
-        }
-        collection_close(&c);
-    }
-    resp_write_null_array(call->reply, call->resp);
-    return COMMAND_DONE;
+    static const char *const ends[] = {"left", "right"};
+    return collection_pop_any(call, OBJECT_TYPE_LIST, ends, pop_from_any);
 }
 
 /* ---- moving ---------------------------------------------------------------------------------- */
-
-/* Saves both lists, or neither if one has failed. */
-static enum command_result finish_both(struct collection *from, struct collection *to)
-{
-    if (!collection_is_good(from)) {
-        collection_close(to);
-        return collection_finish(from);
-    }
-    if (collection_is_good(to)) {
-        tree_save(&from->tree);
-    }
-    collection_close(from);
-    return collection_finish(to);
-}
 
 static enum command_result move(struct command_call *call,
                                 enum list_end from_end,
@@ -333,7 +279,7 @@ static enum command_result move(struct command_call *call,
     }
     write_end(&from, from_end, 1);
     list_move(&from.tree, from_end, is_same ? &from.tree : &to.tree, to_end);
-    return is_same ? collection_finish(&from) : finish_both(&from, &to);
+    return is_same ? collection_finish(&from) : collection_finish_both(&from, &to);
 }
 
 static enum command_result lmove_run(struct command_call *call)

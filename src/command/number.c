@@ -186,10 +186,16 @@ static_assert(LDBL_MANT_DIG == 64 && LDBL_MAX_EXP == 16384, "INCRBYFLOAT needs 8
 
 #define FLOAT_DIGITS 17
 
+static bool may_be_float(struct bytes text)
+{
+    return text.size > 0 && text.size < NUMBER_FLOAT_TEXT_BYTES &&
+           strchr(" \t\n\v\f\r", text.data[0]) == NULL;
+}
+
 bool number_float_parse(struct bytes text, long double *out_value)
 {
     char copy[NUMBER_FLOAT_TEXT_BYTES];
-    if (text.size == 0 || text.size >= sizeof copy || strchr(" \t\n\v\f\r", text.data[0]) != NULL) {
+    if (!may_be_float(text)) {
         return false;
     }
     memcpy(copy, text.data, text.size);
@@ -203,6 +209,38 @@ bool number_float_parse(struct bytes text, long double *out_value)
     }
     *out_value = value;
     return true;
+}
+
+enum number_loose number_loose_parse(struct bytes text, double *out_value)
+{
+    char copy[NUMBER_FLOAT_TEXT_BYTES];
+    int64_t integer = 0;
+    if (text.size == 0 || bytes_to_i64(text, &integer)) {
+        *out_value = (double)integer;
+        return NUMBER_LOOSE_GOOD;
+    }
+    if (text.size >= sizeof copy) {
+        return NUMBER_LOOSE_BAD;
+    }
+    memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
+    char *end = NULL;
+    errno = 0;
+    *out_value = strtod(copy, &end);
+    if (*end != '\0' || isnan(*out_value)) {
+        return NUMBER_LOOSE_BAD;
+    }
+    return errno == ERANGE ? NUMBER_LOOSE_OUT_OF_RANGE : NUMBER_LOOSE_GOOD;
+}
+
+bool number_score_parse(struct bytes text, double *out_value)
+{
+    if (!may_be_float(text) || memchr(text.data, '\0', text.size) != NULL) {
+        return false;
+    }
+    enum number_loose verdict = number_loose_parse(text, out_value);
+    return verdict == NUMBER_LOOSE_GOOD ||
+           (verdict == NUMBER_LOOSE_OUT_OF_RANGE && !isinf(*out_value) && *out_value != 0);
 }
 
 size_t number_float_text(long double value, char out_text[NUMBER_FLOAT_TEXT_BYTES])

@@ -1,4 +1,4 @@
-/* Numbers as text, for the commands that increment a string or a field of a hash. */
+/* Numbers as text, for increments and for scores. */
 #ifndef COMMAND_NUMBER_H
 #define COMMAND_NUMBER_H
 
@@ -22,5 +22,26 @@ size_t number_float_text(long double value, char out_text[NUMBER_FLOAT_TEXT_BYTE
  * values that overflow to infinity or underflow to 0.
  */
 bool number_float_parse(struct bytes text, long double *out_value);
+/* Parses a score by the same rules. */
+bool number_score_parse(struct bytes text, double *out_value);
+
+enum number_loose {
+    NUMBER_LOOSE_GOOD,
+    NUMBER_LOOSE_OUT_OF_RANGE, /* The value is the nearest that a double has. */
+    NUMBER_LOOSE_BAD,
+};
+
+/*
+ * Parses as Redis does for the ends of ranges and for SORT: white space may lead, the text ends at
+ * a zero byte, and an empty one means 0. NaN is bad.
+ */
+enum number_loose number_loose_parse(struct bytes text, double *out_value);
+
+/* Returns the work of parsing a double of this size. Formatting one costs NUMBER_FORMAT_WORK. */
+static inline uint64_t number_parse_work(struct bytes text)
+{
+    return 16u * (text.size < NUMBER_FLOAT_TEXT_BYTES ? text.size : NUMBER_FLOAT_TEXT_BYTES) + 40u;
+}
+#define NUMBER_FORMAT_WORK 400u
 
 #endif

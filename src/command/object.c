@@ -115,12 +115,20 @@ static const char *string_encoding(const struct object *object)
     return object_is_plain(object) && object->value.size <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
 }
 
-static enum command_result tell_hash_encoding(struct command_call *call,
+/* These are the encodings of a small and of a large collection of each type. */
+static const char *const encodings[][2] = {
+    [OBJECT_TYPE_LIST] = {"quicklist", "quicklist"},
+    [OBJECT_TYPE_HASH] = {"listpack", "hashtable"},
+    [OBJECT_TYPE_SET] = {"intset", "hashtable"},
+    [OBJECT_TYPE_ZSET] = {"listpack", "skiplist"},
+};
+
+static enum command_result tell_tree_encoding(struct command_call *call,
                                               const struct object *object)
 {
     struct tree tree;
     tree_open(&tree, call->view, call->args[2], object);
-    resp_write_bulk_text(call->reply, hash_is_sorted(&tree) ? "hashtable" : "listpack");
+    resp_write_bulk_text(call->reply, encodings[object->type][hash_is_sorted(&tree) ? 1 : 0]);
     bool is_good = tree_status(&tree) == STATUS_OK;
     tree_close(&tree);
     return is_good ? COMMAND_DONE : COMMAND_NOT_CACHED;
@@ -133,11 +141,10 @@ static enum command_result encoding_run(struct command_call *call)
     if (!look(call, &object, &result)) {
         return result;
     }
-    if (object.type == OBJECT_TYPE_HASH) {
-        return tell_hash_encoding(call, &object);
+    if (object.type != OBJECT_TYPE_STRING) {
+        return tell_tree_encoding(call, &object);
     }
-    bool is_list = object.type == OBJECT_TYPE_LIST;
-    resp_write_bulk_text(call->reply, is_list ? "quicklist" : string_encoding(&object));
+    resp_write_bulk_text(call->reply, string_encoding(&object));
     return COMMAND_DONE;
 }
 

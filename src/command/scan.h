@@ -28,7 +28,8 @@ struct scan_options {
     bool has_type;
 };
 
-/* Parses the arguments of SCAN or HSCAN in the same order as Redis. Returns an error or NULL. */
+/* Parses the arguments of SCAN, or HSCAN and its kind, in the same order as Redis. Returns an error
+ * or NULL. */
 const char *scan_options_read(const struct command_call *call, struct scan_options *out);
 /* Parses a cursor. Returns false for text that Redis would reject. */
 bool scan_cursor_read(struct bytes text, uint64_t *out_cursor);

@@ -8,17 +8,45 @@
 #define SHOWN_NAME_BYTES 128u
 
 static const struct command *const families[] = {
-    command_table_string,       command_table_number,   command_table_string_range,
-    command_table_lcs,          command_table_bitmap,   command_table_bitfield,
-    command_table_keys,         command_table_expire,   command_table_object,
-    command_table_memory,       command_table_dump,     command_table_scan,
-    command_table_connection,   command_table_client,   command_table_server,
-    command_table_introspect,   command_table_config,   command_table_diagnose,
-    command_table_refused,      command_table_cluster,  command_table_string_set,
-    command_table_string_multi, command_table_debug,    command_table_transactions,
-    command_table_internal,     command_table_transact, command_table_walk,
-    command_table_list_ends,    command_table_list,     command_table_hash,
-    command_table_hash_scan,
+    command_table_string,
+    command_table_number,
+    command_table_string_range,
+    command_table_lcs,
+    command_table_bitmap,
+    command_table_bitfield,
+    command_table_keys,
+    command_table_expire,
+    command_table_object,
+    command_table_memory,
+    command_table_dump,
+    command_table_scan,
+    command_table_connection,
+    command_table_client,
+    command_table_server,
+    command_table_introspect,
+    command_table_config,
+    command_table_diagnose,
+    command_table_refused,
+    command_table_cluster,
+    command_table_string_set,
+    command_table_string_multi,
+    command_table_debug,
+    command_table_transactions,
+    command_table_internal,
+    command_table_transact,
+    command_table_walk,
+    command_table_list_ends,
+    command_table_list,
+    command_table_hash,
+    command_table_hash_all,
+    command_table_collection_scan,
+    command_table_collection_random,
+    command_table_set,
+    command_table_zset,
+    command_table_zset_pop,
+    command_table_zset_range,
+    command_table_combine,
+    command_table_sort,
 };
 
 #define FAMILY_COUNT (sizeof families / sizeof families[0])
@@ -201,7 +229,7 @@ enum command_keys_verdict command_judge_keys(const struct command *command,
         return COMMAND_KEYS_TOO_MANY;
     }
     for (size_t i = 0; i < count; i++) {
-        if (args[command_key_at(command, arg_count, i)].size > LIMIT_KEY_BYTES) {
+        if (args[command_key_at(command, args, arg_count, i)].size > LIMIT_KEY_BYTES) {
             return COMMAND_KEYS_TOO_LONG;
         }
     }
@@ -275,8 +303,17 @@ enum command_result command_stop(struct command_call *call, enum status status, 
     if (status == STATUS_NOT_CACHED) {
         return COMMAND_NOT_CACHED;
     }
-    ensure(status == STATUS_TOO_LARGE);
     call->reply->size = reply_before;
+    if (status == STATUS_TOO_MUCH_WORK) {
+        resp_write_errorf(
+            call->reply,
+            "ERR the command is too large: it may sort or combine at most %u elements "
+            "of %u bytes in all; nothing was changed",
+            LIMIT_WORKTABLE_ELEMENTS,
+            LIMIT_WORKTABLE_BYTES);
+        return COMMAND_ERROR;
+    }
+    ensure(status == STATUS_TOO_LARGE);
     resp_write_errorf(
         call->reply,
         "ERR the command is too large: it may change at most %u bytes of pages of one "
@@ -360,7 +397,10 @@ size_t command_stated_key_count(const struct command *command,
     return is_number && stated > 0 && (uint64_t)stated <= most ? (size_t)stated : 0;
 }
 
-size_t command_key_count(const struct command *command, const struct bytes *args, size_t arg_count)
+/* Returns the number of keys from keys.first on. */
+static size_t ranged_key_count(const struct command *command,
+                               const struct bytes *args,
+                               size_t arg_count)
 {
     size_t most = key_count_max(command, arg_count);
     if (!command->keys.is_counted || most == 0) {
@@ -370,10 +410,48 @@ size_t command_key_count(const struct command *command, const struct bytes *args
     return stated > 0 ? stated : 1;
 }
 
-size_t command_key_at(const struct command *command, size_t arg_count, size_t i)
+static size_t stored_at(const struct command *command, const struct bytes *args, size_t arg_count)
 {
-    ensure(i < key_count_max(command, arg_count));
-    return (size_t)command->keys.first + i * (size_t)command->keys.step;
+    return command->keys.stored_at != NULL ? command->keys.stored_at(args, arg_count) : 0;
+}
+
+size_t command_key_count(const struct command *command, const struct bytes *args, size_t arg_count)
+{
+    bool has_another = command->keys.has_destination || stored_at(command, args, arg_count) > 0;
+    return ranged_key_count(command, args, arg_count) + (has_another ? 1 : 0);
+}
+
+size_t command_key_at(const struct command *command,
+                      const struct bytes *args,
+                      size_t arg_count,
+                      size_t i)
+{
+    if (command->keys.has_destination && i-- == 0) {
+        return 1;
+    }
+    size_t at = i < key_count_max(command, arg_count)
+                    ? (size_t)command->keys.first + i * (size_t)command->keys.step
+                    : stored_at(command, args, arg_count);
+    ensure(at > 0);
+    return at;
+}
+
+const struct command *command_variant(const struct command *command,
+                                      const struct bytes *args,
+                                      size_t arg_count)
+{
+    bool only_reads =
+        command->keys.reader != COMMAND_ID_NONE && stored_at(command, args, arg_count) == 0;
+    return only_reads ? command_by_id((uint16_t)command->keys.reader) : command;
+}
+
+bool command_needs_gateway(const struct command *command,
+                           const struct bytes *args,
+                           size_t arg_count)
+{
+    unsigned both = COMMAND_INEXACT | COMMAND_WRITE;
+    return (command->flags & both) == both ||
+           (command->keys.finds_more != NULL && command->keys.finds_more(args, arg_count));
 }
 
 int command_arity(const struct command *command)
@@ -483,6 +561,10 @@ static void check_row(const struct command *c)
     if (c->keys.first != 0) {
         ensure(c->keys.first < c->arity_min && c->keys.step > 0 && c->keys.access != NULL);
     }
+    ensure(c->keys.is_counted || !c->keys.has_destination);
+    ensure((c->keys.stored_at != NULL) == (c->keys.reader != COMMAND_ID_NONE));
+    /* A fast read may be placed in the log. */
+    ensure((c->flags & COMMAND_INEXACT) == 0 || (c->flags & COMMAND_FAST) == 0);
 }
 
 /* Checks that c's number is unique, and that no other command in `beside` has its name. */

@@ -22,7 +22,7 @@ static void number_parts(struct fan_out_plan *plan,
                          size_t arg_count)
 {
     for (size_t i = 0; i < plan->key_count; i++) {
-        size_t at = command_key_at(command, arg_count, i);
+        size_t at = command_key_at(command, args, arg_count, i);
         uint32_t group = router_group_of_slot(r, slot_of_key(args[at]));
         if (r->part_of_group[group] == 0) {
             plan->groups[plan->part_count] = group;
@@ -80,7 +80,7 @@ void fan_out_plan_args(const struct fan_out_plan *plan,
         end += size;
     }
     for (size_t i = 0; i < plan->key_count; i++) {
-        size_t at = command_key_at(command, arg_count, i);
+        size_t at = command_key_at(command, args, arg_count, i);
         size_t *to = &out_ends[plan->part_of_key[i]];
         memcpy(&out_args[*to], &args[at], step * sizeof args[0]);
         *to += step;

@@ -337,7 +337,7 @@ static uint32_t group_of_keys(const struct router *r, const struct router_reques
     size_t count = command_key_count(request->command, request->args, request->arg_count);
     uint32_t group = 0;
     for (size_t i = 0; i < count; i++) {
-        size_t at = command_key_at(request->command, request->arg_count, i);
+        size_t at = command_key_at(request->command, request->args, request->arg_count, i);
         uint32_t other = router_group_of_slot(r, slot_of_key(request->args[at]));
         if (i > 0 && other != group) {
             return UINT32_MAX;

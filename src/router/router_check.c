@@ -42,7 +42,7 @@ static bool is_place_good(const struct router *r,
     }
     size_t count = group > 0 ? command_key_count(command, args, arg_count) : 0;
     for (size_t i = 0; i < count; i++) {
-        size_t at = command_key_at(command, arg_count, i);
+        size_t at = command_key_at(command, args, arg_count, i);
         if (router_group_of_slot(r, slot_of_key(args[at])) != group) {
             return false;
         }

@@ -136,8 +136,8 @@ static void submit(struct session_request *r,
 {
     struct session *session = r->session;
     mind_client(r, session->client.is_monitor);
-    if (command_key_count(command, args, arg_count) > 1 &&
-        txn_needs(session->server->router, command, args, arg_count)) {
+    command = command_variant(command, args, arg_count);
+    if (txn_needs(session->server->router, command, args, arg_count)) {
         session_multi_submit(r, command, args, arg_count);
         return;
     }

@@ -354,8 +354,10 @@ static void submit(struct session_exec *e)
     struct txn_compare *watches = mem_alloc((watch_count + 1) * sizeof *watches);
     size_t count = 0;
     for (size_t i = 0; i < e->count; i++) {
-        if (e->commands[i].command->policy != COMMAND_LOCAL) {
-            keyed[count++] = e->commands[i];
+        struct txn_command c = e->commands[i];
+        if (c.command->policy != COMMAND_LOCAL) {
+            c.command = command_variant(c.command, c.args, c.arg_count);
+            keyed[count++] = c;
         }
     }
     ensure(count == e->keyed);

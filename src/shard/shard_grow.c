@@ -59,7 +59,7 @@ static uint64_t command_rows_bytes(struct shard *s,
     struct keyspace space = shard_keyspace(s, c->database);
     for (size_t i = 0; i < command_key_count(command, args, arg_count); i++) {
         buf_clear(&s->row_key, SIZE_MAX);
-        row_key_append(&s->row_key, &space, args[command_key_at(command, arg_count, i)]);
+        row_key_append(&s->row_key, &space, args[command_key_at(command, args, arg_count, i)]);
         total += row_bytes(s, command);
     }
     return total;

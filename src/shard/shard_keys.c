@@ -161,7 +161,7 @@ static bool each_argument(const struct command *command,
     size_t count = command_key_count(command, args, arg_count);
     bool is_written = (command->flags & COMMAND_WRITE) != 0;
     for (size_t i = 0; i < count; i++) {
-        size_t at = command_key_at(command, arg_count, i);
+        size_t at = command_key_at(command, args, arg_count, i);
         uint8_t other = c->database;
         if (command->database_of != NULL) {
             other = command->database_of(args, arg_count, at, c->database);

@@ -59,10 +59,7 @@ static void txn_free(struct txn *t)
     txn_due_clear(&t->pause);
     list_remove(&t->link);
     list_remove(&t->deadline_link);
-    for (uint32_t i = 0; t->readings != NULL && i < t->plan.group_count; i++) {
-        txn_reading_deinit(&t->readings[i]);
-    }
-    mem_free(t->readings);
+    txn_forget_reads(t);
     plan_deinit(&t->plan);
     view_recorded_deinit(&t->recorded);
     buf_deinit(&t->replies);

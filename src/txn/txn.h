@@ -94,7 +94,7 @@ void txn_submit(struct txn_manager *m, struct txn_request *r);
  * not, *out_error points to a static error text.
  */
 bool txn_allows(const struct command *command, unsigned level, const char **out_error);
-/* Returns whether the command's keys span several groups, so that it needs a transaction. */
+/* Returns whether no single group can run the command, so that it needs a transaction. */
 bool txn_needs(const struct router *router,
                const struct command *command,
                const struct bytes *args,

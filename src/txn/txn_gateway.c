@@ -1,10 +1,11 @@
 /*
  * Commands that need values from several groups run at the gateway, on rows fetched from those
- * groups (TXN-20). Their changes go to the groups as effects, with a compare for every key read.
- * The client sees the replies only once those keys are known to be unchanged.
+ * groups (TXN-20). So do those that only one node may compute (COMMAND-4). Their changes go to the
+ * groups as effects, with a compare for every key read. The client sees the replies only once those
+ * keys are known to be unchanged.
  *
- * Which pages the commands need shows only as they run. A run that has missed some is discarded,
- * and the rows are fetched again together with those pages, so that both are of the same moment.
+ * Which pages and further keys the commands need shows only as they run. A run that has missed some
+ * is discarded, and all rows are fetched again together with those, so that they are of one moment.
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -87,8 +88,8 @@ static bool run_one(struct txn *t,
         .now_ms = t->recorded.now_ms,
         .seed = seed,
         .lookups = &t->lookups,
-        .level =
-            LEVEL_NEWEST, /* Replicas get only rows, and the view knows if they may be pages. */
+        /* Replicas get only rows. The view knows if they may be pages, and the level if sets. */
+        .level = txn_has_level(t->m, LEVEL_SETS) ? LEVEL_NEWEST : LEVEL_PAGES,
     };
     view_select(view, c->database);
     enum command_result result = call.command->handler(&call);
@@ -302,6 +303,20 @@ static void conclude(struct txn *t)
     }
 }
 
+/* Returns false if the keys that the run has missed are too many. */
+static bool add_missed_keys(struct txn *t)
+{
+    if (t->recorded.missed_keys.count == 0) {
+        return true;
+    }
+    reached("txn: a run at the gateway needs more keys");
+    txn_forget_reads(t);
+    bool fits = plan_add_keys(&t->plan, t->m, &t->recorded.missed_keys);
+    /* Reserving keys for a second time would wait for the first reservation. */
+    t->reserved = t->reserved > 0 ? t->plan.group_count : 0;
+    return fits;
+}
+
 static void on_step(struct txn_due *due)
 {
     txn_gateway_run(container_of(due, struct txn, pause));
@@ -327,6 +342,13 @@ void txn_gateway_run(struct txn *t)
                         TXN_NOT_EXECUTED,
                         "ERR the rows of these keys are too large, or make no sense; nothing was "
                         "executed");
+    } else if (!add_missed_keys(t)) {
+        resp_write_errorf(t->request->replies,
+                          "ERR the transaction reads more than %u keys, or %u bytes of them; "
+                          "nothing was executed",
+                          TXN_KEYS_MAX,
+                          TXN_BYTES_MAX);
+        txn_finish(t, TXN_NOT_EXECUTED);
     } else if (t->recorded.has_missed) {
         reached("txn: a run at the gateway needs more pages");
         txn_read_rows(t);

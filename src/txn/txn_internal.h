@@ -83,7 +83,7 @@ enum txn_way {
     TXN_WAY_ONE,     /* all keys in one group */
     TXN_WAY_READ,    /* read-only over several groups: read, then validate (TXN-14) */
     TXN_WAY_VOTE,    /* each of several groups runs its own commands and votes */
-    TXN_WAY_GATEWAY, /* a command needs values from several groups, so all run here */
+    TXN_WAY_GATEWAY, /* a command cannot run in one group, so all run here */
     TXN_WAY_WATCH,   /* not a transaction: only reads the versions of keys */
     TXN_WAY_ERROR,   /* refused; the error is delivered in stream order */
 };
@@ -345,6 +345,13 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
 void plan_make_watch(struct txn_plan *plan,
                      struct txn_manager *m,
                      const struct txn_watch_request *r);
+/*
+ * Adds keys, named as by plan_key_name, to what a GATEWAY plan fetches. That may add groups, and so
+ * change their places. Returns false if the transaction now exceeds a limit.
+ */
+MUST_CHECK bool plan_add_keys(struct txn_plan *plan,
+                              struct txn_manager *m,
+                              const struct omap *names);
 void plan_deinit(struct txn_plan *plan);
 uint64_t plan_bytes(const struct txn_plan *plan);
 /* Returns the index of a group in plan->groups. The group must be in the plan. */
@@ -418,7 +425,8 @@ void txn_read_rows(struct txn *t);
 void txn_validate(struct txn *t);
 /* Sends EXEC, EXECREAD or VERSIONS to the plan's only group, in the client's stream. */
 void txn_read_one(struct txn *t, struct router_stream *stream);
-void txn_reading_deinit(struct txn_reading *reading);
+/* Frees the readings, none of which may be busy. */
+void txn_forget_reads(struct txn *t);
 
 /* txn_gateway.c */
 /* Runs the commands on the fetched rows, then starts a vote or a validation. */

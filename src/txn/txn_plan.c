@@ -27,15 +27,15 @@ bool txn_allows(const struct command *command, unsigned level, const char **out_
     return false;
 }
 
-bool txn_needs(const struct router *router,
-               const struct command *command,
-               const struct bytes *args,
-               size_t arg_count)
+static bool spans_groups(const struct router *router,
+                         const struct command *command,
+                         const struct bytes *args,
+                         size_t arg_count)
 {
     size_t count = is_keyed(command) ? command_key_count(command, args, arg_count) : 0;
     uint32_t first = 0;
-    for (size_t i = 0; i < count; i++) {
-        size_t at = command_key_at(command, arg_count, i);
+    for (size_t i = 0; i < count && count > 1; i++) {
+        size_t at = command_key_at(command, args, arg_count, i);
         uint32_t group = router_group_of_slot(router, slot_of_key(args[at]));
         if (i > 0 && group != first) {
             return true;
@@ -43,6 +43,15 @@ bool txn_needs(const struct router *router,
         first = group;
     }
     return false;
+}
+
+bool txn_needs(const struct router *router,
+               const struct command *command,
+               const struct bytes *args,
+               size_t arg_count)
+{
+    return command_needs_gateway(command, args, arg_count) ||
+           spans_groups(router, command, args, arg_count);
 }
 
 /* ---- keys and groups ------------------------------------------------------------------------- */
@@ -55,7 +64,7 @@ static uint32_t group_of(const struct txn_manager *m, struct bytes key)
 /* Returns the i-th key of a command together with its database. */
 static struct txn_key key_of(const struct txn_command *c, size_t i)
 {
-    size_t at = command_key_at(c->command, c->arg_count, i);
+    size_t at = command_key_at(c->command, c->args, c->arg_count, i);
     uint8_t database = c->database;
     if (c->command->database_of != NULL) {
         database = c->command->database_of(c->args, c->arg_count, at, c->database);
@@ -107,25 +116,36 @@ static void include_key(struct txn_plan *plan, struct txn_manager *m, struct byt
     include_group(plan, m, group_of(m, key));
 }
 
-/* Creates a plan_group for each group flagged in place_of_group, in ascending order. */
-static void create_groups(struct txn_plan *plan, struct txn_manager *m)
+static void init_group(struct plan_group *group, uint32_t number)
 {
+    *group = (struct plan_group){.group = number};
+    buf_init(&group->body, SIZE_MAX / 2);
+    buf_init(&group->keys, SIZE_MAX / 2);
+    buf_init(&group->compares, SIZE_MAX / 2);
+    buf_init(&group->watched, SIZE_MAX / 2);
+    buf_init(&group->watch_versions, SIZE_MAX / 2);
+}
+
+/*
+ * Gives the plan a plan_group for each group flagged in place_of_group, in ascending order. It has
+ * had `old_count` of them before.
+ */
+static void create_groups(struct txn_plan *plan, struct txn_manager *m, uint32_t old_count)
+{
+    struct plan_group *old = plan->groups;
+    uint32_t kept = 0;
     uint32_t place = 0;
-    plan->groups = mem_alloc_zero(plan->group_count * sizeof plan->groups[0]);
+    plan->groups = mem_alloc(plan->group_count * sizeof plan->groups[0]);
     for (uint32_t g = 0; g <= m->options.group_count; g++) {
-        if (m->place_of_group[g] == 0) {
-            continue;
+        if (kept < old_count && old[kept].group == g) {
+            plan->groups[place++] = old[kept++];
+        } else if (m->place_of_group[g] != 0) {
+            init_group(&plan->groups[place++], g);
         }
-        struct plan_group *group = &plan->groups[place++];
         m->place_of_group[g] = 0;
-        group->group = g;
-        buf_init(&group->body, SIZE_MAX / 2);
-        buf_init(&group->keys, SIZE_MAX / 2);
-        buf_init(&group->compares, SIZE_MAX / 2);
-        buf_init(&group->watched, SIZE_MAX / 2);
-        buf_init(&group->watch_versions, SIZE_MAX / 2);
     }
     ensure(place == plan->group_count);
+    mem_free(old);
 }
 
 static void find_groups(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
@@ -141,7 +161,7 @@ static void find_groups(struct txn_plan *plan, struct txn_manager *m, const stru
     for (uint32_t g = 1; plan->has_whole && g <= m->options.group_count; g++) {
         include_group(plan, m, g);
     }
-    create_groups(plan, m);
+    create_groups(plan, m, 0);
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
@@ -228,7 +248,7 @@ static void add_command(struct txn_plan *plan,
         return;
     }
     p->place = plan_place(plan, group_of(m, key_of(c, 0).key));
-    if (txn_needs(m->router, c->command, c->args, c->arg_count)) {
+    if (spans_groups(m->router, c->command, c->args, c->arg_count)) {
         fan_out_plan_init(&p->fan_out, m->router, c->command, c->args, c->arg_count);
         add_fan_out(plan, p, c, resp);
     } else {
@@ -301,11 +321,24 @@ static void add_watches(struct txn_plan *plan, struct txn_manager *m, const stru
 
 /* ---- choosing how to run --------------------------------------------------------------------- */
 
+/* Returns whether the command would make groups log what only one node may compute (COMMAND-4). */
+static bool runs_once(const struct txn_plan *plan, const struct txn_command *c)
+{
+    bool may_be_logged = !plan->is_reading || plan->group_count > 1 || plan->has_whole;
+    return command_needs_gateway(c->command, c->args, c->arg_count) ||
+           ((c->command->flags & COMMAND_INEXACT) != 0 && may_be_logged);
+}
+
 /* Decides from the request, because the commands have not been copied into the plan yet. */
 static enum txn_way choose_way(const struct txn_plan *plan,
                                const struct txn_manager *m,
                                const struct txn_request *r)
 {
+    for (size_t i = 0; i < r->command_count; i++) {
+        if (runs_once(plan, &r->commands[i])) {
+            return TXN_WAY_GATEWAY;
+        }
+    }
     if (plan->group_count == 1) {
         return TXN_WAY_ONE;
     }
@@ -314,7 +347,7 @@ static enum txn_way choose_way(const struct txn_plan *plan,
     }
     for (size_t i = 0; i < r->command_count; i++) {
         const struct txn_command *c = &r->commands[i];
-        if (txn_needs(m->router, c->command, c->args, c->arg_count) && !can_fan_out(c)) {
+        if (spans_groups(m->router, c->command, c->args, c->arg_count) && !can_fan_out(c)) {
             return TXN_WAY_GATEWAY;
         }
     }
@@ -360,6 +393,14 @@ static bool check_whole(struct txn_plan *plan, const struct txn_request *r)
         return false;
     }
     for (size_t i = 0; i < r->command_count && plan->has_whole; i++) {
+        if (runs_once(plan, &r->commands[i])) {
+            resp_write_errorf(
+                &plan->error,
+                "ERR this '%s' cannot be in one transaction with a command about whole "
+                "databases; use two transactions",
+                r->commands[i].command->name);
+            return false;
+        }
         if (is_spread(&r->commands[i])) {
             resp_write_errorf(&plan->error,
                               "ERR '%s' of keys in several slots cannot be in one transaction with "
@@ -434,6 +475,31 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
     add_watches(plan, m, r);
 }
 
+static struct txn_key key_of_name(struct bytes name)
+{
+    return (struct txn_key){.database = name.data[0],
+                            .key = bytes_of(name.data + 1, name.size - 1)};
+}
+
+bool plan_add_keys(struct txn_plan *plan, struct txn_manager *m, const struct omap *names)
+{
+    uint32_t old_count = plan->group_count;
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    for (uint32_t i = 0; i < old_count; i++) {
+        m->place_of_group[plan->groups[i].group] = 1;
+    }
+    while (omap_next(names, &at, &item)) {
+        include_key(plan, m, key_of_name(item.key).key);
+    }
+    create_groups(plan, m, old_count);
+    for (at = NULL; omap_next(names, &at, &item);) {
+        struct txn_key key = key_of_name(item.key);
+        add_key(&plan->groups[plan_place(plan, group_of(m, key.key))], &key);
+    }
+    return plan->key_count <= TXN_KEYS_MAX && plan->key_bytes <= TXN_BYTES_MAX;
+}
+
 void plan_make_watch(struct txn_plan *plan,
                      struct txn_manager *m,
                      const struct txn_watch_request *r)
@@ -444,7 +510,7 @@ void plan_make_watch(struct txn_plan *plan,
     for (size_t i = 0; i < r->key_count; i++) {
         include_key(plan, m, r->keys[i].key);
     }
-    create_groups(plan, m);
+    create_groups(plan, m, 0);
     plan->place_of = mem_alloc(r->key_count * sizeof plan->place_of[0]);
     for (size_t i = 0; i < r->key_count; i++) {
         plan->place_of[i] = plan_place(plan, group_of(m, r->keys[i].key));

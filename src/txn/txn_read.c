@@ -28,11 +28,15 @@ static void create_reads(struct txn *t)
     }
 }
 
-void txn_reading_deinit(struct txn_reading *reading)
+void txn_forget_reads(struct txn *t)
 {
-    txn_exchange_deinit(&reading->exchange);
-    buf_deinit(&reading->seen);
-    buf_deinit(&reading->expected);
+    for (uint32_t i = 0; t->readings != NULL && i < t->plan.group_count; i++) {
+        txn_exchange_deinit(&t->readings[i].exchange);
+        buf_deinit(&t->readings[i].seen);
+        buf_deinit(&t->readings[i].expected);
+    }
+    mem_free(t->readings);
+    t->readings = NULL;
 }
 
 static const struct plan_group *group_of(const struct txn_reading *reading)
@@ -116,12 +120,15 @@ static void ask_about_keys(struct txn *t, uint32_t place, enum command_id comman
 
 /*
  * Keys count as busy if an attempt has failed, or if they change while their pages are being found.
- * Waiting for pages to move takes too long to keep others away.
+ * Waiting for pages to move takes too long to keep others away. A transaction that only reads is
+ * more patient, because a reservation ends with a vote.
  */
 static bool should_reserve(const struct txn *t)
 {
-    return (t->attempts > 0 || (t->recorded.has_missed && t->recorded.has_changed)) &&
-           !t->recorded.is_unsettled && !t->plan.is_reading && txn_has_level(t->m, LEVEL_PAGES);
+    bool is_busy = t->plan.is_reading
+                       ? t->attempts >= TXN_READS_MAX
+                       : t->attempts > 0 || (t->recorded.has_missed && t->recorded.has_changed);
+    return is_busy && !t->recorded.is_unsettled && txn_has_level(t->m, LEVEL_PAGES);
 }
 
 void txn_read_rows(struct txn *t)

@@ -204,7 +204,7 @@ static void check_keys(const char *name, size_t arg_count, size_t first, size_t 
     const struct command *c = find(name);
     CHECK_EQ(command_key_count(c, NULL, arg_count), count);
     for (size_t i = 0; i < count; i++) {
-        CHECK_EQ(command_key_at(c, arg_count, i), first + i);
+        CHECK_EQ(command_key_at(c, NULL, arg_count, i), first + i);
     }
 }
 
@@ -226,8 +226,8 @@ TEST(keys_of_other_shapes)
 {
     const struct command pairs = {.keys = {.first = 1, .last = -1, .step = 2}};
     CHECK_EQ(command_key_count(&pairs, NULL, 5), 2u); /* MSET a 1 b 2 */
-    CHECK_EQ(command_key_at(&pairs, 5, 0), 1u);
-    CHECK_EQ(command_key_at(&pairs, 5, 1), 3u);
+    CHECK_EQ(command_key_at(&pairs, NULL, 5, 0), 1u);
+    CHECK_EQ(command_key_at(&pairs, NULL, 5, 1), 3u);
     const struct command but_last = {.keys = {.first = 1, .last = -2, .step = 1}};
     CHECK_EQ(command_key_count(&but_last, NULL, 4), 2u); /* BLPOP a b 0 */
     const struct command two = {.keys = {.first = 1, .last = 2, .step = 1}};

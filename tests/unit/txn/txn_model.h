@@ -180,7 +180,7 @@ static void each_key(const struct txn_work *work,
     while (next_command(&reader, &c)) {
         for (size_t i = 0; i < command_key_count(c.row, c.args, c.arg_count); i++) {
             bool is_written = (c.row->flags & COMMAND_WRITE) != 0;
-            fn(ctx, c.args[command_key_at(c.row, c.arg_count, i)], is_written);
+            fn(ctx, c.args[command_key_at(c.row, c.args, c.arg_count, i)], is_written);
         }
     }
 }
@@ -428,7 +428,7 @@ static void execute(struct group *g, struct bytes argument, struct scratch *s, s
     entry_reader_of(work.body, &reader);
     while (next_command(&reader, &c)) {
         for (size_t i = 0; i < command_key_count(c.row, c.args, c.arg_count); i++) {
-            struct bytes key = c.args[command_key_at(c.row, c.arg_count, i)];
+            struct bytes key = c.args[command_key_at(c.row, c.args, c.arg_count, i)];
             append_version(&s->versions, answered_version(g, key));
         }
     }

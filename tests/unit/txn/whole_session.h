@@ -222,7 +222,7 @@ static inline void session_single(struct session *s, const struct bytes *words, 
         .reply = &s->reply,
         .done = on_route_done,
     };
-    uint16_t slot = slot_of_key(words[command_key_at(row, count, 0)]);
+    uint16_t slot = slot_of_key(words[command_key_at(row, words, count, 0)]);
     router_submit_to_group(router, router_group_of_slot(router, slot), &s->route);
 }
 
