@@ -284,6 +284,7 @@ static void pick_large(struct plan *plan, struct prng *p)
     bool has_heavy = prng_chance(p, HEAVY_PER_MILLE);
     plan->has_heavy = has_heavy && plan->nodes > 1 && plan->env.groups > 1 && !has_time_outs &&
                       plan->env.buffer_memory == 0 && plan->kind != PLAN_FULL;
+    plan->env.has_large_values = plan->has_large;
     if (plan->has_large || plan->has_heavy) {
         plan->env.disk_bytes += LARGE_DISK_BYTES;
         plan->env.snapshot_rate += LARGE_SNAPSHOT_RATE;

@@ -643,7 +643,9 @@ bool sim_env_has_pages(const struct sim_env *e)
 static uint32_t pick_step_work(struct sim_env *e)
 {
     static const uint32_t works[] = {WORK_PAGE, 2 * WORK_PAGE, 4 * WORK_PAGE, 10 * WORK_PAGE, 0};
-    return works[prng_below(&e->prng, sizeof works / sizeof works[0])];
+    uint32_t work = works[prng_below(&e->prng, sizeof works / sizeof works[0])];
+    /* With a job for every page or two, reading 2 MiB could take longer than a request may. */
+    return e->options.has_large_values && work > 0 ? 10 * WORK_PAGE : work;
 }
 
 static struct node_options node_options_of(struct sim_env *e)

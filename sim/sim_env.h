@@ -94,6 +94,7 @@ struct sim_env_options {
     int64_t skew_ppm;               /* drift of the machine's clocks */
     bool is_expiry_off;
     bool has_small_steps; /* Each start picks how soon the node's commands pause. */
+    bool has_large_values;
     int64_t wall_offset_ms;
     const char *cluster; /* peer addresses of all machines; NULL for a single node */
     uint32_t groups;
