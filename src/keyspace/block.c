@@ -123,12 +123,34 @@ uint32_t block_find_rank(struct bytes block, uint64_t total, uint64_t *inout_ran
     return at;
 }
 
+/* Works like block_item for the key alone, since a search needs no more. */
+static inline struct bytes key_at(struct bytes block, uint32_t at)
+{
+    size_t start = start_of(block, at);
+    struct bytes rest = bytes_of(block.data + start, block.size - start);
+    if (rest.size < SIZES_BYTES) {
+        return (struct bytes){0};
+    }
+    const uint8_t *sizes = take(&rest, SIZES_BYTES).data;
+    (void)take(&rest, sizes[1] == FIELD_LONG ? FIELD_LONG_BYTES : 0);
+    return take(&rest, sizes[0]);
+}
+
+/* Most keys differ within their first bytes, for which a call of memcmp takes too long. */
+static inline bool is_below(struct bytes a, struct bytes b)
+{
+    if (least(a.size, b.size) >= sizeof(uint32_t) && get_u32_be(a.data) != get_u32_be(b.data)) {
+        return get_u32_be(a.data) < get_u32_be(b.data);
+    }
+    return bytes_compare(a, b) < 0;
+}
+
 uint32_t block_find_key(struct bytes block, uint32_t first, struct bytes key)
 {
     uint32_t end = block_count(block);
     while (first < end) {
         uint32_t middle = first + (end - first) / 2;
-        if (bytes_compare(block_item(block, middle).key, key) < 0) {
+        if (is_below(key_at(block, middle), key)) {
             first = middle + 1;
         } else {
             end = middle;
