@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Lists, hashes and large strings on three nodes, checked against the required ratios.
+"""Collections and large strings on three nodes, checked against the required ratios.
 
     bench/run collections [PART...] [--seconds 1] [--repeats 3] [--elements N] [--big-mib N]
 
@@ -85,9 +85,14 @@ def element(number: int) -> str:
 
 
 def additions(key: str, numbers: range, value: Callable[[int], str] = element) -> Exchange:
-    """Extends a list or a hash, as the key's name says, that has all lower numbers."""
+    """Extends an object, of the type that the key's name says, that has all lower numbers."""
     if key.startswith("list"):
         return request("RPUSH", key, *map(value, numbers)), integer(numbers.stop)
+    if key.startswith("set"):
+        return request("SADD", key, *map(element, numbers)), integer(len(numbers))
+    if key.startswith("zset"):
+        scored = [word for n in numbers for word in (n, element(n))]
+        return request("ZADD", key, *scored), integer(len(numbers))
     words = [word for n in numbers for word in (element(n), value(n))]
     return request("HSET", key, *words), integer(len(numbers))
 
@@ -110,6 +115,10 @@ CHANGES: dict[str, Unit] = {
     "LPUSH and RPOP": lambda n, at: [("LPUSH", f"list{n}", element(at)), ("RPOP", f"list{n}")],
     "LSET": lambda n, at: [("LSET", f"list{n}", at, element(-at))],
     "HSET": lambda n, at: [("HSET", f"hash{n}", element(at), element(-at))],
+    "SREM and SADD": lambda n, at: [(verb, f"set{n}", element(at)) for verb in ("SREM", "SADD")],
+    "ZADD": lambda n, at: [("ZADD", f"zset{n}", random.randrange(n), element(at))],
+    "ZADD and ZPOPMIN": lambda n, at: [("ZADD", f"zset{n}", -1, -at), ("ZPOPMIN", f"zset{n}")],
+    "ZRANGE of 100": lambda n, at: [("ZRANGE", f"zset{n}", at, at + 99)],
 }
 STRING_COMMANDS: dict[str, Unit] = {
     "SETBIT": lambda n, at: [("SETBIT", f"string{n}", at * 8, bit) for bit in (1, 0)],
@@ -148,8 +157,8 @@ def growth(options: argparse.Namespace) -> Report:
     }
     with running(Dougong) as system:
         for count in counts:
-            fill(system, f"list{count}", count)
-            fill(system, f"hash{count}", count)
+            for kind in ("list", "hash", "set", "zset"):
+                fill(system, f"{kind}{count}", count)
         converse(
             system, ((request("SET", k, "x" * n), b"+OK\r\n") for k, n in strings.items()), 500
         )
@@ -166,8 +175,13 @@ def cell_of(name: str, *words: str) -> Cell:
 LPUSH = cell_of("LPUSH", "LPUSH", "pushed", VALUE)
 RPOP = cell_of("RPOP", "RPOP", "list-popped")
 HSET = cell_of("HSET", "HSET", "fields", "field:__rand_int__", VALUE)
+SADD = cell_of("SADD", "SADD", "added", "member:__rand_int__")
+ZADD = cell_of("ZADD", "ZADD", "scored", "__rand_int__", "member:__rand_int__")
+ZPOPMIN = cell_of("ZPOPMIN", "ZPOPMIN", "zset-popped")
+ZRANGE = cell_of("ZRANGE of 100", "ZRANGE", "zset", "0", "99")
 RATES = [
-    *(Goal(cell, SET_50, "rate", 0.9) for cell in (LPUSH, RPOP, HSET)),
+    *(Goal(cell, SET_50, "rate", 0.9) for cell in (LPUSH, RPOP, HSET, SADD, ZADD, ZPOPMIN)),
+    *(Goal(cell, "redis", "rate", 0.7) for cell in (SADD, ZADD, ZPOPMIN, ZRANGE)),
     *(Goal(cell, "redis", "rate", 0.75) for cell in (LPUSH, RPOP, HSET)),
     Goal(cell_of("LRANGE of 100", "LRANGE", "list", "0", "99"), "redis", "rate", 0.7),
     Goal(cell_of("HGETALL of 100", "HGETALL", "hash"), "redis", "rate", 0.7),
@@ -175,11 +189,13 @@ RATES = [
 
 
 class Stocked(Loaded):
-    """Pushes what a run of RPOP takes, since popping from an empty list costs next to nothing."""
+    """Adds what a run of pops takes, since popping from an absent key costs next to nothing."""
 
     def measure(self, cell: AnyCell, requests: int) -> Figures:
         if cell == RPOP:
             fill(self.system, "list-popped", requests, lambda _: VALUE)
+        if cell == ZPOPMIN:
+            fill(self.system, "zset-popped", requests)
         return super().measure(cell, requests)
 
 
@@ -189,6 +205,7 @@ def rates(options: argparse.Namespace) -> Report:
         for system in (redis, dougong):
             fill(system, "list", RANGED_ELEMENTS)
             fill(system, "hash", 100)
+            fill(system, "zset", RANGED_ELEMENTS)
         return compare([Stocked(redis, client), Stocked(dougong, client)], RATES, options)
 
 
