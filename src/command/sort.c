@@ -6,7 +6,6 @@
 #include "command/number.h"
 #include "command/sort_pattern.h"
 #include "command/string_get.h"
-#include "keyspace/element.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result sort_run(struct command_call *call);
@@ -220,28 +219,10 @@ static void gather(struct sort *s, struct tree *t)
     sort_patterns_settle(&s->patterns);
 }
 
-static uint64_t order_of_text(struct bytes text)
-{
-    uint8_t head[sizeof(uint64_t)] = {0};
-    memcpy(head, text.data, text.size < sizeof head ? text.size : sizeof head);
-    return get_u64_be(head);
-}
-
-static uint64_t order_of_name(const struct element *e)
-{
-    return order_of_text(element_name(e));
-}
-
+/* An element without a weight comes before one with an empty weight. */
 static uint64_t order_of_weight(const struct element *e)
 {
-    return order_of_text(element_value(e));
-}
-
-/* An element without a weight comes before one with an empty weight. */
-static int compare_weights(struct tree *t, const struct element *a, const struct element *b)
-{
-    return a->round != b->round ? (int)a->round - (int)b->round
-                                : element_compare(t, element_value(a), element_value(b));
+    return e->round;
 }
 
 static void arrange(struct worktable *w, const struct options *o)
@@ -249,12 +230,10 @@ static void arrange(struct worktable *w, const struct options *o)
     if (o->is_descending) {
         worktable_reverse(w); /* Reversing twice leaves equal elements in their order. */
     }
-    if (!o->is_alpha) {
-        worktable_sort_by_score(w);
-    } else if (o->by_at > 0) {
-        worktable_sort(w, order_of_weight, compare_weights);
+    if (o->is_alpha) {
+        worktable_sort(w, order_of_weight, o->by_at > 0 ? element_value : element_name);
     } else {
-        worktable_sort(w, order_of_name, worktable_compare_names);
+        worktable_sort_by_score(w);
     }
     if (o->is_descending) {
         worktable_reverse(w);

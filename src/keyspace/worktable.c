@@ -26,6 +26,27 @@ static bool spend(struct worktable *w, uint64_t work)
 
 /* ---- memory ---------------------------------------------------------------------------------- */
 
+static void *allocate(struct worktable *w, size_t size)
+{
+    struct execution *e = w->tree->pages.view->execution;
+    if (e != NULL) {
+        e->memory += size;
+    }
+    return mem_alloc(size);
+}
+
+static void release(struct worktable *w, void *memory, size_t size)
+{
+    struct execution *e = w->tree->pages.view->execution;
+    if (memory != NULL) {
+        (void)spend(w, size / FREED_BYTES_PER_WORK);
+        mem_free(memory);
+        if (e != NULL) {
+            e->memory -= size;
+        }
+    }
+}
+
 void worktable_init(struct worktable *w, struct tree *t, uint64_t capacity, uint64_t seed)
 {
     *w = (struct worktable){.tree = t, .seed = element_seed(seed)};
@@ -33,15 +54,9 @@ void worktable_init(struct worktable *w, struct tree *t, uint64_t capacity, uint
     /* A large table makes its command a task before anything is allocated. */
     if (capacity > 0 && spend(w, capacity * WORK_ITEM)) {
         w->capacity = (uint32_t)capacity;
-        w->elements = mem_alloc(capacity * sizeof w->elements[0]);
-        w->rows = mem_alloc(capacity * sizeof w->rows[0]);
+        w->elements = allocate(w, capacity * sizeof w->elements[0]);
+        w->rows = allocate(w, capacity * sizeof w->rows[0]);
     }
-}
-
-static void release(struct worktable *w, void *memory, size_t size)
-{
-    (void)spend(w, size / FREED_BYTES_PER_WORK);
-    mem_free(memory);
 }
 
 void worktable_deinit(struct worktable *w)
@@ -49,11 +64,11 @@ void worktable_deinit(struct worktable *w)
     while (w->chunks != NULL) {
         struct worktable_chunk *chunk = w->chunks;
         w->chunks = chunk->older;
-        release(w, chunk, chunk->size);
+        release(w, chunk, sizeof *chunk + chunk->size);
     }
-    release(w, w->index, w->index_mask * sizeof w->index[0]);
-    release(w, w->rows, w->added * sizeof w->rows[0]);
-    release(w, w->elements, w->added * sizeof w->elements[0]);
+    release(w, w->index, ((size_t)w->index_mask + 1) * sizeof w->index[0]);
+    release(w, w->rows, w->capacity * sizeof w->rows[0]);
+    release(w, w->elements, w->capacity * sizeof w->elements[0]);
 }
 
 static uint8_t *take_bytes(struct worktable *w, size_t size)
@@ -63,7 +78,7 @@ static uint8_t *take_bytes(struct worktable *w, size_t size)
         size_t room = chunk != NULL ? 2 * chunk->size : CHUNK_BYTES_MIN;
         room = room < CHUNK_BYTES_MAX ? room : CHUNK_BYTES_MAX;
         room = room > size ? room : size;
-        chunk = mem_alloc(sizeof *chunk + room);
+        chunk = allocate(w, sizeof *chunk + room);
         *chunk = (struct worktable_chunk){.older = w->chunks, .size = room};
         w->chunks = chunk;
     }
@@ -117,7 +132,7 @@ static void create_index(struct worktable *w)
     while (buckets < 2 * (size_t)w->capacity) {
         buckets *= 2;
     }
-    w->index = mem_alloc(buckets * sizeof w->index[0]);
+    w->index = allocate(w, buckets * sizeof w->index[0]);
     w->index_mask = (uint32_t)buckets - 1;
     size_t piece = buckets < CLEARED_BUCKETS ? buckets : CLEARED_BUCKETS;
     for (size_t at = 0; at < buckets && spend(w, piece * sizeof w->index[0]); at += piece) {
@@ -185,20 +200,34 @@ void worktable_keep(struct worktable *w, uint32_t round)
 
 /* ---- sorting --------------------------------------------------------------------------------- */
 
-/* The C library's qsort could neither pause nor stop, so this is a merge sort of our own. */
+/*
+ * The C library's qsort could neither pause nor stop, so this is a merge sort of our own. Comparing
+ * two texts would wait for memory each time. So tied rows get the next *digit* of their texts as
+ * their order and are sorted again. Only what is still tied after some digits is compared directly.
+ */
+#define DIGIT_BYTES 7u
+#define DIGITS_MAX 10u
+/* The lowest byte of a digit is the number of its bytes, or this if the text goes on. */
+#define DIGIT_GOES_ON (DIGIT_BYTES + 1u)
+
 struct sorter {
     struct worktable *w;
-    worktable_tie_fn tie;
+    worktable_text_fn text;
+    bool compares_texts;
+    bool has_ties;
+    bool *is_tied; /* For each row, it says that its order against the previous one is open. */
+    struct worktable_row *spare;
 };
 
 static inline bool is_before(const struct sorter *s,
                              const struct worktable_row *a,
                              const struct worktable_row *b)
 {
-    if (a->order != b->order || s->tie == NULL) {
+    if (!s->compares_texts) {
         return a->order < b->order;
     }
-    return spend(s->w, WORK_MISS) && s->tie(s->w->tree, a->element, b->element) < 0;
+    return spend(s->w, 2 * WORK_MISS) &&
+           element_compare(s->w->tree, s->text(a->element), s->text(b->element)) < 0;
 }
 
 static void sort_run(const struct sorter *s, struct worktable_row *rows, size_t count)
@@ -217,12 +246,9 @@ static void sort_run(const struct sorter *s, struct worktable_row *rows, size_t 
  * Merges the two sorted parts of `rows`, of which the first is moved to `spare`. A failure leaves
  * them in no order, but all rows are still those of elements.
  */
-static void merge(const struct sorter *s,
-                  struct worktable_row *rows,
-                  size_t middle,
-                  size_t count,
-                  struct worktable_row *spare)
+static void merge(const struct sorter *s, struct worktable_row *rows, size_t middle, size_t count)
 {
+    struct worktable_row *spare = s->spare;
     struct bytes first = bytes_of(rows, middle * sizeof rows[0]);
     if (!tree_is_good(s->w->tree) || !is_before(s, &rows[middle], &rows[middle - 1])) {
         return;
@@ -239,27 +265,79 @@ static void merge(const struct sorter *s,
     }
 }
 
-void worktable_sort(struct worktable *w, worktable_order_fn order, worktable_tie_fn tie)
+static void sort_rows(const struct sorter *s, struct worktable_row *rows, size_t count)
 {
-    const struct sorter s = {.w = w, .tie = tie};
-    size_t count = w->count;
-    for (size_t at = 0; at < count && spend(w, RUN_ROWS * WORK_MISS); at += RUN_ROWS) {
-        size_t end = at + RUN_ROWS < count ? at + RUN_ROWS : count;
-        for (size_t i = at; i < end; i++) {
-            w->rows[i].order = order(worktable_at(w, (uint32_t)i));
-        }
-        sort_run(&s, w->rows + at, end - at);
+    for (size_t at = 0; at < count && spend(s->w, RUN_ROWS * WORK_ITEM); at += RUN_ROWS) {
+        sort_run(s, rows + at, count - at < RUN_ROWS ? count - at : RUN_ROWS);
     }
-    if (count <= RUN_ROWS) {
+    for (size_t run = RUN_ROWS; run < count; run *= 2) {
+        for (size_t at = 0; at + run < count && spend(s->w, WORK_MERGE); at += 2 * run) {
+            merge(s, rows + at, run, count - at < 2 * run ? count - at : 2 * run);
+        }
+    }
+}
+
+static uint64_t digit_of(struct bytes text, size_t at)
+{
+    uint8_t digit[DIGIT_BYTES + 1] = {0};
+    size_t left = text.size - at;
+    memcpy(digit, text.data + at, left < DIGIT_BYTES ? left : DIGIT_BYTES);
+    digit[DIGIT_BYTES] = (uint8_t)(left < DIGIT_GOES_ON ? left : DIGIT_GOES_ON);
+    return get_u64_be(digit);
+}
+
+static void mark_ties(struct sorter *s, uint32_t first, uint32_t end, bool are_digits)
+{
+    const struct worktable_row *rows = s->w->rows;
+    for (uint32_t i = first + 1; i < end && spend(s->w, WORK_MERGE); i++) {
+        s->is_tied[i] = rows[i].order == rows[i - 1].order &&
+                        (!are_digits || (uint8_t)rows[i].order == DIGIT_GOES_ON);
+        s->has_ties = s->has_ties || s->is_tied[i];
+    }
+}
+
+/* Sorts each span of tied rows by the digits at this offset, or by its whole texts. */
+static void break_ties(struct sorter *s, size_t offset)
+{
+    struct worktable *w = s->w;
+    s->has_ties = false;
+    for (uint32_t first = 0, end = 1; first < w->count && spend(w, WORK_MERGE); first = end++) {
+        while (end < w->count && s->is_tied[end] && spend(w, WORK_MERGE)) {
+            end++;
+        }
+        if (end - first == 1) {
+            continue;
+        }
+        for (uint32_t i = first; i < end && spend(w, WORK_MISS); i++) {
+            w->rows[i].order = digit_of(s->text(worktable_at(w, i)), offset);
+        }
+        sort_rows(s, w->rows + first, end - first);
+        mark_ties(s, first, end, true);
+    }
+}
+
+void worktable_sort(struct worktable *w, worktable_order_fn order, worktable_text_fn text)
+{
+    if (w->count < 2) {
         return;
     }
-    struct worktable_row *spare = mem_alloc(count * sizeof spare[0]);
-    for (size_t run = RUN_ROWS; run < count; run *= 2) {
-        for (size_t at = 0; at + run < count && spend(w, WORK_MERGE); at += 2 * run) {
-            merge(&s, w->rows + at, run, count - at < 2 * run ? count - at : 2 * run, spare);
-        }
+    struct sorter s = {
+        .w = w,
+        .text = text,
+        .is_tied = allocate(w, w->count * sizeof s.is_tied[0]),
+        .spare = allocate(w, w->count * sizeof s.spare[0]),
+    };
+    for (uint32_t i = 0; i < w->count && spend(w, WORK_ITEM); i++) {
+        w->rows[i].order = order(worktable_at(w, i));
     }
-    release(w, spare, count * sizeof spare[0]);
+    sort_rows(&s, w->rows, w->count);
+    mark_ties(&s, 0, text != NULL ? w->count : 0, false);
+    for (size_t digit = 0; digit <= DIGITS_MAX && s.has_ties; digit++) {
+        s.compares_texts = digit == DIGITS_MAX;
+        break_ties(&s, digit * DIGIT_BYTES);
+    }
+    release(w, s.is_tied, w->count * sizeof s.is_tied[0]);
+    release(w, s.spare, w->count * sizeof s.spare[0]);
 }
 
 static uint64_t order_of_score(const struct element *e)
@@ -267,14 +345,9 @@ static uint64_t order_of_score(const struct element *e)
     return element_score_order(e->score);
 }
 
-int worktable_compare_names(struct tree *t, const struct element *a, const struct element *b)
-{
-    return element_compare(t, element_name(a), element_name(b));
-}
-
 void worktable_sort_by_score(struct worktable *w)
 {
-    worktable_sort(w, order_of_score, worktable_compare_names);
+    worktable_sort(w, order_of_score, element_name);
 }
 
 static uint64_t order_of_place(const struct element *e)

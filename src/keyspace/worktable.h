@@ -87,10 +87,9 @@ static inline struct element *worktable_at(const struct worktable *w, uint32_t i
 void worktable_keep(struct worktable *w, uint32_t round);
 
 typedef uint64_t (*worktable_order_fn)(const struct element *e);
-typedef int (*worktable_tie_fn)(struct tree *t, const struct element *a, const struct element *b);
-int worktable_compare_names(struct tree *t, const struct element *a, const struct element *b);
-/* Sorts by `order` and then by `tie`, which may be NULL. Equal elements keep their order. */
-void worktable_sort(struct worktable *w, worktable_order_fn order, worktable_tie_fn tie);
+typedef struct bytes (*worktable_text_fn)(const struct element *e);
+/* Sorts by `order` and then by `text`, which may be NULL. Equal elements keep their order. */
+void worktable_sort(struct worktable *w, worktable_order_fn order, worktable_text_fn text);
 /* Sorts by score, which is never NaN, and then by name. That is the order of a sorted set. */
 void worktable_sort_by_score(struct worktable *w);
 /* Sorts by place, and gives the tree the seed of the places. That is the order of a large hash. */

@@ -113,7 +113,7 @@ static bool has_lost_rows(const struct shard *s, const struct reader *reader)
     return reader->view.space.generation != s->generation;
 }
 
-/* A long read yields to older ones once the turn's work is done or their replies are large. */
+/* A long read yields to older ones once the turn's work is done or they hold much memory. */
 static bool must_yield(struct shard *s, const struct reader *reader)
 {
     uint64_t bytes = 0;
@@ -123,7 +123,7 @@ static bool must_yield(struct shard *s, const struct reader *reader)
         const struct reader *other = reader_of(link);
         is_older = is_older && other != reader;
         is_oldest = is_oldest && !(is_older && other->work >= SHORT_WORK);
-        bytes += other->task->reply.size;
+        bytes += other->task->reply.size + other->view.execution.memory;
     }
     return !is_oldest && (s->read_work > SHARD_TURN_WORK || bytes > SHARD_COPY_BYTES);
 }
