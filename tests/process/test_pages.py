@@ -1,103 +1,25 @@
 #!/usr/bin/env python3
 """Objects of a million elements on three nodes: what they cost in rows, memory and loop time."""
 
-import contextlib
 import random
 import struct
-import subprocess
-import time
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from cluster import Cluster, Node, group_of
-from lib import BINARY, Client, check, check_eq, run, temp_dir, wait_until
+from lib import BINARY, Client, check, check_eq, run, wait_until
 from load import info
 from released import binary_of, levels
+from timed_cluster import BULK, ELEMENTS, WAIT_SECONDS, Command, TimedCluster, check_cost, element
 
 MIB = 1 << 20
-ELEMENTS = 1_000_000
 BATCH = 250_000  # Each HSET rewrites most pages of the hash, so there must be few.
-BULK = b"$20\r\n%020d\r\n"  # an element as it is sent
 SAMPLES = 200
 CHANGE_BYTES_MAX = 16 * 1024
 LINDEX_PAGES_MAX = 8
 MEMORY_BYTES_MAX = 64 * MIB
 STRING_BYTES = 64 * MIB
-TURN_MS_MAX = 50
-IDLE_SECONDS = 0.3
-WAIT_SECONDS = 60
 WATCHDOG_SECONDS = 280
-
-Command = tuple[object, ...]
-
-
-def element(number: int) -> bytes:
-    return b"%020d" % number
-
-
-class TimedCluster(Cluster):
-    """Its nodes record the longest turn of their loops (longest_turn.c)."""
-
-    def __init__(self, groups: int = 1) -> None:
-        super().__init__(groups=groups, more=["--request-timeout", str(WAIT_SECONDS * 1000)])
-        folder = Path(temp_dir())
-        source, library = Path(__file__).with_name("longest_turn.c"), folder / "longest_turn.so"
-        words = ["cc", "-shared", "-fPIC", "-O1", "-o", str(library), str(source), "-ldl"]
-        subprocess.run(words, check=True, stdin=subprocess.DEVNULL)
-        self.records = [folder / str(node.number) for node in self.nodes]
-        for node, record in zip(self.nodes, self.records):
-            record.write_bytes(bytes(8))
-            node.environment = [f"LD_PRELOAD={library}", f"LONGEST_TURN={record}"]
-
-    def leader(self) -> Node:
-        group = group_of("key", self.groups)
-        wait_until(lambda: group in self.leaders(), WAIT_SECONDS, "a leader")
-        return self.nodes[self.leaders()[group] - 1]
-
-    def follower(self) -> Node:
-        return self.nodes[self.leader().number % len(self.nodes)]
-
-    def call(self, *words: object) -> Any:
-        with self.leader().client(WAIT_SECONDS) as client:
-            return client.call(*words)
-
-    def counts(self, name: str) -> list[int]:
-        return [info(node)[name] for node in self.nodes]
-
-    def is_idle(self) -> bool:
-        applied = {tuple(row["applied"] for row in self.rows(n, "GROUPS")) for n in self.nodes}
-        return len(applied) == 1 and not any(self.counts("chores"))
-
-    def workers(self) -> list[tuple[str, int]]:
-        """Returns the state and the CPU ticks of each thread but the loops."""
-        pids = [str(node.process.pid) for node in self.nodes]
-        tasks = [t for pid in pids for t in Path(f"/proc/{pid}/task").iterdir() if t.name != pid]
-        stats = [(task / "stat").read_text().rpartition(")")[2].split() for task in tasks]
-        return [(stat[0], int(stat[11]) + int(stat[12])) for stat in stats]
-
-    def are_workers_idle(self) -> bool:
-        before = self.workers()
-        time.sleep(IDLE_SECONDS)
-        return self.workers() == before and all(state == "S" for state, _ in before)
-
-    def settle(self) -> None:
-        wait_until(self.is_idle, WAIT_SECONDS, "all is applied, and no chore is left")
-
-    @contextlib.contextmanager
-    def in_short_turns(self, what: str) -> Iterator[None]:
-        """Judges the commands of the block and the chores that they leave."""
-        self.settle()
-        terms = self.terms()
-        for record in self.records:
-            with record.open("r+b") as file:
-                file.write(bytes(8))
-        yield
-        self.settle()
-        turns = [struct.unpack("q", record.read_bytes())[0] / 1e6 for record in self.records]
-        print(f"    {what}: longest turns {', '.join(f'{ms:.0f}' for ms in turns)} ms")
-        check(all(0 < ms <= TURN_MS_MAX for ms in turns), f"{what}: turns of {turns} ms")
-        check_eq(self.terms(), terms, f"{what}: terms")
 
 
 def fill(cluster: TimedCluster, command: str) -> None:
@@ -109,18 +31,6 @@ def fill(cluster: TimedCluster, command: str) -> None:
             client.send(b"*%d\r\n" % (2 + BATCH * repeats) + head)
             client.send(b"".join([BULK % n * repeats for n in range(first, first + BATCH)]))
             check_eq(client.read(), BATCH if command == "HSET" else first + BATCH, command)
-
-
-def check_cost(cluster: TimedCluster, commands: list[Command], counter: str, most: int) -> Any:
-    """Checks how much the counter grows per command on the leader, and returns the replies."""
-    leader = cluster.leader()
-    before = info(leader)[counter]
-    with leader.client(WAIT_SECONDS) as client:
-        replies = client.pipeline(commands)
-    each = (info(leader)[counter] - before) / len(commands)
-    print(f"    {commands[0][0]}: {counter} {each:.1f}")
-    check(0 < each <= most, f"{commands[0][0]}: {counter} grew by {each} per command")
-    return replies
 
 
 def check_changes(cluster: TimedCluster, commands: list[Command], wanted: list[Any]) -> None:

@@ -78,6 +78,7 @@ unit_tests = {
         'rdb_string',
         'scan',
         'server',
+        'sets',
         'slowlog',
         'string',
         'string_multi',

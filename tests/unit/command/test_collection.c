@@ -2,110 +2,9 @@
  * Tests what the comparison with Redis cannot reach in lists and hashes: limits, stops and pauses,
  * fields that share a place, and chance.
  */
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "../keyspace/page_view.h"
+#include "collection_world.h"
 #include "command/scan.h"
 #include "keyspace/element.h"
-
-#define WORDS_MAX 16u
-#define TOO_LARGE_REPLY "-ERR the reply would be larger than 67633152 bytes"
-
-/* This is a page_view with any number of keys. */
-static struct world {
-    struct page_view p;
-    struct view_ops ops;
-    struct omap rows;
-    struct buf reply;
-    struct command_lookups lookups;
-    uint64_t seed;
-    enum command_result result;
-} w;
-
-static enum status get_row(struct view *v, struct bytes key, struct object *out_object)
-{
-    (void)v;
-    struct omap_item item;
-    bool is_there = omap_get(&w.rows, key, &item) && item.value != NULL;
-    return is_there ? object_of_row(item.value, out_object) : STATUS_NOT_FOUND;
-}
-
-static enum status put_row(struct view *v, struct bytes key, const struct object *object)
-{
-    enum status status = page_view_put(v, key, object);
-    omap_put(&w.rows, key, object != NULL ? blob_ref(w.p.row) : NULL);
-    return status;
-}
-
-static enum status delete_row(struct view *v, struct bytes key)
-{
-    return put_row(v, key, NULL);
-}
-
-static void begin(void)
-{
-    w = (struct world){0};
-    page_view_init(&w.p);
-    w.ops = *w.p.view.ops;
-    w.ops.get = get_row;
-    w.ops.put = put_row;
-    w.ops.delete = delete_row;
-    w.p.view.ops = &w.ops;
-    omap_init(&w.rows);
-    buf_init(&w.reply, SIZE_MAX / 2);
-}
-
-static void end(void)
-{
-    CHECK(!w.p.is_damaged);
-    page_view_deinit(&w.p);
-    omap_deinit(&w.rows);
-    buf_deinit(&w.reply);
-}
-
-/* Runs a command and returns its reply. The word "#n" stands for n zero bytes. */
-__attribute__((format(printf, 1, 2))) static const char *ask(const char *format, ...)
-{
-    static uint8_t zeros[LIMIT_VALUE_BYTES];
-    char text[512];
-    va_list list;
-    va_start(list, format);
-    (void)vsnprintf(text, sizeof text, format, list);
-    va_end(list);
-    struct bytes args[WORDS_MAX];
-    struct command_call call = {
-        .args = args,
-        .resp = 2,
-        .reply = &w.reply,
-        .view = &w.p.view,
-        .seed = w.seed,
-        .lookups = &w.lookups,
-    };
-    for (char *rest = text; rest != NULL;) {
-        const char *word = strsep(&rest, " ");
-        args[call.arg_count++] =
-            word[0] == '#' ? bytes_of(zeros, strtoul(word + 1, NULL, 10)) : bytes_of_text(word);
-    }
-    w.reply.size = 0;
-    w.p.writes = w.p.pauses = w.p.execution.work = 0;
-    call.command = command_find(args, call.arg_count);
-    w.result = call.command->handler(&call);
-    CHECK(w.result == COMMAND_DONE || w.p.writes == 0);
-    *buf_reserve(&w.reply, 1) = '\0';
-    return (const char *)w.reply.data;
-}
-
-static bool starts(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
-static long number_in(const char *reply)
-{
-    return strtol(reply + 1, NULL, 10);
-}
 
 /* Fills the list l and the sorted hash h. */
 static void fill(unsigned count, unsigned value_bytes)
@@ -116,8 +15,12 @@ static void fill(unsigned count, unsigned value_bytes)
     }
 }
 
-/* Runs commands of all kinds. Each is stopped after every `stride` of work, until it succeeds. */
-static void run_stopped(uint64_t stride, struct buf *replies)
+static void prepare(void)
+{
+    fill(70, 1500);
+}
+
+TEST(a_command_can_stop_anywhere_and_run_again)
 {
     static const char *const commands[] = {
         "LPUSH l a #5000 b",
@@ -148,37 +51,7 @@ static void run_stopped(uint64_t stride, struct buf *replies)
         "HGETALL s",
         "HKEYS h",
     };
-    begin();
-    fill(70, 1500);
-    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
-        w.p.execution.work_max = 0;
-        do {
-            w.p.execution.work_max += stride;
-            (void)ask("%s", commands[i]);
-        } while (w.result == COMMAND_NOT_CACHED);
-        CHECK(w.p.execution.work > 0 && w.p.execution.work <= w.p.execution.work_max);
-        buf_append_bytes(replies, buf_bytes(&w.reply));
-    }
-    end();
-}
-
-TEST(a_command_can_stop_anywhere_and_run_again)
-{
-    struct buf straight;
-    struct buf stopped;
-    buf_init(&straight, MIB);
-    buf_init(&stopped, MIB);
-    run_stopped(UINT64_MAX, &straight);
-    run_stopped(WORK_SEEK / 2, &stopped);
-    CHECK_BYTES(buf_bytes(&stopped), buf_bytes(&straight));
-    buf_deinit(&straight);
-    buf_deinit(&stopped);
-}
-
-static bool pause_often(struct execution *e)
-{
-    e->work = 0;
-    return page_view_pause(e);
+    check_stops(prepare, commands, sizeof commands / sizeof commands[0]);
 }
 
 TEST(huge_elements_are_compared_hashed_and_matched_in_steps)
@@ -192,11 +65,11 @@ TEST(huge_elements_are_compared_hashed_and_matched_in_steps)
     begin();
     (void)ask("RPUSH l #2000000");
     (void)ask("HSET h #2000000 v");
-    w.p.execution.pause = pause_often;
-    w.p.execution.work_max = 50000;
+    world.p.execution.pause = pause_often;
+    world.p.execution.work_max = 50000;
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         (void)ask("%s", commands[i]);
-        CHECK(w.result == COMMAND_DONE && w.p.pauses >= 7);
+        CHECK(world.result == COMMAND_DONE && world.p.pauses >= 7);
     }
     end();
 }
@@ -207,13 +80,13 @@ TEST(a_reply_has_a_limit_and_room_for_the_largest_element)
     begin();
     (void)ask("RPUSH l #%zu #%u", rest + 1, LIMIT_VALUE_BYTES);
     CHECK(starts(ask("LPOP l 2"), TOO_LARGE_REPLY));
-    CHECK_EQ(w.result, COMMAND_ERROR);
+    CHECK_EQ(world.result, COMMAND_ERROR);
     (void)ask("LSET l 0 #%zu", rest);
     CHECK(starts(ask("LPOP l 2"), "*2\r\n$524273\r\n"));
     (void)ask("HSET h f v");
     CHECK(starts(ask("HRANDFIELD h -9223372036854775807"), TOO_LARGE_REPLY));
     CHECK(starts(ask("HRANDFIELD h -12000000"), TOO_LARGE_REPLY));
-    CHECK_EQ(w.p.execution.work, 0u);
+    CHECK_EQ(world.p.execution.work, 0u);
     end();
 }
 
@@ -222,7 +95,7 @@ TEST(a_move_whose_target_fails_keeps_the_source)
     begin();
     (void)ask("RPUSH l #3000");
     (void)ask("RPUSH m #3000");
-    w.p.execution.has_pages = false; /* This fails a tree as too many pages do, but cheaply. */
+    world.p.execution.has_pages = false; /* This fails a tree as too many pages do, but cheaply. */
     CHECK(starts(ask("RPOPLPUSH l m"), "-ERR the command is too large"));
     CHECK_TEXT(ask("LLEN l"), ":1\r\n");
     end();
@@ -233,16 +106,16 @@ TEST(a_trim_writes_few_rows_if_few_elements_go_or_stay)
     begin();
     fill(300, 1500);
     (void)ask("LTRIM l 2 -3");
-    CHECK(w.p.writes <= 4);
+    CHECK(world.p.writes <= 4);
     (void)ask("LTRIM l 200 208");
-    CHECK(w.p.writes <= 4);
+    CHECK(world.p.writes <= 4);
     CHECK(starts(ask("LRANGE l 0 -1"), "*9\r\n$3\r\n101\r\n"));
     end();
 }
 
 static uint32_t place_of(uint32_t seed, struct bytes field)
 {
-    struct tree t = {.pages.view = &w.p.view};
+    struct tree t = {.pages.view = &world.p.view};
     return element_hash(&t, seed, field);
 }
 
@@ -321,7 +194,7 @@ TEST(random_pairs_of_fields_are_equally_likely)
     (void)ask("HSET h 0 v 1 v 2 v 3 v");
     for (int count = -2; count <= 2; count += 4) {
         unsigned seen[4][4] = {0};
-        for (w.seed = 0; w.seed < (count < 0 ? 16u : 12u) * 200; w.seed++) {
+        for (world.seed = 0; world.seed < (count < 0 ? 16u : 12u) * 200; world.seed++) {
             const char *reply = ask("HRANDFIELD h %d", count);
             seen[reply[8] - '0'][reply[15] - '0']++;
         }
@@ -341,8 +214,8 @@ TEST(only_reads_count_as_hits_and_misses)
     (void)ask("LLEN l");
     (void)ask("HMGET h a b");
     (void)ask("HGETALL nosuch");
-    CHECK_EQ(w.lookups.hits, 2u);
-    CHECK_EQ(w.lookups.misses, 1u);
+    CHECK_EQ(world.lookups.hits, 2u);
+    CHECK_EQ(world.lookups.misses, 1u);
     end();
 }
 
@@ -357,7 +230,7 @@ TEST(memory_usage_includes_pages)
         long exact = number_in(ask("MEMORY USAGE %c SAMPLES 0", *key));
         CHECK(exact > 300000 && exact < 330000);
         CHECK(labs(number_in(ask("MEMORY USAGE %c", *key)) - exact) < exact / 5);
-        CHECK(w.p.execution.work <= 16 * WORK_PAGE);
+        CHECK(world.p.execution.work <= 16 * WORK_PAGE);
     }
     end();
 }
