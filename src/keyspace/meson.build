@@ -1,3 +1,4 @@
+math_dep = meson.get_compiler('c').find_library('m')
 keyspace_lib = static_library(
     'room_keyspace',
     files(
@@ -10,6 +11,7 @@ keyspace_lib = static_library(
         'effects.c',
         'element.c',
         'hash.c',
+        'hyperloglog.c',
         'list.c',
         'pages.c',
         'set.c',
@@ -27,10 +29,10 @@ keyspace_lib = static_library(
     ),
     include_directories: root_inc,
     implicit_include_directories: false, # This room's string.h must not hide that of the C library.
-    dependencies: [data_dep],
+    dependencies: [data_dep, math_dep],
 )
 keyspace_dep = declare_dependency(
     link_with: keyspace_lib,
     include_directories: root_inc,
-    dependencies: [data_dep],
+    dependencies: [data_dep, math_dep],
 )
