@@ -180,6 +180,9 @@ enum command_id {
     COMMAND_ID_ZDIFFSTORE = 157,
     COMMAND_ID_SORT = 158,
     COMMAND_ID_SORT_RO = 159,
+    COMMAND_ID_PFADD = 160,
+    COMMAND_ID_PFCOUNT = 161,
+    COMMAND_ID_PFMERGE = 162,
     COMMAND_ID_COUNT
 };
 
@@ -425,6 +428,7 @@ extern const struct command command_table_zset_pop[];
 extern const struct command command_table_zset_range[];
 extern const struct command command_table_combine[];
 extern const struct command command_table_sort[];
+extern const struct command command_table_hyperloglog[];
 extern const struct command command_table_keys[];
 extern const struct command command_table_expire[];
 extern const struct command command_table_object[];

@@ -26,6 +26,7 @@ command_lib = static_library(
         'hash.c',
         'hash_all.c',
         'help.c',
+        'hyperloglog.c',
         'introspect.c',
         'keys.c',
         'latency.c',

@@ -47,6 +47,7 @@ static const struct command *const families[] = {
     command_table_zset_range,
     command_table_combine,
     command_table_sort,
+    command_table_hyperloglog,
 };
 
 #define FAMILY_COUNT (sizeof families / sizeof families[0])

@@ -6,6 +6,7 @@ import sys
 import threading
 import time
 
+import grammar_hyperloglog  # noqa: F401
 import grammar_keys  # noqa: F401: registers its productions
 import grammar_server  # noqa: F401
 import grammar_strings  # noqa: F401
