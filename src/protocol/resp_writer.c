@@ -201,10 +201,16 @@ void resp_write_double(struct buf *out, int version, double value)
     }
     ensure(size > 0);
     ensure((size_t)size < sizeof(text));
+    resp_write_double_text(out, version, bytes_of(first, (size_t)size));
+}
+
+void resp_write_double_text(struct buf *out, int version, struct bytes text)
+{
+    ensure(is_version(version));
     if (version == 2) {
-        resp_write_bulk(out, bytes_of(first, (size_t)size));
+        resp_write_bulk(out, text);
     } else {
-        write_line(out, ',', first, (size_t)size);
+        write_line(out, ',', (const char *)text.data, text.size);
     }
 }
 

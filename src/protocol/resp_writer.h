@@ -44,6 +44,8 @@ void resp_write_push(struct buf *out, int version, size_t count);
  * because all nodes must produce the same bytes.
  */
 void resp_write_double(struct buf *out, int version, double value);
+/* Works like resp_write_double for a number that the caller has formatted. */
+void resp_write_double_text(struct buf *out, int version, struct bytes text);
 /* In RESP2 a boolean becomes the integer 0 or 1. */
 void resp_write_bool(struct buf *out, int version, bool value);
 /* format has three letters, "txt" or "mkd". In RESP2 the text becomes a bulk string. */
