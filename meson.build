@@ -57,10 +57,11 @@ if programs == ['fuzz']
 endif
 
 # Libraries. Each is used by one room only (isa-l: base, libuv: adapters/uv, libraft: consensus,
-# RocksDB: store, liblzf: command).
+# RocksDB: store, liblzf and libm: command).
 isal_dep = dependency('libisal')
 uv_dep = dependency('libuv', version: '>=1.44')
 xxhash_dep = dependency('libxxhash')
+m_dep = cc.find_library('m')
 lzf_dep = dependency('liblzf', required: false)
 if not lzf_dep.found() or lzf_dep.version().version_compare('<3.6')
     lzf_found = lzf_dep.found() ? 'version ' + lzf_dep.version() : 'none'

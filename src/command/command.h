@@ -183,6 +183,16 @@ enum command_id {
     COMMAND_ID_PFADD = 160,
     COMMAND_ID_PFCOUNT = 161,
     COMMAND_ID_PFMERGE = 162,
+    COMMAND_ID_GEOADD = 163,
+    COMMAND_ID_GEOPOS = 164,
+    COMMAND_ID_GEOHASH = 165,
+    COMMAND_ID_GEODIST = 166,
+    COMMAND_ID_GEOSEARCH = 167,
+    COMMAND_ID_GEOSEARCHSTORE = 168,
+    COMMAND_ID_GEORADIUS = 169,
+    COMMAND_ID_GEORADIUS_RO = 170,
+    COMMAND_ID_GEORADIUSBYMEMBER = 171,
+    COMMAND_ID_GEORADIUSBYMEMBER_RO = 172,
     COMMAND_ID_COUNT
 };
 
@@ -429,6 +439,8 @@ extern const struct command command_table_zset_range[];
 extern const struct command command_table_combine[];
 extern const struct command command_table_sort[];
 extern const struct command command_table_hyperloglog[];
+extern const struct command command_table_geo[];
+extern const struct command command_table_geo_search[];
 extern const struct command command_table_keys[];
 extern const struct command command_table_expire[];
 extern const struct command command_table_object[];

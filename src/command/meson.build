@@ -22,6 +22,11 @@ command_lib = static_library(
         'error_counts.c',
         'expire.c',
         'expiry.c',
+        'geo.c',
+        'geo_area.c',
+        'geo_query.c',
+        'geo_search.c',
+        'geohash.c',
         'getkeys.c',
         'hash.c',
         'hash_all.c',
@@ -60,11 +65,13 @@ command_lib = static_library(
         'zset_pop.c',
         'zset_range.c',
     ),
+    # A fused multiply and add rounds differently, and replicas must agree on every bit.
+    c_args: '-ffp-contract=off',
     include_directories: root_inc,
-    dependencies: [keyspace_dep, lzf_dep],
+    dependencies: [keyspace_dep, lzf_dep, m_dep],
 )
 command_dep = declare_dependency(
     link_with: command_lib,
     include_directories: root_inc,
-    dependencies: [keyspace_dep, lzf_dep],
+    dependencies: [keyspace_dep, lzf_dep, m_dep],
 )

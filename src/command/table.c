@@ -48,6 +48,8 @@ static const struct command *const families[] = {
     command_table_combine,
     command_table_sort,
     command_table_hyperloglog,
+    command_table_geo,
+    command_table_geo_search,
 };
 
 #define FAMILY_COUNT (sizeof families / sizeof families[0])

@@ -6,8 +6,9 @@ import sys
 import threading
 import time
 
+import grammar_geo  # noqa: F401: registers its productions
 import grammar_hyperloglog  # noqa: F401
-import grammar_keys  # noqa: F401: registers its productions
+import grammar_keys  # noqa: F401
 import grammar_server  # noqa: F401
 import grammar_strings  # noqa: F401
 import grammar_transactions  # noqa: F401

@@ -68,6 +68,7 @@ unit_tests = {
         'error_counts',
         'expire',
         'expiry',
+        'geo',
         'hyperloglog',
         'introspect',
         'keys',
