@@ -140,6 +140,7 @@ unit_tests = {
     ],
     'txn': [
         'txn_drop',
+        'txn_gateway',
         'txn_isolation',
         'txn_pages',
         'txn_prepare',
