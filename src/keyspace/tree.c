@@ -10,6 +10,8 @@ enum header_field {
 
 /* A range reads this many leaves ahead for each that it has passed, so a short one reads none. */
 #define AHEAD_GROWTH 8u
+/* A gateway fetches all pages of a tree for a range with at least one in so many of its items. */
+#define WHOLE_ONE_IN 8u
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
@@ -252,6 +254,44 @@ void tree_range(struct tree *t, uint64_t rank, uint64_t count, enum tree_directi
     t->range.direction = direction;
     t->range.left = count;
     t->range.leaves = 0;
+}
+
+/* Asks for the first missing page on the way to a rank. Returns the next rank that lies elsewhere.
+ */
+static uint64_t expect_rank(struct tree *t, uint64_t rank)
+{
+    struct bytes block = t->path[t->height].block;
+    struct blob *held = NULL;
+    uint64_t inside = rank;
+    uint64_t total = t->count;
+    for (unsigned height = t->height; height > 0; height--) {
+        struct link link = block_link(block, block_find_rank(block, total, &inside));
+        total = link.count;
+        blob_unref(held);
+        held = pages_peek(&t->pages, link.page);
+        block = held != NULL ? blob_bytes(held) : block_empty();
+        if (!block_is_valid(block) || block_height(block) != height - 1) {
+            break;
+        }
+    }
+    blob_unref(held);
+    return inside < total ? rank + (total - inside) : UINT64_MAX;
+}
+
+void tree_expect_range(struct tree *t)
+{
+    uint64_t rank = t->range.direction == TREE_FORWARD ? t->rank : t->rank + 1 - t->range.left;
+    uint64_t end = rank + t->range.left;
+    if (!t->pages.view->spans_groups || t->range.left == 0) {
+        return;
+    }
+    if (t->range.left >= t->count / WHOLE_ONE_IN) {
+        view_expect_all(t->pages.view, &t->pages.extent);
+        return;
+    }
+    while (rank < end && pages_spend(&t->pages, WORK_SEEK)) {
+        rank = expect_rank(t, rank);
+    }
 }
 
 /* Moves a stop to its next item. Returns false if there is none. */

@@ -82,16 +82,9 @@ void tree_range(struct tree *t, uint64_t rank, uint64_t count, enum tree_directi
  * call on the tree. Any call other than this one and tree_hold ends the range.
  */
 bool tree_next(struct tree *t, struct item *out_item);
-/* Announces that the range will be read to its end, which may be worth fetching all pages. */
-static inline void tree_expect_range(struct tree *t)
-{
-    enum {
-        WORTH_ONE_IN = 8
-    };
-    if (t->range.left >= t->count / WORTH_ONE_IN) {
-        view_expect_all(t->pages.view, &t->pages.extent);
-    }
-}
+/* Announces that the range will be read to its end, so that a gateway fetches its pages together.
+ */
+void tree_expect_range(struct tree *t);
 /* Returns how many items of the range are still to come. */
 static inline uint64_t tree_left(const struct tree *t)
 {
