@@ -12,11 +12,13 @@
 #include "base/endian.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "command/rdb_string.h"
+#include "command/rdb_collection.h"
 
-#define VERSION 10u
+#define VERSION 12u
 #define PIECE_BYTES 100u /* Even short inputs are compressed in pieces. */
-#define FOOTER_BYTES 10u
+#define SEED 1u
+/* Compressed inputs could otherwise make the fuzzer spend its time on a few of them. */
+#define WORK_MAX (4u * WORK_STEP)
 
 static struct view unpaused;
 
@@ -30,36 +32,83 @@ static void check_again(struct bytes value)
     buf_init(&payload, value.size + RDB_PAYLOAD_EXTRA_BYTES);
     buf_init(&scratch, LIMIT_VALUE_BYTES);
     ensure(rdb_string_dump(&unpaused, &payload, value, PIECE_BYTES));
-    ensure(rdb_check_footer(buf_bytes(&payload), false) == RDB_GOOD);
+    ensure(rdb_check_footer(&unpaused, buf_bytes(&payload), false) == RDB_GOOD);
     ensure(rdb_string_restore(&unpaused, buf_bytes(&payload), &scratch, &again) == RDB_GOOD);
     ensure(bytes_equal(again, value));
     buf_deinit(&payload);
     buf_deinit(&scratch);
 }
 
-static void check_payload(struct bytes payload)
+static void check_string(struct bytes payload)
 {
     struct buf scratch;
     struct bytes value;
     buf_init(&scratch, LIMIT_VALUE_BYTES);
-    if (rdb_check_footer(payload, true) == RDB_GOOD &&
-        rdb_string_restore(&unpaused, payload, &scratch, &value) == RDB_GOOD) {
+    if (rdb_string_restore(&unpaused, payload, &scratch, &value) == RDB_GOOD) {
         check_again(value);
     }
     buf_deinit(&scratch);
+}
+
+/*
+ * Restores a collection and, unless that fails, dumps it to `out`. The tree is never saved, so it
+ * has all its pages itself.
+ */
+static bool rewrite(struct bytes payload, uint64_t work_max, struct buf *out)
+{
+    static const struct view_ops ops;
+    struct execution execution = {.has_pages = true, .work_max = work_max};
+    struct view view = {.ops = &ops, .execution = &execution};
+    enum object_type type;
+    struct tree t;
+    if (rdb_collection_type(payload, &type) != RDB_GOOD) {
+        return false;
+    }
+    tree_open_new(&t, &view, bytes_of_text("k"), type);
+    bool is_good = rdb_collection_restore(&t, payload, SEED) == RDB_GOOD && tree_is_good(&t);
+    if (is_good) {
+        execution.work_max = UINT64_MAX;
+        ensure(t.pages.charged_bytes <= rdb_collection_size_max(payload));
+        ensure(rdb_collection_dump(&t, out) && tree_is_good(&t));
+    }
+    tree_close(&t);
+    return is_good;
+}
+
+static void check_collection(struct bytes payload)
+{
+    struct buf first;
+    struct buf second;
+    buf_init(&first, LIMIT_REPLY_ELEMENTS_BYTES);
+    buf_init(&second, LIMIT_REPLY_ELEMENTS_BYTES);
+    if (rewrite(payload, WORK_MAX, &first)) {
+        ensure(rdb_check_footer(&unpaused, buf_bytes(&first), false) == RDB_GOOD);
+        ensure(rewrite(buf_bytes(&first), UINT64_MAX, &second));
+        ensure(bytes_equal(buf_bytes(&first), buf_bytes(&second)));
+    }
+    buf_deinit(&first);
+    buf_deinit(&second);
+}
+
+static void check_payload(struct bytes payload)
+{
+    if (rdb_check_footer(&unpaused, payload, true) == RDB_GOOD) {
+        check_string(payload);
+        check_collection(payload);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     check_payload(bytes_of(data, size));
     /* The allocation has the exact size, so that AddressSanitizer catches any overread. */
-    uint8_t *sealed = mem_alloc(size + FOOTER_BYTES);
+    uint8_t *sealed = mem_alloc(size + RDB_FOOTER_BYTES);
     if (size > 0) {
         memcpy(sealed, data, size);
     }
     put_u16_le(sealed + size, VERSION);
     put_u64_le(sealed + size + 2, crc64_jones(0, sealed, size + 2));
-    check_payload(bytes_of(sealed, size + FOOTER_BYTES));
+    check_payload(bytes_of(sealed, size + RDB_FOOTER_BYTES));
     mem_free(sealed);
     check_again(bytes_of(data, size));
     return 0;

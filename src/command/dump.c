@@ -1,8 +1,8 @@
 /* DUMP and RESTORE, which serialize values in a format that Redis shares. */
 #include "base/assert.h"
 #include "base/level.h"
-#include "command/command.h"
-#include "command/rdb_string.h"
+#include "command/collection.h"
+#include "command/rdb_collection.h"
 #include "command/string_get.h"
 #include "protocol/resp_writer.h"
 
@@ -61,6 +61,47 @@ const struct command command_table_dump[] = {
 
 /* ---- DUMP ------------------------------------------------------------------------------------ */
 
+static enum command_result dump_string(struct command_call *call, const struct object *object)
+{
+    /* Below this level, a replica may run an older build, whose reply must be the same. */
+    size_t piece_bytes = call->level >= LEVEL_PAGES ? RDB_PIECE_BYTES : LIMIT_VALUE_BYTES;
+    struct string string;
+    struct buf payload;
+    string_open(&string, call->view, call->args[1], object);
+    struct bytes value = string_whole(&string);
+    buf_init(&payload, value.size + RDB_PAYLOAD_EXTRA_BYTES);
+    bool is_done =
+        string_is_ok(&string) && rdb_string_dump(call->view, &payload, value, piece_bytes);
+    string_close(&string);
+    is_done = is_done && command_write_bulk(call, buf_bytes(&payload));
+    buf_deinit(&payload);
+    return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
+}
+
+static enum command_result dump_collection(struct command_call *call, const struct object *object)
+{
+    struct collection c;
+    struct buf payload;
+    if (!collection_open_object(&c, call, call->args[1], object)) {
+        return c.stop;
+    }
+    buf_init(&payload, LIMIT_REPLY_ELEMENTS_BYTES);
+    bool fits = rdb_collection_dump(&c.tree, &payload);
+    if (fits) {
+        collection_write(&c, buf_bytes(&payload));
+    }
+    buf_deinit(&payload);
+    if (fits || !collection_is_good(&c)) {
+        return collection_finish(&c);
+    }
+    collection_close(&c);
+    resp_write_errorf(call->reply,
+                      "ERR the payload would be larger than %u bytes: copy the key in parts with "
+                      "LRANGE, HSCAN, SSCAN or ZSCAN",
+                      LIMIT_REPLY_ELEMENTS_BYTES);
+    return COMMAND_ERROR;
+}
+
 static enum command_result dump_run(struct command_call *call)
 {
     struct object object;
@@ -73,22 +114,14 @@ static enum command_result dump_run(struct command_call *call)
         return COMMAND_DONE;
     }
     ensure(s == STATUS_OK);
-    if (object.type != OBJECT_TYPE_STRING) {
-        return command_fail(call, "ERR only strings can be dumped here");
+    if (object.type == OBJECT_TYPE_STRING) {
+        return dump_string(call, &object);
     }
     /* Below this level, a replica may run an older build, whose reply must be the same. */
-    size_t piece_bytes = call->level >= LEVEL_PAGES ? RDB_PIECE_BYTES : LIMIT_VALUE_BYTES;
-    struct string string;
-    struct buf payload;
-    string_open(&string, call->view, call->args[1], &object);
-    struct bytes value = string_whole(&string);
-    buf_init(&payload, value.size + RDB_PAYLOAD_EXTRA_BYTES);
-    bool is_done =
-        string_is_ok(&string) && rdb_string_dump(call->view, &payload, value, piece_bytes);
-    string_close(&string);
-    is_done = is_done && command_write_bulk(call, buf_bytes(&payload));
-    buf_deinit(&payload);
-    return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
+    if (call->level < LEVEL_SETS) {
+        return command_fail(call, "ERR only strings can be dumped here");
+    }
+    return dump_collection(call, &object);
 }
 
 /* ---- RESTORE --------------------------------------------------------------------------------- */
@@ -171,7 +204,7 @@ static bool restore_ttl(struct command_call *call, struct restore_options *o)
     return true;
 }
 
-static const char *restore_error(enum rdb_verdict verdict)
+static const char *restore_error(const struct command_call *call, enum rdb_verdict verdict)
 {
     switch (verdict) {
     case RDB_GOOD:
@@ -182,61 +215,110 @@ static const char *restore_error(enum rdb_verdict verdict)
     case RDB_BAD_FORMAT:
         return "ERR Bad data format";
     case RDB_OTHER_TYPE:
-        return "ERR only strings can be restored here, the payload is of another type";
+        return call->level < LEVEL_SETS
+                   ? "ERR only strings can be restored here, the payload is of another type"
+                   : "ERR the payload is of a newer type, which cannot be restored here";
     case RDB_TOO_LARGE:
         return STRING_TOO_LONG;
+    case RDB_TOO_MUCH:
+        return "ERR the payload is too large once it is decompressed: copy the key in parts";
+    case RDB_STREAM:
+        return "ERR the payload is a stream, which cannot be restored here";
+    case RDB_MODULE:
+        return "ERR the payload is a value of a module, which cannot be restored here";
+    case RDB_EXPIRING_FIELDS:
+        return "ERR the payload is a hash with field expiry, which cannot be restored here";
     }
     unreachable("every verdict on payloads is handled");
 }
 
-/* Stores the value. If its expiry is already past, only deletes the old value. */
-static enum command_result restore_put(struct command_call *call,
-                                       const struct restore_options *o,
-                                       struct bytes value)
+static enum command_result restore_refuse(struct command_call *call, enum rdb_verdict verdict)
 {
-    /* A time above INT64_MAX counts as past, because it wraps around in Redis. */
-    uint64_t expires_ms = (uint64_t)o->ttl_ms;
-    if (o->ttl_ms != 0 && !o->is_absolute) {
-        expires_ms += call->now_ms;
+    return verdict == RDB_STOPPED ? COMMAND_NOT_CACHED
+                                  : command_fail(call, restore_error(call, verdict));
+}
+
+static uint64_t expiry_of(const struct command_call *call, const struct restore_options *o)
+{
+    return (uint64_t)o->ttl_ms + (o->ttl_ms != 0 && !o->is_absolute ? call->now_ms : 0);
+}
+
+/* A time above INT64_MAX counts as past, because it wraps around in Redis. */
+static bool is_past(const struct command_call *call, uint64_t expires_ms)
+{
+    return expires_ms != 0 && (expires_ms <= call->now_ms || expires_ms > INT64_MAX);
+}
+
+/* A good payload whose expiry is already past only deletes the old value. */
+static enum command_result restore_expired(struct command_call *call)
+{
+    enum status s = view_delete(call->view, call->args[1]);
+    ensure(s == STATUS_OK || s == STATUS_NOT_FOUND);
+    return COMMAND_DONE;
+}
+
+static enum command_result restore_string(struct command_call *call, uint64_t expires_ms)
+{
+    enum command_result result;
+    struct object object = {.type = OBJECT_TYPE_STRING, .expires_ms = expires_ms};
+    struct buf scratch;
+    buf_init(&scratch, LIMIT_VALUE_BYTES);
+    enum rdb_verdict verdict =
+        rdb_string_restore(call->view, call->args[3], &scratch, &object.value);
+    if (verdict == RDB_GOOD) {
+        resp_write_simple(call->reply, "OK");
+        result = is_past(call, expires_ms) ? restore_expired(call)
+                                           : string_put(call, call->args[1], &object);
+    } else {
+        result = restore_refuse(call, verdict);
     }
-    bool is_past = expires_ms != 0 && (expires_ms <= call->now_ms || expires_ms > INT64_MAX);
-    struct object object = {
-        .type = OBJECT_TYPE_STRING,
-        .expires_ms = expires_ms,
-        .value = value,
-    };
-    if (is_past) {
-        enum status s = view_delete(call->view, call->args[1]);
-        ensure(s == STATUS_OK || s == STATUS_NOT_FOUND);
-        return COMMAND_DONE;
+    buf_deinit(&scratch);
+    return result;
+}
+
+static enum command_result restore_collection(struct command_call *call, uint64_t expires_ms)
+{
+    struct collection c;
+    enum object_type type;
+    enum rdb_verdict verdict = rdb_collection_type(call->args[3], &type);
+    if (verdict != RDB_GOOD) {
+        return restore_refuse(call, verdict);
     }
-    return string_put(call, call->args[1], &object);
+    if (!collection_create(&c, call, &call->args[1], type)) {
+        return c.stop;
+    }
+    verdict = rdb_collection_restore(&c.tree, call->args[3], call->seed);
+    if (verdict != RDB_GOOD) {
+        return collection_refuse(&c, restore_error(call, verdict));
+    }
+    resp_write_simple(call->reply, "OK");
+    if (collection_is_good(&c) && is_past(call, expires_ms)) {
+        collection_close(&c);
+        return restore_expired(call);
+    }
+    c.tree.expires_ms = expires_ms;
+    return collection_finish(&c);
+}
+
+static bool is_string(struct bytes payload)
+{
+    return payload.size == 0 || payload.data[0] == RDB_TYPE_STRING;
 }
 
 static enum command_result restore_payload(struct command_call *call,
                                            const struct restore_options *o)
 {
-    if (!view_spend(call->view, call->args[3].size)) { /* for the checksum */
-        return COMMAND_NOT_CACHED;
-    }
-    enum command_result result = COMMAND_NOT_CACHED;
-    struct buf scratch;
-    buf_init(&scratch, LIMIT_VALUE_BYTES);
-    struct bytes value = {0};
-    /* Below this level, a replica may run an older build that refuses later RDB versions. */
+    /* Below these levels, a replica may run an older build that refuses such payloads. */
     bool takes_later = call->level >= LEVEL_DELETIONS;
-    enum rdb_verdict verdict = rdb_check_footer(call->args[3], takes_later);
-    if (verdict == RDB_GOOD) {
-        verdict = rdb_string_restore(call->view, call->args[3], &scratch, &value);
+    bool takes_collections = call->level >= LEVEL_SETS;
+    enum rdb_verdict verdict = rdb_check_footer(call->view, call->args[3], takes_later);
+    if (verdict != RDB_GOOD) {
+        return restore_refuse(call, verdict);
     }
-    if (verdict == RDB_GOOD) {
-        resp_write_simple(call->reply, "OK");
-        result = restore_put(call, o, value);
-    } else if (verdict != RDB_STOPPED) {
-        result = command_fail(call, restore_error(verdict));
+    if (takes_collections && !is_string(call->args[3])) {
+        return restore_collection(call, expiry_of(call, o));
     }
-    buf_deinit(&scratch);
-    return result;
+    return restore_string(call, expiry_of(call, o));
 }
 
 static enum command_result restore_run(struct command_call *call)
@@ -259,5 +341,5 @@ static enum command_result restore_run(struct command_call *call)
 static uint64_t restore_growth(const struct bytes *args, size_t arg_count)
 {
     (void)arg_count;
-    return rdb_string_size_max(args[3]);
+    return is_string(args[3]) ? rdb_string_size_max(args[3]) : rdb_collection_size_max(args[3]);
 }

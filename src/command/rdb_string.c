@@ -12,17 +12,11 @@
 #include "base/endian.h"
 #include "base/limits.h"
 
-#define RDB_VERSION 10u
 /* Redis 7.2 and Valkey 8 write version 11, Redis 8.10 writes 15, and Valkey 9 starts at 80. */
 #define RDB_REDIS_VERSION_LAST 15u
-#define RDB_VALKEY_VERSION_FIRST 80u
 #define RDB_VALKEY_VERSION_LAST 81u
-#define FOOTER_BYTES 10u
 #define FOOTER_CRC_BYTES 8u
-
-#define TYPE_STRING 0u
-#define TYPE_LAST 19u /* the highest type in version 10 */
-#define TYPE_UNUSED 8u
+#define CRC_PIECE_BYTES (256u * KIB)
 
 /* The two high bits of a length's first byte select its form. */
 enum length_form {
@@ -46,8 +40,12 @@ enum encoding {
     ENCODING_LZF,
 };
 
+#define LZF_FIRST_BYTE ((LENGTH_ENCODED << LENGTH_FORM_SHIFT) | ENCODING_LZF)
+
 /* A 32-bit integer has at most this many characters. */
 #define INTEGER_TEXT_BYTES_MAX 11u
+#define INTEGER_64_TEXT_BYTES_MAX 20u
+#define DECIMAL 10u
 /*
  * A string is compressed only if it has at least LZF_BYTES_MIN bytes and shrinks by
  * LZF_BYTES_SAVED.
@@ -67,6 +65,20 @@ enum encoding {
 #define WORK_COMPRESS_BYTE 5u
 #define WORK_EXPAND_BYTE 2u
 
+/* Computes the CRC-64 piece by piece. False is as in view_spend. */
+static bool checksum(struct view *view, struct bytes bytes, uint64_t *out_crc)
+{
+    *out_crc = 0;
+    for (size_t at = 0; at < bytes.size; at += CRC_PIECE_BYTES) {
+        size_t size = bytes.size - at < CRC_PIECE_BYTES ? bytes.size - at : CRC_PIECE_BYTES;
+        if (!view_spend(view, size)) {
+            return false;
+        }
+        *out_crc = crc64_jones(*out_crc, bytes.data + at, size);
+    }
+    return true;
+}
+
 /* ---- writing --------------------------------------------------------------------------------- */
 
 static void append_byte(struct buf *out, unsigned byte)
@@ -75,7 +87,7 @@ static void append_byte(struct buf *out, unsigned byte)
     buf_append(out, &b, 1);
 }
 
-static void append_length(struct buf *out, size_t length)
+void rdb_append_length(struct buf *out, size_t length)
 {
     ensure(length <= UINT32_MAX);
     if (length < LENGTH_6_BITS_END) {
@@ -152,12 +164,33 @@ static bool append_text(struct view *view, struct buf *out, struct bytes value, 
     struct bytes body = compressed.size > 0 ? buf_bytes(&compressed) : value;
     if (compressed.size > 0) {
         append_encoding(out, ENCODING_LZF);
-        append_length(out, compressed.size);
+        rdb_append_length(out, compressed.size);
     }
-    append_length(out, value.size);
-    is_done = is_done && view_copy(view, buf_reserve(out, body.size + FOOTER_BYTES), body);
+    rdb_append_length(out, value.size);
+    is_done = is_done && view_copy(view, buf_reserve(out, body.size + RDB_FOOTER_BYTES), body);
     buf_extend(out, is_done ? body.size : 0);
     buf_deinit(&compressed);
+    return is_done;
+}
+
+bool rdb_append_string(struct view *view, struct buf *out, struct bytes value)
+{
+    if (append_integer(out, value)) {
+        return true;
+    }
+    rdb_append_length(out, value.size);
+    return view_append(view, out, value);
+}
+
+bool rdb_append_footer(struct view *view, struct buf *out, size_t start)
+{
+    uint8_t footer[RDB_FOOTER_BYTES];
+    uint64_t crc = 0;
+    put_u16_le(footer, RDB_VERSION);
+    buf_append(out, footer, RDB_FOOTER_BYTES - FOOTER_CRC_BYTES);
+    bool is_done = checksum(view, bytes_of(out->data + start, out->size - start), &crc);
+    put_u64_le(footer, crc);
+    buf_append(out, footer, FOOTER_CRC_BYTES);
     return is_done;
 }
 
@@ -165,23 +198,18 @@ bool rdb_string_dump(struct view *view, struct buf *out, struct bytes value, siz
 {
     ensure(value.size <= LIMIT_VALUE_BYTES);
     size_t start = out->size;
-    append_byte(out, TYPE_STRING);
+    append_byte(out, RDB_TYPE_STRING);
     if (!append_integer(out, value) && !append_text(view, out, value, piece_bytes)) {
         return false;
     }
-    uint8_t footer[FOOTER_BYTES];
-    put_u16_le(footer, RDB_VERSION);
-    buf_append(out, footer, FOOTER_BYTES - FOOTER_CRC_BYTES);
-    put_u64_le(footer, crc64_jones(0, out->data + start, out->size - start));
-    buf_append(out, footer, FOOTER_CRC_BYTES);
-    return view_spend(view, out->size - start); /* for the checksum */
+    return rdb_append_footer(view, out, start);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static unsigned version_of(struct bytes payload)
+unsigned rdb_version_of(struct bytes payload)
 {
-    return get_u16_le(payload.data + payload.size - FOOTER_BYTES);
+    return get_u16_le(payload.data + payload.size - RDB_FOOTER_BYTES);
 }
 
 static bool is_later_version(unsigned version)
@@ -190,34 +218,33 @@ static bool is_later_version(unsigned version)
            (version >= RDB_VALKEY_VERSION_FIRST && version <= RDB_VALKEY_VERSION_LAST);
 }
 
-enum rdb_verdict rdb_check_footer(struct bytes payload, bool takes_later)
+enum rdb_verdict rdb_check_footer(struct view *view, struct bytes payload, bool takes_later)
 {
-    if (payload.size < FOOTER_BYTES) {
+    if (payload.size < RDB_FOOTER_BYTES) {
         return RDB_BAD_FOOTER;
     }
-    unsigned version = version_of(payload);
+    unsigned version = rdb_version_of(payload);
     size_t crc_at = payload.size - FOOTER_CRC_BYTES;
     bool is_known = version <= RDB_VERSION || (takes_later && is_later_version(version));
-    bool is_whole = get_u64_le(payload.data + crc_at) == crc64_jones(0, payload.data, crc_at);
-    return is_known && is_whole ? RDB_GOOD : RDB_BAD_FOOTER;
+    uint64_t crc = 0;
+    if (!checksum(view, bytes_of(payload.data, crc_at), &crc)) {
+        return RDB_STOPPED;
+    }
+    return is_known && crc == get_u64_le(payload.data + crc_at) ? RDB_GOOD : RDB_BAD_FOOTER;
 }
 
 uint64_t rdb_string_size_max(struct bytes payload)
 {
-    const uint8_t lzf = (LENGTH_ENCODED << LENGTH_FORM_SHIFT) | ENCODING_LZF;
-    bool is_compressed = payload.size > 1 && payload.data[1] == lzf;
+    bool is_compressed = payload.size > 1 && payload.data[1] == LZF_FIRST_BYTE;
     uint64_t size = payload.size * (is_compressed ? LZF_GROWTH_MAX : 1);
     return size < LIMIT_VALUE_BYTES ? size : LIMIT_VALUE_BYTES;
 }
 
-static bool take(struct bytes *left, uint64_t size, struct bytes *out_bytes)
+uint64_t rdb_unpacked_size_max(struct bytes payload)
 {
-    if (size > left->size) {
-        return false;
-    }
-    *out_bytes = bytes_of(left->data, (size_t)size);
-    *left = bytes_of(left->data + size, left->size - (size_t)size);
-    return true;
+    bool may_be_compressed =
+        payload.size > 0 && memchr(payload.data, LZF_FIRST_BYTE, payload.size) != NULL;
+    return (uint64_t)payload.size * (may_be_compressed ? LZF_GROWTH_MAX : 1);
 }
 
 /*
@@ -228,45 +255,73 @@ static bool take_length(struct bytes *left, uint64_t *out_length, bool *out_is_e
 {
     struct bytes first;
     struct bytes rest;
-    if (!take(left, 1, &first)) {
+    if (!rdb_take(left, 1, &first)) {
         return false;
     }
     unsigned low = first.data[0] & LENGTH_LOW_BITS;
     enum length_form form = (enum length_form)(first.data[0] >> LENGTH_FORM_SHIFT);
     *out_is_encoded = form == LENGTH_ENCODED;
     *out_length = low;
-    if (form == LENGTH_14_BITS && take(left, 1, &rest)) {
+    if (form == LENGTH_14_BITS && rdb_take(left, 1, &rest)) {
         *out_length = (low << 8) | rest.data[0];
         return true;
     }
-    if (first.data[0] == LENGTH_32_BITS && take(left, sizeof(uint32_t), &rest)) {
+    if (first.data[0] == LENGTH_32_BITS && rdb_take(left, sizeof(uint32_t), &rest)) {
         *out_length = get_u32_be(rest.data);
         return true;
     }
-    if (first.data[0] == LENGTH_64_BITS && take(left, sizeof(uint64_t), &rest)) {
+    if (first.data[0] == LENGTH_64_BITS && rdb_take(left, sizeof(uint64_t), &rest)) {
         *out_length = get_u64_be(rest.data);
         return true;
     }
     return form == LENGTH_6_BITS || form == LENGTH_ENCODED;
 }
 
+bool rdb_take_count(struct bytes *left, uint64_t *out_count)
+{
+    bool is_encoded = false;
+    return take_length(left, out_count, &is_encoded);
+}
+
+bool rdb_take_integer(struct bytes *left, size_t size, int64_t *out_number)
+{
+    struct bytes bytes;
+    if (!rdb_take(left, size, &bytes)) {
+        return false;
+    }
+    uint64_t bits = bytes.data[size - 1] > INT8_MAX ? UINT64_MAX : 0;
+    for (size_t i = size; i-- > 0;) {
+        bits = (bits << 8) | bytes.data[i];
+    }
+    *out_number = (int64_t)bits;
+    return true;
+}
+
+/* With printf this would take longer than all else that a list of integers needs. */
+void rdb_append_decimal(struct buf *out, int64_t number)
+{
+    uint8_t text[INTEGER_64_TEXT_BYTES_MAX];
+    size_t at = sizeof text;
+    uint64_t rest = number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
+    do {
+        text[--at] = (uint8_t)('0' + rest % DECIMAL);
+        rest /= DECIMAL;
+    } while (rest > 0);
+    if (number < 0) {
+        text[--at] = '-';
+    }
+    buf_append(out, text + at, sizeof text - at);
+}
+
 static enum rdb_verdict restore_integer(struct bytes *left,
                                         enum encoding encoding,
                                         struct buf *scratch)
 {
-    struct bytes bytes;
-    if (!take(left, (uint64_t)1 << encoding, &bytes)) {
+    int64_t number = 0;
+    if (!rdb_take_integer(left, (size_t)1 << encoding, &number)) {
         return RDB_BAD_FORMAT;
     }
-    int32_t number = 0;
-    if (encoding == ENCODING_INT8) {
-        number = bytes.data[0] - (bytes.data[0] > INT8_MAX ? UINT8_MAX + 1 : 0);
-    } else if (encoding == ENCODING_INT16) {
-        number = (int16_t)get_u16_le(bytes.data);
-    } else {
-        number = (int32_t)get_u32_le(bytes.data);
-    }
-    buf_printf(scratch, "%d", (int)number);
+    rdb_append_decimal(scratch, number);
     return RDB_GOOD;
 }
 
@@ -276,19 +331,19 @@ static size_t expand_item(struct bytes *left, uint8_t *out, size_t at, size_t en
 {
     struct bytes first;
     struct bytes rest;
-    if (!take(left, 1, &first)) {
+    if (!rdb_take(left, 1, &first)) {
         return 0;
     }
     size_t length = first.data[0] >> LZF_LENGTH_SHIFT;
     size_t low = first.data[0] & LZF_LOW_BITS;
     if (length == 0) {
-        if (!take(left, low + 1, &rest) || rest.size > end - at) {
+        if (!rdb_take(left, low + 1, &rest) || rest.size > end - at) {
             return 0;
         }
         memcpy(out + at, rest.data, rest.size);
         return rest.size;
     }
-    if (!take(left, length == LZF_LENGTH_LONG ? 2 : 1, &rest)) {
+    if (!rdb_take(left, length == LZF_LENGTH_LONG ? 2 : 1, &rest)) {
         return 0;
     }
     length += 2u + (length == LZF_LENGTH_LONG ? rest.data[0] : 0u);
@@ -330,7 +385,7 @@ static enum rdb_verdict restore_compressed(struct view *view,
     bool is_encoded = false;
     struct bytes compressed;
     if (!take_length(left, &compressed_size, &is_encoded) ||
-        !take_length(left, &size, &is_encoded) || !take(left, compressed_size, &compressed) ||
+        !take_length(left, &size, &is_encoded) || !rdb_take(left, compressed_size, &compressed) ||
         size / LZF_GROWTH_MAX > compressed.size) {
         return RDB_BAD_FORMAT;
     }
@@ -347,19 +402,46 @@ static enum rdb_verdict restore_compressed(struct view *view,
 
 static enum rdb_verdict restore_plain(struct bytes *left, uint64_t size, struct bytes *out_value)
 {
-    if (!take(left, size, out_value)) {
+    if (!rdb_take(left, size, out_value)) {
         return RDB_BAD_FORMAT;
     }
     return size <= LIMIT_VALUE_BYTES ? RDB_GOOD : RDB_TOO_LARGE;
 }
 
+enum rdb_verdict rdb_take_string(struct view *view,
+                                 struct bytes *left,
+                                 struct buf *scratch,
+                                 struct bytes *out_value)
+{
+    uint64_t length = 0;
+    bool is_encoded = false;
+    if (!take_length(left, &length, &is_encoded)) {
+        return RDB_BAD_FORMAT;
+    }
+    if (!is_encoded) {
+        return restore_plain(left, length, out_value);
+    }
+    enum rdb_verdict verdict = RDB_BAD_FORMAT;
+    buf_clear(scratch, SIZE_MAX);
+    if (length <= ENCODING_INT32) {
+        verdict = restore_integer(left, (enum encoding)length, scratch);
+    } else if (length == ENCODING_LZF) {
+        verdict = restore_compressed(view, left, scratch);
+    }
+    if (verdict == RDB_GOOD) {
+        *out_value = buf_bytes(scratch);
+    }
+    return verdict;
+}
+
 /* In versions after 10, any higher type number counts as a valid type other than string. */
 static enum rdb_verdict judge_type(unsigned type, unsigned version)
 {
-    if (type == TYPE_STRING) {
+    if (type == RDB_TYPE_STRING) {
         return RDB_GOOD;
     }
-    bool is_type = type != TYPE_UNUSED && (type <= TYPE_LAST || version > RDB_VERSION);
+    bool is_type =
+        type != RDB_TYPE_UNUSED && (type <= RDB_TYPE_LAST_OF_VERSION_10 || version > RDB_VERSION);
     return is_type ? RDB_OTHER_TYPE : RDB_BAD_FORMAT;
 }
 
@@ -369,32 +451,8 @@ enum rdb_verdict rdb_string_restore(struct view *view,
                                     struct buf *scratch,
                                     struct bytes *out_value)
 {
-    ensure(payload.size >= FOOTER_BYTES);
-    struct bytes left = payload;
-    struct bytes type;
-    if (!take(&left, 1, &type)) {
-        return RDB_BAD_FORMAT;
-    }
-    enum rdb_verdict verdict = judge_type(type.data[0], version_of(payload));
-    if (verdict != RDB_GOOD) {
-        return verdict;
-    }
-    uint64_t length = 0;
-    bool is_encoded = false;
-    if (!take_length(&left, &length, &is_encoded)) {
-        return RDB_BAD_FORMAT;
-    }
-    if (!is_encoded) {
-        return restore_plain(&left, length, out_value);
-    }
-    verdict = RDB_BAD_FORMAT;
-    if (length <= ENCODING_INT32) {
-        verdict = restore_integer(&left, (enum encoding)length, scratch);
-    } else if (length == ENCODING_LZF) {
-        verdict = restore_compressed(view, &left, scratch);
-    }
-    if (verdict == RDB_GOOD) {
-        *out_value = buf_bytes(scratch);
-    }
-    return verdict;
+    ensure(payload.size >= RDB_FOOTER_BYTES);
+    struct bytes left = bytes_of(payload.data + 1, payload.size - 1);
+    enum rdb_verdict verdict = judge_type(payload.data[0], rdb_version_of(payload));
+    return verdict == RDB_GOOD ? rdb_take_string(view, &left, scratch, out_value) : verdict;
 }

@@ -231,10 +231,24 @@ def restore(g):
     return [b"RESTORE", g.key(), ttl, payload, *options]
 
 
-@production(1, RISKY)
-def restore_other_type(g):
+@production(1)
+def restore_collection(g):
+    """The key is deleted again, because the other productions expect strings."""
     key = g.key()
-    return Step([[b"RESTORE", key, b"0", payloads.LIST_BY_REDIS, b"REPLACE"]], is_risky=True)
+    readings = [
+        [b"LRANGE", key, b"0", b"-1"],
+        [b"HGETALL", key],
+        [b"SCARD", key],
+        [b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"],
+    ]
+    restoring = [b"RESTORE", key, b"0", g.pick(payloads.COLLECTIONS), b"REPLACE"]
+    return Step([restoring, *readings, [b"DEL", key]])
+
+
+@production(1, RISKY)
+def restore_stream(g):
+    key = g.key()
+    return Step([[b"RESTORE", key, b"0", payloads.STREAM_BY_REDIS, b"REPLACE"]], is_risky=True)
 
 
 @production(1, ALONE)

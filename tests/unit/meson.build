@@ -77,6 +77,7 @@ unit_tests = {
         'number',
         'object',
         'percentiles',
+        'rdb_collection',
         'rdb_string',
         'scan',
         'server',

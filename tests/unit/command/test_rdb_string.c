@@ -96,7 +96,8 @@ static enum rdb_verdict restore_of(struct bytes payload, bool takes_later, struc
         memcpy(copy, payload.data, payload.size);
     }
     buf_init(&scratch, LIMIT_VALUE_BYTES);
-    enum rdb_verdict verdict = rdb_check_footer(bytes_of(copy, payload.size), takes_later);
+    enum rdb_verdict verdict =
+        rdb_check_footer(&unpaused, bytes_of(copy, payload.size), takes_later);
     if (verdict == RDB_GOOD) {
         verdict = rdb_string_restore(&unpaused, bytes_of(copy, payload.size), &scratch, &value);
     }
