@@ -10,6 +10,8 @@
  */
 #define ROW_BYTES_EXPECTED 256u
 #define BUCKETS_MIN 64u
+/* At this load there are two rows for each page of the table, so most pages have been touched. */
+#define BUCKETS_PER_YOUNG_ROW 256u
 /* The table grows at this load, which only much smaller rows can reach. */
 #define ROWS_PER_BUCKET_MAX 4u
 /* A row is near the front until count/NEAR_PART rows have been put in front of it. */
@@ -226,4 +228,10 @@ void row_cache_trim(struct row_cache *c)
     while (c->bytes > c->bytes_max && c->count > 0) {
         drop_last(c);
     }
+}
+
+bool row_cache_is_young(const struct row_cache *c)
+{
+    size_t buckets = c->bucket_count > 0 ? c->bucket_count : buckets_first(c);
+    return c->count < buckets / BUCKETS_PER_YOUNG_ROW;
 }

@@ -40,5 +40,7 @@ void row_cache_put(struct row_cache *c, struct bytes key, struct blob *value);
 void row_cache_remove(struct row_cache *c, struct bytes key);
 /* Evicts the least recently used rows until bytes <= bytes_max. */
 void row_cache_trim(struct row_cache *c);
+/* Returns true while a new row is likely to cost page faults in the table, some 10 µs in all. */
+bool row_cache_is_young(const struct row_cache *c);
 
 #endif

@@ -128,7 +128,8 @@ static void end_turn(struct store *s)
     if (!s->is_writing_back) {
         buf_clear(&s->writing_back_drops, 0);
         bool is_hurried = s->is_write_back_wanted || s->is_sync_wanted || is_beyond(s, 2);
-        retire(s, is_hurried ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
+        bool is_cheap = !s->has_cache || !row_cache_is_young(&s->cache);
+        retire(s, is_hurried && is_cheap ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
     }
     row_cache_trim(&s->cache);
 }
