@@ -1,5 +1,7 @@
 #include "command/collection.h"
 
+#include <math.h>
+
 #include "command/number.h"
 #include "command/string_get.h"
 #include "protocol/resp_writer.h"
@@ -7,6 +9,9 @@
 /* A range of this many items takes more than a step. Its reply starts with this much room. */
 #define LONG_RANGE_ITEMS (WORK_STEP / WORK_ITEM)
 #define LONG_RANGE_BYTES (8u * MIB)
+/* Replies give scores from the first size on an exponent. A listpack has none up to the second. */
+#define SCORE_EXPONENT_MIN 1e17
+#define SCORE_PACKED_INTEGER_MAX 0x1p62
 
 static bool begin(struct collection *c, struct command_call *call)
 {
@@ -168,6 +173,18 @@ void collection_write_score(struct collection *c, double score)
     write_score(c, c->call->resp, score);
 }
 
+/* ZSCAN of Redis returns the score of a small sorted set as its listpack holds it. */
+static void write_score_text(struct collection *c, double score)
+{
+    uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
+    if (hash_is_sorted(&c->tree) || fabs(score) < SCORE_EXPONENT_MIN ||
+        fabs(score) > SCORE_PACKED_INTEGER_MAX) {
+        write_score(c, 2, score);
+    } else {
+        collection_write(c, bytes_of(text, number_integer_text((int64_t)score, text)));
+    }
+}
+
 void collection_write_header(struct collection *c, uint64_t count, unsigned parts)
 {
     bool is_flat = (parts & (COLLECTION_PAIRS | COLLECTION_NESTED)) == COLLECTION_PAIRS;
@@ -183,8 +200,10 @@ void collection_write_member(struct collection *c,
         resp_write_array(c->call->reply, 2);
     }
     collection_write(c, member);
-    if ((parts & COLLECTION_VALUES) != 0) {
-        write_score(c, (parts & COLLECTION_SCORE_TEXTS) != 0 ? 2 : c->call->resp, score);
+    if ((parts & COLLECTION_SCORE_TEXTS) != 0) {
+        write_score_text(c, score);
+    } else if ((parts & COLLECTION_VALUES) != 0) {
+        collection_write_score(c, score);
     }
 }
 
