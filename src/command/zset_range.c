@@ -401,6 +401,24 @@ static enum command_result zrange_run(struct command_call *call)
     return collection_finish(&c);
 }
 
+/*
+ * Redis adds the members one by one, so those that come while the result is small lose the sign of
+ * the score -0. Only of a range of ranks does it know beforehand that there are too many.
+ */
+static void drop_early_signs(struct worktable *w, const struct range *r)
+{
+    if (r->kind == BY_RANK && w->count > ZSET_SMALL_MEMBERS_MAX) {
+        return;
+    }
+    for (uint32_t i = 0; i < w->count && i < ZSET_SMALL_MEMBERS_MAX; i++) {
+        struct element *e = worktable_at(w, r->is_reversed ? w->count - 1 - i : i);
+        if (e->name_bytes > ZSET_SMALL_MEMBER_BYTES_MAX) {
+            return;
+        }
+        e->score = e->score == 0 ? 0 : e->score;
+    }
+}
+
 static enum command_result zrangestore_run(struct command_call *call)
 {
     struct collection from;
@@ -421,6 +439,7 @@ static enum command_result zrangestore_run(struct command_call *call)
     zset_gather(&from.tree, &table);
     pages_fail(&to.tree.pages, tree_status(&from.tree));
     collection_close(&from);
+    drop_early_signs(&table, &range);
     zset_load(&table);
     worktable_deinit(&table);
     resp_write_integer(call->reply, (int64_t)span.count);
