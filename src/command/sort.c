@@ -156,11 +156,14 @@ static const char *read_options(const struct bytes *args,
     return error;
 }
 
+/* Like COMMAND GETKEYS of Redis, this also finds a destination behind a wrong option. */
 static size_t stored_at(const struct bytes *args, size_t arg_count)
 {
-    struct options o;
-    (void)read_options(args, arg_count, true, &o);
-    return o.store_at;
+    size_t at = 0;
+    for (size_t i = 2; i + 1 < arg_count; i += 1 + operands_of(args[i])) {
+        at = bytes_equal_nocase(args[i], "store") ? i + 1 : at;
+    }
+    return at;
 }
 
 static bool has_patterns(const struct bytes *args, size_t arg_count)
