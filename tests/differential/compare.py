@@ -137,3 +137,9 @@ def comparer_of(command):
 
 def are_same(command, reference, subject):
     return reference == subject or comparer_of(command)(reference, subject)
+
+
+def are_same_contents(command, reference, subject):
+    """For the final state, where it is not known whether a hash or a set has an order."""
+    comparer = {b"HGETALL": unordered_pairs, b"SMEMBERS": unordered}.get(command[0])
+    return reference == subject or (comparer or comparer_of(command))(reference, subject)

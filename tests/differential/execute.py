@@ -10,6 +10,12 @@ SETTLED_SECONDS = 3.0  # far more than both take to remove what has expired
 SCAN_STEPS_MAX = 20000
 # Not what the command did: the cluster was changing. The sequence is run again.
 UNSETTLED = (b"CLUSTERDOWN", b"UNKNOWNRESULT", b"TRYAGAIN", b"LOADING")
+WHOLE_READS = {
+    b"list": [b"LRANGE", b"0", b"-1"],
+    b"hash": [b"HGETALL"],
+    b"set": [b"SMEMBERS"],
+    b"zset": [b"ZRANGE", b"0", b"-1", b"WITHSCORES"],
+}
 
 
 class Unsettled(Exception):
@@ -98,6 +104,7 @@ class Execution:
             or before.pause_ms > 0
             or before.is_risky
             or step.is_risky
+            or step.is_apart
         )
 
     def run_segment(self, begin, end):
@@ -228,16 +235,24 @@ class Execution:
             texts = ["there" if key in keys else "missing" for keys in all_keys]
             found.append(Difference(-1, [b"KEYS", b"(db %d)" % database, key], *texts))
         shared = sorted(all_keys[0] & all_keys[1])
-        commands = [[name, key] for key in shared for name in (b"TYPE", b"GET", b"PEXPIRETIME")]
+        commands = [[name, key] for name in (b"TYPE", b"GET", b"PEXPIRETIME") for key in shared]
+        kinds = {key: kind for key, (_, kind) in zip(shared, self.read_state(commands, found))}
+        reads = [read_of(key, kind) for key, kind in kinds.items() if kind in WHOLE_READS]
+        self.read_state(reads, found)
+        return found + self.settles(-1, Step([[b"DBSIZE"]]))
+
+    def read_state(self, commands, found):
+        """Adds the differences to `found`, and returns the replies of the reference."""
         for side in self.sides:
             side.connections[RESP2].send(b"".join(encode(command) for command in commands))
+        of_reference = []
         for command in commands:
             replies = [side.connections[RESP2].read() for side in self.sides]
-            if not compare.are_same(command, *replies):
+            of_reference.append(replies[0])
+            if not compare.are_same_contents(command, *replies):
                 self.notice_unsettled(replies[1])
-                note = [*command, b"(state)"]
-                found.append(Difference(-1, note, *map(show, replies)))
-        return found + self.settles(-1, Step([[b"DBSIZE"]]))
+                found.append(Difference(-1, [*command, b"(state)"], *map(show, replies)))
+        return of_reference
 
 
 WAYS = {
@@ -249,10 +264,16 @@ WAYS = {
 }
 
 
+def read_of(key, kind):
+    """The command that reads all of a collection of this type."""
+    name, *rest = WHOLE_READS[kind]
+    return [name, key, *rest]
+
+
 def scan_all(connection, command):
     """The keys, or fields with values, of a whole iteration as a sorted array, or the reply that ended it."""
-    is_hash = command[0] == b"HSCAN"
-    at = 2 if is_hash else 1
+    has_pairs = command[0] in (b"HSCAN", b"ZSCAN")
+    at = 1 if command[0] == b"SCAN" else 2
     keys, cursor = set(), command[at]
     for _ in range(SCAN_STEPS_MAX):
         reply = connection.call(*command[:at], cursor, *command[at + 1 :])
@@ -260,7 +281,7 @@ def scan_all(connection, command):
             return reply
         cursor = reply[1][0][1]
         words = [word for _, word in reply[1][1][1]]
-        keys.update(map(b"=".join, zip(words[::2], words[1::2])) if is_hash else words)
+        keys.update(map(b"=".join, zip(words[::2], words[1::2])) if has_pairs else words)
         if cursor == b"0":
             return "*", [("$", key) for key in sorted(keys)]
     return "-", b"SCAN does not end"

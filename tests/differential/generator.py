@@ -181,4 +181,5 @@ class Generator:
 
 
 SPOILED_MODULES = {"grammar_strings", "grammar_keys", "grammar_lists", "grammar_hashes"}
+SPOILED_MODULES |= {"grammar_sets", "grammar_zsets"}
 NAMING_A_DATABASE = {b"SELECT", b"MOVE", b"COPY"}

@@ -26,7 +26,7 @@ def grouped(elements: list, width: int) -> list[tuple]:
 
 
 def in_order(reply: tuple, width: int) -> tuple:
-    if reply[0] not in "*%":
+    if reply[0] not in "*%~":
         return reply
     return reply[0], [element for group in sorted(grouped(reply[1], width)) for element in group]
 
@@ -140,13 +140,16 @@ def judge_picks(everything: tuple, picked: tuple, options: list[bytes]) -> tuple
     return "+", f"{picked[0]} of {kinds}: {len(strange)} strange, {repeated} repeated".encode()
 
 
-@production(1.5, HASHES)
-def hrandfield(g) -> Step:
-    key = g.key()
+def pick_options(g, with_word: str) -> list[bytes]:
     count = b"%d" % g.pick([0, 1, 2, 3, 5, 30, -1, -2, -30, 2**62 - 1, 2**62, -(2**63)])
     count = count if g.chance(0.95) else g.pick(values.BAD_INTEGERS)
-    options = [count, g.word("WITHVALUES") if g.chance(0.95) else b"x", b"x"]
-    options = options[: g.pick([0, 0, 1, 1, 1, 2, 2, 2, 2, 3])]
+    options = [count, g.word(with_word) if g.chance(0.95) else b"x", b"x"]
+    return options[: g.pick([0, 0, 1, 1, 1, 2, 2, 2, 2, 3])]
+
+
+@production(1.5, HASHES)
+def hrandfield(g) -> Step:
+    key, options = g.key(), pick_options(g, "WITHVALUES")
     return Step(
         [[b"HGETALL", key], [b"HRANDFIELD", key, *options]],
         normalize=lambda replies: [in_order(replies[0], 2), judge_picks(*replies, options)],

@@ -15,7 +15,7 @@ import grammar_transactions  # noqa: F401
 from execute import Unsettled, run_sequence
 from generator import DATABASES_PER_LANE, Generator
 from shrink import shrink
-from suites import GENERAL, SUITES, count_on_collections
+from suites import GENERAL, ON_COLLECTIONS, SUITES, count_on_collections
 
 LANES = 8
 ALONE_EVERY = 20  # one sequence of so many runs by itself, with commands that touch everything
@@ -44,7 +44,7 @@ class Run:
         self.known = known
         self.lock = threading.Lock()
         self.commands = 0
-        self.on_collections = 0  # commands of lists and hashes in the sequences that passed
+        self.on_collections = collections.Counter()  # by name, in the sequences that passed
         self.passed = 0
         self.failed = []  # (sequence, differences)
         self.repeated = 0
@@ -81,7 +81,8 @@ class Run:
                 self.failed.append((sequence, differences))
             else:
                 self.passed += 1
-                self.on_collections += count_on_collections(sequence)
+                if self.suite in ON_COLLECTIONS:
+                    self.on_collections += count_on_collections(sequence)
 
     def lane(self, seeds):
         for seed in seeds:
@@ -146,7 +147,7 @@ def compare_servers(reference, subject, known, seeds, suite, groups):
     took = time.monotonic() - started
     shown = f"--suite {suite} --groups {groups} --seeds {seeds[0]}-{seeds[-1]}"
     if run.on_collections:
-        shown += f"; {run.on_collections} are list and hash commands"
+        shown += f"; {run.on_collections.total()} are on collections"
     print(f"{run.commands} commands in {len(seeds)} sequences, {took:.1f} s; {shown}")
     if run.repeated:
         print(f"{run.repeated} sequences run again: the cluster was changing")

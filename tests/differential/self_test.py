@@ -106,6 +106,16 @@ def test_a_lost_write_is_found_in_the_state(reference):
     check(differences[0].command[0] == b"KEYS", f"found {differences}")
 
 
+def test_a_changed_collection_is_found_in_the_state(reference):
+    """The replies are right, but each collection gets another element."""
+    subject = Liar(servers.Redis().start(), requests=[(b"right", b"wrong")]).start()
+    writes = [b"RPUSH l right", b"HSET h f right", b"SADD s right", b"ZADD z 1 right"]
+    steps = [Step([write.split()]) for write in writes]
+    _, differences = Run(reference, subject, KnownList()).execute(Sequence(1, (2, 3), steps))
+    keys = [difference.command[1] for difference in differences]
+    check(keys == [b"h", b"l", b"s", b"z"], f"found {differences}")
+
+
 def test_another_setting_is_found(reference):
     subject = servers.Redis(["--maxmemory-policy", "allkeys-lfu"]).start()
     found_and_shrunk(reference, subject, "OBJECT")
@@ -140,6 +150,7 @@ TESTS = [
     test_a_word_of_an_error_is_found,
     test_a_millisecond_is_found,
     test_a_lost_write_is_found_in_the_state,
+    test_a_changed_collection_is_found_in_the_state,
     test_another_setting_is_found,
     test_known_differences_are_counted,
     test_tolerances,

@@ -24,6 +24,7 @@ class Step:
     replies: int = -1  # so many are read; -1: one for each command
     pause_ms: int = 0  # afterwards
     is_risky: bool = False  # a known difference may change the state: ends its sequence then
+    is_apart: bool = False  # begins a pipeline, so Redis runs its start with nothing in between
     is_of_other: bool = False  # sent on the other connection than what is around it
     # Takes from the replies of one side what may vary, such as an order, before they are compared.
     normalize: Callable[[list], list] = list

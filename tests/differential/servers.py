@@ -1,5 +1,6 @@
 """The two sides: a redis-server with the limits of Dougong, and what is compared with it."""
 
+import os
 import sys
 from pathlib import Path
 
@@ -17,6 +18,11 @@ REDIS_OPTIONS = "--appendonly no --proto-max-bulk-len 64mb --enable-debug-comman
 class Redis(lib.Server):
     def __init__(self, more=()):
         super().__init__(binary=lib.REDIS, redis_options=[*REDIS_OPTIONS, *more])
+
+    def preexec(self):
+        """SORT with ALPHA follows the locale."""
+        super().preexec()
+        os.environ["LC_ALL"] = "C"
 
     def ports(self):
         return [self.port]

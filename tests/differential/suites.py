@@ -1,13 +1,17 @@
 """Generators of long sequences that stay on a few keys, so that their objects grow and shrink."""
 
+import collections
 import random
 
 import grammar_keys  # noqa: F401: registers its productions
+import grammar_sort  # noqa: F401
 import grammar_strings
 import values
 from generator import PRODUCTIONS, Generator, production
-from grammar_hashes import HASHES, first_fields, whole
+from grammar_hashes import HASHES, first_fields
 from grammar_lists import LISTS
+from grammar_sets import SETS
+from grammar_zsets import LEXICAL, ZSETS
 from sequence import RESP2, RESP3, Sequence, Step
 
 GENERAL = "general"
@@ -15,15 +19,28 @@ SWITCH_CHANCE = 0.01
 STRAY_CHANCE = 0.03  # of a key to be one that is meant for another type
 AROUND_CHANCE = 0.07  # of a step to come from AROUND
 STRING_PAGE_BYTES = 8192
-COLLECTION_COMMANDS = b"""
-    LPUSH RPUSH LPUSHX RPUSHX LPOP RPOP LMPOP LMOVE RPOPLPUSH LLEN LINDEX LSET LRANGE LTRIM LINSERT
-    LREM LPOS HGET HMGET HEXISTS HSTRLEN HSET HMSET HSETNX HDEL HINCRBY HINCRBYFLOAT HLEN HGETALL
-    HKEYS HVALS HSCAN HRANDFIELD""".split()
+COMMANDS_BY_KIND = {
+    "list": b"""LPUSH RPUSH LPUSHX RPUSHX LPOP RPOP LMPOP LMOVE RPOPLPUSH LLEN LINDEX LSET LRANGE
+        LTRIM LINSERT LREM LPOS""".split(),
+    "hash": b"""HGET HMGET HEXISTS HSTRLEN HSET HMSET HSETNX HDEL HINCRBY HINCRBYFLOAT HLEN HGETALL
+        HKEYS HVALS HSCAN HRANDFIELD""".split(),
+    "set": b"""SADD SREM SISMEMBER SMISMEMBER SCARD SMEMBERS SMOVE SPOP SRANDMEMBER SSCAN SUNION
+        SINTER SDIFF SUNIONSTORE SINTERSTORE SDIFFSTORE SINTERCARD""".split(),
+    "sorted set": b"""ZADD ZINCRBY ZREM ZSCORE ZMSCORE ZRANK ZREVRANK ZCARD ZPOPMIN ZPOPMAX ZMPOP
+        ZSCAN ZRANDMEMBER ZRANGE ZREVRANGE ZRANGEBYSCORE ZREVRANGEBYSCORE ZRANGEBYLEX ZREVRANGEBYLEX
+        ZRANGESTORE ZCOUNT ZLEXCOUNT ZREMRANGEBYRANK ZREMRANGEBYSCORE ZREMRANGEBYLEX ZUNION ZINTER
+        ZDIFF ZUNIONSTORE ZINTERSTORE ZDIFFSTORE ZINTERCARD""".split(),
+    "sort": [b"SORT", b"SORT_RO"],
+}
+COLLECTION_COMMANDS = [name for names in COMMANDS_BY_KIND.values() for name in names]
+# The family of sorted sets whose scores are all equal. No key strays into it, or out of it.
+EQUAL_SCORES = b"lexical"
 
 
-def count_on_collections(sequence: Sequence) -> int:
-    names = set(COLLECTION_COMMANDS)
-    return sum(c[0].upper() in names for step in sequence.steps for c in step.commands if c)
+def count_on_collections(sequence: Sequence) -> collections.Counter:
+    """Returns how often each command of collections occurs."""
+    names = collections.Counter(c[0].upper() for step in sequence.steps for c in step.commands if c)
+    return collections.Counter({name: names[name] for name in COLLECTION_COMMANDS})
 
 
 def general(names: str) -> dict:
@@ -70,7 +87,8 @@ def object_(g) -> list:
 
 @production(0.3, AROUND)
 def scan(g) -> Step:
-    return Step([[b"SCAN", b"0", b"TYPE", g.family]], how="to the end")
+    kind = b"zset" if g.family == EQUAL_SCORES else g.family
+    return Step([[b"SCAN", b"0", b"TYPE", kind]], how="to the end")
 
 
 @production(0.5, AROUND)
@@ -90,6 +108,25 @@ def about(g) -> list:
     return [b"COMMAND", b"INFO", g.pick(COLLECTION_COMMANDS)]
 
 
+@production(1, AROUND)
+def meant_to_differ(g) -> Step:
+    """The other productions avoid these known differences, which are excused only on these keys."""
+    numbers = [b"%d" % number for number in range(9)]
+    key, *commands = g.pick(
+        [
+            (b"sorted", [b"ZADD", b"sorted", b"1", b"a"], [b"SORT_RO", b"sorted", b"ALPHA"]),
+            (b"zeros", [b"RPUSH", b"zeros", b"\0b", b"\0a"], [b"SORT_RO", b"zeros", b"ALPHA"]),
+            (
+                b"subtracted",
+                [b"SADD", b"subtracted", b"a", *numbers],
+                [b"SADD", b"one", b"a"],
+                [b"SDIFFSTORE", b"subtracted", b"subtracted", b"one", b"one", b"one"],
+            ),
+        ]
+    )
+    return Step([*commands, [b"OBJECT", b"ENCODING", key], [b"DEL", key, b"one"]])
+
+
 def exact_commands(g, count: int) -> list:
     """Returns commands whose replies must be equal, as they have to be in the array of EXEC."""
     commands: list = []
@@ -104,6 +141,14 @@ def exact_commands(g, count: int) -> list:
     return commands
 
 
+@production(4, AROUND)
+def getkeys(g) -> Step:
+    """Long words are cut, because a number of keys beyond 32 bits overflows in Redis."""
+    name, *rest = g.pick(exact_commands(g, 1))
+    asked = g.pick([b"GETKEYS", b"GETKEYSANDFLAGS"])
+    return Step([[b"COMMAND", asked, name, *(word[:9] for word in rest[:20])]])
+
+
 @production(12, AROUND)
 def multi(g) -> Step:
     return Step([[b"MULTI"], *exact_commands(g, g.pick([1, 2, 4, 9])), [b"EXEC"]])
@@ -112,32 +157,48 @@ def multi(g) -> Step:
 @production(8, AROUND)
 def watched(g) -> Step:
     watch = [b"WATCH", *g.keys_of(g.family)[: g.pick([1, 3])]]
-    return Step([watch, *exact_commands(g, 1), [b"MULTI"], *exact_commands(g, 1), [b"EXEC"]])
+    between = exact_commands(g, 1)
+    sorts = any(command[0].startswith(b"SORT") for command in between)
+    return Step([watch, *between, [b"MULTI"], *exact_commands(g, 1), [b"EXEC"]], is_apart=sorts)
 
 
 class Focused(Generator):
     """Each step picks a family: a type with its productions and three keys, two of one slot."""
 
-    steps = 1000
-    families = {b"list": LISTS, b"hash": HASHES}
+    steps = 930
+    families = {
+        b"list": LISTS,
+        b"hash": HASHES,
+        b"set": SETS,
+        b"zset": ZSETS,
+        EQUAL_SCORES: LEXICAL,
+    }
+    shares = [3, 3, 3, 5, 1]  # of the steps, for each family
     family = b"list"
-    keeps_order = False  # Redis keeps every hash as a listpack.
+    keeps_order = False  # Redis keeps every hash and every sorted set as a listpack.
 
     def keys_of(self, family: bytes) -> list[bytes]:
         tagged = b"{%s}%s" % (self.tag.encode(), family)
         return [tagged, tagged + b"2", family]
 
     def key(self) -> bytes:
-        family = self.pick(list(self.families)) if self.chance(STRAY_CHANCE) else self.family
-        return self.pick(self.keys_of(family))
+        strays = self.family != EQUAL_SCORES and self.chance(STRAY_CHANCE)
+        family = self.pick(list(self.families)) if strays else self.family
+        return self.pick(self.keys_of(self.family if family == EQUAL_SCORES else family))
+
+    def scratch(self) -> bytes:
+        """Returns a key that a step may use for itself, after it has deleted it."""
+        return self.pick([b"{%s}scratch" % self.tag.encode(), b"scratch"])
 
     def contents(self) -> list[Step]:
-        """The comparison of the final states reads only strings."""
+        """The comparison of the final states knows neither encodings nor the order of fields."""
         steps = []
         for database in self.databases:
             steps.append(Step([[b"SELECT", b"%d" % database]]))
-            for key in self.keys_of(b"list") + self.keys_of(b"hash"):
-                steps += [Step([[b"LRANGE", key, b"0", b"-1"]]), whole(self, b"HGETALL", key)]
+            keys = [key for family in self.families for key in self.keys_of(family)]
+            steps += [Step([[b"OBJECT", b"ENCODING", key]]) for key in keys]
+            if self.keeps_order:
+                steps += [Step([[b"HKEYS", key]]) for key in self.keys_of(b"hash")]
         return steps
 
     def sequence(self, is_alone: bool = False) -> Sequence:
@@ -146,7 +207,7 @@ class Focused(Generator):
         while len(steps) < self.steps:
             if self.chance(SWITCH_CHANCE):
                 connection = RESP3 if connection == RESP2 else RESP2
-            self.family = self.pick(list(self.families))
+            (self.family,) = self.random.choices(list(self.families), self.shares)
             table = AROUND if self.chance(AROUND_CHANCE) else self.families[self.family]
             for step in self.steps_of(table):
                 step.connection = connection
@@ -159,11 +220,17 @@ class Small(Focused):
     sizes = [3, 6, 12]
     all_fields = first_fields(12) + [b"", b"7", b"\x00\xff", b"f" * 64]
     floats = short(values.FLOATS)
+    integers = [b"%d" % number for number in range(12)]
+    texts = [b"m%d" % n if n % 2 else values.HEAD + b"%d" % n for n in range(12)]
+    odd_members = values.ODD_MEMBERS
+    set_text_chances = [0, 0.05, 0.5]  # Without texts, a set stays an intset.
 
     def __init__(self, seed: int, databases: tuple) -> None:
         super().__init__(seed, databases)
         # Values are few, so that searches find them and equal ones form runs.
         self.pool = self.random.sample(short(values.VALUES), 5) + [b"1", b"v" * 64]
+        self.scores = [b"0", b"1", b"1", b"2", b"-3", *self.random.sample(values.SCORES, 4)]
+        self.set_text_chance = self.pick(self.set_text_chances)
 
     def value(self) -> bytes:
         return self.pick(self.pool)
@@ -184,6 +251,28 @@ class Small(Focused):
     def field(self) -> bytes:
         return self.all_fields[self.random.randrange(-4, self.many())]
 
+    def is_text(self) -> bool:
+        return self.chance(self.set_text_chance if self.family == b"set" else 0.7)
+
+    def member(self) -> bytes:
+        is_text = self.is_text()
+        if self.chance(0.15):
+            return self.pick(self.odd_members if is_text else values.ODD_INTEGERS)
+        return (self.texts if is_text else self.integers)[self.random.randrange(self.many())]
+
+    def many_members(self) -> list[bytes]:
+        count = self.many()
+        return self.random.sample((self.texts if self.is_text() else self.integers)[:count], count)
+
+    def most_members(self) -> list[bytes]:
+        kept = self.pick([0, 1, 3, 10])
+        return self.integers[kept:] + self.texts[kept:] + self.odd_members
+
+    def score(self) -> bytes:
+        if self.chance(0.8):
+            return self.pick(self.scores)
+        return self.pick(values.SCORES if self.chance(0.7) else values.BAD_SCORES)
+
     def index(self) -> bytes:
         return b"%d" % self.position() if self.chance(0.9) else self.integer()
 
@@ -199,6 +288,14 @@ class Large(Small):
     sizes = [10, 30, 60, 150]
     all_fields = first_fields(150) + [b"", *noise(65, 255, 4200)]
     floats = values.FLOATS
+    integers = [b"%d" % number for number in range(150)]
+    texts = [b"m%d" % n if n % 4 == 1 else values.HEAD + b"%d" % n for n in range(150)]
+    odd_members = [
+        *values.ODD_MEMBERS,
+        *noise(65, 4200),
+        *(values.HEAD + n for n in noise(10, 4300)),
+    ]
+    set_text_chances = [0.1, 0.7, 0.9]
 
     def __init__(self, seed: int, databases: tuple) -> None:
         super().__init__(seed, databases)
@@ -209,6 +306,7 @@ class Large(Small):
 class Strings(Focused):
     steps = 400
     families = {b"string": PARTS}
+    shares = [1]
     long_values = [*noise(5000, 8192, 16384, 16385, 30000), b"\xff" * 20000, bytes(20000)]
 
     def value(self) -> bytes:
@@ -227,3 +325,4 @@ class Strings(Focused):
 
 
 SUITES = {"small": Small, "large": Large, "strings": Strings}
+ON_COLLECTIONS = ("small", "large")

@@ -91,6 +91,27 @@ FLOATS = [
     b"9223372036854775807", b"0.30000000000000004", b"3.141592653589793238462643383279", b"+1.5",
     b"1e5000",
 ]  # fmt: skip
+SCORES = [
+    b"inf", b"-inf", b"+inf", b"Infinity", b"0", b"-0", b"-0.0", b"0.1", b"-0.1", b"1.5", b"+3", b".5",
+    b"1e17", b"-1e17", b"1e15", b"1e22", b"1e-17", b"5e-324", b"-1e-320", b"2.2250738585072014e-308",
+    b"1e308", b"-1.7976931348623157e308", b"4503599627370497", b"9007199254740993",
+    b"4611686018427387904", b"-4611686018427387904", b"4611686018427388928", b"9223372036854775807",
+    b"-9223372036854775808", b"0.30000000000000004", b"007",
+]  # fmt: skip
+# Some of these are good as the bound of a range, which Redis reads less strictly.
+BAD_SCORES = [
+    b"", b"nan", b"-nan", b"abc", b" 1", b"1 ", b"1,5", b"1e400", b"-1e400", b"1e-400", b"1\x00",
+    b"\x00", b"(", b"(1", b"[1", b"1e", b"-", b"0x10", b"0x", b"0." + b"0" * 200 + b"1",
+]  # fmt: skip
+# Members that begin with this and have one score share a key in the tree of a sorted set.
+HEAD = b"h" * 55
+ODD_MEMBERS = [
+    b"", b"007", b"-0", b"+1", b"1.0", b"9223372036854775808", b"\x00", b"\xff\x00", b"m1\x00",
+    HEAD[1:], HEAD, HEAD + b"\x00", HEAD + b"\xff" * 9,
+]  # fmt: skip
+ODD_INTEGERS = [
+    b"-1", b"32767", b"32768", b"-2147483649", b"9223372036854775807", b"-9223372036854775808",
+]  # fmt: skip
 # Replaces an argument anywhere: nothing that lets a key expire soon or a value become long.
 JUNK = [
     b"", b"junk", b"-1", b"0", b"nx", b"XX", b"EX", b"GET", b"keepttl", b"*", b"\x00\xff", b"1.5",
