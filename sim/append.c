@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prng.h"
 
 #define DEAL_KEYS_MAX 32u
 #define NO_DEAL UINT32_MAX
@@ -141,6 +142,27 @@ bool append_read(struct append_history *h, size_t step, const uint32_t *tags, ui
     return true;
 }
 
+/* A sum does not depend on the order. */
+static uint64_t digest_of(const uint32_t *tags, uint32_t count)
+{
+    uint64_t digest = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        digest += prng_mix((uint64_t)tags[i] + 1);
+    }
+    return digest;
+}
+
+void append_read_unordered(struct append_history *h,
+                           size_t step,
+                           const uint32_t *tags,
+                           uint32_t count)
+{
+    struct append_step *s = &h->steps[step];
+    s->length = count;
+    s->is_unordered = true;
+    s->digest = digest_of(tags, count);
+}
+
 void append_told(struct append_history *h, size_t step, int64_t length)
 {
     h->steps[step].length = length;
@@ -214,6 +236,12 @@ static struct span *span_of(struct spans *spans, uint32_t key)
     return span;
 }
 
+static bool saw_first_tags(const struct append_history *h, const struct append_step *s)
+{
+    const struct append_key *key = &h->keys[s->key];
+    return s->length <= key->count && s->digest == digest_of(key->tags, (uint32_t)s->length);
+}
+
 /* Adds a step of a deal that took effect to the span. Returns what is wrong with it, or NULL. */
 static const char *add_step(const struct append_history *h,
                             const struct append_step *s,
@@ -228,6 +256,8 @@ static const char *add_step(const struct append_history *h,
         }
     } else if (s->length == APPEND_UNTOLD) {
         return NULL;
+    } else if (s->is_unordered && !saw_first_tags(h, s)) {
+        return "saw members that the key never had at one time";
     }
     if (span->end != APPEND_UNTOLD && span->end != before) {
         return "saw or has effects of others between its own";

@@ -33,8 +33,10 @@ enum append_kind {
 struct append_step {
     enum append_kind kind;
     uint32_t key;
-    uint32_t tag;   /* the tag that a WRITE appends */
-    int64_t length; /* tags in the key as read, or after a WRITE; or APPEND_UNTOLD */
+    uint32_t tag;      /* the tag that a WRITE appends */
+    int64_t length;    /* tags in the key as read, or after a WRITE; or APPEND_UNTOLD */
+    bool is_unordered; /* A READ saw which tags there were, but not their order. */
+    uint64_t digest;   /* of those tags */
 };
 
 struct append_deal {
@@ -85,6 +87,11 @@ uint32_t append_begin(struct append_history *h, uint32_t client, uint64_t call_u
 size_t append_step(struct append_history *h, enum append_kind kind, uint32_t key);
 /* Records the tags that a step read. Returns false and sets h->failure if they are impossible. */
 bool append_read(struct append_history *h, size_t step, const uint32_t *tags, uint32_t count);
+/* Records the tags of a read that shows no order. They must turn out to be the key's first ones. */
+void append_read_unordered(struct append_history *h,
+                           size_t step,
+                           const uint32_t *tags,
+                           uint32_t count);
 /* Records the key length, in tags, that was reported for a step. */
 void append_told(struct append_history *h, size_t step, int64_t length);
 void append_end(struct append_history *h, uint32_t deal, enum append_fate fate, uint64_t return_us);

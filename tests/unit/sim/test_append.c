@@ -409,6 +409,44 @@ TEST(no_change_of_a_watched_key_that_was_absent)
     finish(NULL);
 }
 
+/* Three appends run from 1 to 10 us, and a read sees these of them, in no order. */
+static void see_members(const unsigned *places, uint32_t count, uint64_t call_us)
+{
+    uint32_t tags[3];
+    uint32_t seen[3];
+    for (uint32_t i = 0; i < 3; i++) {
+        tags[i] = append(X, 1, 10);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        seen[i] = tags[places[i]];
+    }
+    (void)append_begin(&h, 2, call_us);
+    append_read_unordered(&h, append_step(&h, APPEND_READ, X), seen, count);
+    done(20);
+    see_all(X, tags, 3);
+}
+
+TEST(members_come_in_any_order)
+{
+    start();
+    see_members((const unsigned[]){1, 0}, 2, 5);
+    finish(NULL);
+}
+
+TEST(members_with_a_gap)
+{
+    start();
+    see_members((const unsigned[]){0, 2}, 2, 5);
+    finish("never had at one time");
+}
+
+TEST(members_that_are_stale)
+{
+    start();
+    see_members((const unsigned[]){1, 0}, 2, 15);
+    finish("in real time");
+}
+
 TEST(many_deals_are_judged_at_once)
 {
     start();
