@@ -1,17 +1,12 @@
 /* Generates the commands that transaction clients send. */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "base/assert.h"
-#include "data/slot.h"
-#include "sim/dealer.h"
-#include "sim/values.h"
+#include "sim/deal_lists.h"
 
 #define COMMANDS_MAX 5u
-#define WORDS_MAX 24u
 #define BRIEF_KEYS 3u
 #define SHELF_DATABASE "14" /* used by no other client */
 #define BRIEF_PX_MS_MAX 30u
+#define SORT_PER_MILLE 500 /* share of the transactions that may write */
 #define TRIO 3u
 #define AMOUNT_MAX 100u
 #define FINAL_LISTS 12u    /* lists per MGET of the final reader */
@@ -21,72 +16,6 @@
 #define EXPIRE_US (900 * MS_US)
 
 /* ---- commands -------------------------------------------------------------------------------- */
-
-struct words {
-    unsigned count;
-    const uint32_t *element; /* If set, this element is sent in place of the last word, its tag. */
-    char text[WORDS_MAX][DEALER_NAME_BYTES];
-};
-
-static struct item *expect(struct items *items, enum item_kind kind)
-{
-    ensure(items->count < DEALER_ITEMS_MAX);
-    struct item *item = &items->items[items->count++];
-    *item = (struct item){.kind = kind, .deal = DEALER_NO_DEAL, .count = 1};
-    return item;
-}
-
-static void add(struct words *w, const char *text)
-{
-    ensure(w->count < WORDS_MAX);
-    (void)snprintf(w->text[w->count++], DEALER_NAME_BYTES, "%s", text);
-}
-
-static void add_number(struct words *w, int64_t number)
-{
-    ensure(w->count < WORDS_MAX);
-    (void)snprintf(w->text[w->count++], DEALER_NAME_BYTES, "%" PRId64, number);
-}
-
-/* Adds a key as an argument and records its group. */
-static void add_key(struct dealer *c, struct words *w, const char *prefix, unsigned number)
-{
-    ensure(w->count < WORDS_MAX);
-    char *name = w->text[w->count++];
-    (void)snprintf(name, DEALER_NAME_BYTES, "%s%u", prefix, number);
-    uint32_t groups = c->deals->options.groups;
-    uint32_t group = 1 + (uint32_t)slot_of_key(bytes_of_text(name)) * groups / SLOT_COUNT;
-    for (unsigned i = 0; i < c->group_count; i++) {
-        if (c->groups[i] == group) {
-            return;
-        }
-    }
-    if (c->group_count < DEALS_GROUPS_MAX) {
-        c->groups[c->group_count++] = group;
-    }
-}
-
-static void put(struct dealer *c, struct buf *out, const struct words *w)
-{
-    struct buf line;
-    buf_init(&line, KIB);
-    buf_printf(out, "*%u\r\n", w->count);
-    for (unsigned i = 0; i < w->count; i++) {
-        if (w->element != NULL && i + 1 == w->count) {
-            resp_put_element(out, *w->element);
-        } else {
-            resp_put_text(out, w->text[i]);
-        }
-        buf_append_text(&line, " ");
-        buf_append_text(&line, w->text[i]);
-    }
-    world_trace(c->deals->world,
-                "dealer %u asks%.*s",
-                c->index,
-                (int)line.size,
-                (const char *)line.data);
-    buf_deinit(&line);
-}
 
 static void put_text(struct dealer *c, struct buf *out, const char *text)
 {
@@ -103,41 +32,9 @@ static void ask_ok(struct dealer *c, struct buf *out, const char *text)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-static void add_tag(const struct dealer *c, struct words *w, size_t step)
-{
-    ensure(w->count < WORDS_MAX);
-    uint32_t tag = c->deals->history.steps[step].tag;
-    (void)snprintf(w->text[w->count++], DEALER_NAME_BYTES, "%06" PRIx32 ";", tag);
-}
-
 static uint32_t begin(struct dealer *c)
 {
     return append_begin(&c->deals->history, c->index, c->deals->world->now_us);
-}
-
-/* Writes an append to the list or a read of it, and adds the expected reply to `items`. */
-static void put_step(struct dealer *c,
-                     struct buf *out,
-                     struct items *items,
-                     bool is_write,
-                     uint32_t list)
-{
-    struct append_history *h = &c->deals->history;
-    struct words w = {0};
-    bool is_real = dealer_is_real(c, list);
-    struct item *item = expect(items, is_write ? ITEM_APPEND : ITEM_GET);
-    item->step = append_step(h, is_write ? APPEND_WRITE : APPEND_READ, list);
-    item->is_write = is_write;
-    add(&w, is_real ? (is_write ? "RPUSH" : "LRANGE") : (is_write ? "APPEND" : "GET"));
-    add_key(c, &w, "list", list);
-    if (is_write) {
-        add_tag(c, &w, item->step);
-        w.element = is_real ? &h->steps[item->step].tag : NULL;
-    } else if (is_real) {
-        add(&w, "0");
-        add(&w, "-1");
-    }
-    put(c, out, &w);
 }
 
 static void put_mget(struct dealer *c,
@@ -163,7 +60,7 @@ static void put_mget(struct dealer *c,
 static void ask_step(struct dealer *c, struct buf *out, bool is_write, uint32_t list)
 {
     uint32_t deal = begin(c);
-    put_step(c, out, &c->direct, is_write, list);
+    deal_put_step(c, out, &c->direct, is_write, list);
     c->direct.items[c->direct.count - 1].deal = deal;
 }
 
@@ -190,11 +87,6 @@ static void put_multi(struct dealer *c, struct buf *out, bool is_strict)
     c->inside = (struct items){0};
 }
 
-static void put_queued(struct dealer *c)
-{
-    (void)expect(&c->direct, ITEM_QUEUED);
-}
-
 /* Even a read-only EXEC may need a log entry: if it watches an absent key, or its reads fail. */
 static void put_exec(struct dealer *c, struct buf *out, uint32_t deal)
 {
@@ -207,13 +99,14 @@ static void put_exec(struct dealer *c, struct buf *out, uint32_t deal)
 /* Queues an append and then an INCR, which must fail because the list is not a number. */
 static void put_error(struct dealer *c, struct buf *out, uint32_t list)
 {
-    put_step(c, out, &c->inside, true, list);
+    deal_put_step(c, out, &c->inside, true, list);
     put_queued(c);
     struct words w = {0};
     add(&w, "INCR");
     add_key(c, &w, "list", list);
     put(c, out, &w);
-    (void)expect(&c->inside, dealer_is_real(c, list) ? ITEM_WRONG_TYPE : ITEM_NO_INTEGER);
+    (void)expect(&c->inside,
+                 shape_has_string(dealer_shape(c, list)) ? ITEM_NO_INTEGER : ITEM_WRONG_TYPE);
     put_queued(c);
 }
 
@@ -244,14 +137,17 @@ static void put_commands(struct dealer *c, struct buf *out, bool may_write)
         put_queued(c);
     }
     for (unsigned i = 0; i < count; i++) {
-        bool is_mget = prng_chance(&c->prng, 100) && !dealer_is_real(c, lists[0]);
+        bool is_mget = prng_chance(&c->prng, 100) && dealer_shape(c, lists[0]) == SHAPE_STRING;
         bool is_write = prng_chance(&c->prng, 600) && may_write && !is_mget;
         if (is_mget) {
             put_mget(c, out, &c->inside, lists, list_count);
         } else {
-            put_step(c, out, &c->inside, is_write, lists[i % list_count]);
+            deal_put_step(c, out, &c->inside, is_write, lists[i % list_count]);
         }
         put_queued(c);
+    }
+    if (may_write && c->deals->options.has_sets && prng_chance(&c->prng, SORT_PER_MILLE)) {
+        deal_put_sort(c, out);
     }
 }
 
@@ -297,7 +193,7 @@ static void ask_watch(struct dealer *c, struct buf *out)
     c->watched_count = dealer_pick_lists(c, c->watched, 3);
     add(&w, "WATCH");
     for (unsigned i = 0; i < c->watched_count; i++) {
-        add_key(c, &w, "list", c->watched[i]);
+        deal_add_holder(c, &w, c->watched[i]);
     }
     put(c, out, &w);
     (void)expect(&c->direct, ITEM_OK);
@@ -643,9 +539,18 @@ static void ask_single(struct dealer *c, struct buf *out)
 {
     if (prng_chance(&c->prng, 200)) {
         put_brief(c, out, &c->direct, prng_chance(&c->prng, 100));
+        return;
+    }
+    bool is_write = prng_chance(&c->prng, 600);
+    uint32_t list = dealer_pick_list(c);
+    if (is_write && shape_needs_multi(dealer_shape(c, list))) {
+        uint32_t deal = begin(c);
+        put_multi(c, out, false);
+        deal_put_step(c, out, &c->inside, true, list);
+        put_queued(c);
+        put_exec(c, out, deal);
     } else {
-        bool is_write = prng_chance(&c->prng, 600);
-        ask_step(c, out, is_write, dealer_pick_list(c));
+        ask_step(c, out, is_write, list);
     }
 }
 
@@ -683,7 +588,7 @@ static void ask_final(struct dealer *c, struct buf *out)
 static void begin_deal(struct dealer *c)
 {
     c->kind = c->is_final ? DEAL_FINAL : dealer_pick_kind(&c->prng);
-    if (c->kind == DEAL_MGET && dealer_is_real(c, c->deals->lists[0])) {
+    if (c->kind == DEAL_MGET && dealer_shape(c, c->deals->lists[0]) != SHAPE_STRING) {
         c->kind = DEAL_READS; /* No single command reads several real lists. */
     }
     c->began_us = c->deals->world->now_us;

@@ -53,35 +53,61 @@ static bool begins_with(const struct resp_value *v, const char *prefix)
     return v->type == RESP_TYPE_ERROR && starts_with(v->text, prefix);
 }
 
+static void note_length(struct dealer *c, uint32_t count)
+{
+    if (c->told_count < DEALER_WATCHED_MAX) {
+        c->lengths[c->told_count++] = count;
+    }
+}
+
 static bool take_list(struct dealer *c, size_t step, const struct resp_value *v, struct bytes *rest)
 {
     static uint32_t tags[TAGS_MAX];
     struct append_history *h = &c->deals->history;
     uint32_t count = 0;
-    bool is_real = dealer_is_real(c, h->steps[step].key);
-    if (!(is_real ? parse_elements(v, rest, tags, &count) : parse_tags(v, tags, &count))) {
+    enum shape shape = dealer_shape(c, h->steps[step].key);
+    if (!(shape_has_string(shape) ? parse_tags(v, tags, &count)
+                                  : parse_elements(v, rest, tags, &count))) {
         return false;
     }
     if (!append_read(h, step, tags, count)) {
         world_fail(c->deals->world, "dealer %u: %s", c->index, h->failure);
         return false;
     }
-    if (c->told_count < DEALER_WATCHED_MAX) {
-        c->lengths[c->told_count++] = count;
+    note_length(c, count);
+    tally_add(&c->deals->on_sorted_sets, c->deals->world, shape == SHAPE_SORTED_SET ? 1 : 0);
+    return true;
+}
+
+static bool take_members(struct dealer *c,
+                         size_t step,
+                         const struct resp_value *v,
+                         struct bytes *rest)
+{
+    static uint32_t tags[TAGS_MAX];
+    uint32_t count = 0;
+    if (!parse_elements(v, rest, tags, &count)) {
+        return false;
     }
+    append_read_unordered(&c->deals->history, step, tags, count);
+    note_length(c, count);
+    tally_add(&c->deals->on_sets, c->deals->world, 1);
     return true;
 }
 
 static bool take_length(struct dealer *c, size_t step, const struct resp_value *v)
 {
-    bool is_real = dealer_is_real(c, c->deals->history.steps[step].key);
-    int64_t size = is_real ? 1 : TAG_BYTES;
+    struct deals *d = c->deals;
+    enum shape shape = dealer_shape(c, d->history.steps[step].key);
+    int64_t size = shape_has_string(shape) ? TAG_BYTES : 1;
     if (v->type != RESP_TYPE_INTEGER || v->integer <= 0 || v->integer % size != 0) {
         return false;
     }
-    append_told(&c->deals->history, step, v->integer / size);
-    c->deals->appended++;
-    tally_add(&c->deals->pushed, c->deals->world, is_real ? 1 : 0);
+    append_told(&d->history, step, v->integer / size);
+    d->appended++;
+    tally_add(&d->pushed, d->world, shape == SHAPE_LIST ? 1 : 0);
+    tally_add(&d->on_sets, d->world, shape == SHAPE_SET ? 1 : 0);
+    tally_add(&d->on_sorted_sets, d->world, shape == SHAPE_SORTED_SET ? 1 : 0);
     return true;
 }
 
@@ -208,6 +234,9 @@ static bool take_array(struct dealer *c,
         return false;
     }
     switch ((unsigned)item->kind) {
+    case ITEM_SORT:
+        tally_add(&c->deals->sorts, c->deals->world, 1);
+        return take_lists(c, item, rest);
     case ITEM_MGET:
         return take_lists(c, item, rest);
     case ITEM_ACCOUNTS:
@@ -244,6 +273,10 @@ static bool take_value(struct dealer *c,
         return take_length(c, item->step, v);
     case ITEM_GET:
         return take_list(c, item->step, v, rest);
+    case ITEM_ADDED:
+        return v->type == RESP_TYPE_INTEGER && v->integer == 1;
+    case ITEM_MEMBERS:
+        return take_members(c, item->step, v, rest);
     case ITEM_WRONG_TYPE:
         return begins_with(v, "WRONGTYPE ");
     case ITEM_NO_INTEGER:
@@ -256,6 +289,7 @@ static bool take_value(struct dealer *c,
     case ITEM_ACCOUNT:
         return take_account(c, v);
     case ITEM_MGET:
+    case ITEM_SORT:
     case ITEM_ACCOUNTS:
     case ITEM_PLACES:
     case ITEM_TRIO:

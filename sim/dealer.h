@@ -32,13 +32,21 @@ enum deal_kind {
     DEAL_FINAL = DEAL_KIND_COUNT, /* reads everything */
 };
 
+/* How a list is stored (deals.h). */
+enum shape {
+    SHAPE_STRING,
+    SHAPE_LIST,
+    SHAPE_SET,
+    SHAPE_SORTED_SET,
+};
+
 enum item_kind {
     ITEM_OK,
     ITEM_QUEUED,
     ITEM_EXEC,
-    ITEM_APPEND,     /* or RPUSH */
-    ITEM_GET,        /* or LRANGE */
-    ITEM_WRONG_TYPE, /* the error of INCR on a real list */
+    ITEM_APPEND,     /* or RPUSH, or ZUNIONSTORE */
+    ITEM_GET,        /* or LRANGE, or ZRANGE */
+    ITEM_WRONG_TYPE, /* the error of INCR on another type */
     ITEM_MGET,
     ITEM_NO_INTEGER, /* the error of INCR on a text */
     ITEM_INTEGER,
@@ -52,6 +60,9 @@ enum item_kind {
     ITEM_QUEUED_WHOLE, /* a queued whole-database command; refused while a build is old */
     ITEM_SHELF_COUNT,
     ITEM_SHELF_KEYS, /* KEYS, which must match the preceding count */
+    ITEM_ADDED,      /* SADD or ZADD of a new member */
+    ITEM_MEMBERS,
+    ITEM_SORT, /* strings of tags, as from MGET */
 };
 
 /* A reply that is awaited, or a part of it. */
@@ -114,10 +125,11 @@ enum deal_kind dealer_pick_kind(struct prng *p);
 uint32_t dealer_pick_list(struct dealer *c);
 /* Picks up to `most` distinct lists and returns their number. */
 unsigned dealer_pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most);
-/* Returns whether the list is stored as a list, and not as a string of tags. */
-static inline bool dealer_is_real(const struct dealer *c, uint32_t list)
+enum shape dealer_shape(const struct dealer *c, uint32_t list);
+/* Returns whether the key that is named after the list holds a string of tags. */
+static inline bool shape_has_string(enum shape shape)
 {
-    return list >= c->deals->real_first;
+    return shape == SHAPE_STRING || shape == SHAPE_SET;
 }
 void dealer_act_later(struct dealer *c, uint64_t us);
 /* Appends the deal's next round of commands to out, or nothing if the deal is over. */

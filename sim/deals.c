@@ -7,9 +7,6 @@
 
 #define RECONNECT_US_MAX (100 * MS_US)
 #define INPUT_BYTES_MAX (16u * MIB)
-/* A list this long is replaced by a new one. A real list has pages from about 13 elements on. */
-#define LIST_TAGS_MAX 120u
-#define REAL_LIST_TAGS_MAX 36u
 #define PURPOSE_DEALERS 3000000u
 
 static void dealer_act(struct dealer *c);
@@ -60,8 +57,9 @@ static void consider_real_lists(struct deals *d)
 {
     bool is_due =
         d->options.has_real_lists && d->real_first == UINT32_MAX && !d->workload->is_draining;
+    unsigned level = d->options.has_sets ? LEVEL_SETS : LEVEL_PAGES;
     for (unsigned i = 0; is_due && i < d->network->machine_count; i++) {
-        is_due = sim_env_has_pages(d->network->machines[i]);
+        is_due = sim_env_has_level(d->network->machines[i], level);
     }
     if (is_due) {
         d->real_first = d->history.key_count;
@@ -69,12 +67,30 @@ static void consider_real_lists(struct deals *d)
     }
 }
 
+enum shape dealer_shape(const struct dealer *c, uint32_t list)
+{
+    static const enum shape turns[] = {SHAPE_LIST, SHAPE_SET, SHAPE_SORTED_SET};
+    if (list < c->deals->real_first) {
+        return SHAPE_STRING;
+    }
+    return c->deals->options.has_sets ? turns[list % (sizeof turns / sizeof turns[0])] : SHAPE_LIST;
+}
+
 uint32_t dealer_pick_list(struct dealer *c)
 {
+    /*
+     * A list this long is replaced by a new one. Real lists and sets have pages from about 13
+     * elements on, and sorted sets from half as many.
+     */
+    static const uint32_t tags_max[] = {
+        [SHAPE_STRING] = 120,
+        [SHAPE_LIST] = 36,
+        [SHAPE_SET] = 24,
+        [SHAPE_SORTED_SET] = 16,
+    };
     struct deals *d = c->deals;
     uint32_t *list = &d->lists[prng_below(&c->prng, d->options.lists)];
-    uint32_t most = dealer_is_real(c, *list) ? REAL_LIST_TAGS_MAX : LIST_TAGS_MAX;
-    if (d->history.keys[*list].count >= most) {
+    if (d->history.keys[*list].count >= tags_max[dealer_shape(c, *list)]) {
         *list = append_add_key(&d->history);
     }
     return *list;

@@ -7,6 +7,12 @@
  * - Shelf: one transaction flushes and fills a database, which always has zero or three keys.
  * - WATCH: EXEC does nothing if the client itself wrote a watched key, or if one expired.
  *
+ * In a run with sets, lists also have these shapes, in which the same checker can judge them:
+ * - A sorted set. An append adds its tag with the score -1 and then doubles all scores, so the
+ * ranks are the order of the appends.
+ * - A set beside a string of tags. An append writes both. The string shows the order, and the
+ *   members show which appends a read has seen. SORT reads such strings through a pattern.
+ *
  * The clients share the counters and timeouts of the workload, which must outlive them.
  */
 #ifndef SIM_DEALS_H
@@ -30,6 +36,7 @@ struct deals_options {
     uint32_t groups; /* data groups */
     uint64_t think_us_max;
     bool has_real_lists; /* Lists replace the strings of tags as soon as the level allows it. */
+    bool has_sets;       /* Sets and sorted sets take turns with those lists. */
 };
 
 struct dealer; /* defined in dealer.h */
@@ -42,19 +49,22 @@ struct deals {
     struct append_history history;
     struct dealer *dealers; /* the last one reads everything at the end */
     unsigned dealer_count;
-    uint64_t done;       /* transactions that took effect */
-    uint64_t changed;    /* EXEC answered nil */
-    uint64_t failed;     /* strict transactions that failed */
-    uint64_t appended;   /* acknowledged appends */
-    uint64_t sums;       /* reads of the bank's total */
-    struct tally pushed; /* acknowledged appends to real lists */
+    uint64_t done;        /* transactions that took effect */
+    uint64_t changed;     /* EXEC answered nil */
+    uint64_t failed;      /* strict transactions that failed */
+    uint64_t appended;    /* acknowledged appends */
+    uint64_t sums;        /* reads of the bank's total */
+    struct tally pushed;  /* acknowledged appends to real lists */
+    struct tally on_sets; /* This and the next count acknowledged appends and reads. */
+    struct tally on_sorted_sets;
+    struct tally sorts;
     /* If set, this is called when EXEC or a multi-group command has been sent to a node. */
     void (*sent)(void *owner, unsigned node, const uint32_t *groups, unsigned group_count);
     void *owner;
     /* private */
     uint32_t lists[DEALS_LISTS_MAX]; /* the lists in use, as keys of the history */
     uint64_t token_since_us;         /* since when the token exists; UINT64_MAX until seen */
-    uint32_t real_first; /* This list and all later ones are real; UINT32_MAX until then. */
+    uint32_t real_first; /* Earlier lists are strings of tags; UINT32_MAX while all are. */
     int64_t value_next;
 };
 

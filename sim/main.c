@@ -434,16 +434,21 @@ static void summary_print_deals(const struct summary *s)
     (void)printf("\n");
 }
 
-static void summary_print_pages(const struct summary *s)
+static void summary_print_contents(const struct summary *s)
 {
-    static const char *const names[RUN_CONTENT_COUNT] = {"lists",
-                                                         "converted",
-                                                         "removed",
-                                                         "renamed",
-                                                         "snapshotted"};
-    (void)printf("runs with pages:");
+    static const char *const labels[RUN_CONTENT_COUNT] = {
+        [RUN_LISTS] = "runs with pages: lists",
+        [RUN_CONVERTED] = " converted",
+        [RUN_REMOVED] = " removed",
+        [RUN_RENAMED] = " renamed",
+        [RUN_SNAPSHOTTED] = " snapshotted",
+        [RUN_SETS] = "\nruns with sets: sets",
+        [RUN_SORTED_SETS] = " sorted_sets",
+        [RUN_PAGED_SETS] = " paged",
+        [RUN_SORTS] = "\nruns with SORT: patterns",
+    };
     for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
-        (void)printf(" %s=%" PRIu64, names[i], s->containing[i]);
+        (void)printf("%s=%" PRIu64, labels[i], s->containing[i]);
     }
     (void)printf("\n");
 }
@@ -522,7 +527,7 @@ static int command_suite(const struct arguments *a, bool hash_only)
         summary_print(&summary);
         summary_print_disks(&summary);
         summary_print_deals(&summary);
-        summary_print_pages(&summary);
+        summary_print_contents(&summary);
         bool has_ghosts = summary_print_ghosts(&summary, a);
         bool has_slow_reads = summary_print_slow_reads(&summary, a);
         bool has_large = summary_print_large(&summary, a);

@@ -10,6 +10,7 @@ sim_lib = static_library(
         'client_reply.c',
         'cycles.c',
         'deal_ask.c',
+        'deal_lists.c',
         'deal_reply.c',
         'deals.c',
         'deaths.c',

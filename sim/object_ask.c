@@ -9,6 +9,7 @@
 
 #define BATCH_MAX 28u /* elements or fields in one command */
 #define FIELDS 44u
+#define MEMBERS_AT_ONCE_MAX 40u
 #define CELLS_MAX 24u
 #define CELLS_AT_ONCE_MAX 3u
 #define VALUE_MAX (UINT8_MAX - MODEL_ITEMS_MAX)
@@ -72,10 +73,82 @@ static void pick_for_string(const struct model_object *o, struct prng *p, struct
     c->verb = o->count + c->count <= CELLS_MAX && prng_chance(p, 300) ? VERB_APPEND : VERB_SETRANGE;
 }
 
+/* Picks consecutive members. Short ones alone let an object keep its small encoding. */
+static void pick_members(struct prng *p, struct model_command *c)
+{
+    bool is_short = prng_chance(p, 250);
+    unsigned range = is_short ? SHORT_ELEMENTS - MODEL_MEMBER_FIRST : MODEL_ITEMS_MAX;
+    c->count = between(p, 1, is_short ? range : MEMBERS_AT_ONCE_MAX);
+    c->at = MODEL_MEMBER_FIRST + between(p, 0, range - c->count);
+}
+
+/* Prefers another key of the same type, because most others would only give WRONGTYPE. */
+static void pick_partner(const struct model *m, struct model_command *c)
+{
+    for (unsigned key = 0; key < MODEL_BRIEF_KEY; key++) {
+        if (key != c->key && m->keys[key].type == m->keys[c->key].type) {
+            c->other = key;
+        }
+    }
+}
+
+static void pick_for_set(const struct model *m, struct prng *p, struct model_command *c)
+{
+    static const enum model_verb edits[] = {VERB_SREM,
+                                            VERB_SREM,
+                                            VERB_SMOVE,
+                                            VERB_SUNIONSTORE,
+                                            VERB_SINTERSTORE};
+    const struct model_object *o = &m->keys[c->key];
+    c->verb = o->count == 0 || prng_chance(p, o->is_large ? 100 : 600) ? VERB_SADD : PICK(p, edits);
+    pick_members(p, c);
+    if (c->verb == VERB_SMOVE) {
+        c->at = o->items[between(p, 0, o->count - 1)].field;
+    }
+    if (c->verb != VERB_SADD && c->verb != VERB_SREM) {
+        pick_partner(m, c);
+    }
+}
+
+static void pick_for_zset(const struct model *m, struct prng *p, struct model_command *c)
+{
+    static const enum model_verb edits[] = {VERB_ZINCRBY,
+                                            VERB_ZREM,
+                                            VERB_ZPOPMIN,
+                                            VERB_ZREMRANGEBYRANK,
+                                            VERB_ZUNIONSTORE,
+                                            VERB_ZRANGESTORE};
+    const struct model_object *o = &m->keys[c->key];
+    c->verb = o->count == 0 || prng_chance(p, o->is_large ? 100 : 600) ? VERB_ZADD : PICK(p, edits);
+    if (c->verb == VERB_ZADD || c->verb == VERB_ZREM) {
+        pick_members(p, c);
+        return;
+    }
+    c->at = c->verb == VERB_ZPOPMIN ? 0 : between(p, 0, o->count - 1);
+    c->count = between(p, 1, o->count);
+    if (c->verb == VERB_ZINCRBY) {
+        c->verb = o->items[c->at].value < UINT8_MAX ? VERB_ZINCRBY : VERB_ZREM;
+        c->at = o->items[c->at].field;
+    } else if (c->verb == VERB_ZUNIONSTORE) {
+        pick_partner(m, c);
+    }
+}
+
+static enum model_type pick_type(const struct model *m, struct prng *p)
+{
+    static const enum model_type sets[] = {MODEL_SET, MODEL_ZSET};
+    static const enum model_type others[] =
+        {MODEL_LIST, MODEL_LIST, MODEL_LIST, MODEL_HASH, MODEL_HASH, MODEL_STRING};
+    return m->has_sets && prng_chance(p, 450) ? PICK(p, sets) : PICK(p, others);
+}
+
+static bool is_sortable(const struct model_object *o)
+{
+    return o->type == MODEL_LIST || o->type == MODEL_SET || o->type == MODEL_ZSET;
+}
+
 static struct model_command pick_write(const struct model *m, struct prng *p, unsigned key)
 {
-    static const enum model_type types[] =
-        {MODEL_LIST, MODEL_LIST, MODEL_LIST, MODEL_HASH, MODEL_HASH, MODEL_STRING};
     static const enum model_verb of_keys[] = {VERB_RENAME,
                                               VERB_RENAME,
                                               VERB_RENAME,
@@ -89,10 +162,16 @@ static struct model_command pick_write(const struct model *m, struct prng *p, un
     struct model_command c = {.key = key, .count = 1};
     c.other = (key + between(p, 1, MODEL_BRIEF_KEY - 1)) % MODEL_BRIEF_KEY;
     c.value = between(p, 1, VALUE_MAX);
-    enum model_type type = o->type != MODEL_NONE ? o->type : PICK(p, types);
+    enum model_type type = o->type != MODEL_NONE ? o->type : pick_type(m, p);
     if (o->type != MODEL_NONE && prng_chance(p, o->is_large ? 450 : 50)) {
         c.verb = PICK(p, of_keys);
         c.count = prng_chance(p, 300) ? CELLS_MAX / 2 : 1;
+    } else if (m->has_sets && is_sortable(o) && prng_chance(p, 50)) {
+        c.verb = VERB_SORT_STORE;
+    } else if (type == MODEL_SET) {
+        pick_for_set(m, p, &c);
+    } else if (type == MODEL_ZSET) {
+        pick_for_zset(m, p, &c);
     } else if (type == MODEL_LIST) {
         pick_for_list(m, p, &c);
     } else if (type == MODEL_HASH) {
@@ -110,6 +189,8 @@ static struct model_command read_whole(const struct model *m, unsigned key)
         [MODEL_LIST] = VERB_LRANGE,
         [MODEL_HASH] = VERB_HGETALL,
         [MODEL_STRING] = VERB_GET,
+        [MODEL_SET] = VERB_SMEMBERS,
+        [MODEL_ZSET] = VERB_ZRANGE,
     };
     enum model_verb verb = verbs[m->keys[key].type];
     return (struct model_command){.verb = verb, .key = key, .count = MODEL_ITEMS_MAX + 1};
@@ -118,12 +199,35 @@ static struct model_command read_whole(const struct model *m, unsigned key)
 static struct model_command pick_read(const struct model *m, struct prng *p, unsigned key)
 {
     struct model_command c = read_whole(m, key);
-    if (prng_chance(p, c.verb == VERB_GET ? 700 : 200)) {
+    if (c.verb == VERB_SMEMBERS) {
+        c.verb = prng_chance(p, 300) ? VERB_SUNION : VERB_SMEMBERS;
+        c.other = (key + between(p, 1, MODEL_BRIEF_KEY - 1)) % MODEL_BRIEF_KEY;
+        pick_partner(m, &c);
+    } else if (c.verb == VERB_ZRANGE && prng_chance(p, 300)) {
+        c.verb = VERB_ZRANK;
+        c.at = MODEL_MEMBER_FIRST + between(p, 0, MODEL_ITEMS_MAX - 1);
+    } else if (prng_chance(p, c.verb == VERB_GET ? 700 : 200)) {
         c.verb = c.verb == VERB_GET ? VERB_GETRANGE : c.verb == VERB_HGETALL ? VERB_HMGET : c.verb;
         c.at = between(p, 0, m->keys[key].count);
         c.count = between(p, 1, c.verb == VERB_GETRANGE ? CELLS_AT_ONCE_MAX : BATCH_MAX);
     }
     return c;
+}
+
+/* Sometimes ends a MULTI with a pair of commands that use a key outside the model. */
+static void pick_pair(const struct model *m, struct prng *p, unsigned key, struct model_request *r)
+{
+    const struct model_object *o = &m->keys[key];
+    if (o->type == MODEL_SET && prng_chance(p, 500)) {
+        unsigned count = between(p, 1, o->count);
+        r->commands[r->count++] = (struct model_command){.verb = VERB_BEFORE_SPOP, .key = key};
+        r->commands[r->count++] =
+            (struct model_command){.verb = VERB_SPOP, .key = key, .count = count};
+    } else if (prng_chance(p, 100)) {
+        unsigned field = between(p, 0, FIELDS - 1);
+        r->commands[r->count++] = (struct model_command){.verb = VERB_BEFORE_SORT_GET};
+        r->commands[r->count++] = (struct model_command){.verb = VERB_SORT_GET, .at = field};
+    }
 }
 
 struct model_request model_pick_write(const struct model *m, struct prng *p, unsigned key)
@@ -145,6 +249,8 @@ struct model_request model_pick_write(const struct model *m, struct prng *p, uns
             (struct model_command){.verb = VERB_RENAME, .key = key, .other = MODEL_BRIEF_KEY};
         r.commands[r.count++] =
             (struct model_command){.verb = VERB_PEXPIRE, .key = MODEL_BRIEF_KEY, .count = ms};
+    } else if (r.is_multi && m->has_sets) {
+        pick_pair(&now, p, key, &r);
     }
     return r;
 }
@@ -219,6 +325,34 @@ static void put_items(struct arguments *a, const struct model_command *c, char l
     buf_printf(a->trace, " (%u at %u from %u)", c->count, c->at, c->value);
 }
 
+static void put_scored(struct arguments *a, const struct model_command *c)
+{
+    for (unsigned i = 0; i < c->count; i++) {
+        char score[WORD_BYTES];
+        (void)snprintf(score, sizeof score, "%u", model_score(c, i));
+        resp_put_text(&a->bytes, score);
+        a->count++;
+        put_element(a, c->at + i);
+    }
+    buf_printf(a->trace, " (%u at %u from %u)", c->count, c->at, c->value);
+}
+
+/* The pattern matches those keys of the family that have slots of their own. */
+static void put_pattern(struct arguments *a,
+                        const struct model_command *c,
+                        unsigned family,
+                        bool has_field)
+{
+    struct buf pattern;
+    buf_init(&pattern, KIB);
+    buf_printf(&pattern, "object%u.*%s", family, has_field ? "->" : "");
+    if (has_field) {
+        element_print(c->at, &pattern);
+    }
+    put_word(a, buf_bytes(&pattern));
+    buf_deinit(&pattern);
+}
+
 static void put_cells(struct arguments *a, const struct model_command *c)
 {
     size_t at = 0;
@@ -259,6 +393,17 @@ static void expand(struct arguments *a,
     case 'f':
     case 'h':
         put_items(a, c, letter);
+        break;
+    case 'm':
+        put_scored(a, c);
+        break;
+    case 's':
+    case 'i':
+        put_word(a, bytes_of_text(letter == 's' ? "{object}spare" : "{object}numbers"));
+        break;
+    case 'g':
+    case 'q':
+        put_pattern(a, c, family, letter == 'q');
         break;
     case 'c':
         put_cells(a, c);

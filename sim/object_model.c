@@ -5,7 +5,7 @@
 #include "protocol/resp_reply.h"
 #include "sim/values.h"
 
-/* A list or hash of at most this size counts as small, and a string beyond that one as large. */
+/* A collection of at most this size counts as small, and a string beyond that one as large. */
 #define SMALL_BYTES (LIMIT_PAGE_BYTES / 4)
 #define LARGE_STRING_BYTES (16u * KIB)
 
@@ -54,6 +54,17 @@ static void take_element(struct reply *r, struct model_item item)
     require(r, element_parse(take(r, RESP_TYPE_BULK).text, &number) && number == item.value);
 }
 
+static void take_member(struct reply *r, struct model_item item)
+{
+    take_element(r, (struct model_item){.value = item.field});
+}
+
+static void take_score(struct reply *r, struct model_item item)
+{
+    int64_t score = 0;
+    require(r, bytes_to_i64(take(r, RESP_TYPE_BULK).text, &score) && score == item.value);
+}
+
 static void take_wrong_type(struct reply *r)
 {
     const char *text = "WRONGTYPE Operation against a key holding the wrong kind of value";
@@ -77,15 +88,39 @@ static struct model_item extract(struct model_object *o, unsigned at)
     return item;
 }
 
-/* Returns the index of a hash's field or of a list's element, or o->count. */
+/* Returns the index of a field, a member or a list's element, or o->count. */
 static unsigned find(const struct model_object *o, unsigned wanted)
 {
     unsigned i = 0;
     while (i < o->count &&
-           (o->type == MODEL_HASH ? o->items[i].field : o->items[i].value) != wanted) {
+           (o->type == MODEL_LIST ? o->items[i].value : o->items[i].field) != wanted) {
         i++;
     }
     return i;
+}
+
+/* Removes those of the command's fields or members that exist. */
+static void remove_named(struct model_object *o, const struct model_command *c, struct reply *r)
+{
+    unsigned before = o->count;
+    for (unsigned i = 0; i < c->count; i++) {
+        if (find(o, c->at + i) < o->count) {
+            (void)extract(o, find(o, c->at + i));
+        }
+    }
+    take_integer(r, before - o->count);
+}
+
+/* Adds an item in the order of values and then of fields. */
+static void insert_in_order(struct model_object *o, struct model_item item)
+{
+    unsigned at = 0;
+    while (at < o->count && (o->items[at].value != item.value ? o->items[at].value < item.value
+                                                              : o->items[at].field < item.field)) {
+        at++;
+    }
+    insert(o, at, item.value);
+    o->items[at].field = item.field;
 }
 
 /* Returns how many items of the command's range exist. */
@@ -107,19 +142,45 @@ static void drop(struct model *m, struct model_object *o)
     *o = (struct model_object){0};
 }
 
-/* Draws the consequences of an object's new size. */
-static void weigh(struct model *m, struct model_object *o)
+static bool has_members(const struct model_object *o)
+{
+    return o->type == MODEL_SET || o->type == MODEL_ZSET;
+}
+
+static size_t bytes_in(const struct model_object *o)
 {
     size_t bytes = 0;
     for (unsigned i = 0; i < o->count; i++) {
-        bytes += element_size(o->items[i].value);
-        bytes += o->type == MODEL_HASH ? element_size(o->items[i].field) : 0;
+        bytes += has_members(o) ? 0 : element_size(o->items[i].value);
+        bytes += has_members(o) || o->type == MODEL_HASH ? element_size(o->items[i].field) : 0;
     }
+    return bytes;
+}
+
+/* Draws the consequences of an object's new size. */
+static void weigh(struct model *m, struct model_object *o)
+{
+    /* A sorted set that has been large holds each member twice. */
+    size_t small = o->type == MODEL_ZSET ? SMALL_BYTES / 2 : SMALL_BYTES;
     if (o->count == 0) {
         drop(m, o);
     } else if (o->type != MODEL_STRING) {
-        set_large(m, o, bytes > (o->is_large ? SMALL_BYTES : LIMIT_PAGE_BYTES));
+        set_large(m, o, bytes_in(o) > (o->is_large ? small : LIMIT_PAGE_BYTES));
     }
+}
+
+/* Replaces the other key with the result of a command. */
+static void store(struct model *m,
+                  const struct model_command *c,
+                  struct model_object result,
+                  struct reply *r)
+{
+    drop(m, &m->keys[c->other]);
+    if (result.count > 0) {
+        result.is_large = bytes_in(&result) > LIMIT_PAGE_BYTES;
+        m->keys[c->other] = result;
+    }
+    take_integer(r, result.count);
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
@@ -242,12 +303,7 @@ static void run_hash(struct model *m, const struct model_command *c, struct repl
         take_integer(r, o->count - before);
         break;
     default:
-        for (unsigned i = 0; i < c->count; i++) {
-            if (find(o, c->at + i) < o->count) {
-                (void)extract(o, find(o, c->at + i));
-            }
-        }
-        take_integer(r, before - o->count);
+        remove_named(o, c, r);
     }
 }
 
@@ -290,6 +346,206 @@ static void run_string(struct model *m, const struct model_command *c, struct re
     }
 }
 
+/* ---- sets and sorted sets -------------------------------------------------------------------- */
+
+/* The members of a set have this score, which is also what ZUNIONSTORE gives them. */
+#define SET_SCORE 1u
+
+static void put_member(struct model_object *o, unsigned member, unsigned score)
+{
+    if (find(o, member) < o->count) {
+        (void)extract(o, find(o, member));
+    }
+    insert_in_order(o, (struct model_item){.value = (uint8_t)score, .field = (uint8_t)member});
+}
+
+static void add_members(struct model_object *o, const struct model_command *c, struct reply *r)
+{
+    unsigned before = o->count;
+    for (unsigned i = 0; i < c->count; i++) {
+        put_member(o, c->at + i, o->type == MODEL_SET ? SET_SCORE : model_score(c, i));
+    }
+    take_integer(r, o->count - before);
+}
+
+/* A member of both keeps its higher score. */
+static struct model_object union_of(struct model_object all, const struct model_object *more)
+{
+    for (unsigned i = 0; i < more->count; i++) {
+        unsigned at = find(&all, more->items[i].field);
+        if (at == all.count || all.items[at].value < more->items[i].value) {
+            put_member(&all, more->items[i].field, more->items[i].value);
+        }
+    }
+    return all;
+}
+
+static struct model_object intersection_of(const struct model_object *a,
+                                           const struct model_object *b)
+{
+    struct model_object both = {.type = MODEL_SET};
+    for (unsigned i = 0; i < a->count; i++) {
+        if (find(b, a->items[i].field) < b->count) {
+            insert_in_order(&both, a->items[i]);
+        }
+    }
+    return both;
+}
+
+/* Expects `count` different members of the set, in any order. */
+static void take_members(struct reply *r, struct model_object left, unsigned count)
+{
+    take_array(r, count);
+    for (unsigned i = 0; i < count && r->is_right; i++) {
+        uint32_t member = 0;
+        require(r, element_parse(take(r, RESP_TYPE_BULK).text, &member));
+        require(r, find(&left, member) < left.count);
+        if (r->is_right) {
+            (void)extract(&left, find(&left, member));
+        }
+    }
+}
+
+static void run_two_sets(struct model *m, const struct model_command *c, struct reply *r)
+{
+    struct model_object *o = &m->keys[c->key];
+    struct model_object *other = &m->keys[c->other];
+    if (other->type != MODEL_NONE && other->type != MODEL_SET) {
+        take_wrong_type(r);
+    } else if (c->verb == VERB_SUNION) {
+        struct model_object all = union_of(*o, other);
+        take_members(r, all, all.count);
+    } else if (c->verb == VERB_SMOVE) {
+        other->type = MODEL_SET;
+        put_member(other, extract(o, find(o, c->at)).field, SET_SCORE);
+        weigh(m, other);
+        take_integer(r, 1);
+    } else {
+        store(m,
+              c,
+              c->verb == VERB_SUNIONSTORE ? union_of(*o, other) : intersection_of(o, other),
+              r);
+    }
+}
+
+static void run_set(struct model *m, const struct model_command *c, struct reply *r)
+{
+    struct model_object *o = &m->keys[c->key];
+    switch ((unsigned)c->verb) {
+    case VERB_SMEMBERS:
+        take_members(r, *o, o->count);
+        break;
+    case VERB_SADD:
+        add_members(o, c, r);
+        break;
+    case VERB_SREM:
+        remove_named(o, c, r);
+        break;
+    case VERB_BEFORE_SPOP:
+        take_integer(r, o->count);
+        break;
+    case VERB_SPOP:
+        take_members(r, *o, c->count);
+        break;
+    default:
+        run_two_sets(m, c, r);
+    }
+}
+
+/* Moves the command's range of ranks from the sorted set into a new one. */
+static struct model_object cut_ranks(struct model_object *o, const struct model_command *c)
+{
+    struct model_object cut = {.type = MODEL_ZSET, .count = count_within(o, c)};
+    for (unsigned i = 0; i < cut.count; i++) {
+        cut.items[i] = extract(o, c->at);
+    }
+    return cut;
+}
+
+static void take_scored(struct reply *r, struct model_object o)
+{
+    take_array(r, 2 * o.count);
+    for (unsigned i = 0; i < o.count; i++) {
+        take_member(r, o.items[i]);
+        take_score(r, o.items[i]);
+    }
+}
+
+static void take_rank(struct reply *r, const struct model_object *o, unsigned member)
+{
+    if (find(o, member) < o->count) {
+        take_integer(r, find(o, member));
+    } else {
+        take_null(r);
+    }
+}
+
+static void run_zset(struct model *m, const struct model_command *c, struct reply *r)
+{
+    struct model_object *o = &m->keys[c->key];
+    const struct model_object *other = &m->keys[c->other];
+    struct model_object copy = *o;
+    switch ((unsigned)c->verb) {
+    case VERB_ZRANGE:
+    case VERB_ZPOPMIN:
+        take_scored(r, cut_ranks(c->verb == VERB_ZPOPMIN ? o : &copy, c));
+        break;
+    case VERB_ZRANK:
+        take_rank(r, o, c->at);
+        break;
+    case VERB_ZADD:
+        add_members(o, c, r);
+        break;
+    case VERB_ZINCRBY:
+        put_member(o, c->at, o->items[find(o, c->at)].value + 1u);
+        take_score(r, o->items[find(o, c->at)]);
+        break;
+    case VERB_ZREM:
+        remove_named(o, c, r);
+        break;
+    case VERB_ZREMRANGEBYRANK:
+        take_integer(r, cut_ranks(o, c).count);
+        break;
+    case VERB_ZRANGESTORE:
+        store(m, c, cut_ranks(&copy, c), r);
+        break;
+    default:
+        if (other->type == MODEL_NONE || has_members(other)) {
+            store(m, c, union_of(copy, other), r);
+        } else {
+            take_wrong_type(r);
+        }
+    }
+}
+
+/* ---- SORT ------------------------------------------------------------------------------------ */
+
+/* Elements begin with their tags, so their order as texts is that of their numbers. */
+static struct model_object sorted_list_of(const struct model_object *o)
+{
+    struct model_object list = {.type = MODEL_LIST};
+    for (unsigned i = 0; i < o->count; i++) {
+        uint8_t element = has_members(o) ? o->items[i].field : o->items[i].value;
+        insert_in_order(&list, (struct model_item){.value = element});
+    }
+    return list;
+}
+
+/* Expects what the two patterns find in a key. Each gives nil for a key of another type. */
+static void take_found(struct reply *r, const struct model_object *o, unsigned field)
+{
+    if (o->type == MODEL_STRING) {
+        take_cells(r, o->items, o->count);
+    } else {
+        take_null(r);
+    }
+    if (o->type == MODEL_HASH && find(o, field) < o->count) {
+        take_element(r, o->items[find(o, field)]);
+    } else {
+        take_null(r);
+    }
+}
+
 /* ---- any type -------------------------------------------------------------------------------- */
 
 static void run_key(struct model *m, const struct model_command *c, struct reply *r)
@@ -318,6 +574,17 @@ static void run_key(struct model *m, const struct model_command *c, struct reply
         m->keys[c->other] = was;
         take_integer(r, 1);
         break;
+    case VERB_SORT_STORE:
+        store(m, c, sorted_list_of(o), r);
+        break;
+    case VERB_BEFORE_SORT_GET:
+        (void)take(r, RESP_TYPE_INTEGER);
+        break;
+    case VERB_SORT_GET:
+        take_array(r, 4);
+        take_found(r, &m->keys[2], c->at);
+        take_found(r, &m->keys[3], c->at);
+        break;
     default:
         ensure(c->verb == VERB_PEXPIRE && c->key == MODEL_BRIEF_KEY);
         take_integer(r, 1);
@@ -335,6 +602,8 @@ static void run_command(struct model *m, const struct model_command *c, struct r
         [MODEL_LIST] = run_list,
         [MODEL_HASH] = run_hash,
         [MODEL_STRING] = run_string,
+        [MODEL_SET] = run_set,
+        [MODEL_ZSET] = run_zset,
     };
     struct model_object *o = &m->keys[c->key];
     enum model_type type = types[c->verb];
@@ -344,7 +613,9 @@ static void run_command(struct model *m, const struct model_command *c, struct r
         take_wrong_type(r);
     } else {
         o->type = type;
+        bool was_large = o->is_large;
         runs[type](m, c, r);
+        m->on_paged_sets += has_members(o) && (was_large || bytes_in(o) > LIMIT_PAGE_BYTES) ? 1 : 0;
         weigh(m, o);
     }
 }

@@ -1,5 +1,5 @@
 /*
- * An exact model of a family: a few keys that hold lists, hashes and strings. It knows what each
+ * An exact model of a family: a few keys that hold objects of any type. It knows what each
  * command does to them and what it must answer. Contents are numbers, from which every byte
  * follows.
  */
@@ -16,17 +16,21 @@
 /* A string consists of cells. Their size does not divide that of a page, so some lie in two. */
 #define MODEL_CELL_BYTES 1500u
 #define MODEL_COMMANDS_MAX 6u
+/* There are only MODEL_ITEMS_MAX members, from this element on, so that every union fits. */
+#define MODEL_MEMBER_FIRST 48u
 
 enum model_type {
     MODEL_NONE,
     MODEL_LIST,
     MODEL_HASH,
-    MODEL_STRING
+    MODEL_STRING,
+    MODEL_SET,
+    MODEL_ZSET,
 };
 
 struct model_item {
-    uint8_t value; /* an element, a field's value, or the byte that fills a cell */
-    uint8_t field;
+    uint8_t value; /* an element, a field's value, a score, or the byte that fills a cell */
+    uint8_t field; /* or a member */
 };
 
 struct model_object {
@@ -38,18 +42,25 @@ struct model_object {
 };
 
 struct model {
+    bool has_sets; /* Requests may use sets, sorted sets and SORT. */
     struct model_object keys[MODEL_KEYS];
     /* These count what has happened to large objects so far. */
     unsigned converted;
     unsigned removed;
     unsigned renamed;
+    unsigned on_paged_sets; /* commands on large sets and sorted sets */
 };
 
 /*
  * VERB(name, type of its key, words). A small letter stands for arguments: k and o are the key and
  * the other key; a, z and n are the first index, the last one and the count; x and y are the first
  * and last byte of those cells; p is the element `at`; e, f, h and c are `count` elements, fields,
- * fields with values, and cells.
+ * fields with values, and cells; m is `count` members with scores.
+ *
+ * Two keys are outside the model, and a MULTI fills them before it uses them. SPOP takes from s, a
+ * copy of the key, because its choice cannot be predicted; the replicas must still agree on it. The
+ * set i has the numbers of the keys that SORT finds by the patterns g and q: their strings, and
+ * their fields `at`.
  */
 #define MODEL_VERBS(VERB)                                                                          \
     VERB(LRANGE, LIST, "LRANGE k a z")                                                             \
@@ -70,6 +81,27 @@ struct model {
     VERB(GETRANGE, STRING, "GETRANGE k x y")                                                       \
     VERB(APPEND, STRING, "APPEND k c")                                                             \
     VERB(SETRANGE, STRING, "SETRANGE k x c")                                                       \
+    VERB(SMEMBERS, SET, "SMEMBERS k")                                                              \
+    VERB(SUNION, SET, "SUNION k o")                                                                \
+    VERB(SADD, SET, "SADD k f")                                                                    \
+    VERB(SREM, SET, "SREM k f")                                                                    \
+    VERB(SMOVE, SET, "SMOVE k o p")                                                                \
+    VERB(SUNIONSTORE, SET, "SUNIONSTORE o k o")                                                    \
+    VERB(SINTERSTORE, SET, "SINTERSTORE o k o")                                                    \
+    VERB(BEFORE_SPOP, SET, "SUNIONSTORE s k")                                                      \
+    VERB(SPOP, SET, "SPOP s n")                                                                    \
+    VERB(ZRANGE, ZSET, "ZRANGE k a z WITHSCORES")                                                  \
+    VERB(ZRANK, ZSET, "ZRANK k p")                                                                 \
+    VERB(ZADD, ZSET, "ZADD k m")                                                                   \
+    VERB(ZINCRBY, ZSET, "ZINCRBY k 1 p")                                                           \
+    VERB(ZREM, ZSET, "ZREM k f")                                                                   \
+    VERB(ZPOPMIN, ZSET, "ZPOPMIN k n")                                                             \
+    VERB(ZREMRANGEBYRANK, ZSET, "ZREMRANGEBYRANK k a z")                                           \
+    VERB(ZUNIONSTORE, ZSET, "ZUNIONSTORE o 2 k o AGGREGATE MAX")                                   \
+    VERB(ZRANGESTORE, ZSET, "ZRANGESTORE o k a z")                                                 \
+    VERB(SORT_STORE, NONE, "SORT k ALPHA STORE o")                                                 \
+    VERB(BEFORE_SORT_GET, NONE, "SADD i 2 3")                                                      \
+    VERB(SORT_GET, NONE, "SORT i GET g GET q")                                                     \
     VERB(SET, NONE, "SET k c")                                                                     \
     VERB(DEL, NONE, "DEL k")                                                                       \
     VERB(PEXPIRE, NONE, "PEXPIRE k n")                                                             \
@@ -90,6 +122,12 @@ struct model_command {
     unsigned count;
     unsigned value; /* the first of `count` consecutive new values */
 };
+
+/* Returns the score that ZADD gives to its i-th member. There are few, so that many are equal. */
+static inline unsigned model_score(const struct model_command *c, unsigned i)
+{
+    return (c->value + i * 7) % 16;
+}
 
 /* A request takes effect as a whole. It is one command, or a MULTI. */
 struct model_request {

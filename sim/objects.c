@@ -1,6 +1,7 @@
 #include "sim/objects.h"
 
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "protocol/resp_reply.h"
 #include "sim/client.h"
@@ -57,7 +58,7 @@ struct object_client {
     unsigned node;
     struct sim_conn *conn;
     bool is_connected;
-    bool had_pages; /* The node knew lists and hashes when the requests were sent. */
+    bool had_level; /* The node knew all types of this run when the requests were sent. */
     uint64_t sent_us;
     struct buf input;
     struct asked asked[FAMILIES];
@@ -80,7 +81,7 @@ static struct model *add_state(struct family *f, struct model state)
 static void take_new_keys(struct objects *o, struct family *f)
 {
     *f = (struct family){.name = o->name_next++, .states = f->states, .renamed_key = MODEL_KEYS};
-    (void)add_state(f, (struct model){0});
+    (void)add_state(f, (struct model){.has_sets = o->has_sets});
 }
 
 static bool is_in_doubt(const struct family *f)
@@ -96,6 +97,7 @@ static void note_reached(struct objects *o, struct family *f, size_t state)
         tally_add(&o->converted, o->world, now->converted - was->converted);
         tally_add(&o->removed, o->world, now->removed - was->removed);
         tally_add(&o->renamed, o->world, now->renamed - was->renamed);
+        tally_add(&o->on_paged_sets, o->world, now->on_paged_sets - was->on_paged_sets);
         f->sure = state;
         f->sure_us = o->world->now_us;
     }
@@ -158,7 +160,8 @@ static void ask(struct object_client *c)
     buf_init(&out, BUFFER_BYTES_MAX);
     c->asked_count = c->answered = 0;
     c->sent_us = o->world->now_us;
-    c->had_pages = sim_env_has_pages(o->workload->network->machines[c->node]);
+    c->had_level = sim_env_has_level(o->workload->network->machines[c->node],
+                                     o->has_sets ? LEVEL_SETS : LEVEL_PAGES);
     if (c->index == KEEPER) {
         for (unsigned i = 0; i < FAMILIES; i++) {
             ask_family(c, &o->families[i], &out);
@@ -221,14 +224,15 @@ static enum fate fate_of_error(struct object_client *c, const struct asked *a, s
 {
     if (starts_with(text, "ERR the command '")) {
         reached("sim: a list or hash is refused before the level has risen");
-        return c->had_pages ? FATE_BAD : FATE_REFUSED;
+        return c->had_level ? FATE_BAD : FATE_REFUSED;
     }
     if (starts_with(text, "EXECABORT ")) {
         return a->is_aborted ? FATE_REFUSED : FATE_BAD;
     }
     /* A read needs an entry if it decides an expiry, or falls back to votes. */
     bool may_write = a->purpose == FOR_WRITING || a->request.is_multi ||
-                     a->request.commands[0].key == MODEL_BRIEF_KEY;
+                     a->request.commands[0].key == MODEL_BRIEF_KEY ||
+                     a->request.commands[0].verb == VERB_SUNION;
     return client_fate_of_error(c->owner->workload, text, may_write);
 }
 
@@ -396,9 +400,12 @@ static void fire_round(void *owner, void *item, uint64_t tag)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-void objects_init(struct objects *o, struct workload *workload, bool is_on)
+void objects_init(struct objects *o, struct workload *workload, bool is_on, bool has_sets)
 {
-    *o = (struct objects){.world = workload->world, .workload = workload, .is_on = is_on};
+    *o = (struct objects){.world = workload->world,
+                          .workload = workload,
+                          .is_on = is_on,
+                          .has_sets = has_sets};
     o->prng = world_prng(o->world, PURPOSE_OBJECTS);
     o->families = mem_alloc_zero(FAMILIES * sizeof o->families[0]);
     o->clients = mem_alloc_zero(CLIENTS * sizeof o->clients[0]);

@@ -1,5 +1,5 @@
 /*
- * Clients that work on lists, hashes and strings with pages, under all faults. One client, the
+ * Clients that work on objects of every type with pages, under all faults. One client, the
  * keeper, writes. It has at most one write in flight per family of keys (object_model.h), so the
  * states of a family form one known sequence. The other clients read at the same moments. Each
  * reply must show one state, no older than any that was acknowledged or seen before the read was
@@ -18,10 +18,12 @@ struct objects {
     struct world *world;
     struct workload *workload; /* decides which errors are allowed, and when clients stop */
     bool is_on;
+    bool has_sets;
     /* These count what has certainly happened to objects with pages. */
     struct tally converted;
     struct tally removed;
     struct tally renamed;
+    struct tally on_paged_sets;
     /* private */
     struct prng prng;
     struct family *families;
@@ -29,7 +31,7 @@ struct objects {
     unsigned name_next;
 };
 
-void objects_init(struct objects *o, struct workload *workload, bool is_on);
+void objects_init(struct objects *o, struct workload *workload, bool is_on, bool has_sets);
 void objects_deinit(struct objects *o);
 void objects_start(struct objects *o);
 /* Starts a client that reads all keys through `node`, retrying until it has all answers. */

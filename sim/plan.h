@@ -45,12 +45,13 @@ struct plan {
     bool has_writers; /* see writers.h */
     bool has_large;   /* see large.h */
     bool has_objects; /* see objects.h */
+    bool has_sets;    /* The objects include sets and sorted sets. */
     bool has_heavy;   /* see heavy.h */
     struct faults_options faults;
 };
 
 const char *plan_name(enum plan_kind kind);
 /* `forced` overrides the kind that the seed picks, unless it is PLAN_KIND_COUNT. */
-void plan_init(struct plan *plan, struct prng *p, enum plan_kind forced);
+void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind forced);
 
 #endif

@@ -631,7 +631,7 @@ static void on_crashing(void *owner, const struct sim_env *e)
 static void run_init(struct run *r, enum plan_kind forced_plan)
 {
     r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
-    plan_init(&r->plan, &r->prng, forced_plan);
+    plan_init(&r->plan, r->world.seed, &r->prng, forced_plan);
     const struct plan *plan = &r->plan;
     world_trace(&r->world,
                 "plan %s nodes=%u groups=%" PRIu32 " clients=%u",
@@ -662,7 +662,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     writers_init(&r->writers, &r->network, plan->has_writers);
     slow_reads_init(&r->slow_reads, &r->network);
     large_init(&r->large, &r->workload, plan->has_large);
-    objects_init(&r->objects, &r->workload, plan->has_objects);
+    objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     r->network.crashing = on_crashing;
     r->network.owner = r;
@@ -739,6 +739,10 @@ static struct run_result run_result(const struct run *r)
         result.contains[RUN_RENAMED] = tally_is_contained(&r->objects.renamed);
         result.contains[RUN_SNAPSHOTTED] = r->watch.has_snapshot_amid_pages;
     }
+    result.contains[RUN_SETS] = tally_is_contained(&r->deals.on_sets);
+    result.contains[RUN_SORTED_SETS] = tally_is_contained(&r->deals.on_sorted_sets);
+    result.contains[RUN_SORTS] = tally_is_contained(&r->deals.sorts);
+    result.contains[RUN_PAGED_SETS] = tally_is_contained(&r->objects.on_paged_sets);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);
     memcpy(result.fault_count, r->world.fault_count, sizeof result.fault_count);

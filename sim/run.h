@@ -17,13 +17,17 @@
 #define RUN_FAULTS_MIN 5u
 #define RUN_LEADER_CHANGES_MIN 1u
 
-/* What a run with real lists may contain (tally.h). The others count only beside the first. */
+/* What a run may contain (tally.h). What happens to pages counts only beside RUN_LISTS. */
 enum run_content {
     RUN_LISTS,
     RUN_CONVERTED,
     RUN_REMOVED,
     RUN_RENAMED,
     RUN_SNAPSHOTTED, /* A node with pages has received a snapshot. */
+    RUN_SETS,        /* This and the next count the dealers' appends and reads. */
+    RUN_SORTED_SETS,
+    RUN_PAGED_SETS, /* The keeper has worked on sets or sorted sets with pages. */
+    RUN_SORTS,      /* SORT has read contended keys that it found through a pattern. */
     RUN_CONTENT_COUNT,
 };
 

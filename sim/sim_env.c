@@ -634,9 +634,9 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
     }
 }
 
-bool sim_env_has_pages(const struct sim_env *e)
+bool sim_env_has_level(const struct sim_env *e, unsigned level)
 {
-    return e->is_up && !e->env.is_halted && node_level(e->node) >= LEVEL_PAGES;
+    return e->is_up && !e->env.is_halted && node_level(e->node) >= level;
 }
 
 /* Replicas must stay equal although one pauses at every page and another never does (STEP-4). */

@@ -238,8 +238,8 @@ void sim_env_scrub(struct sim_env *e);
 /* Gradually takes all disk space except left_bytes, and returns it after `us` or on healing. */
 void sim_env_fill(struct sim_env *e, uint64_t left_bytes, uint64_t us);
 
-/* Returns whether the node runs, and has reached the level of lists, hashes and pages. */
-bool sim_env_has_pages(const struct sim_env *e);
+/* Returns whether the node runs, and has reached the level. */
+bool sim_env_has_level(const struct sim_env *e, unsigned level);
 /* Counts the client connections that the node has accepted and not yet closed. */
 size_t sim_env_open_conns(const struct sim_env *e);
 

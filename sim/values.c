@@ -105,15 +105,26 @@ bool element_parse(struct bytes text, uint32_t *out_number)
                           padding_of(*out_number));
 }
 
+static void element_fill(uint32_t number, uint8_t *out)
+{
+    memset(out, padding_of(number), element_size(number));
+    out[TAG_BYTES - 1] = ';';
+    for (size_t i = TAG_BYTES - 1; i > 0; i--, number /= 16) {
+        out[i - 1] = (uint8_t)digits[number % 16];
+    }
+}
+
+void element_print(uint32_t number, struct buf *out)
+{
+    element_fill(number, buf_reserve(out, element_size(number)));
+    buf_extend(out, element_size(number));
+}
+
 void resp_put_element(struct buf *out, uint32_t number)
 {
     size_t at = 0;
     resp_write_bulk_room(out, element_size(number), &at);
-    memset(out->data + at, padding_of(number), element_size(number));
-    out->data[at + TAG_BYTES - 1] = ';';
-    for (size_t i = TAG_BYTES - 1; i > 0; i--, number /= 16) {
-        out->data[at + i - 1] = (uint8_t)digits[number % 16];
-    }
+    element_fill(number, out->data + at);
 }
 
 void resp_put_bulk(struct buf *out, struct bytes bytes)

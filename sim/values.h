@@ -17,6 +17,7 @@ bool value_parse(struct bytes text, struct linear_value *out_value);
 #define SHORT_ELEMENTS 63u
 bool tag_parse(const uint8_t tag[TAG_BYTES], uint32_t *out_number);
 size_t element_size(uint32_t number);
+void element_print(uint32_t number, struct buf *out);
 /* Returns false if resp_put_element cannot have produced the text. */
 bool element_parse(struct bytes text, uint32_t *out_number);
 
