@@ -135,7 +135,7 @@ struct store {
     /* These operations failed on a full disk. store_flush retries them once retry_us is reached. */
     bool is_write_back_waiting;
     bool is_sync_waiting;
-    bool is_sync_unfinished;    /* The engine has said BUSY, so write-backs wait. */
+    bool is_sync_unfinished;    /* The engine has said BUSY, so all writes wait. */
     struct list writes_waiting; /* struct store_write */
     uint64_t retry_us;
 };

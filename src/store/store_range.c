@@ -187,6 +187,10 @@ void store_write_start(struct store *s, struct store_write *w)
     w->store = s;
     w->work = (struct env_work){.run = write_run, .done = write_done};
     w->is_running = true;
+    if (s->is_sync_unfinished) {
+        list_append(&s->writes_waiting, &w->link);
+        return;
+    }
     s->jobs++;
     env_work_submit(s->env, &w->work);
 }
@@ -194,7 +198,7 @@ void store_write_start(struct store *s, struct store_write *w)
 void store_writes_retry(struct store *s)
 {
     struct list *link = NULL;
-    while ((link = list_take_first(&s->writes_waiting)) != NULL) {
+    while (!s->is_sync_unfinished && (link = list_take_first(&s->writes_waiting)) != NULL) {
         struct store_write *w = container_of(link, struct store_write, link);
         s->jobs++;
         env_work_submit(s->env, &w->work);

@@ -142,7 +142,7 @@ void store_wait_for_space(struct store *s)
     s->retry_us = env_now_us(s->env) + RETRY_US;
 }
 
-/* Retrying is safe: a failed batch wrote nothing, and a failed sync leaves its data in memory. */
+/* Retrying is safe: a failed batch wrote nothing, and a failed or busy sync keeps its data. */
 static void retry(struct store *s)
 {
     if (env_now_us(s->env) < s->retry_us) {

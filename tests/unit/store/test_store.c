@@ -543,7 +543,12 @@ static enum status sync_only_begins(struct store_engine *engine)
     return STATUS_BUSY;
 }
 
-TEST(an_unfinished_sync_is_repeated_and_write_backs_wait_for_it)
+static void note_chunk(struct store_write *chunk)
+{
+    CHECK(!chunk->store->is_sync_unfinished);
+}
+
+TEST(an_unfinished_sync_is_repeated_and_all_writes_wait_for_it)
 {
     struct world w;
     noting_init(&w, NULL);
@@ -555,6 +560,10 @@ TEST(an_unfinished_sync_is_repeated_and_write_backs_wait_for_it)
     store_flush(&w.store);
     fake_env_run_all(&w.env);
     w.store.engine->ops = usual;
+    struct store_write chunk = {.done = note_chunk};
+    store_write_init(&chunk);
+    store_write_start(&w.store, &chunk);
+    CHECK_EQ(w.env.job_count, 0u);
     store_write_back_soon(&w.store);
     for (unsigned turn = 0; turn < 3; turn++) {
         store_flush(&w.store);
@@ -562,6 +571,8 @@ TEST(an_unfinished_sync_is_repeated_and_write_backs_wait_for_it)
         fake_env_advance(&w.env, 1000);
     }
     CHECK_TEXT(fake_env_events(&w.env), "fold starts sync\nfolded\nsynced\nfold starts\nfolded\n");
+    CHECK(!chunk.is_running);
+    store_write_deinit(&chunk);
     world_deinit(&w);
 }
 
