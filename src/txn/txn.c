@@ -488,7 +488,7 @@ static struct txn *txn_new(struct txn_manager *m)
     return t;
 }
 
-/* Enters the client's stream: as a plain request if there is one group, otherwise as a barrier. */
+/* Enters the client's stream: as a plain request if one group runs it, otherwise as a barrier. */
 static void start(struct txn *t, struct router_stream *stream)
 {
     t->charged = sizeof *t + plan_bytes(&t->plan);

@@ -310,6 +310,7 @@ static bool add_missed_keys(struct txn *t)
         return true;
     }
     reached("txn: a run at the gateway needs more keys");
+    t->key_runs++;
     txn_forget_reads(t);
     bool fits = plan_add_keys(&t->plan, t->m, &t->recorded.missed_keys);
     /* Reserving keys for a second time would wait for the first reservation. */

@@ -241,7 +241,9 @@ struct txn {
     bool has_error;                 /* for strict GATEWAY: `replies` has only the error */
     bool has_effects;
     uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
-    bool fits;         /* for GATEWAY: the run stayed within the limits */
+    bool cannot_reserve;
+    unsigned key_runs;   /* for GATEWAY: the runs that have missed keys */
+    bool fits;           /* for GATEWAY: the run stayed within the limits */
     struct fiber *fiber; /* for GATEWAY: runs the commands in steps, or NULL */
 };
 

@@ -119,16 +119,17 @@ static void ask_about_keys(struct txn *t, uint32_t place, enum command_id comman
 }
 
 /*
- * Keys count as busy if an attempt has failed, or if they change while their pages are being found.
- * Waiting for pages to move takes too long to keep others away. A transaction that only reads is
- * more patient, because a reservation ends with a vote.
+ * Keys count as busy if an attempt has failed, if they change while their pages are being found, or
+ * if run after run finds further keys. Waiting for pages to move takes too long to keep others
+ * away. A transaction that only reads is more patient, because a reservation ends with a vote.
  */
 static bool should_reserve(const struct txn *t)
 {
     bool is_busy = t->plan.is_reading
                        ? t->attempts >= TXN_READS_MAX
                        : t->attempts > 0 || (t->recorded.has_missed && t->recorded.has_changed);
-    return is_busy && !t->recorded.is_unsettled && txn_has_level(t->m, LEVEL_PAGES);
+    return (is_busy || t->key_runs >= TXN_READS_MAX) && !t->cannot_reserve &&
+           !t->recorded.is_unsettled && txn_has_level(t->m, LEVEL_PAGES);
 }
 
 void txn_read_rows(struct txn *t)
@@ -363,6 +364,10 @@ static void on_read(struct txn_exchange *e, enum txn_result result, const struct
         txn_release(t);
     } else if (t->phase == TXN_PHASE_RESERVING && result != TXN_RESULT_REFUSED) {
         txn_read_rows(t); /* An unknown result costs at most another attempt. */
+    } else if (t->phase == TXN_PHASE_RESERVING && t->plan.is_reading) {
+        t->cannot_reserve = true; /* A full disk refuses reservations, but must not end reads. */
+        t->reserved = 0;
+        txn_read_rows(t);
     } else if (is_read_good(reading, result, answer)) {
         check_reads(t);
     }

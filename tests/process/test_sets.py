@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """Sets and sorted sets on three nodes: a million members in short turns, and keys that are busy."""
 
+import contextlib
+import itertools
 import random
 import threading
 import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from cluster import Cluster
 from lib import Client, Server, check, check_eq, run, wait_until
 from timed_cluster import BULK, ELEMENTS, WAIT_SECONDS, Command, TimedCluster, check_cost, element
 
@@ -85,32 +88,50 @@ def test_a_union_between_groups() -> None:
     check_eq(cluster.call("ZRANK", target, element(count - 1)), count - 1, "ZRANK")
 
 
-def test_reads_of_busy_keys_between_groups() -> None:
-    """Writers move a member to and fro, so each read must see it exactly once, and none starves."""
-    cluster = Cluster(groups=2).start()
-    left, right = cluster.keys[1], cluster.keys[2]
+@contextlib.contextmanager
+def written_by(node: Server, *writers: Callable[[int], list[Command]]) -> Iterator[None]:
+    """Each writer makes a pipeline of its turn's number, again and again, until the block ends."""
     is_done = threading.Event()
 
-    def write(commands: list[Command]) -> None:
-        with cluster.nodes[0].client() as writer:
-            while not is_done.is_set():
-                writer.pipeline(commands)
+    def write(commands: Callable[[int], list[Command]]) -> None:
+        with node.client() as client:
+            for turn in itertools.takewhile(lambda _: not is_done.is_set(), itertools.count()):
+                client.pipeline(commands(turn))
 
+    with ThreadPoolExecutor(len(writers)) as pool:
+        futures = [pool.submit(write, writer) for writer in writers]
+        try:
+            yield
+        finally:
+            is_done.set()
+    for future in futures:
+        future.result()
+
+
+def test_reads_of_busy_keys_between_groups() -> None:
+    """Writers move a member to and fro, so each read must see it exactly once, and none starves."""
+    cluster = TimedCluster(groups=2).start()
+    left, right = cluster.keys[1], cluster.keys[2]
     moves: list[Command] = [("SMOVE", left, right, "it"), ("SMOVE", right, left, "it")]
     churn: list[Command] = [(verb, left, "x") for verb in ("SADD", "SREM")] * 10
-    writers = [threading.Thread(target=write, args=[commands]) for commands in (moves, churn)]
-    with cluster.nodes[1].client() as client:
+    with cluster.nodes[1].client(WAIT_SECONDS) as client:
         client.pipeline([("DEL", left, right), ("SADD", left, "it")])
-        for writer in writers:
-            writer.start()
-        try:
+        with written_by(cluster.nodes[0], lambda _: moves, lambda _: churn):
             for _ in range(BUSY_READS):
                 reply = client.call("ZUNION", 2, left, right, "WITHSCORES")
                 check_eq(reply[:2], [b"it", b"1"], f"ZUNION gave {reply!r}")
-        finally:
-            is_done.set()
-            for writer in writers:
-                writer.join()
+
+
+def test_sort_of_a_busy_queue() -> None:
+    """Each fetch shows new elements, whose keys the gateway has yet to fetch."""
+    node = Server(node_options=["--groups", "2"]).start()
+    writers = [lambda n, w=w: [("RPUSH", "queue", f"{w}-{n}"), ("LPOP", "queue")] for w in range(4)]
+    with node.client() as client:
+        client.call("RPUSH", "queue", *range(2000))
+        with written_by(node, *writers):
+            for _ in range(3):
+                reply = client.call("SORT", "queue", "BY", "weight:*", "LIMIT", 0, 1)
+                check(isinstance(reply, list), f"SORT gave {reply!r}")
 
 
 if __name__ == "__main__":
@@ -120,6 +141,7 @@ if __name__ == "__main__":
             test_long_reads_take_turns,
             test_a_union_between_groups,
             test_reads_of_busy_keys_between_groups,
+            test_sort_of_a_busy_queue,
         ],
         WATCHDOG_SECONDS,
     )
