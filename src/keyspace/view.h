@@ -78,7 +78,7 @@ struct view_ops {
 struct view {
     const struct view_ops *ops;
     struct execution *execution; /* NULL means no pages and no pauses. */
-    bool spans_groups;           /* Two slots may belong to different groups. */
+    bool spans_groups; /* It is a gateway's, so two slots may belong to different groups. */
     /* The view covers the slots with slot_first <= slot < slot_end. */
     uint32_t slot_first;
     uint32_t slot_end;

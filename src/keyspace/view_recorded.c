@@ -106,7 +106,10 @@ static void recorded_damaged(struct view *view)
 
 static void recorded_expect_all(struct view *view, const struct extent *extent)
 {
-    omap_put(&recorded_of(view)->wanted, extent_id_bytes(&extent->id), NULL);
+    struct view_recorded *v = recorded_of(view);
+    uint64_t before = v->wanted.count;
+    omap_put(&v->wanted, extent_id_bytes(&extent->id), NULL);
+    v->whole_pages += v->wanted.count > before ? extent->count : 0;
 }
 
 static const struct view_ops recorded_ops = {
@@ -211,7 +214,7 @@ bool view_recorded_wants(struct view_recorded *v,
     }
     struct bytes id = extent_id_bytes(&object.extent.id);
     if (is_better_whole(v, &object.extent) && omap_get(&v->missed, id, &item)) {
-        omap_put(&v->wanted, id, NULL);
+        recorded_expect_all(&v->base, &object.extent);
     }
     if (omap_get(&v->wanted, id, &item)) {
         return true;

@@ -26,6 +26,7 @@ struct view_recorded {
     struct omap missed;     /* the extents that have lacked a page in this run */
     unsigned runs;          /* consecutive runs that have missed a page */
     unsigned quiet_runs;    /* the latest of them, between which no object has changed */
+    uint64_t whole_pages;   /* pages of the extents that are wanted whole */
     uint64_t wanted_before; /* size of `wanted` when this run began */
     uint8_t database;
     uint64_t now_ms;  /* keys that expire at or before this time are absent (ORD-6) */
@@ -56,6 +57,11 @@ bool view_recorded_wants(struct view_recorded *v,
                          uint8_t database,
                          struct bytes key,
                          struct buf *out_numbers);
+/* Returns about how many pages the next fetch will bring. */
+static inline uint64_t view_recorded_wanted_pages(const struct view_recorded *v)
+{
+    return v->wanted.count + v->whole_pages;
+}
 /* Returns whether the view reported a key as expired before its group had logged that (ORD-5). */
 static inline bool view_recorded_has_expired(const struct view_recorded *v)
 {

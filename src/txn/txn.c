@@ -64,6 +64,7 @@ static void txn_free(struct txn *t)
     view_recorded_deinit(&t->recorded);
     buf_deinit(&t->replies);
     t->m->memory -= t->charged;
+    t->m->fetched_pages -= t->fetched_pages;
     mem_free(t);
 }
 

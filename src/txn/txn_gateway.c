@@ -19,6 +19,13 @@
 #define RUN_EXTENTS (UINT64_C(1) << 20)
 /* A long run goes on after this time. */
 #define RUN_PAUSE_MS 1u
+/*
+ * The memory of a run grows with its pages. So transactions with many pages wait for each other
+ * once they have more than FETCHED_PAGES_MAX together, and ask again after FETCH_PAUSE_MS.
+ */
+#define MANY_PAGES 256u
+#define FETCHED_PAGES_MAX 2048u
+#define FETCH_PAUSE_MS 5u
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
@@ -318,6 +325,23 @@ static bool add_missed_keys(struct txn *t)
     return fits;
 }
 
+/* A transaction that waits does not count, so nobody waits in a circle. */
+static void fetch_more(struct txn_due *due)
+{
+    struct txn *t = container_of(due, struct txn, pause);
+    uint64_t pages = view_recorded_wanted_pages(&t->recorded);
+    uint64_t others = t->m->fetched_pages - t->fetched_pages;
+    bool must_wait = pages >= MANY_PAGES && others > 0 && others + pages > FETCHED_PAGES_MAX;
+    t->fetched_pages = pages >= MANY_PAGES && !must_wait ? pages : 0;
+    t->m->fetched_pages = others + t->fetched_pages;
+    if (!must_wait) {
+        txn_read_rows(t);
+    } else if (!txn_is_dropped(t)) {
+        t->pause.fn = fetch_more;
+        txn_due_set(t->m, &t->pause, FETCH_PAUSE_MS);
+    }
+}
+
 static void on_step(struct txn_due *due)
 {
     txn_gateway_run(container_of(due, struct txn, pause));
@@ -352,7 +376,7 @@ void txn_gateway_run(struct txn *t)
         txn_finish(t, TXN_NOT_EXECUTED);
     } else if (t->recorded.has_missed) {
         reached("txn: a run at the gateway needs more pages");
-        txn_read_rows(t);
+        fetch_more(&t->pause);
     } else {
         conclude(t);
     }

@@ -242,9 +242,10 @@ struct txn {
     bool has_effects;
     uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
     bool cannot_reserve;
-    unsigned key_runs;   /* for GATEWAY: the runs that have missed keys */
-    bool fits;           /* for GATEWAY: the run stayed within the limits */
-    struct fiber *fiber; /* for GATEWAY: runs the commands in steps, or NULL */
+    uint64_t fetched_pages; /* for GATEWAY: its pages, if they are many; otherwise 0 */
+    unsigned key_runs;      /* for GATEWAY: the runs that have missed keys */
+    bool fits;              /* for GATEWAY: the run stayed within the limits */
+    struct fiber *fiber;    /* for GATEWAY: runs the commands in steps, or NULL */
 };
 
 /* ---- the manager ----------------------------------------------------------------------------- */
@@ -283,6 +284,7 @@ struct txn_manager {
     uint64_t sequence_last;
     uint64_t runs; /* runs of commands at this gateway, which number their extents by it */
     uint64_t memory;
+    uint64_t fetched_pages; /* the sum of that field over all txns */
     struct env_timer timer;
     uint64_t timer_us; /* when the timer fires; 0 if it is not running */
     bool is_stopped;

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from cluster import Cluster
 from lib import Client, Server, check, check_eq, run, wait_until
 from timed_cluster import BULK, ELEMENTS, WAIT_SECONDS, Command, TimedCluster, check_cost, element
 
@@ -60,17 +61,22 @@ def test_a_million_members() -> None:
 def test_long_reads_take_turns() -> None:
     """Each needs some 10 MiB, so together they would exceed the bound several times."""
     count = ELEMENTS // 8
-    node = Server().start()
+    cluster = Cluster(count=1, groups=2, more=["--request-timeout", str(WAIT_SECONDS * 1000)])
+    node, full, other = cluster.start().nodes[0], cluster.keys[1], cluster.keys[2]
     clients = [node.client(WAIT_SECONDS) for _ in range(READERS)]
-    check_eq(clients[0].call("SADD", "set", *map(element, range(count))), count, "SADD")
+    clients[0].call("DEL", full, other)
+    check_eq(clients[0].call("SADD", full, *map(element, range(count))), count, "SADD")
+    clients[0].call("SADD", other, element(0))
     before = node.memory_bytes("VmHWM")
-    for client in clients:
-        client.send(client.encode("SINTERCARD", 1, "set"))
-    for client in clients:
-        with client:
-            check_eq(client.read(), count, "SINTERCARD")
-    more = node.memory_bytes("VmHWM") - before
-    check(more <= MEMORY_BYTES_MAX, f"{READERS} reads took {more} bytes")
+    for words, wanted in (
+        (("SINTERCARD", 1, full), count),
+        (("ZDIFF", 3, full, other, full), []),  # This one runs at the gateway.
+    ):
+        for client in clients:
+            client.send(client.encode(*words))
+        check_eq([client.read() for client in clients], [wanted] * READERS, words[0])
+        more = node.memory_bytes("VmHWM") - before
+        check(more <= MEMORY_BYTES_MAX, f"{READERS} of {words[0]} took {more} bytes")
 
 
 def test_a_union_between_groups() -> None:
