@@ -9,6 +9,8 @@
 #define LIMIT_KEY_BYTES (64u * KIB)
 #define LIMIT_ARGUMENTS 1048576u
 #define LIMIT_COMMAND_KEYS 65536u
+/* SORT and GEORADIUS have fewer, because their options are searched for keys again and again. */
+#define LIMIT_OPTION_ARGUMENTS 4096u
 /* Limits the total size of a command's arguments: the largest value, plus keys and options. */
 #define LIMIT_COMMAND_BYTES (LIMIT_VALUE_BYTES + 16u * MIB)
 #define LIMIT_INLINE_BYTES (64u * KIB)

@@ -544,6 +544,7 @@ enum command_keys_verdict {
     COMMAND_KEYS_FIT,
     COMMAND_KEYS_TOO_MANY,
     COMMAND_KEYS_TOO_LONG,
+    COMMAND_KEYS_AMONG_TOO_MANY, /* They would have to be found among too many options. */
 };
 
 enum command_keys_verdict command_judge_keys(const struct command *command,

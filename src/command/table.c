@@ -227,6 +227,9 @@ enum command_keys_verdict command_judge_keys(const struct command *command,
                                              const struct bytes *args,
                                              size_t arg_count)
 {
+    if (command->keys.options != NULL && arg_count > LIMIT_OPTION_ARGUMENTS) {
+        return COMMAND_KEYS_AMONG_TOO_MANY;
+    }
     size_t count = command_key_count(command, args, arg_count);
     if (count > LIMIT_COMMAND_KEYS) {
         return COMMAND_KEYS_TOO_MANY;
@@ -252,6 +255,12 @@ static bool keys_fit(const struct command *c,
         return false;
     case COMMAND_KEYS_TOO_LONG:
         resp_write_errorf(reply, "ERR key is longer than %u bytes", LIMIT_KEY_BYTES);
+        return false;
+    case COMMAND_KEYS_AMONG_TOO_MANY:
+        resp_write_errorf(reply,
+                          "ERR more than %u arguments for '%s'",
+                          LIMIT_OPTION_ARGUMENTS,
+                          c->name);
         return false;
     }
     unreachable("every verdict on keys is handled");

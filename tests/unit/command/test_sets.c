@@ -257,6 +257,19 @@ TEST(a_count_with_a_limit_does_not_read_all)
     end();
 }
 
+TEST(options_that_may_name_keys_are_limited)
+{
+    static struct bytes args[LIMIT_OPTION_ARGUMENTS + 1];
+    begin();
+    for (size_t i = 0; i <= LIMIT_OPTION_ARGUMENTS; i++) {
+        args[i] = bytes_of_text(i == 0 ? "SORT" : "ASC");
+    }
+    CHECK(command_resolve(args, LIMIT_OPTION_ARGUMENTS, &world.reply) != NULL);
+    CHECK(command_resolve(args, LIMIT_OPTION_ARGUMENTS + 1, &world.reply) == NULL);
+    CHECK_BYTES(buf_bytes(&world.reply), LITERAL("-ERR more than 4096 arguments for 'sort'\r\n"));
+    end();
+}
+
 TEST(no_group_follows_the_patterns_of_sort)
 {
     begin();
