@@ -52,17 +52,22 @@ bool hash_get(struct tree *t, struct bytes field, struct bytes *out_value)
     return find(t, place_of(t, field), field, out_value);
 }
 
-void hash_expect(struct tree *t, const struct bytes *args, size_t count, size_t step)
+void hash_expect_one(struct tree *t, struct bytes field)
 {
     uint8_t key[KEY_BYTES];
+    if (field.size <= LIMIT_PAGE_BYTES && tree_is_good(t)) {
+        tree_expect(t, key_of(t, place_of(t, field), key));
+    }
+}
+
+void hash_expect(struct tree *t, const struct bytes *args, size_t count, size_t step)
+{
     if (!t->pages.has_waited || !hash_is_sorted(t)) {
         return;
     }
     t->pages.has_waited = false;
     for (size_t i = 0; i < count && i < PAGES_AHEAD_MAX * step; i += step) {
-        if (args[i].size <= LIMIT_PAGE_BYTES && tree_status(t) == STATUS_OK) {
-            tree_expect(t, key_of(t, place_of(t, args[i]), key));
-        }
+        hash_expect_one(t, args[i]);
     }
 }
 

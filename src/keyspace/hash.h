@@ -40,6 +40,8 @@ bool hash_delete(struct tree *t, struct bytes field);
  * has just waited for a page, theirs are then fetched together, not one by one.
  */
 void hash_expect(struct tree *t, const struct bytes *args, size_t count, size_t step);
+/* Announces one field in any case. It does not end a range. */
+void hash_expect_one(struct tree *t, struct bytes field);
 
 /* Works like tree_range for all items from this place on. For a small hash these are all items. */
 void hash_range_from(struct tree *t, uint32_t place);

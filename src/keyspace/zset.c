@@ -226,6 +226,22 @@ static void insert(struct tree *t, struct bytes member, double score)
     }
 }
 
+/* After a wait, has the hash's pages for some of the `count` members from `rank` on fetched
+ * together. */
+static void expect_members(struct tree *t, uint64_t rank, uint64_t count)
+{
+    struct bytes member;
+    double score = 0;
+    if (!t->pages.has_waited || rank + count > t->count) {
+        return;
+    }
+    tree_range(t, rank, count < PAGES_AHEAD_MAX ? count : PAGES_AHEAD_MAX, TREE_FORWARD);
+    while (zset_next(t, &member, &score)) {
+        hash_expect_one(t, member);
+    }
+    t->pages.has_waited = false;
+}
+
 /* Calls fn for each of `count` members from `rank` on. It may change the hash. */
 static void each_member(struct tree *t,
                         uint64_t rank,
@@ -240,6 +256,7 @@ static void each_member(struct tree *t,
         struct blob *held = tree_hold(t);
         fn(t, member, score);
         blob_unref(held);
+        expect_members(t, rank + 1, end - rank - 1);
     }
 }
 

@@ -213,6 +213,19 @@ TEST(results_are_the_same_with_pauses_and_cold_pages)
     end();
 }
 
+TEST(a_removal_waits_for_many_cold_pages_at_once)
+{
+    begin();
+    for (unsigned i = 0; i < 1500; i++) {
+        (void)ask("ZADD z %u %0200u", i, i);
+    }
+    world.p.is_cold = true;
+    world.p.execution.pause = page_view_pause;
+    CHECK_TEXT(ask("ZREMRANGEBYRANK z 0 99"), ":100\r\n");
+    CHECK(world.p.pauses < 50);
+    end();
+}
+
 /* ---- limits ---------------------------------------------------------------------------------- */
 
 TEST(a_worktable_counts_elements_and_bytes)
