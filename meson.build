@@ -21,6 +21,7 @@ add_project_arguments(
     '-D_GNU_SOURCE',
     '-fno-omit-frame-pointer',
     '-fno-common',
+    '-ffp-contract=off', # A fused multiply and add rounds differently, and replicas must agree.
     '-fvisibility=hidden',
     '-fstack-protector-strong',
     language: 'c',

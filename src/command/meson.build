@@ -68,8 +68,6 @@ command_lib = static_library(
         'zset_pop.c',
         'zset_range.c',
     ),
-    # A fused multiply and add rounds differently, and replicas must agree on every bit.
-    c_args: '-ffp-contract=off',
     include_directories: root_inc,
     dependencies: [keyspace_dep, lzf_dep, m_dep],
 )
