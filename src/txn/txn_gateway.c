@@ -374,6 +374,8 @@ void txn_gateway_run(struct txn *t)
                           TXN_KEYS_MAX,
                           TXN_BYTES_MAX);
         txn_finish(t, TXN_NOT_EXECUTED);
+    } else if (t->recorded.has_missed && t->reserved > 0 && t->key_runs > TXN_READS_MAX) {
+        txn_again(t); /* Its keys still change, so the reservation has lapsed or was refused. */
     } else if (t->recorded.has_missed) {
         reached("txn: a run at the gateway needs more pages");
         fetch_more(&t->pause);

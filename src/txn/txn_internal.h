@@ -243,7 +243,7 @@ struct txn {
     uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
     bool cannot_reserve;
     uint64_t fetched_pages; /* for GATEWAY: its pages, if they are many; otherwise 0 */
-    unsigned key_runs;      /* for GATEWAY: the runs that have missed keys */
+    unsigned key_runs;      /* for GATEWAY: runs that have missed keys since it last reserved */
     bool fits;              /* for GATEWAY: the run stayed within the limits */
     struct fiber *fiber;    /* for GATEWAY: runs the commands in steps, or NULL */
 };

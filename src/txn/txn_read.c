@@ -139,6 +139,7 @@ void txn_read_rows(struct txn *t)
         /* The groups are in the order of pessimistic PREPAREs, so nobody waits in a circle. */
         reached("txn: a gateway reserves busy keys");
         t->phase = TXN_PHASE_RESERVING;
+        t->key_runs = t->reserved + 1 < t->plan.group_count ? t->key_runs : 0;
         ask_about_keys(t, t->reserved++, COMMAND_ID_TXNRESERVE);
         return;
     }

@@ -2,11 +2,10 @@
 """Sets and sorted sets on three nodes: a million members in short turns, and keys that are busy."""
 
 import contextlib
-import itertools
 import random
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -95,17 +94,17 @@ def test_a_union_between_groups() -> None:
 
 
 @contextlib.contextmanager
-def written_by(node: Server, *writers: Callable[[int], list[Command]]) -> Iterator[None]:
-    """Each writer makes a pipeline of its turn's number, again and again, until the block ends."""
+def written_by(node: Server, *pipelines: list[Command]) -> Iterator[None]:
+    """Sends each pipeline again and again, until the block ends."""
     is_done = threading.Event()
 
-    def write(commands: Callable[[int], list[Command]]) -> None:
+    def write(commands: list[Command]) -> None:
         with node.client() as client:
-            for turn in itertools.takewhile(lambda _: not is_done.is_set(), itertools.count()):
-                client.pipeline(commands(turn))
+            while not is_done.is_set():
+                client.pipeline(commands)
 
-    with ThreadPoolExecutor(len(writers)) as pool:
-        futures = [pool.submit(write, writer) for writer in writers]
+    with ThreadPoolExecutor(len(pipelines)) as pool:
+        futures = [pool.submit(write, commands) for commands in pipelines]
         try:
             yield
         finally:
@@ -122,22 +121,10 @@ def test_reads_of_busy_keys_between_groups() -> None:
     churn: list[Command] = [(verb, left, "x") for verb in ("SADD", "SREM")] * 10
     with cluster.nodes[1].client(WAIT_SECONDS) as client:
         client.pipeline([("DEL", left, right), ("SADD", left, "it")])
-        with written_by(cluster.nodes[0], lambda _: moves, lambda _: churn):
+        with written_by(cluster.nodes[0], moves, churn):
             for _ in range(BUSY_READS):
                 reply = client.call("ZUNION", 2, left, right, "WITHSCORES")
                 check_eq(reply[:2], [b"it", b"1"], f"ZUNION gave {reply!r}")
-
-
-def test_sort_of_a_busy_queue() -> None:
-    """Each fetch shows new elements, whose keys the gateway has yet to fetch."""
-    node = Server(node_options=["--groups", "2"]).start()
-    writers = [lambda n, w=w: [("RPUSH", "queue", f"{w}-{n}"), ("LPOP", "queue")] for w in range(4)]
-    with node.client() as client:
-        client.call("RPUSH", "queue", *range(2000))
-        with written_by(node, *writers):
-            for _ in range(3):
-                reply = client.call("SORT", "queue", "BY", "weight:*", "LIMIT", 0, 1)
-                check(isinstance(reply, list), f"SORT gave {reply!r}")
 
 
 if __name__ == "__main__":
@@ -147,7 +134,6 @@ if __name__ == "__main__":
             test_long_reads_take_turns,
             test_a_union_between_groups,
             test_reads_of_busy_keys_between_groups,
-            test_sort_of_a_busy_queue,
         ],
         WATCHDOG_SECONDS,
     )

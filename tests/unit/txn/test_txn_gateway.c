@@ -110,6 +110,31 @@ TEST(sort_fetches_the_keys_of_further_groups)
     finish();
 }
 
+/* Each fetch shows a new element, whose key is still to be fetched, until the list is reserved. */
+TEST(sort_of_a_list_that_keeps_growing_ends)
+{
+    static const uint32_t level = LEVEL_NEWEST;
+    static char push[32];
+    struct session writer;
+    start();
+    session_manager(&session)->options.level = &level;
+    session_init(&writer, &world, "w", 2);
+    CHECK_TEXT(say("RPUSH b 0"), "1");
+    session_say(&session, "SORT b BY {c}* LIMIT 0 1");
+    for (unsigned i = 1; !session_is_idle(&session); i++) {
+        CHECK(i < 100 && first_away(&world) != NULL);
+        if (session_is_idle(&writer)) {
+            (void)snprintf(push, sizeof push, "RPUSH b %u", i);
+            session_say(&writer, push);
+        }
+        deliver(first_away(&world));
+        fake_env_forget(&world.env);
+    }
+    CHECK_TEXT(await(), "[0]");
+    finish();
+    session_deinit(&writer);
+}
+
 /* Sends `head` with SIDE operands. Each is a number with this suffix, and follows `option`. */
 #define SIDE 256u
 static const char *say_many(const char *head, const char *option, const char *suffix)
