@@ -17,6 +17,7 @@ unit_tests = {
         'store_fetch',
         'store_large',
         'store_random',
+        'store_sync',
         'store_walks',
     ],
     'consensus': [

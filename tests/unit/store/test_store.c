@@ -537,45 +537,6 @@ TEST(write_backs_go_on_while_the_engine_syncs)
     world_deinit(&w);
 }
 
-static enum status sync_only_begins(struct store_engine *engine)
-{
-    (void)engine;
-    return STATUS_BUSY;
-}
-
-static void note_chunk(struct store_write *chunk)
-{
-    CHECK(!chunk->store->is_sync_unfinished);
-}
-
-TEST(an_unfinished_sync_is_repeated_and_all_writes_wait_for_it)
-{
-    struct world w;
-    noting_init(&w, NULL);
-    const struct store_engine_ops *usual = w.store.engine->ops;
-    struct store_engine_ops slow = *usual;
-    slow.sync = sync_only_begins;
-    w.store.engine->ops = &slow;
-    store_sync_soon(&w.store);
-    store_flush(&w.store);
-    fake_env_run_all(&w.env);
-    w.store.engine->ops = usual;
-    struct store_write chunk = {.done = note_chunk};
-    store_write_init(&chunk);
-    store_write_start(&w.store, &chunk);
-    CHECK_EQ(w.env.job_count, 0u);
-    store_write_back_soon(&w.store);
-    for (unsigned turn = 0; turn < 3; turn++) {
-        store_flush(&w.store);
-        fake_env_run_all(&w.env);
-        fake_env_advance(&w.env, 1000);
-    }
-    CHECK_TEXT(fake_env_events(&w.env), "fold starts sync\nfolded\nsynced\nfold starts\nfolded\n");
-    CHECK(!chunk.is_running);
-    store_write_deinit(&chunk);
-    world_deinit(&w);
-}
-
 TEST(write_back_by_bytes)
 {
     struct world w;
