@@ -150,6 +150,10 @@ uint32_t block_find_key(struct bytes block, uint32_t first, struct bytes key)
     uint32_t end = block_count(block);
     while (first < end) {
         uint32_t middle = first + (end - first) / 2;
+        /* Both items that may come next are loaded meanwhile, as a search mostly waits for memory.
+         */
+        __builtin_prefetch(block.data + start_of(block, first + (middle - first) / 2));
+        __builtin_prefetch(block.data + start_of(block, middle + 1 + (end - middle - 1) / 2));
         if (is_below(key_at(block, middle), key)) {
             first = middle + 1;
         } else {

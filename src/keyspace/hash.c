@@ -78,6 +78,13 @@ void hash_insert(struct tree *t, struct bytes field, struct bytes value)
     tree_insert_sorted(t, &item);
 }
 
+void hash_replace(struct tree *t, struct bytes field, struct bytes value)
+{
+    uint8_t key[KEY_BYTES];
+    struct item item = {.key = key_of(t, place_of(t, field), key), .field = field, .value = value};
+    tree_replace(t, t->rank, &item);
+}
+
 /* The seed keeps clients from choosing fields that share a place. */
 void hash_sort(struct tree *t, uint64_t seed)
 {

@@ -31,6 +31,8 @@ bool hash_get(struct tree *t, struct bytes field, struct bytes *out_value);
 bool hash_set(struct tree *t, struct bytes field, struct bytes value, uint64_t seed);
 /* Adds a field that a sorted hash lacks. */
 void hash_insert(struct tree *t, struct bytes field, struct bytes value);
+/* Replaces the value of the field that hash_get has just found. */
+void hash_replace(struct tree *t, struct bytes field, struct bytes value);
 /* Rebuilds a small hash as a sorted one. */
 void hash_sort(struct tree *t, uint64_t seed);
 /* Returns false if the field is absent. */

@@ -287,11 +287,12 @@ static void add(struct tree *t, struct bytes member, double score, uint64_t seed
     }
 }
 
+/* Changes the score of the member that zset_score has just found. */
 static void move(struct tree *t, struct bytes member, double old, double score)
 {
     uint8_t value[SCORE_BYTES];
     if (hash_is_sorted(t)) {
-        (void)hash_set(t, member, value_of(score, value), 0);
+        hash_replace(t, member, value_of(score, value));
     }
     tree_remove(t, zset_rank(t, member, old), 1);
     insert(t, member, score);
