@@ -644,8 +644,11 @@ static uint32_t pick_step_work(struct sim_env *e)
 {
     static const uint32_t works[] = {WORK_PAGE, 2 * WORK_PAGE, 4 * WORK_PAGE, 10 * WORK_PAGE, 0};
     uint32_t work = works[prng_below(&e->prng, sizeof works / sizeof works[0])];
-    /* With a job for every page or two, reading 2 MiB could take longer than a request may. */
-    return e->options.has_large_values && work > 0 ? 10 * WORK_PAGE : work;
+    if (!e->options.has_large_values || work == 0) {
+        return work;
+    }
+    /* With a job for every few pages, reading 2 MiB could take longer than a request may. */
+    return e->options.request_timeout_ms == 0 ? 10 * WORK_PAGE : 0;
 }
 
 static struct node_options node_options_of(struct sim_env *e)
