@@ -90,6 +90,14 @@ struct counter {
     struct hyperloglog_union all;
 };
 
+static void begin(struct counter *c, struct command_call *call)
+{
+    c->call = call;
+    c->expires_ms = 0;
+    c->key.state = HYPERLOGLOG_OK;
+    c->key.is_changed = false;
+}
+
 /* Turns the state of the loaded key into the result of the command. */
 static enum command_result judge(struct counter *c)
 {
@@ -158,7 +166,7 @@ static enum command_result gather_all(struct counter *c)
 static enum command_result pfadd_run(struct command_call *call)
 {
     struct counter c;
-    c.call = call;
+    begin(&c, call);
     enum command_result result = load_destination(&c);
     if (result != COMMAND_DONE) {
         return result;
@@ -177,7 +185,7 @@ static enum command_result pfadd_run(struct command_call *call)
 static enum command_result pfcount_run(struct command_call *call)
 {
     struct counter c;
-    c.call = call;
+    begin(&c, call);
     int64_t count = 0;
     enum command_result result = load_source(&c, call->args[1]);
     if (result != COMMAND_DONE) {
@@ -199,7 +207,7 @@ static enum command_result pfcount_run(struct command_call *call)
 static enum command_result pfmerge_run(struct command_call *call)
 {
     struct counter c;
-    c.call = call;
+    begin(&c, call);
     enum command_result result = load_source(&c, call->args[1]);
     result = result == COMMAND_DONE ? gather_all(&c) : result;
     result = result == COMMAND_DONE ? load_destination(&c) : result;
