@@ -98,6 +98,11 @@
 #define LIMIT_PAGE_BYTES (4u * KIB)
 /* Limits a transaction's replies from one group. There is room for the largest value. */
 #define LIMIT_TRANSACTION_REPLIES_BYTES (LIMIT_REPLY_VALUES_BYTES + MIB)
+/* Limits the text of a script or a library. It travels to the leader with every call. */
+#define LIMIT_SCRIPT_BYTES (1u * MIB)
+/* These limit the memory of one running script, and of all that run on a node. */
+#define LIMIT_SCRIPT_MEMORY_BYTES (256u * MIB)
+#define LIMIT_SCRIPTS_MEMORY_BYTES (2u * LIMIT_SCRIPT_MEMORY_BYTES)
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is
