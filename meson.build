@@ -58,7 +58,7 @@ if programs == ['fuzz']
 endif
 
 # Libraries. Each is used by one room only (isa-l: base, libuv: adapters/uv, libraft: consensus,
-# RocksDB: store, liblzf and libm: command).
+# RocksDB: store, liblzf: command, Lua and libmd: sandbox).
 isal_dep = dependency('libisal')
 uv_dep = dependency('libuv', version: '>=1.44')
 xxhash_dep = dependency('libxxhash')
@@ -73,6 +73,17 @@ if not rocksdb_dep.found() or rocksdb_dep.version().version_compare('<7.8')
     rocksdb_found = rocksdb_dep.found() ? 'version ' + rocksdb_dep.version() : 'none'
     error('librocksdb must be 7.8 or newer, found ' + rocksdb_found + '; run `make setup`')
 endif
+# The sandbox knows the layout of this version's structures (src/sandbox/README.md).
+lua_dep = dependency('lua5.1', include_type: 'system', required: false)
+if not lua_dep.found() or lua_dep.version() != '5.1.5'
+    lua_found = lua_dep.found() ? 'version ' + lua_dep.version() : 'none'
+    error('liblua5.1 must be exactly 5.1.5, found ' + lua_found + '; run `make setup`')
+endif
+lua_dep = [
+    lua_dep.partial_dependency(compile_args: true),
+    cc.find_library('lua5.1', static: true),
+]
+md_dep = dependency('libmd')
 threads_dep = dependency('threads')
 if not cc.has_header('bsd/sys/tree.h')
     error('header bsd/sys/tree.h (libbsd) not found; run `make setup`')
@@ -96,6 +107,7 @@ subdir('src/log')
 subdir('src/peer')
 subdir('src/consensus')
 subdir('src/data')
+subdir('src/sandbox')
 subdir('src/keyspace')
 subdir('src/command')
 subdir('src/shard')

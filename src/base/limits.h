@@ -103,6 +103,10 @@
 /* These limit the memory of one running script, and of all that run on a node. */
 #define LIMIT_SCRIPT_MEMORY_BYTES (256u * MIB)
 #define LIMIT_SCRIPTS_MEMORY_BYTES (2u * LIMIT_SCRIPT_MEMORY_BYTES)
+/* To a script, a longer string is not a number, because parsing it could not pause. */
+#define LIMIT_SCRIPT_NUMERAL_BYTES (4u * KIB)
+/* Limits the nesting of a script's reply. It leaves room for the arrays that replies travel in. */
+#define LIMIT_SCRIPT_REPLY_LEVELS 60u
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is

@@ -31,7 +31,7 @@ enum sandbox_flags {
 struct sandbox_host {
     /*
      * Accounts for work, in units of about a nanosecond. Whatever a script does, this is called
-     * again within a few milliseconds. Equal runs report equal amounts.
+     * again within a few milliseconds. Equal series of runs report equal amounts.
      */
     bool (*spend)(struct sandbox_host *host, uint64_t work);
     /* Runs a command of at least one argument, and appends its reply in that RESP version. */
@@ -42,6 +42,8 @@ struct sandbox_host {
                  struct buf *reply);
     /* Takes a line of redis.log, with a level from 0 (debug) to 3 (warning). */
     void (*log)(struct sandbox_host *host, unsigned level, struct bytes text);
+    /* Answers redis.acl_check_cmd. If it is NULL, every name counts as a command. */
+    bool (*has_command)(struct sandbox_host *host, struct bytes name);
 };
 
 enum sandbox_result {

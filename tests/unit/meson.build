@@ -50,6 +50,9 @@ unit_tests = {
     ],
     'peer': ['peer_frame', 'peer_strangers', 'peers', 'peers_large'],
     'data': ['row', 'slot'],
+    'sandbox': [
+        'sandbox',
+    ],
     'keyspace': [
         'deletions',
         'effects',
