@@ -81,6 +81,7 @@ if not lua_dep.found() or lua_dep.version() != '5.1.5'
 endif
 lua_dep = [
     lua_dep.partial_dependency(compile_args: true),
+    cc.find_library('lua5.1-bitop', static: true),
     cc.find_library('lua5.1', static: true),
 ]
 md_dep = dependency('libmd')

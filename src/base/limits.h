@@ -107,6 +107,14 @@
 #define LIMIT_SCRIPT_NUMERAL_BYTES (4u * KIB)
 /* Limits the nesting of a script's reply. It leaves room for the arrays that replies travel in. */
 #define LIMIT_SCRIPT_REPLY_LEVELS 60u
+/*
+ * One search or substitution with a Lua pattern may take this many steps, about half a second, and
+ * more for each byte of its subject, so that only backtracking reaches the limit.
+ */
+#define LIMIT_SCRIPT_PATTERN_STEPS 100000000u
+#define LIMIT_SCRIPT_PATTERN_STEPS_PER_BYTE 256u
+/* Limits the repeated items of a Lua pattern that a match can go back to. */
+#define LIMIT_SCRIPT_PATTERN_CHOICES 1024u
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is

@@ -51,6 +51,13 @@ unit_tests = {
     'peer': ['peer_frame', 'peer_strangers', 'peers', 'peers_large'],
     'data': ['row', 'slot'],
     'sandbox': [
+        'lib_bit',
+        'lib_json',
+        'lib_msgpack',
+        'lib_pattern',
+        'lib_recorded',
+        'lib_string',
+        'lib_struct',
         'sandbox',
     ],
     'keyspace': [

@@ -1,0 +1,124 @@
+#include "sandbox/lib_support.h"
+
+#include <stdarg.h>
+
+#include "base/assert.h"
+#include "sandbox/vm.h"
+
+#define SEARCHED_BYTES_PER_WORK 8u
+#define TWO_TO_THE_63 0x1p63
+
+/* ---- errors and arguments -------------------------------------------------------------------- */
+
+void lib_fail(lua_State *L, const char *format, ...)
+{
+    va_list args;
+    luaL_where(L, 1);
+    va_start(args, format);
+    lua_pushvfstring(L, format, args);
+    va_end(args);
+    lua_concat(L, 2);
+    lua_error(L);
+    unreachable("lua_error returned");
+}
+
+struct bytes lib_check_bytes(lua_State *L, int arg)
+{
+    size_t size;
+    if (lua_type(L, arg) == LUA_TNUMBER) {
+        sandbox_spend(L, LIB_WORK_NUMBER);
+    }
+    const char *text = luaL_checklstring(L, arg, &size);
+    return bytes_of(text, size);
+}
+
+int64_t lib_to_i64(lua_Number n)
+{
+    return n >= -TWO_TO_THE_63 && n < TWO_TO_THE_63 ? (int64_t)n : INT64_MIN;
+}
+
+uint64_t lib_to_u64(lua_Number n)
+{
+    if (n >= TWO_TO_THE_63) {
+        return n < 2 * TWO_TO_THE_63 ? (uint64_t)n : 0;
+    }
+    return (uint64_t)lib_to_i64(n);
+}
+
+/* ---- strings --------------------------------------------------------------------------------- */
+
+void lib_push_bytes(lua_State *L, struct bytes bytes)
+{
+    vm_make_room(L, bytes.size);
+    lua_pushlstring(L, (const char *)bytes.data, bytes.size);
+}
+
+size_t lib_find_byte(lua_State *L, struct bytes bytes, uint8_t byte)
+{
+    for (size_t at = 0; at < bytes.size; at += LIB_PIECE_BYTES) {
+        size_t size = lib_piece(bytes.size - at);
+        const uint8_t *found = memchr(bytes.data + at, byte, size);
+        size_t passed = found != NULL ? (size_t)(found - (bytes.data + at)) : size;
+        sandbox_spend(L, passed / SEARCHED_BYTES_PER_WORK);
+        if (found != NULL) {
+            return at + passed;
+        }
+    }
+    return bytes.size;
+}
+
+/* ---- the builder ----------------------------------------------------------------------------- */
+
+static void copy(lua_State *L, uint8_t *to, struct bytes from)
+{
+    for (size_t at = 0; at < from.size; at += LIB_PIECE_BYTES) {
+        size_t size = lib_piece(from.size - at);
+        sandbox_spend(L, size);
+        memcpy(to + at, from.data + at, size);
+    }
+}
+
+void lib_builder_init(struct lib_builder *b, lua_State *L)
+{
+    lua_pushnil(L);
+    b->L = L;
+    b->slot = lua_gettop(L);
+    b->data = b->first;
+    b->size = 0;
+    b->capacity = sizeof b->first;
+}
+
+void lib_builder_grow(struct lib_builder *b, size_t size)
+{
+    if (size <= b->capacity - b->size) {
+        return;
+    }
+    /* The spare bytes keep a quote or a header behind a long string from doubling the memory. */
+    size_t needed = b->size + size + sizeof b->first;
+    size_t capacity = needed > 2 * b->capacity ? needed : 2 * b->capacity;
+    vm_make_room(b->L, capacity);
+    uint8_t *data = lua_newuserdata(b->L, capacity);
+    copy(b->L, data, bytes_of(b->data, b->size));
+    lua_replace(b->L, b->slot);
+    b->data = data;
+    b->capacity = capacity;
+}
+
+void lib_builder_add(struct lib_builder *b, struct bytes bytes)
+{
+    copy(b->L, lib_builder_extend(b, bytes.size), bytes);
+}
+
+void lib_builder_push(struct lib_builder *b)
+{
+    lib_push_bytes(b->L, bytes_of(b->data, b->size));
+    b->size = 0;
+    if (b->capacity > LIB_PIECE_BYTES) {
+        /* The next operation may need this memory, and Lua collects only after allocating. */
+        lua_pushnil(b->L);
+        lua_replace(b->L, b->slot);
+        vm_make_room(b->L, b->capacity);
+        b->data = b->first;
+        b->capacity = sizeof b->first;
+    }
+}
