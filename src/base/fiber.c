@@ -27,9 +27,20 @@ struct side {
     size_t stack_bytes;
 };
 
+/*
+ * Mapping a stack and faulting it in costs more than a short task, so some of each size are kept. A
+ * build with sanitizers keeps none, so that a pointer into the stack of an ended fiber faults.
+ */
+struct stacks {
+    size_t bytes;
+    void *spares[SPARES_MAX];
+    unsigned spare_count;
+};
+
 struct fiber {
     void (*fn)(void *ctx);
     void *ctx;
+    struct stacks *stacks;
     void *memory;
     struct side inside;
     struct side outside;
@@ -41,12 +52,8 @@ struct fiber {
 /* makecontext cannot pass a pointer to the function that it starts. */
 static _Thread_local struct fiber *starting;
 
-/*
- * Mapping a stack and faulting it in costs more than a short task, so some are kept. A build with
- * sanitizers keeps none, so that a pointer into the stack of an ended fiber faults.
- */
-static _Thread_local void *spares[SPARES_MAX];
-static _Thread_local unsigned spare_count;
+static _Thread_local struct stacks usual_stacks = {.bytes = STACK_BYTES};
+static _Thread_local struct stacks deep_stacks = {.bytes = FIBER_DEEP_BYTES + STACK_BYTES};
 
 /* AddressSanitizer must be told about every change of stacks. */
 #ifdef HAS_SANITIZER
@@ -87,42 +94,56 @@ static void run(void)
 static void prepare(struct fiber *f)
 {
     (void)getcontext(&f->inside.context);
-    f->inside.context.uc_stack = (stack_t){.ss_sp = f->memory, .ss_size = STACK_BYTES};
+    f->inside.context.uc_stack = (stack_t){.ss_sp = f->memory, .ss_size = f->stacks->bytes};
     f->inside.context.uc_link = &f->outside.context;
     makecontext(&f->inside.context, run, 0);
 }
 
-static void *take_stack(void)
+static void *take_stack(struct stacks *s)
 {
-    if (spare_count > 0) {
-        return spares[--spare_count];
+    if (s->spare_count > 0) {
+        return s->spares[--s->spare_count];
     }
-    int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK;
-    void *memory = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE, flags, -1, 0);
+    int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK | MAP_NORESERVE;
+    void *memory = mmap(NULL, s->bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
     bool has_memory = memory != MAP_FAILED && mprotect(memory, GUARD_BYTES, PROT_NONE) == 0;
     ensure(has_memory);
+    if (s == &deep_stacks) {
+        (void)madvise(memory, s->bytes, MADV_NOHUGEPAGE); /* Most fibers use a few pages. */
+    }
     return memory;
 }
 
-static void release_stack(void *memory)
+static void release_stack(struct stacks *s, void *memory)
 {
-    if (spare_count < SPARES_MAX && !IS_SANITIZED) {
-        spares[spare_count++] = memory;
+    if (s->spare_count < SPARES_MAX && !IS_SANITIZED) {
+        s->spares[s->spare_count++] = memory;
     } else {
-        (void)munmap(memory, STACK_BYTES);
+        (void)munmap(memory, s->bytes);
     }
 }
 
-struct fiber *fiber_create(void (*fn)(void *ctx), void *ctx)
+static struct fiber *create(struct stacks *stacks, void (*fn)(void *ctx), void *ctx)
 {
     struct fiber *f = mem_alloc_zero(sizeof *f);
     f->fn = fn;
     f->ctx = ctx;
-    f->memory = take_stack();
+    f->stacks = stacks;
+    f->memory = take_stack(stacks);
     f->inside.stack = f->memory;
-    f->inside.stack_bytes = STACK_BYTES;
+    f->inside.stack_bytes = stacks->bytes;
     prepare(f);
     return f;
+}
+
+struct fiber *fiber_create(void (*fn)(void *ctx), void *ctx)
+{
+    return create(&usual_stacks, fn, ctx);
+}
+
+struct fiber *fiber_create_deep(void (*fn)(void *ctx), void *ctx)
+{
+    return create(&deep_stacks, fn, ctx);
 }
 
 void fiber_destroy(struct fiber *f)
@@ -134,7 +155,7 @@ void fiber_destroy(struct fiber *f)
         f->is_cancelled = true;
         (void)fiber_resume(f);
     }
-    release_stack(f->memory);
+    release_stack(f->stacks, f->memory);
     mem_free(f);
 }
 

@@ -8,10 +8,14 @@
 
 #include <stdbool.h>
 
+#define FIBER_DEEP_BYTES (4u << 20)
+
 struct fiber;
 
 /* Creates a fiber that will call fn(ctx) at the first fiber_resume. */
 struct fiber *fiber_create(void (*fn)(void *ctx), void *ctx);
+/* Does the same for a function that needs FIBER_DEEP_BYTES more of stack, as scripts do. */
+struct fiber *fiber_create_deep(void (*fn)(void *ctx), void *ctx);
 /*
  * Frees the fiber. A paused function is first run to its end, with every fiber_pause returning
  * false, so that it releases what it holds. f may be NULL.
