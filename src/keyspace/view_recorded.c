@@ -64,7 +64,7 @@ static enum status recorded_get(struct view *view, struct bytes key, struct obje
             omap_put(&v->missed_keys, name_of(v, v->database, key), NULL);
         }
     }
-    return status;
+    return status == STATUS_NOT_CACHED && v->guesses ? STATUS_NOT_FOUND : status;
 }
 
 static void recorded_select(struct view *view, uint8_t database)
@@ -155,6 +155,7 @@ void view_recorded_begin(struct view_recorded *v, uint64_t now_ms)
     v->has_missed = false;
     v->is_unsettled = false;
     v->has_changed = false;
+    v->has_any_changed = false;
     v->now_ms = now_ms;
     v->has_expired = false;
 }
@@ -169,11 +170,12 @@ bool view_recorded_add(struct view_recorded *v,
     if (!view_spend(&v->base, WORK_PAGE)) {
         return false;
     }
+    bool is_other =
+        omap_get(&v->rows, name_of(v, database, key), &before) &&
+        !bytes_equal(before.value != NULL ? blob_bytes(before.value) : (struct bytes){0}, row);
+    v->has_any_changed = v->has_any_changed || is_other;
     if (object_decode(row, &object) == STATUS_OK) {
-        if (object_has_pages(&object) && omap_get(&v->rows, name_of(v, database, key), &before)) {
-            v->has_changed = v->has_changed || before.value == NULL ||
-                             !bytes_equal(blob_bytes(before.value), row);
-        }
+        v->has_changed = v->has_changed || (is_other && object_has_pages(&object));
         v->has_pages = v->has_pages || !object_is_plain(&object);
         v->is_unsettled = v->is_unsettled || !extent_is_settled(&object.extent, key);
     }

@@ -11,11 +11,16 @@
 
 struct view_recorded {
     struct view base;
-    bool has_missed;   /* A command has needed a key or a page that was not added. */
-    bool has_pages;    /* Some object is not a plain string. */
-    bool is_unsettled; /* The pages of some object are being moved. */
-    bool has_changed;  /* Some object with pages has another version than in the run before. */
+    bool has_missed;      /* A command has needed a key or a page that was not added. */
+    bool has_pages;       /* Some object is not a plain string. */
+    bool is_unsettled;    /* The pages of some object are being moved. */
+    bool has_changed;     /* Some object with pages has another version than in the run before. */
+    bool has_any_changed; /* So has some key, of whatever kind. */
     bool is_damaged;
+    /*
+     * If the owner sets this, a missed key seems absent, so that a script goes on to further keys.
+     */
+    bool guesses;
     /* These are the missed keys, each behind a byte with its database, up to just beyond the limit.
      */
     struct omap missed_keys;

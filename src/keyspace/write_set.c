@@ -68,6 +68,7 @@ static void replace_row(struct write_set *v, struct bytes key, struct blob *row)
         v->written_bytes -= object_is_plain(&old) ? 0 : item.value->size;
     }
     v->written_bytes += row != NULL ? row->size : 0;
+    v->changes++;
     omap_put(&v->rows, name, row);
 }
 
@@ -81,6 +82,7 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
         reached("data: a transaction puts what is due");
         enum status deleted = write_set_delete(view, key);
         if (deleted == STATUS_NOT_FOUND && v->says_due) {
+            v->changes++;
             omap_put(&v->rows, row_key(v, key), NULL);
         }
         return deleted == STATUS_NOT_FOUND ? STATUS_OK : deleted;

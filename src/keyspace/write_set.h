@@ -23,6 +23,7 @@ struct write_set {
      */
     bool says_due;
     uint64_t written_bytes; /* what counts towards LIMIT_TRANSACTION_ROWS_BYTES */
+    uint64_t changes;       /* how often a key was put or deleted */
     /* private */
     struct view *below;
     uint8_t database;  /* the selected database */
