@@ -38,7 +38,9 @@ enum level {
      * RESTORE take all types.
      */
     LEVEL_SETS = 4,
-    LEVEL_NEWEST = LEVEL_SETS,
+    /* Leaders run scripts and log what they changed. Nodes ask each other about scripts. */
+    LEVEL_SCRIPTS = 5,
+    LEVEL_NEWEST = LEVEL_SCRIPTS,
 };
 
 #endif

@@ -115,6 +115,12 @@
 #define LIMIT_SCRIPT_PATTERN_STEPS_PER_BYTE 256u
 /* Limits the repeated items of a Lua pattern that a match can go back to. */
 #define LIMIT_SCRIPT_PATTERN_CHOICES 1024u
+/* A node keeps this many of the texts that came by EVAL, and at most this many bytes of them. */
+#define LIMIT_SCRIPT_TEXTS 500u
+#define LIMIT_SCRIPT_TEXTS_BYTES (64u * MIB)
+/* These limit all libraries together, because each change stores all of them anew. */
+#define LIMIT_LIBRARIES_BYTES (8u * MIB)
+#define LIMIT_FUNCTIONS 16384u
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is

@@ -193,6 +193,14 @@ enum command_id {
     COMMAND_ID_GEORADIUS_RO = 170,
     COMMAND_ID_GEORADIUSBYMEMBER = 171,
     COMMAND_ID_GEORADIUSBYMEMBER_RO = 172,
+    COMMAND_ID_EVAL = 173,
+    COMMAND_ID_EVAL_RO = 174,
+    COMMAND_ID_EVALSHA = 175,
+    COMMAND_ID_EVALSHA_RO = 176,
+    COMMAND_ID_FCALL = 177,
+    COMMAND_ID_FCALL_RO = 178,
+    COMMAND_ID_SCRIPTRUN = 179, /* internal: asks a leader to run scripts; never logged */
+    COMMAND_ID_SCRIPTED = 180,  /* internal: what scripts have read, written and replied */
     COMMAND_ID_COUNT
 };
 
@@ -218,6 +226,10 @@ enum command_flags {
     COMMAND_COPIES = 1u << 18,     /* may write as many pages as its keys have */
     /* The result may differ between processors, so the command is never logged (COMMAND-4). */
     COMMAND_INEXACT = 1u << 19,
+    /* The command runs Lua, so it is never logged either, and may name no key (script.h). */
+    COMMAND_SCRIPT = 1u << 20,
+    /* Before the command runs, the gateway's catalog appends an argument with what it has found. */
+    COMMAND_PREPARED = 1u << 21,
 };
 
 /*
@@ -293,6 +305,7 @@ enum command_cluster {
 
 struct command_clients; /* command/clients.h: the connections of this node */
 struct command_admin;   /* command/admin.h: the node, its settings */
+struct script_runner;   /* command/script.h */
 
 /* Gives handlers of LOCAL commands access to the server and the node. */
 struct command_server {
@@ -367,6 +380,7 @@ struct command_call {
     unsigned level; /* the group's level (base/level.h), the same on all replicas */
     struct command_lookups *lookups; /* counters to add to, or NULL */
     struct command_walked *walked;   /* counters to add to; used only by WALK */
+    struct script_runner *runner;    /* set for COMMAND_SCRIPT */
 
     /* These fields are set for LOCAL commands. */
     struct client *client;
@@ -441,6 +455,8 @@ extern const struct command command_table_sort[];
 extern const struct command command_table_hyperloglog[];
 extern const struct command command_table_geo[];
 extern const struct command command_table_geo_search[];
+extern const struct command command_table_eval[];
+extern const struct command command_table_script_admin[];
 extern const struct command command_table_keys[];
 extern const struct command command_table_expire[];
 extern const struct command command_table_object[];
@@ -513,7 +529,7 @@ size_t command_count(void);
 
 /*
  * Returns true if the command may be in the body of a transaction: WALK, or a client command that
- * reads or writes keys or whole databases.
+ * reads or writes keys or whole databases and is no script.
  */
 bool command_is_of_body(const struct command *command);
 
@@ -523,18 +539,31 @@ size_t command_stated_key_count(const struct command *command,
                                 size_t arg_count);
 /*
  * These return the number of keys among the arguments, and the index of the i-th key. An invalid
- * stated count is taken as 1, so that the command reaches a group, where its handler refuses it.
+ * stated count is taken as 1, so that the command reaches a group, where its handler refuses it. A
+ * script needs no key for that.
  */
 size_t command_key_count(const struct command *command, const struct bytes *args, size_t arg_count);
 size_t command_key_at(const struct command *command,
                       const struct bytes *args,
                       size_t arg_count,
                       size_t i);
+/* The callback returns false to stop the iteration. */
+typedef bool (*command_key_fn)(void *ctx, uint8_t database, struct bytes key, bool is_written);
+/*
+ * Visits the keys among the arguments, and returns false if fn has. A key that may be in another
+ * database than the selected one (COPY, MOVE) is visited in both.
+ */
+bool command_each_key(const struct command *command,
+                      const struct bytes *args,
+                      size_t arg_count,
+                      uint8_t selected,
+                      command_key_fn fn,
+                      void *ctx);
 /* Returns the command that does the work: the same, or its reader if it is to store nothing. */
 const struct command *command_variant(const struct command *command,
                                       const struct bytes *args,
                                       size_t arg_count);
-/* Returns true if no group can run the command, even if all the keys that it names are there. */
+/* Returns true if no group can apply the command, even if all the keys that it names are there. */
 bool command_needs_gateway(const struct command *command,
                            const struct bytes *args,
                            size_t arg_count);
@@ -550,7 +579,17 @@ enum command_keys_verdict {
 enum command_keys_verdict command_judge_keys(const struct command *command,
                                              const struct bytes *args,
                                              size_t arg_count);
+/* If the keys exceed a limit, writes the error reply and returns false. */
+bool command_keys_fit(const struct command *command,
+                      const struct bytes *args,
+                      size_t arg_count,
+                      struct buf *reply);
 bool command_arity_fits(const struct command *command, size_t arg_count);
+/* Returns how many of a running command's arguments have come from its client. */
+static inline size_t command_own_arg_count(const struct command *command, size_t arg_count)
+{
+    return arg_count - ((command->flags & COMMAND_PREPARED) != 0 ? 1 : 0);
+}
 /* Returns the arity in Redis' notation: the exact count, or the negated minimum. */
 int command_arity(const struct command *command);
 

@@ -169,23 +169,25 @@ static const struct command *find_full(struct bytes name)
 
 /* The flags are listed in Redis' order. */
 static const struct {
-    unsigned flag;
     const char *name;
+    unsigned flag;
+    unsigned unless; /* Redis does not show the name for a command with this flag. */
 } flag_names[] = {
-    {COMMAND_WRITE, "write"},
-    {COMMAND_READ, "readonly"},
-    {COMMAND_GROWS, "denyoom"},
-    {COMMAND_ADMIN, "admin"},
-    {COMMAND_NO_SCRIPT, "noscript"},
-    {COMMAND_BLOCKING, "blocking"},
-    {COMMAND_STALE_OK, "loading"},
-    {COMMAND_STALE_OK, "stale"},
-    {COMMAND_SKIP_MONITOR, "skip_monitor"},
-    {COMMAND_SKIP_SLOWLOG, "skip_slowlog"},
-    {COMMAND_FAST, "fast"},
-    {COMMAND_NO_AUTH, "no_auth"},
-    {COMMAND_NO_MULTI, "no_multi"},
-    {COMMAND_ALLOW_BUSY, "allow_busy"},
+    {"write", COMMAND_WRITE, COMMAND_SCRIPT},
+    {"readonly", COMMAND_READ, 0},
+    {"denyoom", COMMAND_GROWS, 0},
+    {"admin", COMMAND_ADMIN, 0},
+    {"noscript", COMMAND_NO_SCRIPT, 0},
+    {"blocking", COMMAND_BLOCKING, 0},
+    {"loading", COMMAND_STALE_OK, COMMAND_PREPARED},
+    {"stale", COMMAND_STALE_OK, 0},
+    {"skip_monitor", COMMAND_SKIP_MONITOR, 0},
+    {"skip_slowlog", COMMAND_SKIP_SLOWLOG, 0},
+    {"fast", COMMAND_FAST, 0},
+    {"no_auth", COMMAND_NO_AUTH, 0},
+    {"no_mandatory_keys", COMMAND_SCRIPT, 0},
+    {"no_multi", COMMAND_NO_MULTI, 0},
+    {"allow_busy", COMMAND_ALLOW_BUSY, 0},
 };
 
 #define FLAG_NAME_COUNT (sizeof flag_names / sizeof flag_names[0])
@@ -198,17 +200,22 @@ static const char *const categories[] = {
 
 #define CATEGORY_COUNT (sizeof categories / sizeof categories[0])
 
+static bool shows_flag(unsigned flags, size_t i)
+{
+    return (flags & flag_names[i].flag) != 0 && (flags & flag_names[i].unless) == 0;
+}
+
 static void write_flags(struct command_call *call, const struct command *c)
 {
     unsigned flags = c->flags;
     bool is_movable = c->keys.is_counted || c->keys.options != NULL;
     size_t count = is_movable ? 1 : 0;
     for (size_t i = 0; i < FLAG_NAME_COUNT; i++) {
-        count += (flags & flag_names[i].flag) != 0 ? 1 : 0;
+        count += shows_flag(flags, i) ? 1 : 0;
     }
     resp_write_set(call->reply, call->resp, count);
     for (size_t i = 0; i < FLAG_NAME_COUNT; i++) {
-        if ((flags & flag_names[i].flag) != 0) {
+        if (shows_flag(flags, i)) {
             resp_write_simple(call->reply, flag_names[i].name);
         }
     }

@@ -20,6 +20,7 @@ command_lib = static_library(
         'diagnose.c',
         'dump.c',
         'error_counts.c',
+        'eval.c',
         'expire.c',
         'expiry.c',
         'geo.c',
@@ -48,6 +49,8 @@ command_lib = static_library(
         'rdb_string.c',
         'refused.c',
         'scan.c',
+        'script.c',
+        'script_admin.c',
         'secret.c',
         'server.c',
         'set.c',
@@ -69,10 +72,10 @@ command_lib = static_library(
         'zset_range.c',
     ),
     include_directories: root_inc,
-    dependencies: [keyspace_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, sandbox_dep, lzf_dep, m_dep],
 )
 command_dep = declare_dependency(
     link_with: command_lib,
     include_directories: root_inc,
-    dependencies: [keyspace_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, sandbox_dep, lzf_dep, m_dep],
 )

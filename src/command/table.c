@@ -50,6 +50,8 @@ static const struct command *const families[] = {
     command_table_hyperloglog,
     command_table_geo,
     command_table_geo_search,
+    command_table_eval,
+    command_table_script_admin,
 };
 
 #define FAMILY_COUNT (sizeof families / sizeof families[0])
@@ -242,10 +244,10 @@ enum command_keys_verdict command_judge_keys(const struct command *command,
     return COMMAND_KEYS_FIT;
 }
 
-static bool keys_fit(const struct command *c,
-                     const struct bytes *args,
-                     size_t arg_count,
-                     struct buf *reply)
+bool command_keys_fit(const struct command *c,
+                      const struct bytes *args,
+                      size_t arg_count,
+                      struct buf *reply)
 {
     switch (command_judge_keys(c, args, arg_count)) {
     case COMMAND_KEYS_FIT:
@@ -291,7 +293,7 @@ const struct command *command_resolve(const struct bytes *args, size_t arg_count
         (void)command_refuse_arity(c, reply);
         return NULL;
     }
-    return keys_fit(c, args, arg_count, reply) ? c : NULL;
+    return command_keys_fit(c, args, arg_count, reply) ? c : NULL;
 }
 
 enum status command_look_up(struct command_call *call, struct bytes key, struct object *out_object)
@@ -419,7 +421,7 @@ static size_t ranged_key_count(const struct command *command,
         return most;
     }
     size_t stated = command_stated_key_count(command, args, arg_count);
-    return stated > 0 ? stated : 1;
+    return stated > 0 || (command->flags & COMMAND_SCRIPT) != 0 ? stated : 1;
 }
 
 static size_t stored_at(const struct command *command, const struct bytes *args, size_t arg_count)
@@ -448,6 +450,30 @@ size_t command_key_at(const struct command *command,
     return at;
 }
 
+bool command_each_key(const struct command *command,
+                      const struct bytes *args,
+                      size_t arg_count,
+                      uint8_t selected,
+                      command_key_fn fn,
+                      void *ctx)
+{
+    size_t count = command_key_count(command, args, arg_count);
+    bool is_written = (command->flags & COMMAND_WRITE) != 0;
+    for (size_t i = 0; i < count; i++) {
+        size_t at = command_key_at(command, args, arg_count, i);
+        uint8_t other = selected;
+        if (command->database_of != NULL) {
+            other = command->database_of(args, arg_count, at, selected);
+        }
+        if (!fn(ctx, selected, args[at], is_written) ||
+            (other != selected && other < LIMIT_DATABASES &&
+             !fn(ctx, other, args[at], is_written))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 const struct command *command_variant(const struct command *command,
                                       const struct bytes *args,
                                       size_t arg_count)
@@ -462,7 +488,7 @@ bool command_needs_gateway(const struct command *command,
                            size_t arg_count)
 {
     unsigned both = COMMAND_INEXACT | COMMAND_WRITE;
-    return (command->flags & both) == both ||
+    return (command->flags & both) == both || (command->flags & COMMAND_SCRIPT) != 0 ||
            (command->keys.finds_more != NULL && command->keys.finds_more(args, arg_count));
 }
 
@@ -496,8 +522,8 @@ bool command_level_permits(const struct command *command, unsigned level, struct
 bool command_is_of_body(const struct command *c)
 {
     bool is_clients = (c->flags & COMMAND_INTERNAL) == 0 || c->id == COMMAND_ID_WALK;
-    return is_clients && c->handler != NULL && c->id != COMMAND_ID_NONE &&
-           (c->keys.first != 0 || c->policy == COMMAND_ALL_GROUPS) &&
+    return is_clients && (c->flags & COMMAND_SCRIPT) == 0 && c->handler != NULL &&
+           c->id != COMMAND_ID_NONE && (c->keys.first != 0 || c->policy == COMMAND_ALL_GROUPS) &&
            (c->flags & (COMMAND_READ | COMMAND_WRITE)) != 0;
 }
 
@@ -512,7 +538,7 @@ static void check_policy(const struct command *c)
     bool reads = (c->flags & COMMAND_READ) != 0;
     bool writes = (c->flags & COMMAND_WRITE) != 0;
     ensure(!(reads && writes));
-    ensure(!writes || c->policy != COMMAND_LOCAL);
+    ensure(!writes || c->policy != COMMAND_LOCAL || (c->flags & COMMAND_PREPARED) != 0);
     ensure(writes || ((c->flags & COMMAND_FREES) == 0 && c->frees_with == NULL));
     /* A LOCAL command may have READ too, because Redis flags LOLWUT as a read. */
     ensure(reads || writes || c->policy == COMMAND_LOCAL);
@@ -571,7 +597,8 @@ static void check_row(const struct command *c)
     ensure(((c->flags & COMMAND_REFUSED) != 0) == (c->hint != NULL));
     check_policy(c);
     if (c->keys.first != 0) {
-        ensure(c->keys.first < c->arity_min && c->keys.step > 0 && c->keys.access != NULL);
+        ensure(c->keys.first < c->arity_min || (c->flags & COMMAND_SCRIPT) != 0);
+        ensure(c->keys.step > 0 && c->keys.access != NULL);
     }
     ensure(c->keys.is_counted || !c->keys.has_destination);
     ensure((c->keys.stored_at != NULL) == (c->keys.reader != COMMAND_ID_NONE));

@@ -1,8 +1,8 @@
 /*
  * Internal commands that the shard runs itself, without a handler. Most are sent by a transaction's
  * coordinator to its groups (docs/transactions.md). Each of those has one argument, encoded by
- * shard/txn_message.h. It contains the keys, so there is no key spec. A leader proposes LEVEL and
- * CHORE by itself.
+ * shard/txn_message.h. It contains the keys, so there is no key spec. A leader proposes LEVEL,
+ * CHORE, BAND and SCRIPTED by itself.
  */
 #include "base/level.h"
 #include "command/command.h"
@@ -34,5 +34,7 @@ const struct command command_table_transact[] = {
     TRANSACT_SINCE(LEVEL_DELETIONS, "level", COMMAND_ID_LEVEL, COMMAND_WRITE, "Raise the level"),
     TRANSACT_SINCE(LEVEL_PAGES, "chore", COMMAND_ID_CHORE, COMMAND_WRITE, "Remove or move pages"),
     TRANSACT_SINCE(LEVEL_PAGES, "band", COMMAND_ID_BAND, COMMAND_WRITE, "Sort keys into bands"),
+    TRANSACT_SINCE(LEVEL_SCRIPTS, "scriptrun", COMMAND_ID_SCRIPTRUN, COMMAND_WRITE, "Run scripts"),
+    TRANSACT_SINCE(LEVEL_SCRIPTS, "scripted", COMMAND_ID_SCRIPTED, COMMAND_WRITE, "Replay writes"),
     {.name = NULL},
 };

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
 #include "router/router_internal.h"
+#include "shard/script_message.h"
 
 #define REQUESTS_BYTES_KEPT (64u * KIB)
 
@@ -527,6 +528,9 @@ static void stamp(struct router_batch *b)
         if (t->is_write && t->memory == NULL) {
             ensure(watermark < t->sequence && t->sequence - watermark < CLIENT_SESSION_WINDOW);
             entry_stamp(t->bytes.data, t->sequence, watermark);
+            if (t->may_have_executed && t->request->command->id == COMMAND_ID_SCRIPTRUN) {
+                script_request_repeat(t->bytes.data);
+            }
         } else if (t->is_write && !t->is_stamped) {
             /* These bytes are shared from now on, so stamp only once. An old watermark stays
              * true. */

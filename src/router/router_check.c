@@ -6,7 +6,12 @@
 #include "data/slot.h"
 #include "keyspace/effects.h"
 #include "router/router_internal.h"
-#include "shard/txn_message.h"
+#include "shard/script_message.h"
+
+static bool is_script(const struct command *command)
+{
+    return (command->flags & COMMAND_SCRIPT) != 0;
+}
 
 static bool is_request_good(const struct router_peer *peer,
                             const struct command *command,
@@ -86,7 +91,10 @@ static bool is_key_good(const struct router *r, uint32_t group, struct bytes key
 }
 
 /* The body may have only commands on this group's keys or on databases, without request ids. */
-static bool are_commands_good(struct router *r, uint32_t group, const struct txn_work *work)
+static bool are_commands_good(struct router *r,
+                              uint32_t group,
+                              const struct txn_work *work,
+                              bool has_scripts)
 {
     struct entry_reader reader;
     entry_reader_of(work->body, &reader);
@@ -96,9 +104,11 @@ static bool are_commands_good(struct router *r, uint32_t group, const struct txn
             return false;
         }
         const struct command *command = command_by_id(c.id);
-        if (command == NULL || !command_is_of_body(command) || !is_head_good(command, &c) ||
-            c.request.node != 0 || c.request.start_number != 0 || c.request.sequence != 0 ||
-            c.watermark != 0 || !are_args_good(r, group, command, &c, &reader)) {
+        if (command == NULL ||
+            !(command_is_of_body(command) || (has_scripts && is_script(command))) ||
+            !is_head_good(command, &c) || c.request.node != 0 || c.request.start_number != 0 ||
+            c.request.sequence != 0 || c.watermark != 0 ||
+            !are_args_good(r, group, command, &c, &reader)) {
             return false;
         }
     }
@@ -171,7 +181,15 @@ static bool is_work_good(struct router *r,
     bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
     return is_good && are_compares_good(r, group, &work) &&
            (is_effects ? are_effects_good(r, group, work.body)
-                       : are_commands_good(r, group, &work));
+                       : are_commands_good(r, group, &work, false));
+}
+
+static bool is_script_request_good(struct router *r, uint32_t group, struct bytes argument)
+{
+    struct script_request request;
+    return script_request_read(argument, &request) == STATUS_OK &&
+           are_compares_good(r, group, &request.work) &&
+           are_commands_good(r, group, &request.work, true);
 }
 
 static bool are_keys_good(const struct router *r, uint32_t group, struct bytes keys)
@@ -224,6 +242,8 @@ static bool is_transact_good(struct router *r,
         return is_work_good(r, peer, group, false, argument);
     case COMMAND_ID_TXNPREPARE:
         return is_work_good(r, peer, group, true, argument);
+    case COMMAND_ID_SCRIPTRUN:
+        return is_script_request_good(r, group, argument);
     case COMMAND_ID_VERSIONS:
     case COMMAND_ID_ROWS:
     case COMMAND_ID_TXNRESERVE:
@@ -262,5 +282,6 @@ bool router_is_good(struct router *r,
         return entry_next_arg(&reader, &argument) == STATUS_OK && entry_is_read(&reader) &&
                group > 0 && is_transact_good(r, peer, group, command, argument);
     }
-    return are_args_good(r, group, command, &c, &reader) && entry_is_read(&reader);
+    return !is_script(command) && are_args_good(r, group, command, &c, &reader) &&
+           entry_is_read(&reader);
 }

@@ -5,7 +5,8 @@
  * A write is not proposed while one of its keys is locked in the applied state or may be locked by
  * an unapplied PREPARE, nor before all entries of earlier leaders are applied. In log order,
  * therefore, no write finds one of its keys locked. A queued write delays later writes that share
- * its order token or one of its keys. A queued read delays later reads with its order token.
+ * its order token or one of its keys. A queued read delays later reads with its order token. A
+ * script that waits for its keys delays later writes to them too (script_keys.c).
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -97,7 +98,8 @@ void lock_queue_update(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
     h->is_needed = h->is_inheriting || h->tail_count > 0 || h->write_count > 0 ||
-                   h->reserved.names.count > 0 || participant_prepared_count(s->participant) > 0;
+                   h->reserved.names.count > 0 || s->script_queue.held.count > 0 ||
+                   participant_prepared_count(s->participant) > 0;
 }
 
 bool shard_may_queue(const struct shard *s)
@@ -116,6 +118,7 @@ static void on_lapse_tick(struct env_timer *timer)
     if (reservations_lapse(&s->lock_queue.reserved, env_now_us(s->env))) {
         reached("shard: a reservation lapses");
         s->lock_queue.has_changed = true;
+        s->script_queue.has_changed = true;
         lock_queue_release(s);
         shard_run_reads(s);
     }
@@ -215,14 +218,15 @@ static bool has_any_of(struct lock_queue *h, const struct omap *names, uint8_t d
            (omap_seek(names, bytes_of(&database, 1), &item) && item.key.data[0] == database);
 }
 
-/* Returns true if the key is not reserved and no queued write waits for it. */
+/* Returns true if the key is not reserved, and no queued write or script waits for it. */
 static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct lock_queue *h = &((struct shard *)ctx)->lock_queue;
     (void)is_written;
     return !has(&h->names, database_name(h, database)) &&
            !has(&h->names, key_name(h, database, key)) &&
-           !has(&h->reserved.names, key_name(h, database, key));
+           !has(&h->reserved.names, key_name(h, database, key)) &&
+           !script_key_is_held(ctx, database, key, h->ticket);
 }
 
 bool lock_queue_expect(struct shard *s,
@@ -238,7 +242,8 @@ bool lock_queue_expect(struct shard *s,
             return false;
         }
     }
-    bool is_contended = s->lock_queue.write_count > 0 || s->lock_queue.reserved.names.count > 0;
+    bool is_contended = s->lock_queue.write_count > 0 || s->lock_queue.reserved.names.count > 0 ||
+                        s->script_queue.held.count > 0;
     if (is_contended && !take_reservation(s, c) && !shard_each_key(s, command, c, is_unwanted, s)) {
         return false;
     }
@@ -301,25 +306,27 @@ static bool may_wait(struct shard *s, const struct command *command)
            participant_state(s->participant, &work.id) == TXN_STATE_NONE;
 }
 
+bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key)
+{
+    struct lock_queue *h = &s->lock_queue;
+    if (shard_has_lock(s, database, key)) {
+        return true;
+    }
+    return (h->tail_count > 0 && (has(&h->tail, database_name(h, database)) ||
+                                  has(&h->tail, key_name(h, database, key)))) ||
+           (h->reserved.names.count > 0 && has(&h->reserved.names, key_name(h, database, key)));
+}
+
 static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct shard *s = ctx;
     struct lock_queue *h = &s->lock_queue;
-    struct txn_id holder;
-    bool is_exclusive = false;
     (void)is_written;
-    if (participant_find_lock(s->participant, database, key, &holder, &is_exclusive)) {
+    if (lock_queue_is_taken(s, database, key) || script_key_is_held(s, database, key, h->ticket)) {
         return false;
     }
-    if (h->tail_count == 0 && h->write_count == 0 && h->reserved.names.count == 0) {
-        return true;
-    }
-    struct bytes all = database_name(h, database);
-    if (has(&h->names, all) || has(&h->tail, all)) {
-        return false;
-    }
-    struct bytes name = key_name(h, database, key);
-    return !has(&h->tail, name) && !has(&h->names, name) && !has(&h->reserved.names, name);
+    return h->write_count == 0 || (!has(&h->names, database_name(h, database)) &&
+                                   !has(&h->names, key_name(h, database, key)));
 }
 
 /*
@@ -343,6 +350,7 @@ static bool must_wait(struct shard *s,
                       const struct entry_command *c)
 {
     struct lock_queue *h = &s->lock_queue;
+    h->ticket = r->ticket;
     if (!h->is_needed || !may_wait(s, command)) {
         return false;
     }

@@ -55,6 +55,7 @@ struct shard *shard_create(struct env *env,
     omap_init(&s->prepared_since);
     s->vote_last = 1;
     lock_queue_init(s);
+    script_queue_init(s);
     list_init(&s->gathered);
     list_init(&s->proposed);
     shard_reads_init(s);
@@ -90,6 +91,7 @@ void shard_stop(struct shard *s)
     env_timer_stop(s->env, &s->follow.timer);
     env_timer_stop(s->env, &s->chores.timer);
     env_timer_stop(s->env, &s->lock_queue.lapse_timer);
+    env_timer_stop(s->env, &s->script_queue.timer);
     tasks_stop(s);
 }
 
@@ -111,6 +113,7 @@ void shard_destroy(struct shard *s)
     s->is_stopped = true; /* The env may be gone, so no timer is touched. */
     shard_apply_cancel(s);
     shard_readers_deinit(s);
+    script_queue_deinit(s);
     tasks_deinit(s);
     proposals_destroy(&s->gathered);
     proposals_destroy(&s->proposed);
@@ -236,6 +239,26 @@ void shard_gather_write(struct shard *s,
         size_t argument_bytes = s->args.list[1].size; /* The argument ends the command. */
         txn_work_forbid_overtaking(p->bytes.data + p->bytes.size - argument_bytes);
     }
+    if (s->script_queue.flights != NULL) {
+        script_keys_note_write(s, r->bytes, p->number);
+    }
+}
+
+/* The command needs no request id, because no client waits for it. */
+static uint64_t gather_own(struct shard *s,
+                           struct entry_command c,
+                           const struct bytes *args,
+                           uint64_t rows_bytes)
+{
+    size_t size = entry_command_size(args, c.arg_count);
+    struct proposal *p = filling(s, size, rows_bytes);
+    c.semantics = command_by_id(c.id)->semantics;
+    c.resp = 2;
+    entry_append(&p->bytes, &c, args);
+    p->count++;
+    p->rows_bytes += rows_bytes;
+    s->gathered_bytes += size;
+    return p->number;
 }
 
 uint64_t shard_gather_own(struct shard *s,
@@ -244,20 +267,16 @@ uint64_t shard_gather_own(struct shard *s,
                           const struct bytes *args,
                           size_t count)
 {
-    /* The command needs no request id: no client waits for it, and running twice is harmless. */
-    struct entry_command c = {
-        .id = (uint16_t)id,
-        .semantics = command_by_id((uint16_t)id)->semantics,
-        .resp = 2,
-        .database = database,
-        .arg_count = (uint32_t)count,
-    };
-    size_t size = entry_command_size(args, count);
-    struct proposal *p = filling(s, size, 0);
-    entry_append(&p->bytes, &c, args);
-    p->count++;
-    s->gathered_bytes += size;
-    return p->number;
+    struct entry_command c = {.id = (uint16_t)id,
+                              .database = database,
+                              .arg_count = (uint32_t)count};
+    return gather_own(s, c, args, 0);
+}
+
+uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t rows_bytes)
+{
+    struct entry_command c = {.id = COMMAND_ID_SCRIPTED, .arg_count = 1};
+    return gather_own(s, c, &outcomes, rows_bytes);
 }
 
 /* ---- proposing ------------------------------------------------------------------------------- */
@@ -327,11 +346,13 @@ static bool propose(struct shard *s, struct proposal *p)
 
 void shard_flush(struct shard *s)
 {
+    script_queue_flush(s);
     while (!list_is_empty(&s->gathered) &&
            replica_has_room(s->replica, size_of(proposal_of(s->gathered.next)))) {
         if (!propose(s, proposal_of(s->gathered.next))) {
             refuse_gathered(s);
             shard_refuse_reads(s); /* Reads that wait for an expiry would otherwise hang. */
+            script_queue_refuse(s);
             lock_queue_refuse(s);
             shard_watch_chores(s);
             return;
@@ -340,7 +361,13 @@ void shard_flush(struct shard *s)
     if (!list_is_empty(&s->gathered)) {
         reached("shard: entry waits for the window");
     }
-    shard_flush_reads(s);
+    shard_end_turn(s);
+}
+
+void shard_flush_reads(struct shard *s)
+{
+    script_queue_flush(s);
+    shard_end_turn(s);
 }
 
 /* ---- submitting ------------------------------------------------------------------------------ */
@@ -418,11 +445,16 @@ void shard_submit(struct shard *s, struct shard_request *r)
         r->done(r, SHARD_REFUSED);
         return;
     }
+    if (command->id == COMMAND_ID_SCRIPTRUN) {
+        script_queue_submit(s, r, &c);
+        return;
+    }
     if (!shard_has_space_for(s, r)) {
         r->done(r, shard_no_space_verdict(s));
         return;
     }
     r->id = c.request;
+    r->ticket = s->script_queue.ticket_last;
     submit_write(s, r, command, &c);
 }
 
@@ -433,6 +465,7 @@ static void on_advanced(void *owner)
     lock_queue_release(owner);
     shard_run_reads(owner);
     shard_follow_run(owner);
+    script_queue_deliver(owner);
 }
 
 static void on_leadership(void *owner, bool is_leader)
@@ -447,6 +480,7 @@ static void on_leadership(void *owner, bool is_leader)
     refuse_gathered(s);
     shard_refuse_reads(s);
     shard_follow_refuse(s);
+    script_queue_refuse(s);
     lock_queue_refuse(s);
     lock_queue_inherit(s);
     shard_watch_chores(s);

@@ -88,6 +88,7 @@ struct shard_request {
     struct read_line *line;   /* read: the line it waits in, or NULL */
     uint64_t vote;            /* whole-database read: newest vote whose outcome it awaits */
     uint64_t age_ms;          /* transaction time of a PREPARE in the lock queue, else 0 */
+    uint64_t ticket;          /* write: the last script that arrived before it */
 };
 
 struct shard_options {
@@ -105,6 +106,7 @@ struct shard_options {
     /* An expiry scan stops after this time, once it has found a key. 0 means no limit. */
     uint64_t expiry_scan_us;
     struct snapshots *snapshots; /* NULL if snapshots are neither sent nor received */
+    struct scripts *scripts;     /* NULL if no script is ever submitted */
     /*
      * This is the highest level (base/level.h) that the node understands: LEVEL_NEWEST, or less to
      * act like an older build. Data of a higher level stops the node with a hint to upgrade.

@@ -9,6 +9,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "shard/script_message.h"
 #include "shard/shard_txn.h"
 
 struct ahead_fetch {
@@ -106,15 +107,11 @@ static bool read_ahead(void *ctx, uint8_t database, struct bytes key, bool is_wr
     return damage == STATUS_OK; /* Damage is reported when the entry is applied. */
 }
 
-static void rehearse_body(struct shard *s, struct bytes argument)
+static void rehearse_body(struct shard *s, const struct txn_work *work)
 {
-    struct txn_work work;
     struct entry_reader reader;
-    if (argument.size > LIMIT_ENTRY_BYTES || txn_work_read(argument, &work) != STATUS_OK) {
-        return;
-    }
-    entry_reader_of(work.body, &reader);
-    for (uint32_t i = 0; i < work.command_count; i++) {
+    entry_reader_of(work->body, &reader);
+    for (uint32_t i = 0; i < work->command_count; i++) {
         struct entry_command c;
         const struct command *command = NULL;
         const uint8_t *at = reader.at;
@@ -122,6 +119,22 @@ static void rehearse_body(struct shard *s, struct bytes argument)
             return;
         }
         shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), command, &c, s->body_args.list);
+    }
+}
+
+static void rehearse_inside(struct shard *s, const struct command *command, struct bytes argument)
+{
+    struct txn_work work;
+    struct script_outcome o;
+    if (argument.size > LIMIT_ENTRY_BYTES) {
+        return;
+    }
+    if (command->id == COMMAND_ID_SCRIPTED) {
+        while (script_outcome_take(&argument, &o) == STATUS_OK) {
+            rehearse_body(s, &o.work);
+        }
+    } else if (txn_work_read(argument, &work) == STATUS_OK) {
+        rehearse_body(s, &work);
     }
 }
 
@@ -143,8 +156,9 @@ void shard_entry_arrived(void *owner, struct bytes entry)
         }
         s->ahead_commands--;
         (void)shard_each_key(s, command, &c, read_ahead, s);
-        if (command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE) {
-            rehearse_body(s, s->args.list[1]);
+        if (command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE ||
+            command->id == COMMAND_ID_SCRIPTED) {
+            rehearse_inside(s, command, s->args.list[1]);
         } else {
             shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), command, &c, s->args.list);
         }

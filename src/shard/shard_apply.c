@@ -109,6 +109,9 @@ static enum status run(struct shard *s,
     if (command->id == COMMAND_ID_BAND) {
         return shard_band_apply(s);
     }
+    if (command->id == COMMAND_ID_SCRIPTED) {
+        return script_apply(s);
+    }
     if (command->handler == NULL) {
         return shard_txn_apply(s, command, s->progress.seed + own, reply);
     }
@@ -183,6 +186,9 @@ static enum status check_logged(struct shard *s,
     if ((command->flags & COMMAND_WRITE) == 0 &&
         (!has_place || !shard_can_have_place(command) || s->level < LEVEL_READS)) {
         return STATUS_CORRUPT; /* The only reads in a log are placed reads. */
+    }
+    if ((command->flags & COMMAND_SCRIPT) != 0 || command->id == COMMAND_ID_SCRIPTRUN) {
+        return STATUS_CORRUPT; /* No replica runs Lua (SCRIPT-1). */
     }
     return command->handler == NULL ? shard_txn_check(s, command, s->args.list[1]) : STATUS_OK;
 }

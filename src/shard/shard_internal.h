@@ -124,7 +124,31 @@ struct lock_queue {
     struct reservations reserved;
     struct env_timer lapse_timer;
     bool is_lapse_watched; /* That timer runs. */
+    uint64_t ticket;       /* of the write that is being checked */
     struct buf name;       /* scratch */
+};
+
+/* Holds the scripts that the leader has been asked to run (script_queue.c). */
+struct script_queue {
+    /* These are lists of struct script_job. */
+    struct list arrived; /* in this turn */
+    struct list waiting; /* by ticket */
+    struct list alone;
+    struct list logged; /* in log order */
+    struct list answered;
+    uint32_t alone_count;
+    uint64_t reply_bytes; /* of the logged and answered jobs */
+    uint64_t ticket_last;
+    /* Maps a key to the ticket of the oldest job that waits for it; 0 if that runs alone. */
+    struct omap held;
+    struct flight *flights;     /* keys of unapplied writes; NULL while no scripts come */
+    uint64_t followed_until;    /* the last proposal whose keys go there */
+    struct script_batch *batch; /* NULL before the first script */
+    uint64_t seen_index;        /* applied index when the waiting jobs were last looked at */
+    bool has_changed;           /* They must be looked at, even if that is unchanged. */
+    bool is_timed;              /* The timer is running. */
+    struct env_timer timer;
+    struct buf name; /* scratch */
 };
 
 /* Holds the reads that wait at a follower (shard_follow.c). */
@@ -255,6 +279,7 @@ struct shard {
     uint64_t led_since_us;      /* when leadership was won */
     struct write_set write_set; /* layered over apply_view */
     struct shard_args body_args;
+    struct script_queue script_queue;
 
     struct buf row_key;  /* scratch */
     struct buf row_keys; /* scratch for keys that are prefetched together */
@@ -295,6 +320,8 @@ uint64_t shard_gather_own(struct shard *s,
                           uint8_t database,
                           const struct bytes *args,
                           size_t count);
+/* Does the same for a SCRIPTED, whose commands write about rows_bytes. */
+uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t rows_bytes);
 
 /* ---- shard_space.c --------------------------------------------------------------------------- */
 
@@ -393,6 +420,8 @@ void shard_reads_deinit(struct shard *s);
 void shard_submit_read(struct shard *s, struct shard_request *r);
 /* Runs the reads that are ready after an entry was applied or a read round was confirmed. */
 void shard_run_reads(struct shard *s);
+/* Resets the budgets of a turn. */
+void shard_end_turn(struct shard *s);
 /* Continues a read whose fetch or copy has finished. */
 void shard_resume_read(struct shard *s, struct shard_request *r);
 /* Refuses the reads in s->reads and in the lines, because leadership has changed. */
@@ -531,8 +560,6 @@ void shard_take_deletions(struct shard *s, struct deletions *deletions);
 void shard_level_apply(struct shard *s, struct buf *reply);
 
 /* ---- shard_keys.c ---------------------------------------------------------------------------- */
-/* The callback returns false to stop the iteration. */
-typedef bool (*shard_key_fn)(void *ctx, uint8_t database, struct bytes key, bool is_written);
 /*
  * Calls fn for each key that the command in s->args names. Returns false if fn stopped the
  * iteration. A key may come several times. The keys of TXNCOMMIT are those of the prepared effects.
@@ -540,7 +567,7 @@ typedef bool (*shard_key_fn)(void *ctx, uint8_t database, struct bytes key, bool
 bool shard_each_key(struct shard *s,
                     const struct command *command,
                     const struct entry_command *c,
-                    shard_key_fn fn,
+                    command_key_fn fn,
                     void *ctx);
 
 /* These bit masks name the databases that a command uses as a whole. */
@@ -640,6 +667,8 @@ void lock_queue_reserve(struct shard *s,
                         const struct entry_command *c);
 /* Forgets the expected locks of a proposal that has been applied or lost. */
 void lock_queue_settle(struct shard *s, struct proposal *p);
+/* Returns true if a transaction has locked the key, may be about to, or has reserved it. */
+bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key);
 /* Recomputes is_needed after a change of locks or leadership. */
 void lock_queue_update(struct shard *s);
 /* Releases the queued requests that no longer have to wait. */
@@ -661,6 +690,27 @@ MUST_CHECK enum status shard_restore(void *owner,
  * would stall the loop after many deletions.
  */
 void shard_save_deletions(struct shard *s);
+
+/* ---- script_*.c ------------------------------------------------------------------------------ */
+void script_queue_init(struct shard *s);
+/* Frees memory only; no request is answered. */
+void script_queue_deinit(struct shard *s);
+/* Takes the validated SCRIPTRUN in s->args. This node must lead. */
+void script_queue_submit(struct shard *s, struct shard_request *r, const struct entry_command *c);
+/* Runs the scripts that are ready, at the end of a turn and before entries are proposed. */
+void script_queue_flush(struct shard *s);
+/* Answers the scripts whose outcome is applied or whose read round is confirmed. */
+void script_queue_deliver(struct shard *s);
+/* Ends all scripts, because leadership has changed. Call it before lock_queue_refuse. */
+void script_queue_refuse(struct shard *s);
+/* Notes the keys of a write that has joined a proposal, while script_queue.flights is set. */
+void script_keys_note_write(struct shard *s, struct bytes write, uint64_t proposal);
+/* Returns true if a script with this ticket or an earlier one waits for the key, or runs on it. */
+bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uint64_t ticket);
+/* Hands the old version of a page to the scripts that run alone. */
+void script_page_changes(struct shard *s, const struct page_name *name, struct bytes row_key);
+/* Applies the validated SCRIPTED in s->args. Errors are those of shard_apply_stopped. */
+MUST_CHECK enum status script_apply(struct shard *s);
 
 /* ---- shard_place.c --------------------------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "keyspace/effects.h"
-#include "shard/shard_txn.h"
+#include "shard/script_internal.h"
 
 /* ---- commands of a body ---------------------------------------------------------------------- */
 
@@ -96,6 +96,37 @@ static enum status check_work(struct shard *s, const struct command *command, st
     return check_body(s, &w, command->id != COMMAND_ID_EXECREAD);
 }
 
+static enum status check_script_request(struct shard *s, struct bytes argument)
+{
+    struct script_request request;
+    struct entry_reader reader;
+    struct entry_command c;
+    const struct command *command = NULL;
+    enum status status = script_request_read(argument, &request);
+    if (status != STATUS_OK) {
+        return status == STATUS_UNSUPPORTED ? status : STATUS_CORRUPT;
+    }
+    entry_reader_of(request.work.body, &reader);
+    for (uint32_t i = 0; i < request.work.command_count && status == STATUS_OK; i++) {
+        status = script_read_command(s, &reader, &c, &command);
+    }
+    return status;
+}
+
+static enum status check_outcomes(struct shard *s, struct bytes outcomes)
+{
+    enum status status = STATUS_OK;
+    while (outcomes.size > 0 && status == STATUS_OK) {
+        struct script_outcome o;
+        status = script_outcome_take(&outcomes, &o);
+        status = status == STATUS_OK ? check_body(s, &o.work, true) : status;
+        if (status == STATUS_OK && shard_any_database(shard_work_databases(s, &o.work)) != 0) {
+            status = STATUS_CORRUPT;
+        }
+    }
+    return status == STATUS_MALFORMED ? STATUS_CORRUPT : status;
+}
+
 static enum status check_keys(struct bytes keys)
 {
     struct txn_key key;
@@ -134,6 +165,10 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
     case COMMAND_ID_TXNCLOSE:
     case COMMAND_ID_TXNEND:
         return check_order(argument, false);
+    case COMMAND_ID_SCRIPTRUN:
+        return check_script_request(s, argument);
+    case COMMAND_ID_SCRIPTED:
+        return check_outcomes(s, argument);
     case COMMAND_ID_LEVEL:
         return shard_level_check(s, argument);
     case COMMAND_ID_CHORE:
@@ -147,35 +182,16 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/*
- * Visits the keys in a command's key spec. A key that may be in another database (COPY, MOVE) is
- * visited in both.
- */
 static bool each_argument(const struct command *command,
                           const struct entry_command *c,
                           const struct bytes *args,
-                          shard_key_fn fn,
+                          command_key_fn fn,
                           void *ctx)
 {
-    size_t arg_count = (size_t)c->arg_count + 1;
-    size_t count = command_key_count(command, args, arg_count);
-    bool is_written = (command->flags & COMMAND_WRITE) != 0;
-    for (size_t i = 0; i < count; i++) {
-        size_t at = command_key_at(command, args, arg_count, i);
-        uint8_t other = c->database;
-        if (command->database_of != NULL) {
-            other = command->database_of(args, arg_count, at, c->database);
-        }
-        if (!fn(ctx, c->database, args[at], is_written) ||
-            (other != c->database && other < LIMIT_DATABASES &&
-             !fn(ctx, other, args[at], is_written))) {
-            return false;
-        }
-    }
-    return true;
+    return command_each_key(command, args, (size_t)c->arg_count + 1, c->database, fn, ctx);
 }
 
-static bool each_effect(struct bytes effects, shard_key_fn fn, void *ctx)
+static bool each_effect(struct bytes effects, command_key_fn fn, void *ctx)
 {
     struct effect e;
     while (effects.size > 0 && effect_take(&effects, &e) == STATUS_OK) {
@@ -186,7 +202,7 @@ static bool each_effect(struct bytes effects, shard_key_fn fn, void *ctx)
     return true;
 }
 
-bool shard_each_work_key(struct shard *s, const struct txn_work *work, shard_key_fn fn, void *ctx)
+bool shard_each_work_key(struct shard *s, const struct txn_work *work, command_key_fn fn, void *ctx)
 {
     struct bytes compares = work->compares;
     struct txn_compare compare;
@@ -213,7 +229,7 @@ bool shard_each_work_key(struct shard *s, const struct txn_work *work, shard_key
     return true;
 }
 
-static bool each_asked(struct bytes keys, shard_key_fn fn, void *ctx)
+static bool each_asked(struct bytes keys, command_key_fn fn, void *ctx)
 {
     struct txn_key key;
     while (keys.size > 0 && txn_key_take(&keys, &key) == STATUS_OK) {
@@ -225,7 +241,7 @@ static bool each_asked(struct bytes keys, shard_key_fn fn, void *ctx)
 }
 
 /* Visits the keys that a COMMIT is going to change. */
-static bool each_prepared(struct shard *s, struct bytes argument, shard_key_fn fn, void *ctx)
+static bool each_prepared(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
 {
     struct txn_order order;
     struct txn_record record;
@@ -236,10 +252,22 @@ static bool each_prepared(struct shard *s, struct bytes argument, shard_key_fn f
     return each_effect(record.effects, fn, ctx);
 }
 
+/* An outcome has a compare for each key that it writes, so none is reported as written. */
+static bool each_used(struct shard *s, struct bytes outcomes, command_key_fn fn, void *ctx)
+{
+    struct script_outcome o;
+    while (outcomes.size > 0 && script_outcome_take(&outcomes, &o) == STATUS_OK) {
+        if (!shard_each_work_key(s, &(struct txn_work){.compares = o.work.compares}, fn, ctx)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool shard_each_key(struct shard *s,
                     const struct command *command,
                     const struct entry_command *c,
-                    shard_key_fn fn,
+                    command_key_fn fn,
                     void *ctx)
 {
     if (command->handler != NULL) {
@@ -259,6 +287,8 @@ bool shard_each_key(struct shard *s,
         return each_asked(argument, fn, ctx);
     case COMMAND_ID_TXNCOMMIT:
         return each_prepared(s, argument, fn, ctx);
+    case COMMAND_ID_SCRIPTED:
+        return each_used(s, argument, fn, ctx);
     default:
         return true;
     }

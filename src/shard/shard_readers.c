@@ -80,6 +80,7 @@ void shard_page_changes(void *shard, const struct page_name *name, struct bytes 
     list_each(link, &s->readers) {
         view_local_keep_page(&reader_of(link)->view, name, row_key);
     }
+    script_page_changes(s, name, row_key);
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */

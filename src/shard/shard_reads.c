@@ -336,7 +336,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
     fetch_early(s, r);
 }
 
-void shard_flush_reads(struct shard *s)
+void shard_end_turn(struct shard *s)
 {
     s->reply_bytes = 0;
     s->read_work = 0;

@@ -45,26 +45,30 @@ static bool only_frees(struct shard *s,
  * Returns true if only_frees holds for every command of a transaction. Effects never qualify,
  * because they come from commands that write out data read elsewhere.
  */
-static bool work_only_frees(struct shard *s, struct bytes argument)
+static bool work_only_frees(struct shard *s, const struct txn_work *work)
 {
-    struct txn_work work;
     struct entry_reader reader;
     struct entry_command c;
     const struct command *command = NULL;
-    enum status status = txn_work_read(argument, &work);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-    if ((work.flags & TXN_IS_EFFECTS) != 0) {
+    if ((work->flags & TXN_IS_EFFECTS) != 0) {
         return false;
     }
-    entry_reader_of(work.body, &reader);
-    for (uint32_t i = 0; i < work.command_count; i++) {
-        status = shard_read_body(s, &reader, &c, &command);
+    entry_reader_of(work->body, &reader);
+    for (uint32_t i = 0; i < work->command_count; i++) {
+        enum status status = shard_read_body(s, &reader, &c, &command);
         ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         if (!only_frees(s, command, &c, s->body_args.list)) {
             return false;
         }
     }
     return true;
+}
+
+bool shard_has_space_for_work(struct shard *s, const struct txn_work *work)
+{
+    enum shard_space space = shard_space(s);
+    return space == SHARD_SPACE_ENOUGH ||
+           (space == SHARD_SPACE_TO_FREE && work_only_frees(s, work));
 }
 
 bool shard_has_space_for(struct shard *s, const struct shard_request *r)
@@ -90,8 +94,13 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r)
          */
         return true;
     }
-    return space == SHARD_SPACE_TO_FREE && (is_work ? work_only_frees(s, s->args.list[1])
-                                                    : only_frees(s, command, &c, s->args.list));
+    if (is_work) {
+        struct txn_work work;
+        status = txn_work_read(s->args.list[1], &work);
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+        return shard_has_space_for_work(s, &work);
+    }
+    return space == SHARD_SPACE_TO_FREE && only_frees(s, command, &c, s->args.list);
 }
 
 enum shard_verdict shard_no_space_verdict(const struct shard *s)

@@ -216,12 +216,7 @@ static bool settle_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
     return status != STATUS_NOT_CACHED;
 }
 
-/*
- * Deletes the transaction's expired keys before anything is compared or counted. A replica that
- * starts the transaction again would otherwise find fewer of them than one that does not (STEP-4).
- * Reports whether the transaction may have to pause, and returns false on NOT_CACHED.
- */
-static bool settle_keys(struct shard *s, const struct txn_work *work, bool *out_is_heavy)
+bool shard_txn_settle_keys(struct shard *s, const struct txn_work *work, bool *out_is_heavy)
 {
     struct settling keys = {
         .view = &s->apply_view.base,
@@ -232,17 +227,13 @@ static bool settle_keys(struct shard *s, const struct txn_work *work, bool *out_
     return is_done;
 }
 
-static void begin_view(struct shard *s)
+void shard_txn_begin_view(struct shard *s)
 {
     struct keyspace space = shard_keyspace(s, 0);
     view_local_begin(&s->apply_view, &space, s->time_ms, 0);
 }
 
-/*
- * Applies effects, or without them the write set, to the rows. Every key that they delete counts as
- * having existed (TXN-22). It may pause before it writes.
- */
-static enum status do_effects(struct shard *s, const struct bytes *effects)
+enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
 {
     s->apply_view.notes_absent = s->level >= LEVEL_DELETIONS;
     enum status status = effects != NULL ? effects_apply(*effects, &s->apply_view.base)
@@ -276,7 +267,7 @@ static enum status run_on_write_set(struct shard *s,
     if (!exec_run(s, e, work)) {
         status = shard_apply_stopped(s);
     } else if (!e->writes_too_much && !(is_strict && e->has_failed)) {
-        status = do_effects(s, NULL);
+        status = shard_txn_do_effects(s, NULL);
     }
     write_set_clear(&s->write_set);
     return status;
@@ -336,8 +327,8 @@ static enum status apply_exec(struct shard *s,
     if (!take_time(s, work->time_ms, reply)) {
         return STATUS_OK;
     }
-    begin_view(s);
-    if (!settle_keys(s, work, &is_heavy) ||
+    shard_txn_begin_view(s);
+    if (!shard_txn_settle_keys(s, work, &is_heavy) ||
         !exec_compare(s, &s->apply_view, work, &differs, &is_watched)) {
         return shard_apply_stopped(s);
     }
@@ -565,7 +556,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         v->is_too_large = true;
         return STATUS_OK;
     }
-    begin_view(s);
+    shard_txn_begin_view(s);
     enum status status = meets_locked_expiry(s, buf_bytes(&v->locks), &meets);
     if (status != STATUS_OK) {
         return status;
@@ -575,7 +566,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
         return STATUS_OK;
     }
-    if (!settle_keys(s, v->work, &is_heavy) ||
+    if (!shard_txn_settle_keys(s, v->work, &is_heavy) ||
         !exec_compare(s, &s->apply_view, v->work, &differs, &is_watched)) {
         return shard_apply_stopped(s);
     }
@@ -646,9 +637,9 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
     struct txn_record record;
     bool is_there = participant_find(s->participant, id, &record);
     ensure(is_there && record.state == TXN_STATE_YES);
-    begin_view(s);
+    shard_txn_begin_view(s);
     s->apply_view.has_lock = NULL; /* The transaction holds these locks itself. */
-    enum status status = do_effects(s, &record.effects);
+    enum status status = shard_txn_do_effects(s, &record.effects);
     s->apply_view.has_lock = shard_has_lock;
     return status;
 }

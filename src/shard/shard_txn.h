@@ -38,8 +38,34 @@ MUST_CHECK enum status shard_read_body(struct shard *s,
                                        struct entry_reader *reader,
                                        struct entry_command *out_decoded,
                                        const struct command **out_command);
-bool shard_each_work_key(struct shard *s, const struct txn_work *work, shard_key_fn fn, void *ctx);
+bool shard_each_work_key(struct shard *s,
+                         const struct txn_work *work,
+                         command_key_fn fn,
+                         void *ctx);
 struct shard_databases shard_work_databases(struct shard *s, const struct txn_work *work);
+
+/* ---- shard_txn.c ----------------------------------------------------------------------------- */
+
+/* Readies the apply view for a transaction, at group time. */
+void shard_txn_begin_view(struct shard *s);
+/*
+ * Deletes the transaction's expired keys before anything is compared or counted. A replica that
+ * starts the transaction again would otherwise find fewer of them than one that does not (STEP-4).
+ * Reports whether the transaction may have to pause, and returns false on NOT_CACHED.
+ */
+MUST_CHECK bool shard_txn_settle_keys(struct shard *s,
+                                      const struct txn_work *work,
+                                      bool *out_is_heavy);
+/*
+ * Applies effects, or without them the write set, to the rows. Every key that they delete counts as
+ * having existed (TXN-22). It may pause before it writes.
+ */
+MUST_CHECK enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects);
+
+/* ---- shard_space.c --------------------------------------------------------------------------- */
+
+/* Returns true if the disks have space for these commands. */
+bool shard_has_space_for_work(struct shard *s, const struct txn_work *work);
 
 /* ---- shard_grow.c ---------------------------------------------------------------------------- */
 

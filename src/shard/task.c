@@ -68,6 +68,11 @@ static bool keep_key(void *ctx, uint8_t database, struct bytes key, bool is_writ
     return true;
 }
 
+void task_limit_fetches(struct task *t)
+{
+    t->fetch.bytes_max = TASK_FETCH_BYTES;
+}
+
 bool task_keep_keys(struct task *t, const struct command *command, const struct entry_command *c)
 {
     struct keeping k = {.view = t->options.view};
@@ -76,8 +81,7 @@ bool task_keep_keys(struct task *t, const struct command *command, const struct 
         (void)shard_each_key(t->shard, command, c, keep_key, &k);
     } while (!k.is_complete && view_pause(&k.view->base));
     if (k.is_complete) {
-        t->fetch.bytes_max =
-            TASK_FETCH_BYTES; /* Unlike these rows, pages are not needed at once. */
+        task_limit_fetches(t); /* Unlike these rows, pages are not needed at once. */
     }
     return k.is_complete;
 }
@@ -105,7 +109,7 @@ struct task *task_create(struct shard *s, const struct task_options *options)
     view_local_set_keeping(v, true);
     v->execution.pause = on_pause;
     v->execution.owner = t;
-    t->fiber = fiber_create(run, t);
+    t->fiber = (options->is_deep ? fiber_create_deep : fiber_create)(run, t);
     list_append(&s->tasks, &t->link);
     return t;
 }

@@ -17,6 +17,7 @@ struct task_options {
     struct shared *memory;   /* If this holds the command, it is shared instead of copied. */
     struct view_local *view; /* borrowed until task_destroy; it keeps rows until then */
     enum store_priority haste;
+    bool is_deep; /* The command may run a script. */
     /* Runs the command, which is decoded in shard->args, on the fiber. */
     void (*run)(struct task *t, const struct command *command, const struct entry_command *c);
     /* Says from the loop that the task can go on. The owner resumes it then, or later. */
@@ -49,6 +50,8 @@ void task_destroy(struct task *t);
 MUST_CHECK bool task_resume(struct task *t, uint64_t work_max);
 /* Puts a task to sleep until a later turn. */
 void task_sleep(struct task *t);
+/* For run(): makes each further fetch bring about TASK_FETCH_BYTES at most. */
+void task_limit_fetches(struct task *t);
 /* For run(): waits until the rows of all the command's keys are kept. False is as in view_pause. */
 MUST_CHECK bool task_keep_keys(struct task *t,
                                const struct command *command,

@@ -370,12 +370,13 @@ void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text)
 
 /*
  * The timeout error must be truthful (DUP-6, TXN-5). The outcome is unknown only if an open attempt
- * may still commit; that attempt then continues without its client (DUP-9).
+ * may still commit, or a leader still run a script; either then continues without its client
+ * (DUP-9).
  */
 static void deadline_passed(struct txn *t)
 {
     struct txn_attempt *attempt = t->attempt;
-    bool is_certain = true;
+    bool is_certain = t->plan.way != TXN_WAY_SCRIPT || t->plan.is_reading;
     if (attempt != NULL) {
         t->attempt = NULL;
         is_certain = txn_attempt_leave(attempt);
@@ -467,6 +468,9 @@ void txn_begin(struct txn *t)
         return;
     case TXN_WAY_GATEWAY:
         txn_read_rows(t);
+        return;
+    case TXN_WAY_SCRIPT:
+        txn_read_one(t, NULL);
         return;
     case TXN_WAY_WATCH:
         txn_read(t);

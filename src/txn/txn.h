@@ -37,8 +37,9 @@ struct txn_options {
     uint32_t group_count;
     const struct router_group *groups; /* borrowed for the manager's lifetime */
     uint32_t request_timeout_ms;
-    const uint32_t
-        *level; /* borrowed: the level that all nodes have confirmed; NULL for the first */
+    /* This is borrowed. It is the level that all nodes have confirmed; NULL means the first. */
+    const uint32_t *level;
+    struct scripts *scripts; /* borrowed; NULL if no script is ever submitted */
 };
 
 struct txn_manager *txn_create(struct env *env,

@@ -17,6 +17,8 @@
 
 /* A run may create this many extents, which is more than its limit on written bytes allows. */
 #define RUN_EXTENTS (UINT64_C(1) << 20)
+/* A script goes on for this many steps with guesses, to find more of its keys in one run. */
+#define GUESSED_STEPS_MAX 4u
 /* A long run goes on after this time. */
 #define RUN_PAUSE_MS 1u
 /*
@@ -77,13 +79,27 @@ static bool record_all(struct txn *t)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* Runs one command and appends its reply. Returns true if it failed and so changed nothing. */
+static bool writes_fit(const struct view *view)
+{
+    return container_of(view, const struct write_set, base)->written_bytes <=
+           LIMIT_TRANSACTION_ROWS_BYTES;
+}
+
+static enum command_result run_for_script(struct script_runner *runner, struct command_call *call)
+{
+    enum command_result result = call->command->handler(call);
+    (void)runner;
+    return writes_fit(call->view) ? result : COMMAND_NOT_CACHED;
+}
+
+/* Runs one command and appends its reply. Returns true if it failed. */
 static bool run_one(struct txn *t,
                     struct view *view,
                     const struct entry_command *c,
                     const struct bytes *args,
                     uint64_t seed)
 {
+    struct script_runner runner = {.scripts = t->m->options.scripts, .run = run_for_script};
     struct command_call call = {
         .command = command_by_id(c->id),
         .args = args,
@@ -95,11 +111,13 @@ static bool run_one(struct txn *t,
         .now_ms = t->recorded.now_ms,
         .seed = seed,
         .lookups = &t->lookups,
+        .runner = &runner,
         /* Replicas get only rows. The view knows if they may be pages, and the level if sets. */
         .level = txn_has_level(t->m, LEVEL_SETS) ? LEVEL_NEWEST : LEVEL_PAGES,
     };
     view_select(view, c->database);
     enum command_result result = call.command->handler(&call);
+    t->script_end = runner.end;
     return result == COMMAND_ERROR;
 }
 
@@ -131,12 +149,12 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
         size_t before = t->replies.size;
         bool has_failed = run_one(t, &write_set->base, &c, args, seed++);
         mem_free(args);
-        if (write_set->written_bytes > LIMIT_TRANSACTION_ROWS_BYTES ||
+        if (t->script_end == SCRIPT_STOPPED || !writes_fit(&write_set->base) ||
             t->replies.size > LIMIT_TRANSACTION_REPLIES_BYTES) {
             reached("txn: a run at the gateway becomes too large");
             return false;
         }
-        if (has_failed && t->is_strict) {
+        if (has_failed && (t->is_strict || t->script_end != SCRIPT_RETURNED)) {
             t->has_error = true;
             buf_drop_front(&t->replies, before);
         }
@@ -242,6 +260,9 @@ static bool is_too_large(const struct txn *t)
 static bool on_pause(struct execution *e)
 {
     struct txn *t = e->owner;
+    if (t->recorded.guesses && t->recorded.has_missed && ++t->guessed_steps > GUESSED_STEPS_MAX) {
+        return false;
+    }
     if (e->work <= e->work_max || !fiber_pause(t->fiber)) {
         return false;
     }
@@ -262,6 +283,9 @@ static void run(void *ctx)
         .owner = t,
     };
     t->recorded.base.execution = &execution;
+    t->recorded.guesses = t->plan.has_script;
+    t->guessed_steps = 0;
+    t->script_end = SCRIPT_RETURNED;
     t->recorded.is_damaged = !record_all(t);
     execution.has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
     forget_last_run(t);
@@ -317,7 +341,8 @@ static bool add_missed_keys(struct txn *t)
         return true;
     }
     reached("txn: a run at the gateway needs more keys");
-    t->key_runs++;
+    /* A script may need a run for each of its keys, without any of them being busy. */
+    t->key_runs += !t->plan.has_script || t->recorded.has_any_changed ? 1 : 0;
     txn_forget_reads(t);
     bool fits = plan_add_keys(&t->plan, t->m, &t->recorded.missed_keys);
     /* Reserving keys for a second time would wait for the first reservation. */
@@ -354,7 +379,8 @@ void txn_gateway_run(struct txn *t)
         return;
     }
     t->plan.seed = t->plan.seed != 0 ? t->plan.seed : env_random(t->m->env);
-    t->fiber = t->fiber != NULL ? t->fiber : fiber_create(run, t);
+    t->fiber = t->fiber != NULL ? t->fiber
+                                : (t->plan.has_script ? fiber_create_deep : fiber_create)(run, t);
     if (!fiber_resume(t->fiber)) {
         t->pause.fn = on_step;
         txn_due_set(t->m, &t->pause, RUN_PAUSE_MS);
@@ -367,6 +393,8 @@ void txn_gateway_run(struct txn *t)
                         TXN_NOT_EXECUTED,
                         "ERR the rows of these keys are too large, or make no sense; nothing was "
                         "executed");
+    } else if (t->script_end == SCRIPT_KILLED) {
+        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->replies));
     } else if (!add_missed_keys(t)) {
         resp_write_errorf(t->request->replies,
                           "ERR the transaction reads more than %u keys, or %u bytes of them; "
@@ -387,5 +415,5 @@ void txn_gateway_run(struct txn *t)
 void txn_gateway_answer(struct txn *t)
 {
     buf_take(t->request->replies, &t->replies);
-    txn_finish(t, t->has_error ? TXN_FAILED : TXN_COMMITTED);
+    txn_finish(t, txn_outcome_of_run(t));
 }

@@ -7,6 +7,7 @@
 #include "base/fiber.h"
 #include "base/level.h"
 #include "base/prng.h"
+#include "command/script.h"
 #include "keyspace/view_recorded.h"
 #include "router/fan_out_plan.h"
 #include "txn/txn.h"
@@ -84,6 +85,7 @@ enum txn_way {
     TXN_WAY_READ,    /* read-only over several groups: read, then validate (TXN-14) */
     TXN_WAY_VOTE,    /* each of several groups runs its own commands and votes */
     TXN_WAY_GATEWAY, /* a command cannot run in one group, so all run here */
+    TXN_WAY_SCRIPT,  /* the leader of the one group runs it; it may turn out to be GATEWAY */
     TXN_WAY_WATCH,   /* not a transaction: only reads the versions of keys */
     TXN_WAY_ERROR,   /* refused; the error is delivered in stream order */
 };
@@ -118,6 +120,7 @@ struct txn_plan {
     bool is_reading; /* no command writes or needs a log entry */
     bool has_whole;  /* some command works on whole databases */
     bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
+    bool has_script;
     uint8_t resp;
     uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
     uint32_t group_count;
@@ -126,7 +129,7 @@ struct txn_plan {
     struct plan_command *commands;
     size_t key_count;   /* keys of the commands plus watched keys */
     uint64_t key_bytes; /* encoded size of those keys */
-    struct buf flat;    /* for GATEWAY: all commands, concatenated */
+    struct buf flat;    /* for GATEWAY and SCRIPT: all commands, concatenated */
     struct buf error;   /* for ERROR: the reply */
     uint32_t *place_of; /* for WATCH: each key's index into `groups` */
 };
@@ -242,10 +245,12 @@ struct txn {
     bool has_effects;
     uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
     bool cannot_reserve;
-    uint64_t fetched_pages; /* for GATEWAY: its pages, if they are many; otherwise 0 */
-    unsigned key_runs;      /* for GATEWAY: runs that have missed keys since it last reserved */
-    bool fits;              /* for GATEWAY: the run stayed within the limits */
-    struct fiber *fiber;    /* for GATEWAY: runs the commands in steps, or NULL */
+    uint64_t fetched_pages;     /* for GATEWAY: its pages, if they are many; otherwise 0 */
+    unsigned key_runs;          /* for GATEWAY: runs that have missed keys since it last reserved */
+    bool fits;                  /* for GATEWAY: the run stayed within the limits */
+    enum script_end script_end; /* for GATEWAY: unless RETURNED, `replies` has only the error */
+    unsigned guessed_steps;     /* for GATEWAY: steps of the run since it first missed something */
+    struct fiber *fiber;        /* for GATEWAY: runs the commands in steps, or NULL */
 };
 
 /* ---- the manager ----------------------------------------------------------------------------- */
@@ -299,6 +304,15 @@ struct txn_manager {
 static inline bool txn_has_level(const struct txn_manager *m, enum level level)
 {
     return m->options.level != NULL && *m->options.level >= (uint32_t)level;
+}
+
+/* Returns the outcome of a transaction whose reads have been confirmed and whose writes commit. */
+static inline enum txn_outcome txn_outcome_of_run(const struct txn *t)
+{
+    if (t->script_end != SCRIPT_RETURNED) {
+        return TXN_NOT_EXECUTED;
+    }
+    return t->has_error ? TXN_FAILED : TXN_COMMITTED;
 }
 
 /* txn.c */
@@ -427,7 +441,10 @@ void txn_read(struct txn *t);
 void txn_read_rows(struct txn *t);
 /* Starts validation: reads the versions again, to compare them with each group's `expected`. */
 void txn_validate(struct txn *t);
-/* Sends EXEC, EXECREAD or VERSIONS to the plan's only group, in the client's stream. */
+/*
+ * Sends EXEC, EXECREAD or VERSIONS to the plan's only group, in the client's stream. SCRIPTRUN
+ * needs a barrier instead, because it may run again or come back, and so be overtaken.
+ */
 void txn_read_one(struct txn *t, struct router_stream *stream);
 /* Frees the readings, none of which may be busy. */
 void txn_forget_reads(struct txn *t);

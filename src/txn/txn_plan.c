@@ -164,6 +164,9 @@ static void find_groups(struct txn_plan *plan, struct txn_manager *m, const stru
     for (uint32_t g = 1; plan->has_whole && g <= m->options.group_count; g++) {
         include_group(plan, m, g);
     }
+    if (plan->has_script && m->options.group_count == 1) {
+        include_group(plan, m, 1); /* Whatever keys a script comes up with, they are there. */
+    }
     create_groups(plan, m, 0);
 }
 
@@ -337,6 +340,9 @@ static enum txn_way choose_way(const struct txn_plan *plan,
                                const struct txn_manager *m,
                                const struct txn_request *r)
 {
+    if (plan->has_script && plan->group_count == 1) {
+        return TXN_WAY_SCRIPT;
+    }
     for (size_t i = 0; i < r->command_count; i++) {
         if (runs_once(plan, &r->commands[i])) {
             return TXN_WAY_GATEWAY;
@@ -444,11 +450,13 @@ static bool is_reading(const struct txn_request *r)
     return true;
 }
 
-static void find_whole(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     for (size_t i = 0; i < r->command_count; i++) {
         plan->has_whole = plan->has_whole || whole_is(r->commands[i].command);
         plan->has_walk = plan->has_walk || whole_walks(r->commands[i].command);
+        plan->has_script =
+            plan->has_script || (r->commands[i].command->flags & COMMAND_SCRIPT) != 0;
     }
     plan->seed = plan->has_walk ? env_random(m->env) : 0;
 }
@@ -459,7 +467,7 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
     *plan = (struct txn_plan){.is_reading = is_reading(r), .resp = r->resp};
     buf_init(&plan->flat, SIZE_MAX / 2);
     buf_init(&plan->error, SIZE_MAX / 2);
-    find_whole(plan, m, r);
+    find_kinds(plan, m, r);
     find_groups(plan, m, r);
     for (size_t i = 0; i < r->watch_count; i++) {
         plan->watches_absent = plan->watches_absent || txn_version(r->watches[i].version) == 0;
@@ -469,7 +477,7 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
         plan->way = TXN_WAY_ERROR;
         return;
     }
-    if (plan->way == TXN_WAY_GATEWAY) {
+    if (plan->way == TXN_WAY_GATEWAY || plan->way == TXN_WAY_SCRIPT) {
         add_flat(plan, m, r);
     } else {
         plan->commands = mem_alloc_zero(r->command_count * sizeof plan->commands[0]);

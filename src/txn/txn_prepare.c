@@ -256,7 +256,7 @@ static enum verdict answer_commit(struct txn *t,
     static const char lost[] = "-UNKNOWNRESULT the transaction was executed; its replies are "
                                "lost\r\n";
     /* A strict transaction that failed at the gateway commits only its reads. */
-    *out_outcome = t->has_error ? TXN_FAILED : TXN_COMMITTED;
+    *out_outcome = txn_outcome_of_run(t);
     if (!write_replies(t, attempt)) {
         reached("txn: committed, and the replies are lost");
         buf_append_text(t->request->replies, lost);

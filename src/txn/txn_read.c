@@ -6,6 +6,7 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
+#include "shard/script_message.h"
 #include "txn/txn_internal.h"
 
 static void on_read(struct txn_exchange *e,
@@ -73,7 +74,13 @@ static void append_work(const struct txn *t,
         .compares = is_alone ? buf_bytes(&group->compares) : (struct bytes){0},
         .body = buf_bytes(&group->body),
     };
-    txn_append_work(out, &work);
+    if (t->plan.way == TXN_WAY_SCRIPT) {
+        work.command_count = (uint32_t)t->plan.command_count;
+        work.body = buf_bytes(&t->plan.flat);
+        script_request_append(out, &work);
+    } else {
+        txn_append_work(out, &work);
+    }
 }
 
 static void check_reads(struct txn *t);
@@ -151,6 +158,7 @@ void txn_read_rows(struct txn *t)
             ask(&t->readings[i], COMMAND_ID_ROWS, buf_bytes(argument));
         }
     }
+    check_reads(t); /* A script may have declared no key. */
 }
 
 void txn_validate(struct txn *t)
@@ -159,6 +167,7 @@ void txn_validate(struct txn *t)
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         ask_about_keys(t, i, COMMAND_ID_VERSIONS);
     }
+    check_reads(t); /* A script may have used no key. */
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -388,14 +397,16 @@ static bool write_one(struct txn *t, struct bytes replies)
 
 static void one_answered(struct txn *t, const struct txn_answer *answer)
 {
-    if (answer->state == TXN_STATE_NO_COMPARE) {
+    if (answer->state == TXN_STATE_NONE && t->plan.way == TXN_WAY_SCRIPT) {
+        t->plan.way = TXN_WAY_GATEWAY;
+        txn_begin(t);
+    } else if (answer->state == TXN_STATE_NO_COMPARE) {
         txn_finish(t, TXN_CHANGED);
     } else if (answer->state == TXN_STATE_NO_ERROR) {
         buf_append_bytes(t->request->replies, answer->replies);
         txn_finish(t, TXN_FAILED);
     } else if (answer->state == TXN_STATE_COMMITTED &&
-               answer->reply_count == t->plan.groups[0].command_count &&
-               write_one(t, answer->replies)) {
+               answer->reply_count == t->plan.command_count && write_one(t, answer->replies)) {
         txn_finish(t, TXN_COMMITTED);
     } else {
         reached("txn: an answer of the one group that does not fit");
@@ -411,6 +422,10 @@ static void on_one(struct txn_exchange *e, enum txn_result result, const struct 
     struct txn_reading *reading = container_of(e, struct txn_reading, exchange);
     struct txn *t = reading->t;
     t->reads_busy--;
+    if (t->phase == TXN_PHASE_ANSWERED) {
+        txn_release(t);
+        return;
+    }
     if (t->plan.way == TXN_WAY_WATCH) {
         if (is_read_good(reading, result, answer)) {
             check_reads(t);
@@ -425,7 +440,11 @@ static void on_one(struct txn_exchange *e, enum txn_result result, const struct 
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&e->reply));
         return;
     case TXN_RESULT_UNKNOWN:
-        if (t->plan.is_reading) {
+        if (t->plan.is_reading && t->plan.has_script) {
+            txn_finish_text(t,
+                            TXN_NOT_EXECUTED,
+                            "TRYAGAIN the group of the script has not answered in time");
+        } else if (t->plan.is_reading) {
             finish_strange(t);
         } else {
             txn_finish_text(t,
@@ -449,6 +468,7 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
         buf_append_bytes(argument, buf_bytes(&group->keys));
     } else {
         command = t->plan.is_reading ? COMMAND_ID_EXECREAD : COMMAND_ID_EXEC;
+        command = t->plan.way == TXN_WAY_SCRIPT ? COMMAND_ID_SCRIPTRUN : command;
         append_work(t, group, true, argument);
     }
     t->readings[0].exchange.done = on_one;

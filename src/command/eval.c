@@ -1,0 +1,251 @@
+/*
+ * EVAL, FCALL and their kind. The gateway has looked the program up and appended it as the last
+ * argument. The handler runs it, and gives each command that it calls to the script's runner.
+ */
+#include "base/level.h"
+#include "base/prng.h"
+#include "command/admin.h"
+#include "command/script.h"
+#include "protocol/resp_writer.h"
+
+#define KEYS_AT 3u
+#define MS_US 1000u
+
+static enum command_result eval_run(struct command_call *call);
+
+#define WRITE_NOTE "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE"
+#define READ_NOTE "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"
+#define SCRIPT_COMMAND(flag, key_access, key_note)                                                 \
+    .handler = eval_run, .semantics = 1, .level = LEVEL_SCRIPTS, .arity_min = 3, .arity_max = -1,  \
+    .flags = (flag) | COMMAND_SCRIPT | COMMAND_PREPARED | COMMAND_NO_SCRIPT | COMMAND_STALE_OK |   \
+             COMMAND_SKIP_MONITOR,                                                                 \
+    .policy = COMMAND_ONE_SHARD, .group = "scripting",                                             \
+    .keys = {.first = KEYS_AT,                                                                     \
+             .last = -1,                                                                           \
+             .step = 1,                                                                            \
+             .is_counted = true,                                                                   \
+             .access = (key_access),                                                               \
+             .note = (key_note)}
+
+const struct command command_table_eval[] = {
+    {
+        .name = "eval",
+        .id = COMMAND_ID_EVAL,
+        SCRIPT_COMMAND(COMMAND_WRITE, "RW access update", WRITE_NOTE),
+        .since = "2.6.0",
+        .complexity = "Depends on the script that is executed.",
+        .summary = "Execute a Lua script server side",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "eval_ro",
+        .id = COMMAND_ID_EVAL_RO,
+        SCRIPT_COMMAND(COMMAND_READ, "RO access", READ_NOTE),
+        .since = "7.0.0",
+        .complexity = "Depends on the script that is executed.",
+        .summary = "Execute a read-only Lua script server side",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "evalsha",
+        .id = COMMAND_ID_EVALSHA,
+        SCRIPT_COMMAND(COMMAND_WRITE, "RW access update", NULL),
+        .since = "2.6.0",
+        .complexity = "Depends on the script that is executed.",
+        .summary = "Execute a Lua script server side",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "evalsha_ro",
+        .id = COMMAND_ID_EVALSHA_RO,
+        SCRIPT_COMMAND(COMMAND_READ, "RO access", NULL),
+        .since = "7.0.0",
+        .complexity = "Depends on the script that is executed.",
+        .summary = "Execute a read-only Lua script server side",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "fcall",
+        .id = COMMAND_ID_FCALL,
+        SCRIPT_COMMAND(COMMAND_WRITE, "RW access update", WRITE_NOTE),
+        .since = "7.0.0",
+        .complexity = "Depends on the function that is executed.",
+        .summary = "Invoke a function",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "fcall_ro",
+        .id = COMMAND_ID_FCALL_RO,
+        SCRIPT_COMMAND(COMMAND_READ, "RO access", READ_NOTE),
+        .since = "7.0.0",
+        .complexity = "Depends on the function that is executed.",
+        .summary = "Invoke a read-only function",
+        .acl = "@slow @scripting",
+    },
+    {.name = NULL},
+};
+
+/* This is one run of a script. */
+struct evaluation {
+    struct script script;
+    struct command_call *call;
+    uint8_t database; /* SELECT changes it until the script ends. */
+    bool is_read_only;
+    uint64_t seed;
+};
+
+/* ---- the commands of a script ---------------------------------------------------------------- */
+
+static bool needs_no_node(const struct command *command)
+{
+    static const char *const names[] = {"ping", "echo", "select", "time"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(command->name, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns why the script may not call the command, which may be NULL; or NULL if it may. */
+static const char *problem_of(const struct evaluation *e,
+                              const struct command *command,
+                              size_t arg_count)
+{
+    if (command == NULL || (command->subcommands != NULL && arg_count > 1)) {
+        return "ERR Unknown Redis command called from script";
+    }
+    if (!command_arity_fits(command, arg_count) || command->handler == NULL) {
+        return "ERR Wrong number of args calling Redis command from script";
+    }
+    if ((command->flags & (COMMAND_NO_SCRIPT | COMMAND_REFUSED)) != 0) {
+        return "ERR This Redis command is not allowed from script";
+    }
+    if (e->is_read_only && (command->flags & COMMAND_WRITE) != 0) {
+        return "ERR Write commands are not allowed from read-only scripts.";
+    }
+    if (command->policy == COMMAND_LOCAL) {
+        return needs_no_node(command) ? NULL
+                                      : "ERR This Redis command is not allowed from script, which "
+                                        "may run on any node; call it outside the script";
+    }
+    return command->keys.first != 0 ? NULL
+                                    : "ERR This Redis command is not allowed from script, because "
+                                      "whole databases have no version; call it outside the script";
+}
+
+/* The arguments of a client are checked as they are parsed; those of a script are checked here. */
+static bool sizes_fit(const struct bytes *args, size_t arg_count, struct buf *reply)
+{
+    for (size_t i = 0; i < arg_count; i++) {
+        if (args[i].size > LIMIT_VALUE_BYTES) {
+            resp_write_errorf(reply, "ERR argument is longer than %u bytes", LIMIT_VALUE_BYTES);
+            return false;
+        }
+    }
+    return true;
+}
+
+static uint64_t wall_us(void *env)
+{
+    return env_wall_ms(env) * MS_US;
+}
+
+static void run_local(struct evaluation *e, struct command_call *call)
+{
+    struct command_admin admin = {.wall_us = wall_us, .owner = e->script.scripts->env};
+    struct command_server server = {.admin = &admin};
+    struct client client = {.resp = call->resp, .database = e->database};
+    call->server = &server;
+    call->client = &client;
+    (void)call->command->handler(call);
+    call->server = NULL;
+    call->client = NULL;
+    e->database = client.database;
+}
+
+static bool on_call(struct sandbox_host *host,
+                    const struct bytes *args,
+                    size_t arg_count,
+                    uint8_t resp,
+                    struct buf *reply)
+{
+    struct evaluation *e = container_of(host, struct evaluation, script.host);
+    struct command_call call = *e->call;
+    const struct command *command = command_find(args, arg_count);
+    const char *problem = problem_of(e, command, arg_count);
+    if (!host->spend(host, WORK_PAGE)) {
+        return false;
+    }
+    if (problem != NULL) {
+        resp_write_error(reply, problem);
+        return true;
+    }
+    if (!sizes_fit(args, arg_count, reply) || !command_keys_fit(command, args, arg_count, reply)) {
+        return true;
+    }
+    call.command = command_variant(command, args, arg_count);
+    call.args = args;
+    call.arg_count = arg_count;
+    call.resp = resp;
+    call.reply = reply;
+    call.database = e->database;
+    call.seed = e->seed++;
+    if (command->policy == COMMAND_LOCAL) {
+        run_local(e, &call);
+        return true;
+    }
+    view_select(call.view, call.database);
+    return call.runner->run(call.runner, &call) != COMMAND_NOT_CACHED;
+}
+
+/* ---- the script ------------------------------------------------------------------------------ */
+
+static enum command_result run(struct command_call *call,
+                               const struct sandbox_input *input,
+                               unsigned flags)
+{
+    struct evaluation e = {
+        .call = call,
+        .database = call->database,
+        .is_read_only =
+            (call->command->flags & COMMAND_READ) != 0 || (flags & SANDBOX_NO_WRITES) != 0,
+        .seed = prng_mix(call->seed),
+    };
+    struct scripts *scripts = call->runner->scripts;
+    enum sandbox_result result = SANDBOX_STOPPED;
+    if (script_begin(&e.script, scripts, call->view)) {
+        e.script.host.call = on_call;
+        e.script.function = input->program.function;
+        e.script.args = call->args;
+        e.script.arg_count = call->arg_count - 1;
+        result = sandbox_run(scripts->sandbox, &e.script.host, input, call->reply);
+    }
+    call->runner->end = script_end(&e.script, result, call->reply);
+    if (call->runner->end == SCRIPT_STOPPED) {
+        return COMMAND_NOT_CACHED;
+    }
+    return result == SANDBOX_DONE ? COMMAND_DONE : COMMAND_ERROR;
+}
+
+static enum command_result eval_run(struct command_call *call)
+{
+    struct bytes prepared = call->args[call->arg_count - 1];
+    struct sandbox_input input = {.resp = call->resp, .seed = call->seed};
+    unsigned flags = 0;
+    if (script_is_refusal(prepared)) {
+        buf_append_bytes(call->reply, prepared);
+        return COMMAND_ERROR;
+    }
+    if (call->arg_count <= KEYS_AT || !script_program_read(prepared, &input.program, &flags)) {
+        return command_fail(call, "ERR malformed script");
+    }
+    if (script_brings_text(call->command)) {
+        input.program.text = call->args[1];
+    }
+    input.keys = call->args + KEYS_AT;
+    input.key_count = command_key_count(call->command, call->args, call->arg_count - 1);
+    input.args = input.keys + input.key_count;
+    input.arg_count = call->arg_count - 1 - KEYS_AT - input.key_count;
+    return run(call, &input, flags);
+}

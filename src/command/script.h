@@ -1,0 +1,101 @@
+/*
+ * This module decides when the scripts of a node pause and when they must end. It also encodes the
+ * program that the gateway appends to EVAL and its kind.
+ *
+ * A script is the one thing that asks a clock how long it has worked, because no count of steps
+ * bounds what Lua can do. That is safe: it runs once, and only its writes are logged (SCRIPT-1).
+ */
+#ifndef COMMAND_SCRIPT_H
+#define COMMAND_SCRIPT_H
+
+#include "base/list.h"
+#include "command/command.h"
+#include "env/env.h"
+#include "sandbox/sandbox.h"
+
+/* At most this many scripts of a node are paused at a time. Others that may pause wait for them. */
+#define SCRIPTS_RUNNING_MAX 128u
+/* KILL spares a script for this long, as it may only be waiting for a page. */
+#define SCRIPT_KILL_AGE_MS 20u
+
+/* Each node has one of these. */
+struct scripts {
+    struct env *env;
+    struct sandbox *sandbox;
+    uint32_t time_limit_ms;
+    struct list running; /* struct script, oldest first */
+    uint32_t running_count;
+};
+
+/* A script may run for half of the request timeout, so that its error arrives in time. */
+void scripts_init(struct scripts *s, struct env *env, uint32_t request_timeout_ms);
+/* No script may be running. The struct may be all zeros. */
+void scripts_deinit(struct scripts *s);
+/* Ends the running functions, or the other scripts. Returns false if there are none. */
+bool scripts_kill(struct scripts *s, bool are_functions);
+
+/* ---- one script ------------------------------------------------------------------------------ */
+
+enum script_end {
+    SCRIPT_RETURNED, /* It has replied, perhaps with an error, and its writes stand. */
+    SCRIPT_STOPPED,  /* The view or the runner could not go on. There is no reply. */
+    /* After these two, the reply is an error, and the whole transaction must have no effect. */
+    SCRIPT_OVER_LIMIT,
+    SCRIPT_KILLED, /* by KILL or for its time */
+};
+
+struct script {
+    struct sandbox_host host; /* script_begin sets all callbacks but `call`. */
+    struct scripts *scripts;
+    uint64_t started_us;
+    /* For FUNCTION STATS, the owner may borrow the function's name and the command to these. */
+    struct bytes function;
+    const struct bytes *args;
+    size_t arg_count;
+    /* private */
+    struct list link; /* in scripts.running */
+    struct view *view;
+    uint64_t step_us; /* when the current step began */
+    uint64_t step_work;
+    bool is_killed;
+    bool is_out_of_time;
+};
+
+/*
+ * These enclose a call of the sandbox, whose work goes to the view. If script_begin returns false,
+ * skip that call and pass SANDBOX_STOPPED. script_end writes the error of a killed script.
+ */
+MUST_CHECK bool script_begin(struct script *script, struct scripts *scripts, struct view *view);
+enum script_end script_end(struct script *script, enum sandbox_result result, struct buf *reply);
+/* Returns the function that has been running longest, or NULL. */
+const struct script *scripts_oldest_function(const struct scripts *s);
+
+/* Whoever runs a COMMAND_SCRIPT provides this: the leader of its keys, or the gateway. */
+struct script_runner {
+    struct scripts *scripts;
+    /* Runs a command on keys that the script has called. NOT_CACHED stops the script. */
+    enum command_result (*run)(struct script_runner *r, struct command_call *call);
+    enum script_end end; /* of the last script */
+};
+
+/* ---- the prepared argument ------------------------------------------------------------------- */
+
+/* Returns true for EVAL and EVAL_RO, whose program has no text because args[1] is that. */
+static inline bool script_brings_text(const struct command *command)
+{
+    return command->id == COMMAND_ID_EVAL || command->id == COMMAND_ID_EVAL_RO;
+}
+
+/* In place of a program, the argument may be the error reply that the command is to give. */
+static inline bool script_is_refusal(struct bytes prepared)
+{
+    return prepared.size > 0 && prepared.data[0] == '-';
+}
+
+void script_program_append(struct buf *out, const struct sandbox_program *program, unsigned flags);
+/* The program borrows from the argument. Returns false if that is malformed. */
+MUST_CHECK bool script_program_read(struct bytes prepared,
+                                    struct sandbox_program *out_program,
+                                    unsigned *out_flags);
+
+#endif

@@ -1,0 +1,266 @@
+/*
+ * SCRIPT and FUNCTION. Their subcommands wait for other nodes, which no handler can do. So the
+ * gateway's catalog carries them out beforehand, and the handler passes its reply on.
+ */
+#include "base/level.h"
+#include "command/help.h"
+
+static enum command_result prepared_run(struct command_call *call);
+static enum command_result script_help_run(struct command_call *call);
+static enum command_result function_help_run(struct command_call *call);
+
+#define PREPARED(parent, more)                                                                     \
+    .container = (parent), .handler = prepared_run, .level = LEVEL_SCRIPTS,                        \
+    .flags = COMMAND_PREPARED | COMMAND_NO_SCRIPT | (more), .group = "scripting"
+
+static const struct command script_subcommands[] = {
+    {
+        .name = "debug",
+        PREPARED("script", 0),
+        .arity_min = 3,
+        .arity_max = 3,
+        .since = "3.2.0",
+        .complexity = "O(1)",
+        .summary = "Set the debug mode for executed scripts.",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "exists",
+        PREPARED("script", 0),
+        .arity_min = 3,
+        .arity_max = -1,
+        .since = "2.6.0",
+        .complexity = "O(N) with N being the number of scripts to check (so checking a single "
+                      "script is an O(1) operation).",
+        .summary = "Check existence of scripts in the script cache.",
+        .acl = "@slow @scripting",
+        .tips = "request_policy:all_shards response_policy:agg_logical_and",
+    },
+    {
+        .name = "flush",
+        PREPARED("script", 0),
+        .arity_min = 2,
+        .arity_max = -1,
+        .since = "2.6.0",
+        .complexity = "O(N) with N being the number of scripts in cache",
+        .summary = "Remove all the scripts from the script cache.",
+        .acl = "@slow @scripting",
+        .tips = "request_policy:all_nodes response_policy:all_succeeded",
+    },
+    {
+        .name = "help",
+        .container = "script",
+        .handler = script_help_run,
+        .flags = COMMAND_STALE_OK,
+        .group = "scripting",
+        .arity_min = 2,
+        .arity_max = 2,
+        .since = "5.0.0",
+        .complexity = "O(1)",
+        .summary = "Show helpful text about the different subcommands",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "kill",
+        PREPARED("script", COMMAND_ALLOW_BUSY),
+        .arity_min = 2,
+        .arity_max = 2,
+        .since = "2.6.0",
+        .complexity = "O(1)",
+        .summary = "Kill the script currently in execution.",
+        .acl = "@slow @scripting",
+        .tips = "request_policy:all_shards response_policy:one_succeeded",
+    },
+    {
+        .name = "load",
+        PREPARED("script", COMMAND_STALE_OK),
+        .arity_min = 3,
+        .arity_max = 3,
+        .since = "2.6.0",
+        .complexity = "O(N) with N being the length in bytes of the script body.",
+        .summary = "Load the specified Lua script into the script cache.",
+        .acl = "@slow @scripting",
+        .tips = "request_policy:all_nodes response_policy:all_succeeded",
+    },
+    {.name = NULL},
+};
+
+static const struct command function_subcommands[] = {
+    {
+        .name = "delete",
+        PREPARED("function", COMMAND_WRITE),
+        .arity_min = 3,
+        .arity_max = 3,
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary = "Delete a function by name",
+        .acl = "@write @slow @scripting",
+        .tips = "request_policy:all_shards response_policy:all_succeeded",
+    },
+    {
+        .name = "dump",
+        PREPARED("function", 0),
+        .arity_min = 2,
+        .arity_max = 2,
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the number of functions",
+        .summary = "Dump all functions into a serialized binary payload",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "flush",
+        PREPARED("function", COMMAND_WRITE),
+        .arity_min = 2,
+        .arity_max = -1,
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the number of functions deleted",
+        .summary = "Deleting all functions",
+        .acl = "@write @slow @scripting",
+        .tips = "request_policy:all_shards response_policy:all_succeeded",
+    },
+    {
+        .name = "help",
+        .container = "function",
+        .handler = function_help_run,
+        .flags = COMMAND_STALE_OK,
+        .group = "scripting",
+        .arity_min = 2,
+        .arity_max = 2,
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary = "Show helpful text about the different subcommands",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "kill",
+        PREPARED("function", COMMAND_ALLOW_BUSY),
+        .arity_min = 2,
+        .arity_max = 2,
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary = "Kill the function currently in execution.",
+        .acl = "@slow @scripting",
+        .tips = "request_policy:all_shards response_policy:one_succeeded",
+    },
+    {
+        .name = "list",
+        PREPARED("function", 0),
+        .arity_min = 2,
+        .arity_max = -1,
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the number of functions",
+        .summary = "List information about all the functions",
+        .acl = "@slow @scripting",
+        .tips = "nondeterministic_output_order",
+    },
+    {
+        .name = "load",
+        PREPARED("function", COMMAND_WRITE | COMMAND_GROWS),
+        .arity_min = 3,
+        .arity_max = -1,
+        .since = "7.0.0",
+        .complexity = "O(1) (considering compilation time is redundant)",
+        .summary = "Create a function with the given arguments (name, code, description)",
+        .acl = "@write @slow @scripting",
+        .tips = "request_policy:all_shards response_policy:all_succeeded",
+    },
+    {
+        .name = "restore",
+        PREPARED("function", COMMAND_WRITE | COMMAND_GROWS),
+        .arity_min = 3,
+        .arity_max = -1,
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the number of functions on the payload",
+        .summary = "Restore all the functions on the given payload",
+        .acl = "@write @slow @scripting",
+        .tips = "request_policy:all_shards response_policy:all_succeeded",
+    },
+    {
+        .name = "stats",
+        PREPARED("function", COMMAND_ALLOW_BUSY),
+        .arity_min = 2,
+        .arity_max = 2,
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary =
+            "Return information about the function currently running (name, description, duration)",
+        .acl = "@slow @scripting",
+        .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+    },
+    {.name = NULL},
+};
+
+const struct command command_table_script_admin[] = {
+    {
+        .name = "script",
+        .subcommands = script_subcommands,
+        .arity_min = 2,
+        .arity_max = -1,
+        .group = "scripting",
+        .since = "2.6.0",
+        .complexity = "Depends on subcommand.",
+        .summary = "A container for Lua scripts management commands",
+        .acl = "@slow",
+    },
+    {
+        .name = "function",
+        .subcommands = function_subcommands,
+        .arity_min = 2,
+        .arity_max = -1,
+        .group = "scripting",
+        .since = "7.0.0",
+        .complexity = "Depends on subcommand.",
+        .summary = "A container for function commands",
+        .acl = "@slow",
+    },
+    {.name = NULL},
+};
+
+static enum command_result prepared_run(struct command_call *call)
+{
+    buf_append_bytes(call->reply, call->args[call->arg_count - 1]);
+    return COMMAND_DONE;
+}
+
+static enum command_result script_help_run(struct command_call *call)
+{
+    static const char *const lines[] = {
+        "DEBUG NO",
+        "    Does nothing, because there is no debugger.",
+        "EXISTS <sha1> [<sha1> ...]",
+        "    Tell for each digest whether EVALSHA would find its script.",
+        "FLUSH [ASYNC|SYNC]",
+        "    Forget all scripts, on all nodes.",
+        "KILL",
+        "    End the scripts that are running on any node. They change nothing.",
+        "LOAD <script>",
+        "    Store a script in the cluster without running it, and return its digest.",
+        NULL,
+    };
+    return command_help(call, lines);
+}
+
+static enum command_result function_help_run(struct command_call *call)
+{
+    static const char *const lines[] = {
+        "LOAD [REPLACE] <code>",
+        "    Store a library in the cluster, and return its name.",
+        "DELETE <library>",
+        "    Delete a library with its functions.",
+        "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
+        "    Describe the libraries and their functions.",
+        "STATS",
+        "    Count libraries and functions, and show one that is running on this node.",
+        "KILL",
+        "    End the functions that are running on any node. They change nothing.",
+        "FLUSH [ASYNC|SYNC]",
+        "    Delete all libraries.",
+        "DUMP",
+        "    Return all libraries as a payload for RESTORE.",
+        "RESTORE <payload> [FLUSH|APPEND|REPLACE]",
+        "    Load the libraries of a payload: instead of all others, beside them (the default),",
+        "    or instead of those with the same names.",
+        NULL,
+    };
+    return command_help(call, lines);
+}
