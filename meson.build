@@ -114,6 +114,7 @@ subdir('src/command')
 subdir('src/shard')
 subdir('src/router')
 subdir('src/txn')
+subdir('src/catalog')
 subdir('src/server')
 subdir('src/node')
 

@@ -21,6 +21,7 @@ enum message_kind {
     /* From LEVEL_READS on, followers ask their leader for a read index (read_index.h). */
     MESSAGE_READ_INDEX = 10,
     MESSAGE_READ_INDEX_RESULT = 11,
+    MESSAGE_SCRIPTS = 12, /* catalog: a question about scripts or its answer (LEVEL_SCRIPTS) */
 };
 
 /* A message names its group and both replica ids. Any other replica drops it (MOVE-1). */

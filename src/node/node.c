@@ -53,6 +53,7 @@ static void close_all(struct node *node)
         snapshots_stop(node->snapshots);
     }
     txn_stop(node->txn);
+    catalog_stop(node->catalog);
     router_stop(node->router);
     server_close_all(&node->server);
     peers_close(node->peers, on_peers_closed, node);
@@ -357,8 +358,22 @@ static void create_txn(struct node *node)
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
         .level = &node->level,
+        .scripts = &node->scripts,
     };
     node->txn = txn_create(node->env, node->router, &node->stats, &options);
+}
+
+static void create_catalog(struct node *node)
+{
+    struct catalog_options options = {
+        .env = node->env,
+        .router = node->router,
+        .peers = node->peers,
+        .scripts = &node->scripts,
+        .node_count = node->node_count,
+    };
+    scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
+    node->catalog = catalog_create(&options);
 }
 
 static enum status start_server(struct node *node, struct error *error)
@@ -368,6 +383,7 @@ static enum status start_server(struct node *node, struct error *error)
         .listen_also = node->options.listen_also,
         .buffer_memory = node->options.buffer_memory,
         .txn = node->txn,
+        .catalog = node->catalog,
     };
     struct command_server facts = {
         .info = write_info,
@@ -407,6 +423,7 @@ static enum status open_all(struct node *node, struct error *error)
     }
     create_router(node);
     create_txn(node);
+    create_catalog(node);
     s = start_server(node, error);
     return s == STATUS_OK ? peers_start(node->peers, error) : s;
 }
@@ -470,6 +487,8 @@ void node_destroy(struct node *node)
     if (node->server.env != NULL) {
         server_deinit(&node->server);
     }
+    catalog_destroy(node->catalog);
+    scripts_deinit(&node->scripts);
     read_index_destroy(node->read_index);
     read_rounds_destroy(node->rounds);
     /* This must precede store_deinit, as it holds resources of the store. */

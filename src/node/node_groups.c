@@ -81,6 +81,7 @@ static void create_group(struct node *node, uint16_t number, struct router_group
         .space = node_group_space,
         .owner = node,
         .snapshots = node->snapshots,
+        .scripts = &node->scripts,
         .level_newest = node_level_newest(node),
         .step_work = node->options.step_work,
         .is_expiring = &node->settings.is_expiring,
@@ -372,6 +373,8 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return node_status_receive(node, from, message);
     case MESSAGE_SNAPSHOT:
         return receive_snapshot(node, from, message);
+    case MESSAGE_SCRIPTS:
+        return catalog_received(node->catalog, from, message);
     case MESSAGE_BOOTSTRAP:
         break;
     }
@@ -410,6 +413,7 @@ static void on_connected(void *owner, const struct peer_hello *hello)
     bootstrap_connected(&node->bootstrap, hello->number);
     read_rounds_connected(node->rounds, hello->number);
     router_connected(node->router, hello->number);
+    catalog_connected(node->catalog);
     node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
     if (node->has_started_groups) {
         node_status_send(node, hello->number);

@@ -207,6 +207,8 @@ struct node {
     struct message_entries entries; /* scratch */
     struct router *router;
     struct txn_manager *txn;
+    struct scripts scripts;
+    struct catalog *catalog;
     struct server server;
     struct announcement announcement;
 

@@ -12,15 +12,16 @@ server_lib = static_library(
         'session_level.c',
         'session_monitor.c',
         'session_multi.c',
+        'session_prepare.c',
         'session_reply.c',
         'session_txn.c',
         'watch_list.c',
     ),
     include_directories: root_inc,
-    dependencies: [txn_dep],
+    dependencies: [txn_dep, catalog_dep],
 )
 server_dep = declare_dependency(
     link_with: server_lib,
     include_directories: root_inc,
-    dependencies: [txn_dep],
+    dependencies: [txn_dep, catalog_dep],
 )

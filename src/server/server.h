@@ -10,6 +10,7 @@
 #define SERVER_SERVER_H
 
 #include "base/stat.h"
+#include "catalog/catalog.h"
 #include "command/clients.h"
 #include "command/command.h"
 #include "command/command_stats.h"
@@ -27,6 +28,7 @@ struct server_options {
     const char *const *listen_also; /* NULL-terminated further addresses, or NULL; borrowed */
     uint64_t buffer_memory;         /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
     struct txn_manager *txn;        /* borrowed */
+    struct catalog *catalog;        /* borrowed; needed from LEVEL_SCRIPTS on */
 };
 
 struct server_listener {

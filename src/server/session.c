@@ -38,6 +38,7 @@ void session_accept(struct server *s, struct env_conn *conn, const char *peer, c
     output_init(&session->output);
     router_stream_init(&session->stream);
     session_multi_init(&session->multi);
+    session_prepare_init(session);
     list_init(&session->requests);
     list_init(&session->dirty_link);
     list_init(&session->monitor_link);
@@ -61,6 +62,7 @@ void session_destroy(struct session *session)
     list_remove(&session->monitor_link);
     client_deinit(&session->client);
     session_multi_deinit(&session->multi);
+    session_prepare_deinit(session);
     resp_parser_deinit(&session->parser);
     input_clear(&session->input);
     output_clear(&session->output);
@@ -147,7 +149,8 @@ void session_evict(struct session *session)
     session->is_gone = true;
     session->evicted_us = env_now_us(s->env);
     input_clear(&session->input);
-    bool was_all_told = !output_drop_waiting(&session->output) && session->request_count == 0;
+    bool was_all_told = !output_drop_waiting(&session->output) && session->request_count == 0 &&
+                        session->preparation.state == PREPARATION_NONE;
     session_monitor_stop(session);
     session_multi_forget(session);
     session_cut(session,

@@ -223,6 +223,63 @@ static bool gather(struct session_request *r,
     return true;
 }
 
+static bool is_queued(const struct session *session, const struct command *command)
+{
+    return session->client.is_multi && (command->flags & COMMAND_NOT_QUEUED) == 0;
+}
+
+/* Returns false if the command has to wait and must be run again. */
+static bool start(struct session_request *r,
+                  const struct command *command,
+                  const struct bytes *args,
+                  size_t arg_count)
+{
+    struct session *session = r->session;
+    if (is_queued(session, command)) {
+        return gather(r, command, args, arg_count);
+    }
+    r->command = command;
+    take_note(r, args, command_own_arg_count(command, arg_count));
+    if (command->policy != COMMAND_LOCAL) {
+        submit(r, command, args, arg_count);
+    } else if (!run_local(r, command, args, arg_count)) {
+        return false;
+    }
+    if (!session->is_closing) { /* closing has freed the arguments */
+        /* This must be the last use of the arguments, because it may close this connection. */
+        session_monitor_feed(session, command, args, arg_count);
+    }
+    return true;
+}
+
+/* Works like start. What MULTI refuses must not be prepared, because that would carry it out. */
+static bool prepare_and_start(struct session_request *r,
+                              const struct command *command,
+                              const struct bytes *args,
+                              size_t arg_count)
+{
+    struct session *session = r->session;
+    if (is_queued(session, command) && catalog_has_effect(command)) {
+        return gather(r, command, args, arg_count);
+    }
+    const struct bytes *prepared = session_prepare(session, command, args, arg_count);
+    if (prepared == NULL) {
+        session_request_release(r);
+        return false;
+    }
+    if (script_is_refusal(prepared[arg_count]) && !is_queued(session, command)) {
+        r->command = command;
+        r->started_us = session->taken_us;
+        buf_append_bytes(&r->reply, prepared[arg_count]);
+        mind_client(r, session->client.is_monitor);
+        session_finish(r, env_now_us(session->server->env));
+    } else {
+        (void)start(r, command, prepared, arg_count + 1);
+    }
+    session_prepare_end(session);
+    return true;
+}
+
 /* Returns false if the command has to wait and must be run again. */
 static bool run_command(struct session *session, const struct bytes *args, size_t arg_count)
 {
@@ -246,21 +303,10 @@ static bool run_command(struct session *session, const struct bytes *args, size_
         session->is_postponed = true;
         return false;
     }
-    if (session->client.is_multi && (command->flags & COMMAND_NOT_QUEUED) == 0) {
-        return gather(r, command, args, arg_count);
+    if ((command->flags & COMMAND_PREPARED) != 0) {
+        return prepare_and_start(r, command, args, arg_count);
     }
-    r->command = command;
-    take_note(r, args, arg_count);
-    if (command->policy != COMMAND_LOCAL) {
-        submit(r, command, args, arg_count);
-    } else if (!run_local(r, command, args, arg_count)) {
-        return false;
-    }
-    if (!session->is_closing) { /* closing has freed the arguments */
-        /* This must be the last use of the arguments, because it may close this connection. */
-        session_monitor_feed(session, command, args, arg_count);
-    }
-    return true;
+    return start(r, command, args, arg_count);
 }
 
 /* Reports a protocol error, which is the connection's last reply. */
@@ -279,7 +325,8 @@ static void refuse_input(struct session *session)
 bool session_is_waiting(const struct session *session)
 {
     return session->is_postponed || session->sleeper != NULL ||
-           session->level_wait == LEVEL_WAIT_WAITING;
+           session->level_wait == LEVEL_WAIT_WAITING ||
+           session->preparation.state == PREPARATION_WAITING;
 }
 
 static bool can_take_more(const struct session *session)

@@ -26,7 +26,7 @@ void session_run_handler(struct session *session,
 /* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
 void session_finish_local(struct session_request *r);
 bool session_has_unrun_input(const struct session *session);
-/* Returns whether the connection sleeps, or waits for the level or the end of CLIENT PAUSE. */
+/* Returns whether the connection sleeps, or waits for level, catalog or CLIENT PAUSE. */
 bool session_is_waiting(const struct session *session);
 void session_sleep_due(struct env_timer *timer);
 
@@ -36,6 +36,19 @@ bool session_level_awaits(struct session *session, const struct command *command
 void session_level_end_wait(struct session *session);
 /* If the command's level is not confirmed, writes the error reply and returns false. */
 bool server_level_permits(const struct server *s, const struct command *command, struct buf *reply);
+
+/* session_prepare.c */
+void session_prepare_init(struct session *session);
+void session_prepare_deinit(struct session *session);
+/*
+ * Returns the arguments with the prepared one behind them, valid until session_prepare_end. NULL
+ * means that the command has to wait, and must be run again.
+ */
+const struct bytes *session_prepare(struct session *session,
+                                    const struct command *command,
+                                    const struct bytes *args,
+                                    size_t arg_count);
+void session_prepare_end(struct session *session);
 
 /* session_reply.c */
 static inline struct session_request *session_request_of(struct list *link)

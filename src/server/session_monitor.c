@@ -111,7 +111,7 @@ void session_monitor_feed(struct session *from,
         (command->flags & (COMMAND_ADMIN | COMMAND_SKIP_MONITOR)) != 0) {
         return;
     }
-    write_line(from, command, args, arg_count, &s->monitor_line);
+    write_line(from, command, args, command_own_arg_count(command, arg_count), &s->monitor_line);
     struct list *next = NULL;
     for (struct list *link = s->monitors.next; link != &s->monitors; link = next) {
         next = link->next; /* give_line may close and unlink this monitor */

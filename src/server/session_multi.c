@@ -96,7 +96,8 @@ static const char *refuse(const struct session *session,
                           const struct bytes *args)
 {
     const char *why = NULL;
-    if ((command->flags & COMMAND_NO_MULTI) != 0) {
+    if ((command->flags & COMMAND_NO_MULTI) != 0 ||
+        ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command))) {
         return "ERR Command not allowed inside a transaction";
     }
     if ((command->flags & COMMAND_REFUSED) != 0) {

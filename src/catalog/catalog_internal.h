@@ -1,0 +1,131 @@
+/* The files of src/catalog share these definitions. Other rooms must not include this header. */
+#ifndef CATALOG_CATALOG_INTERNAL_H
+#define CATALOG_CATALOG_INTERNAL_H
+
+#include "base/fiber.h"
+#include "catalog/catalog.h"
+#include "catalog/libraries.h"
+#include "catalog/texts.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+
+struct catalog {
+    struct catalog_options options;
+    struct list jobs;
+    struct texts seen;   /* came by EVAL, and may exist nowhere else */
+    struct texts loaded; /* copies of what SCRIPT LOAD has stored */
+    uint64_t flushes;    /* how often those have been forgotten */
+    struct libraries libraries;
+    int64_t libraries_version;
+    bool is_stopped; /* No job may use the env or the router any more. */
+};
+
+/* These numbers are sent between nodes, so only append to them. */
+enum catalog_question {
+    CATALOG_FIND = 1, /* Who has the text of this digest? */
+    CATALOG_FORGET = 2,
+    CATALOG_KILL_SCRIPTS = 3,
+    CATALOG_KILL_FUNCTIONS = 4,
+};
+
+/*
+ * A job prepares one command. It runs on a fiber, so it reads as one function although it waits for
+ * other nodes. Each call that waits returns false if the job must end at once; the reply is then
+ * complete. Nothing that was borrowed from the catalog is valid after such a call.
+ */
+struct catalog_job {
+    struct list link; /* in catalog.jobs */
+    struct catalog *catalog;
+    struct catalog_request *request; /* NULL once it is cancelled */
+    const struct command *command;
+    struct bytes *args;
+    size_t arg_count;
+    uint8_t resp;
+    struct buf out; /* what the request gets */
+    uint64_t deadline_us;
+    struct view view;  /* only takes the job's work */
+    struct buf answer; /* of the metadata group, or the first yes of a peer */
+    /* private */
+    struct buf arg_bytes;
+    struct execution execution;
+    struct fiber *fiber;
+    struct env_timer timer;
+    struct router_stream stream;
+    struct router_request route;
+    uint64_t ticket;  /* of the open question to the peers, or 0 */
+    uint32_t awaited; /* peers that have not answered it */
+    bool has_yes;
+};
+
+/* catalog.c */
+/* Writes an error reply and returns false. */
+bool job_fail(struct catalog_job *job, const char *text);
+/* Returns false, with an error reply, once the request timeout has passed. */
+MUST_CHECK bool job_has_time(struct catalog_job *job);
+/* Waits for this time, or until job_wake. */
+MUST_CHECK bool job_sleep(struct catalog_job *job, uint64_t delay_ms);
+/* Lets a sleeping job go on. It may be freed afterwards. */
+void job_wake(struct catalog_job *job);
+/*
+ * Runs a command on a hash of the metadata group; `args` follow its key. The value borrows from
+ * job->answer. An error of the group becomes the job's reply.
+ */
+MUST_CHECK bool job_ask_metadata(struct catalog_job *job,
+                                 enum command_id id,
+                                 const char *key,
+                                 const struct bytes args[2],
+                                 struct resp_value *out_value);
+/* Returns false, with an error reply, if a script or a library is longer than it may be. */
+MUST_CHECK bool job_text_fits(struct catalog_job *job, struct bytes text);
+/* Returns true if the arguments from the third on are those that FLUSH takes. */
+bool job_has_flush_mode(const struct catalog_job *job);
+
+/* catalog_peers.c */
+/*
+ * Asks this node and all connected ones. Afterwards job->has_yes says if one has said yes. FIND
+ * ends with the first yes, whose text is then in job->answer.
+ */
+MUST_CHECK bool job_ask_nodes(struct catalog_job *job,
+                              enum catalog_question question,
+                              struct bytes about);
+void catalog_kill(struct catalog_job *job);
+
+/* catalog_scripts.c */
+/* Returns the error for the number of keys in args[2], or NULL. */
+const char *catalog_key_count_problem(const struct bytes *args, size_t arg_count);
+/* Prepares an EVAL or EVALSHA that needs no job. Returns false for any other. */
+bool catalog_prepare_known(struct catalog *c,
+                           const struct command *command,
+                           const struct bytes *args,
+                           size_t arg_count,
+                           struct buf *out);
+/* Writes the program, or the error if the command may only read and the flags say that it writes.
+ */
+void catalog_write_program(const struct command *command,
+                           const struct sandbox_program *program,
+                           unsigned flags,
+                           struct buf *out);
+void catalog_eval(struct catalog_job *job);
+void catalog_evalsha(struct catalog_job *job);
+void catalog_script_debug(struct catalog_job *job);
+void catalog_script_exists(struct catalog_job *job);
+void catalog_script_flush(struct catalog_job *job);
+void catalog_script_load(struct catalog_job *job);
+
+/* catalog_libraries.c */
+/* Brings catalog.libraries to the newest version that was stored before the call. */
+MUST_CHECK bool job_read_libraries(struct catalog_job *job);
+void catalog_function_delete(struct catalog_job *job);
+void catalog_function_flush(struct catalog_job *job);
+void catalog_function_load(struct catalog_job *job);
+void catalog_function_restore(struct catalog_job *job);
+
+/* catalog_functions.c */
+/* In a payload of FUNCTION DUMP, this byte precedes the text of each library. */
+#define CATALOG_RDB_LIBRARY 245u
+void catalog_fcall(struct catalog_job *job);
+void catalog_function_dump(struct catalog_job *job);
+void catalog_function_list(struct catalog_job *job);
+void catalog_function_stats(struct catalog_job *job);
+
+#endif

@@ -1,0 +1,69 @@
+/*
+ * A command with COMMAND_PREPARED stays in its connection's input until the catalog has prepared
+ * it. Later commands wait behind it, so a pipelined EVALSHA finds what SCRIPT LOAD has stored.
+ */
+#include "base/mem.h"
+#include "server/session_internal.h"
+
+#define PREPARED_BYTES_KEPT (1u * KIB)
+#define ARGS_KEPT 32u
+
+static void on_prepared(struct catalog_request *request)
+{
+    struct session *session = container_of(request, struct session, preparation.request);
+    session->preparation.state = PREPARATION_DONE;
+    session_mark_dirty(session);
+}
+
+void session_prepare_init(struct session *session)
+{
+    buf_init(&session->preparation.request.prepared, SIZE_MAX / 2);
+    session->preparation.request.done = on_prepared;
+}
+
+void session_prepare_deinit(struct session *session)
+{
+    catalog_cancel(&session->preparation.request);
+    buf_deinit(&session->preparation.request.prepared);
+    mem_free(session->preparation.args);
+}
+
+const struct bytes *session_prepare(struct session *session,
+                                    const struct command *command,
+                                    const struct bytes *args,
+                                    size_t arg_count)
+{
+    struct preparation *p = &session->preparation;
+    if (p->state == PREPARATION_NONE) {
+        p->request.resp = session->client.resp;
+        bool is_done = catalog_prepare(session->server->options.catalog,
+                                       &p->request,
+                                       command,
+                                       args,
+                                       arg_count);
+        p->state = is_done ? PREPARATION_DONE : PREPARATION_WAITING;
+    }
+    if (p->state != PREPARATION_DONE) {
+        return NULL;
+    }
+    if (arg_count >= p->capacity) {
+        p->capacity = arg_count + 1;
+        p->args = mem_realloc(p->args, p->capacity * sizeof p->args[0]);
+    }
+    memcpy(p->args, args, arg_count * sizeof p->args[0]);
+    p->args[arg_count] = buf_bytes(&p->request.prepared);
+    return p->args;
+}
+
+void session_prepare_end(struct session *session)
+{
+    struct preparation *p = &session->preparation;
+    catalog_cancel(&p->request);
+    p->state = PREPARATION_NONE;
+    buf_clear(&p->request.prepared, PREPARED_BYTES_KEPT);
+    if (p->capacity > ARGS_KEPT) {
+        mem_free(p->args);
+        p->args = NULL;
+        p->capacity = 0;
+    }
+}
