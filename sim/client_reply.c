@@ -62,7 +62,9 @@ enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_w
     if (starts_with(text, "UNKNOWNRESULT ")) {
         return FATE_UNKNOWN;
     }
-    return promises_not_executed(text) || is_of_clocks(w, text) ? FATE_REFUSED : FATE_BAD;
+    bool is_refused = promises_not_executed(text) || is_of_clocks(w, text) ||
+                      scripts_explain_refusal(&w->scripts, text);
+    return is_refused ? FATE_REFUSED : FATE_BAD;
 }
 
 bool client_is_eviction(const struct workload *w, const struct resp_value *v)

@@ -1,16 +1,20 @@
 /* Generates the commands that transaction clients send. */
 #include "base/assert.h"
 #include "sim/deal_lists.h"
+#include "sim/deal_scripts.h"
 
 #define COMMANDS_MAX 5u
 #define BRIEF_KEYS 3u
 #define SHELF_DATABASE "14" /* used by no other client */
 #define BRIEF_PX_MS_MAX 30u
-#define SORT_PER_MILLE 500 /* share of the transactions that may write */
+#define SORT_PER_MILLE 500    /* share of the transactions that may write */
+#define SCRIPTS_PER_MILLE 200 /* share of all deals */
+#define SCRIPT_PER_MILLE 300  /* share of the transactions that a script could replace */
 #define TRIO 3u
 #define AMOUNT_MAX 100u
 #define FINAL_LISTS 12u    /* lists per MGET of the final reader */
 #define EXPIRE_PX_MS "300" /* long enough for the key to exist at WATCH */
+#define BEAT_SPREAD_US (4 * MS_US)
 #define WATCH_US_MAX (150 * MS_US)
 /* After this long the watched key has expired by any correct clock. */
 #define EXPIRE_US (900 * MS_US)
@@ -32,7 +36,7 @@ static void ask_ok(struct dealer *c, struct buf *out, const char *text)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-static uint32_t begin(struct dealer *c)
+uint32_t dealer_begin(struct dealer *c)
 {
     return append_begin(&c->deals->history, c->index, c->deals->world->now_us);
 }
@@ -59,7 +63,7 @@ static void put_mget(struct dealer *c,
 /* Writes one append or read as a deal of its own. */
 static void ask_step(struct dealer *c, struct buf *out, bool is_write, uint32_t list)
 {
-    uint32_t deal = begin(c);
+    uint32_t deal = dealer_begin(c);
     deal_put_step(c, out, &c->direct, is_write, list);
     c->direct.items[c->direct.count - 1].deal = deal;
 }
@@ -68,7 +72,7 @@ static void ask_mget(struct dealer *c, struct buf *out)
 {
     uint32_t lists[DEALER_WATCHED_MAX];
     unsigned count = dealer_pick_lists(c, lists, DEALER_WATCHED_MAX);
-    uint32_t deal = begin(c);
+    uint32_t deal = dealer_begin(c);
     put_mget(c, out, &c->direct, lists, count);
     c->direct.items[c->direct.count - 1].deal = deal;
 }
@@ -151,12 +155,47 @@ static void put_commands(struct dealer *c, struct buf *out, bool may_write)
     }
 }
 
+/* Writes a script that has the effect and the replies of a MULTI. */
+static void ask_as_script(struct dealer *c, struct buf *out, bool may_write, bool has_error)
+{
+    uint32_t deal = dealer_begin(c);
+    c->inside = (struct items){0};
+    struct deal_script script = deal_script_begin(c, out);
+    put_commands(c, out, may_write);
+    if (has_error) {
+        put_error(c, out, dealer_pick_list(c));
+    }
+    deal_script_send(c, out, &script, deal);
+}
+
+/* Queues a script, sometimes between commands that it must see and that must see it. */
+static void put_script(struct dealer *c, struct buf *out, bool may_write)
+{
+    uint32_t list = dealer_pick_list(c);
+    if (prng_chance(&c->prng, 300)) {
+        deal_put_step(c, out, &c->inside, may_write, list);
+        put_queued(c);
+    }
+    struct deal_script script = deal_script_begin(c, out);
+    put_commands(c, out, may_write);
+    deal_script_queue(c, out, &script);
+    if (prng_chance(&c->prng, 300)) {
+        deal_put_step(c, out, &c->inside, false, list);
+        put_queued(c);
+    }
+}
+
 /* Writes MULTI, some commands and EXEC. With has_error, one of the commands fails. */
 static void ask_multi(struct dealer *c, struct buf *out, bool may_write, bool has_error)
 {
     struct append_history *h = &c->deals->history;
     bool is_strict = c->kind == DEAL_STRICT;
-    uint32_t deal = begin(c);
+    bool has_script = deal_script_chance(c, SCRIPT_PER_MILLE);
+    if (has_script && c->round == 0 && !is_strict && prng_chance(&c->prng, 600)) {
+        ask_as_script(c, out, may_write, has_error);
+        return;
+    }
+    uint32_t deal = dealer_begin(c);
     h->deals[deal].watch_us = c->watched_count > 0 ? c->began_us : 0;
     for (unsigned i = 0; i < c->watched_count; i++) {
         size_t step = append_step(h, APPEND_WATCHED, c->watched[i]);
@@ -165,7 +204,7 @@ static void ask_multi(struct dealer *c, struct buf *out, bool may_write, bool ha
     c->may_change = c->watched_count > 0;
     c->must_fail = has_error && is_strict;
     put_multi(c, out, is_strict);
-    put_commands(c, out, may_write);
+    (has_script ? put_script : put_commands)(c, out, may_write);
     if (has_error) {
         put_error(c, out, dealer_pick_list(c));
     }
@@ -175,7 +214,7 @@ static void ask_multi(struct dealer *c, struct buf *out, bool may_write, bool ha
 /* Queues commands and discards them, so they must never take effect. */
 static void ask_discard(struct dealer *c, struct buf *out)
 {
-    uint32_t deal = begin(c);
+    uint32_t deal = dealer_begin(c);
     put_multi(c, out, false);
     put_commands(c, out, true);
     append_end(&c->deals->history, deal, APPEND_NEVER, 0);
@@ -298,7 +337,7 @@ static void put_account(struct dealer *c,
     put(c, out, &w);
 }
 
-static void pick_accounts(struct dealer *c)
+void dealer_pick_accounts(struct dealer *c)
 {
     unsigned count = c->deals->options.accounts;
     c->accounts[0] = (unsigned)prng_below(&c->prng, count);
@@ -309,7 +348,7 @@ static void pick_accounts(struct dealer *c)
 static void ask_balances(struct dealer *c, struct buf *out)
 {
     struct words w = {0};
-    pick_accounts(c);
+    dealer_pick_accounts(c);
     add(&w, "WATCH");
     add_key(c, &w, "bank", c->accounts[0]);
     add_key(c, &w, "bank", c->accounts[1]);
@@ -329,7 +368,7 @@ static void ask_transfer(struct dealer *c, struct buf *out)
     }
     int64_t amount = (int64_t)prng_between(&c->prng, 1, AMOUNT_MAX);
     const int64_t after[] = {c->balances[0] - amount, c->balances[1] + amount};
-    uint32_t deal = begin(c);
+    uint32_t deal = dealer_begin(c);
     c->may_change = true;
     put_multi(c, out, prng_chance(&c->prng, 300));
     if (prng_chance(&c->prng, 500)) {
@@ -355,8 +394,8 @@ static void ask_transfer(struct dealer *c, struct buf *out)
 static void ask_count(struct dealer *c, struct buf *out)
 {
     int64_t amount = (int64_t)prng_between(&c->prng, 1, AMOUNT_MAX);
-    pick_accounts(c);
-    uint32_t deal = begin(c);
+    dealer_pick_accounts(c);
+    uint32_t deal = dealer_begin(c);
     put_multi(c, out, prng_chance(&c->prng, 300));
     for (unsigned i = 0; i < 2; i++) {
         put_account(c, out, i == 0 ? "DECRBY" : "INCRBY", c->accounts[i], &amount);
@@ -388,11 +427,16 @@ static void ask_sum(struct dealer *c, struct buf *out)
     c->balances[0] = 0;
     c->told_count = 0;
     if (!is_multi) {
+        size_t from = out->size;
         put_all(c, out, "MGET", "bank", count);
+        if (deal_script_chance(c, SCRIPT_PER_MILLE)) {
+            (void)
+                scripts_wrap(&c->deals->workload->scripts, &c->prng, out, from, SCRIPT_REPLY_FIRST);
+        }
         expect(&c->direct, ITEM_ACCOUNTS)->count = count;
         return;
     }
-    uint32_t deal = begin(c);
+    uint32_t deal = dealer_begin(c);
     put_multi(c, out, false);
     put_all(c, out, "MGET", "bank", count);
     expect(&c->inside, ITEM_ACCOUNTS)->count = count;
@@ -404,7 +448,7 @@ static void ask_sum(struct dealer *c, struct buf *out)
 
 static void ask_first_token(struct dealer *c, struct buf *out)
 {
-    uint32_t deal = begin(c);
+    uint32_t deal = dealer_begin(c);
     c->may_change = true;
     put_multi(c, out, false);
     struct words w = {0};
@@ -436,7 +480,7 @@ static void ask_move(struct dealer *c, struct buf *out)
         ask_ok(c, out, "UNWATCH");
         return;
     }
-    uint32_t deal = begin(c);
+    uint32_t deal = dealer_begin(c);
     c->may_change = true;
     put_multi(c, out, false);
     put_move(c, out, "COPY", to);
@@ -520,7 +564,7 @@ static void ask_shelf(struct dealer *c, struct buf *out)
     static const char *const keys[DEALS_SHELF] = {"shelf0", "shelf1", "shelf2"};
     bool is_write = prng_chance(&c->prng, 400);
     bool is_filling = is_write && prng_chance(&c->prng, 800);
-    uint32_t deal = begin(c);
+    uint32_t deal = dealer_begin(c);
     put_multi(c, out, false);
     put_inside(c, out, ITEM_OK, "SELECT", SHELF_DATABASE);
     if (is_write) {
@@ -544,7 +588,7 @@ static void ask_single(struct dealer *c, struct buf *out)
     bool is_write = prng_chance(&c->prng, 600);
     uint32_t list = dealer_pick_list(c);
     if (is_write && shape_needs_multi(dealer_shape(c, list))) {
-        uint32_t deal = begin(c);
+        uint32_t deal = dealer_begin(c);
         put_multi(c, out, false);
         deal_put_step(c, out, &c->inside, true, list);
         put_queued(c);
@@ -570,7 +614,7 @@ static void ask_final(struct dealer *c, struct buf *out)
         lists[count++] = i;
     }
     if (count > 0) {
-        uint32_t deal = begin(c);
+        uint32_t deal = dealer_begin(c);
         put_mget(c, out, &c->direct, lists, count);
         c->direct.items[c->direct.count - 1].deal = deal;
         return;
@@ -582,12 +626,16 @@ static void ask_final(struct dealer *c, struct buf *out)
         expect(&c->direct, ITEM_PLACES)->count = DEALS_PLACES;
         put_all(c, out, "MGET", "trio", TRIO);
         expect(&c->direct, ITEM_TRIO)->count = TRIO;
+        deal_ask_loaded(c, out);
     }
 }
 
 static void begin_deal(struct dealer *c)
 {
     c->kind = c->is_final ? DEAL_FINAL : dealer_pick_kind(&c->prng);
+    if (!c->is_final && deal_script_chance(c, SCRIPTS_PER_MILLE)) {
+        c->kind = DEAL_SCRIPTS;
+    }
     if (c->kind == DEAL_MGET && dealer_shape(c, c->deals->lists[0]) != SHAPE_STRING) {
         c->kind = DEAL_READS; /* No single command reads several real lists. */
     }
@@ -616,7 +664,15 @@ uint64_t deal_pause_us(struct dealer *c)
     if (c->kind == DEAL_EXPIRE && c->round == 1) {
         return EXPIRE_US;
     }
-    return prng_between(&c->prng, 1, c->deals->options.think_us_max);
+    uint64_t most_us = c->deals->options.think_us_max;
+    uint64_t us = prng_between(&c->prng, 1, most_us);
+    if (!c->deals->workload->scripts.is_on) {
+        return us;
+    }
+    /* Clients wake at the same moments, so that their scripts meet at the leader. */
+    uint64_t beat_us = most_us / 2 + 1;
+    uint64_t next_us = beat_us - c->deals->world->now_us % beat_us;
+    return next_us + (us > most_us / 2 ? beat_us : 0) + prng_below(&c->prng, BEAT_SPREAD_US);
 }
 
 void deal_ask(struct dealer *c, struct buf *out)
@@ -681,6 +737,9 @@ void deal_ask(struct dealer *c, struct buf *out)
         break;
     case DEAL_SHELF:
         ask_shelf(c, out);
+        break;
+    case DEAL_SCRIPTS:
+        deal_ask_scripts(c, out);
         break;
     case DEAL_FINAL:
         ask_final(c, out);

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "protocol/resp_reply.h"
-#include "sim/dealer.h"
+#include "sim/deal_scripts.h"
 #include "sim/values.h"
 
 #define TAGS_MAX 4096u
@@ -250,11 +250,10 @@ static bool take_array(struct dealer *c,
 
 /* ---- one reply ------------------------------------------------------------------------------- */
 
-/* Returns whether v is a valid reply to a command that was executed. */
-static bool take_value(struct dealer *c,
-                       const struct item *item,
-                       const struct resp_value *v,
-                       struct bytes *rest)
+static bool take_command(struct dealer *c,
+                         const struct item *item,
+                         const struct resp_value *v,
+                         struct bytes *rest)
 {
     switch (item->kind) {
     case ITEM_OK:
@@ -299,10 +298,35 @@ static bool take_value(struct dealer *c,
                is_error(v, "ERR no such key");
     case ITEM_TRIO_COUNT:
         return v->type == RESP_TYPE_INTEGER && (v->integer == 0 || v->integer == 3);
+    case ITEM_LOAD:
+        return scripts_take_load(&c->deals->workload->scripts, (unsigned)item->step, v);
+    case ITEM_LINK:
+    case ITEM_LINKS:
+        return deal_take_links(c, item, v, rest);
     case ITEM_EXEC:
+    case ITEM_SCRIPT:
+    case ITEM_RAISED:
         break;
     }
     return false;
+}
+
+bool deal_take_value(struct dealer *c,
+                     const struct item *item,
+                     const struct resp_value *v,
+                     struct bytes *rest)
+{
+    if (item->kind != ITEM_SCRIPT) {
+        return take_command(c, item, v, rest);
+    }
+    bool is_good = v->type == RESP_TYPE_ARRAY && v->count == (int64_t)item->count;
+    for (unsigned i = 0; is_good && i < item->count; i++) {
+        struct resp_value part;
+        is_good = resp_value_read(rest, &part) == STATUS_OK &&
+                  take_command(c, &c->inside.items[item->step + i], &part, rest);
+    }
+    tally_add(&c->deals->loaded, c->deals->world, is_good && item->is_loaded ? 1 : 0);
+    return is_good;
 }
 
 /*
@@ -319,18 +343,20 @@ static enum fate take_replies_of_exec(struct dealer *c,
                                       struct bytes rest)
 {
     bool must_not = c->must_fail || must_be_nil(c);
-    if (must_not || v->type != RESP_TYPE_ARRAY || v->count != (int64_t)c->inside.count) {
+    if (must_not || v->type != RESP_TYPE_ARRAY) {
         return FATE_BAD;
     }
-    for (size_t i = 0; i < c->inside.count; i++) {
+    int64_t count = 0;
+    for (size_t i = 0; i < c->inside.count; i++, count++) {
         struct resp_value part;
         if (resp_value_read(&rest, &part) != STATUS_OK ||
-            !take_value(c, &c->inside.items[i], &part, &rest)) {
+            !deal_take_value(c, &c->inside.items[i], &part, &rest)) {
             return FATE_BAD;
         }
+        i += c->inside.items[i].kind == ITEM_SCRIPT ? c->inside.items[i].count : 0;
     }
     c->deals->done++;
-    return FATE_TOLD;
+    return count == v->count ? FATE_TOLD : FATE_BAD;
 }
 
 /* EXEC answers nil, an error, or the replies of its commands. */
@@ -364,7 +390,10 @@ static enum fate take(struct dealer *c,
     if (item->kind == ITEM_EXEC) {
         return take_exec(c, item, v, rest);
     }
-    if (take_value(c, item, v, &rest)) {
+    if (item->kind == ITEM_SCRIPT || item->kind == ITEM_RAISED) {
+        return deal_take_script(c, item, v, rest);
+    }
+    if (deal_take_value(c, item, v, &rest)) {
         return FATE_TOLD;
     }
     if (c->deals->network->machines[c->node]->is_wiped && begins_with(v, "ERR the command '")) {

@@ -8,6 +8,7 @@
 #define DEALER_ITEMS_MAX 64u
 #define DEALER_WATCHED_MAX 4u
 #define DEALER_NO_DEAL UINT32_MAX
+#define DEALER_NO_LINK SIZE_MAX
 #define DEALER_NAME_BYTES 24
 
 enum deal_kind {
@@ -30,6 +31,7 @@ enum deal_kind {
     DEAL_SHELF, /* MULTI that flushes, fills, counts or lists a database */
     DEAL_KIND_COUNT,
     DEAL_FINAL = DEAL_KIND_COUNT, /* reads everything */
+    DEAL_SCRIPTS,                 /* deal_scripts.h */
 };
 
 /* How a list is stored (deals.h). */
@@ -62,7 +64,12 @@ enum item_kind {
     ITEM_SHELF_KEYS, /* KEYS, which must match the preceding count */
     ITEM_ADDED,      /* SADD or ZADD of a new member */
     ITEM_MEMBERS,
-    ITEM_SORT, /* strings of tags, as from MGET */
+    ITEM_SORT,   /* strings of tags, as from MGET */
+    ITEM_LOAD,   /* `step` is the number of the load. */
+    ITEM_SCRIPT, /* an array of the `count` items of `inside` from `step` on */
+    ITEM_RAISED, /* the error of a script whose writes stand */
+    ITEM_LINK,   /* a read of a chain; `step` is the link */
+    ITEM_LINKS,  /* writes to `count` chains; `step` is the first link, or DEALER_NO_LINK */
 };
 
 /* A reply that is awaited, or a part of it. */
@@ -72,6 +79,8 @@ struct item {
     size_t step;   /* the first of `count` steps in the history */
     unsigned count;
     bool is_write;
+    bool is_loaded; /* This and the next describe a script. */
+    bool is_conditional;
 };
 
 struct items {
@@ -122,6 +131,11 @@ struct dealer {
 
 /* Picks the kind of the next deal at random, by fixed weights. */
 enum deal_kind dealer_pick_kind(struct prng *p);
+/* Begins a deal in the history, and returns it. */
+uint32_t dealer_begin(struct dealer *c);
+void dealer_pick_accounts(struct dealer *c);
+/* Returns the i-th of the lists in use. */
+uint32_t dealer_list_at(struct dealer *c, unsigned i);
 uint32_t dealer_pick_list(struct dealer *c);
 /* Picks up to `most` distinct lists and returns their number. */
 unsigned dealer_pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most);
@@ -136,6 +150,11 @@ void dealer_act_later(struct dealer *c, uint64_t us);
 void deal_ask(struct dealer *c, struct buf *out);
 /* Returns how long the client waits before its next round. */
 uint64_t deal_pause_us(struct dealer *c);
+/* Returns whether v and the values after it are a valid reply to a command that was executed. */
+bool deal_take_value(struct dealer *c,
+                     const struct item *item,
+                     const struct resp_value *v,
+                     struct bytes *rest);
 /* Consumes and checks all complete replies in the input. */
 void deal_take_replies(struct dealer *c);
 

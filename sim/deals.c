@@ -1,5 +1,7 @@
 #include "sim/deals.h"
 
+#include <inttypes.h>
+
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
@@ -76,7 +78,7 @@ enum shape dealer_shape(const struct dealer *c, uint32_t list)
     return c->deals->options.has_sets ? turns[list % (sizeof turns / sizeof turns[0])] : SHAPE_LIST;
 }
 
-uint32_t dealer_pick_list(struct dealer *c)
+uint32_t dealer_list_at(struct dealer *c, unsigned i)
 {
     /*
      * A list this long is replaced by a new one. Real lists and sets have pages from about 13
@@ -89,11 +91,16 @@ uint32_t dealer_pick_list(struct dealer *c)
         [SHAPE_SORTED_SET] = 16,
     };
     struct deals *d = c->deals;
-    uint32_t *list = &d->lists[prng_below(&c->prng, d->options.lists)];
+    uint32_t *list = &d->lists[i];
     if (d->history.keys[*list].count >= tags_max[dealer_shape(c, *list)]) {
         *list = append_add_key(&d->history);
     }
     return *list;
+}
+
+uint32_t dealer_pick_list(struct dealer *c)
+{
+    return dealer_list_at(c, (unsigned)prng_below(&c->prng, c->deals->options.lists));
 }
 
 unsigned dealer_pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most)
@@ -319,6 +326,7 @@ void deals_deinit(struct deals *d)
     }
     mem_free(d->dealers);
     append_deinit(&d->history);
+    chains_deinit(&d->chains);
     *d = (struct deals){0};
 }
 
@@ -397,5 +405,16 @@ void deals_check(struct deals *d, struct buf *out_report)
 {
     if (!append_check(&d->history, out_report)) {
         world_fail(d->world, "transactions: %s", d->history.failure);
+        return;
+    }
+    const struct chain_link *wrong = chains_check(&d->chains, &d->history);
+    if (wrong != NULL) {
+        const struct append_step *step = &d->history.steps[wrong->step];
+        world_fail(d->world,
+                   "scripts: at length %" PRId64 " of list %" PRIu32
+                   ", its %s is not what the last writer has replied",
+                   step->length,
+                   step->key,
+                   wrong->kind == CHAIN_NOTE ? "note" : "balance");
     }
 }

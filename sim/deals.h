@@ -19,6 +19,7 @@
 #define SIM_DEALS_H
 
 #include "sim/append.h"
+#include "sim/chains.h"
 #include "sim/tally.h"
 #include "sim/workload.h"
 
@@ -47,6 +48,7 @@ struct deals {
     struct workload *workload;
     struct deals_options options;
     struct append_history history;
+    struct chains chains;
     struct dealer *dealers; /* the last one reads everything at the end */
     unsigned dealer_count;
     uint64_t done;        /* transactions that took effect */
@@ -58,6 +60,9 @@ struct deals {
     struct tally on_sets; /* This and the next count acknowledged appends and reads. */
     struct tally on_sorted_sets;
     struct tally sorts;
+    struct tally notes; /* This and the next two count scripts (deal_scripts.h). */
+    struct tally transfers;
+    struct tally loaded;
     /* If set, this is called when EXEC or a multi-group command has been sent to a node. */
     void (*sent)(void *owner, unsigned node, const uint32_t *groups, unsigned group_count);
     void *owner;

@@ -446,6 +446,9 @@ static void summary_print_contents(const struct summary *s)
         [RUN_SORTED_SETS] = " sorted_sets",
         [RUN_PAGED_SETS] = " paged",
         [RUN_SORTS] = "\nruns with SORT: patterns",
+        [RUN_NOTES] = "\nruns with scripts: chance",
+        [RUN_TRANSFERS] = " transfers",
+        [RUN_LOADED] = " loaded",
     };
     for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
         (void)printf("%s=%" PRIu64, labels[i], s->containing[i]);
@@ -480,7 +483,8 @@ static bool summary_print_large(const struct summary *s, const struct arguments 
                  s->with_heavy,
                  s->heavy_write_us_max / MS_US);
     bool is_enough = s->with_large > 0 && (s->with_heavy > 0 || a->count < SEEDS_WITH_HEAVY);
-    return is_enough || a->plan != PLAN_KIND_COUNT || a->count < SEEDS_WITH_LARGE;
+    bool is_narrow = a->plan != PLAN_KIND_COUNT || plan_is_for_scripts(a->from);
+    return is_enough || is_narrow || a->count < SEEDS_WITH_LARGE;
 }
 
 /* Returns false if the suite is large enough to need follower reads amid faults but had none. */

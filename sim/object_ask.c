@@ -423,7 +423,8 @@ void model_put(const struct model_request *r,
         MODEL_VERBS(VERB)
 #undef VERB
     };
-    buf_append_text(out, r->is_multi ? "*1\r\n$5\r\nMULTI\r\n" : "");
+    bool has_exec = r->is_multi && !r->is_script;
+    buf_append_text(out, has_exec ? "*1\r\n$5\r\nMULTI\r\n" : "");
     buf_append_text(out_trace, r->is_multi ? " MULTI" : "");
     for (unsigned i = 0; i < r->count; i++) {
         struct arguments a = {.trace = out_trace};
@@ -437,5 +438,5 @@ void model_put(const struct model_request *r,
         buf_append_bytes(out, buf_bytes(&a.bytes));
         buf_deinit(&a.bytes);
     }
-    buf_append_text(out, r->is_multi ? "*1\r\n$4\r\nEXEC\r\n" : "");
+    buf_append_text(out, has_exec ? "*1\r\n$4\r\nEXEC\r\n" : "");
 }

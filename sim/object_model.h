@@ -132,6 +132,7 @@ static inline unsigned model_score(const struct model_command *c, unsigned i)
 /* A request takes effect as a whole. It is one command, or a MULTI. */
 struct model_request {
     bool is_multi;
+    bool is_script; /* It is sent as a script that gives the same reply. */
     unsigned count;
     struct model_command commands[MODEL_COMMANDS_MAX];
 };

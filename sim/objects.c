@@ -21,6 +21,7 @@
 /* After this time a brief key has expired by every clock. */
 #define EXPIRED_US (8 * SECOND_US)
 #define BUFFER_BYTES_MAX (16u * MIB)
+#define SCRIPT_PER_MILLE 250
 #define SHOWN_BYTES_MAX 160u
 
 struct family {
@@ -142,6 +143,9 @@ static void ask_family(struct object_client *c, struct family *f, struct buf *ou
         unsigned key = prng_chance(&o->prng, 100) ? MODEL_BRIEF_KEY : f->hot_key;
         a->request = model_pick_read(&f->states[f->sure], &o->prng, key);
     }
+    struct scripts *scripts = &o->workload->scripts;
+    size_t from = out->size;
+    a->request.is_script = scripts->is_on && prng_chance(&o->prng, SCRIPT_PER_MILLE);
     buf_init(&line, BUFFER_BYTES_MAX);
     model_put(&a->request, f->name, out, &line);
     world_trace(o->world,
@@ -151,6 +155,10 @@ static void ask_family(struct object_client *c, struct family *f, struct buf *ou
                 (int)line.size,
                 (const char *)line.data);
     buf_deinit(&line);
+    if (a->request.is_script) {
+        enum script_reply reply = a->request.is_multi ? SCRIPT_REPLY_ALL : SCRIPT_REPLY_FIRST;
+        (void)scripts_wrap(scripts, &o->prng, out, from, reply);
+    }
 }
 
 static void ask(struct object_client *c)
@@ -160,8 +168,9 @@ static void ask(struct object_client *c)
     buf_init(&out, BUFFER_BYTES_MAX);
     c->asked_count = c->answered = 0;
     c->sent_us = o->world->now_us;
+    unsigned level = o->has_sets ? LEVEL_SETS : LEVEL_PAGES;
     c->had_level = sim_env_has_level(o->workload->network->machines[c->node],
-                                     o->has_sets ? LEVEL_SETS : LEVEL_PAGES);
+                                     o->workload->scripts.is_on ? LEVEL_SCRIPTS : level);
     if (c->index == KEEPER) {
         for (unsigned i = 0; i < FAMILIES; i++) {
             ask_family(c, &o->families[i], &out);
@@ -230,7 +239,7 @@ static enum fate fate_of_error(struct object_client *c, const struct asked *a, s
         return a->is_aborted ? FATE_REFUSED : FATE_BAD;
     }
     /* A read needs an entry if it decides an expiry, or falls back to votes. */
-    bool may_write = a->purpose == FOR_WRITING || a->request.is_multi ||
+    bool may_write = a->purpose == FOR_WRITING || a->request.is_multi || a->request.is_script ||
                      a->request.commands[0].key == MODEL_BRIEF_KEY ||
                      a->request.commands[0].verb == VERB_SUNION;
     return client_fate_of_error(c->owner->workload, text, may_write);
@@ -242,7 +251,7 @@ static bool take_reply(struct object_client *c, const struct resp_value *v, stru
     struct asked *a = &c->asked[c->answered];
     bool is_error = v->type == RESP_TYPE_ERROR && !starts_with(v->text, "WRONGTYPE ");
     enum fate fate = is_error ? fate_of_error(c, a, v->text) : FATE_TOLD;
-    if (a->request.is_multi && a->replies <= a->request.count) {
+    if (a->request.is_multi && !a->request.is_script && a->replies <= a->request.count) {
         a->is_aborted = a->is_aborted || is_error;
         const char *text = a->replies++ == 0 ? "+OK\r\n" : "+QUEUED\r\n";
         return is_error ? fate != FATE_BAD : bytes_equal_text(reply, text);

@@ -18,6 +18,10 @@
 #define PAGES_LISTS_MAX 6u
 /* Planted defects rely on rare schedules of forced plans below this seed, so those have no sets. */
 #define SETS_FORCED_SEED_MIN 1000u
+/* For the same reason, forced plans below this seed have no scripts. */
+#define SCRIPTS_FORCED_SEED_MIN 2000u
+#define SCRIPTS_PER_MILLE 520 /* share of the runs with transactions */
+#define SCRIPTS_DEALERS_MIN 4u
 /* Good clocks differ by at most the supported half second; bad ones differ by far more. */
 #define CLOCK_OFFSET_MS_GOOD 250u
 #define CLOCK_OFFSET_MS_MAX 2000u
@@ -229,11 +233,11 @@ static void pick_pipeliners(struct plan *plan, struct prng *p)
 }
 
 /* Chooses the transaction clients. */
-static void pick_deals(struct plan *plan, struct prng *p)
+static void pick_deals(struct plan *plan, struct prng *p, bool is_needed)
 {
     struct deals_options *o = &plan->deals;
     bool is_always = is_for_deals(plan);
-    bool has_some = prng_chance(p, 850) && plan->kind != PLAN_FAILOVER;
+    bool has_some = (prng_chance(p, 850) || is_needed) && plan->kind != PLAN_FAILOVER;
     bool is_storm = prng_chance(p, 300);
     unsigned many = (unsigned)prng_between(p, 4, DEALS_CLIENTS_MAX - 1);
     unsigned few = (unsigned)prng_between(p, 1, 3);
@@ -317,6 +321,32 @@ static void add_sets(struct plan *plan)
     if (!is_for_deals(plan)) {
         plan->deals.think_us_max = plan->deals.think_us_max * 5 / 8;
         plan->workload.think_us_max += plan->workload.think_us_max / 8;
+    }
+}
+
+/*
+ * Scripts take the place of other deals. The same work is spread over more dealers, because scripts
+ * only get in each other's way if they come from several clients.
+ */
+static void add_scripts(struct plan *plan, struct prng *p)
+{
+    struct deals_options *deals = &plan->deals;
+    unsigned clients = deals->clients > SCRIPTS_DEALERS_MIN ? deals->clients : SCRIPTS_DEALERS_MIN;
+    plan->workload.has_scripts = true;
+    plan->workload.think_us_max += plan->workload.think_us_max / 8;
+    deals->think_us_max = deals->think_us_max * clients / deals->clients * 9 / 8;
+    deals->clients = clients;
+    if (!plan->has_objects) {
+        plan->env.has_small_steps = prng_chance(p, 500);
+    }
+}
+
+static void pick_scripts(struct plan *plan, struct prng *p, bool is_needed)
+{
+    bool is_late = plan->env.older_build_per_mille > 0; /* The level may rise only at the end. */
+    bool is_wanted = prng_chance(p, is_late ? SCRIPTS_PER_MILLE / 2 : SCRIPTS_PER_MILLE);
+    if ((is_wanted || is_needed) && plan->deals.clients > 0) {
+        add_scripts(plan, p);
     }
 }
 
@@ -555,7 +585,9 @@ static void pick_faults(struct plan *plan, struct prng *p)
 void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind forced)
 {
     *plan = (struct plan){0};
+    bool is_for_scripts = plan_is_for_scripts(seed);
     enum plan_kind picked = pick_kind(p);
+    picked = is_for_scripts && picked == PLAN_FAILOVER ? PLAN_DEALS : picked;
     plan->kind = forced != PLAN_KIND_COUNT ? forced : picked;
     bool has_faults = plan->kind != PLAN_SOLE || prng_below(p, 16) != 0;
     plan->has_faults = has_faults && plan->kind != PLAN_CALM;
@@ -568,14 +600,19 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     bool is_hard_start = prng_chance(p, 300);
     plan->is_hard_start = plan->kind == PLAN_SOLE || (plan->kind == PLAN_MIXED && is_hard_start);
     pick_pipeliners(plan, p);
-    pick_deals(plan, p);
+    pick_deals(plan, p, is_for_scripts);
     pick_builds(plan, p);
     pick_ghosts(plan, p);
     bool has_writers = prng_chance(p, 300);
     plan->has_writers = has_writers && !is_timed(plan);
-    pick_large(plan, p);
+    if (!is_for_scripts) {
+        pick_large(plan, p);
+    }
     pick_pages(plan, p);
     if (plan->has_objects && (forced == PLAN_KIND_COUNT || seed >= SETS_FORCED_SEED_MIN)) {
         add_sets(plan);
+    }
+    if (forced == PLAN_KIND_COUNT || seed >= SCRIPTS_FORCED_SEED_MIN) {
+        pick_scripts(plan, p, is_for_scripts);
     }
 }

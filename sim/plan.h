@@ -9,6 +9,15 @@
 
 #define PLAN_CLUSTER_BYTES (SIM_NODES_MAX * SIM_ADDRESS_BYTES)
 
+/* These seeds all have scripts, and neither large nor heavy values, which would only cost time. */
+#define PLAN_SCRIPTS_SEED_MIN 1000000u
+#define PLAN_SCRIPTS_SEED_MAX 1999999u
+
+static inline bool plan_is_for_scripts(uint64_t seed)
+{
+    return seed >= PLAN_SCRIPTS_SEED_MIN && seed <= PLAN_SCRIPTS_SEED_MAX;
+}
+
 enum plan_kind {
     PLAN_SOLE,     /* a single-node cluster */
     PLAN_CALM,     /* no faults, no elections */

@@ -743,6 +743,9 @@ static struct run_result run_result(const struct run *r)
     result.contains[RUN_SORTED_SETS] = tally_is_contained(&r->deals.on_sorted_sets);
     result.contains[RUN_SORTS] = tally_is_contained(&r->deals.sorts);
     result.contains[RUN_PAGED_SETS] = tally_is_contained(&r->objects.on_paged_sets);
+    result.contains[RUN_NOTES] = tally_is_contained(&r->deals.notes);
+    result.contains[RUN_TRANSFERS] = tally_is_contained(&r->deals.transfers);
+    result.contains[RUN_LOADED] = tally_is_contained(&r->deals.loaded);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);
     memcpy(result.fault_count, r->world.fault_count, sizeof result.fault_count);

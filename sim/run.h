@@ -28,6 +28,9 @@ enum run_content {
     RUN_SORTED_SETS,
     RUN_PAGED_SETS, /* The keeper has worked on sets or sorted sets with pages. */
     RUN_SORTS,      /* SORT has read contended keys that it found through a pattern. */
+    RUN_NOTES,      /* Scripts have stored what the clock and chance gave them. */
+    RUN_TRANSFERS,
+    RUN_LOADED, /* The dealers have called loaded scripts and functions. */
     RUN_CONTENT_COUNT,
 };
 

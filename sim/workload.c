@@ -190,6 +190,10 @@ void client_act(struct workload_client *c)
     struct buf out;
     buf_init(&out, INPUT_BYTES_MAX);
     client_ask(c, &out);
+    /* A full disk must serve reads and deletions, but may refuse a script that does the same. */
+    if (!w->options.has_full_disks && scripts_are_usable(&w->scripts)) {
+        scripts_wrap_some(&w->scripts, &c->prng, &out);
+    }
     if (out.size > 0) {
         client_send(c, &out);
     }
@@ -224,6 +228,7 @@ void workload_init(struct workload *w,
         .world = network->world,
         .network = network,
         .options = *options,
+        .scripts = {.network = network, .is_on = options->has_scripts},
         .value_next = 1,
         .no_space_until_us = UINT64_MAX,
     };

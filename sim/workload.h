@@ -7,6 +7,7 @@
 
 #include "sim/history.h"
 #include "sim/order.h"
+#include "sim/scripts.h"
 #include "sim/sim_env.h"
 
 struct workload_options {
@@ -24,6 +25,7 @@ struct workload_options {
     bool is_calm;          /* there are no faults, so an error reply fails the run */
     bool has_tight_memory; /* connections may be evicted */
     bool has_full_disks;   /* writes may be refused for lack of space */
+    bool has_scripts;      /* clients send some of their commands as scripts */
 };
 
 struct workload_client; /* defined in client.h */
@@ -34,6 +36,7 @@ struct workload {
     struct workload_options options;
     struct history history;
     struct order order;
+    struct scripts scripts;          /* shared with the other kinds of clients */
     struct workload_client *clients; /* the last one reads all keys at the end */
     unsigned client_count;
     uint64_t operations; /* commands with a known outcome */

@@ -189,7 +189,7 @@ unit_tests = {
         'rebuild',
     ],
     'main': ['large_blocks', 'show'],
-    'sim': ['append', 'linear', 'order', 'pipeline', 'sim_disk', 'sim_net'],
+    'sim': ['append', 'chains', 'linear', 'order', 'pipeline', 'sim_disk', 'sim_net'],
 }
 
 harness_lib = static_library('harness', 'harness.c', include_directories: root_inc)
