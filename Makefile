@@ -114,6 +114,7 @@ bench: setup-bench build
 	@bench/run transactions
 	@bench/run goals
 	@bench/run collections
+	@bench/run scripts
 
 fmt: setup-lint
 	@tools/lint --fix

@@ -194,12 +194,15 @@ class Client:
         self.piped = piped(seconds)
 
     def measure(self, system: System, load: Load, requests: int) -> Figures:
-        port = str(system.servers[0].port)
         if load.test == "pipe":
-            return self.pipe(port)
+            return self.pipe(str(system.servers[0].port))
         units = max(load.clients * load.pipeline, requests // load.each)
-        counts = [load.clients, load.pipeline, units]
-        words = [str(self.program), port, *map(str, counts), str(write_units(load.test))]
+        return self.send(system, load, units, str(write_units(load.test)))
+
+    def send(self, system: System, load: Load, units: int, *source: str) -> Figures:
+        """The source is the last arguments of bench/load.c."""
+        counts = [system.servers[0].port, load.clients, load.pipeline, units]
+        words = [str(self.program), *map(str, counts), *source]
         done = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
         if done.returncode != 0:
             raise RuntimeError(f"{load.name}, {system.name}: {done.stderr.strip()}")

@@ -2,12 +2,13 @@
  * A client that sends prepared bytes and measures: for what redis-benchmark cannot say, and fast
  * enough that the servers are what is measured. On Linux alone.
  *
- *     load PORT CLIENTS TASKS REQUESTS FILE
+ *     load PORT CLIENTS TASKS REQUESTS FILE [in-order]
  *
  * FILE has units: how many bytes and how many replies (u32 each, of this machine), then the bytes.
  * Each of CLIENTS connections has TASKS units under way; as soon as all replies to one have come
- * the next one follows, at random. Prints units per second, and the median and 99th percentile of
- * milliseconds from sending a unit to its last reply. An error in a reply ends it with code 1.
+ * the next one follows, at random or in the file's order. Prints units per second, and the median
+ * and 99th percentile of milliseconds from sending a unit to its last reply. An error in a reply
+ * ends it with code 1.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -56,6 +57,7 @@ struct connection {
 static int epoll;
 static struct unit *units;
 static size_t unit_count;
+static bool is_in_order;
 static size_t task_count;
 static uint64_t to_start; /* units */
 static uint64_t done;
@@ -83,8 +85,12 @@ static uint64_t now_ns(void)
     return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
-static const struct unit *any_unit(void)
+static const struct unit *next_unit(void)
 {
+    static size_t taken;
+    if (is_in_order) {
+        return &units[taken++ % unit_count];
+    }
     random_state ^= random_state << 13;
     random_state ^= random_state >> 7;
     random_state ^= random_state << 17;
@@ -154,10 +160,10 @@ static size_t reply_size(const char *at, size_t size)
 
 static void start_task(struct connection *c, uint64_t at_ns)
 {
-    const struct unit *u = any_unit();
     if (to_start == 0) {
         return;
     }
+    const struct unit *u = next_unit();
     to_start--;
     c->tasks[(c->first + c->count++) % task_count] = (struct task){at_ns, u->replies};
     if (c->out_size + u->size > c->out_capacity) {
@@ -298,8 +304,9 @@ static void run(struct connection *connections, size_t count, uint64_t requests)
 
 int main(int argc, char **argv)
 {
-    if (argc != 6) {
-        fail("PORT CLIENTS TASKS REQUESTS FILE");
+    is_in_order = argc == 7 && strcmp(argv[6], "in-order") == 0;
+    if (argc != 6 && !is_in_order) {
+        fail("PORT CLIENTS TASKS REQUESTS FILE [in-order]");
     }
     size_t count = strtoul(argv[2], NULL, 10);
     task_count = strtoul(argv[3], NULL, 10);
