@@ -1,11 +1,14 @@
-// ioredis, unmodified, against the nodes in PORTS (of processes PIDS): strings, bitmaps, keys.
+// ioredis, unmodified, against the nodes in PORTS (of processes PIDS): keys, scripts, redlock.
 // Usage: node ioredis.js PACKAGE. Prints "ok name" or "FAIL name" lines, then "N passed, N failed".
 "use strict";
 const assert = require("node:assert/strict");
 const Redis = require(process.argv[2]);
+const Redlock4 = require("redlock");
+const Redlock5 = require("redlock5").default;
 
 const TEST_MS = 30000;
 const ANSWER_MS = 20000;
+const HELD_MS = 1000000; // No lock with this duration expires during a test.
 const ports = process.env.PORTS.split(",").map(Number);
 const pids = process.env.PIDS.split(",").map(Number);
 const clients = [];
@@ -23,6 +26,10 @@ function isBetween(value, low, high) {
 }
 
 const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
+
+// Version 4 sends EVAL; version 5 sends EVALSHA first. Each sees the cluster as one instance.
+const redlocks = (node, options) => [Redlock4, Redlock5].map((R) => new R([connect(node)], options));
+const release = (lock) => (lock.release ? lock.release() : lock.unlock());
 
 const tests = {
   async connects() {
@@ -289,6 +296,64 @@ const tests = {
     assert.equal(await r.dbsize(), 0);
     await assert.rejects(r.select(99), /ERR DB index is out of range/);
     await assert.rejects(r.call("NOSUCH", "x"), /ERR unknown command 'NOSUCH'/);
+  },
+
+  async "defines commands"() {
+    const lua = `local left = redis.call("DECRBY", KEYS[1], ARGV[1])
+      return {left, redis.call("INCRBY", KEYS[2], ARGV[1]), ARGV[2]}`;
+    const bytes = Buffer.from([0, 255, 13, 10]);
+    for (let node = 0; node < ports.length; node++) {
+      const r = connect(node, { keyPrefix: `app${node}:` });
+      r.defineCommand("transfer", { numberOfKeys: 2, lua });
+      r.defineCommand("peek", { lua: 'return redis.call("MGET", unpack(KEYS))', readOnly: true });
+      assert.deepEqual(await r.transfer("a", "b", 1, "by EVAL"), [-1, 1, "by EVAL"]);
+      assert.deepEqual(await r.transferBuffer("a", "b", 1, bytes), [-2, 2, bytes]);
+      await connect(node + 1).script("FLUSH");
+      assert.deepEqual(await r.transfer("a", "b", 1), [-3, 3]);
+      const piped = await r.pipeline().transfer("b", "a", 3).peek(2, "a", "c").exec();
+      assert.deepEqual(piped.map(([, reply]) => reply), [[0, 0], ["0", null]]);
+      const queued = await r.multi().set("a", 9).transfer("a", "c", 4).get("c").exec();
+      assert.deepEqual(queued.map(([, reply]) => reply), ["OK", [5, 4], "4"]);
+      await assert.rejects(r.transfer("a", "b", "x"), /ERR value is not an integer.* script: /);
+    }
+  },
+
+  async "redlock takes all resources or none"() {
+    const r = connect(2);
+    const rivals = redlocks(1, { retryCount: 0 });
+    for (const redlock of redlocks(0, { retryCount: 0 })) {
+      for (const resources of [["a"], ["a", "b", "c"]]) {
+        const lock = await redlock.acquire(resources, HELD_MS);
+        assert.deepEqual(await r.mget(resources), resources.map(() => lock.value));
+        for (const rival of rivals) {
+          await assert.rejects(rival.acquire(["free", "a"], HELD_MS), /LockError|ExecutionError/);
+        }
+        assert.equal(await r.exists("free"), 0);
+        const extended = await lock.extend(2 * HELD_MS);
+        isBetween(await r.pttl(resources.at(-1)), HELD_MS, 2 * HELD_MS);
+        await release(extended);
+        assert.equal(await r.exists(resources), 0);
+      }
+    }
+  },
+
+  async "redlock guards counters on all nodes"() {
+    const rounds = 5;
+    const pairs = [["a", "b"], ["b", "c"], ["c", "a"]];
+    async function work(redlock, node) {
+      const r = connect(node);
+      for (let round = 0; round < rounds; round++) {
+        const lock = await redlock.acquire(pairs[node], HELD_MS);
+        for (const name of pairs[node]) {
+          await r.set(`count:${name}`, Number(await r.get(`count:${name}`)) + 1);
+        }
+        await release(lock);
+      }
+    }
+    const patient = { retryCount: -1, retryDelay: 10, retryJitter: 10 };
+    await Promise.all(pairs.flatMap((_, n) => redlocks(n, patient).map((each) => work(each, n))));
+    const counts = await connect().mget("count:a", "count:b", "count:c");
+    assert.deepEqual(counts.map(Number), [4 * rounds, 4 * rounds, 4 * rounds]);
   },
 
   // Last: commands that were sent are sent again on the next connection (its default).
