@@ -108,7 +108,7 @@
 /* Limits the nesting of a script's reply. It leaves room for the arrays that replies travel in. */
 #define LIMIT_SCRIPT_REPLY_LEVELS 60u
 /*
- * One search or substitution with a Lua pattern may take this many steps, about half a second, and
+ * One search or substitution with a Lua pattern may take this many steps, about a second, and
  * more for each byte of its subject, so that only backtracking reaches the limit.
  */
 #define LIMIT_SCRIPT_PATTERN_STEPS 100000000u
@@ -121,6 +121,8 @@
 /* These limit all libraries together, because each change stores all of them anew. */
 #define LIMIT_LIBRARIES_BYTES (8u * MIB)
 #define LIMIT_FUNCTIONS 16384u
+/* Limits the nesting of JSON in a script, whatever the script allows, because it takes stack. */
+#define LIMIT_SCRIPT_JSON_LEVELS 3000u
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is

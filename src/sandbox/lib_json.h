@@ -30,6 +30,12 @@ static inline struct json_settings *json_settings_of(lua_State *L)
     return lua_touserdata(L, lua_upvalueindex(1));
 }
 
+/* Returns whether there is room for a table at that depth, with its key and its value. */
+static inline bool json_may_nest(lua_State *L, int depth, int setting)
+{
+    return depth <= setting && depth <= (int)LIMIT_SCRIPT_JSON_LEVELS && lua_checkstack(L, 3);
+}
+
 int json_encode(lua_State *L);
 int json_decode(lua_State *L);
 

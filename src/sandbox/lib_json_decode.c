@@ -6,8 +6,6 @@
 #include "sandbox/lib_json.h"
 
 #define WORK_SCANNED_BYTE 2u
-/* A table needs stack slots for itself, a key and a value. */
-#define SLOTS_PER_TABLE 3
 #define UNICODE_ESCAPE_BYTES 6u
 #define HIGH_SURROGATES 0xd800
 #define LOW_SURROGATES 0xdc00
@@ -294,7 +292,7 @@ static bool has_more(struct decoder *d, enum token closer)
 }
 
 /* Leaves the value that begins with the latest token on the stack. */
-/* NOLINTNEXTLINE(misc-no-recursion): each level takes one of the LUAI_MAXCSTACK slots of a call */
+/* NOLINTNEXTLINE(misc-no-recursion): the depth is at most LIMIT_SCRIPT_JSON_LEVELS */
 static void take_value(struct decoder *d)
 {
     lua_State *L = d->L;
@@ -304,7 +302,7 @@ static void take_value(struct decoder *d)
     if (d->token != TOKEN_OBJECT && d->token != TOKEN_ARRAY) {
         expected(d, "value");
     }
-    if (++d->depth > d->settings.decode_max_depth || !lua_checkstack(L, SLOTS_PER_TABLE)) {
+    if (!json_may_nest(L, ++d->depth, d->settings.decode_max_depth)) {
         lib_fail(L,
                  "Found too many nested data structures (%d) at character %d",
                  d->depth,

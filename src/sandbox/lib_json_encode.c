@@ -6,8 +6,6 @@
 #include "sandbox/lib_json.h"
 
 #define WORK_STRING_BYTE 3u
-/* A table needs stack slots for a key, a value and the builder. */
-#define SLOTS_PER_TABLE 3
 #define NUMBER_BYTES (sizeof "-1.2345678901234e-308")
 #define DELETE 0x7f
 
@@ -166,7 +164,7 @@ static void add_scalar(struct encoder *e)
 }
 
 /* Encodes the value on top of the stack, and pops it. */
-/* NOLINTNEXTLINE(misc-no-recursion): each level takes one of the LUAI_MAXCSTACK slots of a call */
+/* NOLINTNEXTLINE(misc-no-recursion): the depth is at most LIMIT_SCRIPT_JSON_LEVELS */
 static void add_value(struct encoder *e)
 {
     lua_State *L = e->L;
@@ -176,7 +174,7 @@ static void add_value(struct encoder *e)
         lua_pop(L, 1);
         return;
     }
-    if (++e->depth > e->settings.encode_max_depth || !lua_checkstack(L, SLOTS_PER_TABLE)) {
+    if (!json_may_nest(L, ++e->depth, e->settings.encode_max_depth)) {
         lib_fail(L, "Cannot serialise, excessive nesting (%d)", e->depth);
     }
     int length = array_length(e);

@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#define WORK_STEP 4u
+#define WORK_STEP 8u
 #define STEPS_PER_PAYMENT 1024u
 /* Comparing this many bytes counts as one step. */
 #define BYTES_PER_STEP 32u

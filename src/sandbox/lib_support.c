@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "sandbox/vm.h"
 
+/* A larger builder grows more slowly, so that the largest value fits in with its source. */
+#define DOUBLED_BYTES_MAX (16u * MIB)
 #define SEARCHED_BYTES_PER_WORK 8u
 #define TWO_TO_THE_63 0x1p63
 
@@ -93,9 +95,10 @@ void lib_builder_grow(struct lib_builder *b, size_t size)
     if (size <= b->capacity - b->size) {
         return;
     }
-    /* The spare bytes keep a quote or a header behind a long string from doubling the memory. */
+    /* The spare bytes keep a quote or a header behind a long string from causing a copy. */
     size_t needed = b->size + size + sizeof b->first;
-    size_t capacity = needed > 2 * b->capacity ? needed : 2 * b->capacity;
+    size_t grown = b->capacity + (b->capacity < DOUBLED_BYTES_MAX ? b->capacity : b->capacity / 4);
+    size_t capacity = needed > grown ? needed : grown;
     vm_make_room(b->L, capacity);
     uint8_t *data = lua_newuserdata(b->L, capacity);
     copy(b->L, data, bytes_of(b->data, b->size));

@@ -1,3 +1,4 @@
+#include "base/fiber.h"
 #include "lib_checks.h"
 
 #define NEST "local function nest(n) local t = {} for i = 2, n do t = {t} end return t end "
@@ -36,10 +37,34 @@ TEST(nesting_ends_at_the_setting)
 
 TEST(nesting_ends_whatever_the_setting)
 {
-    CHECK_FAILS(UNLIMITED "local t = {} t[1] = t cjson.encode(t)", "Cannot serialise, excessive");
-    CHECK_FAILS(UNLIMITED "local t = {} t.k = t cjson.encode(t)", "Cannot serialise, excessive");
-    CHECK_FAILS(UNLIMITED "cjson.decode(('['):rep(1e6))", "Found too many nested");
-    CHECK_FAILS(UNLIMITED "cjson.decode(('{\"k\":'):rep(1e5))", "Found too many nested");
+    CHECK_HOLDS(UNLIMITED NEST "return #cjson.decode(cjson.encode(nest(3000))) == 1");
+    CHECK_FAILS(UNLIMITED "local t = {} t.k = t cjson.encode(t)",
+                "Cannot serialise, excessive nesting (3001)");
+    CHECK_FAILS(UNLIMITED "cjson.decode(('{\"k\":'):rep(1e5))",
+                "Found too many nested data structures (3001)");
+}
+
+static void nest_inside_calls(void *ctx)
+{
+    *(const char **)ctx =
+        eval(UNLIMITED "local t = {} t[1] = t "
+                       "local depth = 0 "
+                       "local function f() "
+                       "  depth = depth + 1 "
+                       "  if depth < 190 then string.gsub('a', 'a', f) return end "
+                       "  pcall(cjson.encode, t) pcall(cjson.decode, ('['):rep(9000)) "
+                       "  pcall(cmsgpack.unpack, ('\\129'):rep(9000)) "
+                       "end "
+                       "f() return true");
+}
+
+TEST(the_deepest_nesting_fits_on_the_stack_of_a_script)
+{
+    const char *reply = NULL;
+    struct fiber *fiber = fiber_create_deep(nest_inside_calls, &reply);
+    CHECK(fiber_resume(fiber));
+    fiber_destroy(fiber);
+    CHECK_TEXT(reply, ":1\r\n");
 }
 
 TEST(a_text_that_outgrows_its_table_can_be_stopped)

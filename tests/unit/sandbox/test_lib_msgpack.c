@@ -13,7 +13,8 @@ TEST(long_values_take_the_widest_headers)
                 "return s:sub(1, 5) == '\\221\\0\\1\\0\\0' and cmsgpack.unpack(s)[65536] == 65536");
     CHECK_HOLDS("local t = {} for i = 1, 65536 do t[-i] = i end local s = cmsgpack.pack(t) "
                 "return s:sub(1, 5) == '\\223\\0\\1\\0\\0' and cmsgpack.unpack(s)[-9] == 9");
-    CHECK_HOLDS("local s = ('x'):rep(2^26) return #cmsgpack.pack(s) == 2^26 + 5");
+    CHECK_HOLDS(
+        "local s = ('x'):rep(2^26) return #cmsgpack.pack(s, s:sub(1, 5000)) == 2^26 + 5008");
 }
 
 TEST(a_cycle_ends_with_nil)

@@ -12,7 +12,7 @@ TEST(backtracking_restores_the_captures)
 TEST(endless_backtracking_ends_at_the_limit)
 {
     /* Comparisons are the steps that sanitizers slow the least. */
-    CHECK_EXCEEDS("string.find(('a'):rep(2^17), '(a*)%1b')", TOO_MANY_STEPS);
+    CHECK_EXCEEDS("string.find(('a'):rep(2^12 + 2^11), '(a*)%1b')", TOO_MANY_STEPS);
 }
 
 TEST(each_kind_of_step_is_paid_for)
@@ -30,7 +30,7 @@ TEST(each_kind_of_step_is_paid_for)
 TEST(linear_work_may_take_more_steps_than_a_short_subject_gets)
 {
     CHECK_HOLDS("return not ('a'):rep(2^20):find(('a'):rep(4095) .. 'b')");
-    CHECK(shared_host()->work > 4 * (uint64_t)LIMIT_SCRIPT_PATTERN_STEPS); /* A step costs 4. */
+    CHECK(shared_host()->work > 8 * (uint64_t)LIMIT_SCRIPT_PATTERN_STEPS); /* A step costs 8. */
 }
 
 TEST(the_largest_value_can_be_searched_and_changed)
