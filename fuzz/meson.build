@@ -3,6 +3,7 @@ fuzz_targets = {
     'dump': 'command',
     'entry': 'shard',
     'forward': 'router',
+    'libraries': 'sandbox',
     'log': 'log',
     'message': 'consensus',
     'peer': 'peer',
