@@ -107,6 +107,8 @@ unit_tests = {
         'client_sessions_rows',
         'entry',
         'participant',
+        'script_message',
+        'script_queue',
         'shard',
         'shard_active',
         'shard_apply',
@@ -161,6 +163,7 @@ unit_tests = {
         'txn_recover',
         'txn_transcripts',
     ],
+    'catalog': ['libraries', 'texts'],
     'server': [
         'gone',
         'pause',
