@@ -9,8 +9,21 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "shard/entry.h"
+#include "shard/script_message.h"
 
 #define ENCODED_BYTES_MAX ((size_t)64 * 1024 * 1024)
+
+static void check_outcomes(struct bytes input, struct buf *again)
+{
+    struct script_outcome outcome;
+    for (struct bytes rest = input; rest.size > 0;) {
+        if (script_outcome_take(&rest, &outcome) != STATUS_OK) {
+            return;
+        }
+        script_outcome_append(again, &outcome);
+    }
+    ensure(bytes_equal(buf_bytes(again), input));
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -73,6 +86,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_entry(bytes_of(data, size), &again);
     buf_clear(&again, SIZE_MAX);
     check_bare(bytes_of(data, size), &again);
+    buf_clear(&again, SIZE_MAX);
+    check_outcomes(bytes_of(data, size), &again);
     buf_deinit(&again);
     return 0;
 }
