@@ -56,10 +56,10 @@ static bool answer(struct catalog *c,
     return false; /* The question is of a newer build. */
 }
 
-static bool send(struct catalog *c,
-                 uint32_t node,
-                 const uint8_t header[HEADER_BYTES],
-                 struct bytes body)
+static bool send_to(struct catalog *c,
+                    uint32_t node,
+                    const uint8_t header[HEADER_BYTES],
+                    struct bytes body)
 {
     struct bytes parts[] = {bytes_of(header, HEADER_BYTES), body};
     return peers_level(c->options.peers, node) >= LEVEL_SCRIPTS &&
@@ -97,7 +97,7 @@ enum status catalog_received(struct catalog *c, uint32_t node, struct bytes mess
     }
     header[AT_IS_YES] = answer(c, (enum catalog_question)header[AT_QUESTION], body, &text) ? 1 : 0;
     header[AT_QUESTION] = 0;
-    (void)send(c, node, header, text);
+    (void)send_to(c, node, header, text);
     return STATUS_OK;
 }
 
@@ -115,7 +115,7 @@ bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, stru
     job->awaited = 0;
     put_u64_le(header + AT_TICKET, job->ticket);
     for (uint32_t node = 1; node <= c->options.node_count && text.size == 0; node++) {
-        job->awaited += send(c, node, header, about) ? 1 : 0;
+        job->awaited += send_to(c, node, header, about) ? 1 : 0;
     }
     bool goes_on = job->awaited == 0 || job_sleep(job, ANSWER_MS);
     job->ticket = 0;

@@ -120,7 +120,8 @@ static uint64_t memory_of_data(struct node *node)
 static uint64_t memory_used(struct node *node)
 {
     return memory_of_data(node) + memory_of_tables(node) + server_memory(&node->server) +
-           node_entries_bytes(node);
+           node_entries_bytes(node) + sandbox_memory(node->scripts.sandbox) +
+           catalog_counts(node->catalog).script_bytes;
 }
 
 void info_start(struct node *node)
@@ -134,6 +135,7 @@ void info_start(struct node *node)
 static void write_redis_memory(struct node *node, struct buf *out)
 {
     struct node_process process = process_of(node);
+    struct catalog_counts scripts = catalog_counts(node->catalog);
     uint64_t used = node->startup_bytes + memory_used(node);
     uint64_t resident = process.resident_bytes > 0 ? process.resident_bytes : used;
     used = used < resident ? used : resident;
@@ -150,6 +152,9 @@ static void write_redis_memory(struct node *node, struct buf *out)
     buf_printf(out, "used_memory_dataset:%" PRIu64 "\r\n", dataset);
     write_percent(out, "used_memory_dataset_perc", dataset, since_start);
     write_bytes(out, "total_system_memory", process.machine_bytes);
+    write_bytes(out, "used_memory_lua", sandbox_memory(node->scripts.sandbox));
+    write_bytes(out, "used_memory_scripts", scripts.script_bytes);
+    buf_printf(out, "number_of_cached_scripts:%" PRIu64 "\r\n", scripts.scripts);
     write_bytes(out, "maxmemory", 0);
     double ratio = used > 0 ? (double)resident / (double)used : 1.0;
     buf_printf(out, "maxmemory_policy:noeviction\r\nmem_fragmentation_ratio:%.2f\r\n", ratio);
