@@ -2,6 +2,7 @@
 replaced_in_lua = [
     'lua_getstack',
     'lua_load',
+    'lua_newthread',
     'lua_setmetatable',
     'lua_topointer',
     'luaC_step',

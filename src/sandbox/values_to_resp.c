@@ -9,6 +9,8 @@
 
 #define VALUE_WORK 40u
 #define DOUBLE_WORK 500u
+/* A growing buffer is copied without a pause. So a longer reply gets all its room at once. */
+#define COPIED_BYTES_MAX ((size_t)8 * MIB)
 #define LINE_BYTES_MAX (RESP_REPLY_LINE_BYTES_MAX - 1)
 
 static_assert(LIMIT_SCRIPT_REPLY_LEVELS < RESP_REPLY_LEVELS_MAX, "EXEC adds a level");
@@ -24,9 +26,13 @@ struct level {
 static void need(size_t size, size_t reserve)
 {
     const struct run *r = running;
-    if (r->reply->size - r->reply_start + size > LIMIT_REPLY_ELEMENTS_BYTES ||
-        size + reserve > buf_room(r->reply)) {
+    size_t written = r->reply->size - r->reply_start;
+    if (written + size > LIMIT_REPLY_ELEMENTS_BYTES || size + reserve > buf_room(r->reply)) {
         run_exceed("ERR script's reply is larger than %u bytes", LIMIT_REPLY_ELEMENTS_BYTES);
+    }
+    if (written > COPIED_BYTES_MAX && r->reply->capacity - r->reply->size < size + reserve) {
+        size_t rest = LIMIT_REPLY_ELEMENTS_BYTES - written + RESP_FRAME_BYTES_MAX;
+        buf_reserve(r->reply, rest < buf_room(r->reply) ? rest : buf_room(r->reply));
     }
 }
 

@@ -71,6 +71,8 @@ struct vm_table {
 enum vm_phase {
     VM_PHASE_IDLE,
     VM_PHASE_MARKING,
+    VM_PHASE_SWEEPING_STRINGS,
+    VM_PHASE_SWEEPING_OBJECTS,
 };
 
 /* Lua's structure has more fields after these. */

@@ -10,8 +10,10 @@
 /* Lua collects a heap of this size in about a millisecond, so it need not pause. */
 #define SMALL_HEAP_BYTES ((size_t)2 * MIB)
 #define GARBAGE_BYTES_MIN ((size_t)256 * KIB)
-#define STEP_WORK 100u
+#define STEP_WORK 60u
 #define MARK_WORK 10u
+/* A step sweeps 40 objects. */
+#define SWEEP_WORK 600u
 
 void original_collector_step(lua_State *L) ORIGINAL(luaC_step);
 
@@ -58,10 +60,13 @@ static void mark_table(lua_State *L, struct vm_table *t)
     }
 }
 
-static uint64_t marking_work(struct vm_object *object)
+static uint64_t work_of_step(const struct vm_shared *shared, struct vm_object *to_mark)
 {
-    const lua_State *thread = object->type == LUA_TTHREAD ? (void *)object : NULL;
-    return STEP_WORK + (thread != NULL ? (uint64_t)(thread->top - thread->stack) * MARK_WORK : 0);
+    if (to_mark != NULL && to_mark->type == LUA_TTHREAD) {
+        const lua_State *thread = (void *)to_mark;
+        return STEP_WORK + (uint64_t)(thread->top - thread->stack) * MARK_WORK;
+    }
+    return shared->phase == VM_PHASE_SWEEPING_OBJECTS ? SWEEP_WORK : STEP_WORK;
 }
 
 static void collect_with_pauses(lua_State *L)
@@ -75,19 +80,23 @@ static void collect_with_pauses(lua_State *L)
             mark_table(L, (void *)next);
             continue;
         }
-        run_spend(next != NULL ? marking_work(next) : MARK_WORK);
+        run_spend(work_of_step(shared, next));
         original_collector_step(L);
         /* Lua would mark all threads again at the end, but they cannot have changed. */
         shared->gray_again = NULL;
     } while (shared->phase != VM_PHASE_IDLE);
 }
 
-/* Garbage may grow as large as the live data, but takes only part of the room that is left. */
+/*
+ * Garbage may grow as large as the live data, but takes only half of the room that is left. The
+ * lower bounds keep a script near its limit from doing nothing but collect.
+ */
 static size_t garbage_allowed(const struct heap *h)
 {
-    size_t room = (heap_room(h) + h->held - h->used) / 4;
-    size_t allowed = h->used < room ? h->used : room;
-    return allowed > GARBAGE_BYTES_MIN ? allowed : GARBAGE_BYTES_MIN;
+    size_t room = (heap_room(h) + h->held - h->used) / 2;
+    size_t most = h->used < room ? h->used : room;
+    size_t least = GARBAGE_BYTES_MIN + h->used / 32;
+    return most > least ? most : least;
 }
 
 void vm_collect(lua_State *L)

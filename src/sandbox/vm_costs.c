@@ -19,6 +19,8 @@
 #define OPERATOR_AND 13
 #define OPERATOR_OR 14
 
+lua_State *vm_create_thread(lua_State *L) REPLACES(lua_newthread);
+lua_State *original_create_thread(lua_State *L) ORIGINAL(lua_newthread);
 int vm_enter(lua_State *L, struct vm_value *function, int results) REPLACES(luaD_precall);
 int original_enter(lua_State *L, struct vm_value *function, int results) ORIGINAL(luaD_precall);
 int vm_return(lua_State *L, struct vm_value *first) REPLACES(luaD_poscall);
@@ -47,6 +49,13 @@ static void on_instructions(lua_State *L, lua_Debug *event)
 void vm_count_instructions(lua_State *L)
 {
     lua_sethook(L, on_instructions, LUA_MASKCOUNT, HOOK_INSTRUCTIONS);
+}
+
+/* A coroutine counts its own instructions, and may end before the first count is full. */
+lua_State *vm_create_thread(lua_State *L)
+{
+    run_spend(HOOK_INSTRUCTIONS * INSTRUCTION_WORK);
+    return original_create_thread(L);
 }
 
 int vm_enter(lua_State *L, struct vm_value *function, int results)
