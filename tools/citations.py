@@ -28,8 +28,12 @@ TYPED = re.compile(r"\s*(?:[\d.:]*(?:\(TX\))?>|(?:\$ )?redis-cli(?: -[hnp] \S+)*
 # Prose may name a source file by the end of its path.
 SOURCE_FILE = re.compile(r"(?<![\w./*<>-])[a-z][\w/]*\.[ch]\b(?![.>]\w)")
 COMMON_OPTIONS = {"--help", "--version"}
-# The program recognizes these texts in what older builds send, and never shows them itself.
-FOREIGN_TEXTS = {"use --join"}
+FOREIGN_TEXTS = {
+    # The program recognizes this text in what older builds send, and never shows it itself.
+    "use --join",
+    # This text of Redis names constants of Lua.
+    "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.",
+}
 
 
 def markdown_lines(text: str) -> Iterator[tuple[int, str, bool]]:
