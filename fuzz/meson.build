@@ -8,6 +8,7 @@ fuzz_targets = {
     'message': 'consensus',
     'peer': 'peer',
     'resp': 'protocol',
+    'script': 'sandbox',
     'snapshot': 'shard',
     'tree': 'keyspace',
 }

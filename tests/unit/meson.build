@@ -51,6 +51,8 @@ unit_tests = {
     'peer': ['peer_frame', 'peer_strangers', 'peers', 'peers_large'],
     'data': ['row', 'slot'],
     'sandbox': [
+        'bounds',
+        'functions',
         'lib_bit',
         'lib_json',
         'lib_msgpack',
@@ -59,6 +61,8 @@ unit_tests = {
         'lib_string',
         'lib_struct',
         'sandbox',
+        'values',
+        'vm',
     ],
     'keyspace': [
         'deletions',

@@ -1,7 +1,7 @@
 /*
  * Runs scripts against a fake host. Its commands are GET, SET and DEL on one value, ECHO, ARGS
- * (which returns its arguments), RESP (the version it was called with), and RAW (whose argument is
- * its reply).
+ * (which returns its arguments), RESP (the version it was called with), RAW (whose argument is its
+ * reply), and STOP (which ends the run).
  */
 #ifndef UNIT_SANDBOX_HARNESS_H
 #define UNIT_SANDBOX_HARNESS_H
@@ -179,6 +179,17 @@ static inline struct fake_host *shared_host(void)
 static inline const char *eval(const char *script)
 {
     return fake_run(shared_host(), script);
+}
+
+/* Works like eval, but leaves out the digest and the place that follow the text of an error. */
+static inline const char *eval_error(const char *script)
+{
+    char *reply = (char *)(uintptr_t)eval(script);
+    char *place = strstr(reply, " script: ");
+    if (place != NULL) {
+        *place = '\0';
+    }
+    return reply;
 }
 
 #endif
