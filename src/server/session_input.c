@@ -1,6 +1,7 @@
 /* This file parses a connection's input and starts its commands, unless they have to wait. */
 #include "base/assert.h"
 #include "command/admin.h"
+#include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
 
@@ -252,6 +253,21 @@ static bool start(struct session_request *r,
     return true;
 }
 
+/*
+ * Redis gives ERR and NOSCRIPT when EXEC reaches the command, and runs the others. Any other error
+ * says that the cluster could not be asked, which must not leave a transaction half done.
+ */
+static bool aborts_multi(struct bytes prepared)
+{
+    struct resp_value v;
+    if (!script_is_refusal(prepared) || resp_value_read(&prepared, &v) != STATUS_OK) {
+        return false;
+    }
+    const uint8_t *space = memchr(v.text.data, ' ', v.text.size);
+    struct bytes code = bytes_of(v.text.data, space != NULL ? (size_t)(space - v.text.data) : 0);
+    return !bytes_equal_text(code, "ERR") && !bytes_equal_text(code, "NOSCRIPT");
+}
+
 /* Works like start. What MULTI refuses must not be prepared, because that would carry it out. */
 static bool prepare_and_start(struct session_request *r,
                               const struct command *command,
@@ -267,7 +283,11 @@ static bool prepare_and_start(struct session_request *r,
         session_request_release(r);
         return false;
     }
-    if (script_is_refusal(prepared[arg_count]) && !is_queued(session, command)) {
+    if (is_queued(session, command) && aborts_multi(prepared[arg_count])) {
+        reached("server: a script in MULTI cannot be looked up");
+        buf_append_bytes(&r->reply, prepared[arg_count]);
+        (void)reject(r, args, arg_count);
+    } else if (script_is_refusal(prepared[arg_count]) && !is_queued(session, command)) {
         r->command = command;
         r->started_us = session->taken_us;
         buf_append_bytes(&r->reply, prepared[arg_count]);
