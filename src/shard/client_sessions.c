@@ -264,6 +264,19 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
     return REQUEST_EXECUTED;
 }
 
+bool client_sessions_find(const struct client_sessions *d,
+                          const struct request_id *id,
+                          struct bytes *out_reply)
+{
+    const struct gateway *g = gateway_find(d, id->node);
+    if (g == NULL || g->start_number != id->start_number || !is_in_window(g, id->sequence) ||
+        id->sequence > g->newest || !record_at(g, id->sequence)->is_done) {
+        return false;
+    }
+    *out_reply = record_reply(record_at(g, id->sequence));
+    return true;
+}
+
 /*
  * Adds a record for a sequence in the window that has none. The reply must not exceed
  * CLIENT_SESSION_REPLY_BYTES_MAX.

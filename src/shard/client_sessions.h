@@ -45,6 +45,10 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
                                                    const struct request_id *id,
                                                    uint64_t watermark,
                                                    struct bytes *out_reply);
+/* Returns true if the request is EXECUTED, with out_reply as above. It changes nothing. */
+bool client_sessions_find(const struct client_sessions *d,
+                          const struct request_id *id,
+                          struct bytes *out_reply);
 /*
  * Records the reply, of any size, to the request that the last call of client_sessions_judge
  * classified as NEW. Without this call the request leaves no record and stays NEW (DUP-5).

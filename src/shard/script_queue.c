@@ -113,6 +113,14 @@ void script_queue_deinit(struct shard *s)
     buf_deinit(&q->name);
 }
 
+static void write_remembered(struct buf *reply, struct bytes remembered)
+{
+    buf_append_bytes(reply, remembered);
+    if (remembered.size == 0) {
+        shard_write_lost(reply, command_by_id(COMMAND_ID_SCRIPTRUN), "has no reply any more");
+    }
+}
+
 /* ---- arrival --------------------------------------------------------------------------------- */
 
 static struct script_job *find_job(struct script_queue *q, const struct request_id *id)
@@ -184,6 +192,12 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
     enum status status = script_request_read(s->args.list[1], &request);
     ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     struct script_job *job = request.is_repeated ? find_job(&s->script_queue, &c->request) : NULL;
+    struct bytes remembered;
+    if (job == NULL && client_sessions_find(s->client_sessions, &c->request, &remembered)) {
+        write_remembered(r->reply, remembered);
+        r->done(r, SHARD_DONE);
+        return;
+    }
     job = job != NULL ? job : job_create(s, &c->request);
     struct shard_request *earlier = job->request;
     job->request = r;
@@ -292,12 +306,7 @@ void script_queue_answer(struct shard *s, const struct request_id *id, const str
     if (reply != NULL) {
         q->reply_bytes -= job->reply.size;
         buf_clear(&job->reply, 0);
-        buf_append_bytes(&job->reply, *reply);
-        if (reply->size == 0) {
-            shard_write_lost(&job->reply,
-                             command_by_id(COMMAND_ID_SCRIPTRUN),
-                             "has no reply any more");
-        }
+        write_remembered(&job->reply, *reply);
         q->reply_bytes += job->reply.size;
     }
     job->round = 0;

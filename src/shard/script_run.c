@@ -413,6 +413,16 @@ static void drop_reads(struct run *r)
     r->needs_check = false;
 }
 
+/*
+ * Only the client session table can keep another copy of the request from writing after this
+ * answer, or from running a killed script anew.
+ */
+static bool must_log(const struct run *r)
+{
+    return r->command_count > 0 || r->needs_check || (r->job->is_repeated && !r->job->is_reading) ||
+           (r->runner.end == SCRIPT_KILLED && !shard_is_out_of_space(r->batch->shard));
+}
+
 static enum script_verdict log_outcome(const struct run *r)
 {
     struct script_batch *b = r->batch;
@@ -452,10 +462,7 @@ static enum script_verdict run_and_judge(struct run *r, const struct txn_work *w
     if (!has_reply || r->runner.end == SCRIPT_KILLED) {
         drop_reads(r);
     }
-    /* Only the client session table can keep another copy from writing after this answer. */
-    bool is_read =
-        r->command_count == 0 && !r->needs_check && (!job->is_repeated || job->is_reading);
-    return is_read ? SCRIPT_IS_READ : log_outcome(r);
+    return must_log(r) ? log_outcome(r) : SCRIPT_IS_READ;
 }
 
 enum script_verdict script_run(struct script_batch *b,

@@ -462,6 +462,8 @@ TEST(a_script_that_is_killed_or_out_of_time_changes_nothing)
     fake_env_advance(&w->env, SCRIPT_KILL_AGE_MS);
     CHECK(!scripts_kill(&sw.scripts, true) && scripts_kill(&sw.scripts, false));
     expect_error(w, &a, "SCRIPT KILL");
+    eval_as(w, &a, "redis.call('incr', KEYS[1]) while true do end", "1 k", a.id);
+    expect_error(w, &a, "SCRIPT KILL");
     eval(w, &a, "redis.call('incr', KEYS[1]) while true do end", "1 k");
     run_until_alone(w);
     sw.scripts.time_limit_ms = 5;
