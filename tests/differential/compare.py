@@ -111,6 +111,7 @@ BY_COMMAND = {
     b"LASTSAVE": same_type,
     b"RANDOMKEY": same_type,
     b"DUMP": same_type,
+    b"FUNCTION DUMP": same_type,
     b"INFO": same_sections,
     b"MEMORY USAGE": same_type,
     b"OBJECT IDLETIME": near(TOLERANCE_S, set()),

@@ -212,6 +212,16 @@ class Execution:
             found += self.compare(at, get, *self.both(step, get))
         return found
 
+    def libraries_crosswise(self, at, step):
+        """The same for FUNCTION DUMP, whose bytes depend on the order of the libraries."""
+        dump, restore = step.commands
+        dumped = self.both(step, dump)
+        found = self.compare(at, dump, *dumped)
+        for _, payload in [] if found else dumped:
+            command = [payload if word == b"?" else word for word in restore]
+            found += self.compare(at, command, *self.both(step, command))
+        return found
+
     # The state afterwards.
 
     def compare_state(self):
@@ -261,6 +271,7 @@ WAYS = {
     "random key": Execution.random_key,
     "to the end": Execution.to_the_end,
     "crosswise": Execution.crosswise,
+    "libraries crosswise": Execution.libraries_crosswise,
 }
 
 

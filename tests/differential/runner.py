@@ -14,9 +14,12 @@ import grammar_strings  # noqa: F401
 import grammar_transactions  # noqa: F401
 from execute import Unsettled, run_sequence
 from generator import DATABASES_PER_LANE, Generator
+from grammar_catalog import Catalog
+from grammar_scripts import Scripted, count_called, count_calls
 from shrink import shrink
-from suites import GENERAL, ON_COLLECTIONS, SUITES, count_on_collections
+from suites import GENERAL, ON_COLLECTIONS, ON_OBJECTS, count_on_collections
 
+SUITES = {**ON_OBJECTS, "scripts": Scripted, "catalog": Catalog}
 LANES = 8
 ALONE_EVERY = 20  # one sequence of so many runs by itself, with commands that touch everything
 TRIES = 5  # of a sequence while the cluster changes leaders
@@ -45,6 +48,8 @@ class Run:
         self.lock = threading.Lock()
         self.commands = 0
         self.on_collections = collections.Counter()  # by name, in the sequences that passed
+        self.script_calls = collections.Counter()  # likewise
+        self.in_scripts = collections.Counter()
         self.passed = 0
         self.failed = []  # (sequence, differences)
         self.repeated = 0
@@ -83,6 +88,9 @@ class Run:
                 self.passed += 1
                 if self.suite in ON_COLLECTIONS:
                     self.on_collections += count_on_collections(sequence)
+                elif self.suite != GENERAL:
+                    self.script_calls += count_calls(sequence)
+                    self.in_scripts += count_called(sequence)
 
     def lane(self, seeds):
         for seed in seeds:
@@ -94,7 +102,7 @@ class Run:
         alone = []
         for seed in seeds:
             is_alone = self.suite == GENERAL and seed % ALONE_EVERY == 0
-            (alone if is_alone else lanes[seed % LANES]).append(seed)
+            (alone if is_alone or self.suite == "catalog" else lanes[seed % LANES]).append(seed)
         with concurrent.futures.ThreadPoolExecutor(LANES) as pool:
             list(pool.map(self.lane, lanes))
         self.lane(alone)

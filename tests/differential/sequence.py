@@ -28,6 +28,7 @@ class Step:
     is_of_other: bool = False  # sent on the other connection than what is around it
     # Takes from the replies of one side what may vary, such as an order, before they are compared.
     normalize: Callable[[list], list] = list
+    called: list = field(default_factory=list)  # the names of the commands in its scripts
 
     def bytes_to_send(self):
         return self.raw or b"".join(encode(command) for command in self.commands)

@@ -324,5 +324,5 @@ class Strings(Focused):
         return []
 
 
-SUITES = {"small": Small, "large": Large, "strings": Strings}
+ON_OBJECTS = {"small": Small, "large": Large, "strings": Strings}
 ON_COLLECTIONS = ("small", "large")
