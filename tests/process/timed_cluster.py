@@ -1,4 +1,4 @@
-"""Three nodes whose loops are timed, for the tests of objects with a million elements."""
+"""Three nodes whose loops are timed, for the tests of huge objects and of hostile scripts."""
 
 import contextlib
 import struct
@@ -28,8 +28,8 @@ def element(number: int) -> bytes:
 class TimedCluster(Cluster):
     """Its nodes record the longest turn of their loops (longest_turn.c)."""
 
-    def __init__(self, groups: int = 1) -> None:
-        super().__init__(groups=groups, more=["--request-timeout", str(WAIT_SECONDS * 1000)])
+    def __init__(self, groups: int = 1, timeout_ms: int = WAIT_SECONDS * 1000) -> None:
+        super().__init__(groups=groups, more=["--request-timeout", str(timeout_ms)])
         folder = Path(temp_dir())
         source, library = Path(__file__).with_name("longest_turn.c"), folder / "longest_turn.so"
         words = ["cc", "-shared", "-fPIC", "-O1", "-o", str(library), str(source), "-ldl"]
@@ -74,7 +74,7 @@ class TimedCluster(Cluster):
         wait_until(self.is_idle, WAIT_SECONDS, "all is applied, and no chore is left")
 
     @contextlib.contextmanager
-    def in_short_turns(self, what: str) -> Iterator[None]:
+    def in_short_turns(self, what: str, most_ms: int = TURN_MS_MAX) -> Iterator[None]:
         """Judges the commands of the block and the chores that they leave."""
         self.settle()
         terms = self.terms()
@@ -85,7 +85,7 @@ class TimedCluster(Cluster):
         self.settle()
         turns = [struct.unpack("q", record.read_bytes())[0] / 1e6 for record in self.records]
         print(f"    {what}: longest turns {', '.join(f'{ms:.0f}' for ms in turns)} ms")
-        check(all(0 < ms <= TURN_MS_MAX for ms in turns), f"{what}: turns of {turns} ms")
+        check(all(0 < ms <= most_ms for ms in turns), f"{what}: turns of {turns} ms")
         check_eq(self.terms(), terms, f"{what}: terms")
 
 
