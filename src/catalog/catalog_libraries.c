@@ -275,7 +275,7 @@ static bool load_payload(struct change *change, struct bytes payload)
         return false;
     }
     if (rdb_check_footer(&job->view, payload, true) != RDB_GOOD) {
-        return job_fail(job, "ERR payload version or checksum are wrong");
+        return job_fail(job, "ERR DUMP payload version or checksum are wrong");
     }
     struct bytes rest = bytes_of(payload.data, payload.size - RDB_FOOTER_BYTES);
     while (rest.size > 0) {
