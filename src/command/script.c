@@ -126,10 +126,16 @@ static void on_log(struct sandbox_host *host, unsigned level, struct bytes text)
     script->step_work += LOG_WORK;
 }
 
+static bool on_has_command(struct sandbox_host *host, struct bytes name)
+{
+    (void)host;
+    return command_find(&name, 1) != NULL;
+}
+
 bool script_begin(struct script *script, struct scripts *scripts, struct view *view)
 {
     *script = (struct script){
-        .host = {.spend = on_spend, .log = on_log},
+        .host = {.spend = on_spend, .log = on_log, .has_command = on_has_command},
         .scripts = scripts,
         .view = view,
     };
