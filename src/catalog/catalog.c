@@ -5,6 +5,9 @@
 
 #define MS_US 1000u
 #define STEP_PAUSE_MS 1u
+#define CLAIM_PAUSE_MS 5u
+/* A connection has one job at most, but those of clients that have gone run to their end. */
+#define JOBS_MAX LIMIT_CONNECTIONS
 /* A job that finds a program needs only the command's name, the program's, and the key count. */
 #define SCRIPT_ARGS 3u
 
@@ -66,6 +69,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
     list_init(&c->jobs);
     texts_init(&c->seen);
     texts_init(&c->loaded);
+    omap_init(&c->fetching);
     libraries_init(&c->libraries);
     return c;
 }
@@ -82,6 +86,7 @@ static void job_destroy(struct catalog_job *job)
 {
     fiber_destroy(job->fiber);
     list_remove(&job->link);
+    job->catalog->job_count--;
     buf_deinit(&job->out);
     buf_deinit(&job->answer);
     buf_deinit(&job->arg_bytes);
@@ -101,6 +106,7 @@ void catalog_destroy(struct catalog *c)
     }
     texts_clear(&c->seen);
     texts_clear(&c->loaded);
+    omap_deinit(&c->fetching);
     libraries_deinit(&c->libraries);
     mem_free(c);
 }
@@ -160,6 +166,24 @@ static bool on_pause(struct execution *e)
 {
     e->work = 0;
     return job_sleep(e->owner, STEP_PAUSE_MS);
+}
+
+bool job_claim(struct catalog_job *job, struct bytes name)
+{
+    struct omap *fetching = &job->catalog->fetching;
+    struct omap_item item;
+    if (!omap_get(fetching, name, &item)) {
+        omap_put(fetching, name, NULL);
+        return true;
+    }
+    while (job_sleep(job, CLAIM_PAUSE_MS) && job_has_time(job) && omap_get(fetching, name, &item)) {
+    }
+    return false;
+}
+
+void job_release(struct catalog_job *job, struct bytes name)
+{
+    omap_remove(&job->catalog->fetching, name);
 }
 
 bool job_ask_metadata(struct catalog_job *job,
@@ -270,6 +294,7 @@ static struct catalog_job *job_create(struct catalog *c, struct catalog_request 
     buf_init(&job->arg_bytes, SIZE_MAX / 2);
     router_stream_init(&job->stream);
     list_append(&c->jobs, &job->link);
+    c->job_count++;
     return job;
 }
 
@@ -288,6 +313,11 @@ bool catalog_prepare(struct catalog *c,
         return true;
     }
     if (is_script && catalog_prepare_known(c, command, args, arg_count, &r->prepared)) {
+        return true;
+    }
+    if (c->job_count >= JOBS_MAX) {
+        resp_write_error(&r->prepared,
+                         "TRYAGAIN too many commands wait for scripts; nothing was changed");
         return true;
     }
     r->job = job_create(c, r);

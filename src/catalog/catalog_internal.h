@@ -12,9 +12,11 @@
 struct catalog {
     struct catalog_options options;
     struct list jobs;
-    struct texts seen;   /* came by EVAL, and may exist nowhere else */
-    struct texts loaded; /* copies of what SCRIPT LOAD has stored */
-    uint64_t flushes;    /* how often those have been forgotten */
+    uint32_t job_count;
+    struct texts seen;    /* came by EVAL, and may exist nowhere else */
+    struct texts loaded;  /* copies of what SCRIPT LOAD has stored */
+    uint64_t flushes;     /* how often those have been forgotten */
+    struct omap fetching; /* names of what jobs are fetching, see job_claim */
     struct libraries libraries;
     int64_t libraries_version;
     bool is_stopped; /* No job may use the env or the router any more. */
@@ -75,6 +77,12 @@ MUST_CHECK bool job_ask_metadata(struct catalog_job *job,
                                  const char *key,
                                  const struct bytes args[2],
                                  struct resp_value *out_value);
+/*
+ * Keeps many jobs from fetching the same text at once. If another has claimed the name, this waits
+ * until it has released it, and returns false: the text is probably in memory then.
+ */
+MUST_CHECK bool job_claim(struct catalog_job *job, struct bytes name);
+void job_release(struct catalog_job *job, struct bytes name);
 /* Returns false, with an error reply, if a script or a library is longer than it may be. */
 MUST_CHECK bool job_text_fits(struct catalog_job *job, struct bytes text);
 /* Returns true if the arguments from the third on are those that FLUSH takes. */

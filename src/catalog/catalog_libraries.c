@@ -58,23 +58,31 @@ static bool decode(struct catalog_job *job, struct bytes stored, int64_t version
     return is_good || job_fail(job, "ERR the stored libraries make no sense");
 }
 
+/* Returns false only after an error. A version that has been emptied meanwhile is skipped. */
+static bool fetch(struct catalog_job *job, int64_t version)
+{
+    struct resp_value stored;
+    if (!job_claim(job, bytes_of_text(LIBRARIES_KEY))) {
+        return true;
+    }
+    bool is_good = ask_version(job, COMMAND_ID_HGET, version, (struct bytes){0}, &stored) &&
+                   (stored.text.size == 0 || decode(job, stored.text, version));
+    job_release(job, bytes_of_text(LIBRARIES_KEY));
+    return is_good;
+}
+
 bool job_read_libraries(struct catalog_job *job)
 {
+    const struct catalog *c = job->catalog;
     struct resp_value newest;
-    struct resp_value stored;
-    while (job_has_time(job) && ask_version(job, COMMAND_ID_HLEN, 0, (struct bytes){0}, &newest)) {
-        if (newest.integer <= job->catalog->libraries_version) {
-            return true;
-        }
-        if (!ask_version(job, COMMAND_ID_HGET, newest.integer, (struct bytes){0}, &stored)) {
+    do {
+        if (!job_has_time(job) ||
+            !ask_version(job, COMMAND_ID_HLEN, 0, (struct bytes){0}, &newest) ||
+            (newest.integer > c->libraries_version && !fetch(job, newest.integer))) {
             return false;
         }
-        if (stored.text.size > 0) {
-            return newest.integer <= job->catalog->libraries_version ||
-                   decode(job, stored.text, newest.integer);
-        }
-    }
-    return false;
+    } while (newest.integer > c->libraries_version);
+    return job->out.size == 0;
 }
 
 /* ---- changing -------------------------------------------------------------------------------- */

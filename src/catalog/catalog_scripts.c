@@ -75,14 +75,11 @@ static bool adopt(struct catalog_job *job, struct found *f, struct texts *texts,
  * Completes a script from its digest. If that fails, the job has an error reply, or none if the
  * script does not exist. The metadata group's error counts only if no other node can help.
  */
-static bool look_up(struct catalog_job *job, struct found *f)
+static bool fetch(struct catalog_job *job, struct found *f)
 {
     struct catalog *c = job->catalog;
     uint64_t flushes = c->flushes;
     struct resp_value stored;
-    if (is_in_memory(c, f)) {
-        return true;
-    }
     bool has_answer = job_ask_metadata(job,
                                        COMMAND_ID_HGET,
                                        SCRIPTS_KEY,
@@ -100,6 +97,17 @@ static bool look_up(struct catalog_job *job, struct found *f)
     buf_clear(&job->out, 0);
     f->script.text = buf_bytes(&job->answer);
     return adopt(job, f, &c->seen, flushes);
+}
+
+/* Works like fetch. If another job has not found the script, this one still has to ask. */
+static bool look_up(struct catalog_job *job, struct found *f)
+{
+    bool has_claim = !is_in_memory(job->catalog, f) && job_claim(job, f->script.digest);
+    bool is_found = is_in_memory(job->catalog, f) || (job_has_time(job) && fetch(job, f));
+    if (has_claim) {
+        job_release(job, f->script.digest);
+    }
+    return is_found;
 }
 
 /* ---- EVAL, EVALSHA --------------------------------------------------------------------------- */
