@@ -107,8 +107,10 @@ void session_monitor_feed(struct session *from,
                           size_t arg_count)
 {
     struct server *s = from->server;
-    if (list_is_empty(&s->monitors) ||
-        (command->flags & (COMMAND_ADMIN | COMMAND_SKIP_MONITOR)) != 0) {
+    /* Redis flags a script as skipped only because it shows it earlier than other commands. */
+    bool is_hidden = (command->flags & (COMMAND_ADMIN | COMMAND_SKIP_MONITOR)) != 0 &&
+                     (command->flags & COMMAND_SCRIPT) == 0;
+    if (list_is_empty(&s->monitors) || is_hidden) {
         return;
     }
     write_line(from, command, args, command_own_arg_count(command, arg_count), &s->monitor_line);
