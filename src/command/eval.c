@@ -146,14 +146,20 @@ static bool sizes_fit(const struct bytes *args, size_t arg_count, struct buf *re
     return true;
 }
 
-static uint64_t wall_us(void *env)
+static uint64_t wall_us(void *owner)
 {
-    return env_wall_ms(env) * MS_US;
+    struct script_runner *r = owner;
+    uint64_t now_ms = env_wall_ms(r->scripts->env);
+    if (!r->has_told_time) {
+        r->has_told_time = true;
+        now_ms = r->first_time_ms = r->first_time_ms != 0 ? r->first_time_ms : now_ms;
+    }
+    return now_ms * MS_US;
 }
 
 static void run_local(struct evaluation *e, struct command_call *call)
 {
-    struct command_admin admin = {.wall_us = wall_us, .owner = e->script.scripts->env};
+    struct command_admin admin = {.wall_us = wall_us, .owner = call->runner};
     struct command_server server = {.admin = &admin};
     struct client client = {.resp = call->resp, .database = e->database};
     call->server = &server;
@@ -181,7 +187,8 @@ static bool on_call(struct sandbox_host *host,
         resp_write_error(reply, problem);
         return true;
     }
-    if (!sizes_fit(args, arg_count, reply) || !command_keys_fit(command, args, arg_count, reply)) {
+    if (!sizes_fit(args, arg_count, reply) || !command_keys_fit(command, args, arg_count, reply) ||
+        !command_level_permits(command, call.level, reply)) {
         return true;
     }
     call.command = command_variant(command, args, arg_count);
@@ -212,17 +219,23 @@ static enum command_result run(struct command_call *call,
             (call->command->flags & COMMAND_READ) != 0 || (flags & SANDBOX_NO_WRITES) != 0,
         .seed = prng_mix(call->seed),
     };
-    struct scripts *scripts = call->runner->scripts;
+    struct script_runner *runner = call->runner;
+    struct sandbox_host *host = &e.script.host;
     enum sandbox_result result = SANDBOX_STOPPED;
-    if (script_begin(&e.script, scripts, call->view)) {
-        e.script.host.call = on_call;
+    if (script_begin(&e.script, runner->scripts, call->view)) {
+        bool is_first = runner->started_us == 0;
+        runner->started_us = is_first ? e.script.started_us : runner->started_us;
+        e.script.started_us = runner->started_us;
         e.script.function = input->program.function;
         e.script.args = call->args;
         e.script.arg_count = call->arg_count - 1;
-        result = sandbox_run(scripts->sandbox, &e.script.host, input, call->reply);
+        host->call = on_call;
+        if (is_first || host->spend(host, 0)) {
+            result = sandbox_run(runner->scripts->sandbox, host, input, call->reply);
+        }
     }
-    call->runner->end = script_end(&e.script, result, call->reply);
-    if (call->runner->end == SCRIPT_STOPPED) {
+    runner->end = script_end(&e.script, result, call->reply);
+    if (runner->end == SCRIPT_STOPPED) {
         return COMMAND_NOT_CACHED;
     }
     return result == SANDBOX_DONE ? COMMAND_DONE : COMMAND_ERROR;

@@ -7,8 +7,13 @@
 
 #define MS_US 1000u
 #define US_WORK 1000u
-/* The running scripts share this much of a turn, and one alone takes half of it. */
-#define TURN_US 8000u
+/* The paused scripts share this much of a turn, and one alone takes half of it. */
+#define SHARED_COST (8000u * US_WORK)
+/* Beyond this cost in a turn no script starts, and the steps of the others are short. */
+#define TURN_COST (2u * SHARED_COST)
+#define SHORT_STEP_COST (250u * US_WORK)
+/* Time counts only up to this multiple of the work; the rest was spent in other processes. */
+#define COST_PER_WORK_MAX 16u
 #define LOG_TEXT_BYTES 512u
 /* A line of the log counts as this much work, so that a loop of them soon pauses. */
 #define LOG_WORK (100u * US_WORK)
@@ -47,6 +52,11 @@ void scripts_deinit(struct scripts *s)
     sandbox_destroy(s->sandbox);
 }
 
+bool scripts_are_spent(const struct scripts *s)
+{
+    return s->turn_cost > (uint64_t)TURN_COST;
+}
+
 bool scripts_kill(struct scripts *s, bool are_functions)
 {
     uint64_t now_us = env_now_us(s->env);
@@ -80,11 +90,29 @@ static bool end_step(struct view *view)
     return view_spend(view, view->execution->work_max + 1);
 }
 
-static bool is_step_over(const struct script *script, uint64_t now_us)
+/* Adds the cost of this work, and of what the script's commands have done since the last call. */
+static void count_cost(struct script *script, uint64_t work)
+{
+    uint64_t now_us = env_now_us(script->scripts->env);
+    uint64_t view_work = script->view->execution->work;
+    uint64_t cost = (now_us - script->counted_us) * US_WORK;
+    if (view_work < script->counted_work) {
+        cost = 0; /* A command has paused. */
+        script->step_cost = 0;
+        script->counted_work = 0;
+    }
+    work += view_work - script->counted_work;
+    cost = cost < work ? work : cost < COST_PER_WORK_MAX * work ? cost : COST_PER_WORK_MAX * work;
+    script->step_cost += cost;
+    script->scripts->turn_cost += cost;
+    script->counted_us = now_us;
+}
+
+static bool is_step_over(const struct script *script)
 {
     uint32_t count = script->scripts->running_count;
-    uint64_t step_us = TURN_US / (count > 2 ? count : 2);
-    return now_us - script->step_us > step_us || script->step_work > step_us * US_WORK;
+    return script->step_cost > SHARED_COST / (count > 2 ? count : 2) ||
+           (script->step_cost > (uint64_t)SHORT_STEP_COST && scripts_are_spent(script->scripts));
 }
 
 static bool on_spend(struct sandbox_host *host, uint64_t work)
@@ -92,18 +120,18 @@ static bool on_spend(struct sandbox_host *host, uint64_t work)
     struct script *script = container_of(host, struct script, host);
     struct scripts *s = script->scripts;
     const struct execution *e = script->view->execution;
-    uint64_t now_us = env_now_us(s->env);
-    uint64_t work_before = e->work;
-    script->step_work += work;
-    bool is_over = is_step_over(script, now_us);
+    count_cost(script, work);
+    bool is_over = is_step_over(script) || e->work + work > e->work_max;
     if (!(is_over ? end_step(script->view) : view_spend(script->view, work))) {
         return false;
     }
-    if (is_over || e->work < work_before) {
-        script->step_us = now_us = env_now_us(s->env);
-        script->step_work = 0;
+    if (is_over) {
+        script->counted_us = env_now_us(s->env);
+        script->step_cost = 0;
     }
-    script->is_out_of_time = now_us - script->started_us > (uint64_t)s->time_limit_ms * MS_US;
+    script->counted_work = e->work;
+    script->is_out_of_time =
+        script->counted_us - script->started_us > (uint64_t)s->time_limit_ms * MS_US;
     return !script->is_killed && !script->is_out_of_time;
 }
 
@@ -123,7 +151,7 @@ static void on_log(struct sandbox_host *host, unsigned level, struct bytes text)
         line[i] = (char)(text.data[i] < ' ' || text.data[i] > '~' ? '?' : text.data[i]);
     }
     env_log(script->scripts->env, levels[level], "script text=%.*s", (int)size, line);
-    script->step_work += LOG_WORK;
+    script->view->execution->work += (uint64_t)LOG_WORK;
 }
 
 static bool on_has_command(struct sandbox_host *host, struct bytes name)
@@ -140,13 +168,15 @@ bool script_begin(struct script *script, struct scripts *scripts, struct view *v
         .view = view,
     };
     list_init(&script->link);
-    while (view->execution->pause != NULL && scripts->running_count >= SCRIPTS_RUNNING_MAX) {
+    while (view->execution->pause != NULL &&
+           (scripts->running_count >= SCRIPTS_RUNNING_MAX || scripts_are_spent(scripts))) {
         reached("command: a script waits for others to end");
         if (!end_step(view)) {
             return false;
         }
     }
-    script->started_us = script->step_us = env_now_us(scripts->env);
+    script->started_us = script->counted_us = env_now_us(scripts->env);
+    script->counted_work = view->execution->work;
     list_append(&scripts->running, &script->link);
     scripts->running_count++;
     return true;
@@ -157,6 +187,7 @@ enum script_end script_end(struct script *script, enum sandbox_result result, st
     script->scripts->running_count -= list_is_empty(&script->link) ? 0 : 1;
     list_remove(&script->link);
     if (result != SANDBOX_STOPPED) {
+        count_cost(script, WORK_PAGE);
         return result == SANDBOX_OVER_LIMIT ? SCRIPT_OVER_LIMIT : SCRIPT_RETURNED;
     }
     if (script->is_killed) {

@@ -25,12 +25,19 @@ struct scripts {
     uint32_t time_limit_ms;
     struct list running; /* struct script, oldest first */
     uint32_t running_count;
+    uint64_t turn_cost; /* of all scripts in this turn, in nanoseconds */
 };
 
 /* A script may run for half of the request timeout, so that its error arrives in time. */
 void scripts_init(struct scripts *s, struct env *env, uint32_t request_timeout_ms);
 /* No script may be running. The struct may be all zeros. */
 void scripts_deinit(struct scripts *s);
+/* Returns true if scripts have used up this turn, so that no more should start. */
+bool scripts_are_spent(const struct scripts *s);
+static inline void scripts_end_turn(struct scripts *s)
+{
+    s->turn_cost = 0;
+}
 /* Ends the running functions, or the other scripts. Returns false if there are none. */
 bool scripts_kill(struct scripts *s, bool are_functions);
 
@@ -47,7 +54,7 @@ enum script_end {
 struct script {
     struct sandbox_host host; /* script_begin sets all callbacks but `call`. */
     struct scripts *scripts;
-    uint64_t started_us;
+    uint64_t started_us; /* The owner may set this back, to share a time limit. */
     /* For FUNCTION STATS, the owner may borrow the function's name and the command to these. */
     struct bytes function;
     const struct bytes *args;
@@ -55,8 +62,9 @@ struct script {
     /* private */
     struct list link; /* in scripts.running */
     struct view *view;
-    uint64_t step_us; /* when the current step began */
-    uint64_t step_work;
+    uint64_t counted_us;   /* Its cost is counted up to this time, */
+    uint64_t counted_work; /* and up to this work of the view. */
+    uint64_t step_cost;
     bool is_killed;
     bool is_out_of_time;
 };
@@ -70,12 +78,20 @@ enum script_end script_end(struct script *script, enum sandbox_result result, st
 /* Returns the function that has been running longest, or NULL. */
 const struct script *scripts_oldest_function(const struct scripts *s);
 
-/* Whoever runs a COMMAND_SCRIPT provides this: the leader of its keys, or the gateway. */
+/* The leader or the gateway provides this for each run of a transaction with scripts. */
 struct script_runner {
     struct scripts *scripts;
     /* Runs a command on keys that the script has called. NOT_CACHED stops the script. */
     enum command_result (*run)(struct script_runner *r, struct command_call *call);
+    /*
+     * If not 0, this is the answer to the first TIME, which otherwise sets it. A key that is built
+     * from the time is then the same in the run that has fetched it.
+     */
+    uint64_t first_time_ms;
     enum script_end end; /* of the last script */
+    /* private */
+    uint64_t started_us; /* of the first script, because all share one time limit */
+    bool has_told_time;
 };
 
 /* ---- the prepared argument ------------------------------------------------------------------- */

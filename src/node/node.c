@@ -168,6 +168,7 @@ static void turn(void *owner)
     peers_flush(node->peers);
     server_set_memory_below(&node->server, memory_below_router(node));
     server_flush(&node->server);
+    scripts_end_turn(&node->scripts);
     node_note_rates(node);
     node_admin_flush(node);
     if (node->state != NODE_STATE_RUNNING) {

@@ -99,7 +99,6 @@ static bool run_one(struct txn *t,
                     const struct bytes *args,
                     uint64_t seed)
 {
-    struct script_runner runner = {.scripts = t->m->options.scripts, .run = run_for_script};
     struct command_call call = {
         .command = command_by_id(c->id),
         .args = args,
@@ -111,13 +110,12 @@ static bool run_one(struct txn *t,
         .now_ms = t->recorded.now_ms,
         .seed = seed,
         .lookups = &t->lookups,
-        .runner = &runner,
+        .runner = &t->runner,
         /* Replicas get only rows. The view knows if they may be pages, and the level if sets. */
-        .level = txn_has_level(t->m, LEVEL_SETS) ? LEVEL_NEWEST : LEVEL_PAGES,
+        .level = txn_has_level(t->m, LEVEL_PAGES) ? *t->m->options.level : LEVEL_PAGES,
     };
     view_select(view, c->database);
     enum command_result result = call.command->handler(&call);
-    t->script_end = runner.end;
     return result == COMMAND_ERROR;
 }
 
@@ -149,12 +147,12 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
         size_t before = t->replies.size;
         bool has_failed = run_one(t, &write_set->base, &c, args, seed++);
         mem_free(args);
-        if (t->script_end == SCRIPT_STOPPED || !writes_fit(&write_set->base) ||
+        if (t->runner.end == SCRIPT_STOPPED || !writes_fit(&write_set->base) ||
             t->replies.size > LIMIT_TRANSACTION_REPLIES_BYTES) {
             reached("txn: a run at the gateway becomes too large");
             return false;
         }
-        if (has_failed && (t->is_strict || t->script_end != SCRIPT_RETURNED)) {
+        if (has_failed && (t->is_strict || t->runner.end != SCRIPT_RETURNED)) {
             t->has_error = true;
             buf_drop_front(&t->replies, before);
         }
@@ -285,10 +283,15 @@ static void run(void *ctx)
     t->recorded.base.execution = &execution;
     t->recorded.guesses = t->plan.has_script;
     t->guessed_steps = 0;
-    t->script_end = SCRIPT_RETURNED;
     t->recorded.is_damaged = !record_all(t);
     execution.has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
     forget_last_run(t);
+    t->runner = (struct script_runner){
+        .scripts = o->scripts,
+        .run = run_for_script,
+        /* Whoever has changed a key meanwhile may have stored a later time in it. */
+        .first_time_ms = t->recorded.has_any_changed ? 0 : t->runner.first_time_ms,
+    };
     write_set_init(&write_set, &t->recorded.base);
     write_set.now_ms = t->recorded.now_ms;
     write_set.says_due = true;
@@ -393,7 +396,7 @@ void txn_gateway_run(struct txn *t)
                         TXN_NOT_EXECUTED,
                         "ERR the rows of these keys are too large, or make no sense; nothing was "
                         "executed");
-    } else if (t->script_end == SCRIPT_KILLED) {
+    } else if (t->runner.end == SCRIPT_KILLED) {
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->replies));
     } else if (!add_missed_keys(t)) {
         resp_write_errorf(t->request->replies,

@@ -245,12 +245,13 @@ struct txn {
     bool has_effects;
     uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
     bool cannot_reserve;
-    uint64_t fetched_pages;     /* for GATEWAY: its pages, if they are many; otherwise 0 */
-    unsigned key_runs;          /* for GATEWAY: runs that have missed keys since it last reserved */
-    bool fits;                  /* for GATEWAY: the run stayed within the limits */
-    enum script_end script_end; /* for GATEWAY: unless RETURNED, `replies` has only the error */
-    unsigned guessed_steps;     /* for GATEWAY: steps of the run since it first missed something */
-    struct fiber *fiber;        /* for GATEWAY: runs the commands in steps, or NULL */
+    uint64_t fetched_pages; /* for GATEWAY: its pages, if they are many; otherwise 0 */
+    unsigned key_runs;      /* for GATEWAY: runs that have missed keys since it last reserved */
+    bool fits;              /* for GATEWAY: the run stayed within the limits */
+    /* For GATEWAY: unless its last script has returned, `replies` has only the error. */
+    struct script_runner runner;
+    unsigned guessed_steps; /* for GATEWAY: steps of the run since it first missed something */
+    struct fiber *fiber;    /* for GATEWAY: runs the commands in steps, or NULL */
 };
 
 /* ---- the manager ----------------------------------------------------------------------------- */
@@ -309,7 +310,7 @@ static inline bool txn_has_level(const struct txn_manager *m, enum level level)
 /* Returns the outcome of a transaction whose reads have been confirmed and whose writes commit. */
 static inline enum txn_outcome txn_outcome_of_run(const struct txn *t)
 {
-    if (t->script_end != SCRIPT_RETURNED) {
+    if (t->runner.end != SCRIPT_RETURNED) {
         return TXN_NOT_EXECUTED;
     }
     return t->has_error ? TXN_FAILED : TXN_COMMITTED;
