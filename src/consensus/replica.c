@@ -430,12 +430,17 @@ bool replica_is_writing(const struct replica *r)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
+uint64_t replica_read_index(const struct replica *r)
+{
+    return r->index_commit > r->barrier ? r->index_commit : r->barrier;
+}
+
 bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_round)
 {
     if (!replica_is_leader(r)) {
         return false;
     }
-    *out_index = r->index_commit > r->barrier ? r->index_commit : r->barrier;
+    *out_index = replica_read_index(r);
     *out_round = replica_has_one_voter(r) ? 0 : read_rounds_ask(r->rounds, &r->round);
     return true;
 }

@@ -223,6 +223,8 @@ struct shared *replica_entry_memory(const struct replica *r, uint64_t index);
  * leadership() has not been called in between.
  */
 bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_round);
+/* Returns the index that replica_read_begin would, without asking for a read round. */
+uint64_t replica_read_index(const struct replica *r);
 uint64_t replica_confirmed(const struct replica *r);
 uint64_t replica_applied(const struct replica *r);
 

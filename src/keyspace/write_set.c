@@ -322,6 +322,12 @@ void write_set_clear(struct write_set *v)
     memset(v->added, 0, sizeof v->added);
 }
 
+void write_set_assume_absent(struct write_set *v, uint8_t database, struct bytes key)
+{
+    write_set_select(&v->base, database);
+    omap_put(&v->rows, row_key(v, key), NULL);
+}
+
 void write_set_deinit(struct write_set *v)
 {
     omap_deinit(&v->rows);

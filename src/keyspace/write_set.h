@@ -45,6 +45,11 @@ void write_set_init(struct write_set *v, struct view *below);
 void write_set_deinit(struct write_set *v);
 /* Forgets all changes. */
 void write_set_clear(struct write_set *v);
+/*
+ * Hides a key of the underlying view without reading it. The write set must then never be
+ * committed.
+ */
+void write_set_assume_absent(struct write_set *v, uint8_t database, struct bytes key);
 /* Visits the changes as effects: flushes, then keys, then pages. Returns false once fn has. */
 typedef bool (*write_set_effect_fn)(void *ctx, const struct effect *effect);
 MUST_CHECK bool write_set_each_effect(const struct write_set *v, write_set_effect_fn fn, void *ctx);

@@ -15,6 +15,7 @@
 /* A job is a SCRIPTRUN at the leader, from its arrival to its answer, over all its runs. */
 struct script_job {
     struct list link; /* in one of the lists of script_queue */
+    struct shard *shard;
     struct shard_request *request;
     struct request_id id;
     uint64_t watermark;
@@ -26,7 +27,8 @@ struct script_job {
     uint64_t proposal;    /* has its outcome, once that is logged */
     struct buf keys;      /* as txn_key_append writes them: declared, then found by earlier runs */
     uint32_t key_count;
-    struct buf reply; /* of the last run */
+    unsigned guessed_runs; /* runs that have taken a key to be absent without reading it */
+    struct buf reply;      /* of the last run */
     struct command_lookups lookups;
     struct script_solo *solo; /* NULL unless it is running alone */
     bool is_repeated;
@@ -42,7 +44,7 @@ struct script_batch {
     struct omap keys; /* name → struct key_use (script_run.c) */
     uint64_t now_ms;
     uint64_t operations; /* the group's counter at the start */
-    uint64_t work;
+    uint64_t work;       /* 0 before the first run */
     uint64_t runs;
     struct buf outcomes;
     /* The rest is scratch for a run. */
@@ -55,7 +57,7 @@ struct script_batch {
 enum script_verdict {
     SCRIPT_IS_READ,   /* The reply stands once the leadership is confirmed. */
     SCRIPT_IS_LOGGED, /* The reply stands if the outcome, which the batch has now, applies. */
-    SCRIPT_MUST_WAIT, /* A key is not free. The job knows it now. */
+    SCRIPT_MUST_WAIT, /* A key is not free, or not cached. The job knows it now. */
     SCRIPT_MUST_PAUSE,
     SCRIPT_HAS_NO_SPACE,
 };

@@ -48,13 +48,38 @@ void script_queue_init(struct shard *s)
 {
     struct script_queue *q = &s->script_queue;
     list_init(&q->arrived);
+    list_init(&q->failed);
     list_init(&q->waiting);
     list_init(&q->alone);
     list_init(&q->logged);
     list_init(&q->answered);
+    omap_init(&q->by_id);
     omap_init(&q->held);
     buf_init(&q->name, 1 + LIMIT_KEY_BYTES);
     q->timer.cb = on_timer;
+}
+
+static struct bytes name_of(const struct request_id *id)
+{
+    return bytes_of(id, sizeof *id);
+}
+
+static struct script_job *find_job(const struct script_queue *q, const struct request_id *id)
+{
+    struct omap_item item;
+    void *job = NULL;
+    if (omap_get(&q->by_id, name_of(id), &item)) {
+        memcpy(&job, item.value->data, sizeof job);
+    }
+    return job;
+}
+
+static void forget_id(struct script_job *job)
+{
+    struct script_queue *q = &job->shard->script_queue;
+    if (find_job(q, &job->id) == job) {
+        omap_remove(&q->by_id, name_of(&job->id));
+    }
 }
 
 static void job_destroy(struct script_job *job)
@@ -69,6 +94,8 @@ static void job_destroy(struct script_job *job)
 static void finish(struct script_job *job, enum shard_verdict verdict)
 {
     struct shard_request *r = job->request;
+    shard_forget_fetch(r);
+    forget_id(job);
     job_destroy(job);
     r->done(r, verdict);
 }
@@ -87,6 +114,7 @@ void script_queue_refuse(struct shard *s)
     finish_all(&q->logged, SHARD_LOST);
     finish_all(&q->answered, SHARD_LOST);
     finish_all(&q->alone, SHARD_REFUSED);
+    finish_all(&q->failed, SHARD_REFUSED);
     finish_all(&q->waiting, SHARD_REFUSED);
     finish_all(&q->arrived, SHARD_REFUSED);
     omap_deinit(&q->held);
@@ -97,7 +125,8 @@ void script_queue_refuse(struct shard *s)
 void script_queue_deinit(struct shard *s)
 {
     struct script_queue *q = &s->script_queue;
-    struct list *lists[] = {&q->arrived, &q->waiting, &q->alone, &q->logged, &q->answered};
+    struct list *lists[] =
+        {&q->arrived, &q->failed, &q->waiting, &q->alone, &q->logged, &q->answered};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         struct list *link = NULL;
         while ((link = list_take_first(lists[i])) != NULL) {
@@ -109,6 +138,7 @@ void script_queue_deinit(struct shard *s)
     }
     mem_free(q->batch);
     mem_free(q->flights);
+    omap_deinit(&q->by_id);
     omap_deinit(&q->held);
     buf_deinit(&q->name);
 }
@@ -122,19 +152,6 @@ static void write_remembered(struct buf *reply, struct bytes remembered)
 }
 
 /* ---- arrival --------------------------------------------------------------------------------- */
-
-static struct script_job *find_job(struct script_queue *q, const struct request_id *id)
-{
-    struct list *lists[] = {&q->alone, &q->logged, &q->waiting, &q->arrived};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        list_each(link, lists[i]) {
-            if (is_same_request(&job_of(link)->id, id)) {
-                return job_of(link);
-            }
-        }
-    }
-    return NULL;
-}
 
 static bool declare_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
@@ -170,13 +187,15 @@ static struct script_job *job_create(struct shard *s, const struct request_id *i
     struct script_queue *q = &s->script_queue;
     struct script_job *job = mem_alloc_zero(sizeof *job);
     uint64_t timeout_ms = 2 * (uint64_t)s->options.scripts->time_limit_ms;
+    const void *address = job;
+    omap_put_later(&q->by_id, name_of(id), blob_copy(bytes_of(&address, sizeof address)));
+    job->shard = s;
     job->id = *id;
+    job->index = replica_read_index(s->replica);
     job->ticket = ++q->ticket_last;
     job->deadline_us = env_now_us(s->env) + timeout_ms * 1000;
     buf_init(&job->keys, SIZE_MAX / 2);
     buf_init(&job->reply, SIZE_MAX / 2);
-    bool leads = replica_read_begin(s->replica, &job->index, &job->round);
-    ensure(leads);
     list_append(&q->arrived, &job->link);
     script_keys_follow_writes(s);
     return job;
@@ -206,8 +225,11 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
     job->is_repeated = request.is_repeated;
     if (earlier == NULL) {
         declare_keys(s, job);
+        shard_fetch_script(s, r, buf_bytes(&job->keys));
     } else {
         reached("shard: a script is asked for again");
+        shard_forget_fetch(earlier);
+        s->script_queue.has_changed = true;
         earlier->done(earlier, SHARD_LOST);
     }
 }
@@ -221,7 +243,22 @@ static void make_wait(struct shard *s, struct script_job *job)
         at = at->prev;
     }
     list_insert_before(at, &job->link);
-    script_keys_hold(s, job);
+    if (job->request->fetch == NULL) {
+        script_keys_hold(s, job); /* A row on disk must delay only the job that needs it. */
+    }
+}
+
+/* Most scripts write, so the read round is asked for only when one has not. */
+static void answer_as_read(struct shard *s, struct script_job *job)
+{
+    uint64_t index = 0;
+    forget_id(job);
+    if (!replica_read_begin(s->replica, &index, &job->round)) {
+        finish(job, SHARD_REFUSED);
+        return;
+    }
+    s->script_queue.reply_bytes += job->reply.size;
+    list_append(&s->script_queue.answered, &job->link);
 }
 
 static void follow_verdict(struct script_batch *b,
@@ -235,15 +272,18 @@ static void follow_verdict(struct script_batch *b,
     }
     switch (verdict) {
     case SCRIPT_IS_READ:
+        answer_as_read(s, job);
+        return;
     case SCRIPT_IS_LOGGED:
         job->proposal = 0;
         q->reply_bytes += job->reply.size;
-        list_append(verdict == SCRIPT_IS_READ ? &q->answered : &q->logged, &job->link);
+        list_append(&q->logged, &job->link);
         return;
     case SCRIPT_MUST_WAIT:
     case SCRIPT_MUST_PAUSE:
         job->needs_task = job->needs_task || verdict == SCRIPT_MUST_PAUSE;
         buf_clear(&job->reply, 0);
+        shard_fetch_script(s, job->request, buf_bytes(&job->keys));
         make_wait(s, job);
         look_again(s);
         return;
@@ -309,7 +349,7 @@ void script_queue_answer(struct shard *s, const struct request_id *id, const str
         write_remembered(&job->reply, *reply);
         q->reply_bytes += job->reply.size;
     }
-    job->round = 0;
+    forget_id(job);
     list_append(&q->answered, &job->link);
 }
 
@@ -319,7 +359,9 @@ void script_queue_run_again(struct shard *s, const struct request_id *id)
     if (job != NULL) {
         s->script_queue.reply_bytes -= job->reply.size;
         buf_clear(&job->reply, 0);
-        make_wait(s, job);
+        list_append(&s->script_queue.failed, &job->link);
+        script_keys_hold(s, job);
+        s->script_queue.has_changed = true;
     }
 }
 
@@ -346,12 +388,15 @@ void script_queue_deliver(struct shard *s)
 static bool is_ready(struct shard *s, const struct script_job *job)
 {
     return s->level >= LEVEL_SCRIPTS && s->level_proposal <= s->proposal_applied &&
-           job->index <= replica_applied(s->replica) && script_keys_are_free(s, job);
+           job->index <= replica_applied(s->replica) && job->request->fetch == NULL &&
+           script_keys_are_free(s, job);
 }
 
+/* Each group runs at least one script in a turn, so that none starves. */
 static bool is_full(const struct script_batch *b)
 {
-    return b->work > shard_work(b->shard, SHARD_TURN_WORK) ||
+    return (b->work > 0 && scripts_are_spent(b->shard->options.scripts)) ||
+           b->work > shard_work(b->shard, SHARD_TURN_WORK) ||
            b->outcomes.size > LIMIT_ENTRY_BYTES ||
            b->write_set.written_bytes > LIMIT_ENTRY_ROWS_BYTES ||
            b->shard->script_queue.reply_bytes > REPLY_BYTES_MAX;
@@ -429,6 +474,7 @@ static void take_waiting(struct shard *s, struct list *out_jobs)
     struct script_queue *q = &s->script_queue;
     q->has_changed = false;
     q->seen_index = replica_applied(s->replica);
+    list_move_all(out_jobs, &q->failed);
     list_move_all(out_jobs, &q->waiting);
     omap_deinit(&q->held);
     list_each(link, &q->alone) {

@@ -9,6 +9,8 @@
 #include "shard/script_internal.h"
 
 #define SCRATCH_BYTES_KEPT (64u * KIB)
+/* After this many runs with guesses, a job runs alone and waits for its rows. */
+#define GUESSED_RUNS_MAX 3u
 
 /* A batch keeps this for each key that one of its runs has used. */
 struct key_use {
@@ -16,6 +18,7 @@ struct key_use {
     uint64_t user;    /* the last run that has used the key */
     uint64_t writer;  /* the last run that has written it, or 0 */
     bool is_unsure;   /* What was read is not known to be of the moment when the batch began. */
+    bool is_guessed;  /* Its row is not cached, and is taken to be absent. */
     bool is_spoiled;  /* The write set has changes of a run that was given up. */
 };
 
@@ -34,6 +37,7 @@ struct run {
     uint32_t compare_count;
     uint32_t command_count;
     bool needs_check; /* It has read something that only the log can confirm. */
+    bool has_guessed;
     enum stop stop;
 };
 
@@ -115,45 +119,47 @@ static struct key_use *find_use(struct script_batch *b, uint8_t database, struct
     return is_there ? (struct key_use *)(void *)item.value->data : NULL;
 }
 
-/* Reads a key for the first time in the batch. Returns NULL if the view cannot go on. */
-static struct key_use *load(struct script_batch *b, uint8_t database, struct bytes key)
+static struct key_use *add_use(struct script_batch *b,
+                               uint8_t database,
+                               struct bytes key,
+                               struct key_use use)
 {
-    struct view_local *v = &b->view;
-    struct key_use use = {0};
-    struct object object;
-    uint64_t extents = v->kept_extents.count;
-    while (!view_local_keep(v, database, key)) {
-        if (!view_pause(&v->base)) {
-            return NULL;
-        }
-    }
-    enum status status = view_get(&v->base, key, &object);
-    if (status == STATUS_OK && v->is_keeping && object_has_pages(&object) &&
-        v->kept_extents.count == extents) {
-        reached("shard: a script meets an object again under another key");
-        return NULL; /* The kept pages are those from before it was renamed. */
-    }
-    /* Only the log may decide that a key has expired (ORD-5). */
-    if (status == STATUS_NOT_CACHED ||
-        view_local_has_expired(v, key, &use.is_unsure) != STATUS_OK) {
-        return NULL;
-    }
-    use.version = status == STATUS_OK ? object.version : 0;
-    use.is_unsure = use.is_unsure || b->shard->operations != b->operations;
     struct blob *blob = blob_copy(bytes_of(&use, sizeof use));
     omap_put(&b->keys, script_key_name(&b->name, database, key), blob);
     return (struct key_use *)(void *)blob->data;
 }
 
-/* Makes a free key part of what the run has read. */
-static bool use_key(struct run *r, uint8_t database, struct bytes key)
+/* Reads a key whose row is cached or kept. Returns NULL if it is not. */
+static struct key_use *load(struct script_batch *b,
+                            uint8_t database,
+                            struct bytes key,
+                            bool is_unsure)
+{
+    struct object object;
+    bool has_expired = false;
+    view_select(&b->view.base, database);
+    enum status status = view_get(&b->view.base, key, &object);
+    if (status == STATUS_NOT_CACHED ||
+        view_local_has_expired(&b->view, key, &has_expired) != STATUS_OK) {
+        return NULL;
+    }
+    struct key_use use = {
+        .version = status == STATUS_OK ? object.version : 0,
+        .is_unsure = is_unsure || has_expired, /* Only the log decides about an expiry (ORD-5). */
+    };
+    return add_use(b, database, key, use);
+}
+
+/* Returns true if an entry has changed something since the batch began. */
+static bool is_late(const struct script_batch *b)
+{
+    return b->shard->operations != b->operations;
+}
+
+/* Makes a key part of what the run has read. Its use is NULL if it could not be loaded. */
+static bool use_key(struct run *r, struct key_use *use, uint8_t database, struct bytes key)
 {
     struct script_batch *b = r->batch;
-    if (!view_spend(&b->view.base, WORK_SEEK + key.size)) {
-        return false;
-    }
-    struct key_use *use = find_use(b, database, key);
-    use = use != NULL ? use : load(b, database, key);
     if (use == NULL || use->user == r->number) {
         return use != NULL;
     }
@@ -164,45 +170,111 @@ static bool use_key(struct run *r, uint8_t database, struct bytes key)
     txn_compare_append(&b->compares, &compare);
     r->compare_count++;
     r->needs_check = r->needs_check || use->is_unsure || use->writer != 0;
+    r->has_guessed = r->has_guessed || use->is_guessed;
     use->user = r->number;
-    return b->compares.size <= SCRIPT_LOGGED_BYTES || stop(r, STOP_GATEWAY);
+    return (b->compares.size <= SCRIPT_LOGGED_BYTES || stop(r, STOP_GATEWAY)) &&
+           view_spend(&b->view.base, WORK_SEEK + key.size);
+}
+
+/* Waits until the rows of all known keys are kept, which takes as few fetches as possible. */
+static bool keep_known_keys(struct run *r)
+{
+    struct view_local *v = &r->batch->view;
+    bool is_complete = true;
+    do {
+        struct bytes keys = buf_bytes(&r->job->keys);
+        struct txn_key k;
+        is_complete = true;
+        while (keys.size > 0 && txn_key_take(&keys, &k) == STATUS_OK) {
+            is_complete = view_local_keep(v, k.database, k.key) && is_complete;
+        }
+    } while (!is_complete && view_pause(&v->base));
+    return is_complete;
 }
 
 static bool use_known_keys(struct run *r)
 {
+    struct script_batch *b = r->batch;
     struct bytes keys = buf_bytes(&r->job->keys);
-    struct txn_key key;
-    while (keys.size > 0 && txn_key_take(&keys, &key) == STATUS_OK) {
-        if (!use_key(r, key.database, key.key)) {
-            return false;
-        }
+    struct txn_key k;
+    bool goes_on = r->job->solo == NULL || keep_known_keys(r);
+    bool are_late = is_late(b);
+    while (goes_on && keys.size > 0 && txn_key_take(&keys, &k) == STATUS_OK) {
+        struct key_use *use = find_use(b, k.database, k.key);
+        use = use != NULL ? use : load(b, k.database, k.key, are_late);
+        goes_on = use_key(r, use, k.database, k.key);
     }
-    return true;
+    return goes_on;
 }
 
-/* A run that goes on alone passes writes in flight, so that it finds all its keys at once. */
+/*
+ * A key that a script builds is often a new one. Guessing so keeps the script in the batch, and its
+ * compare finds out if the guess was wrong.
+ */
+static struct key_use *find_in_batch(struct run *r, uint8_t database, struct bytes key)
+{
+    struct script_batch *b = r->batch;
+    if (!script_key_is_free(b->shard, r->job, database, key)) {
+        (void)stop(r, STOP_BUSY);
+        return NULL;
+    }
+    struct key_use *use = find_use(b, database, key);
+    use = use != NULL ? use : load(b, database, key, false);
+    if (use != NULL || b->view.damage != STATUS_OK || r->job->guessed_runs >= GUESSED_RUNS_MAX) {
+        return use;
+    }
+    reached("shard: a script guesses that a key is absent");
+    write_set_assume_absent(&b->write_set, database, key);
+    return add_use(b, database, key, (struct key_use){.is_unsure = true, .is_guessed = true});
+}
+
+/*
+ * Only a lock stops a run that goes on alone, so that it finds all its keys at once. The lock
+ * counts at the moment when the row is read (READ-4).
+ */
+static struct key_use *find_alone(struct run *r, uint8_t database, struct bytes key)
+{
+    struct script_batch *b = r->batch;
+    struct view_local *v = &b->view;
+    struct object object;
+    uint64_t extents = v->kept_extents.count;
+    while (!view_local_keep(v, database, key)) {
+        if (!view_pause(&v->base)) {
+            return NULL;
+        }
+    }
+    if (shard_has_lock(b->shard, database, key)) {
+        (void)stop(r, STOP_BUSY);
+        return NULL;
+    }
+    if (v->kept_extents.count == extents && view_get(&v->base, key, &object) == STATUS_OK &&
+        object_has_pages(&object)) {
+        reached("shard: a script meets an object again under another key");
+        return NULL; /* The kept pages are those from before it was renamed. */
+    }
+    return load(b, database, key, is_late(b));
+}
+
 static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct run *r = ctx;
-    struct shard *s = r->batch->shard;
+    const struct shard_options *o = &r->batch->shard->options;
     const struct key_use *use = find_use(r->batch, database, key);
     (void)is_written;
     if (use != NULL && use->user == r->number) {
         return true;
     }
     uint16_t slot = slot_of_key(key);
-    if (slot < s->options.slot_first || slot >= s->options.slot_end ||
-        r->job->key_count >= LIMIT_COMMAND_KEYS || r->job->keys.size > SCRIPT_LOGGED_BYTES) {
+    if (slot < o->slot_first || slot >= o->slot_end || r->job->key_count >= LIMIT_COMMAND_KEYS ||
+        r->job->keys.size > SCRIPT_LOGGED_BYTES) {
         return stop(r, STOP_GATEWAY);
     }
     reached("shard: a script uses a key that it has not declared");
     script_job_add_key(r->job, database, key);
-    if (r->job->solo == NULL) {
-        return script_key_is_free(s, r->job, database, key) ? use_key(r, database, key)
-                                                            : stop(r, STOP_BUSY);
-    }
-    /* The row may take a while, and its lock counts at the moment when it is read (READ-4). */
-    return use_key(r, database, key) && (!shard_has_lock(s, database, key) || stop(r, STOP_BUSY));
+    return use_key(r,
+                   (r->job->solo != NULL ? find_alone : find_in_batch)(r, database, key),
+                   database,
+                   key);
 }
 
 static bool note_written(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -405,7 +477,7 @@ static bool run_work(struct run *r, const struct txn_work *work)
     return run_body(r, work);
 }
 
-/* Makes a reply that is true whatever the run has read independent of that. */
+/* Drops the compares, for a reply that is true whatever the run has read. */
 static void drop_reads(struct run *r)
 {
     r->batch->compares.size = 0;
@@ -454,6 +526,9 @@ static enum script_verdict run_and_judge(struct run *r, const struct txn_work *w
     if (!has_reply && r->stop != STOP_GATEWAY) {
         return r->stop == STOP_BUSY ? SCRIPT_MUST_WAIT : SCRIPT_MUST_PAUSE;
     }
+    if (r->has_guessed && (!has_reply || r->command_count == 0)) {
+        return SCRIPT_MUST_WAIT; /* Fetching the rows costs less than finding out otherwise. */
+    }
     if (!has_reply) {
         reached("shard: a script is left to the gateway");
         drop_writes(r);
@@ -479,6 +554,7 @@ enum script_verdict script_run(struct script_batch *b,
     job->lookups = (struct command_lookups){0};
     begin_view(b);
     enum script_verdict verdict = run_and_judge(&r, work);
+    job->guessed_runs += r.has_guessed ? 1 : 0;
     if (verdict != SCRIPT_IS_LOGGED) {
         drop_writes(&r);
     }

@@ -70,7 +70,7 @@ static void step(struct task *t)
 {
     struct script_solo *solo = t->options.owner;
     struct shard *s = t->shard;
-    bool is_lost = is_outdated(s, solo);
+    bool is_lost = is_outdated(s, solo) || env_now_us(s->env) > solo->job->deadline_us;
     if (!is_lost && !task_resume(t, shard_work(s, WORK_STEP))) {
         return;
     }

@@ -8,7 +8,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "shard/shard_internal.h"
+#include "shard/shard_txn.h"
 
 #define ROW_KEYS_BYTES_KEPT (64u * KIB)
 
@@ -233,6 +233,7 @@ static void on_read_fetched(struct store_fetch *fetch)
     struct shard *s = f->shard;
     struct shard_request *r = f->request;
     bool is_expiry = f->is_expiry;
+    s->script_queue.has_changed = s->script_queue.has_changed || f->is_of_script;
     if (r != NULL) {
         r->fetch = NULL;
     }
@@ -348,6 +349,24 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
     r->fetch = f;
     s->ahead_reads = f->fetch.is_seek ? s->ahead_reads : SHARD_AHEAD_COMMANDS;
     store_fetch_start(s->store, &f->fetch);
+}
+
+void shard_fetch_script(struct shard *s, struct shard_request *r, struct bytes keys)
+{
+    enum status damage = STATUS_OK; /* The run reports it. */
+    struct txn_key key;
+    ensure(r->fetch == NULL);
+    while (keys.size > 0 && txn_key_take(&keys, &key) == STATUS_OK) {
+        if (shard_lacks_row(s, key.database, key.key, &damage)) {
+            r->fetch = r->fetch != NULL ? r->fetch : fetch_create(s, r);
+            store_fetch_add(&r->fetch->fetch, buf_bytes(&s->row_key));
+        }
+    }
+    if (r->fetch != NULL) {
+        reached("shard: a script waits for its rows");
+        r->fetch->is_of_script = true;
+        store_fetch_start(s->store, &r->fetch->fetch);
+    }
 }
 
 void shard_forget_fetch(struct shard_request *r)

@@ -88,7 +88,8 @@ struct read_fetch {
     struct list link; /* in shard.fetches */
     struct shard *shard;
     struct shard_request *request; /* NULL if already answered, or if no request waits */
-    bool is_expiry;                /* reads the expiry index; ends in shard_expiry_fetched */
+    bool is_of_script;
+    bool is_expiry; /* reads the expiry index; ends in shard_expiry_fetched */
 };
 
 /* Describes a worker's running copy of large values into a reply. */
@@ -132,10 +133,12 @@ struct lock_queue {
 struct script_queue {
     /* These are lists of struct script_job. */
     struct list arrived; /* in this turn */
+    struct list failed;  /* Their outcomes have had no effect, so they are to run again. */
     struct list waiting; /* by ticket */
     struct list alone;
     struct list logged; /* in log order */
     struct list answered;
+    struct omap by_id; /* request id → the newest job for it, unless that is answered */
     uint32_t alone_count;
     uint64_t reply_bytes; /* of the logged and answered jobs */
     uint64_t ticket_last;
@@ -439,6 +442,8 @@ MUST_CHECK enum status shard_prefetch_entry(struct shard *s, uint64_t index, str
  * and says where a range stopped; it is NULL if the read has not run yet.
  */
 void shard_fetch_read(struct shard *s, struct shard_request *r, const struct view_local *view);
+/* Does the same for a script's keys, as txn_key_append has written them. */
+void shard_fetch_script(struct shard *s, struct shard_request *r, struct bytes keys);
 /* Detaches a request that is about to end from its running fetch. */
 void shard_forget_fetch(struct shard_request *r);
 /* Returns true if the key's row is not cached. Leaves the row key in s->row_key. */

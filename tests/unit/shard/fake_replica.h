@@ -71,6 +71,11 @@ bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_ro
     return r->is_leader;
 }
 
+uint64_t replica_read_index(const struct replica *r)
+{
+    return r->index_commit;
+}
+
 bool replica_can_ask_index(const struct replica *r)
 {
     return r->question > 0;

@@ -19,6 +19,9 @@ struct script_world {
 static void tick(struct shard_world *w)
 {
     world_turn(w);
+    if (w->shard->options.scripts != NULL) {
+        scripts_end_turn(w->shard->options.scripts);
+    }
     world_apply_all(w);
     world_confirm(w);
     fake_env_advance(&w->env, SHARD_RESUME_MS);
@@ -502,5 +505,62 @@ TEST(a_script_walks_pages_that_are_all_on_disk)
                   "0",
                   ":20\r\n");
     expect(w, "LLEN m", ":20\r\n");
+    stop(&sw);
+}
+
+TEST(the_scripts_of_a_transaction_share_one_time_limit)
+{
+    static struct script_world sw;
+    struct shard_world *w = start(&sw);
+    struct ask a;
+    struct work k;
+    work_init(&k);
+    for (unsigned i = 0; i < 200; i++) {
+        work_add_script(&k, "for i = 1, 200000 do end " INCR, "1 k");
+    }
+    ask_run(w, &a, &k, (struct request_id){0});
+    sw.scripts.time_limit_ms = 10;
+    expect_error(w, &a, "more than 10 ms");
+    expect(w, "GET k", NIL);
+    stop(&sw);
+}
+
+/* ---- rows on disk ---------------------------------------------------------------------------- */
+
+TEST(scripts_that_build_new_keys_or_declare_cold_ones_stay_in_the_batch)
+{
+    static const char add[] =
+        "local id = redis.call('incr', KEYS[1]) return redis.call('incrby', 'job:' .. id, id)";
+    static struct script_world sw;
+    struct shard_world *w = start_missing(&sw, 1000);
+    struct ask a[3];
+    expect(w, "SET job:5 100", OK);
+    world_push_out(w);
+    for (unsigned round = 0; round < 2; round++) {
+        uint64_t before = w->replica.index_last;
+        for (unsigned i = 0; i < 3; i++) {
+            eval(w, &a[i], add, "1 id");
+        }
+        expect_answer(w, &a[0], round == 0 ? ":1\r\n" : ":4\r\n");
+        expect_answer(w, &a[1], round == 0 ? ":2\r\n" : ":105\r\n");
+        expect_answer(w, &a[2], round == 0 ? ":3\r\n" : ":6\r\n");
+        CHECK_EQ(w->replica.index_last, before + 1 + round); /* A wrong guess costs one entry. */
+    }
+    stop(&sw);
+}
+
+TEST(a_script_that_only_reads_does_not_answer_from_a_guess)
+{
+    static struct script_world sw;
+    struct shard_world *w = start_missing(&sw, 1000);
+    expect(w, "MSET 1 2 2 3 3 4 4 5 5 6", OK);
+    world_push_out(w);
+    uint64_t before = w->replica.index_last;
+    expect_script(
+        w,
+        "local k = 1 while redis.call('exists', k) == 1 do k = redis.call('get', k) end return k",
+        "0",
+        "$1\r\n6\r\n");
+    CHECK_EQ(w->replica.index_last, before);
     stop(&sw);
 }
