@@ -145,7 +145,9 @@ static void ask_family(struct object_client *c, struct family *f, struct buf *ou
     }
     struct scripts *scripts = &o->workload->scripts;
     size_t from = out->size;
-    a->request.is_script = scripts->is_on && prng_chance(&o->prng, SCRIPT_PER_MILLE);
+    /* A refusal for lack of the level may take seconds, which the final reader does not have. */
+    bool may_script = scripts_are_usable(scripts) || (scripts->is_on && c->index == KEEPER);
+    a->request.is_script = may_script && prng_chance(&o->prng, SCRIPT_PER_MILLE);
     buf_init(&line, BUFFER_BYTES_MAX);
     model_put(&a->request, f->name, out, &line);
     world_trace(o->world,

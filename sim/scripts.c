@@ -195,7 +195,7 @@ bool scripts_wrap(struct scripts *s,
     buf_init(&call.args, BUFFER_BYTES_MAX);
     resp_put_text(&call.args, reply == SCRIPT_REPLY_ALL ? "all" : "first");
     for (struct bytes rest = buf_bytes(&commands); rest.size > 0;) {
-        struct command_words c;
+        struct command_words c = {0};
         read_command(&rest, &c);
         add_command(&call, &c);
         if (prng_chance(p, SPIN_PER_MILLE)) {
@@ -221,7 +221,7 @@ void scripts_wrap_some(struct scripts *s, struct prng *p, struct buf *out)
     buf_append_bytes(&commands, buf_bytes(out));
     out->size = 0;
     for (struct bytes rest = buf_bytes(&commands); rest.size > 0;) {
-        struct command_words c;
+        struct command_words c = {0};
         struct bytes before = rest;
         size_t from = out->size;
         read_command(&rest, &c);
