@@ -300,6 +300,8 @@ static bool take_command(struct dealer *c,
         return v->type == RESP_TYPE_INTEGER && (v->integer == 0 || v->integer == 3);
     case ITEM_LOAD:
         return scripts_take_load(&c->deals->workload->scripts, (unsigned)item->step, v);
+    case ITEM_PASSING:
+        return deal_take_passing(c, item, v);
     case ITEM_LINK:
     case ITEM_LINKS:
         return deal_take_links(c, item, v, rest);

@@ -2,9 +2,11 @@
 
 #include "sim/deal_lists.h"
 
-#define PIPELINE_MAX 4u
+#define PIPELINE_MAX 5u
 #define HOT_PER_MILLE 600
+#define FIRST_LOAD_PER_MILLE 400
 #define LOAD_PER_MILLE 80
+#define PASSING_PER_MILLE 100
 
 /* ---- any commands as a script ---------------------------------------------------------------- */
 
@@ -134,11 +136,6 @@ static void put_condition(struct dealer *c, struct buf *out, uint32_t list)
     put(c, out, &w);
 }
 
-static uint32_t pick_hot_list(struct dealer *c)
-{
-    return prng_chance(&c->prng, HOT_PER_MILLE) ? dealer_list_at(c, 0) : dealer_pick_list(c);
-}
-
 /* Such a script is two deals, of which at most one happens: a read of the length, or a write. */
 static void ask_conditional(struct dealer *c, struct buf *out, uint32_t list)
 {
@@ -153,8 +150,9 @@ static void ask_conditional(struct dealer *c, struct buf *out, uint32_t list)
 
 static void ask_script(struct dealer *c, struct buf *out)
 {
-    uint32_t list = pick_hot_list(c);
-    uint32_t other = dealer_pick_list(c);
+    unsigned count = c->deals->options.lists;
+    unsigned at = prng_chance(&c->prng, HOT_PER_MILLE) ? 0 : (unsigned)prng_below(&c->prng, count);
+    uint32_t list = dealer_list_at(c, at);
     uint64_t way = prng_below(&c->prng, 100);
     uint32_t deal = dealer_begin(c);
     if (way < 20) {
@@ -163,11 +161,15 @@ static void ask_script(struct dealer *c, struct buf *out)
     }
     struct deal_script script = deal_script_begin(c, out);
     bool raises = way < 25;
-    if (way < 40) {
+    if (way < 35) {
         put_note(c, out, list);
-    } else if (way < 70 && list != other) {
-        put_transfer(c, out, list, other);
-    } else if (way < 80) {
+    } else if (way < 75) {
+        unsigned other = (at + (unsigned)prng_between(&c->prng, 1, count - 1)) % count;
+        put_transfer(c, out, list, dealer_list_at(c, other));
+        if (way < 50) {
+            put_note(c, out, list);
+        }
+    } else if (way < 83) {
         put_payment(c, out);
     } else {
         put_audit(c, out, list);
@@ -179,14 +181,40 @@ static void ask_script(struct dealer *c, struct buf *out)
     c->direct.items[c->direct.count - 1].kind = raises ? ITEM_RAISED : ITEM_SCRIPT;
 }
 
+/* Calls by its digest the text that the last such deal has sent by EVAL, and sends a new one. */
+static void ask_passing(struct dealer *c, struct buf *out)
+{
+    struct deals *d = c->deals;
+    const int64_t numbers[] = {d->passing, d->value_next++};
+    for (unsigned i = d->passing > 0 ? 0 : 1; i < 2; i++) {
+        char text[DEALER_NAME_BYTES];
+        char digest[SANDBOX_DIGEST_BYTES + 1] = "";
+        (void)snprintf(text, sizeof text, "return %" PRId64, numbers[i]);
+        sandbox_digest(bytes_of_text(text), digest);
+        buf_append_text(out, "*3\r\n");
+        resp_put_text(out, i == 0 ? "EVALSHA" : "EVAL");
+        resp_put_text(out, i == 0 ? digest : text);
+        resp_put_text(out, "0");
+        world_trace(d->world, "dealer %u %s '%s'", c->index, i == 0 ? "names" : "sends", text);
+        struct item *item = expect(&c->direct, ITEM_PASSING);
+        item->step = (size_t)numbers[i];
+        item->is_write = true;
+        item->is_loaded = i == 0;
+    }
+}
+
 void deal_ask_scripts(struct dealer *c, struct buf *out)
 {
     struct scripts *scripts = &c->deals->workload->scripts;
-    if (scripts->load_next < SCRIPTS_LOADS_MAX && prng_chance(&c->prng, LOAD_PER_MILLE)) {
+    unsigned per_mille = scripts->load_count == 0 ? FIRST_LOAD_PER_MILLE : LOAD_PER_MILLE;
+    if (scripts->load_next < SCRIPTS_LOADS_MAX && prng_chance(&c->prng, per_mille)) {
         struct item *item = expect(&c->direct, ITEM_LOAD);
         item->step = scripts_put_load(scripts, out);
         item->is_write = true;
         return;
+    }
+    if (prng_chance(&c->prng, PASSING_PER_MILLE)) {
+        ask_passing(c, out);
     }
     c->inside = (struct items){0};
     for (uint64_t left = prng_between(&c->prng, 1, PIPELINE_MAX); left > 0; left--) {
@@ -243,6 +271,18 @@ bool deal_take_links(struct dealer *c,
         tally_add(item->count == 1 ? &d->notes : &d->transfers, d->world, 1);
     }
     return true;
+}
+
+bool deal_take_passing(struct dealer *c, const struct item *item, const struct resp_value *v)
+{
+    struct deals *d = c->deals;
+    if (v->type == RESP_TYPE_ERROR) {
+        /* Only a fault can keep a node from getting the text from the one that has seen it. */
+        return item->is_loaded && starts_with(v->text, "NOSCRIPT ") &&
+               !d->workload->options.is_calm;
+    }
+    d->passing = item->is_loaded ? d->passing : v->integer;
+    return v->type == RESP_TYPE_INTEGER && v->integer == (int64_t)item->step;
 }
 
 static bool is_raised(const struct resp_value *v)

@@ -33,6 +33,7 @@ bool deal_take_links(struct dealer *c,
                      const struct item *item,
                      const struct resp_value *v,
                      struct bytes *rest);
+bool deal_take_passing(struct dealer *c, const struct item *item, const struct resp_value *v);
 /* Returns the fate of an ITEM_SCRIPT or ITEM_RAISED that is a command of its own. */
 enum fate deal_take_script(struct dealer *c,
                            const struct item *item,

@@ -64,12 +64,13 @@ enum item_kind {
     ITEM_SHELF_KEYS, /* KEYS, which must match the preceding count */
     ITEM_ADDED,      /* SADD or ZADD of a new member */
     ITEM_MEMBERS,
-    ITEM_SORT,   /* strings of tags, as from MGET */
-    ITEM_LOAD,   /* `step` is the number of the load. */
-    ITEM_SCRIPT, /* an array of the `count` items of `inside` from `step` on */
-    ITEM_RAISED, /* the error of a script whose writes stand */
-    ITEM_LINK,   /* a read of a chain; `step` is the link */
-    ITEM_LINKS,  /* writes to `count` chains; `step` is the first link, or DEALER_NO_LINK */
+    ITEM_SORT,    /* strings of tags, as from MGET */
+    ITEM_LOAD,    /* `step` is the number of the load. */
+    ITEM_SCRIPT,  /* an array of the `count` items of `inside` from `step` on */
+    ITEM_PASSING, /* a script that was never loaded and returns `step` */
+    ITEM_RAISED,  /* the error of a script whose writes stand */
+    ITEM_LINK,    /* a read of a chain; `step` is the link */
+    ITEM_LINKS,   /* writes to `count` chains; `step` is the first link, or DEALER_NO_LINK */
 };
 
 /* A reply that is awaited, or a part of it. */

@@ -71,6 +71,7 @@ struct deals {
     uint64_t token_since_us;         /* since when the token exists; UINT64_MAX until seen */
     uint32_t real_first; /* Earlier lists are strings of tags; UINT32_MAX while all are. */
     int64_t value_next;
+    int64_t passing; /* what the last answered EVAL of a new text returns, or 0 */
 };
 
 void deals_init(struct deals *d, struct workload *workload, const struct deals_options *options);

@@ -20,7 +20,7 @@
 #define SETS_FORCED_SEED_MIN 1000u
 /* For the same reason, forced plans below this seed have no scripts. */
 #define SCRIPTS_FORCED_SEED_MIN 2000u
-#define SCRIPTS_PER_MILLE 520 /* share of the runs with transactions */
+#define SCRIPTS_PER_MILLE 480 /* share of the runs with transactions */
 #define SCRIPTS_DEALERS_MIN 4u
 /* Good clocks differ by at most the supported half second; bad ones differ by far more. */
 #define CLOCK_OFFSET_MS_GOOD 250u
@@ -333,8 +333,9 @@ static void add_scripts(struct plan *plan, struct prng *p)
     struct deals_options *deals = &plan->deals;
     unsigned clients = deals->clients > SCRIPTS_DEALERS_MIN ? deals->clients : SCRIPTS_DEALERS_MIN;
     plan->workload.has_scripts = true;
-    plan->workload.think_us_max += plan->workload.think_us_max / 8;
-    deals->think_us_max = deals->think_us_max * clients / deals->clients * 9 / 8;
+    plan->workload.think_us_max += plan->workload.think_us_max / 5;
+    deals->think_us_max = deals->think_us_max * clients / deals->clients;
+    deals->think_us_max += deals->think_us_max / (is_for_deals(plan) ? 2 : 8);
     deals->clients = clients;
     if (!plan->has_objects) {
         plan->env.has_small_steps = prng_chance(p, 500);
