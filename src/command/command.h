@@ -381,6 +381,7 @@ struct command_call {
     struct command_lookups *lookups; /* counters to add to, or NULL */
     struct command_walked *walked;   /* counters to add to; used only by WALK */
     struct script_runner *runner;    /* set for COMMAND_SCRIPT */
+    bool is_in_script; /* Only a reply may depend on this, because the log does not have it. */
 
     /* These fields are set for LOCAL commands. */
     struct client *client;

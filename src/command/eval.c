@@ -198,6 +198,7 @@ static bool on_call(struct sandbox_host *host,
     call.reply = reply;
     call.database = e->database;
     call.seed = e->seed++;
+    call.is_in_script = true;
     if (command->policy == COMMAND_LOCAL) {
         run_local(e, &call);
         return true;

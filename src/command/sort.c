@@ -244,7 +244,9 @@ static void arrange(struct worktable *w, const struct options *o)
 }
 
 /* Fills the table, and returns which of its elements are wanted. */
-static struct collection_span select_elements(struct sort *s, struct collection *source)
+static struct collection_span select_elements(struct sort *s,
+                                              struct collection *source,
+                                              bool is_in_script)
 {
     struct options *o = &s->options;
     uint64_t total = collection_count(source);
@@ -252,8 +254,8 @@ static struct collection_span select_elements(struct sort *s, struct collection 
     first = first < total ? first : total;
     uint64_t count = (uint64_t)o->most < total - first ? (uint64_t)o->most : total - first;
     bool is_set = source->tree.type == OBJECT_TYPE_SET;
-    if (o->keeps_order && is_set && o->store_at > 0) {
-        o->keeps_order = false; /* Redis stores a set, which has no order, sorted as text. */
+    if (o->keeps_order && is_set && (o->store_at > 0 || is_in_script)) {
+        o->keeps_order = false; /* A set has no order, so Redis sorts it as text for these. */
         o->is_alpha = true;
     }
     if (o->keeps_order) {
@@ -372,7 +374,7 @@ static enum command_result sort_run(struct command_call *call)
         return s.result.stop;
     }
     sort_patterns_init(&s.patterns, call, &s.table);
-    struct collection_span span = select_elements(&s, &source);
+    struct collection_span span = select_elements(&s, &source, call->is_in_script);
     collection_close(&source);
     if (!s.has_bad_weight) {
         put_result(&s, span);

@@ -252,6 +252,16 @@ def popped_by_chance(g) -> Step:
     return Step([call, *rest], called=[b"SPOP"])
 
 
+@production(0.5, SCRIPTS)
+def unsorted_set(g) -> Step:
+    """Only in a script does SORT put a set in order although it is told not to."""
+    script, key = Script(g), g.scratch()
+    sort = [g.pick([b"SORT", b"SORT_RO"]), key, b"BY", b"nosort", *g.pick([[], [b"DESC"]])]
+    for command in ([b"DEL", key], [b"SADD", key, b"9", b"10", b"-1"], sort):
+        script.call(command, may_fail=False)
+    return step_of(g, script)
+
+
 def transaction(g) -> Step:
     loads, queued, called = [], [], []
     for _ in range(g.pick([1, 1, 2, 3])):
