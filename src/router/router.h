@@ -123,6 +123,25 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
 void router_submit_barrier(struct router *r, struct router_request *request);
 void router_end_barrier(struct router *r, struct router_request *request);
 
+/* Returns the request behind an active or queued barrier if that is a barrier too, or else NULL. */
+static inline struct router_request *router_next_barrier(const struct router_request *request)
+{
+    const struct list *queue = &request->stream->queue;
+    struct list *next = request->is_queued ? request->link.next : queue->next;
+    if (next == queue) {
+        return NULL;
+    }
+    struct router_request *other = container_of(next, struct router_request, link);
+    return other->is_barrier ? other : NULL;
+}
+
+/* Removes a barrier that waits behind an active one. Its done() is not called. */
+static inline void router_withdraw_barrier(struct router_request *request)
+{
+    list_remove(&request->link);
+    request->is_queued = false;
+}
+
 /*
  * Pauses or resumes a stream whose client is not reading replies. While it is paused, no run of
  * reads and no reading barrier starts. Writes, and reads already sent, continue.

@@ -32,6 +32,7 @@ struct script_job {
     struct command_lookups lookups;
     struct script_solo *solo; /* NULL unless it is running alone */
     bool is_repeated;
+    bool is_joined;
     bool is_reading; /* No command of the body can write. */
     bool needs_task; /* A run has had to pause. */
 };

@@ -3,7 +3,9 @@
 #include "base/endian.h"
 #include "shard/client_sessions.h"
 
-#define REQUEST_HEADER_BYTES 1u /* whether it is repeated; the work follows */
+#define REQUEST_HEADER_BYTES 1u /* flags; the work follows */
+#define REQUEST_REPEATED 1u
+#define REQUEST_JOINED 2u
 
 /* The id and the watermark of an outcome are in those fields of its work. */
 enum outcome_field {
@@ -13,10 +15,12 @@ enum outcome_field {
     OUTCOME_HEADER_BYTES = 16, /* followed by work and reply */
 };
 
-void script_request_append(struct buf *out, const struct txn_work *work)
+void script_request_append(struct buf *out, const struct script_request *request)
 {
-    buf_append(out, "", REQUEST_HEADER_BYTES);
-    txn_work_append(out, work);
+    uint8_t flags = (uint8_t)((request->is_repeated ? REQUEST_REPEATED : 0) |
+                              (request->is_joined ? REQUEST_JOINED : 0));
+    buf_append(out, &flags, REQUEST_HEADER_BYTES);
+    txn_work_append(out, &request->work);
 }
 
 enum status script_request_read(struct bytes argument, struct script_request *out_request)
@@ -24,10 +28,11 @@ enum status script_request_read(struct bytes argument, struct script_request *ou
     if (argument.size < REQUEST_HEADER_BYTES) {
         return STATUS_MALFORMED;
     }
-    if (argument.data[0] > 1) {
+    if (argument.data[0] > (REQUEST_REPEATED | REQUEST_JOINED)) {
         return STATUS_UNSUPPORTED;
     }
-    out_request->is_repeated = argument.data[0] == 1;
+    out_request->is_repeated = (argument.data[0] & REQUEST_REPEATED) != 0;
+    out_request->is_joined = (argument.data[0] & REQUEST_JOINED) != 0;
     struct bytes rest =
         bytes_of(argument.data + REQUEST_HEADER_BYTES, argument.size - REQUEST_HEADER_BYTES);
     enum status status = txn_work_read(rest, &out_request->work);
@@ -37,7 +42,7 @@ enum status script_request_read(struct bytes argument, struct script_request *ou
 
 void script_request_repeat(uint8_t *command)
 {
-    command[ENTRY_JOIN_BYTES - ENTRY_HEADER_BYTES] = 1;
+    command[ENTRY_JOIN_BYTES - ENTRY_HEADER_BYTES] |= REQUEST_REPEATED;
 }
 
 void script_outcome_append(struct buf *out, const struct script_outcome *o)

@@ -14,10 +14,15 @@
  */
 struct script_request {
     bool is_repeated; /* Another copy of the request may exist (SCRIPT-5). */
+    /*
+     * The body is of several requests. If it would have to pause or meets a limit, the answer is
+     * NONE too, because only one of them may be to blame.
+     */
+    bool is_joined;
     struct txn_work work;
 };
 
-void script_request_append(struct buf *out, const struct txn_work *work);
+void script_request_append(struct buf *out, const struct script_request *request);
 /* Errors are as for txn_work_read. */
 MUST_CHECK enum status script_request_read(struct bytes argument,
                                            struct script_request *out_request);

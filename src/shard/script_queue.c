@@ -223,6 +223,7 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
     job->watermark = c->watermark;
     job->work = request.work;
     job->is_repeated = request.is_repeated;
+    job->is_joined = request.is_joined;
     if (earlier == NULL) {
         declare_keys(s, job);
         shard_fetch_script(s, r, buf_bytes(&job->keys));

@@ -412,6 +412,9 @@ static bool answer(struct run *r, enum txn_state state, uint32_t reply_count, si
 static bool refuse(struct run *r, size_t from)
 {
     const struct buf *replies = &r->batch->replies;
+    if (r->job->is_joined) {
+        return stop(r, STOP_GATEWAY);
+    }
     drop_writes(r);
     buf_append(&r->job->reply, replies->data + from, replies->size - from);
     return true;
@@ -523,7 +526,8 @@ static enum script_verdict run_and_judge(struct run *r, const struct txn_work *w
 {
     struct script_job *job = r->job;
     bool has_reply = run_work(r, work);
-    if (!has_reply && r->stop != STOP_GATEWAY) {
+    bool goes_back = r->stop == STOP_GATEWAY || (r->stop == STOP_NONE && job->is_joined);
+    if (!has_reply && !goes_back) {
         return r->stop == STOP_BUSY ? SCRIPT_MUST_WAIT : SCRIPT_MUST_PAUSE;
     }
     if (r->has_guessed && (!has_reply || r->command_count == 0)) {
@@ -532,6 +536,7 @@ static enum script_verdict run_and_judge(struct run *r, const struct txn_work *w
     if (!has_reply) {
         reached("shard: a script is left to the gateway");
         drop_writes(r);
+        buf_clear(&job->reply, 0);
         exec_answer(&job->reply, &(struct txn_answer){.state = TXN_STATE_NONE});
     }
     if (!has_reply || r->runner.end == SCRIPT_KILLED) {

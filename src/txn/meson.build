@@ -3,6 +3,7 @@ txn_lib = static_library(
     files(
         'txn.c',
         'txn_gateway.c',
+        'txn_join.c',
         'txn_watermark.c',
         'txn_plan.c',
         'txn_prepare.c',

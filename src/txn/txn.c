@@ -58,6 +58,9 @@ static void txn_free(struct txn *t)
     fiber_destroy(t->fiber);
     txn_due_clear(&t->pause);
     list_remove(&t->link);
+    list_remove(&t->join_link);
+    while (list_take_first(&t->joined) != NULL) {
+    }
     list_remove(&t->deadline_link);
     txn_forget_reads(t);
     plan_deinit(&t->plan);
@@ -358,14 +361,21 @@ static struct buf *error_of(const struct txn *t)
 
 void txn_finish_error(struct txn *t, enum txn_outcome outcome, struct bytes error)
 {
+    if (t->joined_count > 0) {
+        txn_finish_joined(t, outcome, error);
+        return;
+    }
     buf_append_bytes(error_of(t), error);
     txn_finish(t, outcome);
 }
 
 void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text)
 {
-    resp_write_error(error_of(t), text);
-    txn_finish(t, outcome);
+    struct buf error;
+    buf_init(&error, SIZE_MAX / 2);
+    resp_write_error(&error, text);
+    txn_finish_error(t, outcome, buf_bytes(&error));
+    buf_deinit(&error);
 }
 
 /*
@@ -376,7 +386,7 @@ void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text)
 static void deadline_passed(struct txn *t)
 {
     struct txn_attempt *attempt = t->attempt;
-    bool is_certain = t->plan.way != TXN_WAY_SCRIPT || t->plan.is_reading;
+    bool is_certain = t->plan.way != TXN_WAY_SCRIPT || txn_only_reads(t);
     if (attempt != NULL) {
         t->attempt = NULL;
         is_certain = txn_attempt_leave(attempt);
@@ -486,6 +496,8 @@ static struct txn *txn_new(struct txn_manager *m)
     struct txn *t = mem_alloc_zero(sizeof *t);
     t->m = m;
     list_init(&t->deadline_link);
+    list_init(&t->joined);
+    list_init(&t->join_link);
     list_append(&m->txns, &t->link);
     view_recorded_init(&t->recorded);
     buf_init(&t->replies, SIZE_MAX / 2);

@@ -229,6 +229,11 @@ struct txn {
     bool is_strict;
     uint8_t resp;
     struct router_request barrier;
+    struct list joined;    /* for SCRIPT: the later txns that its request in flight includes */
+    struct list join_link; /* in that list of an earlier txn */
+    uint32_t
+        joined_count; /* at the start of that request; the list loses those of a departed client */
+    unsigned splits;  /* Each halves the number of scripts that may be joined. */
     struct txn_due pause;
     struct txn_attempt *attempt;  /* the open attempt, or NULL */
     struct txn_reading *readings; /* [plan.group_count]; or NULL */
@@ -305,6 +310,11 @@ struct txn_manager {
 static inline bool txn_has_level(const struct txn_manager *m, enum level level)
 {
     return m->options.level != NULL && *m->options.level >= (uint32_t)level;
+}
+
+static inline bool txn_only_reads(const struct txn *t)
+{
+    return t->plan.is_reading && t->joined_count == 0;
 }
 
 /* Returns the outcome of a transaction whose reads have been confirmed and whose writes commit. */
@@ -449,6 +459,15 @@ void txn_validate(struct txn *t);
 void txn_read_one(struct txn *t, struct router_stream *stream);
 /* Frees the readings, none of which may be busy. */
 void txn_forget_reads(struct txn *t);
+
+/* txn_join.c */
+/* Appends the commands of a SCRIPT txn, and of the later ones that join it. Returns their number.
+ */
+uint32_t txn_join(struct txn *t, struct buf *body);
+/* Restarts a txn whose joined request was not executed, with fewer scripts. */
+void txn_split(struct txn *t);
+/* Finishes t and those that have joined it: each with the next reply, or all with one error. */
+void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes replies);
 
 /* txn_gateway.c */
 /* Runs the commands on the fetched rows, then starts a vote or a validation. */

@@ -61,7 +61,7 @@ static void ask(struct txn_reading *reading, enum command_id command, struct byt
 }
 
 /* Encodes all commands for a group as one request without a transaction id. */
-static void append_work(const struct txn *t,
+static void append_work(struct txn *t,
                         const struct plan_group *group,
                         bool is_alone,
                         struct buf *out)
@@ -74,13 +74,17 @@ static void append_work(const struct txn *t,
         .compares = is_alone ? buf_bytes(&group->compares) : (struct bytes){0},
         .body = buf_bytes(&group->body),
     };
-    if (t->plan.way == TXN_WAY_SCRIPT) {
-        work.command_count = (uint32_t)t->plan.command_count;
-        work.body = buf_bytes(&t->plan.flat);
-        script_request_append(out, &work);
-    } else {
+    if (t->plan.way != TXN_WAY_SCRIPT) {
         txn_append_work(out, &work);
+        return;
     }
+    struct buf body;
+    buf_init(&body, SIZE_MAX / 2);
+    work.command_count = (uint32_t)t->plan.command_count + txn_join(t, &body);
+    work.body = buf_bytes(&body);
+    script_request_append(out,
+                          &(struct script_request){.is_joined = t->joined_count > 0, .work = work});
+    buf_deinit(&body);
 }
 
 static void check_reads(struct txn *t);
@@ -395,9 +399,38 @@ static bool write_one(struct txn *t, struct bytes replies)
     return true;
 }
 
+static void finish_unfit(struct txn *t)
+{
+    reached("txn: an answer of the one group that does not fit");
+    txn_finish_text(t,
+                    txn_only_reads(t) ? TXN_NOT_EXECUTED : TXN_UNKNOWN,
+                    txn_only_reads(t) ? "ERR the group of these keys makes no sense"
+                                      : "UNKNOWNRESULT the transaction's replies are lost");
+}
+
+static void joined_answered(struct txn *t, const struct txn_answer *answer)
+{
+    if (answer->state == TXN_STATE_NONE) {
+        txn_split(t);
+    } else if (answer->state == TXN_STATE_COMMITTED && answer->reply_count == t->joined_count + 1) {
+        txn_finish_joined(t, TXN_COMMITTED, answer->replies);
+    } else {
+        finish_unfit(t);
+    }
+}
+
+/* Full disks may still have space for some of the scripts. */
+static bool is_about_space(struct bytes error)
+{
+    const char *prefix = status_prefix(STATUS_NO_SPACE);
+    return error.size > strlen(prefix) && memcmp(error.data + 1, prefix, strlen(prefix)) == 0;
+}
+
 static void one_answered(struct txn *t, const struct txn_answer *answer)
 {
-    if (answer->state == TXN_STATE_NONE && t->plan.way == TXN_WAY_SCRIPT) {
+    if (t->joined_count > 0) {
+        joined_answered(t, answer);
+    } else if (answer->state == TXN_STATE_NONE && t->plan.way == TXN_WAY_SCRIPT) {
         t->plan.way = TXN_WAY_GATEWAY;
         txn_begin(t);
     } else if (answer->state == TXN_STATE_NO_COMPARE) {
@@ -409,11 +442,7 @@ static void one_answered(struct txn *t, const struct txn_answer *answer)
                answer->reply_count == t->plan.command_count && write_one(t, answer->replies)) {
         txn_finish(t, TXN_COMMITTED);
     } else {
-        reached("txn: an answer of the one group that does not fit");
-        txn_finish_text(t,
-                        t->plan.is_reading ? TXN_NOT_EXECUTED : TXN_UNKNOWN,
-                        t->plan.is_reading ? "ERR the group of these keys makes no sense"
-                                           : "UNKNOWNRESULT the transaction's replies are lost");
+        finish_unfit(t);
     }
 }
 
@@ -437,14 +466,18 @@ static void on_one(struct txn_exchange *e, enum txn_result result, const struct 
         one_answered(t, answer);
         return;
     case TXN_RESULT_REFUSED:
-        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&e->reply));
+        if (t->joined_count > 0 && is_about_space(buf_bytes(&e->reply))) {
+            txn_split(t);
+        } else {
+            txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&e->reply));
+        }
         return;
     case TXN_RESULT_UNKNOWN:
-        if (t->plan.is_reading && t->plan.has_script) {
+        if (txn_only_reads(t) && t->plan.has_script) {
             txn_finish_text(t,
                             TXN_NOT_EXECUTED,
                             "TRYAGAIN the group of the script has not answered in time");
-        } else if (t->plan.is_reading) {
+        } else if (txn_only_reads(t)) {
             finish_strange(t);
         } else {
             txn_finish_text(t,

@@ -425,6 +425,28 @@ def check_pipelines_keep_their_order(cluster: Cluster) -> None:
         check_eq({at: replies[at] for at in wanted}, wanted, f"reads at node {node.number}")
 
 
+def check_a_pipeline_shares_entries(cluster: Cluster) -> None:
+    """Among its scripts are one that must pause, one that meets a limit and one for the gateway."""
+
+    def applied() -> int:
+        return next(row["applied"] for row in cluster.rows(leader, "GROUPS") if row["group"] == 1)
+
+    count = 640
+    add = "return redis.call('INCR', KEYS[1])"
+    key, other = (key_in(cluster, group, "joined") for group in (1, 2))
+    leader = leader_of(cluster, key)
+    commands = [("EVAL", add, 1, key)] * count
+    commands[100] = ("EVAL", "for i = 1, 3000000 do end " + add, 1, key)
+    commands[200] = ("EVAL", f"redis.call('SET', '{other}', 1) " + add, 1, key)
+    commands.insert(300, ("EVAL", MARK + "return string.rep('x', 1e10)", 1, key))
+    before = applied()
+    with after(cluster, leader).client(WAIT_SECONDS) as client:
+        replies = client.pipeline(commands)
+    check_error(replies.pop(300), "memory", "the script that meets a limit")
+    check_eq(replies, [*range(1, count + 1)], "the others")
+    check(applied() - before <= count // 2, f"{applied() - before} entries for {count} scripts")
+
+
 def check_nobody_starves(cluster: Cluster) -> None:
     """Each client goes on until all have done their share, so the contention never lets up."""
     key, other = (key_in(cluster, group, "hot") for group in (1, 2))
@@ -506,6 +528,7 @@ def check_a_queue_outlives_its_leader(cluster: Cluster) -> None:
 def test_scripts_beside_each_other() -> None:
     cluster = started()
     check_pipelines_keep_their_order(cluster)
+    check_a_pipeline_shares_entries(cluster)
     check_nobody_starves(cluster)
     check_a_queue_shares_entries(cluster)
     check_a_queue_outlives_its_leader(cluster)

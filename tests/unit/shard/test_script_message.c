@@ -75,7 +75,8 @@ TEST(a_request_is_marked_as_repeated_inside_its_command)
     struct script_request request;
     buf_init(&argument, KIB);
     buf_init(&command, KIB);
-    script_request_append(&argument, &(struct txn_work){.flags = TXN_STRICT});
+    script_request_append(&argument,
+                          &(struct script_request){.is_joined = true, .work.flags = TXN_STRICT});
     struct bytes bytes = buf_bytes(&argument);
     CHECK_EQ(script_request_read(bytes, &request), STATUS_OK);
     CHECK(!request.is_repeated);
@@ -83,7 +84,7 @@ TEST(a_request_is_marked_as_repeated_inside_its_command)
     script_request_repeat(command.data);
     bytes.data = command.data + command.size - bytes.size;
     CHECK_EQ(script_request_read(bytes, &request), STATUS_OK);
-    CHECK(request.is_repeated && request.work.flags == TXN_STRICT);
+    CHECK(request.is_repeated && request.is_joined && request.work.flags == TXN_STRICT);
     buf_deinit(&argument);
     buf_deinit(&command);
 }

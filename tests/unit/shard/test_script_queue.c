@@ -11,6 +11,8 @@
 #define RELEASE "if redis.call('get', KEYS[1]) then return redis.call('del', KEYS[1]) end return 0"
 #define LONG "for i = 1, 2000000 do end "
 
+static bool is_joined; /* for the requests that are made from now on */
+
 struct script_world {
     struct shard_world w;
     struct scripts scripts;
@@ -109,8 +111,8 @@ static void ask_run(struct shard_world *w, struct ask *a, struct work *k, struct
     buf_init(&argument, SIZE_MAX / 2);
     k->work.compares = buf_bytes(&k->compares);
     k->work.body = buf_bytes(&k->body);
-    script_request_append(&argument, &k->work);
-    argument.data[0] = id.sequence != 0 ? 1 : 0;
+    script_request_append(&argument,
+                          &(struct script_request){id.sequence != 0, is_joined, k->work});
     ask_internal(w, a, COMMAND_ID_SCRIPTRUN, buf_bytes(&argument), id, 0);
     buf_deinit(&argument);
     work_deinit(k);
@@ -321,6 +323,27 @@ TEST(what_only_the_gateway_can_run_comes_back_without_effect)
         await(w, &a);
         check_answer(&a, TXN_STATE_NONE, "");
         expect(w, "GET b", NIL);
+    }
+    stop(&sw);
+}
+
+TEST(joined_scripts_come_back_instead_of_pausing_or_failing_together)
+{
+    static const char *const texts[] = {LONG, "return string.rep('x', 1e10)"};
+    static struct script_world sw;
+    struct shard_world *w = start(&sw);
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        struct ask a;
+        struct work k;
+        work_init(&k);
+        work_add_script(&k, INCR, "1 k");
+        work_add_script(&k, texts[i], "0");
+        is_joined = true;
+        ask_run(w, &a, &k, (struct request_id){0});
+        is_joined = false;
+        await(w, &a);
+        check_answer(&a, TXN_STATE_NONE, "");
+        expect(w, "GET k", NIL);
     }
     stop(&sw);
 }
