@@ -661,6 +661,9 @@ static bool is_too_slow(const struct dealer *c)
 
 uint64_t deal_pause_us(struct dealer *c)
 {
+    if (c->is_auditor) {
+        return DEALER_AUDIT_US;
+    }
     if (c->kind == DEAL_EXPIRE && c->round == 1) {
         return EXPIRE_US;
     }

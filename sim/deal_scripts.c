@@ -24,12 +24,15 @@ struct deal_script deal_script_begin(struct dealer *c, const struct buf *out)
 
 static struct item *end_script(struct dealer *c, struct buf *out, const struct deal_script *script)
 {
-    struct scripts *scripts = &c->deals->workload->scripts;
+    struct scripts scripts = c->deals->workload->scripts;
+    if (c->is_auditor) {
+        scripts.load_count = 0; /* A node that is cut off could not look a text up. */
+    }
     struct item *item = &c->inside.items[script->inside];
     item->step = script->inside + 1;
     item->count = (unsigned)(c->inside.count - item->step);
     item->is_write = true; /* Even a script that only reads may need an entry. */
-    item->is_loaded = scripts_wrap(scripts, &c->prng, out, script->out, SCRIPT_REPLY_ALL);
+    item->is_loaded = scripts_wrap(&scripts, &c->prng, out, script->out, SCRIPT_REPLY_ALL);
     c->direct.count = script->direct; /* Its commands are not answered with QUEUED. */
     return item;
 }
@@ -220,6 +223,26 @@ void deal_ask_scripts(struct dealer *c, struct buf *out)
     for (uint64_t left = prng_between(&c->prng, 1, PIPELINE_MAX); left > 0; left--) {
         ask_script(c, out);
     }
+}
+
+static bool is_audited(const struct dealer *c, uint32_t list)
+{
+    char key[DEALER_NAME_BYTES];
+    (void)snprintf(key, sizeof key, "list%" PRIu32, list);
+    return group_of(c, key) == DEALER_AUDITED_GROUP;
+}
+
+void deal_ask_audit(struct dealer *c, struct buf *out)
+{
+    uint32_t list = dealer_pick_list(c);
+    for (unsigned i = 0; i < DEALS_LISTS_MAX && !is_audited(c, list); i++) {
+        list = dealer_pick_list(c);
+    }
+    uint32_t deal = dealer_begin(c);
+    c->inside = (struct items){0};
+    struct deal_script script = deal_script_begin(c, out);
+    put_audit(c, out, list);
+    deal_script_send(c, out, &script, deal);
 }
 
 void deal_ask_loaded(struct dealer *c, struct buf *out)

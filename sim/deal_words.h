@@ -38,14 +38,18 @@ static inline void add_number(struct words *w, int64_t number)
     (void)snprintf(w->text[w->count++], DEALER_NAME_BYTES, "%" PRId64, number);
 }
 
+static inline uint32_t group_of(const struct dealer *c, const char *key)
+{
+    return 1 + (uint32_t)slot_of_key(bytes_of_text(key)) * c->deals->options.groups / SLOT_COUNT;
+}
+
 /* Adds a key as an argument and records its group. */
 static inline void add_key(struct dealer *c, struct words *w, const char *prefix, unsigned number)
 {
     ensure(w->count < WORDS_MAX);
     char *name = w->text[w->count++];
     (void)snprintf(name, DEALER_NAME_BYTES, "%s%u", prefix, number);
-    uint32_t groups = c->deals->options.groups;
-    uint32_t group = 1 + (uint32_t)slot_of_key(bytes_of_text(name)) * groups / SLOT_COUNT;
+    uint32_t group = group_of(c, name);
     for (unsigned i = 0; i < c->group_count; i++) {
         if (c->groups[i] == group) {
             return;

@@ -9,6 +9,8 @@
 #define DEALER_WATCHED_MAX 4u
 #define DEALER_NO_DEAL UINT32_MAX
 #define DEALER_NO_LINK SIZE_MAX
+#define DEALER_AUDITED_GROUP 1u
+#define DEALER_AUDIT_US (40 * MS_US)
 #define DEALER_NAME_BYTES 24
 
 enum deal_kind {
@@ -94,6 +96,7 @@ struct dealer {
     struct deals *deals;
     unsigned index;
     bool is_final;
+    bool is_auditor; /* It only reads by script, and only from leaders that have been replaced. */
     struct prng prng;
     struct sim_conn *conn;
     unsigned node;

@@ -5,10 +5,11 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "sim/dealer.h"
+#include "sim/deal_scripts.h"
 
 #define RECONNECT_US_MAX (100 * MS_US)
 #define INPUT_BYTES_MAX (16u * MIB)
+#define AUDIT_PER_MILLE 80
 #define PURPOSE_DEALERS 3000000u
 
 static void dealer_act(struct dealer *c);
@@ -233,7 +234,7 @@ static const struct sim_client_events dealer_events = {
 static void dealer_connect(struct dealer *c)
 {
     struct sim_network *n = c->deals->network;
-    bool is_fixed = c->is_final || c->deals->workload->options.is_pinned;
+    bool is_fixed = c->is_final || c->is_auditor || c->deals->workload->options.is_pinned;
     if (!is_fixed || n->machines[c->node]->has_refused) {
         c->node = (unsigned)prng_below(&c->prng, n->machine_count);
     }
@@ -260,6 +261,42 @@ static void dealer_send(struct dealer *c, const struct buf *out)
     }
 }
 
+/* Returns the term in which the machine believes that it leads the audited group, or 0. */
+static uint64_t term_led(const struct sim_env *e)
+{
+    struct node_group group = {0};
+    if (e->is_up && !e->env.is_halted && DEALER_AUDITED_GROUP < node_group_count(e->node)) {
+        node_group(e->node, DEALER_AUDITED_GROUP, &group);
+    }
+    return group.is_here && group.is_leader ? group.term : 0;
+}
+
+/*
+ * Keeps the auditor with the oldest leader, and returns whether that has been replaced. Other
+ * clients hardly ever read from such a node, because their first write there keeps them waiting.
+ */
+static bool aim_auditor(struct dealer *c)
+{
+    const struct sim_network *n = c->deals->network;
+    uint64_t oldest = UINT64_MAX;
+    unsigned node = c->node;
+    unsigned leaders = 0;
+    for (unsigned i = 0; i < n->machine_count; i++) {
+        uint64_t term = term_led(n->machines[i]);
+        leaders += term > 0 ? 1 : 0;
+        if (term > 0 && term < oldest) {
+            oldest = term;
+            node = i;
+        }
+    }
+    if (node != c->node && c->conn != NULL) {
+        sim_conn_hangup(c->conn);
+        c->conn = NULL;
+    }
+    c->node = node;
+    return leaders > 1;
+}
+
 static void dealer_act(struct dealer *c)
 {
     struct deals *d = c->deals;
@@ -267,17 +304,23 @@ static void dealer_act(struct dealer *c)
         dealer_close(c);
         return;
     }
+    bool is_early = c->is_auditor && awaited(c) == 0 && !aim_auditor(c);
     if (c->conn == NULL) {
         dealer_connect(c);
     }
     if (!c->is_connected || d->world->is_failed || awaited(c) > 0) {
         return; /* on_connected or on_read continues */
     }
+    /* A read from a paused node is stale only if it is sent after the new leader's first writes. */
+    if (c->is_auditor && (is_early || !deal_script_chance(c, AUDIT_PER_MILLE))) {
+        dealer_act_later(c, DEALER_AUDIT_US);
+        return;
+    }
     struct buf out;
     buf_init(&out, INPUT_BYTES_MAX);
     c->direct = (struct items){0};
     consider_real_lists(d);
-    deal_ask(c, &out);
+    (c->is_auditor ? deal_ask_audit : deal_ask)(c, &out);
     if (out.size > 0) {
         dealer_send(c, &out);
     } else {
@@ -313,6 +356,7 @@ void deals_init(struct deals *d, struct workload *workload, const struct deals_o
         c->deals = d;
         c->index = i;
         c->is_final = i + 1 == d->dealer_count;
+        c->is_auditor = options->has_auditor && i + 1 == options->clients;
         c->node = i % d->network->machine_count;
         c->prng = world_prng(d->world, PURPOSE_DEALERS + (uint64_t)i);
         buf_init(&c->input, INPUT_BYTES_MAX);

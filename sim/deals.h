@@ -36,6 +36,7 @@ struct deals_options {
     unsigned accounts;
     uint32_t groups; /* data groups */
     uint64_t think_us_max;
+    bool has_auditor;    /* The last of the clients is the auditor (dealer.h). */
     bool has_real_lists; /* Lists replace the strings of tags as soon as the level allows it. */
     bool has_sets;       /* Sets and sorted sets take turns with those lists. */
 };

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "sim/faults_internal.h"
 
+#define CUT_AFTER_PAUSE_US (200 * MS_US)
 #define PURPOSE_FAULTS 902u
 #define GAP_US_MIN (10 * MS_US)
 #define AT_LEADER_PER_MILLE 400
@@ -230,6 +231,23 @@ static uint64_t pause_us(struct faults *f)
     return prng_between(&f->prng, 10, most_ms) * MS_US;
 }
 
+/* A leader that is also cut off wakes to its clients' requests before it hears of a successor. */
+static void inject_pause(struct faults *f, struct sim_env *e)
+{
+    const struct sim_network *n = f->network;
+    uint64_t us = pause_us(f);
+    unsigned per_mille = f->options.cut_pause_per_mille;
+    sim_env_pause(e, us);
+    if (per_mille == 0 || !prng_chance(&f->prng, per_mille)) {
+        return;
+    }
+    for (unsigned i = 0; i < n->machine_count; i++) {
+        if (i != e->index) {
+            links_cut_between(&f->links, e->index, i, us + CUT_AFTER_PAUSE_US);
+        }
+    }
+}
+
 static void inject_partition(struct faults *f, enum sim_fault fault)
 {
     static const enum links_shape shapes[] = {LINKS_SPLIT, LINKS_MINORITY};
@@ -321,7 +339,7 @@ static void inject_at_machine(struct faults *f, enum sim_fault fault, struct sim
         inject_slow_disk(f, e);
         return;
     case SIM_FAULT_PAUSE:
-        sim_env_pause(e, pause_us(f));
+        inject_pause(f, e);
         return;
     case SIM_FAULT_BREAK:
         (void)sim_network_break_one(f->network, e);

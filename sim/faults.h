@@ -13,6 +13,7 @@ struct faults_options {
     uint64_t clock_offset_ms_max;     /* how far jumps may take a clock from its start */
     unsigned end_per_mille;           /* chance of a fault when a client sees a key expire */
     unsigned deal_per_mille;          /* chance of a fault per multi-group transaction */
+    unsigned cut_pause_per_mille;     /* chance that a paused node also loses its peers */
     bool is_aimed;                    /* aim crashes at the log's garbage collection */
 };
 
