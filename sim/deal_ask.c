@@ -8,7 +8,7 @@
 #define SHELF_DATABASE "14" /* used by no other client */
 #define BRIEF_PX_MS_MAX 30u
 #define SORT_PER_MILLE 500    /* share of the transactions that may write */
-#define SCRIPTS_PER_MILLE 250 /* share of all deals */
+#define SCRIPTS_PER_MILLE 290 /* share of all deals */
 #define SCRIPT_PER_MILLE 300  /* share of the transactions that a script could replace */
 #define TRIO 3u
 #define AMOUNT_MAX 100u

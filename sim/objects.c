@@ -21,7 +21,7 @@
 /* After this time a brief key has expired by every clock. */
 #define EXPIRED_US (8 * SECOND_US)
 #define BUFFER_BYTES_MAX (16u * MIB)
-#define SCRIPT_PER_MILLE 250
+#define SCRIPT_PER_MILLE 180
 #define SHOWN_BYTES_MAX 160u
 
 struct family {

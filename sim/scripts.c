@@ -13,9 +13,9 @@
 #define KEYS_MAX 64u
 #define NAME_BYTES 24
 #define BUFFER_BYTES_MAX (64u * MIB)
-#define WRAP_PER_MILLE 60
-#define SPIN_PER_MILLE 60
-#define SPIN_ROUNDS_MAX 20000u
+#define WRAP_PER_MILLE 35
+#define SPIN_PER_MILLE 35
+#define SPIN_ROUNDS_MAX 10000u
 
 bool scripts_are_usable(struct scripts *s)
 {
