@@ -331,6 +331,8 @@ static void conclude(struct txn *t)
         /* A vote also ends reservations, and makes the groups log an expiry before the client sees
          * it (ORD-5). */
         txn_vote(t);
+    } else if (t->plan.group_count == 0) {
+        txn_gateway_answer(t); /* A script has used no key. */
     } else {
         /* There is nothing to write, but the reads must still form one snapshot (TXN-20). */
         txn_validate(t);

@@ -162,7 +162,9 @@ void txn_read_rows(struct txn *t)
             ask(&t->readings[i], COMMAND_ID_ROWS, buf_bytes(argument));
         }
     }
-    check_reads(t); /* A script may have declared no key. */
+    if (t->reads_busy == 0) {
+        txn_gateway_run(t); /* A script may have declared no key. */
+    }
 }
 
 void txn_validate(struct txn *t)
@@ -171,7 +173,6 @@ void txn_validate(struct txn *t)
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         ask_about_keys(t, i, COMMAND_ID_VERSIONS);
     }
-    check_reads(t); /* A script may have used no key. */
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
