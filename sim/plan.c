@@ -333,9 +333,9 @@ static void add_scripts(struct plan *plan, struct prng *p)
     struct deals_options *deals = &plan->deals;
     unsigned clients = deals->clients > SCRIPTS_DEALERS_MIN ? deals->clients : SCRIPTS_DEALERS_MIN;
     plan->workload.has_scripts = true;
-    plan->workload.think_us_max += plan->workload.think_us_max / 5;
+    plan->workload.think_us_max += is_for_deals(plan) ? 0 : plan->workload.think_us_max / 5;
     deals->think_us_max = deals->think_us_max * clients / deals->clients;
-    deals->think_us_max += deals->think_us_max / (is_for_deals(plan) ? 1 : 3);
+    deals->think_us_max += deals->think_us_max / 3;
     plan->faults.cut_pause_per_mille = 500;
     deals->has_auditor = plan->nodes > 1;
     deals->clients = clients + (deals->has_auditor ? 1 : 0);
