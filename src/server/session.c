@@ -46,6 +46,7 @@ void session_accept(struct server *s, struct env_conn *conn, const char *peer, c
     list_append(&s->sessions, &session->link);
     s->session_count++;
     session_pause_or_resume(session);
+    session_mark_dirty(session); /* Memory that is short now may be freed within this turn. */
 }
 
 void session_destroy(struct session *session)

@@ -280,6 +280,27 @@ TEST(who_tips_the_balance_is_evicted)
     scene_stop(&s);
 }
 
+/* No turn ends over the budget, so none resumes all connections. */
+TEST(who_connects_while_memory_is_briefly_short_is_served)
+{
+    struct scene s;
+    struct caller a = {.scene = &s};
+    scene_start(&s);
+    s.server.options.buffer_memory = 8 * MIB;
+    s.below.env.base.turn = NULL;
+    server_set_memory_below(&s.server, 9 * MIB);
+    buf_init(&a.got, KIB);
+    a.conn = env_connect(&s.outside.base, SCENE_ADDRESS, &caller_events, &a);
+    while (fake_net_step(&s.net)) {
+    }
+    CHECK(last_session(&s)->is_paused);
+    server_set_memory_below(&s.server, 0);
+    s.below.env.base.turn = scene_turn;
+    CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n");
+    caller_leave(&a);
+    scene_stop(&s);
+}
+
 /* Nothing of it was begun, and the error says so. */
 TEST(unfinished_command_above_the_budget_is_refused)
 {
