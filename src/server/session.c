@@ -38,7 +38,6 @@ void session_accept(struct server *s, struct env_conn *conn, const char *peer, c
     output_init(&session->output);
     router_stream_init(&session->stream);
     session_multi_init(&session->multi);
-    session_prepare_init(session);
     list_init(&session->requests);
     list_init(&session->dirty_link);
     list_init(&session->monitor_link);
@@ -151,7 +150,7 @@ void session_evict(struct session *session)
     session->evicted_us = env_now_us(s->env);
     input_clear(&session->input);
     bool was_all_told = !output_drop_waiting(&session->output) && session->request_count == 0 &&
-                        session->preparation.state == PREPARATION_NONE;
+                        !session_prepare_has_begun(session);
     session_monitor_stop(session);
     session_multi_forget(session);
     session_cut(session,

@@ -34,19 +34,6 @@ enum level_wait {
     LEVEL_WAIT_EXPIRED, /* The commands that have arrived by now do not wait any more. */
 };
 
-enum preparation_state {
-    PREPARATION_NONE,
-    PREPARATION_WAITING, /* The catalog is preparing the next command. */
-    PREPARATION_DONE,
-};
-
-struct preparation {
-    enum preparation_state state;
-    struct catalog_request request;
-    struct bytes *args; /* those of the command, and the prepared one */
-    size_t capacity;
-};
-
 struct session {
     struct list link;         /* server.sessions */
     struct list dirty_link;   /* server.dirty */
@@ -60,8 +47,8 @@ struct session {
     struct output output;
     struct router_stream stream;
     struct session_multi multi;
-    struct preparation preparation;
-    struct list requests; /* struct session_request, in order of arrival */
+    struct preparation *preparation; /* NULL until a command has needed one */
+    struct list requests;            /* struct session_request, in order of arrival */
     uint64_t request_count;
     uint64_t reply_bytes;   /* finished replies that wait for an earlier request */
     uint64_t multi_bytes;   /* bytes of MULTI and QUEUED replies at the end of the output */

@@ -345,8 +345,7 @@ static void refuse_input(struct session *session)
 bool session_is_waiting(const struct session *session)
 {
     return session->is_postponed || session->sleeper != NULL ||
-           session->level_wait == LEVEL_WAIT_WAITING ||
-           session->preparation.state == PREPARATION_WAITING;
+           session->level_wait == LEVEL_WAIT_WAITING || session_prepare_waits(session);
 }
 
 static bool can_take_more(const struct session *session)

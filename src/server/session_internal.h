@@ -38,7 +38,6 @@ void session_level_end_wait(struct session *session);
 bool server_level_permits(const struct server *s, const struct command *command, struct buf *reply);
 
 /* session_prepare.c */
-void session_prepare_init(struct session *session);
 void session_prepare_deinit(struct session *session);
 /*
  * Returns the arguments with the prepared one behind them, valid until session_prepare_end. NULL
@@ -49,6 +48,9 @@ const struct bytes *session_prepare(struct session *session,
                                     const struct bytes *args,
                                     size_t arg_count);
 void session_prepare_end(struct session *session);
+/* Returns whether the catalog is at work on the next command, and whether it has begun to be. */
+bool session_prepare_waits(const struct session *session);
+bool session_prepare_has_begun(const struct session *session);
 
 /* session_reply.c */
 static inline struct session_request *session_request_of(struct list *link)

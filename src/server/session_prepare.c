@@ -8,24 +8,57 @@
 #define PREPARED_BYTES_KEPT (1u * KIB)
 #define ARGS_KEPT 32u
 
+enum preparation_state {
+    PREPARATION_NONE,
+    PREPARATION_WAITING,
+    PREPARATION_DONE,
+};
+
+struct preparation {
+    struct session *session;
+    enum preparation_state state;
+    struct catalog_request request;
+    struct bytes *args; /* those of the command, and the prepared one */
+    size_t capacity;
+};
+
 static void on_prepared(struct catalog_request *request)
 {
-    struct session *session = container_of(request, struct session, preparation.request);
-    session->preparation.state = PREPARATION_DONE;
-    session_mark_dirty(session);
+    struct preparation *p = container_of(request, struct preparation, request);
+    p->state = PREPARATION_DONE;
+    session_mark_dirty(p->session);
 }
 
-void session_prepare_init(struct session *session)
+static struct preparation *preparation_of(struct session *session)
 {
-    buf_init(&session->preparation.request.prepared, SIZE_MAX / 2);
-    session->preparation.request.done = on_prepared;
+    if (session->preparation == NULL) {
+        session->preparation = mem_alloc_zero(sizeof *session->preparation);
+        session->preparation->session = session;
+        session->preparation->request.done = on_prepared;
+        buf_init(&session->preparation->request.prepared, SIZE_MAX / 2);
+    }
+    return session->preparation;
 }
 
 void session_prepare_deinit(struct session *session)
 {
-    catalog_cancel(&session->preparation.request);
-    buf_deinit(&session->preparation.request.prepared);
-    mem_free(session->preparation.args);
+    struct preparation *p = session->preparation;
+    if (p != NULL) {
+        catalog_cancel(&p->request);
+        buf_deinit(&p->request.prepared);
+        mem_free(p->args);
+        mem_free(p);
+    }
+}
+
+bool session_prepare_waits(const struct session *session)
+{
+    return session->preparation != NULL && session->preparation->state == PREPARATION_WAITING;
+}
+
+bool session_prepare_has_begun(const struct session *session)
+{
+    return session->preparation != NULL && session->preparation->state != PREPARATION_NONE;
 }
 
 const struct bytes *session_prepare(struct session *session,
@@ -33,7 +66,7 @@ const struct bytes *session_prepare(struct session *session,
                                     const struct bytes *args,
                                     size_t arg_count)
 {
-    struct preparation *p = &session->preparation;
+    struct preparation *p = preparation_of(session);
     if (p->state == PREPARATION_NONE) {
         p->request.resp = session->client.resp;
         bool is_done = catalog_prepare(session->server->options.catalog,
@@ -57,8 +90,7 @@ const struct bytes *session_prepare(struct session *session,
 
 void session_prepare_end(struct session *session)
 {
-    struct preparation *p = &session->preparation;
-    catalog_cancel(&p->request);
+    struct preparation *p = session->preparation;
     p->state = PREPARATION_NONE;
     buf_clear(&p->request.prepared, PREPARED_BYTES_KEPT);
     if (p->capacity > ARGS_KEPT) {
