@@ -2,6 +2,12 @@
 
 #define PRECISION_MAX 14
 
+/*
+ * The registry has the settings of the global library under this key. With the address of a
+ * variable as the key, the work of a lookup would differ between builds, and so would the pauses.
+ */
+#define REGISTRY_KEY "cjson"
+
 static const struct json_settings defaults = {
     .encode_sparse_convert = JSON_OFF,
     .encode_sparse_ratio = 2,
@@ -137,24 +143,15 @@ static int new_library(lua_State *L)
     return 1;
 }
 
-/* The registry has the settings of the global library under this key, which needs no memory. */
-static void push_registry_key(lua_State *L)
-{
-    lua_pushlightuserdata(L, (void *)(uintptr_t)&defaults);
-}
-
 void lib_json_open(lua_State *L)
 {
     fill_library(L);
-    push_registry_key(L);
-    lua_insert(L, -2);
-    lua_rawset(L, LUA_REGISTRYINDEX);
+    lua_setfield(L, LUA_REGISTRYINDEX, REGISTRY_KEY);
 }
 
 void lib_json_reset(lua_State *L)
 {
-    push_registry_key(L);
-    lua_rawget(L, LUA_REGISTRYINDEX);
+    lua_getfield(L, LUA_REGISTRYINDEX, REGISTRY_KEY);
     *(struct json_settings *)lua_touserdata(L, -1) = defaults;
     lua_pop(L, 1);
 }
