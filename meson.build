@@ -130,7 +130,14 @@ endif
 if 'sim' in programs or 'unit' in programs
     subdir('sim')
     if sim_main_sources.length() > 0
-        executable('dougong-sim', sim_main_sources, dependencies: sim_dep)
+        # Unlike GNU ld, lld also redirects calls within one object of Lua. Scripts would then pause
+        # at other points than in the release, and a seed would give another trace.
+        executable(
+            'dougong-sim',
+            sim_main_sources,
+            dependencies: sim_dep,
+            link_args: '-fuse-ld=bfd',
+        )
     endif
 endif
 if 'unit' in programs
