@@ -79,9 +79,13 @@ void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes rep
         router_withdraw_barrier(&joined_of(link)->barrier);
         give_reply(joined_of(link), outcome, &replies);
     }
+    /* They finish in their order, which is then that of the messages that they have published. */
+    struct list later;
+    list_init(&later);
+    list_move_all(&later, &t->joined);
+    txn_finish(t, outcome);
     struct list *link = NULL;
-    while ((link = list_take_first(&t->joined)) != NULL) {
+    while ((link = list_take_first(&later)) != NULL) {
         txn_finish(joined_of(link), outcome);
     }
-    txn_finish(t, outcome);
 }
