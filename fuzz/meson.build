@@ -7,6 +7,7 @@ fuzz_targets = {
     'log': 'log',
     'message': 'consensus',
     'peer': 'peer',
+    'pubsub': 'pubsub',
     'resp': 'protocol',
     'script': 'sandbox',
     'snapshot': 'shard',

@@ -40,6 +40,7 @@ enum level {
     LEVEL_SETS = 4,
     /* Leaders run scripts and log what they changed. Nodes ask each other about scripts. */
     LEVEL_SCRIPTS = 5,
+    LEVEL_PUBSUB = 5, /* Nodes send each other published messages. */
     LEVEL_NEWEST = LEVEL_SCRIPTS,
 };
 

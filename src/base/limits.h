@@ -33,8 +33,8 @@
 /* Limits the total size of the strings that one BITOP reads. It may name a key many times. */
 #define LIMIT_BITOP_BYTES (8u * LIMIT_VALUE_BYTES)
 /*
- * Limits the pattern of KEYS or a scan. In the worst case, every byte of every key is compared with
- * the whole pattern.
+ * Limits the pattern of KEYS, a scan or PSUBSCRIBE. In the worst case, every byte of every key is
+ * compared with the whole pattern.
  */
 #define LIMIT_PATTERN_BYTES 256u
 /*
@@ -123,6 +123,24 @@
 #define LIMIT_FUNCTIONS 16384u
 /* Limits the nesting of JSON in a script, whatever the script allows, because it takes stack. */
 #define LIMIT_SCRIPT_JSON_LEVELS 3000u
+#define LIMIT_CHANNEL_BYTES LIMIT_KEY_BYTES
+/* Limits a published message, and also all messages of one script together. */
+#define LIMIT_MESSAGE_BYTES (16u * MIB)
+#define LIMIT_SCRIPT_MESSAGES 65536u
+/* A subscriber that leaves more than this unread is closed, as in Redis. */
+#define LIMIT_SUBSCRIBER_BYTES (32u * MIB)
+/* These limit the subscriptions of a node's clients, because every node keeps their names. */
+#define LIMIT_SUBSCRIPTIONS 131072u
+#define LIMIT_SUBSCRIPTIONS_BYTES (32u * MIB)
+/* Limits the names in one SUBSCRIBE, which cannot pause. */
+#define LIMIT_SUBSCRIBE_NAMES 16384u
+/* Limits the steps of matching one message with all patterns, to some milliseconds. */
+#define LIMIT_MATCH_STEPS 4000000u
+/*
+ * A transaction's messages are all delivered in one turn, so it publishes no more once they have
+ * taken this many steps: about a million deliveries.
+ */
+#define LIMIT_PUBLISH_STEPS 16000000u
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is

@@ -1,0 +1,179 @@
+/* This file has the lifecycle, and lets replies wait for the acknowledgements of other nodes. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "pubsub/pubsub_internal.h"
+
+#define MS_US 1000u
+/* The outbox is sent before the turn ends if it has grown this large. */
+#define OUTBOX_BYTES_MAX (256u * KIB)
+
+static bool is_majority(const struct pubsub *p, uint32_t others)
+{
+    return others + 1 > p->options.node_count / 2;
+}
+
+bool pubsub_has_majority(const struct pubsub *p)
+{
+    uint32_t linked = 0;
+    for (const struct link *l = p->links; l < p->links + p->options.node_count; l++) {
+        linked += l->is_greeted ? 1 : 0;
+    }
+    return is_majority(p, linked);
+}
+
+void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text)
+{
+    links_tell(p, &(struct pubsub_record){.type = PUBSUB_MESSAGE, .topic = channel, .text = text});
+    if (p->outbox.size >= OUTBOX_BYTES_MAX) {
+        links_send(p);
+    }
+    subscribers_deliver(p, channel, text);
+}
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+static bool is_awaited(const struct link *l, uint64_t position)
+{
+    return l->is_connected && l->acked < position && l->acked >= l->late_until;
+}
+
+static bool is_settled(const struct pubsub *p, const struct pubsub_waiter *w)
+{
+    uint32_t have_it = 0;
+    for (const struct link *l = p->links; l < p->links + p->options.node_count; l++) {
+        if (is_awaited(l, w->position)) {
+            return false;
+        }
+        have_it += l->acked >= w->position ? 1 : 0;
+    }
+    return !w->needs_majority || is_majority(p, have_it);
+}
+
+static struct pubsub_waiter *first_waiter(const struct pubsub *p)
+{
+    return list_is_empty(&p->waiters) ? NULL
+                                      : container_of(p->waiters.next, struct pubsub_waiter, link);
+}
+
+bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w)
+{
+    w->position = p->position;
+    w->started_us = env_now_us(p->options.env);
+    if (first_waiter(p) == NULL && is_settled(p, w)) {
+        return false;
+    }
+    list_append(&p->waiters, &w->link);
+    return true;
+}
+
+static void mark_late(struct pubsub *p, uint64_t position)
+{
+    for (struct link *l = p->links; l < p->links + p->options.node_count; l++) {
+        if (is_awaited(l, position)) {
+            l->late_until = p->position;
+        }
+    }
+}
+
+static void finish_waiters(struct pubsub *p)
+{
+    struct pubsub_waiter *w = NULL;
+    while ((w = first_waiter(p)) != NULL) {
+        uint64_t waited_ms = (env_now_us(p->options.env) - w->started_us) / MS_US;
+        if (waited_ms >= PUBSUB_LATE_MS) {
+            mark_late(p, w->position);
+        }
+        bool is_in_time = is_settled(p, w);
+        if (!is_in_time && (waited_ms < p->options.timeout_ms || waited_ms < PUBSUB_LATE_MS)) {
+            return;
+        }
+        list_remove(&w->link);
+        w->done(w, is_in_time);
+    }
+}
+
+static void tick_due(struct env_timer *timer)
+{
+    struct pubsub *p = container_of(timer, struct pubsub, tick);
+    p->is_ticking = false;
+    links_tell_news(p);
+    finish_waiters(p);
+}
+
+/* ---- calls from the node --------------------------------------------------------------------- */
+
+void pubsub_flush(struct pubsub *p)
+{
+    links_send(p);
+    if (!p->is_ticking && !p->is_stopped && (first_waiter(p) != NULL || links_have_work(p))) {
+        p->is_ticking = true;
+        env_timer_start(p->options.env, &p->tick, PUBSUB_TICK_MS);
+    }
+}
+
+void pubsub_connected(struct pubsub *p, uint32_t node)
+{
+    struct link *l = &p->links[node - 1];
+    l->is_connected = true;
+    l->must_greet = true;
+    l->received = 0;
+    links_send(p);
+}
+
+void pubsub_disconnected(struct pubsub *p, uint32_t node)
+{
+    p->links[node - 1].is_connected = false;
+    links_lose(p, node);
+    finish_waiters(p);
+}
+
+enum status pubsub_received(struct pubsub *p, uint32_t node, struct bytes message)
+{
+    enum status status = links_receive(p, node, message);
+    if (status != STATUS_OK) {
+        links_lose(p, node);
+    }
+    finish_waiters(p);
+    return status;
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct pubsub *pubsub_create(const struct pubsub_options *options)
+{
+    struct pubsub *p = mem_alloc_zero(sizeof *p + options->node_count * sizeof p->links[0]);
+    p->options = *options;
+    p->links[options->node - 1].tally.start_number = options->start_number;
+    omap_init(&p->topics);
+    omap_init(&p->subscriptions);
+    p->topics.seed = options->hash_seed;
+    for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
+        list_init(&p->by_kind[kind]);
+    }
+    list_init(&p->subscribers);
+    list_init(&p->waiters);
+    buf_init(&p->key, 1 + LIMIT_CHANNEL_BYTES);
+    buf_init(&p->frame, SIZE_MAX / 2);
+    buf_init(&p->outbox, SIZE_MAX / 2);
+    p->tick.cb = tick_due;
+    return p;
+}
+
+void pubsub_stop(struct pubsub *p)
+{
+    p->is_stopped = true;
+    env_timer_stop(p->options.env, &p->tick);
+}
+
+void pubsub_destroy(struct pubsub *p)
+{
+    if (p != NULL) {
+        ensure(p->subscriptions.count == 0);
+        omap_deinit(&p->topics);
+        omap_deinit(&p->subscriptions);
+        buf_deinit(&p->key);
+        buf_deinit(&p->frame);
+        buf_deinit(&p->outbox);
+        mem_free(p);
+    }
+}

@@ -1,0 +1,134 @@
+/*
+ * Pub/sub over all nodes. Each node has one struct pubsub, which sends every message straight to
+ * all others. Nothing is logged or sent twice. Instead, a node that may have missed a message drops
+ * its subscribers, so that no gap is silent. The README has the proof.
+ */
+#ifndef PUBSUB_PUBSUB_H
+#define PUBSUB_PUBSUB_H
+
+#include "base/list.h"
+#include "env/env.h"
+#include "pubsub/record.h"
+
+/* While anything is pending, the clock is looked at this often. */
+#define PUBSUB_TICK_MS 20u
+/* A node that has not acknowledged in this time is not waited for until it has caught up. */
+#define PUBSUB_LATE_MS 60u
+/* One delivery takes about as long as this many steps of matching. */
+#define PUBSUB_DELIVERY_STEPS 16u
+
+struct pubsub;
+
+/* The owner embeds this in a connection. It is zero until the first subscription. */
+struct subscriber {
+    struct subscriptions *all; /* private; NULL while there are none */
+};
+
+/* These callbacks must not call this room, because it may be in the middle of a list. */
+struct pubsub_events {
+    /*
+     * Passes on a whole RESP3 push, whose first byte the callee may change for RESP2. After false
+     * the subscriber gets nothing more.
+     */
+    bool (*deliver)(struct subscriber *s, struct buf *frame);
+    /* The subscriber may have missed a message. It gets no more, and must be disconnected. */
+    void (*drop)(struct subscriber *s);
+};
+
+struct pubsub_options {
+    struct env *env;
+    const struct pubsub_events *events;
+    uint32_t node;
+    uint32_t node_count;
+    uint32_t start_number;
+    uint32_t timeout_ms; /* for the acknowledgements of a majority */
+    uint64_t hash_seed;
+    /* Messages to one node arrive in order, and are lost only if the connection ends. */
+    bool (*has_room)(void *owner, uint32_t node, bool is_late);
+    void (*send)(void *owner, uint32_t node, struct bytes head, struct bytes body);
+    void *owner;
+};
+
+struct pubsub *pubsub_create(const struct pubsub_options *options);
+/* Stops the timer and all sending, for a clean shutdown. */
+void pubsub_stop(struct pubsub *p);
+/* Frees memory and does nothing else. All subscribers must have left. Accepts NULL. */
+void pubsub_destroy(struct pubsub *p);
+
+/* ---- subscribing ----------------------------------------------------------------------------- */
+
+/* Returns whether this node is linked to a majority. Only then may a client subscribe (PUBSUB-2).
+ */
+bool pubsub_has_majority(const struct pubsub *p);
+/* Returns whether this node can take that many more subscriptions, with names of that size. */
+bool pubsub_has_room(const struct pubsub *p, size_t count, size_t name_bytes);
+/* Nothing happens if the subscription exists already, or does not exist. */
+void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic);
+void pubsub_unsubscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic);
+/* Ends all subscriptions, without calling the env. `p` may be NULL if there are none. */
+void pubsub_leave(struct pubsub *p, struct subscriber *s);
+
+static inline bool subscriber_is_active(const struct subscriber *s)
+{
+    return s->all != NULL;
+}
+size_t subscriber_count(const struct subscriber *s, enum topic_kind kind);
+/* The subscriber must have a topic of this kind. The name is borrowed until it unsubscribes. */
+struct topic_name subscriber_oldest(const struct subscriber *s, enum topic_kind kind);
+
+/* ---- publishing ------------------------------------------------------------------------------ */
+
+struct pubsub_audience {
+    uint64_t receivers; /* on all nodes, as far as this one has been told */
+    uint64_t steps;     /* that matching has taken; above LIMIT_MATCH_STEPS it was given up */
+};
+struct pubsub_audience pubsub_audience(struct pubsub *p, struct topic_name channel);
+/* Returns the steps of matching and delivering a message, at the node that has the most. */
+static inline uint64_t pubsub_steps_for(struct pubsub_audience audience)
+{
+    return audience.steps + audience.receivers * PUBSUB_DELIVERY_STEPS;
+}
+/* Delivers a message here, and sends it to the other nodes. Name and text must fit their limits. */
+void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text);
+
+/* The caller owns the waiter, and keeps it alive until done() or the end of the node. */
+struct pubsub_waiter {
+    /* Set by the caller: */
+    bool needs_majority; /* A message counts as published only once a majority has it. */
+    void (*done)(struct pubsub_waiter *w, bool is_in_time);
+    /* private */
+    struct list link;
+    uint64_t position;
+    uint64_t started_us;
+};
+/*
+ * Waits until the other nodes have all that this one has sent so far, except those that are late.
+ * Waiters finish in order. Returns false, and never calls done(), if there is nothing to wait for.
+ */
+MUST_CHECK bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w);
+
+/* ---- the subscriptions of all nodes ---------------------------------------------------------- */
+
+uint64_t pubsub_topic_count(const struct pubsub *p, enum topic_kind kind);
+uint64_t pubsub_subscribers_of(struct pubsub *p, struct topic_name topic);
+/*
+ * Calls fn for the topics of a kind that match the pattern, or for all if that is NULL. Returns
+ * false if it has given up after `steps_max` steps of matching.
+ */
+MUST_CHECK bool pubsub_each_topic(const struct pubsub *p,
+                                  enum topic_kind kind,
+                                  const struct bytes *pattern,
+                                  uint64_t steps_max,
+                                  void (*fn)(void *ctx, struct bytes name),
+                                  void *ctx);
+
+/* ---- calls from the node --------------------------------------------------------------------- */
+
+void pubsub_connected(struct pubsub *p, uint32_t node);
+void pubsub_disconnected(struct pubsub *p, uint32_t node);
+/* Handles a MESSAGE_PUBSUB. On MALFORMED no part of it is used, and subscribers are dropped. */
+MUST_CHECK enum status pubsub_received(struct pubsub *p, uint32_t node, struct bytes message);
+/* Sends what this turn has gathered. Call before the peers are flushed. */
+void pubsub_flush(struct pubsub *p);
+
+#endif

@@ -1,0 +1,76 @@
+#include "pubsub/record.h"
+
+#include "base/endian.h"
+#include "base/limits.h"
+
+enum record_field {
+    AT_TYPE = 0,
+    AT_KIND = 1,
+    AT_FIRST = 2,  /* the size of the name, or the node of a tally */
+    AT_SECOND = 6, /* the size of the text, the number of subscribers, or the start number */
+    HEADER_BYTES = 10,
+};
+
+size_t topic_name_bytes_max(enum topic_kind kind)
+{
+    return kind == TOPIC_PATTERN ? LIMIT_PATTERN_BYTES : LIMIT_CHANNEL_BYTES;
+}
+
+void pubsub_record_append(struct buf *out, const struct pubsub_record *r)
+{
+    uint8_t head[HEADER_BYTES + sizeof r->count] = {(uint8_t)r->type, (uint8_t)r->topic.kind};
+    if (r->type == PUBSUB_TALLY) {
+        put_u32_le(head + AT_FIRST, r->node);
+        put_u32_le(head + AT_SECOND, r->start_number);
+        put_u64_le(head + HEADER_BYTES, r->count);
+        buf_append(out, head, sizeof head);
+        return;
+    }
+    put_u32_le(head + AT_FIRST, (uint32_t)r->topic.name.size);
+    put_u32_le(head + AT_SECOND, (uint32_t)(r->type == PUBSUB_MESSAGE ? r->text.size : r->count));
+    buf_append(out, head, HEADER_BYTES);
+    buf_append_bytes(out, r->topic.name);
+    buf_append_bytes(out, r->text);
+}
+
+static bool take(struct bytes *rest, size_t size, size_t size_max, struct bytes *out)
+{
+    if (size > size_max || size > rest->size) {
+        return false;
+    }
+    *out = bytes_of(rest->data, size);
+    *rest = bytes_of(rest->data + size, rest->size - size);
+    return true;
+}
+
+bool pubsub_record_take(struct bytes *rest, struct pubsub_record *r)
+{
+    struct bytes head;
+    if (!take(rest, HEADER_BYTES, HEADER_BYTES, &head) || head.data[AT_KIND] >= TOPIC_KIND_COUNT) {
+        return false;
+    }
+    uint32_t first = get_u32_le(head.data + AT_FIRST);
+    uint32_t second = get_u32_le(head.data + AT_SECOND);
+    *r = (struct pubsub_record){
+        .type = (enum pubsub_record_type)head.data[AT_TYPE],
+        .topic.kind = (enum topic_kind)head.data[AT_KIND],
+    };
+    size_t name_max = topic_name_bytes_max(r->topic.kind);
+    switch (r->type) {
+    case PUBSUB_MESSAGE:
+        return r->topic.kind != TOPIC_PATTERN && take(rest, first, name_max, &r->topic.name) &&
+               take(rest, second, LIMIT_MESSAGE_BYTES, &r->text);
+    case PUBSUB_INTEREST:
+        r->count = second;
+        return second <= LIMIT_CONNECTIONS && take(rest, first, name_max, &r->topic.name);
+    case PUBSUB_TALLY:
+        if (!take(rest, sizeof r->count, sizeof r->count, &head)) {
+            return false;
+        }
+        r->node = first;
+        r->start_number = second;
+        r->count = get_u64_le(head.data);
+        return true;
+    }
+    return false;
+}

@@ -1,0 +1,47 @@
+/*
+ * Nodes tell each other about pub/sub in records (docs/protocol.md). The messages that a script
+ * publishes travel to its gateway as records too.
+ */
+#ifndef PUBSUB_RECORD_H
+#define PUBSUB_RECORD_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+/* The numbers of both enums are on the wire, so only append to them. */
+enum topic_kind {
+    TOPIC_CHANNEL = 0,
+    TOPIC_PATTERN = 1,
+    TOPIC_SHARD_CHANNEL = 2,
+    TOPIC_KIND_COUNT
+};
+
+enum pubsub_record_type {
+    PUBSUB_MESSAGE = 1,  /* `text` was published to the topic, which is no pattern. */
+    PUBSUB_INTEREST = 2, /* The sender now has `count` subscribers of the topic. */
+    PUBSUB_TALLY = 3,    /* The process `start_number` of `node` has published `count` messages. */
+};
+
+/* A topic is what a client subscribes to. */
+struct topic_name {
+    enum topic_kind kind;
+    struct bytes name;
+};
+
+struct pubsub_record {
+    enum pubsub_record_type type;
+    struct topic_name topic;
+    struct bytes text;
+    uint32_t node;
+    uint32_t start_number;
+    uint64_t count;
+};
+
+/* Returns the longest name that a topic of this kind may have. */
+size_t topic_name_bytes_max(enum topic_kind kind);
+
+void pubsub_record_append(struct buf *out, const struct pubsub_record *record);
+/* Takes the next record, which borrows from the input. Returns false if there is no valid one. */
+MUST_CHECK bool pubsub_record_take(struct bytes *inout_rest, struct pubsub_record *out_record);
+
+#endif

@@ -1,0 +1,198 @@
+/* This file keeps the subscriptions of this node's clients, and delivers messages to them. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "protocol/resp_writer.h"
+#include "pubsub/pubsub_internal.h"
+
+struct subscriptions {
+    struct list link; /* in pubsub.subscribers; unlinked once it is dropped */
+    struct subscriber *subscriber;
+    struct list by_kind[TOPIC_KIND_COUNT]; /* struct subscription, oldest first */
+    size_t counts[TOPIC_KIND_COUNT];
+    size_t total;
+};
+
+struct pair {
+    struct subscriptions *owner;
+    struct topic *topic;
+};
+
+/* This is the value of a row in pubsub.subscriptions, whose key is the pair. */
+struct subscription {
+    struct pair pair;
+    struct list owner_link;
+    struct list topic_link;
+};
+
+/* ---- subscribing ----------------------------------------------------------------------------- */
+
+static struct subscription *find(const struct pubsub *p, struct pair pair)
+{
+    struct omap_item item;
+    bool is_there = omap_get(&p->subscriptions, bytes_of(&pair, sizeof pair), &item);
+    return is_there ? (struct subscription *)(void *)item.value->data : NULL;
+}
+
+static void change_interest(struct pubsub *p, struct topic *t, bool is_more)
+{
+    uint32_t count = t->counts[p->options.node - 1];
+    count = is_more ? count + 1 : count - 1;
+    links_tell(p, &(struct pubsub_record){.type = PUBSUB_INTEREST, .topic = t->id, .count = count});
+    topic_set_count(p, t, p->options.node, count);
+}
+
+static struct subscriptions *subscriptions_of(struct pubsub *p, struct subscriber *s)
+{
+    if (s->all == NULL) {
+        s->all = mem_alloc_zero(sizeof *s->all);
+        s->all->subscriber = s;
+        list_append(&p->subscribers, &s->all->link);
+        for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
+            list_init(&s->all->by_kind[kind]);
+        }
+    }
+    return s->all;
+}
+
+bool pubsub_has_room(const struct pubsub *p, size_t count, size_t name_bytes)
+{
+    return p->subscriptions.count + count <= LIMIT_SUBSCRIPTIONS &&
+           p->name_bytes + name_bytes <= LIMIT_SUBSCRIPTIONS_BYTES;
+}
+
+void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic)
+{
+    struct pair pair = {subscriptions_of(p, s), topic_find_or_add(p, topic)};
+    if (find(p, pair) != NULL) {
+        return;
+    }
+    struct blob *blob = blob_create(sizeof(struct subscription));
+    struct subscription *subscription = (struct subscription *)(void *)blob->data;
+    subscription->pair = pair;
+    list_append(&pair.owner->by_kind[topic.kind], &subscription->owner_link);
+    list_append(&pair.topic->subscriptions, &subscription->topic_link);
+    omap_put(&p->subscriptions, bytes_of(&pair, sizeof pair), blob);
+    pair.owner->counts[topic.kind]++;
+    pair.owner->total++;
+    p->name_bytes += topic.name.size;
+    change_interest(p, pair.topic, true);
+}
+
+void pubsub_unsubscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic)
+{
+    struct pair pair = {s->all, topic_find(p, topic)};
+    struct subscription *subscription = s->all != NULL && pair.topic != NULL ? find(p, pair) : NULL;
+    if (subscription == NULL) {
+        return;
+    }
+    list_remove(&subscription->owner_link);
+    list_remove(&subscription->topic_link);
+    omap_remove(&p->subscriptions, bytes_of(&pair, sizeof pair));
+    s->all->counts[topic.kind]--;
+    p->name_bytes -= topic.name.size;
+    change_interest(p, pair.topic, false);
+    if (--s->all->total == 0) {
+        list_remove(&s->all->link);
+        mem_free(s->all);
+        s->all = NULL;
+    }
+}
+
+void pubsub_leave(struct pubsub *p, struct subscriber *s)
+{
+    for (enum topic_kind kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
+        while (subscriber_count(s, kind) > 0) {
+            pubsub_unsubscribe(p, s, subscriber_oldest(s, kind));
+        }
+    }
+}
+
+size_t subscriber_count(const struct subscriber *s, enum topic_kind kind)
+{
+    return s->all != NULL ? s->all->counts[kind] : 0;
+}
+
+struct topic_name subscriber_oldest(const struct subscriber *s, enum topic_kind kind)
+{
+    ensure(subscriber_count(s, kind) > 0);
+    struct list *first = s->all->by_kind[kind].next;
+    return container_of(first, struct subscription, owner_link)->pair.topic->id;
+}
+
+/* ---- delivering ------------------------------------------------------------------------------ */
+
+static void drop(const struct pubsub *p, struct subscriptions *all)
+{
+    if (!list_is_empty(&all->link)) {
+        list_remove(&all->link);
+        p->options.events->drop(all->subscriber);
+    }
+}
+
+void subscribers_drop_all(struct pubsub *p)
+{
+    while (!list_is_empty(&p->subscribers)) {
+        drop(p, container_of(p->subscribers.next, struct subscriptions, link));
+    }
+}
+
+static struct subscriptions *owner_of(struct list *topic_link)
+{
+    return container_of(topic_link, struct subscription, topic_link)->pair.owner;
+}
+
+static void write_frame(struct buf *out,
+                        const struct topic *t,
+                        struct bytes channel,
+                        struct bytes text)
+{
+    static const char *const words[TOPIC_KIND_COUNT] = {"message", "pmessage", "smessage"};
+    bool is_pattern = t->id.kind == TOPIC_PATTERN;
+    resp_write_push(out, 3, is_pattern ? 4 : 3);
+    resp_write_bulk_text(out, words[t->id.kind]);
+    if (is_pattern) {
+        resp_write_bulk(out, t->id.name);
+    }
+    resp_write_bulk(out, channel);
+    resp_write_bulk(out, text);
+}
+
+static void deliver(struct pubsub *p, struct topic *t, struct bytes channel, struct bytes text)
+{
+    list_each(link, &t->subscriptions) {
+        struct subscriptions *all = owner_of(link);
+        if (list_is_empty(&all->link)) {
+            continue;
+        }
+        if (p->frame.size == 0) {
+            write_frame(&p->frame, t, channel, text);
+        }
+        if (!p->options.events->deliver(all->subscriber, &p->frame)) {
+            list_remove(&all->link);
+        }
+    }
+    buf_clear(&p->frame, PUBSUB_BYTES_KEPT);
+}
+
+void subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text)
+{
+    struct topic *t = topic_find(p, channel);
+    if (t != NULL) {
+        deliver(p, t, channel.name, text);
+    }
+    if (channel.kind != TOPIC_CHANNEL) {
+        return;
+    }
+    uint64_t steps = 0;
+    list_each(link, &p->by_kind[TOPIC_PATTERN]) {
+        t = topic_of(link);
+        if (!list_is_empty(&t->subscriptions) && topic_matches(t, channel.name, &steps)) {
+            deliver(p, t, channel.name, text);
+        } else if (steps > LIMIT_MATCH_STEPS) {
+            /* The publisher's node did not know all patterns yet, or it would have refused. */
+            list_each(member, &t->subscriptions) {
+                drop(p, owner_of(member));
+            }
+        }
+    }
+}

@@ -1,0 +1,160 @@
+#include "pubsub/pubsub_world.h"
+
+static void cut(struct world *w, uint32_t a, uint32_t b)
+{
+    close_end(w, a, b);
+    close_end(w, b, a);
+}
+
+static void rest(struct world *w)
+{
+    carry_all(w, 0);
+    pass_time(w, PUBSUB_TICK_MS);
+    carry_all(w, 0);
+}
+
+TEST(without_faults_nobody_is_dropped)
+{
+    struct world *w = world_start(3);
+    struct listener l;
+    subscribe(w, &l, 3);
+    for (uint32_t i = 0; i < 9; i++) {
+        const struct publication *p = publish(w, 1 + i % 3);
+        CHECK(!p->is_done);
+        rest(w);
+        CHECK(p->is_confirmed);
+    }
+    CHECK(!l.is_dropped);
+    CHECK_EQ(l.count, 9u);
+    CHECK_EQ(pubsub_audience(w->members[1].pubsub, CHANNEL).receivers, 1u);
+    leave(w, &l);
+    rest(w);
+    CHECK_EQ(pubsub_topic_count(w->members[1].pubsub, TOPIC_CHANNEL), 0u);
+    world_stop(w);
+}
+
+TEST(a_node_alone_waits_for_nobody)
+{
+    struct world *w = world_start(1);
+    CHECK(publish(w, 1)->is_confirmed);
+    world_stop(w);
+}
+
+TEST(a_silent_node_delays_only_the_first_message_and_by_less_than_100_ms)
+{
+    struct world *w = world_start(3);
+    const struct publication *p = publish(w, 1);
+    uint64_t waited_ms = 0;
+    for (carry_all(w, 3); !p->is_done; waited_ms++) {
+        pass_time(w, 1);
+    }
+    CHECK(p->is_confirmed && waited_ms >= PUBSUB_LATE_MS && waited_ms < 100);
+    p = publish(w, 1);
+    carry_all(w, 3);
+    CHECK(p->is_confirmed);
+    rest(w);
+    p = publish(w, 1);
+    carry_all(w, 3);
+    CHECK(!p->is_done); /* It has caught up, so it is waited for again. */
+    world_stop(w);
+}
+
+TEST(without_a_majority_a_message_is_not_confirmed)
+{
+    struct world *w = world_start(3);
+    cut(w, 1, 2);
+    CHECK(pubsub_has_majority(w->members[1].pubsub));
+    cut(w, 1, 3);
+    CHECK(!pubsub_has_majority(w->members[1].pubsub));
+    const struct publication *p = publish(w, 1);
+    pass_time(w, TIMEOUT_MS - PUBSUB_TICK_MS);
+    CHECK(!p->is_done);
+    pass_time(w, PUBSUB_TICK_MS);
+    CHECK(p->is_done && !p->is_confirmed);
+    world_stop(w);
+}
+
+TEST(a_third_node_tells_of_a_message_across_a_partition)
+{
+    struct world *w = world_start(3);
+    struct listener l;
+    cut(w, 1, 3);
+    subscribe(w, &l, 3);
+    (void)publish(w, 2);
+    rest(w);
+    CHECK(!l.is_dropped);
+    (void)publish(w, 1);
+    rest(w);
+    CHECK(l.is_dropped);
+    leave(w, &l);
+    world_stop(w);
+}
+
+TEST(the_messages_of_a_process_are_told_of_although_it_has_restarted)
+{
+    struct world *w = world_start(3);
+    struct listener l;
+    cut(w, 1, 3);
+    subscribe(w, &l, 3);
+    const struct publication *p = publish(w, 1);
+    carry_all(w, 0);
+    CHECK(p->is_confirmed);
+    kill_node(w, 1);
+    start_node(w, 1);
+    dial(w, 1, 3);
+    dial(w, 1, 2);
+    rest(w);
+    CHECK(l.is_dropped);
+    leave(w, &l);
+    world_stop(w);
+}
+
+TEST(old_messages_drop_nobody_on_a_node_that_has_restarted)
+{
+    struct world *w = world_start(3);
+    struct listener l;
+    (void)publish(w, 1);
+    rest(w);
+    kill_node(w, 3);
+    start_node(w, 3);
+    dial(w, 2, 3);
+    rest(w);
+    subscribe(w, &l, 3);
+    dial(w, 1, 3);
+    rest(w);
+    CHECK(!l.is_dropped);
+    leave(w, &l);
+    world_stop(w);
+}
+
+TEST(a_malformed_message_drops_the_subscribers)
+{
+    struct world *w = world_start(3);
+    struct listener l;
+    subscribe(w, &l, 2);
+    CHECK_EQ(pubsub_received(w->members[2].pubsub, 1, bytes_of_text("\15")), STATUS_MALFORMED);
+    CHECK(l.is_dropped);
+    leave(w, &l);
+    world_stop(w);
+}
+
+TEST(the_bytes_on_the_wire_stay_as_they_are)
+{
+    static const char golden[] = "\15\0\2\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"
+                                 "\2\0\4\0\0\0\1\0\0\0news"
+                                 "\1\0\4\0\0\0\1\0\0\0news\0";
+    static const char tally[] = "\3\0\1\0\0\0\1\0\0\0\1\0\0\0\0\0\0\0";
+    struct world *w = world_start(3);
+    struct listener l;
+    subscribe(w, &l, 1);
+    (void)publish(w, 1);
+    pass_time(w, 0);
+    const struct buf *sent = &w->members[1].ends[2].sent;
+    CHECK_BYTES(bytes_of(sent->data + 8, sent->size - 8), bytes_of(golden, sizeof golden - 1));
+    carry_all(w, 0);
+    pass_time(w, PUBSUB_TICK_MS);
+    sent = &w->members[2].ends[3].sent;
+    CHECK_BYTES(bytes_of(sent->data + 26, sent->size - 26), bytes_of(tally, sizeof tally - 1));
+    leave(w, &l);
+    world_stop(w);
+}
