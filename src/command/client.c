@@ -27,6 +27,7 @@ static void append_flags(const struct client *c, struct buf *out)
         const char *letter;
     } flags[] = {
         {c->is_monitor, "O"},
+        {subscriber_is_active(&c->subscriber), "P"},
         {c->is_multi, "x"},
         {c->is_postponed, "b"},
         {c->must_close, "c"},
@@ -55,7 +56,12 @@ void client_describe(const struct client *c, struct buf *out)
     buf_append_bytes(out, buf_bytes(&c->name));
     buf_printf(out, " age=%" PRIu64 " idle=%" PRIu64 " flags=", age, idle);
     append_flags(c, out);
-    buf_printf(out, " db=%u sub=0 psub=0 ssub=0", (unsigned)c->database);
+    buf_printf(out,
+               " db=%u sub=%zu psub=%zu ssub=%zu",
+               (unsigned)c->database,
+               subscriber_count(&c->subscriber, TOPIC_CHANNEL),
+               subscriber_count(&c->subscriber, TOPIC_PATTERN),
+               subscriber_count(&c->subscriber, TOPIC_SHARD_CHANNEL));
     if (c->is_multi) {
         buf_printf(out, " multi=%" PRIu64, c->multi_count);
     } else {

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "pubsub/pubsub.h"
 
 #define CLIENT_ADDRESS_BYTES 64u
 
@@ -22,6 +23,12 @@ enum client_wish {
     CLIENT_WISH_UNWATCH,
 };
 
+/* This is what the messages of one command or transaction have cost. */
+struct published {
+    uint64_t bytes; /* 0 only if there was no message */
+    uint64_t steps;
+};
+
 struct client {
     uint64_t id;
     uint8_t resp; /* 2 or 3 */
@@ -33,6 +40,7 @@ struct client {
     const struct command *last_command; /* NULL before the first command */
     uint64_t created_us;
     uint64_t active_us;
+    struct subscriber subscriber;
 
     /*
      * Handlers of LOCAL commands set these fields and the server acts on them afterwards, so that
@@ -49,6 +57,9 @@ struct client {
     bool is_strict;    /* MULTI STRICT: all or nothing */
     bool is_aborted;   /* a command could not be queued, so EXEC will fail */
     bool is_executing; /* the current command is run by EXEC */
+    /* After either of these two, the reply waits until the other nodes have been told. */
+    bool has_subscribed; /* The command has confirmed a change of subscriptions. */
+    struct published published;
     enum client_wish wish;
 
     /*
@@ -67,6 +78,12 @@ struct client {
     uint64_t waiting_bytes; /* replies waiting for earlier replies or for the socket */
     uint64_t memory_bytes;
 };
+
+/* RESP2 cannot tell a message from a reply, so a subscriber may send only a few commands. */
+static inline bool client_only_listens(const struct client *c)
+{
+    return subscriber_is_active(&c->subscriber) && c->resp == 2;
+}
 
 /* `local` is borrowed and must outlive c. */
 void client_init(struct client *c, uint64_t id, const char *peer, const char *local);

@@ -506,20 +506,22 @@ static bool list_ids(struct command_call *call, struct listing *l)
 
 static bool list_wanted(struct command_call *call, struct listing *l)
 {
-    bool is_normal = true;
+    enum client_type type = CLIENT_TYPE_ANY;
     if (call->arg_count >= 4 && bytes_equal_nocase(call->args[2], "id")) {
         return list_ids(call, l);
     }
     if (call->arg_count == 4 && bytes_equal_nocase(call->args[2], "type")) {
-        if (!client_type_read(call, call->args[3], &is_normal)) {
+        if (!client_type_read(call, call->args[3], &type)) {
             return false;
         }
     } else if (call->arg_count != 2) {
         (void)syntax_error(call);
         return false;
     }
-    for (size_t i = 0; i < l->count && is_normal; i++) {
-        client_describe(l->clients[i], &l->text);
+    for (size_t i = 0; i < l->count; i++) {
+        if (client_has_type(l->clients[i], type)) {
+            client_describe(l->clients[i], &l->text);
+        }
     }
     return true;
 }

@@ -19,20 +19,32 @@ static bool fail(struct command_call *call, const char *text)
     return false;
 }
 
-bool client_type_read(struct command_call *call, struct bytes word, bool *out_is_normal)
+bool client_type_read(struct command_call *call, struct bytes word, enum client_type *out_type)
 {
-    static const char *const others[] = {"master", "replica", "slave", "pubsub"};
-    if (bytes_equal_nocase(word, "normal")) {
-        *out_is_normal = true;
-        return true;
-    }
-    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        if (bytes_equal_nocase(word, others[i])) {
-            *out_is_normal = false;
+    static const struct {
+        const char *name;
+        enum client_type type;
+    } types[] = {
+        {"normal", CLIENT_TYPE_NORMAL},
+        {"pubsub", CLIENT_TYPE_PUBSUB},
+        {"master", CLIENT_TYPE_NOBODY},
+        {"replica", CLIENT_TYPE_NOBODY},
+        {"slave", CLIENT_TYPE_NOBODY},
+    };
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        if (bytes_equal_nocase(word, types[i].name)) {
+            *out_type = types[i].type;
             return true;
         }
     }
     return fail_shown(call, "Unknown client type", word);
+}
+
+bool client_has_type(const struct client *client, enum client_type type)
+{
+    bool is_subscriber = subscriber_is_active(&client->subscriber);
+    return type == CLIENT_TYPE_ANY ||
+           type == (is_subscriber ? CLIENT_TYPE_PUBSUB : CLIENT_TYPE_NORMAL);
 }
 
 static bool read_skipme(struct command_call *call, struct bytes word, struct client_filter *f)
@@ -57,12 +69,7 @@ static bool read_option(struct command_call *call,
                fail(call, "ERR client-id should be greater than 0");
     }
     if (bytes_equal_nocase(option, "type")) {
-        bool is_normal = false;
-        if (!client_type_read(call, word, &is_normal)) {
-            return false;
-        }
-        f->is_nobody = !is_normal;
-        return true;
+        return client_type_read(call, word, &f->type);
     }
     if (bytes_equal_nocase(option, "addr")) {
         f->address = word;
@@ -109,7 +116,7 @@ bool client_filter_fits(const struct client_filter *f,
                         const struct client *client,
                         const struct client *me)
 {
-    return !f->is_nobody && (f->id == 0 || client->id == (uint64_t)f->id) &&
+    return client_has_type(client, f->type) && (f->id == 0 || client->id == (uint64_t)f->id) &&
            (!f->has_address || bytes_equal_text(f->address, client->peer)) &&
            (!f->has_local_address || bytes_equal_text(f->local_address, client->local)) &&
            !(f->skips_me && client == me);

@@ -230,6 +230,11 @@ enum command_flags {
     COMMAND_SCRIPT = 1u << 20,
     /* Before the command runs, the gateway's catalog appends an argument with what it has found. */
     COMMAND_PREPARED = 1u << 21,
+    /* The command runs on the gateway, but only after the connection's earlier ones (PUBSUB-5). */
+    COMMAND_PUBSUB = 1u << 22,
+    COMMAND_PUSHES = 1u << 23, /* changes subscriptions, and answers with a push for each */
+    COMMAND_PUBLISHES = 1u << 24,
+    COMMAND_LINKED = 1u << 25, /* waits until the gateway is linked to a majority of the nodes */
 };
 
 /*
@@ -326,6 +331,7 @@ struct command_server {
     void *owner;
     const struct command_clients *clients;
     const struct command_admin *admin;
+    struct pubsub *pubsub;
 };
 
 /* Counts key lookups as Redis does for INFO's keyspace_hits and keyspace_misses. */
@@ -458,6 +464,7 @@ extern const struct command command_table_geo[];
 extern const struct command command_table_geo_search[];
 extern const struct command command_table_eval[];
 extern const struct command command_table_script_admin[];
+extern const struct command command_table_pubsub[];
 extern const struct command command_table_keys[];
 extern const struct command command_table_expire[];
 extern const struct command command_table_object[];

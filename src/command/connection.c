@@ -118,7 +118,11 @@ static enum command_result ping_run(struct command_call *call)
     if (call->arg_count > 2) {
         return command_fail(call, "ERR wrong number of arguments for 'ping' command");
     }
-    if (call->arg_count == 2) {
+    if (client_only_listens(call->client)) {
+        resp_write_array(call->reply, 2);
+        resp_write_bulk_text(call->reply, "pong");
+        resp_write_bulk(call->reply, call->arg_count == 2 ? call->args[1] : bytes_of_text(""));
+    } else if (call->arg_count == 2) {
         resp_write_bulk(call->reply, call->args[1]);
     } else {
         resp_write_simple(call->reply, "PONG");
@@ -156,10 +160,14 @@ static enum command_result quit_run(struct command_call *call)
     return ok(call);
 }
 
-/* Undoes the effects of HELLO, SELECT, CLIENT REPLY, CLIENT SETNAME, MONITOR, MULTI and WATCH. */
+/* Undoes HELLO, SELECT, CLIENT REPLY, CLIENT SETNAME, MONITOR, MULTI, WATCH and subscriptions. */
 static enum command_result reset_run(struct command_call *call)
 {
     struct client *c = call->client;
+    if (subscriber_is_active(&c->subscriber)) {
+        pubsub_leave(call->server->pubsub, &c->subscriber);
+        c->has_subscribed = true;
+    }
     c->resp = 2;
     c->database = 0;
     c->is_silent = false;
@@ -259,6 +267,8 @@ static enum command_result hello_run(struct command_call *call)
     if (!hello_options(call)) {
         return COMMAND_ERROR;
     }
+    /* Messages in the new protocol must not overtake this reply. */
+    call->client->has_subscribed = subscriber_is_active(&call->client->subscriber);
     call->client->resp = (uint8_t)version;
     hello_reply(call);
     return COMMAND_DONE;

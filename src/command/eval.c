@@ -5,6 +5,7 @@
 #include "base/level.h"
 #include "base/prng.h"
 #include "command/admin.h"
+#include "command/pubsub.h"
 #include "command/script.h"
 #include "protocol/resp_writer.h"
 
@@ -92,6 +93,9 @@ struct evaluation {
     uint8_t database; /* SELECT changes it until the script ends. */
     bool is_read_only;
     uint64_t seed;
+    struct buf messages; /* what it has published, as records */
+    uint32_t message_count;
+    size_t message_bytes;
 };
 
 /* ---- the commands of a script ---------------------------------------------------------------- */
@@ -121,8 +125,11 @@ static const char *problem_of(const struct evaluation *e,
     if ((command->flags & (COMMAND_NO_SCRIPT | COMMAND_REFUSED)) != 0) {
         return "ERR This Redis command is not allowed from script";
     }
-    if (e->is_read_only && (command->flags & COMMAND_WRITE) != 0) {
+    if (e->is_read_only && (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0) {
         return "ERR Write commands are not allowed from read-only scripts.";
+    }
+    if ((command->flags & COMMAND_PUBLISHES) != 0) {
+        return NULL;
     }
     if (command->policy == COMMAND_LOCAL) {
         return needs_no_node(command) ? NULL
@@ -170,6 +177,27 @@ static void run_local(struct evaluation *e, struct command_call *call)
     e->database = client.database;
 }
 
+/* Keeps the message for the gateway. Returns false if the script has been stopped meanwhile. */
+static bool publish(struct evaluation *e, struct command_call *call)
+{
+    struct pubsub_record message;
+    uint64_t *steps = &call->runner->published_steps;
+    uint64_t steps_before = *steps;
+    size_t size = call->args[1].size + call->args[2].size;
+    if (e->message_count == LIMIT_SCRIPT_MESSAGES ||
+        e->message_bytes + size > LIMIT_MESSAGE_BYTES) {
+        resp_write_errorf(call->reply,
+                          "ERR a script publishes at most %u messages, of %u bytes together",
+                          LIMIT_SCRIPT_MESSAGES,
+                          LIMIT_MESSAGE_BYTES);
+    } else if (command_check_message(call, call->runner->scripts->pubsub, &message, steps)) {
+        pubsub_record_append(&e->messages, &message);
+        e->message_count++;
+        e->message_bytes += size;
+    }
+    return e->script.host.spend(&e->script.host, *steps - steps_before + size / 4);
+}
+
 static bool on_call(struct sandbox_host *host,
                     const struct bytes *args,
                     size_t arg_count,
@@ -199,6 +227,9 @@ static bool on_call(struct sandbox_host *host,
     call.database = e->database;
     call.seed = e->seed++;
     call.is_in_script = true;
+    if ((command->flags & COMMAND_PUBLISHES) != 0) {
+        return publish(e, &call);
+    }
     if (command->policy == COMMAND_LOCAL) {
         run_local(e, &call);
         return true;
@@ -223,6 +254,8 @@ static enum command_result run(struct command_call *call,
     struct script_runner *runner = call->runner;
     struct sandbox_host *host = &e.script.host;
     enum sandbox_result result = SANDBOX_STOPPED;
+    size_t reply_at = call->reply->size;
+    buf_init(&e.messages, SIZE_MAX / 2);
     if (script_begin(&e.script, runner->scripts, call->view)) {
         bool is_first = runner->started_us == 0;
         runner->started_us = is_first ? e.script.started_us : runner->started_us;
@@ -236,6 +269,11 @@ static enum command_result run(struct command_call *call,
         }
     }
     runner->end = script_end(&e.script, result, call->reply);
+    bool stands = runner->end == SCRIPT_RETURNED && (result == SANDBOX_DONE || !runner->is_strict);
+    if (stands && e.message_count > 0) {
+        command_wrap_reply(call->reply, reply_at, buf_bytes(&e.messages));
+    }
+    buf_deinit(&e.messages);
     if (runner->end == SCRIPT_STOPPED) {
         return COMMAND_NOT_CACHED;
     }

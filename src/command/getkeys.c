@@ -74,7 +74,7 @@ static const char *problem_of(const struct command *c, const struct bytes *args,
     if (!is_known || (c->subcommands != NULL && arg_count > 1)) {
         return "ERR Invalid command specified";
     }
-    if (c->keys.first == 0) {
+    if (c->keys.first == 0 || (c->flags & COMMAND_PUBSUB) != 0) {
         return "ERR The command has no key arguments";
     }
     if (!command_arity_fits(c, arg_count)) {

@@ -177,6 +177,7 @@ static const struct {
     {"readonly", COMMAND_READ, 0},
     {"denyoom", COMMAND_GROWS, 0},
     {"admin", COMMAND_ADMIN, 0},
+    {"pubsub", COMMAND_PUBSUB, 0},
     {"noscript", COMMAND_NO_SCRIPT, 0},
     {"blocking", COMMAND_BLOCKING, 0},
     {"loading", COMMAND_STALE_OK, COMMAND_PREPARED},

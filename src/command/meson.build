@@ -43,6 +43,7 @@ command_lib = static_library(
         'number.c',
         'object.c',
         'percentiles.c',
+        'pubsub.c',
         'rdb_collection.c',
         'rdb_packed.c',
         'rdb_reader.c',
@@ -72,10 +73,10 @@ command_lib = static_library(
         'zset_range.c',
     ),
     include_directories: root_inc,
-    dependencies: [keyspace_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, pubsub_dep, sandbox_dep, lzf_dep, m_dep],
 )
 command_dep = declare_dependency(
     link_with: command_lib,
     include_directories: root_inc,
-    dependencies: [keyspace_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, pubsub_dep, sandbox_dep, lzf_dep, m_dep],
 )

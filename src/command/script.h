@@ -22,6 +22,7 @@
 struct scripts {
     struct env *env;
     struct sandbox *sandbox;
+    struct pubsub *pubsub; /* The owner sets this if scripts may publish. */
     uint32_t time_limit_ms;
     struct list running; /* struct script, oldest first */
     uint32_t running_count;
@@ -88,7 +89,9 @@ struct script_runner {
      * from the time is then the same in the run that has fetched it.
      */
     uint64_t first_time_ms;
-    enum script_end end; /* of the last script */
+    bool is_strict;           /* An error undoes the transaction, and so also its messages. */
+    uint64_t published_steps; /* of all its scripts, for LIMIT_PUBLISH_STEPS */
+    enum script_end end;      /* of the last script */
     /* private */
     uint64_t started_us; /* of the first script, because all share one time limit */
     bool has_told_time;

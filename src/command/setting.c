@@ -213,7 +213,7 @@ static void show_output_limit(const struct command_admin *admin, struct buf *out
 {
     (void)admin;
     buf_printf(out, "normal %u 0 0 slave 0 0 0 pubsub ", LIMIT_OUTPUT_BYTES);
-    buf_printf(out, "%u 0 0", LIMIT_OUTPUT_BYTES);
+    buf_printf(out, "%u 0 0", LIMIT_SUBSCRIBER_BYTES);
 }
 
 static void show_databases(const struct command_admin *admin, struct buf *out)

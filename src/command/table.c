@@ -52,6 +52,7 @@ static const struct command *const families[] = {
     command_table_geo_search,
     command_table_eval,
     command_table_script_admin,
+    command_table_pubsub,
 };
 
 #define FAMILY_COUNT (sizeof families / sizeof families[0])
@@ -232,7 +233,9 @@ enum command_keys_verdict command_judge_keys(const struct command *command,
     if (command->keys.options != NULL && arg_count > LIMIT_OPTION_ARGUMENTS) {
         return COMMAND_KEYS_AMONG_TOO_MANY;
     }
-    size_t count = command_key_count(command, args, arg_count);
+    /* Shard channels only look like keys. */
+    size_t count =
+        (command->flags & COMMAND_PUBSUB) != 0 ? 0 : command_key_count(command, args, arg_count);
     if (count > LIMIT_COMMAND_KEYS) {
         return COMMAND_KEYS_TOO_MANY;
     }
@@ -597,7 +600,7 @@ static void check_row(const struct command *c)
     ensure(((c->flags & COMMAND_REFUSED) != 0) == (c->hint != NULL));
     check_policy(c);
     if (c->keys.first != 0) {
-        ensure(c->keys.first < c->arity_min || (c->flags & COMMAND_SCRIPT) != 0);
+        ensure(c->keys.first < c->arity_min || (c->flags & (COMMAND_SCRIPT | COMMAND_PUBSUB)) != 0);
         ensure(c->keys.step > 0 && c->keys.access != NULL);
     }
     ensure(c->keys.is_counted || !c->keys.has_destination);

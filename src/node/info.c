@@ -304,8 +304,11 @@ static void write_stats(struct node *node, struct buf *out)
     write_counter(out, "rejected_connections", stats->connections_rejected);
     write_counter(out, "expired_keys", stats->keys_expired);
     write_counter(out, "evicted_keys", 0);
-    write_counter(out, "pubsub_channels", 0);
-    write_counter(out, "pubsub_patterns", 0);
+    write_counter(out, "pubsub_channels", pubsub_topic_count(node->pubsub, TOPIC_CHANNEL));
+    write_counter(out, "pubsub_patterns", pubsub_topic_count(node->pubsub, TOPIC_PATTERN));
+    write_counter(out,
+                  "pubsubshard_channels",
+                  pubsub_topic_count(node->pubsub, TOPIC_SHARD_CHANNEL));
     write_counter(out, "latest_fork_usec", 0);
     write_counter(out, "total_forks", 0);
     write_counter(out, "total_error_replies", stats->commands_failed);

@@ -54,6 +54,7 @@ static void close_all(struct node *node)
     }
     txn_stop(node->txn);
     catalog_stop(node->catalog);
+    pubsub_stop(node->pubsub);
     router_stop(node->router);
     server_close_all(&node->server);
     peers_close(node->peers, on_peers_closed, node);
@@ -165,6 +166,7 @@ static void turn(void *owner)
         store_flush(&node->store);
     }
     router_flush_replies(node->router);
+    pubsub_flush(node->pubsub);
     peers_flush(node->peers);
     server_set_memory_below(&node->server, memory_below_router(node));
     server_flush(&node->server);
@@ -391,6 +393,7 @@ static enum status start_server(struct node *node, struct error *error)
         .cluster = node_write_cluster,
         .owner = node,
         .admin = &node->admin,
+        .pubsub = node->pubsub,
     };
     server_init(&node->server, node->env, node->router, &node->stats, &options, &facts);
     server_set_level(&node->server, node->level, node_level_newest(node));
@@ -425,6 +428,7 @@ static enum status open_all(struct node *node, struct error *error)
     create_router(node);
     create_txn(node);
     create_catalog(node);
+    node_pubsub_create(node);
     s = start_server(node, error);
     return s == STATUS_OK ? peers_start(node->peers, error) : s;
 }
@@ -489,6 +493,7 @@ void node_destroy(struct node *node)
         server_deinit(&node->server);
     }
     catalog_destroy(node->catalog);
+    pubsub_destroy(node->pubsub);
     scripts_deinit(&node->scripts);
     read_index_destroy(node->read_index);
     read_rounds_destroy(node->rounds);

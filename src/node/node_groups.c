@@ -352,6 +352,9 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         bootstrap_received(&node->bootstrap, from, message);
         return STATUS_OK;
     }
+    if (kind == MESSAGE_PUBSUB) {
+        return pubsub_received(node->pubsub, from, message); /* A greeting is sent only once. */
+    }
     if (!node->has_started_groups) {
         return STATUS_OK; /* Before the cluster is formed, the node neither replies nor votes. */
     }
@@ -376,6 +379,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     case MESSAGE_SCRIPTS:
         return catalog_received(node->catalog, from, message);
     case MESSAGE_BOOTSTRAP:
+    case MESSAGE_PUBSUB:
         break;
     }
     return STATUS_MALFORMED;
@@ -414,6 +418,7 @@ static void on_connected(void *owner, const struct peer_hello *hello)
     read_rounds_connected(node->rounds, hello->number);
     router_connected(node->router, hello->number);
     catalog_connected(node->catalog);
+    node_pubsub_connected(node, hello);
     node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
     if (node->has_started_groups) {
         node_status_send(node, hello->number);
@@ -426,6 +431,7 @@ static void on_disconnected(void *owner, uint32_t number)
     struct node *node = owner;
     read_index_disconnected(node->read_index, number);
     router_disconnected(node->router, number);
+    pubsub_disconnected(node->pubsub, number);
     node_fact_disconnect(&node->facts[number - 1]);
     if (node->snapshots != NULL) {
         snapshots_disconnected(node->snapshots, number);

@@ -209,6 +209,7 @@ struct node {
     struct txn_manager *txn;
     struct scripts scripts;
     struct catalog *catalog;
+    struct pubsub *pubsub;
     struct server server;
     struct announcement announcement;
 
@@ -343,5 +344,9 @@ void node_announce(struct node *node);
 void node_announce_deinit(struct node *node);
 /* Appends a node's client address from the local metadata replica, or nothing if it is unknown. */
 void node_client_address(struct node *node, uint32_t number, struct buf *out);
+
+/* node_pubsub.c */
+void node_pubsub_create(struct node *node);
+void node_pubsub_connected(struct node *node, const struct peer_hello *hello);
 
 #endif

@@ -13,6 +13,7 @@ server_lib = static_library(
         'session_monitor.c',
         'session_multi.c',
         'session_prepare.c',
+        'session_pubsub.c',
         'session_reply.c',
         'session_txn.c',
         'watch_list.c',

@@ -422,6 +422,7 @@ static void mind_memory(struct server *s)
 void server_resume(struct server *s)
 {
     struct list turn;
+    server_mind_links(s);
     list_init(&turn);
     list_move_all(&turn, &s->dirty);
     struct list *link = NULL;

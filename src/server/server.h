@@ -61,6 +61,7 @@ struct server {
     uint64_t memory_below; /* see server_set_memory_below */
     unsigned level;        /* see server_set_level */
     unsigned level_possible;
+    bool awaits_links;      /* A command has waited for a majority of the nodes. */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct env_timer over_budget_timer;
     struct env_timer stop_timer;
@@ -106,6 +107,8 @@ MUST_CHECK enum status server_start(struct server *s, struct error *error);
  * that need more than the first wait for it. Those that need more than the second are refused.
  */
 void server_set_level(struct server *s, unsigned level, unsigned level_possible);
+/* Returns the callbacks for the pubsub in the server's facts. */
+const struct pubsub_events *server_pubsub_events(void);
 /* Reports the memory that commands use below the router (groups, log, peers). Call every turn. */
 void server_set_memory_below(struct server *s, uint64_t bytes);
 

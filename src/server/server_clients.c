@@ -120,11 +120,12 @@ static bool keeps_us_waiting(const struct session *session)
     return session->is_sending && output_waiting(&session->output) >= LIMIT_OUTPUT_PAUSE_BYTES;
 }
 
-/* As in Redis, a monitor or a client that is waiting for the server is not idle. */
+/* As in Redis, monitors, subscribers and clients that wait for the server are not idle. */
 static bool is_idle(const struct session *session, uint64_t now_us, uint64_t timeout_us)
 {
     return is_open(session) && (session->request_count == 0 || keeps_us_waiting(session)) &&
            !session_is_waiting(session) && !session->client.is_monitor &&
+           !subscriber_is_active(&session->client.subscriber) &&
            now_us > session->client.active_us && now_us - session->client.active_us > timeout_us;
 }
 

@@ -60,6 +60,7 @@ void session_destroy(struct session *session)
     list_remove(&session->link);
     list_remove(&session->dirty_link);
     list_remove(&session->monitor_link);
+    pubsub_leave(s->facts.pubsub, &session->client.subscriber);
     client_deinit(&session->client);
     session_multi_deinit(&session->multi);
     session_prepare_deinit(session);
@@ -86,7 +87,7 @@ void session_mark_dirty(struct session *session)
 void session_count_memory(struct session *session)
 {
     uint64_t now = session->input.memory + session->output.memory + session->reply_bytes +
-                   session->sending_bytes + session->note_bytes +
+                   session->sending_bytes + session->note_bytes + session->pubsub.held_bytes +
                    session->request_count * REQUEST_BYTES + resp_parser_memory(&session->parser) +
                    session_multi_memory(&session->multi);
     session->server->memory += now - session->memory;
@@ -129,6 +130,7 @@ void session_close(struct session *session)
         input_clear(&session->input);
         output_clear(&session->output);
         session_monitor_stop(session);
+        pubsub_leave(session->server->facts.pubsub, &session->client.subscriber);
         session_multi_forget(session);
         session_wake(session);
         session_count_memory(session);
@@ -255,6 +257,7 @@ static void send_output(struct session *session)
 
 void session_flush(struct session *session)
 {
+    session_pubsub_flush(session);
     if (session->conn == NULL || session->is_closing) {
         return;
     }

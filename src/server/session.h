@@ -20,6 +20,9 @@ struct session_request {
     struct buf note;             /* the arguments as SLOWLOG shows them; empty if not needed */
     struct session_exec *exec;   /* the request's transaction, or NULL */
     struct session_watch *watch; /* the request's WATCH, or NULL */
+    struct pubsub_waiter waiter;
+    uint64_t published_cost;
+    uint64_t held_bytes; /* of messages that wait behind the unfinished reply */
     uint64_t started_us;
     bool is_done;
     bool is_silent;      /* the reply is dropped because of CLIENT REPLY */
@@ -29,9 +32,19 @@ struct session_request {
 
 enum level_wait {
     LEVEL_WAIT_NONE,
-    LEVEL_WAIT_WAITING, /* The next command needs a level that is not confirmed yet. */
+    LEVEL_WAIT_WAITING, /* The next command needs a level, or a majority, that it lacks. */
     LEVEL_WAIT_WOKEN,   /* The levels have changed, so the command is tried again. */
     LEVEL_WAIT_EXPIRED, /* The commands that have arrived by now do not wait any more. */
+};
+
+struct session_pubsub {
+    struct session_request *confirmation; /* the last request that has changed subscriptions */
+    uint64_t held_bytes;                  /* the sum over all requests */
+    uint64_t unsettled_cost;
+    uint64_t turn_cost;
+    uint32_t unsettled; /* requests that wait only for the acknowledgements of other nodes */
+    bool awaits_place;  /* The next command must follow the earlier ones. */
+    bool is_overrun;    /* The client has left too many messages unread. */
 };
 
 struct session {
@@ -47,6 +60,7 @@ struct session {
     struct output output;
     struct router_stream stream;
     struct session_multi multi;
+    struct session_pubsub pubsub;
     struct preparation *preparation; /* NULL until a command has needed one */
     struct list requests;            /* struct session_request, in order of arrival */
     uint64_t request_count;

@@ -1,6 +1,7 @@
 /* This file parses a connection's input and starts its commands, unless they have to wait. */
 #include "base/assert.h"
 #include "command/admin.h"
+#include "command/pubsub.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
@@ -16,7 +17,7 @@ void session_wake(struct session *session)
     if (r != NULL) {
         session->sleeper = NULL;
         env_timer_stop(session->server->env, &session->sleep_timer);
-        session_finish(r, env_now_us(session->server->env));
+        session_pubsub_finish(r);
     }
 }
 
@@ -93,11 +94,12 @@ void session_finish_local(struct session_request *r)
     struct session *session = r->session;
     uint64_t sleep_us = session->client.sleep_us;
     session->client.sleep_us = 0;
+    session_pubsub_note(r);
     if (sleep_us > 0) {
         fall_asleep(r, sleep_us);
         session_mark_dirty(session); /* its client may have gone meanwhile */
     } else {
-        session_finish(r, env_now_us(session->server->env));
+        session_pubsub_finish(r);
     }
 }
 
@@ -185,7 +187,8 @@ static bool must_postpone(const struct session *session, const struct command *c
         return false;
     }
     bool is_unpause = command->container != NULL && strcmp(command->name, "unpause") == 0;
-    return (s->is_pausing_all && !is_unpause) || (command->flags & COMMAND_WRITE) != 0;
+    return (s->is_pausing_all && !is_unpause) ||
+           (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0;
 }
 
 /* Copies the arguments for SLOWLOG, because they are gone by the time the reply arrives. */
@@ -300,6 +303,16 @@ static bool prepare_and_start(struct session_request *r,
     return true;
 }
 
+/* HELLO, RESET and QUIT change what a subscriber gets, so they wait like commands of pub/sub. */
+static bool needs_place(const struct session *session, const struct command *command)
+{
+    if (command == NULL || is_queued(session, command)) {
+        return false;
+    }
+    return (command->flags & COMMAND_PUBSUB) != 0 ||
+           (command->policy == COMMAND_LOCAL && subscriber_is_active(&session->client.subscriber));
+}
+
 /* Returns false if the command has to wait and must be run again. */
 static bool run_command(struct session *session, const struct bytes *args, size_t arg_count)
 {
@@ -309,11 +322,14 @@ static bool run_command(struct session *session, const struct bytes *args, size_
     }
     struct session_request *r = session_request_create(session);
     const struct command *command = command_resolve(args, arg_count, &r->reply);
-    if (command != NULL && session_level_awaits(session, command)) {
+    session->pubsub.awaits_place = false;
+    if ((needs_place(session, command) && session_pubsub_awaits_place(session)) ||
+        (command != NULL && session_level_awaits(session, command))) {
         session_request_release(r);
         return false;
     }
-    if (command == NULL || !server_level_permits(session->server, command, &r->reply)) {
+    if (command == NULL || !command_fits_subscriber(command, &session->client, &r->reply) ||
+        !server_level_permits(session->server, command, &r->reply)) {
         return reject(r, args, arg_count);
     }
     session->client.last_command = command;
@@ -353,7 +369,7 @@ static bool can_take_more(const struct session *session)
     const struct server *s = session->server;
     return !session->client.must_close && !session->is_closing && !s->is_stopping &&
            !s->is_over_budget && !session_is_waiting(session) && !session->awaits_txn &&
-           session->request_count < LIMIT_PIPELINE_COMMANDS &&
+           !session_pubsub_waits(session) && session->request_count < LIMIT_PIPELINE_COMMANDS &&
            output_waiting(&session->output) + session->reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES &&
            server_memory(s) <= s->options.buffer_memory;
 }

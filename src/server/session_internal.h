@@ -34,7 +34,9 @@ void session_sleep_due(struct env_timer *timer);
 /* Returns true if the command has to wait for its level, and must be run again. */
 bool session_level_awaits(struct session *session, const struct command *command);
 void session_level_end_wait(struct session *session);
-/* If the command's level is not confirmed, writes the error reply and returns false. */
+/* Lets the waiting commands try again if the node has just been linked to a majority. */
+void server_mind_links(struct server *s);
+/* If the command lacks its level or its majority, writes the error reply and returns false. */
 bool server_level_permits(const struct server *s, const struct command *command, struct buf *reply);
 
 /* session_prepare.c */
@@ -51,6 +53,19 @@ void session_prepare_end(struct session *session);
 /* Returns whether the catalog is at work on the next command, and whether it has begun to be. */
 bool session_prepare_waits(const struct session *session);
 bool session_prepare_has_begun(const struct session *session);
+
+/* session_pubsub.c */
+/* Returns true if the newest request has to wait for earlier ones, and must be run again. */
+bool session_pubsub_awaits_place(struct session *session);
+bool session_pubsub_waits(const struct session *session);
+/* Publishes the messages that have come with a script's reply, and returns the reply alone. */
+struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply);
+/* Notes in the request what its handlers have published or subscribed to. */
+void session_pubsub_note(struct session_request *r);
+/* Calls session_finish, now or once the other nodes know of that. */
+void session_pubsub_finish(struct session_request *r);
+/* Ends the turn. This may close the connection. */
+void session_pubsub_flush(struct session *session);
 
 /* session_reply.c */
 static inline struct session_request *session_request_of(struct list *link)

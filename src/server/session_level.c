@@ -1,7 +1,8 @@
 /*
  * A node takes connections before it has confirmed the cluster's level (base/level.h), and no group
  * may see a command of a higher level. Such a command waits in its connection's input, for at most
- * the request timeout. It is refused at once only if an older build holds the level back.
+ * the request timeout. It is refused at once only if an older build holds the level back. In the
+ * same way, publishing and subscribing wait until the node is linked to a majority (PUBSUB-2).
  */
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
@@ -15,16 +16,34 @@ static void try_again(struct session *session)
     }
 }
 
-void server_set_level(struct server *s, unsigned level, unsigned level_possible)
+static void try_all_again(struct server *s)
 {
-    if (level == s->level && level_possible == s->level_possible) {
-        return;
-    }
-    s->level = level;
-    s->level_possible = level_possible;
     list_each(link, &s->sessions) {
         try_again(container_of(link, struct session, link));
     }
+}
+
+void server_set_level(struct server *s, unsigned level, unsigned level_possible)
+{
+    if (level != s->level || level_possible != s->level_possible) {
+        s->level = level;
+        s->level_possible = level_possible;
+        try_all_again(s);
+    }
+}
+
+void server_mind_links(struct server *s)
+{
+    if (s->awaits_links && pubsub_has_majority(s->facts.pubsub)) {
+        s->awaits_links = false;
+        try_all_again(s);
+    }
+}
+
+static bool lacks_links(const struct server *s, const struct command *command)
+{
+    return (command->flags & COMMAND_LINKED) != 0 && command->level <= s->level &&
+           !pubsub_has_majority(s->facts.pubsub);
 }
 
 static void level_due(struct env_timer *timer)
@@ -37,10 +56,11 @@ static void level_due(struct env_timer *timer)
 bool session_level_awaits(struct session *session, const struct command *command)
 {
     struct server *s = session->server;
-    if (command->level <= s->level || command->level > s->level_possible ||
-        session->level_wait == LEVEL_WAIT_EXPIRED) {
+    bool lacks_level = command->level > s->level && command->level <= s->level_possible;
+    if (!(lacks_level || lacks_links(s, command)) || session->level_wait == LEVEL_WAIT_EXPIRED) {
         return false;
     }
+    s->awaits_links = s->awaits_links || !lacks_level;
     if (session->level_wait == LEVEL_WAIT_NONE) {
         session->level_timer.cb = level_due;
         env_timer_start(s->env, &session->level_timer, router_request_timeout_ms(s->router));
@@ -64,6 +84,12 @@ bool server_level_permits(const struct server *s, const struct command *command,
                           "CLUSTERDOWN not all nodes have confirmed level %u yet; the command was "
                           "not executed",
                           (unsigned)command->level);
+        return false;
+    }
+    if (lacks_links(s, command)) {
+        resp_write_error(reply,
+                         "CLUSTERDOWN this node does not reach a majority of the nodes; the "
+                         "command was not executed");
         return false;
     }
     return command_level_permits(command, s->level, reply);

@@ -96,7 +96,7 @@ static const char *refuse(const struct session *session,
                           const struct bytes *args)
 {
     const char *why = NULL;
-    if ((command->flags & COMMAND_NO_MULTI) != 0 ||
+    if ((command->flags & (COMMAND_NO_MULTI | COMMAND_PUSHES)) != 0 ||
         ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command))) {
         return "ERR Command not allowed inside a transaction";
     }
@@ -167,6 +167,11 @@ static enum session_multi_next exec(struct session_request *r)
     struct session *session = r->session;
     if (is_postponed_by_pause(session)) {
         session->is_postponed = true;
+        return SESSION_MULTI_WAITS;
+    }
+    /* No group would put a transaction that only publishes in its place. */
+    const struct multi_queue *queue = &session->multi.queue;
+    if (queue->has_writes && queue->keyed == 0 && session_pubsub_awaits_place(session)) {
         return SESSION_MULTI_WAITS;
     }
     if (session->multi.watches_pending > 0) {

@@ -36,6 +36,7 @@ struct session_request *session_request_create(struct session *session)
     r->is_of_multi = false;
     r->exec = NULL;
     r->watch = NULL;
+    r->held_bytes = 0;
     r->started_us = session->taken_us;
     list_append(&session->requests, &r->link);
     session->request_count++;
@@ -64,6 +65,9 @@ void session_request_release(struct session_request *r)
     struct server *s = session->server;
     session->request_count--;
     session->note_bytes -= r->note.size;
+    if (session->pubsub.confirmation == r) {
+        session->pubsub.confirmation = NULL;
+    }
     list_remove(&r->link);
     drop_transaction(r);
     if (s->free_request_count >= FREE_REQUESTS_MAX) {

@@ -426,8 +426,10 @@ static bool run_body(struct run *r, const struct txn_work *work)
     struct buf *replies = &r->batch->replies;
     struct entry_reader reader;
     entry_reader_of(work->body, &reader);
+    r->runner.is_strict = (work->flags & TXN_STRICT) != 0;
     for (uint32_t i = 0; i < work->command_count; i++) {
         size_t before = replies->size;
+        r->runner.published_steps = r->job->is_joined ? 0 : r->runner.published_steps;
         enum command_result result = run_next(r, &reader, i);
         if (result == COMMAND_NOT_CACHED) {
             return false;
@@ -443,7 +445,7 @@ static bool run_body(struct run *r, const struct txn_work *work)
                 LIMIT_TRANSACTION_REPLIES_BYTES);
             return refuse(r, 0);
         }
-        if (result == COMMAND_ERROR && (work->flags & TXN_STRICT) != 0) {
+        if (result == COMMAND_ERROR && r->runner.is_strict) {
             drop_writes(r);
             return answer(r, TXN_STATE_NO_ERROR, 1, before);
         }

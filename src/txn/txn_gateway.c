@@ -287,6 +287,7 @@ static void run(void *ctx)
     execution.has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
     forget_last_run(t);
     t->runner = (struct script_runner){
+        .is_strict = t->is_strict,
         .scripts = o->scripts,
         .run = run_for_script,
         /* Whoever has changed a key meanwhile may have stored a later time in it. */

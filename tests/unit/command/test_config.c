@@ -32,7 +32,7 @@ TEST(get_by_name_and_pattern)
         {"CONFIG GET proto-max-bulk-len", "*2\r\n$18\r\nproto-max-bulk-len\r\n$8\r\n67108864\r\n"},
         {"CONFIG GET client-output-buffer-limit",
          "*2\r\n$26\r\nclient-output-buffer-limit\r\n"
-         "$53\r\nnormal 134217728 0 0 slave 0 0 0 pubsub 134217728 0 0\r\n"},
+         "$52\r\nnormal 134217728 0 0 slave 0 0 0 pubsub 33554432 0 0\r\n"},
     };
     struct fake_server *f = begin();
     CHECK_CASES(f, cases);

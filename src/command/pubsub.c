@@ -1,0 +1,427 @@
+/* SUBSCRIBE, PUBLISH, PUBSUB and their kind. They run on the gateway, with its src/pubsub. */
+#include "command/pubsub.h"
+
+#include "base/assert.h"
+#include "base/level.h"
+#include "command/help.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+
+/* PUBSUB CHANNELS looks at all channels, so it may match for longer than a message. */
+#define LISTING_STEPS_MAX (4u * (uint64_t)LIMIT_MATCH_STEPS)
+
+static enum command_result subscribe_run(struct command_call *call);
+static enum command_result unsubscribe_run(struct command_call *call);
+static enum command_result publish_run(struct command_call *call);
+static enum command_result channels_run(struct command_call *call);
+static enum command_result numsub_run(struct command_call *call);
+static enum command_result numpat_run(struct command_call *call);
+static enum command_result help_run(struct command_call *call);
+
+#define ROW(name_, run, min, max, flags_, since_)                                                  \
+    .name = (name_), .handler = (run), .level = LEVEL_PUBSUB, .arity_min = (min),                  \
+    .arity_max = (max), .flags = COMMAND_PUBSUB | COMMAND_STALE_OK | (flags_), .group = "pubsub",  \
+    .since = (since_)
+#define SUBSCRIBE(name, since)                                                                     \
+    ROW(name, subscribe_run, 2, -1, COMMAND_NO_SCRIPT | COMMAND_PUSHES | COMMAND_LINKED, since),   \
+        .acl = "@pubsub @slow"
+#define UNSUBSCRIBE(name, since)                                                                   \
+    ROW(name, unsubscribe_run, 1, -1, COMMAND_NO_SCRIPT | COMMAND_PUSHES, since),                  \
+        .acl = "@pubsub @slow"
+#define PUBLISH(name, since)                                                                       \
+    ROW(name, publish_run, 3, 3, COMMAND_FAST | COMMAND_PUBLISHES | COMMAND_LINKED, since),        \
+        .acl = "@pubsub @fast"
+#define QUESTION(name, run, max, since)                                                            \
+    ROW(name, run, 2, max, 0, since), .container = "pubsub", .acl = "@pubsub @slow"
+/* A client of Redis Cluster finds the node for a shard channel as for a key. */
+#define SHARD_CHANNELS(last_) .keys = {.first = 1, .last = (last_), .step = 1, .access = "not_key"}
+
+static const struct command pubsub_subcommands[] = {
+    {
+        QUESTION("channels", channels_run, -1, "2.8.0"),
+        .complexity = "O(N) where N is the number of active channels, and assuming constant "
+                      "time pattern matching (relatively short channels and patterns)",
+        .summary = "List active channels",
+    },
+    {
+        QUESTION("numpat", numpat_run, 2, "2.8.0"),
+        .complexity = "O(1)",
+        .summary = "Get the count of unique patterns pattern subscriptions",
+    },
+    {
+        QUESTION("numsub", numsub_run, -1, "2.8.0"),
+        .complexity = "O(N) for the NUMSUB subcommand, where N is the number of requested "
+                      "channels",
+        .summary = "Get the count of subscribers for channels",
+    },
+    {
+        QUESTION("shardchannels", channels_run, -1, "7.0.0"),
+        .complexity = "O(N) where N is the number of active shard channels, and assuming "
+                      "constant time pattern matching (relatively short shard channels).",
+        .summary = "List active shard channels",
+    },
+    {
+        QUESTION("shardnumsub", numsub_run, -1, "7.0.0"),
+        .complexity = "O(N) for the SHARDNUMSUB subcommand, where N is the number of "
+                      "requested shard channels",
+        .summary = "Get the count of subscribers for shard channels",
+    },
+    {
+        .name = "help",
+        .container = "pubsub",
+        .handler = help_run,
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_STALE_OK,
+        .group = "pubsub",
+        .since = "6.2.0",
+        .complexity = "O(1)",
+        .summary = "Show helpful text about the different subcommands",
+        .acl = "@slow",
+    },
+    {.name = NULL},
+};
+
+const struct command command_table_pubsub[] = {
+    {
+        SUBSCRIBE("subscribe", "2.0.0"),
+        .complexity = "O(N) where N is the number of channels to subscribe to.",
+        .summary = "Listen for messages published to the given channels",
+    },
+    {
+        SUBSCRIBE("psubscribe", "2.0.0"),
+        .complexity = "O(N) where N is the number of patterns the client is already "
+                      "subscribed to.",
+        .summary = "Listen for messages published to channels matching the given patterns",
+    },
+    {
+        SUBSCRIBE("ssubscribe", "7.0.0"),
+        SHARD_CHANNELS(-1),
+        .complexity = "O(N) where N is the number of shard channels to subscribe to.",
+        .summary = "Listen for messages published to the given shard channels",
+    },
+    {
+        UNSUBSCRIBE("unsubscribe", "2.0.0"),
+        .complexity = "O(N) where N is the number of clients already subscribed to a channel.",
+        .summary = "Stop listening for messages posted to the given channels",
+    },
+    {
+        UNSUBSCRIBE("punsubscribe", "2.0.0"),
+        .complexity = "O(N+M) where N is the number of patterns the client is already "
+                      "subscribed and M is the number of total patterns subscribed in the "
+                      "system (by any client).",
+        .summary = "Stop listening for messages posted to channels matching the given "
+                   "patterns",
+    },
+    {
+        UNSUBSCRIBE("sunsubscribe", "7.0.0"),
+        SHARD_CHANNELS(-1),
+        .complexity = "O(N) where N is the number of clients already subscribed to a shard "
+                      "channel.",
+        .summary = "Stop listening for messages posted to the given shard channels",
+    },
+    {
+        PUBLISH("publish", "2.0.0"),
+        .complexity = "O(N+M) where N is the number of clients subscribed to the receiving "
+                      "channel and M is the total number of subscribed patterns (by any "
+                      "client).",
+        .summary = "Post a message to a channel",
+    },
+    {
+        PUBLISH("spublish", "7.0.0"),
+        SHARD_CHANNELS(1),
+        .complexity = "O(N) where N is the number of clients subscribed to the receiving "
+                      "shard channel.",
+        .summary = "Post a message to a shard channel",
+    },
+    {
+        .name = "pubsub",
+        .arity_min = 2,
+        .arity_max = -1,
+        .group = "pubsub",
+        .since = "2.8.0",
+        .complexity = "Depends on subcommand.",
+        .summary = "A container for Pub/Sub commands",
+        .acl = "@slow",
+        .subcommands = pubsub_subcommands,
+    },
+    {.name = NULL},
+};
+
+static enum topic_kind kind_of(const struct command *command)
+{
+    if (command->keys.first != 0 || strncmp(command->name, "shard", strlen("shard")) == 0) {
+        return TOPIC_SHARD_CHANNEL;
+    }
+    bool has_patterns = (command->flags & COMMAND_PUSHES) != 0 && command->name[0] == 'p';
+    return has_patterns ? TOPIC_PATTERN : TOPIC_CHANNEL;
+}
+
+static bool name_fits(struct command_call *call, struct topic_name topic)
+{
+    size_t most = topic_name_bytes_max(topic.kind);
+    if (topic.name.size > most) {
+        const char *what = topic.kind == TOPIC_PATTERN ? "pattern" : "channel";
+        resp_write_errorf(call->reply, "ERR %s is longer than %zu bytes", what, most);
+    }
+    return topic.name.size <= most;
+}
+
+/* ---- subscribing ----------------------------------------------------------------------------- */
+
+bool command_fits_subscriber(const struct command *c,
+                             const struct client *client,
+                             struct buf *reply)
+{
+    if (!client_only_listens(client) || (c->flags & COMMAND_PUSHES) != 0 ||
+        (c->container == NULL && (strcmp(c->name, "ping") == 0 || strcmp(c->name, "quit") == 0 ||
+                                  strcmp(c->name, "reset") == 0))) {
+        return true;
+    }
+    resp_write_errorf(reply,
+                      "ERR Can't execute '%s%s%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
+                      "QUIT / RESET are allowed in this context",
+                      c->container != NULL ? c->container : "",
+                      c->container != NULL ? "|" : "",
+                      c->name);
+    return false;
+}
+
+/* Begins the push that confirms a change. The name is NULL if there was nothing to end. */
+static void confirm(struct command_call *call, const struct bytes *name)
+{
+    resp_write_push(call->reply, call->resp, 3);
+    resp_write_bulk_text(call->reply, call->command->name);
+    if (name != NULL) {
+        resp_write_bulk(call->reply, *name);
+    } else {
+        resp_write_null(call->reply, call->resp);
+    }
+    call->client->has_subscribed = true;
+}
+
+/* Ends that push. As in Redis, channels and patterns count together, and shard channels apart. */
+static void write_count(struct command_call *call, enum topic_kind kind)
+{
+    const struct subscriber *s = &call->client->subscriber;
+    size_t count = kind == TOPIC_SHARD_CHANNEL
+                       ? subscriber_count(s, kind)
+                       : subscriber_count(s, TOPIC_CHANNEL) + subscriber_count(s, TOPIC_PATTERN);
+    resp_write_integer(call->reply, (int64_t)count);
+}
+
+static enum command_result subscribe_run(struct command_call *call)
+{
+    struct pubsub *pubsub = call->server->pubsub;
+    enum topic_kind kind = kind_of(call->command);
+    size_t name_bytes = 0;
+    if (call->arg_count - 1 > LIMIT_SUBSCRIBE_NAMES) {
+        resp_write_errorf(call->reply,
+                          "ERR more than %u names in one command",
+                          LIMIT_SUBSCRIBE_NAMES);
+        return COMMAND_ERROR;
+    }
+    for (size_t i = 1; i < call->arg_count; i++) {
+        if (!name_fits(call, (struct topic_name){kind, call->args[i]})) {
+            return COMMAND_ERROR;
+        }
+        name_bytes += call->args[i].size;
+    }
+    if (!pubsub_has_room(pubsub, call->arg_count - 1, name_bytes)) {
+        resp_write_errorf(call->reply,
+                          "ERR a node has at most %u subscriptions, with %u bytes of names",
+                          LIMIT_SUBSCRIPTIONS,
+                          LIMIT_SUBSCRIPTIONS_BYTES);
+        return COMMAND_ERROR;
+    }
+    for (size_t i = 1; i < call->arg_count; i++) {
+        confirm(call, &call->args[i]);
+        pubsub_subscribe(pubsub,
+                         &call->client->subscriber,
+                         (struct topic_name){kind, call->args[i]});
+        write_count(call, kind);
+    }
+    return COMMAND_DONE;
+}
+
+static void unsubscribe(struct command_call *call, struct topic_name topic)
+{
+    confirm(call, &topic.name);
+    pubsub_unsubscribe(call->server->pubsub, &call->client->subscriber, topic);
+    write_count(call, topic.kind);
+}
+
+static enum command_result unsubscribe_run(struct command_call *call)
+{
+    const struct subscriber *s = &call->client->subscriber;
+    enum topic_kind kind = kind_of(call->command);
+    if (call->arg_count == 1 && subscriber_count(s, kind) == 0) {
+        confirm(call, NULL);
+        write_count(call, kind);
+    }
+    while (call->arg_count == 1 && subscriber_count(s, kind) > 0) {
+        unsubscribe(call, subscriber_oldest(s, kind));
+    }
+    for (size_t i = 1; i < call->arg_count; i++) {
+        unsubscribe(call, (struct topic_name){kind, call->args[i]});
+    }
+    return COMMAND_DONE;
+}
+
+/* ---- publishing ------------------------------------------------------------------------------ */
+
+bool command_check_message(struct command_call *call,
+                           struct pubsub *pubsub,
+                           struct pubsub_record *out_message,
+                           uint64_t *steps)
+{
+    *out_message = (struct pubsub_record){
+        .type = PUBSUB_MESSAGE,
+        .topic = {kind_of(call->command), call->args[1]},
+        .text = call->args[2],
+    };
+    if (!name_fits(call, out_message->topic)) {
+        return false;
+    }
+    if (out_message->text.size > LIMIT_MESSAGE_BYTES) {
+        resp_write_errorf(call->reply, "ERR message is longer than %u bytes", LIMIT_MESSAGE_BYTES);
+        return false;
+    }
+    if (*steps > LIMIT_PUBLISH_STEPS) {
+        resp_write_errorf(call->reply,
+                          "ERR the messages of this transaction take more than %u steps to match "
+                          "and deliver; this one was not published",
+                          LIMIT_PUBLISH_STEPS);
+        return false;
+    }
+    struct pubsub_audience audience = pubsub_audience(pubsub, out_message->topic);
+    *steps += pubsub_steps_for(audience);
+    if (audience.steps > LIMIT_MATCH_STEPS) {
+        resp_write_errorf(call->reply,
+                          "ERR matching the channel with all subscribed patterns takes more than "
+                          "%u steps; the message was not published",
+                          LIMIT_MATCH_STEPS);
+        return false;
+    }
+    resp_write_integer(call->reply, (int64_t)audience.receivers);
+    return true;
+}
+
+static enum command_result publish_run(struct command_call *call)
+{
+    struct pubsub_record message;
+    struct published *published = &call->client->published;
+    if (!command_check_message(call, call->server->pubsub, &message, &published->steps)) {
+        return COMMAND_ERROR;
+    }
+    pubsub_publish(call->server->pubsub, message.topic, message.text);
+    published->bytes += 1 + message.topic.name.size + message.text.size;
+    return COMMAND_DONE;
+}
+
+void command_wrap_reply(struct buf *reply, size_t reply_at, struct bytes records)
+{
+    struct buf head;
+    buf_init(&head, SIZE_MAX / 2);
+    resp_write_push(&head, 3, 2);
+    resp_write_bulk(&head, records);
+    (void)buf_reserve(reply, head.size);
+    memmove(reply->data + reply_at + head.size, reply->data + reply_at, reply->size - reply_at);
+    memcpy(reply->data + reply_at, head.data, head.size);
+    buf_extend(reply, head.size);
+    buf_deinit(&head);
+}
+
+struct bytes command_unwrap_reply(struct bytes *reply)
+{
+    struct bytes rest = *reply;
+    struct resp_value v;
+    if (rest.size == 0 || rest.data[0] != '>' || resp_value_read(&rest, &v) != STATUS_OK ||
+        v.count != 2 || resp_value_read(&rest, &v) != STATUS_OK || v.type != RESP_TYPE_BULK) {
+        return (struct bytes){0};
+    }
+    *reply = rest;
+    return v.text;
+}
+
+/* ---- PUBSUB ---------------------------------------------------------------------------------- */
+
+struct listing {
+    struct buf names;
+    size_t count;
+};
+
+static void list_name(void *ctx, struct bytes name)
+{
+    struct listing *l = ctx;
+    if (l->names.size <= LIMIT_REPLY_VALUES_BYTES) {
+        resp_write_bulk(&l->names, name);
+        l->count++;
+    }
+}
+
+static enum command_result channels_run(struct command_call *call)
+{
+    enum topic_kind kind = kind_of(call->command);
+    const struct bytes *pattern = call->arg_count > 2 ? &call->args[2] : NULL;
+    if (call->arg_count > 3) {
+        resp_write_errorf(call->reply,
+                          "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
+                          "PUBSUB HELP.",
+                          (int)call->args[1].size,
+                          (const char *)call->args[1].data);
+        return COMMAND_ERROR;
+    }
+    if (pattern != NULL && !name_fits(call, (struct topic_name){TOPIC_PATTERN, *pattern})) {
+        return COMMAND_ERROR;
+    }
+    struct listing l = {0};
+    buf_init(&l.names, SIZE_MAX / 2);
+    bool is_whole =
+        pubsub_each_topic(call->server->pubsub, kind, pattern, LISTING_STEPS_MAX, list_name, &l) &&
+        l.names.size <= LIMIT_REPLY_VALUES_BYTES;
+    if (is_whole) {
+        resp_write_array(call->reply, l.count);
+        buf_append_bytes(call->reply, buf_bytes(&l.names));
+    }
+    buf_deinit(&l.names);
+    return is_whole ? COMMAND_DONE
+                    : command_fail(call, "ERR there are too many channels to match or to list");
+}
+
+static enum command_result numsub_run(struct command_call *call)
+{
+    resp_write_array(call->reply, 2 * (call->arg_count - 2));
+    for (size_t i = 2; i < call->arg_count; i++) {
+        struct topic_name topic = {kind_of(call->command), call->args[i]};
+        resp_write_bulk(call->reply, topic.name);
+        resp_write_integer(call->reply,
+                           (int64_t)pubsub_subscribers_of(call->server->pubsub, topic));
+    }
+    return COMMAND_DONE;
+}
+
+static enum command_result numpat_run(struct command_call *call)
+{
+    resp_write_integer(call->reply,
+                       (int64_t)pubsub_topic_count(call->server->pubsub, TOPIC_PATTERN));
+    return COMMAND_DONE;
+}
+
+static enum command_result help_run(struct command_call *call)
+{
+    static const char *const lines[] = {
+        "CHANNELS [<pattern>]",
+        "    List the channels that have subscribers on any node.",
+        "NUMPAT",
+        "    Count the different patterns that have subscribers.",
+        "NUMSUB [<channel> ...]",
+        "    Count the subscribers of each channel, without those of patterns.",
+        "SHARDCHANNELS [<pattern>]",
+        "    Like CHANNELS, for shard channels.",
+        "SHARDNUMSUB [<shardchannel> ...]",
+        "    Like NUMSUB, for shard channels.",
+        NULL,
+    };
+    return command_help(call, lines);
+}
