@@ -115,6 +115,7 @@ bench: setup-bench build
 	@bench/run goals
 	@bench/run collections
 	@bench/run scripts
+	@bench/run pubsub
 
 fmt: setup-lint
 	@tools/lint --fix
