@@ -168,6 +168,12 @@ static bool on_pause(struct execution *e)
     return job_sleep(e->owner, STEP_PAUSE_MS);
 }
 
+static bool is_in_time(const struct catalog_job *job)
+{
+    return !job->catalog->is_stopped && env_now_us(job->catalog->options.env) <= job->deadline_us;
+}
+
+/* A wait that ends late is no error yet, because the text may have come at the last moment. */
 bool job_claim(struct catalog_job *job, struct bytes name)
 {
     struct omap *fetching = &job->catalog->fetching;
@@ -176,7 +182,7 @@ bool job_claim(struct catalog_job *job, struct bytes name)
         omap_put(fetching, name, NULL);
         return true;
     }
-    while (job_sleep(job, CLAIM_PAUSE_MS) && job_has_time(job) && omap_get(fetching, name, &item)) {
+    while (job_sleep(job, CLAIM_PAUSE_MS) && is_in_time(job) && omap_get(fetching, name, &item)) {
     }
     return false;
 }
@@ -230,8 +236,7 @@ bool job_fail(struct catalog_job *job, const char *text)
 
 bool job_has_time(struct catalog_job *job)
 {
-    return (!job->catalog->is_stopped &&
-            env_now_us(job->catalog->options.env) <= job->deadline_us) ||
+    return is_in_time(job) ||
            job_fail(job, "TRYAGAIN the command has taken too long; nothing was changed");
 }
 

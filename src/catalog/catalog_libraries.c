@@ -82,7 +82,7 @@ bool job_read_libraries(struct catalog_job *job)
             return false;
         }
     } while (newest.integer > c->libraries_version);
-    return job->out.size == 0;
+    return true;
 }
 
 /* ---- changing -------------------------------------------------------------------------------- */
