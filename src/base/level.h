@@ -41,6 +41,7 @@ enum level {
     /* Leaders run scripts and log what they changed. Nodes ask each other about scripts. */
     LEVEL_SCRIPTS = 5,
     LEVEL_PUBSUB = 5, /* Nodes send each other published messages. */
+    LEVEL_WAITS = 5,  /* There are blocking pops, and waiters register at leaders. */
     LEVEL_NEWEST = LEVEL_SCRIPTS,
 };
 

@@ -141,6 +141,9 @@
  * taken this many steps: about a million deliveries.
  */
 #define LIMIT_PUBLISH_STEPS 16000000u
+/* These limit the keys that a node's clients wait for. Each counts two bytes more than it has. */
+#define LIMIT_WAIT_KEYS 131072u
+#define LIMIT_WAIT_KEYS_BYTES (16u * MIB)
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is

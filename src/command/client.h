@@ -65,7 +65,7 @@ struct client {
     /*
      * The remaining fields are for CLIENT LIST. The server updates them before a handler sees them.
      */
-    bool is_postponed; /* waiting for CLIENT PAUSE or DEBUG SLEEP to end */
+    bool is_postponed; /* waiting for a key, or for CLIENT PAUSE or DEBUG SLEEP to end */
     bool is_sending;   /* the socket has not accepted all replies yet */
     uint64_t now_us;
     uint64_t input_bytes;

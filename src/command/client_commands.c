@@ -609,7 +609,23 @@ static enum command_result client_unpause_run(struct command_call *call)
     return ok(call);
 }
 
-/* No command blocks on a key, so there is never a client to unblock. */
+struct unblocking {
+    const struct command_clients *clients;
+    int64_t id;
+    const char *error;
+    bool was_blocked;
+};
+
+static bool unblock_one(void *ctx, struct client *client)
+{
+    struct unblocking *u = ctx;
+    if (client->id != (uint64_t)u->id) {
+        return true;
+    }
+    u->was_blocked = u->clients->unblock(u->clients->owner, client, u->error);
+    return false;
+}
+
 static enum command_result client_unblock_run(struct command_call *call)
 {
     if (call->arg_count > 4) {
@@ -619,11 +635,15 @@ static enum command_result client_unblock_run(struct command_call *call)
         !bytes_equal_nocase(call->args[3], "error")) {
         return command_fail(call, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     }
-    int64_t id = 0;
-    if (!bytes_to_i64(call->args[2], &id)) {
+    struct unblocking u = {.clients = clients_of(call)};
+    if (!bytes_to_i64(call->args[2], &u.id)) {
         return command_fail(call, "ERR value is not an integer or out of range");
     }
-    resp_write_integer(call->reply, 0);
+    if (call->arg_count == 4 && bytes_equal_nocase(call->args[3], "error")) {
+        u.error = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
+    }
+    u.clients->each(u.clients->owner, unblock_one, &u);
+    resp_write_integer(call->reply, u.was_blocked ? 1 : 0);
     return COMMAND_DONE;
 }
 

@@ -19,6 +19,8 @@ struct command_clients {
      * connection, and sets must_close instead.
      */
     void (*kill)(void *owner, struct client *client);
+    /* Ends a client's wait for keys with this static error, or nil. False means it had none. */
+    bool (*unblock)(void *owner, struct client *client, const char *error);
     /*
      * Postpones the writes of this node's clients, or all their commands if is_all, for timeout_ms.
      * If two pauses overlap, the later end and the stricter mode apply.

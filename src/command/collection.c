@@ -268,42 +268,37 @@ enum command_result collection_remove_named(struct command_call *call,
     return collection_finish(&c);
 }
 
-struct pop_options {
-    uint64_t key_count;
-    bool is_last;
-    uint64_t most;
-};
-
-/* Parses the arguments in the same order as Redis. Returns the first error text, or NULL. */
-static const char *read_pop(const struct command_call *call,
-                            const char *const ends[2],
-                            struct pop_options *out)
+const char *collection_read_pop(const struct bytes *args,
+                                size_t arg_count,
+                                enum object_type type,
+                                struct collection_pop_options *out)
 {
-    *out = (struct pop_options){.most = 1};
-    if (!collection_read_count(call->args[1], 1, &out->key_count)) {
+    const char *first = type == OBJECT_TYPE_LIST ? "left" : "min";
+    const char *last = type == OBJECT_TYPE_LIST ? "right" : "max";
+    *out = (struct collection_pop_options){.most = 1};
+    if (!collection_read_count(args[1], 1, &out->key_count)) {
         return COLLECTION_NO_KEYS;
     }
     uint64_t at = 2 + out->key_count;
-    out->is_last = at < call->arg_count && bytes_equal_nocase(call->args[at], ends[1]);
-    if (at >= call->arg_count || (!out->is_last && !bytes_equal_nocase(call->args[at], ends[0]))) {
+    out->is_last = at < arg_count && bytes_equal_nocase(args[at], last);
+    if (at >= arg_count || (!out->is_last && !bytes_equal_nocase(args[at], first))) {
         return STRING_SYNTAX_ERROR;
     }
-    if (at + 2 < call->arg_count && bytes_equal_nocase(call->args[at + 1], "count")) {
+    if (at + 2 < arg_count && bytes_equal_nocase(args[at + 1], "count")) {
         at += 2;
-        if (!collection_read_count(call->args[at], 1, &out->most)) {
+        if (!collection_read_count(args[at], 1, &out->most)) {
             return "ERR count should be greater than 0";
         }
     }
-    return at + 1 < call->arg_count ? STRING_SYNTAX_ERROR : NULL;
+    return at + 1 < arg_count ? STRING_SYNTAX_ERROR : NULL;
 }
 
 enum command_result collection_pop_any(struct command_call *call,
                                        enum object_type type,
-                                       const char *const ends[2],
                                        collection_pop_fn pop)
 {
-    struct pop_options options;
-    const char *error = read_pop(call, ends, &options);
+    struct collection_pop_options options;
+    const char *error = collection_read_pop(call->args, call->arg_count, type, &options);
     if (error != NULL) {
         return command_fail(call, error);
     }

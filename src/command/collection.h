@@ -114,10 +114,19 @@ static inline unsigned collection_pairs(const struct command_call *call)
 
 /* Pops up to `most` elements from one end of a collection, and writes them as an array. */
 typedef void (*collection_pop_fn)(struct collection *c, bool is_last, uint64_t most);
-/* Runs LMPOP or ZMPOP. `ends` are the words for the first and the last end. */
+struct collection_pop_options {
+    uint64_t key_count;
+    bool is_last;
+    uint64_t most;
+};
+/* Parses LMPOP or ZMPOP in the same order as Redis. Returns the first error text, or NULL. */
+const char *collection_read_pop(const struct bytes *args,
+                                size_t arg_count,
+                                enum object_type type,
+                                struct collection_pop_options *out);
+/* Runs LMPOP or ZMPOP. */
 enum command_result collection_pop_any(struct command_call *call,
                                        enum object_type type,
-                                       const char *const ends[2],
                                        collection_pop_fn pop);
 
 #define COLLECTION_NOT_POSITIVE "ERR value is out of range, must be positive"

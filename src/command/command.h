@@ -201,6 +201,14 @@ enum command_id {
     COMMAND_ID_FCALL_RO = 178,
     COMMAND_ID_SCRIPTRUN = 179, /* internal: asks a leader to run scripts; never logged */
     COMMAND_ID_SCRIPTED = 180,  /* internal: what scripts have read, written and replied */
+    COMMAND_ID_BLPOP = 181,
+    COMMAND_ID_BRPOP = 182,
+    COMMAND_ID_BLMOVE = 183,
+    COMMAND_ID_BRPOPLPUSH = 184,
+    COMMAND_ID_BLMPOP = 185,
+    COMMAND_ID_BZPOPMIN = 186,
+    COMMAND_ID_BZPOPMAX = 187,
+    COMMAND_ID_BZMPOP = 188,
     COMMAND_ID_COUNT
 };
 
@@ -217,7 +225,7 @@ enum command_flags {
     COMMAND_NO_MULTI = 1u << 9,
     COMMAND_SKIP_MONITOR = 1u << 10,
     COMMAND_SKIP_SLOWLOG = 1u << 11,
-    COMMAND_BLOCKING = 1u << 12,
+    COMMAND_BLOCKING = 1u << 12,   /* Outside MULTI and scripts, the gateway waits (blocking.h). */
     COMMAND_ALLOW_BUSY = 1u << 13, /* Redis' "allow_busy": may run during a long script */
     COMMAND_REFUSED = 1u << 14,    /* always fails with a hint; hidden from COMMAND */
     COMMAND_NOT_QUEUED = 1u << 15, /* runs immediately inside MULTI */
@@ -297,7 +305,6 @@ enum command_result {
     COMMAND_DONE,
     COMMAND_ERROR,      /* the reply is an error; nothing was changed */
     COMMAND_NOT_CACHED, /* see keyspace/view.h; the reply so far is discarded */
-    COMMAND_BLOCK,      /* wait until one of the keys changes (no command does yet) */
 };
 
 enum command_cluster {
@@ -457,6 +464,7 @@ extern const struct command command_table_set[];
 extern const struct command command_table_zset[];
 extern const struct command command_table_zset_pop[];
 extern const struct command command_table_zset_range[];
+extern const struct command command_table_blocking[];
 extern const struct command command_table_combine[];
 extern const struct command command_table_sort[];
 extern const struct command command_table_hyperloglog[];

@@ -253,8 +253,7 @@ static void pop_from_any(struct collection *c, bool is_last, uint64_t most)
 
 static enum command_result lmpop_run(struct command_call *call)
 {
-    static const char *const ends[] = {"left", "right"};
-    return collection_pop_any(call, OBJECT_TYPE_LIST, ends, pop_from_any);
+    return collection_pop_any(call, OBJECT_TYPE_LIST, pop_from_any);
 }
 
 /* ---- moving ---------------------------------------------------------------------------------- */

@@ -4,6 +4,7 @@ command_lib = static_library(
         'bitfield.c',
         'bitmap.c',
         'bits.c',
+        'blocking.c',
         'client.c',
         'client_commands.c',
         'client_filter.c',

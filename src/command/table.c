@@ -44,6 +44,7 @@ static const struct command *const families[] = {
     command_table_set,
     command_table_zset,
     command_table_zset_pop,
+    command_table_blocking,
     command_table_zset_range,
     command_table_combine,
     command_table_sort,

@@ -99,6 +99,5 @@ static void pop_from_any(struct collection *c, bool is_highest, uint64_t most)
 
 static enum command_result zmpop_run(struct command_call *call)
 {
-    static const char *const ends[] = {"min", "max"};
-    return collection_pop_any(call, OBJECT_TYPE_ZSET, ends, pop_from_any);
+    return collection_pop_any(call, OBJECT_TYPE_ZSET, pop_from_any);
 }

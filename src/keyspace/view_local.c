@@ -256,6 +256,9 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     row.version = ++*v->operations;
     row.created_version = is_there ? old.created_version : row.version;
     put_row(v, key, s == STATUS_OK ? &old : NULL, &row);
+    if (v->object_put != NULL) {
+        v->object_put(v->owner, v->space.database, key, row.type);
+    }
     return STATUS_OK;
 }
 

@@ -25,6 +25,7 @@ node_lib = static_library(
         'node_reclaim.c',
         'node_start.c',
         'node_status.c',
+        'node_waits.c',
         'rates.c',
         'rebuild.c',
     ),

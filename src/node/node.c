@@ -55,6 +55,7 @@ static void close_all(struct node *node)
     txn_stop(node->txn);
     catalog_stop(node->catalog);
     pubsub_stop(node->pubsub);
+    waits_stop(node->waits);
     router_stop(node->router);
     server_close_all(&node->server);
     peers_close(node->peers, on_peers_closed, node);
@@ -151,6 +152,7 @@ static void turn(void *owner)
 {
     struct node *node = owner;
     server_resume(&node->server);
+    node_waits_flush(node);
     txn_flush(node->txn);
     router_flush(node->router);
     node_disk_before_flush(node);
@@ -170,6 +172,7 @@ static void turn(void *owner)
     peers_flush(node->peers);
     server_set_memory_below(&node->server, memory_below_router(node));
     server_flush(&node->server);
+    waits_end_turn(node->waits);
     scripts_end_turn(&node->scripts);
     node_note_rates(node);
     node_admin_flush(node);
@@ -387,6 +390,7 @@ static enum status start_server(struct node *node, struct error *error)
         .buffer_memory = node->options.buffer_memory,
         .txn = node->txn,
         .catalog = node->catalog,
+        .waits = node->waits,
     };
     struct command_server facts = {
         .info = write_info,
@@ -429,6 +433,7 @@ static enum status open_all(struct node *node, struct error *error)
     create_txn(node);
     create_catalog(node);
     node_pubsub_create(node);
+    node_waits_create(node);
     s = start_server(node, error);
     return s == STATUS_OK ? peers_start(node->peers, error) : s;
 }
@@ -494,6 +499,7 @@ void node_destroy(struct node *node)
     }
     catalog_destroy(node->catalog);
     pubsub_destroy(node->pubsub);
+    node_waits_destroy(node);
     scripts_deinit(&node->scripts);
     read_index_destroy(node->read_index);
     read_rounds_destroy(node->rounds);

@@ -79,6 +79,7 @@ static void create_group(struct node *node, uint16_t number, struct router_group
         .group = number,
         .leader_changed = on_leader_changed,
         .space = node_group_space,
+        .key_filled = node_key_filled,
         .owner = node,
         .snapshots = node->snapshots,
         .scripts = &node->scripts,
@@ -355,6 +356,9 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     if (kind == MESSAGE_PUBSUB) {
         return pubsub_received(node->pubsub, from, message); /* A greeting is sent only once. */
     }
+    if (kind == MESSAGE_WAITS) {
+        return waits_received(node->waits, from, message); /* So is the word of a leader. */
+    }
     if (!node->has_started_groups) {
         return STATUS_OK; /* Before the cluster is formed, the node neither replies nor votes. */
     }
@@ -380,6 +384,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return catalog_received(node->catalog, from, message);
     case MESSAGE_BOOTSTRAP:
     case MESSAGE_PUBSUB:
+    case MESSAGE_WAITS:
         break;
     }
     return STATUS_MALFORMED;
@@ -419,6 +424,7 @@ static void on_connected(void *owner, const struct peer_hello *hello)
     router_connected(node->router, hello->number);
     catalog_connected(node->catalog);
     node_pubsub_connected(node, hello);
+    node_waits_connected(node, hello);
     node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
     if (node->has_started_groups) {
         node_status_send(node, hello->number);
@@ -432,6 +438,7 @@ static void on_disconnected(void *owner, uint32_t number)
     read_index_disconnected(node->read_index, number);
     router_disconnected(node->router, number);
     pubsub_disconnected(node->pubsub, number);
+    waits_disconnected(node->waits, number);
     node_fact_disconnect(&node->facts[number - 1]);
     if (node->snapshots != NULL) {
         snapshots_disconnected(node->snapshots, number);

@@ -210,6 +210,8 @@ struct node {
     struct scripts scripts;
     struct catalog *catalog;
     struct pubsub *pubsub;
+    struct waits *waits;
+    struct buf filled_name; /* scratch */
     struct server server;
     struct announcement announcement;
 
@@ -344,6 +346,15 @@ void node_announce(struct node *node);
 void node_announce_deinit(struct node *node);
 /* Appends a node's client address from the local metadata replica, or nothing if it is unknown. */
 void node_client_address(struct node *node, uint32_t number, struct buf *out);
+
+/* node_waits.c */
+void node_waits_create(struct node *node);
+void node_waits_destroy(struct node *node);
+void node_waits_connected(struct node *node, const struct peer_hello *hello);
+/* Implements shard_options.key_filled. */
+void node_key_filled(void *owner, uint8_t database, struct bytes key, enum object_type type);
+/* Tells src/wait which groups this node leads, and has it send its records. */
+void node_waits_flush(struct node *node);
 
 /* node_pubsub.c */
 void node_pubsub_create(struct node *node);

@@ -254,3 +254,10 @@ enum status resp_reply_size(struct bytes input, size_t *out_size)
         }
     }
 }
+
+bool resp_value_has_code(const struct resp_value *v, const char *code)
+{
+    size_t size = strlen(code);
+    return v->type == RESP_TYPE_ERROR && v->text.size > size && v->text.data[size] == ' ' &&
+           memcmp(v->text.data, code, size) == 0;
+}

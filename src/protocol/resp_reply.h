@@ -52,6 +52,9 @@ static inline bool resp_value_is_null(const struct resp_value *v)
     return v->count < 0;
 }
 
+/* Returns true if the value is an error whose first word is this code, followed by more. */
+bool resp_value_has_code(const struct resp_value *v, const char *code);
+
 /*
  * Finds the size of the first reply in input, including nested values. Returns INCOMPLETE if the
  * reply is still incomplete, and MALFORMED if it is invalid. Each call parses from the start.

@@ -8,6 +8,7 @@ server_lib = static_library(
         'server.c',
         'server_clients.c',
         'session.c',
+        'session_block.c',
         'session_input.c',
         'session_level.c',
         'session_monitor.c',
@@ -19,10 +20,10 @@ server_lib = static_library(
         'watch_list.c',
     ),
     include_directories: root_inc,
-    dependencies: [txn_dep, catalog_dep],
+    dependencies: [txn_dep, catalog_dep, wait_dep],
 )
 server_dep = declare_dependency(
     link_with: server_lib,
     include_directories: root_inc,
-    dependencies: [txn_dep, catalog_dep],
+    dependencies: [txn_dep, catalog_dep, wait_dep],
 )

@@ -20,6 +20,7 @@
 #include "env/env.h"
 #include "router/router.h"
 #include "txn/txn.h"
+#include "wait/waits.h"
 
 #define SERVER_STOP_LIMIT_MS 5000u
 
@@ -29,6 +30,7 @@ struct server_options {
     uint64_t buffer_memory;         /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
     struct txn_manager *txn;        /* borrowed */
     struct catalog *catalog;        /* borrowed; needed from LEVEL_SCRIPTS on */
+    struct waits *waits;            /* borrowed; needed from LEVEL_WAITS on */
 };
 
 struct server_listener {
@@ -84,7 +86,7 @@ struct server {
 /* INFO shows these counts of connections. */
 struct server_client_counts {
     uint64_t connected;
-    uint64_t waiting; /* sleeping, postponed or waiting for the level; "blocked" in Redis */
+    uint64_t waiting; /* blocked, sleeping, postponed or waiting for the level */
     uint64_t monitors;
     uint64_t input_bytes_max; /* the largest input of any connection */
     uint64_t output_bytes_max;

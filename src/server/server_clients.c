@@ -23,7 +23,7 @@ const struct settings *server_settings(const struct server *s)
     return s->facts.admin != NULL ? s->facts.admin->settings : &defaults;
 }
 
-/* ---- CLIENT LIST and KILL -------------------------------------------------------------------- */
+/* ---- CLIENT LIST, KILL and UNBLOCK ----------------------------------------------------------- */
 
 static void each_client(void *owner, bool (*fn)(void *ctx, struct client *client), void *ctx)
 {
@@ -48,6 +48,15 @@ static void kill_client(void *owner, struct client *client)
     reached("server: connection killed");
     env_log(s->env, ENV_LEVEL_DEBUG, "client killed client=%s", client->peer);
     session_close(session);
+}
+
+static bool unblock_client(void *owner, struct client *client, const char *error)
+{
+    struct session *session = container_of(client, struct session, client);
+    bool is_blocked = session->block != NULL;
+    (void)owner;
+    session_unblock(session, error);
+    return is_blocked;
 }
 
 void server_count_clients(const struct server *s, struct server_client_counts *out)
@@ -179,6 +188,7 @@ void server_clients_init(struct server *s)
     s->clients = (struct command_clients){
         .each = each_client,
         .kill = kill_client,
+        .unblock = unblock_client,
         .pause = pause_clients,
         .unpause = unpause_clients,
         .slowlog = &s->slowlog,

@@ -64,6 +64,7 @@ void session_destroy(struct session *session)
     client_deinit(&session->client);
     session_multi_deinit(&session->multi);
     session_prepare_deinit(session);
+    session_block_deinit(session);
     resp_parser_deinit(&session->parser);
     input_clear(&session->input);
     output_clear(&session->output);
@@ -89,7 +90,7 @@ void session_count_memory(struct session *session)
     uint64_t now = session->input.memory + session->output.memory + session->reply_bytes +
                    session->sending_bytes + session->note_bytes + session->pubsub.held_bytes +
                    session->request_count * REQUEST_BYTES + resp_parser_memory(&session->parser) +
-                   session_multi_memory(&session->multi);
+                   session_multi_memory(&session->multi) + session_block_memory(session);
     session->server->memory += now - session->memory;
     session->memory = now;
 }
@@ -188,6 +189,7 @@ static void on_ended(struct env_conn *conn)
 {
     struct session *session = conn->owner;
     session->has_ended = true;
+    session_block_mind_end(session);
     session_mark_dirty(session);
 }
 

@@ -62,6 +62,7 @@ struct session {
     struct session_multi multi;
     struct session_pubsub pubsub;
     struct preparation *preparation; /* NULL until a command has needed one */
+    struct session_block *block;     /* NULL unless the connection waits in a blocking pop */
     struct list requests;            /* struct session_request, in order of arrival */
     uint64_t request_count;
     uint64_t reply_bytes;   /* finished replies that wait for an earlier request */
@@ -105,7 +106,7 @@ void session_pause_or_resume(struct session *session);
 void session_mind_stream(struct session *session);
 /* Updates the figures in session->client that commands such as CLIENT LIST show. */
 void session_measure(struct session *session, uint64_t now_us);
-/* Ends a DEBUG SLEEP, releasing its reply, and a wait for the level. */
+/* Ends a DEBUG SLEEP, releasing its reply, and a wait for the level or for a key. */
 void session_wake(struct session *session);
 /* Sends output; closes the connection if nothing more is to come. */
 void session_flush(struct session *session);

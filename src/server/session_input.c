@@ -14,6 +14,7 @@ void session_wake(struct session *session)
 {
     struct session_request *r = session->sleeper;
     session_level_end_wait(session);
+    session_unblock(session, "CLUSTERDOWN the node stops; the command was not executed");
     if (r != NULL) {
         session->sleeper = NULL;
         env_timer_stop(session->server->env, &session->sleep_timer);
@@ -139,6 +140,10 @@ static void submit(struct session_request *r,
 {
     struct session *session = r->session;
     mind_client(r, session->client.is_monitor);
+    if ((command->flags & COMMAND_BLOCKING) != 0) {
+        session_block(r, args, arg_count);
+        return;
+    }
     command = command_variant(command, args, arg_count);
     if (txn_needs(session->server->router, command, args, arg_count)) {
         session_multi_submit(r, command, args, arg_count);
@@ -263,12 +268,8 @@ static bool start(struct session_request *r,
 static bool aborts_multi(struct bytes prepared)
 {
     struct resp_value v;
-    if (!script_is_refusal(prepared) || resp_value_read(&prepared, &v) != STATUS_OK) {
-        return false;
-    }
-    const uint8_t *space = memchr(v.text.data, ' ', v.text.size);
-    struct bytes code = bytes_of(v.text.data, space != NULL ? (size_t)(space - v.text.data) : 0);
-    return !bytes_equal_text(code, "ERR") && !bytes_equal_text(code, "NOSCRIPT");
+    return script_is_refusal(prepared) && resp_value_read(&prepared, &v) == STATUS_OK &&
+           !resp_value_has_code(&v, "ERR") && !resp_value_has_code(&v, "NOSCRIPT");
 }
 
 /* Works like start. What MULTI refuses must not be prepared, because that would carry it out. */
@@ -303,13 +304,16 @@ static bool prepare_and_start(struct session_request *r,
     return true;
 }
 
-/* HELLO, RESET and QUIT change what a subscriber gets, so they wait like commands of pub/sub. */
+/*
+ * HELLO, RESET and QUIT change what a subscriber gets, so they wait like commands of pub/sub. So
+ * does a blocking pop, whose keys the earlier commands may change.
+ */
 static bool needs_place(const struct session *session, const struct command *command)
 {
     if (command == NULL || is_queued(session, command)) {
         return false;
     }
-    return (command->flags & COMMAND_PUBSUB) != 0 ||
+    return (command->flags & (COMMAND_PUBSUB | COMMAND_BLOCKING)) != 0 ||
            (command->policy == COMMAND_LOCAL && subscriber_is_active(&session->client.subscriber));
 }
 
@@ -360,7 +364,7 @@ static void refuse_input(struct session *session)
 
 bool session_is_waiting(const struct session *session)
 {
-    return session->is_postponed || session->sleeper != NULL ||
+    return session->is_postponed || session->sleeper != NULL || session->block != NULL ||
            session->level_wait == LEVEL_WAIT_WAITING || session_prepare_waits(session);
 }
 

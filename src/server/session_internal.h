@@ -26,9 +26,22 @@ void session_run_handler(struct session *session,
 /* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
 void session_finish_local(struct session_request *r);
 bool session_has_unrun_input(const struct session *session);
-/* Returns whether the connection sleeps, or waits for level, catalog or CLIENT PAUSE. */
+/* Returns whether the connection sleeps, or waits for a key, level, catalog or CLIENT PAUSE. */
 bool session_is_waiting(const struct session *session);
 void session_sleep_due(struct env_timer *timer);
+
+/* session_block.c */
+/* Starts a blocking pop, which must follow the connection's earlier commands. */
+void session_block(struct session_request *r, const struct bytes *args, size_t arg_count);
+/*
+ * Ends the connection's wait, if it has one, with this static error text or with nil. A pop that is
+ * under way is finished first, and its element takes their place.
+ */
+void session_unblock(struct session *session, const char *error);
+/* A client that has ended its input may be dead, so nothing is popped for it any more (WAIT-6). */
+void session_block_mind_end(struct session *session);
+uint64_t session_block_memory(const struct session *session);
+void session_block_deinit(struct session *session);
 
 /* session_level.c */
 /* Returns true if the command has to wait for its level, and must be run again. */

@@ -30,6 +30,7 @@ shard_lib = static_library(
         'shard_reads.c',
         'shard_space.c',
         'shard_state.c',
+        'shard_stock.c',
         'shard_txn.c',
         'shard_walk.c',
         'snapshot_message.c',

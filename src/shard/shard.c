@@ -73,6 +73,9 @@ struct shard *shard_create(struct env *env,
     shard_view_init(s, &s->apply_view, s->databases);
     s->apply_view.operations = &s->operations;
     s->apply_view.page_changes = shard_page_changes;
+    s->apply_view.object_put = shard_object_put;
+    omap_init(&s->stock.missed);
+    omap_init(&s->stock.fetching);
     write_set_init(&s->write_set, &s->apply_view.base);
     buf_init(&s->scratch_reply, SIZE_MAX / 2);
     return s;
@@ -121,6 +124,7 @@ void shard_destroy(struct shard *s)
     shard_ahead_deinit(s);
     shard_copy_deinit(s);
     shard_reads_deinit(s);
+    shard_stock_deinit(s);
     lock_queue_deinit(s);
     client_sessions_destroy(s->client_sessions);
     participant_destroy(s->participant);

@@ -100,6 +100,8 @@ struct shard_options {
     void (*leader_changed)(void *owner, uint32_t group);
     /* Reports disk space, so that writes that do not fit are refused. NULL means always enough. */
     enum shard_space (*space)(void *owner, uint32_t group);
+    /* Says that a list or sorted set may have grown. It may be NULL, and must not call back. */
+    void (*key_filled)(void *owner, uint8_t database, struct bytes key, enum object_type type);
     void *owner;
     /* Active expiry runs while this flag, read anew each time, is true. NULL disables it. */
     const bool *is_expiring;
@@ -188,6 +190,15 @@ struct shard_txn_counts {
 struct shard_txn_counts shard_txn_counts(const struct shard *s);
 /* Returns the transaction's state as this replica, leader or not, has recorded it. */
 enum txn_state shard_txn_state(const struct shard *s, const struct txn_id *id);
+
+/* Describes a key in this replica's possibly stale state, for those who wait for its elements. */
+struct shard_stock {
+    uint64_t count;        /* elements of a list or sorted set */
+    enum object_type type; /* 0 if the key is absent */
+    bool is_locked;        /* A prepared transaction may be about to change it. */
+    bool is_fetching;      /* Nothing is known, and key_filled follows once its row is cached. */
+};
+struct shard_stock shard_stock(struct shard *s, uint8_t database, struct bytes key);
 
 /* Proposes the gathered writes and resets the reply budget. Call it at the end of a turn. */
 void shard_flush(struct shard *s);

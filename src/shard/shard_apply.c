@@ -118,7 +118,6 @@ static enum status run(struct shard *s,
     struct command_call call = shard_call(s, command, c, &v->base, reply);
     call.seed = s->progress.seed + own;
     enum command_result result = command->handler(&call);
-    ensure(result != COMMAND_BLOCK);
     return result == COMMAND_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
 

@@ -196,6 +196,13 @@ struct chores {
     uint64_t band_rounds;     /* BANDs that this process has applied */
 };
 
+/* Reads the rows of keys that clients wait for (shard_stock.c). Names are database and key. */
+struct stock_fetch {
+    struct store_fetch fetch;
+    struct omap fetching; /* empty unless that fetch runs */
+    struct omap missed;   /* for the next one */
+};
+
 struct shard {
     struct env *env;
     struct store *store;
@@ -263,6 +270,7 @@ struct shard {
 
     struct chores chores;
     struct follow follow;
+    struct stock_fetch stock;
 
     /* These fields drive the resumption of apply, and active expiry. */
     struct env_timer resume_timer; /* runs while apply waits for the store to catch up */
@@ -490,6 +498,11 @@ MUST_CHECK enum status shard_chore_apply(struct shard *s);
 /* These do the same for BAND. */
 MUST_CHECK enum status shard_band_check(const struct shard *s, struct bytes argument);
 MUST_CHECK enum status shard_band_apply(struct shard *s);
+
+/* ---- shard_stock.c --------------------------------------------------------------------------- */
+/* Implements view_local.object_put. */
+void shard_object_put(void *shard, uint8_t database, struct bytes key, enum object_type type);
+void shard_stock_deinit(struct shard *s);
 
 /* ---- shard_follow.c -------------------------------------------------------------------------- */
 void shard_follow_init(struct shard *s);

@@ -1,0 +1,76 @@
+/* This file connects src/wait to the node's shards and peers. */
+#include "base/endian.h"
+#include "command/blocking.h"
+#include "node/node_internal.h"
+
+static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name)
+{
+    struct node *node = owner;
+    struct awaited_key awaited;
+    if (!awaited_key_read(name, &awaited)) {
+        return (struct wait_stock){.is_wrong = true};
+    }
+    struct shard_stock stock =
+        shard_stock(node->groups[group].shard, awaited.database, awaited.key);
+    return (struct wait_stock){
+        .count = stock.type == awaited.type ? stock.count : 0,
+        .is_unknown = stock.is_fetching,
+        .is_wrong = stock.type != 0 && stock.type != awaited.type,
+        .is_unsettled = stock.is_locked,
+    };
+}
+
+static bool send_to(void *owner, uint32_t number, struct bytes message)
+{
+    struct node *node = owner;
+    return peers_send(node->peers, number, PEER_BULK, &message, 1);
+}
+
+void node_waits_create(struct node *node)
+{
+    struct waits_options options = {
+        .env = node->env,
+        .node = node->identity.number,
+        .node_count = node->node_count,
+        .group_count = node->identity.groups,
+        .hash_seed = get_u64_le(node->identity.node),
+        .stock = stock_of,
+        .send = send_to,
+        .owner = node,
+    };
+    buf_init(&node->filled_name, WAIT_NAME_BYTES_MAX);
+    node->waits = waits_create(&options);
+}
+
+void node_waits_destroy(struct node *node)
+{
+    waits_destroy(node->waits);
+    buf_deinit(&node->filled_name);
+}
+
+void node_waits_connected(struct node *node, const struct peer_hello *hello)
+{
+    if (hello->level_newest >= LEVEL_WAITS && node_level_newest(node) >= LEVEL_WAITS) {
+        waits_connected(node->waits, hello->number);
+    }
+}
+
+/* Entries are also applied at the start, before anybody can wait. */
+void node_key_filled(void *owner, uint8_t database, struct bytes key, enum object_type type)
+{
+    struct node *node = owner;
+    if (node->waits != NULL && waits_has_queues(node->waits)) {
+        buf_clear(&node->filled_name, SIZE_MAX);
+        awaited_key_append(&node->filled_name, &(struct awaited_key){type, database, key});
+        waits_filled(node->waits, buf_bytes(&node->filled_name));
+    }
+}
+
+void node_waits_flush(struct node *node)
+{
+    for (uint32_t g = 1; g < node_groups(node) && node->has_started_groups; g++) {
+        const struct replica *r = node->groups[g].replica;
+        waits_set_term(node->waits, g, r != NULL && replica_is_settled(r) ? replica_term(r) : 0);
+    }
+    waits_flush(node->waits);
+}

@@ -1,0 +1,395 @@
+/*
+ * This file is the leader's side. It keeps a queue of registrations for each name, and sends
+ * notices to as many of the oldest as the stock is enough for (WAIT-3).
+ *
+ *   REGISTER ─► queued ─(stock is left for it)─► promised ─► gone: LEAVE, REGISTER, or time is up
+ */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/mem.h"
+#include "wait/waits_internal.h"
+
+/* No event says that a transaction has left a key as it was, so the key is looked at this often. */
+#define UNSETTLED_MS 2u
+
+struct wait_queue {
+    struct list office_link;
+    struct list link;   /* in waits.changed or waits.unsettled, or in neither */
+    struct omap queued; /* ticket, node and id → struct registration without a notice */
+    struct list fresh;  /* those of them that have not been told their ticket */
+    uint64_t promised;  /* what the registrations with a notice want together */
+    uint64_t count;     /* registrations, with or without one */
+    uint16_t group;
+    size_t name_size;
+    uint8_t name[];
+};
+
+/* The key of a registration sorts by ticket. Its end is the key in waits.registrations. */
+enum key_field {
+    KEY_TICKET_TERM = 0,
+    KEY_TICKET_SERIAL = 8,
+    KEY_NODE = 16,
+    KEY_ID = 20,
+    KEY_BYTES = 28,
+};
+
+struct registration {
+    struct list link; /* in its queue's `fresh`, in waits.promises, or in neither */
+    struct wait_queue *queue;
+    uint64_t lapses_us; /* 0 until it has got a notice */
+    uint32_t wanted;
+    uint8_t key[KEY_BYTES];
+};
+
+static struct registration *registration_of(struct list *link)
+{
+    return container_of(link, struct registration, link);
+}
+
+static struct bytes ticket_key(const struct registration *r)
+{
+    return bytes_of(r->key, KEY_BYTES);
+}
+
+static struct bytes id_key(const uint8_t key[KEY_BYTES])
+{
+    return bytes_of(key + KEY_NODE, KEY_BYTES - KEY_NODE);
+}
+
+static struct bytes write_id_key(uint8_t key[KEY_BYTES], uint32_t node, uint64_t id)
+{
+    put_u32_be(key + KEY_NODE, node);
+    put_u64_be(key + KEY_ID, id);
+    return id_key(key);
+}
+
+static uint32_t node_of(const struct registration *r)
+{
+    return get_u32_be(r->key + KEY_NODE);
+}
+
+static struct bytes name_of(const struct wait_queue *q)
+{
+    return bytes_of(q->name, q->name_size);
+}
+
+/* ---- queues ---------------------------------------------------------------------------------- */
+
+static void mark_changed(struct waits *w, struct wait_queue *q)
+{
+    list_remove(&q->link);
+    list_append(&w->changed, &q->link);
+}
+
+static struct wait_queue *queue_create(struct waits *w, uint16_t group, struct bytes name)
+{
+    struct wait_queue *q = mem_alloc_zero(sizeof *q + name.size);
+    q->group = group;
+    q->name_size = name.size;
+    memcpy(q->name, name.data, name.size);
+    list_init(&q->link);
+    list_init(&q->fresh);
+    omap_init(&q->queued);
+    list_append(&w->offices[group].queues, &q->office_link);
+    wait_map_put(&w->queues, name, q);
+    return q;
+}
+
+static void queue_destroy(struct waits *w, struct wait_queue *q)
+{
+    list_remove(&q->link);
+    list_remove(&q->office_link);
+    omap_remove(&w->queues, name_of(q));
+    omap_deinit(&q->queued);
+    mem_free(q);
+}
+
+bool waits_has_queues(const struct waits *w)
+{
+    return w->queues.count > 0;
+}
+
+void waits_filled(struct waits *w, struct bytes name)
+{
+    struct wait_queue *q = wait_map_get(&w->queues, name);
+    if (q != NULL) {
+        mark_changed(w, q);
+    }
+}
+
+/* ---- registrations --------------------------------------------------------------------------- */
+
+/* What was promised to it, or what it has kept those behind it from, may now go to another. */
+static void registration_destroy(struct waits *w, struct registration *r)
+{
+    struct wait_queue *q = r->queue;
+    struct wait_load *load = &w->links[node_of(r)].load;
+    load->count--;
+    load->bytes -= q->name_size;
+    if (r->lapses_us != 0) {
+        q->promised -= r->wanted;
+    } else {
+        omap_remove(&q->queued, ticket_key(r));
+    }
+    list_remove(&r->link);
+    omap_remove(&w->registrations, id_key(r->key));
+    mem_free(r);
+    if (--q->count == 0) {
+        queue_destroy(w, q);
+    } else {
+        mark_changed(w, q);
+    }
+}
+
+static void answer(struct waits *w, const struct registration *r, enum wait_record_type type)
+{
+    struct wait_record record = {
+        .type = type,
+        .group = r->queue->group,
+        .term = w->offices[r->queue->group].term,
+        .id = get_u64_be(r->key + KEY_ID),
+        .ticket = {get_u64_be(r->key + KEY_TICKET_TERM), get_u64_be(r->key + KEY_TICKET_SERIAL)},
+    };
+    waits_tell(w, node_of(r), &record);
+}
+
+static void enqueue(struct waits *w, uint32_t node, const struct wait_record *record)
+{
+    struct wait_queue *q = wait_map_get(&w->queues, record->name);
+    struct registration *r = mem_alloc_zero(sizeof *r);
+    bool is_fresh = record->ticket.term == 0;
+    r->queue = q != NULL ? q : queue_create(w, record->group, record->name);
+    r->wanted = record->wanted;
+    put_u64_be(r->key + KEY_TICKET_TERM, is_fresh ? record->term : record->ticket.term);
+    put_u64_be(r->key + KEY_TICKET_SERIAL, is_fresh ? ++w->serial_last : record->ticket.serial);
+    wait_map_put(&w->registrations, write_id_key(r->key, node, record->id), r);
+    wait_map_put(&r->queue->queued, ticket_key(r), r);
+    list_init(&r->link);
+    if (is_fresh) {
+        list_append(&r->queue->fresh, &r->link);
+    }
+    r->queue->count++;
+    w->links[node].load.count++;
+    w->links[node].load.bytes += record->name.size;
+    mark_changed(w, r->queue);
+}
+
+void queues_leave(struct waits *w, uint32_t node, uint64_t id)
+{
+    uint8_t key[KEY_BYTES];
+    struct registration *r = wait_map_get(&w->registrations, write_id_key(key, node, id));
+    if (r != NULL) {
+        registration_destroy(w, r);
+    }
+}
+
+void queues_register(struct waits *w, uint32_t node, const struct wait_record *record)
+{
+    if (record->term != w->offices[record->group].term) {
+        return; /* The gateway will hear of the next leader, and register there. */
+    }
+    queues_leave(w, node, record->id);
+    if (wait_load_fits(w->links[node].load, 1, record->name.size)) {
+        enqueue(w, node, record);
+        return;
+    }
+    /* Groups that this node wrongly believes to lead take the room, so the waiter has to poll. */
+    struct wait_record notice = *record;
+    notice.type = WAIT_NOTICE;
+    notice.name = (struct bytes){0};
+    waits_tell(w, node, &notice);
+}
+
+/* ---- notices --------------------------------------------------------------------------------- */
+
+static void promise(struct waits *w, struct registration *r)
+{
+    omap_remove(&r->queue->queued, ticket_key(r));
+    r->queue->promised += r->wanted;
+    r->lapses_us = env_now_us(w->options.env) + (uint64_t)WAIT_PROMISE_MS * MS_US;
+    list_remove(&r->link);
+    list_append(&w->promises, &r->link);
+    waits_wake_at(w, r->lapses_us);
+    answer(w, r, WAIT_NOTICE);
+}
+
+/* Waiters with notices race, so none gets one if it could leave nothing to an older one. */
+static void promise_stock(struct waits *w, struct wait_queue *q, uint64_t count)
+{
+    struct registration *r = NULL;
+    while (count > q->promised && (r = wait_map_seek(&q->queued, bytes_of_text(""))) != NULL &&
+           (q->promised == 0 || q->promised + r->wanted <= count)) {
+        promise(w, r);
+    }
+}
+
+/* A new waiter for the wrong thing gets a notice, so that its command can report the error. */
+static void answer_fresh(struct waits *w, struct wait_queue *q, bool is_wrong)
+{
+    struct list *link = NULL;
+    while ((link = list_take_first(&q->fresh)) != NULL) {
+        if (is_wrong) {
+            promise(w, registration_of(link));
+        } else {
+            answer(w, registration_of(link), WAIT_TICKET);
+        }
+    }
+}
+
+static void serve(struct waits *w, struct wait_queue *q)
+{
+    struct wait_stock stock = w->options.stock(w->options.owner, q->group, name_of(q));
+    if (stock.is_unknown) {
+        return;
+    }
+    promise_stock(w, q, stock.count);
+    if (!stock.is_unsettled) {
+        answer_fresh(w, q, stock.is_wrong);
+    } else if (!list_is_empty(&q->fresh)) {
+        list_remove(&q->link);
+        list_append(&w->unsettled, &q->link);
+        waits_wake_at(w, env_now_us(w->options.env) + (uint64_t)UNSETTLED_MS * MS_US);
+    }
+}
+
+void queues_serve(struct waits *w)
+{
+    struct list *link = NULL;
+    while ((link = list_take_first(&w->changed)) != NULL) {
+        struct wait_queue *q = container_of(link, struct wait_queue, link);
+        if (q->queued.count > 0 && w->offices[q->group].opens_us == 0) {
+            serve(w, q);
+        }
+    }
+}
+
+/* ---- leadership ------------------------------------------------------------------------------ */
+
+static void open_office(struct waits *w, struct wait_office *office)
+{
+    office->opens_us = 0;
+    list_each(link, &office->queues) {
+        mark_changed(w, container_of(link, struct wait_queue, office_link));
+    }
+}
+
+static void stop_awaiting(struct waits *w, struct wait_office *office, uint32_t node)
+{
+    office->is_awaited[node] = false;
+    if (office->opens_us != 0 &&
+        memchr(office->is_awaited, true, (size_t)w->options.node_count + 1) == NULL) {
+        open_office(w, office);
+    }
+}
+
+void queues_hear_registered(struct waits *w, uint32_t node, const struct wait_record *record)
+{
+    if (record->term == w->offices[record->group].term) {
+        stop_awaiting(w, &w->offices[record->group], node);
+    }
+}
+
+static void announce(struct waits *w, uint32_t node, uint32_t group)
+{
+    struct wait_record record = {
+        .type = WAIT_LEADS,
+        .group = (uint16_t)group,
+        .term = w->offices[group].term,
+    };
+    waits_tell(w, node, &record);
+}
+
+static void clear_office(struct waits *w, uint32_t group)
+{
+    struct list *queues = &w->offices[group].queues;
+    struct list *next = NULL;
+    for (struct list *link = w->promises.next; link != &w->promises; link = next) {
+        next = link->next;
+        if (registration_of(link)->queue->group == group) {
+            registration_destroy(w, registration_of(link));
+        }
+    }
+    while (!list_is_empty(queues)) {
+        struct wait_queue *q = container_of(queues->next, struct wait_queue, office_link);
+        registration_destroy(w, wait_map_seek(&q->queued, bytes_of_text("")));
+    }
+}
+
+void waits_set_term(struct waits *w, uint32_t group, uint64_t term)
+{
+    struct wait_office *office = &w->offices[group];
+    if (office->term == term) {
+        return;
+    }
+    clear_office(w, group);
+    office->term = term;
+    office->opens_us = 0;
+    if (term == 0) {
+        return;
+    }
+    office->opens_us = env_now_us(w->options.env) + (uint64_t)WAIT_GATHER_MS * MS_US;
+    waits_wake_at(w, office->opens_us);
+    for (uint32_t node = 1; node <= w->options.node_count; node++) {
+        office->is_awaited[node] = w->links[node].is_up;
+        announce(w, node, group);
+    }
+}
+
+/* ---- nodes and time -------------------------------------------------------------------------- */
+
+void queues_greet_node(struct waits *w, uint32_t node)
+{
+    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+        if (w->offices[g].term != 0) {
+            announce(w, node, g);
+        }
+    }
+}
+
+void queues_forget_node(struct waits *w, uint32_t node)
+{
+    uint8_t key[KEY_BYTES];
+    while (w->links[node].load.count > 0) {
+        registration_destroy(w, wait_map_seek(&w->registrations, write_id_key(key, node, 0)));
+    }
+    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+        stop_awaiting(w, &w->offices[g], node);
+    }
+}
+
+static void lapse_promises(struct waits *w, uint64_t now_us)
+{
+    while (!list_is_empty(&w->promises)) {
+        struct registration *r = registration_of(w->promises.next);
+        if (r->lapses_us > now_us) {
+            waits_wake_at(w, r->lapses_us);
+            return;
+        }
+        reached("wait: a promise lapses");
+        registration_destroy(w, r);
+    }
+}
+
+void queues_tick(struct waits *w, uint64_t now_us)
+{
+    list_move_all(&w->changed, &w->unsettled);
+    lapse_promises(w, now_us);
+    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+        struct wait_office *office = &w->offices[g];
+        if (office->opens_us > now_us) {
+            waits_wake_at(w, office->opens_us);
+        } else if (office->opens_us != 0) {
+            reached("wait: a node has not registered in time");
+            open_office(w, office);
+        }
+    }
+}
+
+void queues_deinit(struct waits *w)
+{
+    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+        clear_office(w, g);
+    }
+    omap_deinit(&w->queues);
+    omap_deinit(&w->registrations);
+}

@@ -1,0 +1,255 @@
+/*
+ * This file is the gateway's side. It keeps each waiter registered at the leaders of its names,
+ * again after each change of leader or link (WAIT-2), and passes notices and timeouts on.
+ */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/mem.h"
+#include "wait/waits_internal.h"
+
+/* Registrations are added to an outbox up to this size, which bounds the turns of both nodes. */
+#define REGISTER_BYTES_MAX (128u * KIB)
+/* A longer timeout counts as none, so that deadlines cannot overflow. It is 300 years. */
+#define TIMEOUT_MS_MAX UINT64_C(10000000000000)
+
+/* An interest is one waiter's wait for one name. */
+struct interest {
+    struct list link; /* in its route's `unsent` or `sent` */
+    struct waiter *waiter;
+    uint64_t id;
+    struct wait_ticket ticket;
+    struct bytes name;
+    uint16_t group;
+    bool was_sent;
+    bool is_noticed; /* The leader sends no further notice until it is registered again. */
+};
+
+struct deadline_key {
+    uint8_t bytes[2 * sizeof(uint64_t)];
+};
+
+static struct bytes deadline_key(const struct waiter *waiter, struct deadline_key *out_key)
+{
+    put_u64_be(out_key->bytes, waiter->deadline_us);
+    put_u64_be(out_key->bytes + sizeof(uint64_t), waiter->interests[0].id);
+    return bytes_of(out_key->bytes, sizeof out_key->bytes);
+}
+
+static struct bytes id_key(const uint64_t *id)
+{
+    return bytes_of(id, sizeof *id);
+}
+
+/* ---- registering ----------------------------------------------------------------------------- */
+
+static void mark_route(struct waits *w, struct wait_route *route)
+{
+    if (route->leader != 0 && list_is_empty(&route->link)) {
+        list_append(&w->unsent_routes, &route->link);
+    }
+}
+
+static void register_soon(struct waits *w, struct interest *interest)
+{
+    struct wait_route *route = &w->routes[interest->group];
+    list_remove(&interest->link);
+    list_append(&route->unsent, &interest->link);
+    mark_route(w, route);
+}
+
+static void register_one(struct waits *w, struct wait_route *route, struct interest *interest)
+{
+    struct wait_record record = {
+        .type = WAIT_REGISTER,
+        .group = interest->group,
+        .term = route->term,
+        .id = interest->id,
+        .ticket = interest->ticket,
+        .wanted = interest->waiter->wanted,
+        .name = interest->name,
+    };
+    interest->was_sent = true;
+    interest->is_noticed = false;
+    list_remove(&interest->link);
+    list_append(&route->sent, &interest->link);
+    waits_tell(w, route->leader, &record);
+}
+
+static void register_route(struct waits *w, struct wait_route *route)
+{
+    while (!list_is_empty(&route->unsent)) {
+        if (w->links[route->leader].outbox.size > REGISTER_BYTES_MAX) {
+            return;
+        }
+        register_one(w, route, container_of(route->unsent.next, struct interest, link));
+    }
+    list_remove(&route->link);
+    if (route->owes_registered) {
+        struct wait_record record = {
+            .type = WAIT_REGISTERED,
+            .group = (uint16_t)(route - w->routes),
+            .term = route->term,
+        };
+        route->owes_registered = false;
+        waits_tell(w, route->leader, &record);
+    }
+}
+
+void waiters_register(struct waits *w)
+{
+    struct list *next = NULL;
+    for (struct list *link = w->unsent_routes.next; link != &w->unsent_routes; link = next) {
+        next = link->next;
+        register_route(w, container_of(link, struct wait_route, link));
+    }
+}
+
+/* ---- leaders --------------------------------------------------------------------------------- */
+
+void waiters_hear_leader(struct waits *w, uint32_t node, const struct wait_record *record)
+{
+    struct wait_route *route = &w->routes[record->group];
+    if (record->term < route->term) {
+        reached("wait: a deposed leader announces itself");
+        return;
+    }
+    route->term = record->term;
+    route->leader = node;
+    route->owes_registered = true;
+    list_move_all(&route->sent, &route->unsent); /* Those that have been sent are the older ones. */
+    list_move_all(&route->unsent, &route->sent);
+    mark_route(w, route);
+}
+
+void waiters_forget_node(struct waits *w, uint32_t node)
+{
+    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+        if (w->routes[g].leader == node) {
+            w->routes[g].leader = 0;
+            list_remove(&w->routes[g].link);
+        }
+    }
+}
+
+void waiters_hear_answer(struct waits *w, uint32_t node, const struct wait_record *record)
+{
+    struct interest *interest = wait_map_get(&w->interests, id_key(&record->id));
+    if (interest == NULL || w->routes[interest->group].leader != node ||
+        w->routes[interest->group].term != record->term) {
+        return;
+    }
+    if (interest->ticket.term == 0) {
+        interest->ticket = record->ticket;
+        interest->waiter->asleep_count += record->type == WAIT_TICKET ? 1 : 0;
+    }
+    if (record->type == WAIT_NOTICE) {
+        interest->is_noticed = true;
+        interest->waiter->noticed(interest->waiter);
+    }
+}
+
+/* ---- waiters --------------------------------------------------------------------------------- */
+
+static void set_deadline(struct waits *w, struct waiter *waiter, uint64_t timeout_ms)
+{
+    struct deadline_key key;
+    waiter->deadline_us = 0;
+    if (timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX) {
+        waiter->deadline_us = env_now_us(w->options.env) + timeout_ms * MS_US;
+        wait_map_put(&w->deadlines, deadline_key(waiter, &key), waiter);
+        waits_wake_at(w, waiter->deadline_us);
+    }
+}
+
+static void clear_deadline(struct waits *w, struct waiter *waiter)
+{
+    struct deadline_key key;
+    if (waiter->deadline_us > 0) {
+        omap_remove(&w->deadlines, deadline_key(waiter, &key));
+        waiter->deadline_us = 0;
+    }
+}
+
+bool waits_begin(struct waits *w,
+                 struct waiter *waiter,
+                 const struct wait_name *names,
+                 size_t name_count,
+                 uint64_t timeout_ms)
+{
+    size_t bytes = 0;
+    ensure(name_count > 0 && waiter->wanted > 0);
+    for (size_t i = 0; i < name_count; i++) {
+        bytes += names[i].name.size;
+    }
+    if (!wait_load_fits(w->load, name_count, bytes)) {
+        return false;
+    }
+    w->load.count += name_count;
+    w->load.bytes += bytes;
+    waiter->interests = mem_alloc(name_count * sizeof waiter->interests[0] + bytes);
+    waiter->interest_count = name_count;
+    waiter->asleep_count = 0;
+    uint8_t *text = (uint8_t *)(waiter->interests + name_count);
+    for (size_t i = 0; i < name_count; i++) {
+        struct interest *interest = &waiter->interests[i];
+        memcpy(text, names[i].name.data, names[i].name.size);
+        *interest = (struct interest){
+            .waiter = waiter,
+            .id = ++w->id_last,
+            .name = bytes_of(text, names[i].name.size),
+            .group = (uint16_t)names[i].group,
+        };
+        text += interest->name.size;
+        list_init(&interest->link);
+        wait_map_put(&w->interests, id_key(&interest->id), interest);
+        register_soon(w, interest);
+    }
+    set_deadline(w, waiter, timeout_ms);
+    return true;
+}
+
+void waits_again(struct waits *w, struct waiter *waiter)
+{
+    for (size_t i = 0; i < waiter->interest_count; i++) {
+        if (waiter->interests[i].is_noticed) {
+            register_soon(w, &waiter->interests[i]);
+        }
+    }
+}
+
+void waits_end(struct waits *w, struct waiter *waiter)
+{
+    clear_deadline(w, waiter);
+    for (size_t i = 0; i < waiter->interest_count; i++) {
+        struct interest *interest = &waiter->interests[i];
+        const struct wait_route *route = &w->routes[interest->group];
+        struct wait_record record = {
+            .type = WAIT_LEAVE,
+            .group = interest->group,
+            .term = route->term,
+            .id = interest->id,
+        };
+        if (interest->was_sent) {
+            waits_tell(w, route->leader, &record);
+        }
+        list_remove(&interest->link);
+        omap_remove(&w->interests, id_key(&interest->id));
+        w->load.count--;
+        w->load.bytes -= interest->name.size;
+    }
+    mem_free(waiter->interests);
+    waiter->interests = NULL;
+}
+
+void waiters_tick(struct waits *w, uint64_t now_us)
+{
+    struct waiter *waiter = NULL;
+    while ((waiter = wait_map_seek(&w->deadlines, bytes_of_text(""))) != NULL) {
+        if (waiter->deadline_us > now_us) {
+            waits_wake_at(w, waiter->deadline_us);
+            return;
+        }
+        clear_deadline(w, waiter);
+        waiter->timed_out(waiter);
+    }
+}

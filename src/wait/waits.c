@@ -1,0 +1,240 @@
+/* This file has the lifecycle, the timer, and the links that carry records between nodes. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "consensus/message.h"
+#include "wait/waits_internal.h"
+
+#define OUTBOX_BYTES_KEPT (16u * KIB)
+/*
+ * A correct node is owed at most three records without a name for each key that it or this node
+ * waits for. One that is owed far more does not read, so its records are not taken.
+ */
+#define OUTBOX_BYTES_MAX (8u * LIMIT_WAIT_KEYS * WAIT_RECORD_HEADER_BYTES)
+/* An outbox that has found no room is tried again after this time. */
+#define RESEND_MS 10u
+
+/* ---- the timer ------------------------------------------------------------------------------- */
+
+static void on_timer(struct env_timer *timer)
+{
+    struct waits *w = container_of(timer, struct waits, timer);
+    uint64_t now_us = env_now_us(w->options.env);
+    w->timer_us = 0;
+    queues_tick(w, now_us);
+    waiters_tick(w, now_us);
+}
+
+/* All waiters share one timer, because env keeps its timers in a list. */
+void waits_wake_at(struct waits *w, uint64_t due_us)
+{
+    if (w->is_stopped || (w->timer_us != 0 && w->timer_us <= due_us)) {
+        return;
+    }
+    uint64_t now_us = env_now_us(w->options.env);
+    uint64_t delay_us = due_us > now_us ? due_us - now_us : 0;
+    w->timer_us = due_us > 0 ? due_us : 1;
+    env_timer_start(w->options.env, &w->timer, (delay_us + MS_US - 1) / MS_US);
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct waits *waits_create(const struct waits_options *options)
+{
+    struct waits *w = mem_alloc_zero(sizeof *w);
+    size_t groups = (size_t)options->group_count + 1;
+    ensure(options->node_count <= PEER_NODES_MAX);
+    w->options = *options;
+    w->timer.cb = on_timer;
+    w->links = mem_alloc_zero(((size_t)options->node_count + 1) * sizeof w->links[0]);
+    w->routes = mem_alloc_zero(groups * sizeof w->routes[0]);
+    w->offices = mem_alloc_zero(groups * sizeof w->offices[0]);
+    for (uint32_t node = 0; node <= options->node_count; node++) {
+        buf_init(&w->links[node].outbox, SIZE_MAX / 2);
+    }
+    for (size_t g = 0; g < groups; g++) {
+        list_init(&w->routes[g].unsent);
+        list_init(&w->routes[g].sent);
+        list_init(&w->routes[g].link);
+        list_init(&w->offices[g].queues);
+    }
+    w->links[options->node].is_up = true;
+    buf_init(&w->own, SIZE_MAX / 2);
+    list_init(&w->unsent_routes);
+    list_init(&w->changed);
+    list_init(&w->unsettled);
+    list_init(&w->promises);
+    omap_init(&w->interests);
+    omap_init(&w->deadlines);
+    omap_init(&w->queues);
+    omap_init(&w->registrations);
+    w->queues.seed = options->hash_seed;
+    return w;
+}
+
+void waits_stop(struct waits *w)
+{
+    w->is_stopped = true;
+    env_timer_stop(w->options.env, &w->timer);
+}
+
+void waits_destroy(struct waits *w)
+{
+    if (w == NULL) {
+        return;
+    }
+    ensure(w->interests.count == 0);
+    queues_deinit(w);
+    for (uint32_t node = 0; node <= w->options.node_count; node++) {
+        buf_deinit(&w->links[node].outbox);
+    }
+    buf_deinit(&w->own);
+    omap_deinit(&w->interests);
+    omap_deinit(&w->deadlines);
+    mem_free(w->offices);
+    mem_free(w->routes);
+    mem_free(w->links);
+    mem_free(w);
+}
+
+/* ---- links ----------------------------------------------------------------------------------- */
+
+void waits_connected(struct waits *w, uint32_t node)
+{
+    w->links[node].is_up = true;
+    queues_greet_node(w, node);
+}
+
+void waits_disconnected(struct waits *w, uint32_t node)
+{
+    w->links[node].is_up = false;
+    buf_clear(&w->links[node].outbox, 0);
+    queues_forget_node(w, node);
+    waiters_forget_node(w, node);
+}
+
+void waits_tell(struct waits *w, uint32_t node, const struct wait_record *record)
+{
+    static const uint8_t kind = MESSAGE_WAITS;
+    struct wait_link *link = &w->links[node];
+    if (!link->is_up) {
+        return;
+    }
+    if (link->outbox.size == 0) {
+        buf_append(&link->outbox, &kind, sizeof kind);
+    }
+    wait_record_append(&link->outbox, record);
+    w->has_output = true;
+}
+
+static void handle(struct waits *w, uint32_t node, const struct wait_record *record)
+{
+    switch (record->type) {
+    case WAIT_LEADS:
+        waiters_hear_leader(w, node, record);
+        return;
+    case WAIT_REGISTER:
+        queues_register(w, node, record);
+        return;
+    case WAIT_REGISTERED:
+        queues_hear_registered(w, node, record);
+        return;
+    case WAIT_LEAVE:
+        queues_leave(w, node, record->id);
+        return;
+    case WAIT_TICKET:
+    case WAIT_NOTICE:
+        waiters_hear_answer(w, node, record);
+        return;
+    }
+    unreachable("every record is handled");
+}
+
+static void handle_all(struct waits *w, uint32_t node, struct bytes message)
+{
+    struct bytes rest = bytes_of(message.data + 1, message.size - 1);
+    struct wait_record record;
+    while (wait_record_take(&rest, &record)) {
+        handle(w, node, &record);
+    }
+}
+
+static bool is_valid(const struct waits *w, struct bytes message)
+{
+    struct bytes rest = bytes_of(message.data + 1, message.size - 1);
+    struct wait_record record;
+    while (rest.size > 0) {
+        if (!wait_record_take(&rest, &record) || record.group == 0 ||
+            record.group > w->options.group_count) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum status waits_received(struct waits *w, uint32_t node, struct bytes message)
+{
+    const struct wait_link *link = &w->links[node];
+    if (message.size == 0 || !link->is_up || link->outbox.size > OUTBOX_BYTES_MAX ||
+        !is_valid(w, message)) {
+        return STATUS_MALFORMED;
+    }
+    handle_all(w, node, message);
+    return STATUS_OK;
+}
+
+/* ---- turns ----------------------------------------------------------------------------------- */
+
+/* Handling a record may add to the outbox, so that is swapped out first. */
+static void hear_own(struct waits *w)
+{
+    struct buf *outbox = &w->links[w->options.node].outbox;
+    if (outbox->size > 0) {
+        struct buf records = *outbox;
+        *outbox = w->own;
+        w->own = records;
+        handle_all(w, w->options.node, buf_bytes(&w->own));
+        buf_clear(&w->own, OUTBOX_BYTES_KEPT);
+    }
+}
+
+static void send_outboxes(struct waits *w)
+{
+    w->is_held = false;
+    for (uint32_t node = 1; node <= w->options.node_count; node++) {
+        struct buf *outbox = &w->links[node].outbox;
+        if (outbox->size == 0 || node == w->options.node) {
+            continue;
+        }
+        if (w->options.send(w->options.owner, node, buf_bytes(outbox))) {
+            buf_clear(outbox, OUTBOX_BYTES_KEPT);
+        } else {
+            w->is_held = true;
+        }
+    }
+    w->has_output = w->is_held || w->links[w->options.node].outbox.size > 0;
+}
+
+static bool has_work(const struct waits *w)
+{
+    return w->has_output || !list_is_empty(&w->unsent_routes) || !list_is_empty(&w->changed);
+}
+
+/* A waiter at the leader itself registers and gets its notice within one call. */
+void waits_flush(struct waits *w)
+{
+    if (!has_work(w) || w->is_stopped) {
+        return;
+    }
+    waiters_register(w);
+    hear_own(w);
+    queues_serve(w);
+    hear_own(w);
+    send_outboxes(w);
+}
+
+void waits_end_turn(struct waits *w)
+{
+    if (has_work(w)) {
+        waits_wake_at(w, env_now_us(w->options.env) + (w->is_held ? RESEND_MS * MS_US : 0));
+    }
+}

@@ -1,0 +1,106 @@
+/*
+ * A waiter sleeps on its gateway until something may be there for it under one of its names. The
+ * leader of each name's group keeps the waiters in order and sends notices, without the log. A
+ * notice is only a hint: the waiter then tries to take the thing by an ordinary command (TXN-23).
+ */
+#ifndef WAIT_WAITS_H
+#define WAIT_WAITS_H
+
+#include "base/limits.h"
+#include "env/env.h"
+
+/* A name is a key with a few bytes that say what is waited for. */
+#define WAIT_NAME_BYTES_MAX (LIMIT_KEY_BYTES + 2u)
+/* What a notice has promised to a waiter goes to the next one after this time (WAIT-3). */
+#define WAIT_PROMISE_MS 500u
+/* A new leader sends no notice for this long, unless all nodes have registered before (WAIT-4). */
+#define WAIT_GATHER_MS 200u
+
+/* A stock says what a leader has under a name. */
+struct wait_stock {
+    uint64_t count;
+    bool is_unknown;   /* Nothing is known yet, and waits_filled will be called. */
+    bool is_wrong;     /* The name holds something that cannot be waited for. */
+    bool is_unsettled; /* A transaction that may have been answered has yet to change it. */
+};
+
+struct waits_options {
+    struct env *env;
+    uint32_t node; /* 1 … node_count */
+    uint32_t node_count;
+    uint32_t group_count; /* Groups have the numbers 1 … group_count. */
+    uint64_t hash_seed;
+    /* Looks at a name in a group that this node leads. The name may have come from any peer. */
+    struct wait_stock (*stock)(void *owner, uint32_t group, struct bytes name);
+    /* Queues a message for a linked node. False means that there is no room for it now. */
+    bool (*send)(void *owner, uint32_t node, struct bytes message);
+    void *owner;
+};
+
+struct waits;
+
+struct waits *waits_create(const struct waits_options *options);
+/* Stops the timer for good. */
+void waits_stop(struct waits *w);
+/* Frees memory without calling env. All waiters must have ended. Accepts NULL. */
+void waits_destroy(struct waits *w);
+
+/* ---- waiters --------------------------------------------------------------------------------- */
+
+struct wait_name {
+    uint32_t group;
+    struct bytes name;
+};
+
+/* The caller owns a waiter and keeps it alive until waits_end, which its callbacks may call. */
+struct waiter {
+    /* Set by the caller: */
+    uint32_t wanted; /* It takes up to so many things at once; at least 1. */
+    void (*noticed)(struct waiter *waiter);
+    void (*timed_out)(struct waiter *waiter); /* It is called once, and the wait goes on. */
+    /* private */
+    struct interest *interests;
+    size_t interest_count;
+    size_t asleep_count; /* interests whose first answer was no notice */
+    uint64_t deadline_us;
+};
+
+/*
+ * Begins to wait, for ever if timeout_ms is 0. The names are copied. Returns false if the node's
+ * waiters would exceed LIMIT_WAIT_KEYS or LIMIT_WAIT_KEYS_BYTES.
+ */
+MUST_CHECK bool waits_begin(struct waits *w,
+                            struct waiter *waiter,
+                            const struct wait_name *names,
+                            size_t name_count,
+                            uint64_t timeout_ms);
+/* Says that the waiter has got nothing after its notices. It keeps its place in all queues. */
+void waits_again(struct waits *w, struct waiter *waiter);
+void waits_end(struct waits *w, struct waiter *waiter);
+
+/* Returns true if all leaders have told the waiter that there was nothing for it at first. */
+static inline bool waiter_has_slept(const struct waiter *waiter)
+{
+    return waiter->asleep_count == waiter->interest_count;
+}
+
+/* ---- calls from the node --------------------------------------------------------------------- */
+
+/* Sets the term in which this node leads the group and has applied what it inherited, or 0. */
+void waits_set_term(struct waits *w, uint32_t group, uint64_t term);
+/* Returns true if anybody waits at this node as a leader, so that waits_filled is of use. */
+bool waits_has_queues(const struct waits *w);
+/* Says that the stock under a name may have grown. It is looked at by the next waits_flush. */
+void waits_filled(struct waits *w, struct bytes name);
+
+void waits_connected(struct waits *w, uint32_t node);
+void waits_disconnected(struct waits *w, uint32_t node);
+/* Handles a MESSAGE_WAITS. On MALFORMED, no part of it has been used. */
+MUST_CHECK enum status waits_received(struct waits *w, uint32_t node, struct bytes message);
+
+/* Sends registrations and notices. Call it in each turn, before commands are sent. */
+void waits_flush(struct waits *w);
+/* Asks for another turn if work has come up since waits_flush. */
+void waits_end_turn(struct waits *w);
+
+#endif

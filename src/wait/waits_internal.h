@@ -1,0 +1,127 @@
+/* The files of src/wait share these definitions. */
+#ifndef WAIT_WAITS_INTERNAL_H
+#define WAIT_WAITS_INTERNAL_H
+
+#include "peer/peers.h"
+#include "store/omap.h"
+#include "wait/record.h"
+#include "wait/waits.h"
+
+#define MS_US 1000u
+
+/* Counts the names that one gateway waits for. */
+struct wait_load {
+    uint64_t count;
+    uint64_t bytes;
+};
+
+/* This node has a link to itself too, whose records never leave the process. */
+struct wait_link {
+    struct buf outbox;
+    struct wait_load load; /* of that node's registrations here */
+    bool is_up;
+};
+
+/* Holds what this node knows of a group as a gateway (waiters.c). */
+struct wait_route {
+    uint64_t term;      /* the highest that a leader has announced */
+    uint32_t leader;    /* the node that has announced it; 0 while there is no link to it */
+    struct list unsent; /* struct interest, to be registered there */
+    struct list sent;
+    struct list link;     /* in waits.unsent_routes */
+    bool owes_registered; /* The leader waits for WAIT_REGISTERED. */
+};
+
+/* Holds what this node knows of a group as its leader (queues.c). */
+struct wait_office {
+    uint64_t term; /* 0 unless it leads */
+    struct list queues;
+    uint64_t opens_us; /* While this is not 0, no notice is sent. */
+    bool is_awaited[PEER_NODES_MAX + 1];
+};
+
+struct waits {
+    struct waits_options options;
+    struct wait_link *links; /* by node number */
+    struct buf own;          /* the records from this node that it is handling */
+    struct env_timer timer;
+    uint64_t timer_us; /* when that fires; 0 if it is not running */
+    bool has_output;   /* Some outbox may hold records. */
+    bool is_held;      /* Some outbox has found no room. */
+    bool is_stopped;
+
+    struct wait_route *routes; /* by group number */
+    struct list unsent_routes;
+    struct omap interests; /* id → struct interest */
+    struct omap deadlines; /* time and id of the first interest → struct waiter */
+    struct wait_load load;
+    uint64_t id_last;
+
+    struct wait_office *offices; /* by group number */
+    struct omap queues;          /* name → struct wait_queue */
+    struct omap registrations;   /* node and id → struct registration */
+    struct list changed;         /* struct wait_queue, to be looked at in this turn */
+    struct list unsettled;       /* struct wait_queue, to be looked at when the timer fires */
+    struct list promises;        /* struct registration with a notice, oldest first */
+    uint64_t serial_last;
+};
+
+static inline bool wait_load_fits(struct wait_load load, uint64_t count, uint64_t bytes)
+{
+    return load.count + count <= LIMIT_WAIT_KEYS && load.bytes + bytes <= LIMIT_WAIT_KEYS_BYTES;
+}
+
+/* These let an omap hold pointers. */
+static inline void wait_map_put(struct omap *map, struct bytes key, const void *pointer)
+{
+    omap_put(map, key, blob_copy(bytes_of(&pointer, sizeof pointer)));
+}
+
+static inline void *wait_pointer_of(const struct omap_item *item)
+{
+    void *pointer = NULL;
+    memcpy(&pointer, item->value->data, sizeof pointer);
+    return pointer;
+}
+
+static inline void *wait_map_get(const struct omap *map, struct bytes key)
+{
+    struct omap_item item;
+    return omap_get(map, key, &item) ? wait_pointer_of(&item) : NULL;
+}
+
+/* Returns the pointer under the lowest key that is not below `from`, or NULL. */
+static inline void *wait_map_seek(const struct omap *map, struct bytes from)
+{
+    struct omap_item item;
+    return omap_seek(map, from, &item) ? wait_pointer_of(&item) : NULL;
+}
+
+/* waits.c */
+/* Adds a record to a node's outbox, if there is a link to it. */
+void waits_tell(struct waits *w, uint32_t node, const struct wait_record *record);
+/* Makes the timer fire no later than this. */
+void waits_wake_at(struct waits *w, uint64_t due_us);
+
+/* waiters.c */
+void waiters_hear_leader(struct waits *w, uint32_t node, const struct wait_record *record);
+/* Handles a ticket or a notice. */
+void waiters_hear_answer(struct waits *w, uint32_t node, const struct wait_record *record);
+void waiters_forget_node(struct waits *w, uint32_t node);
+/* Puts a turn's share of the unsent registrations into the outboxes. */
+void waiters_register(struct waits *w);
+void waiters_tick(struct waits *w, uint64_t now_us);
+
+/* queues.c */
+void queues_register(struct waits *w, uint32_t node, const struct wait_record *record);
+void queues_hear_registered(struct waits *w, uint32_t node, const struct wait_record *record);
+void queues_leave(struct waits *w, uint32_t node, uint64_t id);
+/* Announces the groups that this node leads. */
+void queues_greet_node(struct waits *w, uint32_t node);
+void queues_forget_node(struct waits *w, uint32_t node);
+/* Sends the notices and tickets of all changed queues. */
+void queues_serve(struct waits *w);
+void queues_tick(struct waits *w, uint64_t now_us);
+void queues_deinit(struct waits *w);
+
+#endif
