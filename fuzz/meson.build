@@ -12,6 +12,7 @@ fuzz_targets = {
     'script': 'sandbox',
     'snapshot': 'shard',
     'tree': 'keyspace',
+    'waits': 'wait',
 }
 
 # Only a build of nothing else has coverage marks. Other builds list the targets for the linter.

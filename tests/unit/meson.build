@@ -51,6 +51,7 @@ unit_tests = {
     'peer': ['peer_frame', 'peer_strangers', 'peers', 'peers_large'],
     'data': ['row', 'slot'],
     'pubsub': ['pubsub', 'pubsub_random'],
+    'wait': ['waits'],
     'sandbox': [
         'bounds',
         'functions',
