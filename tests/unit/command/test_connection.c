@@ -24,9 +24,14 @@ static void note_pause(void *owner, uint64_t timeout_ms, bool is_all)
     (void)snprintf(t->pauses, sizeof t->pauses, "%llu %d", (unsigned long long)timeout_ms, is_all);
 }
 
+static void each_client(void *owner, bool (*fn)(void *ctx, struct client *client), void *ctx)
+{
+    (void)fn(ctx, &((struct talk *)owner)->client);
+}
+
 static void talk_start(struct talk *t)
 {
-    *t = (struct talk){.clients = {.pause = note_pause, .owner = t}};
+    *t = (struct talk){.clients = {.each = each_client, .pause = note_pause, .owner = t}};
     t->server.clients = &t->clients;
     client_init(&t->client, 7, "1.2.3.4:5", "6.7.8.9:10");
     buf_init(&t->reply, 64 * KIB);
