@@ -116,6 +116,7 @@ bench: setup-bench build
 	@bench/run collections
 	@bench/run scripts
 	@bench/run pubsub
+	@bench/run blocking
 
 fmt: setup-lint
 	@tools/lint --fix
