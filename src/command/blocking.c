@@ -173,12 +173,12 @@ static const struct plain_pop *plain_of(const struct command *command)
 /* Redis calls a timeout negative also if its milliseconds overflow. */
 static const char *read_timeout(struct bytes text, uint64_t *out_ms)
 {
-    double seconds = 0;
-    if (!number_score_parse(text, &seconds)) {
+    long double seconds = 0;
+    if (!number_float_parse(text, &seconds)) {
         return "ERR timeout is not a float or out of range";
     }
-    double ms = ceil(seconds * 1000);
-    if (ms < 0 || ms >= 0x1p63) {
+    long double ms = ceill(seconds * 1000);
+    if (ms < 0 || ms >= 0x1p63L) {
         return "ERR timeout is negative";
     }
     *out_ms = (uint64_t)ms;
