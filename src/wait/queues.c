@@ -19,6 +19,8 @@ struct wait_queue {
     struct list fresh;  /* those of them that have not been told their ticket */
     uint64_t promised;  /* what the registrations with a notice want together */
     uint64_t count;     /* registrations, with or without one */
+    uint64_t taken;     /* what was promised to those that have left since the last write */
+    uint64_t taken_lapses_us;
     uint16_t group;
     size_t name_size;
     uint8_t name[];
@@ -113,6 +115,7 @@ void waits_filled(struct waits *w, struct bytes name)
 {
     struct wait_queue *q = wait_map_get(&w->queues, name);
     if (q != NULL) {
+        q->taken = 0;
         mark_changed(w, q);
     }
 }
@@ -174,13 +177,23 @@ static void enqueue(struct waits *w, uint32_t node, const struct wait_record *re
     mark_changed(w, r->queue);
 }
 
-void queues_leave(struct waits *w, uint32_t node, uint64_t id)
+static struct registration *registration_find(struct waits *w, uint32_t node, uint64_t id)
 {
     uint8_t key[KEY_BYTES];
-    struct registration *r = wait_map_get(&w->registrations, write_id_key(key, node, id));
-    if (r != NULL) {
-        registration_destroy(w, r);
+    return wait_map_get(&w->registrations, write_id_key(key, node, id));
+}
+
+void queues_leave(struct waits *w, uint32_t node, uint64_t id)
+{
+    struct registration *r = registration_find(w, node, id);
+    if (r == NULL) {
+        return;
     }
+    if (r->lapses_us != 0) {
+        r->queue->taken += r->wanted;
+        r->queue->taken_lapses_us = r->lapses_us;
+    }
+    registration_destroy(w, r);
 }
 
 void queues_register(struct waits *w, uint32_t node, const struct wait_record *record)
@@ -188,7 +201,10 @@ void queues_register(struct waits *w, uint32_t node, const struct wait_record *r
     if (record->term != w->offices[record->group].term) {
         return; /* The gateway will hear of the next leader, and register there. */
     }
-    queues_leave(w, node, record->id);
+    struct registration *old = registration_find(w, node, record->id);
+    if (old != NULL) {
+        registration_destroy(w, old);
+    }
     if (wait_load_fits(w->links[node].load, 1, record->name.size)) {
         enqueue(w, node, record);
         return;
@@ -236,16 +252,28 @@ static void answer_fresh(struct waits *w, struct wait_queue *q, bool is_wrong)
     }
 }
 
+/*
+ * A pop over several groups is answered before it is applied. A notice for what it has taken would
+ * let the next waiter overtake older ones at its other keys.
+ */
+static uint64_t stock_left(struct waits *w, struct wait_queue *q, struct wait_stock stock)
+{
+    if (!stock.is_unsettled || env_now_us(w->options.env) >= q->taken_lapses_us) {
+        q->taken = 0;
+    }
+    return stock.count > q->taken ? stock.count - q->taken : 0;
+}
+
 static void serve(struct waits *w, struct wait_queue *q)
 {
     struct wait_stock stock = w->options.stock(w->options.owner, q->group, name_of(q));
     if (stock.is_unknown) {
         return;
     }
-    promise_stock(w, q, stock.count);
+    promise_stock(w, q, stock_left(w, q, stock));
     if (!stock.is_unsettled) {
         answer_fresh(w, q, stock.is_wrong);
-    } else if (!list_is_empty(&q->fresh)) {
+    } else if (!list_is_empty(&q->fresh) || q->taken > 0) {
         list_remove(&q->link);
         list_append(&w->unsettled, &q->link);
         waits_wake_at(w, env_now_us(w->options.env) + (uint64_t)UNSETTLED_MS * MS_US);

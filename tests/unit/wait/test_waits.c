@@ -296,6 +296,30 @@ TEST(what_a_waiter_does_not_take_goes_to_the_next)
     world_stop(w);
 }
 
+TEST(what_a_transaction_has_taken_wakes_nobody)
+{
+    enum sequel {
+        IS_ABORTED,
+        IS_WRITTEN,
+        STAYS_LOCKED
+    };
+    for (enum sequel sequel = IS_ABORTED; sequel <= STAYS_LOCKED; sequel++) {
+        struct world *w = world_with("23");
+        push(w, 1);
+        CHECK_TEXT(happened(w), "0");
+        w->stock.is_unsettled = true;
+        end(w, 0);
+        CHECK_TEXT(happened(w), "");
+        w->stock.is_unsettled = sequel != IS_ABORTED;
+        if (sequel == IS_WRITTEN) {
+            push(w, 0);
+        }
+        pass(w, sequel == STAYS_LOCKED ? WAIT_PROMISE_MS : 10);
+        CHECK_TEXT(happened(w), "1");
+        world_stop(w);
+    }
+}
+
 TEST(places_outlive_leaders_and_links)
 {
     struct world *w = world_with("3213");
