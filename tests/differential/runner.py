@@ -14,12 +14,13 @@ import grammar_strings  # noqa: F401
 import grammar_transactions  # noqa: F401
 from execute import Unsettled, run_sequence
 from generator import DATABASES_PER_LANE, Generator
+from grammar_blocking import Blocking
 from grammar_catalog import Catalog
 from grammar_scripts import Scripted, count_called, count_calls
 from shrink import shrink
 from suites import GENERAL, ON_COLLECTIONS, ON_OBJECTS, count_on_collections
 
-SUITES = {**ON_OBJECTS, "scripts": Scripted, "catalog": Catalog}
+SUITES = {**ON_OBJECTS, "scripts": Scripted, "catalog": Catalog, "blocking": Blocking}
 LANES = 8
 ALONE_EVERY = 20  # one sequence of so many runs by itself, with commands that touch everything
 TRIES = 5  # of a sequence while the cluster changes leaders
