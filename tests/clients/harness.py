@@ -7,6 +7,7 @@ import signal
 import sys
 import time
 import traceback
+from collections.abc import Sequence
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "process"))
@@ -34,8 +35,8 @@ class Alone:
         pass
 
 
-def start_cluster():
-    cluster = Alone() if lib.is_redis(lib.BINARY) else Cluster(NODES, GROUPS)
+def start_cluster(options: Sequence[str] = ()):
+    cluster = Alone() if lib.is_redis(lib.BINARY) else Cluster(NODES, GROUPS, options)
     return cluster.start()
 
 
@@ -79,13 +80,13 @@ def run_one(test, cluster):
         sys.stdout.flush()
 
 
-def run(tests):
+def run(tests, options: Sequence[str] = ()):
     """Runs the functions one after the other; ends the script with the closing line."""
     wanted = [t for t in tests if not sys.argv[1:] or any(w in t.__name__ for w in sys.argv[1:])]
     signal.signal(signal.SIGALRM, on_alarm)
     passed = 0
     try:
-        cluster = start_cluster()
+        cluster = start_cluster(options)
         passed = sum(run_one(test, cluster) for test in wanted)
     except Exception:  # no cluster
         traceback.print_exc(file=sys.stdout)
