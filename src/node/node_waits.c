@@ -30,6 +30,7 @@ void node_waits_create(struct node *node)
 {
     struct waits_options options = {
         .env = node->env,
+        .stats = &node->stats,
         .node = node->identity.number,
         .node_count = node->node_count,
         .group_count = node->identity.groups,

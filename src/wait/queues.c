@@ -394,6 +394,7 @@ static void lapse_promises(struct waits *w, uint64_t now_us)
             return;
         }
         reached("wait: a promise lapses");
+        w->options.stats->waiters_passed_over++;
         registration_destroy(w, r);
     }
 }

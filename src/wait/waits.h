@@ -7,6 +7,7 @@
 #define WAIT_WAITS_H
 
 #include "base/limits.h"
+#include "base/stat.h"
 #include "env/env.h"
 
 /* A name is a key with a few bytes that say what is waited for. */
@@ -26,6 +27,7 @@ struct wait_stock {
 
 struct waits_options {
     struct env *env;
+    struct stats *stats;
     uint32_t node; /* 1 … node_count */
     uint32_t node_count;
     uint32_t group_count; /* Groups have the numbers 1 … group_count. */

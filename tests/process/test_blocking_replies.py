@@ -28,8 +28,6 @@ SEQUENCES = int(os.environ.get("SEQUENCES", 6))
 STEPS = 100
 CONNECTIONS = 6
 GROUPS = 4
-# A node that stands still for half a second passes a waiter over, but not each time at one step.
-TRIES = 3
 KEYS = ["a", "b", "c", "{a}2"]
 DATABASES = [0, 0, 0, 0, 1]
 ENDS = {"list": ["LEFT", "RIGHT"], "zset": ["MIN", "MAX"]}
@@ -349,17 +347,22 @@ def first_difference(redis: Server, node: Server, seed: int, groups: int) -> str
         ours.close()
 
 
+def passed_over(node: Server) -> int:
+    with node.client(WAIT_SECONDS) as client:
+        return int(re.findall(rb"waiters_passed_over:(\d+)", client.call("INFO", "everything"))[0])
+
+
 def compare(groups: int, first_seed: int) -> None:
     redis = Server(REDIS, redis_options=["--appendonly", "no"]).start()
     options = ["--groups", str(groups), "--request-timeout", str(WAIT_SECONDS * 1000)]
     node = Server(node_options=options).start()
     seeds = range(first_seed, first_seed + SEQUENCES)
     for seed in [int(os.environ["SEED"])] if "SEED" in os.environ else seeds:
-        for _ in range(TRIES):
-            if not (found := first_difference(redis, node, seed, groups)):
-                break
-            print(found)
-        check(not found, f"SEED={seed} differs {TRIES} times")
+        found, before = "not run", -1
+        # A node that has stood still for half a second rightly serves in another order.
+        while found and before < (before := passed_over(node)):
+            found = first_difference(redis, node, seed, groups)
+        check(not found, found)
 
 
 def test_one_group() -> None:

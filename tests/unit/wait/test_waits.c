@@ -29,6 +29,7 @@ struct world {
     struct member members[NODES + 1];
     struct client clients[CLIENTS];
     struct wait_stock stock;
+    struct stats stats;
     unsigned looks;
     char events[64]; /* the digit of each client with a notice, and a `t` for each timeout */
 };
@@ -138,6 +139,7 @@ static struct world *world_start(void)
         }
         m->waits = waits_create(&(struct waits_options){
             .env = &m->env.base,
+            .stats = &w->stats,
             .node = node,
             .node_count = NODES,
             .group_count = 1,
@@ -293,6 +295,7 @@ TEST(what_a_waiter_does_not_take_goes_to_the_next)
     CHECK_TEXT(happened(w), "");
     pass(w, 1);
     CHECK_TEXT(happened(w), "3");
+    CHECK_EQ(w->stats.waiters_passed_over, 1u);
     world_stop(w);
 }
 
