@@ -118,13 +118,14 @@ struct reclaim {
     enum reclaim_state state;
     bool is_unknown;        /* Removed pages, or rows deleted before this start, may take space. */
     bool is_full;           /* The disk was full at the last check. */
-    uint64_t looks_alike;   /* consecutive earlier checks with the same is_full */
+    uint64_t looks_alike;   /* checks since is_full changed or compacting began */
     uint64_t looks;         /* disk_watch.looks as last seen */
     uint64_t bytes_deleted; /* stats.bytes_deleted when reclaiming last began */
     uint64_t databases_flushed;
-    uint64_t pages;   /* stored pages at the last check */
-    uint64_t syncs;   /* sync count at which all deletions are in the engine's files */
-    struct buf drops; /* key ranges of flushed databases */
+    uint64_t pages;    /* stored pages at the last check */
+    uint64_t syncs;    /* sync count at which all deletions are in the engine's files */
+    uint64_t refusals; /* the store's count of them when compacting last began */
+    struct buf drops;  /* key ranges of flushed databases */
 };
 
 /* This is the request that publishes the node's client address in the metadata group. */

@@ -7,6 +7,8 @@
  *       └─────────────────────────────────────────────────────────────────────────────────◄┘
  *
  * Further deletions lead from COMPACTING back to SYNCING, as a compaction may fit only with them.
+ * A write or sync of the store that finds no space leads to SYNCING, too, even if the disk watch
+ * has seen nothing, because the engine then pauses its compactions until it is asked for them.
  */
 #include "base/assert.h"
 #include "node/node_internal.h"
@@ -87,6 +89,9 @@ void node_reclaim(struct node *node)
     r->looks_alike = is_full == r->is_full ? r->looks_alike + 1 : 0;
     r->is_full = is_full;
     mind_removed_pages(node);
+    if (r->state != RECLAIM_SYNCING && r->refusals != node->store.stats.refusals) {
+        begin(node);
+    }
     switch (r->state) {
     case RECLAIM_IDLE:
         if (is_full && (r->is_unknown || was_enough_deleted(node))) {
@@ -96,6 +101,8 @@ void node_reclaim(struct node *node)
     case RECLAIM_SYNCING:
         if (node->store.stats.syncs >= r->syncs) {
             r->state = RECLAIM_COMPACTING;
+            r->refusals = node->store.stats.refusals;
+            r->looks_alike = 0;
         }
         return;
     case RECLAIM_COMPACTING:

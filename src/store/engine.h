@@ -18,7 +18,10 @@
 struct store_engine;
 struct store_engine_snapshot;
 
-/* An engine batch atomically drops ranges [from, to), then writes rows. A NULL value deletes. */
+/*
+ * An engine batch atomically drops ranges [from, to), then writes rows. A NULL value deletes. The
+ * empty key belongs to the engine: no row has it, and no dropped range begins with it.
+ */
 struct store_batch {
     struct omap *rows;
     struct bytes drops; /* pairs: u32 size, from, u32 size, to; little-endian */
@@ -88,9 +91,9 @@ struct store_engine_ops {
      * Worker: asks the engine to free, gradually and in the background, the space of rows deleted
      * or overwritten before the last sync. Call it repeatedly until it returns true, meaning that
      * nothing is left to free; the work ends soon after the calls stop. drops lists ranges (as in
-     * store_batch) that are durably dropped and have no rows in any snapshot. The call may delete a
-     * row with the empty key, which a node never has. This is NULL if the engine needs no
-     * compaction.
+     * store_batch) that are durably dropped and have no rows in any snapshot. After a write or
+     * sync has returned NO_SPACE, the engine may compact nothing at all until this is called. This
+     * is NULL if the engine needs no compaction.
      */
     bool (*compact)(struct store_engine *e, struct bytes drops);
     /* Loop: opens a snapshot of all writes passed to written(), and maybe the one in progress. */

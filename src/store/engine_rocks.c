@@ -117,6 +117,9 @@ static enum status get(struct engine_rocks *e,
                        struct bytes key,
                        struct blob **out_value)
 {
+    if (key.size == 0) {
+        return STATUS_NOT_FOUND; /* This row belongs to the tiny table. */
+    }
     char *failure = NULL;
     rocksdb_pinnableslice_t *slice =
         rocksdb_get_pinned(e->db, options, chars(key), key.size, &failure);
@@ -258,6 +261,7 @@ static void reader_init(struct range_reader *r,
     r->is_taken = false;
     r->is_behind = false;
     r->all = rocksdb_create_iterator(e->db, r->options_all);
+    from = from.size > 0 ? from : bytes_of("\0", 1); /* This skips the row of the tiny table. */
     rocksdb_iter_seek(r->all, chars(from), from.size);
 }
 
@@ -402,12 +406,18 @@ static void put(rocksdb_writebatch_t *b, struct bytes key, const struct blob *va
     rocksdb_writebatch_putv(b, 1, keys, &key.size, value->is_joined ? 2 : 1, values, sizes);
 }
 
+static enum status settle_write(struct engine_rocks *e, char *failure)
+{
+    enum status status = rocks_settle(e, failure);
+    if (status == STATUS_NO_SPACE) {
+        rocks_make_way(e);
+    }
+    return status;
+}
+
 static enum status rocks_write(struct store_engine *base, const struct store_batch *batch)
 {
     struct engine_rocks *e = rocks_of(base);
-    if (!rocks_begin_write(e)) {
-        return STATUS_NO_SPACE;
-    }
     count_nothing();
     rocksdb_writebatch_t *b = rocksdb_writebatch_create();
     struct bytes from;
@@ -426,9 +436,8 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
     mem_free(items);
     char *failure = NULL;
     rocksdb_write(e->db, e->write, b, &failure);
-    rocks_end_write(e);
     rocksdb_writebatch_destroy(b);
-    return rocks_settle(e, failure);
+    return settle_write(e, failure);
 }
 
 /*
@@ -437,20 +446,15 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
  * Once a flush has run out of space, RocksDB 7.8 counts as stopped even after its recovery
  * (ErrorHandler::ClearBGError). Every later flush then reports success as soon as it has begun.
  */
-enum status rocks_flush(struct engine_rocks *e)
-{
-    char *failure = NULL;
-    rocksdb_flush(e->db, e->flush, &failure);
-    enum status status = rocks_settle(e, failure);
-    bool is_unfinished = status == STATUS_OK && rocks_errors(e) > 0 && rocks_is_flushing(e);
-    return is_unfinished ? STATUS_BUSY : status;
-}
-
 static enum status rocks_sync(struct store_engine *base)
 {
-    enum status status = rocks_flush(rocks_of(base));
-    atomic_store(&rocks_of(base)->may_resume, true);
-    return status;
+    struct engine_rocks *e = rocks_of(base);
+    char *failure = NULL;
+    rocksdb_flush(e->db, e->flush, &failure);
+    enum status status = settle_write(e, failure);
+    atomic_store(&e->may_resume, true);
+    bool is_unfinished = status == STATUS_OK && rocks_errors(e) > 0 && rocks_is_flushing(e);
+    return is_unfinished ? STATUS_BUSY : status;
 }
 
 /* ---- snapshots and sizes --------------------------------------------------------------------- */
@@ -653,6 +657,9 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     rocksdb_flushoptions_set_wait(e->flush, 1);
     char *failure = NULL;
     e->db = rocksdb_open(e->options, options->dir, &failure);
+    if (failure == NULL) {
+        failure = rocks_compact_start(e);
+    }
     if (failure != NULL) {
         enum status status = status_from_rocks(failure);
         status = status == STATUS_NOT_CACHED ? STATUS_IO : status;

@@ -1,5 +1,4 @@
 /* This file makes RocksDB free the space of deleted rows, even when the disk is full. */
-#include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,10 +6,9 @@
 #include "base/mem.h"
 #include "store/engine_rocks_internal.h"
 
-/* This value of BottommostLevelCompaction keeps the last level from being rewritten. */
+/* These values of BottommostLevelCompaction say whether the lowest level is rewritten, too. */
 #define LAST_LEVEL_SKIP 0
-/* No number of writers makes up for this. */
-#define ALONE (INT_MIN / 2)
+#define LAST_LEVEL_FORCE 2
 
 /*
  * A compaction copies dropped rows unless their range deletion is among its input, and on a full
@@ -107,79 +105,105 @@ static void set_drops(struct engine_rocks *e, struct bytes drops)
     blob_unref(atomic_exchange(&e->drops, blob_copy(drops)));
 }
 
-/* Compacts the tables that cover the key, or all if it is NULL. RocksDB reports no failure. */
-static void compact_now(struct engine_rocks *e, const char *key)
+/* ---- after running out of space -------------------------------------------------------------- */
+
+/* RocksDB reports no failure here, but counts it among its background errors. */
+static void compact_tiny_table(struct engine_rocks *e, unsigned char last_level)
 {
-    size_t size = key != NULL ? strlen(key) : 0;
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_bottommost_level_compaction(options, LAST_LEVEL_SKIP);
-    rocksdb_compact_range_opt(e->db, options, key, size, key, size);
+    rocksdb_compactoptions_set_bottommost_level_compaction(options, last_level);
+    rocksdb_compact_range_opt(e->db, options, "", 0, "", 0);
     rocksdb_compactoptions_destroy(options);
 }
 
-bool rocks_begin_write(struct engine_rocks *e)
-{
-    bool is_allowed = atomic_fetch_add(&e->writers, 1) >= 0;
-    if (!is_allowed) {
-        rocks_end_write(e);
-    }
-    return is_allowed;
-}
-
-void rocks_end_write(struct engine_rocks *e)
-{
-    (void)atomic_fetch_sub(&e->writers, 1);
-}
-
-static bool are_memtables_empty(struct engine_rocks *e)
-{
-    return rocks_property(&e->base, "rocksdb.num-entries-active-mem-table") == 0 &&
-           !rocks_is_flushing(e);
-}
-
 /*
- * Starts a table that overlaps no other, because all it holds is a deletion of the empty key. Other
- * writes are kept out of its memtable. Ingesting a file instead would fail an assertion in a
- * RocksDB that counts as stopped (rocks_flush).
+ * The tiny table holds only a row with the empty key. It overlaps no other table, so no compaction
+ * merges it with one, once it has left level 0.
  */
-static bool add_tiny_table(struct engine_rocks *e)
+static char *ensure_tiny_table(struct engine_rocks *e)
 {
-    int none = 0;
-    if (rocks_flush(e) != STATUS_OK || !atomic_compare_exchange_strong(&e->writers, &none, ALONE)) {
-        return false;
+    char *failure = NULL;
+    rocksdb_pinnableslice_t *row = rocksdb_get_pinned(e->db, e->read_once, "", 0, &failure);
+    if (row != NULL) {
+        rocksdb_pinnableslice_destroy(row);
+    } else if (failure == NULL) {
+        rocksdb_put(e->db, e->write, "", 0, "", 0, &failure);
     }
-    bool is_added = are_memtables_empty(e);
-    if (is_added) {
-        char *failure = NULL;
-        rocksdb_delete(e->db, e->write, "", 0, &failure);
-        is_added = rocks_settle(e, failure) == STATUS_OK;
-        (void)rocks_flush(e);
+    if (failure == NULL) {
+        rocksdb_flush(e->db, e->flush, &failure);
     }
-    (void)atomic_fetch_sub(&e->writers, ALONE);
-    return is_added;
+    if (failure == NULL) {
+        compact_tiny_table(e, LAST_LEVEL_SKIP);
+    }
+    return failure;
+}
+
+/* The option takes effect even if RocksDB fails to note it in its files, which we never read. */
+static void set_paused(struct engine_rocks *e, bool is_paused)
+{
+    if (e->is_paused == is_paused) {
+        return;
+    }
+    const char *name = "disable_auto_compactions";
+    const char *value = is_paused ? "true" : "false";
+    char *failure = NULL;
+    rocksdb_set_options(e->db, 1, &name, &value, &failure);
+    rocksdb_free(failure);
+    e->is_paused = is_paused;
 }
 
 /*
  * After a compaction has run out of space, RocksDB starts only those whose input fits twice,
- * however little they would write. It checks every five seconds, and lifts that rule once the input
- * of the latest compaction that it started would fit (SstFileManagerImpl::ClearError). The C
- * interface cannot lift it, so we make the latest compaction a tiny one. Another failure fills the
- * disk for a moment, so this is done only once for each sync.
+ * however little they would write. If a flush has ever run out of space, it also refuses all
+ * writes. It checks every five seconds, and lifts that error once the input of the latest
+ * compaction that it started would fit (SstFileManagerImpl::ClearError). The C interface cannot
+ * lift it, so we make the latest compaction a tiny one. Returns false if no new error has come.
  */
-static void resume_compactions(struct engine_rocks *e)
+static bool lift_error(struct engine_rocks *e)
 {
     uint64_t errors = rocks_errors(e);
-    if (errors == e->errors_seen || !atomic_load(&e->may_resume)) {
-        return;
+    if (errors == e->errors_seen) {
+        return false;
     }
-    e->has_tiny_table = e->has_tiny_table || add_tiny_table(e);
-    if (e->has_tiny_table && !rocks_is_flushing(e)) {
-        atomic_store(&e->may_resume, false);
-        e->errors_seen = errors;
-        e->has_tiny_table = false;
-        compact_now(e, "");
-    }
+    e->errors_seen = errors;
+    compact_tiny_table(e, LAST_LEVEL_FORCE);
+    return true;
 }
+
+/*
+ * Without the pause, the compaction that failed would start again as soon as the error is lifted,
+ * and could fail again before the deletions that make it fit are written.
+ *
+ * RocksDB recovers from a failed flush by itself, but only in a moment without compactions. One
+ * that fails counts as running for another second, so ours must not follow each other closely.
+ */
+void rocks_make_way(struct engine_rocks *e)
+{
+    if (atomic_exchange(&e->is_steered, true)) {
+        return; /* The refused call is repeated, and so is this one. */
+    }
+    set_paused(e, true);
+    if (!rocks_is_flushing(e) && rocks_property(&e->base, "rocksdb.num-running-compactions") == 0) {
+        (void)lift_error(e);
+    }
+    atomic_store(&e->is_steered, false);
+}
+
+/* Another failure fills the disk for a moment, so an error is lifted only once for each sync. */
+static bool resume_compactions(struct engine_rocks *e)
+{
+    if (atomic_exchange(&e->is_steered, true)) {
+        return false;
+    }
+    set_paused(e, false);
+    if (atomic_load(&e->may_resume) && !rocks_is_flushing(e) && lift_error(e)) {
+        atomic_store(&e->may_resume, false);
+    }
+    atomic_store(&e->is_steered, false);
+    return true;
+}
+
+/* ---- freeing deleted rows -------------------------------------------------------------------- */
 
 static unsigned files_at(struct engine_rocks *e, int level)
 {
@@ -214,8 +238,8 @@ static void remove_tables(struct engine_rocks *e, struct bytes drops)
 
 /*
  * A deleted row takes space until its deletion has reached the last LSM level. We suggest that
- * RocksDB compact all files above that level, which it does in its own threads, a few at a time. If
- * only level 0 exists, which is small, it needs a blocking compaction instead.
+ * RocksDB compact all files above that level, which it does in its own threads, a few at a time.
+ * Thanks to the tiny table, level 0 is never the last one.
  */
 bool rocks_compact(struct store_engine *base, struct bytes drops)
 {
@@ -224,14 +248,12 @@ bool rocks_compact(struct store_engine *base, struct bytes drops)
         set_drops(e, drops);
         remove_tables(e, drops);
     }
-    resume_compactions(e);
+    if (!resume_compactions(e)) {
+        return false;
+    }
     int last = rocksdb_options_get_num_levels(e->options) - 1;
     while (last > 0 && files_at(e, last) == 0) {
         last--;
-    }
-    if (last == 0) {
-        compact_now(e, NULL);
-        return files_at(e, 0) == 0;
     }
     unsigned above = 0;
     for (int level = 0; level < last; level++) {
@@ -251,6 +273,18 @@ void rocks_compact_init(struct engine_rocks *e)
     rocksdb_options_set_compaction_filter_factory(
         e->options,
         rocksdb_compactionfilterfactory_create(e, keep_engine, filter_create, filter_name));
+    /* No compaction may take the space for the tiny table, or merge it while it is in level 0. */
+    rocksdb_options_set_disable_auto_compactions(e->options, 1);
+    e->is_paused = true;
+}
+
+char *rocks_compact_start(struct engine_rocks *e)
+{
+    char *failure = ensure_tiny_table(e);
+    if (failure == NULL) {
+        set_paused(e, false);
+    }
+    return failure;
 }
 
 void rocks_compact_deinit(struct engine_rocks *e)

@@ -21,11 +21,11 @@ struct engine_rocks {
     char failure[FAILURE_BYTES]; /* the first final failure; constant after FAILURE_SET */
     /* These are the latest ranges given to rocks_compact. A thread takes them out to use them. */
     _Atomic(struct blob *) drops;
-    /* A sync since the last resume_compactions may have brought deletions into the tables. */
+    /* A sync since resume_compactions last lifted an error may have brought deletions. */
     _Atomic bool may_resume;
-    uint64_t errors_seen; /* RocksDB's count of background errors at that call */
-    bool has_tiny_table;  /* resume_compactions has flushed it, and has yet to compact it. */
-    _Atomic int writers;  /* running writes; negative while the tiny table is made */
+    _Atomic bool is_steered; /* The one thread that has set this owns the fields below. */
+    bool is_paused;          /* RocksDB starts no compactions of its own. */
+    uint64_t errors_seen;    /* RocksDB's count of background errors at the last lift_error */
 };
 
 static inline struct engine_rocks *rocks_of(struct store_engine *e)
@@ -41,8 +41,6 @@ static inline const char *chars(struct bytes b)
 /* Maps RocksDB's error text (NULL: OK) to a status and frees it. Saves the first final failure. */
 enum status rocks_settle(struct engine_rocks *e, char *failure);
 uint64_t rocks_property(struct store_engine *base, const char *name);
-/* Works like the engine's sync. */
-enum status rocks_flush(struct engine_rocks *e);
 
 static inline uint64_t rocks_errors(struct engine_rocks *e)
 {
@@ -54,12 +52,13 @@ static inline bool rocks_is_flushing(struct engine_rocks *e)
     return rocks_property(&e->base, "rocksdb.num-immutable-mem-table") > 0;
 }
 
-/* These enclose each write. False means that it must be tried again, as on any full disk. */
-MUST_CHECK bool rocks_begin_write(struct engine_rocks *e);
-void rocks_end_write(struct engine_rocks *e);
+/* Call this when a write or sync got NO_SPACE. It pauses compactions until rocks_compact. */
+void rocks_make_way(struct engine_rocks *e);
 
 /* This changes e->options, so call it before the database is opened. */
 void rocks_compact_init(struct engine_rocks *e);
+/* Call this once it is open, before any write. Returns RocksDB's error text, or NULL. */
+MUST_CHECK char *rocks_compact_start(struct engine_rocks *e);
 /* Call this after the database is closed, when no compaction runs any more. */
 void rocks_compact_deinit(struct engine_rocks *e);
 bool rocks_compact(struct store_engine *base, struct bytes drops);

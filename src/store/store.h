@@ -83,7 +83,8 @@ struct store_stats {
     uint64_t write_backs;
     uint64_t written_back_rows;
     uint64_t syncs;
-    uint64_t fetches; /* rows read by workers */
+    uint64_t refusals; /* writes and syncs that found no space; store_compact must follow them */
+    uint64_t fetches;  /* rows read by workers */
     uint64_t cache_hits;
     uint64_t cache_misses;
 };

@@ -158,6 +158,7 @@ static void write_done(struct env_work *work)
     struct store *s = w->store;
     s->jobs--;
     if (w->status == STATUS_NO_SPACE) {
+        s->stats.refusals++;
         list_append(&s->writes_waiting, &w->link);
         store_wait_for_space(s);
         return;

@@ -73,6 +73,7 @@ static void write_back_done(struct env_work *w)
 {
     struct store *s = container_of(w, struct store, write_back_work);
     if (s->write_back_status == STATUS_NO_SPACE) {
+        s->stats.refusals++;
         s->is_write_back_waiting = true;
         store_wait_for_space(s);
         return;
@@ -225,6 +226,7 @@ static void sync_done(struct env_work *w)
     struct store *s = container_of(w, struct store, sync_work);
     s->is_sync_unfinished = s->sync_status == STATUS_BUSY;
     if (s->sync_status == STATUS_NO_SPACE || s->is_sync_unfinished) {
+        s->stats.refusals += s->is_sync_unfinished ? 0 : 1;
         s->is_sync_waiting = true;
         store_wait_for_space(s);
         return;

@@ -61,7 +61,8 @@ def flip(path, offsets):
 
 
 def tables(node):
-    return sorted(Path(node.data, "store").glob("*.sst"))
+    """All but the oldest, which is the engine's tiny table and has no rows of the node."""
+    return sorted(Path(node.data, "store").glob("*.sst"))[1:]
 
 
 def damage_log(node, rng):

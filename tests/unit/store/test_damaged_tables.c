@@ -40,10 +40,17 @@ static void find_table(const char *path, const char *name, void *ctx)
     }
 }
 
+static int compare_tables(const void *a, const void *b)
+{
+    return (int)(((const struct table *)b)->size - ((const struct table *)a)->size);
+}
+
+/* The largest comes first, so that is never the engine's tiny table, which no compaction takes. */
 static struct tables tables_of(const struct place *p)
 {
     struct tables t = {0};
     dir_each(p->dir, find_table, &t);
+    qsort(t.all, t.count, sizeof t.all[0], compare_tables);
     return t;
 }
 
@@ -112,19 +119,16 @@ static void write_rows(struct store_engine *engine,
     CHECK_EQ(write_batch(engine, w, from, to, first, step), STATUS_OK);
 }
 
-/* Four tables as they were flushed make RocksDB compact them: into one sorted run of small ones. */
-static void write_run(struct store_engine *engine, const struct place *p, struct written *w)
+/* Flushed tables are compacted into one sorted run of small ones. */
+static void write_run(struct store_engine *engine, struct written *w)
 {
-    struct stat s;
-    write_rows(engine, w, NULL, NULL, 0, 4);
-    struct tables flushed = tables_of(p);
-    for (unsigned i = 1; i < 4; i++) {
+    for (unsigned i = 0; i < 4; i++) {
         write_rows(engine, w, NULL, NULL, i, 4);
     }
-    for (unsigned i = 0; i < WAIT_STEPS && stat(flushed.all[0].path, &s) == 0; i++) {
+    for (unsigned i = 0; !engine->ops->compact(engine, bytes_of("", 0)); i++) {
+        CHECK(i < WAIT_STEPS);
         (void)usleep(WAIT_STEP_US);
     }
-    CHECK(stat(flushed.all[0].path, &s) != 0);
 }
 
 /* ---- reading it ------------------------------------------------------------------------------ */
@@ -210,11 +214,11 @@ static void bench_init(struct bench *b)
     omap_init(&b->written.rows);
     prng_init(&b->written.prng, 1);
     struct store_engine *engine = place_open(&b->place);
-    write_run(engine, &b->place, &b->written);
+    write_run(engine, &b->written);
     write_rows(engine, &b->written, "key 0020", "key 0100", 3, 9);
     write_rows(engine, &b->written, "key 0120", "key 0121", 5, 50);
     engine->ops->destroy(engine); /* what was compacted away is gone then */
-    CHECK(tables_of(&b->place).count >= RUN_TABLES_MIN + 2);
+    CHECK(tables_of(&b->place).count >= RUN_TABLES_MIN + 3);
     CHECK(!is_noticed(&b->place, &b->written));
 }
 

@@ -199,11 +199,10 @@ static void rows_come_and_go(struct bench *b)
 {
     check_read(b, "a", NULL);
     put(b, "a", "one");
-    put(b, "", "empty key");
     put(b, "empty", "");
     write_batch(b);
     check_read(b, "a", "one");
-    check_read(b, "", "empty key");
+    check_read(b, "", NULL);
     check_read(b, "empty", "");
     put(b, "a", "two");
     put(b, "empty", NULL);

@@ -5,6 +5,7 @@
 
 #include "engines.h"
 #include "fake_env.h"
+#include "store/engine_rocks_internal.h"
 #include "store/store.h"
 
 #define ROWS 400u
@@ -81,12 +82,13 @@ static void find_file(const char *path, const char *name, void *ctx)
 {
     struct file_name *f = ctx;
     struct stat s;
-    if (strstr(name, f->part) != NULL && stat(path, &s) == 0) {
+    if (strstr(name, f->part) != NULL && stat(path, &s) == 0 && s.st_size > f->size) {
         (void)snprintf(f->path, sizeof f->path, "%s", path);
         f->size = (long)s.st_size;
     }
 }
 
+/* This finds the largest such file, so among tables it passes over the tiny one. */
 static struct file_name file_with(const struct place *p, const char *part)
 {
     struct file_name f = {.part = part};
@@ -404,6 +406,7 @@ TEST(deleted_rows_give_their_room_back)
 
 #define ROW_BYTES (64u * KIB)
 #define ROWS_PER_MIB 16u
+#define WHOLE_SYNCS 30u
 
 struct small_disk {
     int fd;
@@ -475,18 +478,35 @@ static void await_recovery(const struct small_disk *d)
     }
 }
 
-/* The compaction of level 0, the only level, fails. Its output is removed a second later. */
+/* The compaction of level 0, which has all rows, fails. Its output is removed a second later. */
 static void overfill_level_0(struct small_disk *d)
 {
     write_table(d->engine, 7);
     write_table(d->engine, 1);
+    uint64_t errors = rocks_errors(rocks_of(d->engine));
     CHECK(!d->engine->ops->compact(d->engine, bytes_of("", 0)));
     struct statvfs space = {0};
     for (unsigned looks = 0; space.f_bavail * space.f_frsize < 4u * MIB; looks++) {
         CHECK(looks < COMPACT_LOOKS);
         (void)usleep(10000);
-        CHECK_EQ(fstatvfs(d->fd, &space), 0);
+        if (rocks_errors(rocks_of(d->engine)) > errors) {
+            CHECK_EQ(fstatvfs(d->fd, &space), 0);
+        }
     }
+}
+
+/* A refused write is tried again, as the store does it. */
+static void await_write(const struct small_disk *d)
+{
+    struct omap rows;
+    omap_init(&rows);
+    omap_put(&rows, bytes_of_text("key 000000"), value_of(0, ROW_BYTES));
+    struct store_batch batch = {.rows = &rows};
+    for (unsigned looks = 0; d->engine->ops->write(d->engine, &batch) != STATUS_OK; looks++) {
+        CHECK(looks < COMPACT_LOOKS);
+        (void)usleep(10000);
+    }
+    omap_deinit(&rows);
 }
 
 /* A middle level outgrows its size, so RocksDB compacts it before any deletion in level 0. */
@@ -508,6 +528,16 @@ static void drop_most(struct small_disk *d)
     CHECK_EQ(sync_to_end(d->engine), STATUS_OK);
     (void)d->engine->ops->compact(d->engine, buf_bytes(&drops));
     buf_deinit(&drops);
+}
+
+/* RocksDB's flush may win the race against the check now and then, but not every time. */
+static void check_syncs_are_whole(const struct small_disk *d)
+{
+    for (unsigned i = 0; i < WHOLE_SYNCS; i++) {
+        fill(d->engine, 0, 1, ROW_BYTES);
+        CHECK_EQ(sync_to_end(d->engine), STATUS_OK);
+        CHECK(!rocks_is_flushing(rocks_of(d->engine)));
+    }
 }
 
 static void check_freed_and_close(struct small_disk *d)
@@ -552,6 +582,14 @@ TEST(syncs_and_compactions_go_on_rightly_after_running_out_of_space)
     check_freed_and_close(&deep);
     check_freed_and_close(&flat);
     await_recovery(&twice);
+    check_syncs_are_whole(&twice);
+    compact(twice.engine, bytes_of("", 0));
+    /* After a failed flush, a failed compaction stops writes. It must not come in their way again.
+     */
+    overfill_level_0(&twice);
+    await_write(&twice);
+    check_syncs_are_whole(&twice);
+    drop_most(&twice);
     compact(twice.engine, bytes_of("", 0));
     fail_a_sync(&twice);
     small_disk_close(&twice);
