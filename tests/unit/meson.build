@@ -169,7 +169,7 @@ unit_tests = {
         'txn_recover',
         'txn_transcripts',
     ],
-    'catalog': ['libraries', 'texts'],
+    'catalog': ['catalog', 'libraries', 'texts'],
     'server': [
         'gone',
         'pause',
