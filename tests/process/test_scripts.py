@@ -525,6 +525,18 @@ def check_a_queue_outlives_its_leader(cluster: Cluster) -> None:
         check_eq(its, taken[: len(its)] if node is leader else taken, f"jobs of client {number}")
 
 
+def test_multi_is_aborted_if_nobody_can_be_asked_for_its_script() -> None:
+    cluster = Cluster(groups=1, more=["--request-timeout", "500"]).start()
+    alone, *others = cluster.nodes
+    with alone.client() as client:
+        wait_until(lambda: client.call("EVAL", "return 1", 0) == 1, WAIT_SECONDS, "scripts run")
+        for node in others:
+            node.kill()
+        replies = client.pipeline([("MULTI",), ("PING",), ("EVALSHA", "0" * 40, 0), ("EXEC",)])
+    check_error(replies[2], "^(CLUSTERDOWN|TRYAGAIN)", "EVALSHA in MULTI")
+    check_error(replies[3], "^EXECABORT", "EXEC")
+
+
 def test_scripts_beside_each_other() -> None:
     cluster = started()
     check_pipelines_keep_their_order(cluster)

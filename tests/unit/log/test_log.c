@@ -83,6 +83,7 @@ TEST(write_sync_durable)
     log_flush(&w.log);
     CHECK_TEXT(fake_env_events(&w.env), "");
     CHECK_EQ(w.env.job_count, 1u);
+    CHECK_EQ(w.env.jobs[0]->crew, ENV_CREW_LOG);
     CHECK(fake_env_run(&w.env));
     CHECK_TEXT(fake_env_events(&w.env),
                "write " ONE " 4096 144\n"

@@ -19,6 +19,25 @@ TEST(whole_log_comes_back)
     pair_deinit(&p);
 }
 
+/* LOG-16: if its sync had failed, another sync alone would not bring it to the disk. */
+TEST(last_batch_is_written_again)
+{
+    struct pair p;
+    uint64_t ends[3];
+    char wanted[128];
+    pair_init(&p);
+    three_batches(&p, ends);
+    copy_files(&p);
+    world_open(&p.next);
+    (void)snprintf(wanted,
+                   sizeof wanted,
+                   "write 0000000000000001.log %u %u\nsync 0000000000000001.log\n",
+                   (unsigned)ends[1],
+                   (unsigned)(ends[2] - ends[1]));
+    CHECK(strstr(fake_env_events(&p.next.env), wanted) != NULL);
+    pair_deinit(&p);
+}
+
 /* Power fails inside the last write: only its first bytes are there. */
 TEST(last_batch_cut_at_every_byte)
 {

@@ -111,3 +111,21 @@ TEST(copies_go_where_they_belong)
     store_copy_deinit(&c.copy);
     world_deinit(&w);
 }
+
+TEST(the_largest_value_does_not_count_as_waiting)
+{
+    struct fake_env env;
+    struct store store;
+    fake_env_init(&env);
+    store_init(&store,
+               &env.base,
+               &(struct store_options){.write_back_rows = 100},
+               store_engine_mem_create(NULL));
+    store_ready(&store);
+    store_put(&store, bytes_of_text("large"), blob_create(MIB));
+    CHECK(store_waiting_bytes(&store) < KIB);
+    store_put(&store, bytes_of_text("second"), blob_create(MIB / 2));
+    CHECK(store_waiting_bytes(&store) >= MIB / 2 && store_waiting_bytes(&store) < MIB);
+    store_deinit(&store);
+    fake_env_deinit(&env);
+}
