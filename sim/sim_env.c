@@ -391,12 +391,24 @@ static void work_submit(struct env *env, struct env_work *work)
 
 /* ---- log and halt ---------------------------------------------------------------------------- */
 
+static bool may_level_rise(const struct sim_env *e)
+{
+    bool may_rise = true;
+    for (unsigned i = 0; i < e->network->machine_count; i++) {
+        may_rise = may_rise && e->network->machines[i]->has_run_newest;
+    }
+    return may_rise;
+}
+
 static void log_line(struct env *env, enum env_level level, const char *line)
 {
     static const char *const names[] = {"debug", "info", "warning", "error"};
     struct sim_env *e = sim_env_of(env);
     sim_env_check_loop(e, "log");
     world_trace(e->world, "%s log %s %s", e->name, names[level], line);
+    if (strstr(line, "level written") == line && !may_level_rise(e)) {
+        world_fail(e->world, "%s stores a level that another node has never had", e->name);
+    }
     if (level == ENV_LEVEL_ERROR && !is_excused(e)) {
         world_fail(e->world, "%s logged an error: %s", e->name, line);
     }
@@ -590,11 +602,7 @@ static bool listens(const struct sim_env *e)
  */
 static bool is_for_newer_builds(const struct sim_env *e, const char *text)
 {
-    bool may_rise = true;
-    for (unsigned i = 0; i < e->network->machine_count; i++) {
-        may_rise = may_rise && e->network->machines[i]->has_run_newest;
-    }
-    return may_rise && strstr(text, "/node: format") != NULL;
+    return may_level_rise(e) && strstr(text, "/node: format") != NULL;
 }
 
 static void judge_start(struct sim_env *e, enum status status, const struct error *error)
