@@ -45,6 +45,12 @@ bool effect_write(struct view *view, struct buf *out, const struct effect *e)
         page_name_append(out, &e->name);
         return view_append(view, out, e->page);
     }
+    if (e->kind == EFFECT_EVENT) {
+        append_header(out, e, e->key.size, sizeof e->event);
+        buf_append_bytes(out, e->key);
+        buf_append(out, &e->event, sizeof e->event);
+        return true;
+    }
     struct bytes key = effect_has_key(e) ? e->key : (struct bytes){0};
     struct object object = e->object;
     object.version = EFFECT_VERSION;
@@ -72,6 +78,8 @@ static bool is_consistent(enum effect_kind kind, uint64_t key_bytes, uint64_t ob
         return key_bytes == 0 && object_bytes == 0;
     case EFFECT_PAGE:
         return key_bytes == PAGE_NAME_BYTES;
+    case EFFECT_EVENT:
+        return key_bytes <= LIMIT_KEY_BYTES && object_bytes == 1;
     }
     return false;
 }
@@ -82,7 +90,7 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
     if (effects->size < EFFECT_BYTES) {
         return STATUS_MALFORMED;
     }
-    if (p[EFFECT_AT_KIND] > EFFECT_PAGE || get_u16_le(p + EFFECT_AT_ZEROS) != 0) {
+    if (p[EFFECT_AT_KIND] > EFFECT_EVENT || get_u16_le(p + EFFECT_AT_ZEROS) != 0) {
         return STATUS_UNSUPPORTED;
     }
     struct effect e = {
@@ -99,6 +107,7 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
     }
     p += EFFECT_BYTES;
     e.key = bytes_of(p, (size_t)key_bytes);
+    e.event = e.kind == EFFECT_EVENT ? p[key_bytes] : 0;
     if (e.kind == EFFECT_PUT) {
         struct bytes object = bytes_of(p + key_bytes, (size_t)object_bytes);
         enum status status = object_decode(object, &e.object);
@@ -196,6 +205,8 @@ static enum status apply_one(const struct effect *e, struct view *view, struct c
     case EFFECT_PAGE:
         ensure(c->taken < c->count);
         view->ops->put_page(view, &e->name, c->pages[c->taken++]);
+        return STATUS_OK;
+    case EFFECT_EVENT:
         return STATUS_OK;
     }
     unreachable("every kind of effect is applied");

@@ -14,6 +14,7 @@ enum effect_kind {
     EFFECT_DELETE = 2,
     EFFECT_FLUSH = 3, /* empties a database; precedes its other effects */
     EFFECT_PAGE = 4,  /* writes a page of an object that the same effects put */
+    EFFECT_EVENT = 5, /* changes nothing; names what has happened to a key (LEVEL_CHANGES) */
 };
 
 /* Versions are assigned when effects are applied (TXN-18). Until then they have this value. */
@@ -22,10 +23,11 @@ enum effect_kind {
 struct effect {
     enum effect_kind kind;
     uint8_t database;
-    struct bytes key;      /* for PUT and DELETE */
+    struct bytes key;      /* for PUT, DELETE and EVENT */
     struct object object;  /* for PUT: the object (the view sets the versions) */
     struct page_name name; /* for PAGE */
     struct bytes page;
+    uint8_t event; /* for EVENT: an enum event */
 };
 
 static inline bool effect_has_key(const struct effect *e)

@@ -59,6 +59,27 @@ struct view_counts {
  */
 typedef bool (*view_range_fn)(void *ctx, struct bytes key, const struct object *object);
 
+enum touch_kind {
+    TOUCH_CREATED,
+    TOUCH_CHANGED,
+    TOUCH_DELETED,
+    TOUCH_EXPIRED,
+    TOUCH_FLUSHED, /* has no key */
+};
+
+/* A touch is one change of a key. The key is borrowed for the call. */
+struct touch {
+    enum touch_kind kind;
+    uint8_t database;
+    struct bytes key;
+    bool has_expiry; /* The object that was put has one. */
+};
+
+/* An observer must not call the view, because only some replicas have one. */
+struct view_observer {
+    void (*touched)(struct view_observer *observer, const struct touch *touch);
+};
+
 struct view_ops {
     enum status (*get)(struct view *v, struct bytes key, struct object *out_object);
     enum status (*range)(struct view *v, uint16_t slot, uint32_t hash, view_range_fn fn, void *ctx);
@@ -77,7 +98,8 @@ struct view_ops {
 
 struct view {
     const struct view_ops *ops;
-    struct execution *execution; /* NULL means no pages and no pauses. */
+    struct execution *execution;    /* NULL means no pages and no pauses. */
+    struct view_observer *observer; /* may be NULL */
     bool spans_groups; /* It is a gateway's, so two slots may belong to different groups. */
     /* The view covers the slots with slot_first <= slot < slot_end. */
     uint32_t slot_first;
@@ -171,6 +193,14 @@ static inline void view_expect_all(struct view *v, const struct extent *extent)
 {
     if (v->ops->expect_all != NULL && extent->count > 0) {
         v->ops->expect_all(v, extent);
+    }
+}
+
+/* The bodies of views call this for each change. */
+static inline void view_tell(struct view *v, struct touch touch)
+{
+    if (v->observer != NULL) {
+        v->observer->touched(v->observer, &touch);
     }
 }
 

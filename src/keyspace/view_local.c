@@ -231,6 +231,7 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
             (*v->operations)++;
             v->stats->keys_expired++;
             delete_row(v, key, &object);
+            view_tell(view, (struct touch){TOUCH_EXPIRED, v->space.database, key, false});
         }
         return STATUS_NOT_FOUND;
     }
@@ -259,6 +260,8 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     if (v->object_put != NULL) {
         v->object_put(v->owner, v->space.database, key, row.type);
     }
+    enum touch_kind kind = is_there ? TOUCH_CHANGED : TOUCH_CREATED;
+    view_tell(view, (struct touch){kind, v->space.database, key, row.expires_ms != 0});
     return STATUS_OK;
 }
 
@@ -271,6 +274,7 @@ static enum status local_delete(struct view *view, struct bytes key)
     if (s == STATUS_OK) {
         (*v->operations)++;
         delete_row(v, key, &old);
+        view_tell(view, (struct touch){TOUCH_DELETED, v->space.database, key, false});
     } else if (s == STATUS_NOT_FOUND && v->notes_absent) {
         reached("shard: a key was there only within a transaction");
         deletions_note(v->deletions, hash_of(v, key), ++*v->operations);
@@ -422,6 +426,7 @@ static void local_flush(struct view *view)
     struct view_local *v = local_of(view);
     ensure(v->operations != NULL);
     struct database *d = local_database(v);
+    view_tell(view, (struct touch){.kind = TOUCH_FLUSHED, .database = v->space.database});
     if (d->keys == 0 && database_chores(d) == 0) {
         return;
     }

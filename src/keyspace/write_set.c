@@ -72,20 +72,40 @@ static void replace_row(struct write_set *v, struct bytes key, struct blob *row)
     omap_put(&v->rows, name, row);
 }
 
-static enum status write_set_delete(struct view *view, struct bytes key);
+static enum status remove_key(struct write_set *v, struct bytes key)
+{
+    struct object before;
+    enum status status = write_set_get(&v->base, key, &before);
+    if (status == STATUS_OK) {
+        count_change(v, &before, NULL);
+        replace_row(v, key, NULL);
+    }
+    return status;
+}
+
+static enum status put_due(struct write_set *v, struct bytes key)
+{
+    reached("data: a transaction puts what is due");
+    enum status deleted = remove_key(v, key);
+    if (deleted != STATUS_OK && deleted != STATUS_NOT_FOUND) {
+        return deleted;
+    }
+    if (deleted == STATUS_NOT_FOUND && v->says_due) {
+        v->changes++;
+        omap_put(&v->rows, row_key(v, key), NULL);
+    }
+    enum touch_kind kind = deleted == STATUS_OK ? TOUCH_CHANGED : TOUCH_CREATED;
+    view_tell(&v->base, (struct touch){kind, v->database, key, true});
+    view_tell(&v->base, (struct touch){TOUCH_EXPIRED, v->database, key, false});
+    return STATUS_OK;
+}
 
 static enum status write_set_put(struct view *view, struct bytes key, const struct object *object)
 {
     struct write_set *v = write_set_of(view);
     struct object before;
     if (object_is_expired(object, v->now_ms)) {
-        reached("data: a transaction puts what is due");
-        enum status deleted = write_set_delete(view, key);
-        if (deleted == STATUS_NOT_FOUND && v->says_due) {
-            v->changes++;
-            omap_put(&v->rows, row_key(v, key), NULL);
-        }
-        return deleted == STATUS_NOT_FOUND ? STATUS_OK : deleted;
+        return put_due(v, key);
     }
     enum status status = write_set_get(view, key, &before);
     if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
@@ -99,17 +119,17 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     /* Encode before replacing the old row, because the value may borrow from it. */
     object_encode(&row, blob->data);
     replace_row(v, key, blob);
+    enum touch_kind kind = status == STATUS_OK ? TOUCH_CHANGED : TOUCH_CREATED;
+    view_tell(view, (struct touch){kind, v->database, key, row.expires_ms != 0});
     return STATUS_OK;
 }
 
 static enum status write_set_delete(struct view *view, struct bytes key)
 {
     struct write_set *v = write_set_of(view);
-    struct object before;
-    enum status status = write_set_get(view, key, &before);
+    enum status status = remove_key(v, key);
     if (status == STATUS_OK) {
-        count_change(v, &before, NULL);
-        replace_row(v, key, NULL);
+        view_tell(view, (struct touch){TOUCH_DELETED, v->database, key, false});
     }
     return status;
 }
@@ -147,6 +167,7 @@ static void write_set_flush(struct view *view)
     v->flushed |= 1u << v->database;
     v->added[v->database].keys = 0;
     v->added[v->database].expiring = 0;
+    view_tell(view, (struct touch){.kind = TOUCH_FLUSHED, .database = v->database});
 }
 
 /* ---- pages ----------------------------------------------------------------------------------- */
