@@ -31,6 +31,18 @@ void links_tell(struct pubsub *p, const struct pubsub_record *record)
     }
 }
 
+void links_take_setting(struct pubsub *p, const struct pubsub_record *r)
+{
+    if (r->count > p->setting.count ||
+        (r->count == p->setting.count && r->flags > p->setting.flags)) {
+        p->setting = *r;
+        links_tell(p, r);
+        if (p->options.event_flags != NULL) {
+            *p->options.event_flags = r->flags;
+        }
+    }
+}
+
 static void append_tally(struct pubsub *p, uint32_t node, struct buf *out)
 {
     struct pubsub_record record = {
@@ -70,6 +82,9 @@ static void greet(struct pubsub *p, uint32_t node)
     buf_init(&records, SIZE_MAX / 2);
     for (uint32_t other = 1; other <= p->options.node_count; other++) {
         append_tally(p, other, &records);
+    }
+    if (p->setting.count > 0) {
+        pubsub_record_append(&records, &p->setting);
     }
     for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
         list_each(link, &p->by_kind[kind]) {
@@ -175,6 +190,9 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
         return;
     case PUBSUB_TALLY:
         take_tally(p, sender, r);
+        return;
+    case PUBSUB_SETTING:
+        links_take_setting(p, r);
         return;
     }
 }

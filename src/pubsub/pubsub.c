@@ -30,6 +30,19 @@ void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes te
     subscribers_deliver(p, channel, text);
 }
 
+/* The clock orders this after settings that this node has not heard of, such as before a restart.
+ */
+void pubsub_share_event_flags(struct pubsub *p)
+{
+    uint64_t now_ms = env_wall_ms(p->options.env);
+    struct pubsub_record setting = {
+        .type = PUBSUB_SETTING,
+        .flags = (uint32_t)*p->options.event_flags,
+        .count = now_ms > p->setting.count ? now_ms : p->setting.count + 1,
+    };
+    links_take_setting(p, &setting);
+}
+
 /* ---- waiting --------------------------------------------------------------------------------- */
 
 static bool is_awaited(const struct link *l, uint64_t position)

@@ -43,6 +43,7 @@ struct pubsub_options {
     uint32_t start_number;
     uint32_t timeout_ms; /* for the acknowledgements of a majority */
     uint64_t hash_seed;
+    uint64_t *event_flags; /* `notify-keyspace-events`, which other nodes may set; may be NULL */
     /* Messages to one node arrive in order, and are lost only if the connection ends. */
     bool (*has_room)(void *owner, uint32_t node, bool is_late);
     void (*send)(void *owner, uint32_t node, struct bytes head, struct bytes body);
@@ -106,6 +107,16 @@ struct pubsub_waiter {
  * Waiters finish in order. Returns false, and never calls done(), if there is nothing to wait for.
  */
 MUST_CHECK bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w);
+
+/* ---- keyspace notifications ------------------------------------------------------------------ */
+
+/* Tells the other nodes that a client of this one has set options.event_flags. */
+void pubsub_share_event_flags(struct pubsub *p);
+/* These two concern this node's subscribers of topics for which topic_is_of_keys holds. */
+bool pubsub_has_key_subscribers(const struct pubsub *p);
+void pubsub_drop_key_subscribers(struct pubsub *p);
+/* Delivers a message only to this node's subscribers, and returns the steps that this has taken. */
+uint64_t pubsub_deliver_here(struct pubsub *p, struct bytes channel, struct bytes text);
 
 /* ---- the subscriptions of all nodes ---------------------------------------------------------- */
 

@@ -42,13 +42,15 @@ struct pubsub {
     struct omap topics;                    /* by kind and name */
     struct list by_kind[TOPIC_KIND_COUNT]; /* struct topic, oldest first */
     uint64_t topic_counts[TOPIC_KIND_COUNT];
-    struct omap subscriptions; /* by the addresses of subscriber and topic */
-    uint64_t name_bytes;       /* of all subscriptions */
-    struct list subscribers;   /* struct subscriptions that have not been dropped */
-    struct buf key;            /* scratch for a key of `topics` */
-    struct buf frame;          /* scratch for a push */
-    struct buf outbox;         /* records for all nodes that are not sent yet */
-    uint64_t position;         /* counts the messages and changes of interest of this process */
+    struct omap subscriptions;    /* by the addresses of subscriber and topic */
+    uint64_t name_bytes;          /* of all subscriptions */
+    uint64_t key_count;           /* subscriptions that keyspace notifications may reach */
+    struct pubsub_record setting; /* the latest known; its count is 0 if there is none */
+    struct list subscribers;      /* struct subscriptions that have not been dropped */
+    struct buf key;               /* scratch for a key of `topics` */
+    struct buf frame;             /* scratch for a push */
+    struct buf outbox;            /* records for all nodes that are not sent yet */
+    uint64_t position;            /* counts the messages and changes of interest of this process */
     struct list waiters;
     struct env_timer tick;
     bool is_ticking;
@@ -71,12 +73,15 @@ static inline struct topic *topic_of(struct list *link)
 }
 
 /* subscribers.c */
-void subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
+/* Returns the steps of matching and delivering. */
+uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
 void subscribers_drop_all(struct pubsub *p);
 
 /* links.c */
 /* Adds a message or a change of interest to the outbox. */
 void links_tell(struct pubsub *p, const struct pubsub_record *record);
+/* Adopts a setting and passes it on, unless a later one is known. */
+void links_take_setting(struct pubsub *p, const struct pubsub_record *setting);
 /* Sends the outbox, and the greetings and acknowledgements that are due. */
 void links_send(struct pubsub *p);
 /* Adds the tallies that have changed to the outbox. */

@@ -7,7 +7,7 @@ enum record_field {
     AT_TYPE = 0,
     AT_KIND = 1,
     AT_FIRST = 2,  /* the size of the name, or the node of a tally */
-    AT_SECOND = 6, /* the size of the text, the number of subscribers, or the start number */
+    AT_SECOND = 6, /* the size of the text, the number of subscribers, start number or flags */
     HEADER_BYTES = 10,
 };
 
@@ -16,12 +16,30 @@ size_t topic_name_bytes_max(enum topic_kind kind)
     return kind == TOPIC_PATTERN ? LIMIT_PATTERN_BYTES : LIMIT_CHANNEL_BYTES;
 }
 
+/* Of a pattern, only the part before its first special character is looked at. */
+static bool may_begin_with(struct topic_name topic, const char *start)
+{
+    for (size_t i = 0; start[i] != '\0' && i < topic.name.size; i++) {
+        uint8_t c = topic.name.data[i];
+        if (c != (uint8_t)start[i]) {
+            return topic.kind == TOPIC_PATTERN && (c == '*' || c == '?' || c == '[' || c == '\\');
+        }
+    }
+    return topic.name.size > strlen(start);
+}
+
+bool topic_is_of_keys(struct topic_name topic)
+{
+    return topic.kind != TOPIC_SHARD_CHANNEL &&
+           (may_begin_with(topic, PUBSUB_KEYSPACE) || may_begin_with(topic, PUBSUB_KEYEVENT));
+}
+
 void pubsub_record_append(struct buf *out, const struct pubsub_record *r)
 {
     uint8_t head[HEADER_BYTES + sizeof r->count] = {(uint8_t)r->type, (uint8_t)r->topic.kind};
-    if (r->type == PUBSUB_TALLY) {
+    if (r->type == PUBSUB_TALLY || r->type == PUBSUB_SETTING) {
         put_u32_le(head + AT_FIRST, r->node);
-        put_u32_le(head + AT_SECOND, r->start_number);
+        put_u32_le(head + AT_SECOND, r->type == PUBSUB_TALLY ? r->start_number : r->flags);
         put_u64_le(head + HEADER_BYTES, r->count);
         buf_append(out, head, sizeof head);
         return;
@@ -64,11 +82,12 @@ bool pubsub_record_take(struct bytes *rest, struct pubsub_record *r)
         r->count = second;
         return second <= LIMIT_CONNECTIONS && take(rest, first, name_max, &r->topic.name);
     case PUBSUB_TALLY:
+    case PUBSUB_SETTING:
         if (!take(rest, sizeof r->count, sizeof r->count, &head)) {
             return false;
         }
         r->node = first;
-        r->start_number = second;
+        *(r->type == PUBSUB_TALLY ? &r->start_number : &r->flags) = second;
         r->count = get_u64_le(head.data);
         return true;
     }

@@ -20,6 +20,7 @@ enum pubsub_record_type {
     PUBSUB_MESSAGE = 1,  /* `text` was published to the topic, which is no pattern. */
     PUBSUB_INTEREST = 2, /* The sender now has `count` subscribers of the topic. */
     PUBSUB_TALLY = 3,    /* The process `start_number` of `node` has published `count` messages. */
+    PUBSUB_SETTING = 4,  /* `notify-keyspace-events` has been set to `flags` at the time `count`. */
 };
 
 /* A topic is what a client subscribes to. */
@@ -34,11 +35,18 @@ struct pubsub_record {
     struct bytes text;
     uint32_t node;
     uint32_t start_number;
+    uint32_t flags;
     uint64_t count;
 };
 
 /* Returns the longest name that a topic of this kind may have. */
 size_t topic_name_bytes_max(enum topic_kind kind);
+
+/* The channels of keyspace notifications begin with these. */
+#define PUBSUB_KEYSPACE "__keyspace@"
+#define PUBSUB_KEYEVENT "__keyevent@"
+/* Returns false if no keyspace notification can reach the subscribers of the topic. */
+bool topic_is_of_keys(struct topic_name topic);
 
 void pubsub_record_append(struct buf *out, const struct pubsub_record *record);
 /* Takes the next record, which borrows from the input. Returns false if there is no valid one. */

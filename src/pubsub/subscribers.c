@@ -10,6 +10,7 @@ struct subscriptions {
     struct list by_kind[TOPIC_KIND_COUNT]; /* struct subscription, oldest first */
     size_t counts[TOPIC_KIND_COUNT];
     size_t total;
+    size_t key_count; /* those that keyspace notifications may reach */
 };
 
 struct pair {
@@ -75,6 +76,8 @@ void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name 
     pair.owner->counts[topic.kind]++;
     pair.owner->total++;
     p->name_bytes += topic.name.size;
+    pair.owner->key_count += topic_is_of_keys(topic) ? 1 : 0;
+    p->key_count += topic_is_of_keys(topic) ? 1 : 0;
     change_interest(p, pair.topic, true);
 }
 
@@ -90,6 +93,8 @@ void pubsub_unsubscribe(struct pubsub *p, struct subscriber *s, struct topic_nam
     omap_remove(&p->subscriptions, bytes_of(&pair, sizeof pair));
     s->all->counts[topic.kind]--;
     p->name_bytes -= topic.name.size;
+    s->all->key_count -= topic_is_of_keys(topic) ? 1 : 0;
+    p->key_count -= topic_is_of_keys(topic) ? 1 : 0;
     change_interest(p, pair.topic, false);
     if (--s->all->total == 0) {
         list_remove(&s->all->link);
@@ -136,6 +141,23 @@ void subscribers_drop_all(struct pubsub *p)
     }
 }
 
+bool pubsub_has_key_subscribers(const struct pubsub *p)
+{
+    return p->key_count > 0;
+}
+
+void pubsub_drop_key_subscribers(struct pubsub *p)
+{
+    struct list *next = NULL;
+    for (struct list *link = p->subscribers.next; link != &p->subscribers; link = next) {
+        struct subscriptions *all = container_of(link, struct subscriptions, link);
+        next = link->next;
+        if (all->key_count > 0) {
+            drop(p, all);
+        }
+    }
+}
+
 static struct subscriptions *owner_of(struct list *topic_link)
 {
     return container_of(topic_link, struct subscription, topic_link)->pair.owner;
@@ -157,8 +179,10 @@ static void write_frame(struct buf *out,
     resp_write_bulk(out, text);
 }
 
-static void deliver(struct pubsub *p, struct topic *t, struct bytes channel, struct bytes text)
+/* Returns the steps that it has taken. */
+static uint64_t deliver(struct pubsub *p, struct topic *t, struct bytes channel, struct bytes text)
 {
+    uint64_t steps = 0;
     list_each(link, &t->subscriptions) {
         struct subscriptions *all = owner_of(link);
         if (list_is_empty(&all->link)) {
@@ -167,27 +191,27 @@ static void deliver(struct pubsub *p, struct topic *t, struct bytes channel, str
         if (p->frame.size == 0) {
             write_frame(&p->frame, t, channel, text);
         }
+        steps += PUBSUB_DELIVERY_STEPS + p->frame.size;
         if (!p->options.events->deliver(all->subscriber, &p->frame)) {
             list_remove(&all->link);
         }
     }
     buf_clear(&p->frame, PUBSUB_BYTES_KEPT);
+    return steps;
 }
 
-void subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text)
+uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text)
 {
     struct topic *t = topic_find(p, channel);
-    if (t != NULL) {
-        deliver(p, t, channel.name, text);
-    }
+    uint64_t delivered = t != NULL ? deliver(p, t, channel.name, text) : 0;
     if (channel.kind != TOPIC_CHANNEL) {
-        return;
+        return delivered;
     }
     uint64_t steps = 0;
     list_each(link, &p->by_kind[TOPIC_PATTERN]) {
         t = topic_of(link);
         if (!list_is_empty(&t->subscriptions) && topic_matches(t, channel.name, &steps)) {
-            deliver(p, t, channel.name, text);
+            delivered += deliver(p, t, channel.name, text);
         } else if (steps > LIMIT_MATCH_STEPS) {
             /* The publisher's node did not know all patterns yet, or it would have refused. */
             list_each(member, &t->subscriptions) {
@@ -195,4 +219,10 @@ void subscribers_deliver(struct pubsub *p, struct topic_name channel, struct byt
             }
         }
     }
+    return delivered + steps + p->topic_counts[TOPIC_PATTERN] * PUBSUB_DELIVERY_STEPS;
+}
+
+uint64_t pubsub_deliver_here(struct pubsub *p, struct bytes channel, struct bytes text)
+{
+    return subscribers_deliver(p, (struct topic_name){TOPIC_CHANNEL, channel}, text);
 }

@@ -29,6 +29,7 @@ struct member {
     struct fake_env env;
     struct pubsub *pubsub; /* NULL while the node is down */
     uint32_t start_number;
+    uint64_t event_flags;
     struct end ends[NODES_MAX + 1];
 };
 
@@ -98,6 +99,7 @@ static inline void start_node(struct world *w, uint32_t node)
         .node_count = w->count,
         .start_number = ++m->start_number,
         .timeout_ms = TIMEOUT_MS,
+        .event_flags = &m->event_flags,
         .has_room = on_has_room,
         .send = on_send,
         .owner = m,

@@ -158,3 +158,41 @@ TEST(the_bytes_on_the_wire_stay_as_they_are)
     leave(w, &l);
     world_stop(w);
 }
+
+TEST(the_latest_event_flags_reach_every_node)
+{
+    struct world *w = world_start(3);
+    cut(w, 1, 3);
+    for (uint64_t flags = 2; flags >= 1; flags--) {
+        w->members[1].event_flags = flags;
+        pubsub_share_event_flags(w->members[1].pubsub);
+        rest(w);
+        CHECK_EQ(w->members[3].event_flags, flags);
+    }
+    world_stop(w);
+}
+
+TEST(topics_that_keyspace_notifications_reach)
+{
+    static const struct {
+        enum topic_kind kind;
+        bool is_reached;
+        const char *name;
+    } cases[] = {
+        {TOPIC_CHANNEL, true, "__keyspace@0__:"},
+        {TOPIC_CHANNEL, true, "__keyevent@1__:del"},
+        {TOPIC_CHANNEL, false, "*"},
+        {TOPIC_CHANNEL, false, "__redis__:invalidate"},
+        {TOPIC_SHARD_CHANNEL, false, "__keyevent@1__:del"},
+        {TOPIC_PATTERN, true, "*"},
+        {TOPIC_PATTERN, true, "__key[se]*"},
+        {TOPIC_PATTERN, true, "_\\_keyspace@0__:a"},
+        {TOPIC_PATTERN, true, "__keyspace@*"},
+        {TOPIC_PATTERN, false, "news.*"},
+        {TOPIC_PATTERN, false, ""},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct topic_name topic = {cases[i].kind, bytes_of_text(cases[i].name)};
+        CHECK_EQ(topic_is_of_keys(topic), cases[i].is_reached);
+    }
+}
