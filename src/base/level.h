@@ -42,6 +42,8 @@ enum level {
     LEVEL_SCRIPTS = 5,
     LEVEL_PUBSUB = 5, /* Nodes send each other published messages. */
     LEVEL_WAITS = 5,  /* There are blocking pops, and waiters register at leaders. */
+    /* Nodes send each other changes of keys. The effects of a gateway include their events. */
+    LEVEL_CHANGES = 5,
     LEVEL_NEWEST = LEVEL_SCRIPTS,
 };
 

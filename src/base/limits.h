@@ -144,6 +144,23 @@
 /* These limit the keys that a node's clients wait for. Each counts two bytes more than it has. */
 #define LIMIT_WAIT_KEYS 131072u
 #define LIMIT_WAIT_KEYS_BYTES (16u * MIB)
+/*
+ * Limits the changes of keys that wait in one place for listeners: in a transaction, in a group's
+ * turn or on a node. Each counts with its key and 22 bytes. More make a gap.
+ */
+#define LIMIT_CHANGES_BYTES (16u * MIB)
+/* These limit the keys that a node's clients track. Beyond them the oldest is invalidated. */
+#define LIMIT_TRACKED_KEYS 262144u
+#define LIMIT_TRACKED_KEYS_BYTES (32u * MIB)
+/* A command or transaction that reads more is followed by an invalidation of everything. */
+#define LIMIT_TRACKED_READ_KEYS 8192u
+#define LIMIT_TRACKED_READ_BYTES (4u * MIB)
+/* So is a read behind which more invalidations than this have to wait. */
+#define LIMIT_HELD_INVALIDATIONS_BYTES (128u * KIB)
+/* These limit CLIENT TRACKING BCAST, which compares each changed key with all prefixes. */
+#define LIMIT_PREFIX_BYTES 1024u
+#define LIMIT_CLIENT_PREFIXES 256u
+#define LIMIT_PREFIXES 16384u
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "command/collection.h"
+#include "command/events.h"
 #include "command/number.h"
 #include "command/string_get.h"
 #include "protocol/resp_writer.h"
@@ -260,7 +261,7 @@ static enum command_result run_plain(const struct command_call *call,
     plain.command = command_by_id((uint16_t)plain_of(call->command)->id);
     plain.args = args;
     plain.arg_count = arg_count;
-    return plain.command->handler(&plain);
+    return command_run_named(&plain);
 }
 
 static void cut_out(struct buf *reply, size_t from, size_t to)

@@ -16,6 +16,7 @@ void client_init(struct client *c, uint64_t id, const char *peer, const char *lo
 
 void client_deinit(struct client *c)
 {
+    tracker_destroy(c->tracker);
     buf_deinit(&c->name);
 }
 
@@ -30,6 +31,9 @@ static void append_flags(const struct client *c, struct buf *out)
         {subscriber_is_active(&c->subscriber), "P"},
         {c->is_multi, "x"},
         {c->is_postponed, "b"},
+        {tracker_has(c->tracker, TRACKING_ON), "t"},
+        {tracker_has(c->tracker, TRACKING_BROKEN), "R"},
+        {tracker_has(c->tracker, TRACKING_BCAST), "B"},
         {c->must_close, "c"},
         {c->is_protected, "e"},
     };
@@ -74,5 +78,6 @@ void client_describe(const struct client *c, struct buf *out)
     buf_printf(out, " tot-mem=%" PRIu64 " events=%s", c->memory_bytes, c->is_sending ? "rw" : "r");
     buf_append_text(out, " cmd=");
     append_command(c->last_command, out);
-    buf_printf(out, " user=%s redir=-1 resp=%u\n", c->user, (unsigned)c->resp);
+    buf_printf(out, " user=%s redir=%" PRId64, c->user, client_redirect(c));
+    buf_printf(out, " resp=%u\n", (unsigned)c->resp);
 }

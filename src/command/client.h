@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
-#include "pubsub/pubsub.h"
+#include "notify/tracking.h"
 
 #define CLIENT_ADDRESS_BYTES 64u
 
@@ -31,8 +31,6 @@ struct published {
 
 struct client {
     uint64_t id;
-    uint8_t resp; /* 2 or 3 */
-    uint8_t database;
     const char *user;  /* static text; always "default" until users exist */
     const char *local; /* this node's address; borrowed */
     char peer[CLIENT_ADDRESS_BYTES];
@@ -41,12 +39,15 @@ struct client {
     uint64_t created_us;
     uint64_t active_us;
     struct subscriber subscriber;
+    struct tracker *tracker; /* NULL until CLIENT TRACKING needs one */
 
     /*
      * Handlers of LOCAL commands set these fields and the server acts on them afterwards, so that
      * handlers do not depend on src/server.
      */
     uint64_t sleep_us; /* delays this and later replies, by at most LIMIT_SLEEP_MS */
+    uint8_t resp;      /* 2 or 3 */
+    uint8_t database;
     bool must_close;   /* close after sending the pending replies */
     bool is_silent;    /* CLIENT REPLY OFF: no command gets a reply */
     bool is_skipping;  /* CLIENT REPLY SKIP: the current command gets no reply */
@@ -83,6 +84,12 @@ struct client {
 static inline bool client_only_listens(const struct client *c)
 {
     return subscriber_is_active(&c->subscriber) && c->resp == 2;
+}
+
+/* Returns the client that gets the invalidations, 0 for this one, or -1 if tracking is off. */
+static inline int64_t client_redirect(const struct client *c)
+{
+    return tracker_has(c->tracker, TRACKING_ON) ? (int64_t)c->tracker->redirect_id : -1;
 }
 
 /* `local` is borrowed and must outlive c. */

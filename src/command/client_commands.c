@@ -2,17 +2,17 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "command/client_filter.h"
 #include "command/client_name.h"
+#include "command/client_tracking.h"
 #include "command/clients.h"
 #include "command/command.h"
 #include "command/help.h"
 #include "protocol/resp_writer.h"
 
-static enum command_result client_caching_run(struct command_call *call);
 static enum command_result client_getname_run(struct command_call *call);
-static enum command_result client_getredir_run(struct command_call *call);
 static enum command_result client_help_run(struct command_call *call);
 static enum command_result client_id_run(struct command_call *call);
 static enum command_result client_info_run(struct command_call *call);
@@ -22,8 +22,6 @@ static enum command_result client_no_evict_run(struct command_call *call);
 static enum command_result client_pause_run(struct command_call *call);
 static enum command_result client_reply_run(struct command_call *call);
 static enum command_result client_setname_run(struct command_call *call);
-static enum command_result client_tracking_run(struct command_call *call);
-static enum command_result client_trackinginfo_run(struct command_call *call);
 static enum command_result client_unblock_run(struct command_call *call);
 static enum command_result client_unpause_run(struct command_call *call);
 static enum command_result monitor_run(struct command_call *call);
@@ -192,6 +190,7 @@ static const struct command client_subcommands[] = {
         .name = "tracking",
         .container = "client",
         .handler = client_tracking_run,
+        .level = LEVEL_CHANGES,
         .arity_min = 3,
         .arity_max = -1,
         .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
@@ -393,57 +392,6 @@ static enum command_result monitor_run(struct command_call *call)
     }
     call->client->is_monitor = true;
     return ok(call);
-}
-
-/* ---- client-side caching (not supported) ----------------------------------------------------- */
-
-static enum command_result client_getredir_run(struct command_call *call)
-{
-    resp_write_integer(call->reply, -1); /* tracking is off */
-    return COMMAND_DONE;
-}
-
-static enum command_result client_trackinginfo_run(struct command_call *call)
-{
-    resp_write_map(call->reply, call->resp, 3);
-    resp_write_bulk_text(call->reply, "flags");
-    resp_write_set(call->reply, call->resp, 1);
-    resp_write_bulk_text(call->reply, "off");
-    resp_write_bulk_text(call->reply, "redirect");
-    resp_write_integer(call->reply, -1);
-    resp_write_bulk_text(call->reply, "prefixes");
-    resp_write_array(call->reply, 0);
-    return COMMAND_DONE;
-}
-
-static enum command_result client_caching_run(struct command_call *call)
-{
-    return command_fail(call,
-                        "ERR CLIENT CACHING can be called only when the client is in tracking mode "
-                        "with OPTIN or OPTOUT mode enabled");
-}
-
-static enum command_result client_tracking_run(struct command_call *call)
-{
-    static const char *const words[] = {"bcast", "optin", "optout", "noloop"};
-    for (size_t i = 3; i < call->arg_count; i++) {
-        bool is_known = false;
-        for (size_t w = 0; w < sizeof words / sizeof words[0]; w++) {
-            is_known = is_known || bytes_equal_nocase(call->args[i], words[w]);
-        }
-        bool has_value = bytes_equal_nocase(call->args[i], "redirect") ||
-                         bytes_equal_nocase(call->args[i], "prefix");
-        if (!is_known && (!has_value || ++i == call->arg_count)) {
-            return syntax_error(call);
-        }
-    }
-    if (bytes_equal_nocase(call->args[2], "off")) {
-        return ok(call);
-    }
-    if (bytes_equal_nocase(call->args[2], "on")) {
-        return command_fail(call, "ERR client-side caching is not supported: tracking stays off");
-    }
-    return syntax_error(call);
 }
 
 /* ---- other connections ----------------------------------------------------------------------- */

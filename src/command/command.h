@@ -339,6 +339,7 @@ struct command_server {
     const struct command_clients *clients;
     const struct command_admin *admin;
     struct pubsub *pubsub;
+    struct notify *notify;
 };
 
 /* Counts key lookups as Redis does for INFO's keyspace_hits and keyspace_misses. */

@@ -160,7 +160,7 @@ static enum command_result quit_run(struct command_call *call)
     return ok(call);
 }
 
-/* Undoes HELLO, SELECT, CLIENT REPLY, CLIENT SETNAME, MONITOR, MULTI, WATCH and subscriptions. */
+/* Undoes HELLO, SELECT, CLIENT REPLY, SETNAME and TRACKING, MONITOR, MULTI, WATCH and SUBSCRIBE. */
 static enum command_result reset_run(struct command_call *call)
 {
     struct client *c = call->client;
@@ -168,6 +168,7 @@ static enum command_result reset_run(struct command_call *call)
         pubsub_leave(call->server->pubsub, &c->subscriber);
         c->has_subscribed = true;
     }
+    tracker_stop(c->tracker);
     c->resp = 2;
     c->database = 0;
     c->is_silent = false;

@@ -9,6 +9,7 @@ command_lib = static_library(
         'client_commands.c',
         'client_filter.c',
         'client_name.c',
+        'client_tracking.c',
         'cluster.c',
         'collection.c',
         'collection_random.c',
@@ -22,6 +23,7 @@ command_lib = static_library(
         'dump.c',
         'error_counts.c',
         'eval.c',
+        'events.c',
         'expire.c',
         'expiry.c',
         'geo.c',
@@ -74,10 +76,10 @@ command_lib = static_library(
         'zset_range.c',
     ),
     include_directories: root_inc,
-    dependencies: [keyspace_dep, pubsub_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, notify_dep, sandbox_dep, lzf_dep, m_dep],
 )
 command_dep = declare_dependency(
     link_with: command_lib,
     include_directories: root_inc,
-    dependencies: [keyspace_dep, pubsub_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, notify_dep, sandbox_dep, lzf_dep, m_dep],
 )

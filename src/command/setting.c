@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "notify/event.h"
 
 #define VALUE_BYTES 1024u
 #define NUMBER_BYTES 32u
@@ -30,7 +31,7 @@ static void show_silence(const struct command_admin *admin, struct buf *out);
 #define HINT_SAVE "every acknowledged write is on disk already, there is nothing to schedule"
 #define HINT_USERS "passwords and users do not exist yet"
 #define HINT_REPLICAS "a write is acknowledged by a majority of its group's replicas, always"
-#define HINT_EVENTS "keyspace notifications do not exist yet"
+#define HINT_EVENTS "key misses (m) are not announced, because reads are not logged"
 #define HINT_WORK "this server works without it"
 
 /* clang-format off */
@@ -64,6 +65,9 @@ const struct setting setting_table[] = {
     LIVE("latency-monitor-threshold", latency_threshold_ms, 0, INT64_MAX, 0, NULL),
     LIVE("maxclients", max_clients, 1, CLIENTS_MAX, LIMIT_CONNECTIONS,
          "this server takes no more connections than it does now"),
+    {.name = "notify-keyspace-events", .type = SETTING_EVENTS, .change = SETTING_LIVE,
+     .offset = offsetof(struct settings, event_flags), .limit = EVENTS_MISS - 1,
+     .hint = HINT_EVENTS},
     LIVE("slowlog-log-slower-than", slowlog_slower_than_us, -1, INT64_MAX, 0, NULL),
     LIVE("slowlog-max-len", slowlog_max_len, 0, INT64_MAX, 0, NULL),
     LIVE("timeout", client_timeout_s, 0, INT_MAX_32, 0, NULL),
@@ -150,7 +154,6 @@ const struct setting setting_table[] = {
 
     /* Features that are not implemented. */
     FIXED_TEXT("masterauth", "", HINT_USERS),
-    FIXED_TEXT("notify-keyspace-events", "", HINT_EVENTS),
     FIXED_TEXT("requirepass", "", HINT_USERS),
     FIXED_YES_NO("protected-mode", "no", "see --insecure"),
     {.name = NULL},
@@ -249,7 +252,9 @@ static int64_t live_value(const struct setting *s, const struct command_admin *a
 
 void setting_show(const struct setting *s, const struct command_admin *admin, struct buf *out)
 {
-    if (s->change == SETTING_LIVE) {
+    if (s->type == SETTING_EVENTS) {
+        event_flags_append(out, (unsigned)live_value(s, admin));
+    } else if (s->change == SETTING_LIVE) {
         buf_printf(out, "%" PRId64, live_value(s, admin));
     } else if (s->show != NULL) {
         s->show(admin, out);
@@ -354,6 +359,16 @@ static bool parse_choice(const struct setting *s,
     return *out_value >= 0;
 }
 
+static bool parse_events(struct bytes text, int64_t *out_value, char problem[SETTING_PROBLEM_BYTES])
+{
+    unsigned flags = 0;
+    if (!event_flags_parse(text, &flags)) {
+        return fail(problem, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+    }
+    *out_value = flags;
+    return true;
+}
+
 /* Parses text according to the setting's type. For SETTING_TEXT, *out_value is meaningless. */
 static bool parse(const struct setting *s,
                   struct bytes text,
@@ -378,6 +393,8 @@ static bool parse(const struct setting *s,
                    : fail(problem, "argument must be 'yes' or 'no'");
     case SETTING_CHOICE:
         return parse_choice(s, text, out_value, problem);
+    case SETTING_EVENTS:
+        return parse_events(text, out_value, problem);
     }
     unreachable("every type of setting is parsed");
 }

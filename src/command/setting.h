@@ -16,6 +16,7 @@ enum setting_type {
     SETTING_MEMORY, /* a number with an optional unit, such as "64mb" */
     SETTING_YES_NO,
     SETTING_CHOICE, /* one of the words of .choices */
+    SETTING_EVENTS, /* letters for classes of keyspace notifications */
 };
 
 enum setting_change {

@@ -1,6 +1,6 @@
 /*
- * The settings that can change at run time. They apply to this node only and are not saved. There
- * is no change notification, so code reads a field each time it needs it.
+ * The settings that can change at run time. All but event_flags apply to this node only, and none
+ * is saved. There is no change notification, so code reads a field each time it needs it.
  */
 #ifndef COMMAND_SETTINGS_H
 #define COMMAND_SETTINGS_H
@@ -30,6 +30,7 @@ struct settings {
     uint64_t latency_threshold_ms; /* 0 turns latency monitoring off */
     uint64_t client_timeout_s;     /* idle time before a connection is closed; 0 for never */
     uint64_t max_clients;          /* at most LIMIT_CONNECTIONS */
+    uint64_t event_flags;          /* notify-keyspace-events, as in notify/event.h */
     bool is_expiring;              /* background expiry is on (DEBUG SET-ACTIVE-EXPIRE) */
     struct settings_thresholds thresholds;
 };

@@ -24,6 +24,7 @@ enum message_kind {
     MESSAGE_SCRIPTS = 12, /* catalog: a question about scripts or its answer (LEVEL_SCRIPTS) */
     MESSAGE_PUBSUB = 13,  /* pubsub: messages and subscriptions (LEVEL_PUBSUB) */
     MESSAGE_WAITS = 14,   /* wait: registrations and notices (LEVEL_WAITS) */
+    MESSAGE_CHANGES = 15, /* notify: changes of keys for a node without a replica (LEVEL_CHANGES) */
 };
 
 /* A message names its group and both replica ids. Any other replica drops it (MOVE-1). */

@@ -94,7 +94,8 @@ static void write_clients(struct node *node, struct buf *out)
     buf_printf(out, "client_recent_max_input_buffer:%" PRIu64 "\r\n", counts.input_bytes_max);
     buf_printf(out, "client_recent_max_output_buffer:%" PRIu64 "\r\n", counts.output_bytes_max);
     buf_printf(out, "blocked_clients:%" PRIu64 "\r\n", counts.waiting);
-    buf_printf(out, "tracking_clients:0\r\nclients_in_timeout_table:0\r\n");
+    buf_printf(out, "tracking_clients:%" PRIu64 "\r\n", tracking_counts(node->notify).clients);
+    buf_printf(out, "clients_in_timeout_table:0\r\n");
     buf_printf(out, "monitors:%" PRIu64 "\r\n", counts.monitors);
 }
 
@@ -311,6 +312,8 @@ static void write_stats(struct node *node, struct buf *out)
                   pubsub_topic_count(node->pubsub, TOPIC_SHARD_CHANNEL));
     write_counter(out, "latest_fork_usec", 0);
     write_counter(out, "total_forks", 0);
+    write_counter(out, "tracking_total_items", tracking_counts(node->notify).marks);
+    write_counter(out, "tracking_total_prefixes", tracking_counts(node->notify).prefixes);
     write_counter(out, "total_error_replies", stats->commands_failed);
     stats_each(stats, write_counter, skip_stage, out);
 }

@@ -21,6 +21,7 @@ node_lib = static_library(
         'node_level.c',
         'node_members.c',
         'node_message.c',
+        'node_notify.c',
         'node_pubsub.c',
         'node_reclaim.c',
         'node_start.c',

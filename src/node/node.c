@@ -56,6 +56,7 @@ static void close_all(struct node *node)
     catalog_stop(node->catalog);
     pubsub_stop(node->pubsub);
     waits_stop(node->waits);
+    notify_stop(node->notify);
     router_stop(node->router);
     server_close_all(&node->server);
     peers_close(node->peers, on_peers_closed, node);
@@ -168,6 +169,7 @@ static void turn(void *owner)
         store_flush(&node->store);
     }
     router_flush_replies(node->router);
+    notify_flush(node->notify);
     pubsub_flush(node->pubsub);
     peers_flush(node->peers);
     server_set_memory_below(&node->server, memory_below_router(node));
@@ -350,6 +352,8 @@ static void create_router(struct node *node)
         .group_count = node->identity.groups,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
+        .wrote = node_notify_write,
+        .owner = node,
     };
     node->router = router_create(node->env, node->peers, &node->stats, &options);
 }
@@ -398,6 +402,7 @@ static enum status start_server(struct node *node, struct error *error)
         .owner = node,
         .admin = &node->admin,
         .pubsub = node->pubsub,
+        .notify = node->notify,
     };
     server_init(&node->server, node->env, node->router, &node->stats, &options, &facts);
     server_set_level(&node->server, node->level, node_level_newest(node));
@@ -434,6 +439,7 @@ static enum status open_all(struct node *node, struct error *error)
     create_catalog(node);
     node_pubsub_create(node);
     node_waits_create(node);
+    node_notify_create(node);
     s = start_server(node, error);
     return s == STATUS_OK ? peers_start(node->peers, error) : s;
 }
@@ -498,6 +504,7 @@ void node_destroy(struct node *node)
         server_deinit(&node->server);
     }
     catalog_destroy(node->catalog);
+    notify_destroy(node->notify);
     pubsub_destroy(node->pubsub);
     node_waits_destroy(node);
     scripts_deinit(&node->scripts);

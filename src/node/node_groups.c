@@ -382,6 +382,8 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return receive_snapshot(node, from, message);
     case MESSAGE_SCRIPTS:
         return catalog_received(node->catalog, from, message);
+    case MESSAGE_CHANGES:
+        return notify_received(node->notify, from, message);
     case MESSAGE_BOOTSTRAP:
     case MESSAGE_PUBSUB:
     case MESSAGE_WAITS:
@@ -439,6 +441,7 @@ static void on_disconnected(void *owner, uint32_t number)
     router_disconnected(node->router, number);
     pubsub_disconnected(node->pubsub, number);
     waits_disconnected(node->waits, number);
+    notify_disconnected(node->notify, number);
     node_fact_disconnect(&node->facts[number - 1]);
     if (node->snapshots != NULL) {
         snapshots_disconnected(node->snapshots, number);

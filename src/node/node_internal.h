@@ -213,6 +213,7 @@ struct node {
     struct pubsub *pubsub;
     struct waits *waits;
     struct buf filled_name; /* scratch */
+    struct notify *notify;
     struct server server;
     struct announcement announcement;
 
@@ -360,5 +361,10 @@ void node_waits_flush(struct node *node);
 /* node_pubsub.c */
 void node_pubsub_create(struct node *node);
 void node_pubsub_connected(struct node *node, const struct peer_hello *hello);
+bool node_pubsub_has_room(void *owner, uint32_t number, bool is_late);
+
+/* node_notify.c */
+void node_notify_create(struct node *node);
+void node_notify_write(void *owner, uint32_t writer, uint32_t group, uint64_t sequence);
 
 #endif

@@ -7,7 +7,7 @@
  * No publisher waits for a late node, so its queue would grow until this node is over its memory
  * budget and stops all clients. All late nodes together get a quarter of that budget.
  */
-static bool has_room(void *owner, uint32_t number, bool is_late)
+bool node_pubsub_has_room(void *owner, uint32_t number, bool is_late)
 {
     const struct node *node = owner;
     uint64_t queued = peers_queued_bytes(node->peers, number, PEER_BULK);
@@ -34,7 +34,8 @@ void node_pubsub_create(struct node *node)
         .start_number = node->identity.start_number,
         .timeout_ms = router_request_timeout_ms(node->router),
         .hash_seed = get_u64_le(node->identity.node),
-        .has_room = has_room,
+        .event_flags = &node->settings.event_flags,
+        .has_room = node_pubsub_has_room,
         .send = send_to,
         .owner = node,
     };

@@ -41,6 +41,9 @@ struct router_options {
     uint32_t group_count;              /* groups 1 … group_count hold the slots, 0 the metadata */
     const struct router_group *groups; /* [0 … group_count]; must outlive the router */
     uint32_t request_timeout_ms;       /* 0 selects the default */
+    /* This reports the sequence of each write whose stream has a `writer`. */
+    void (*wrote)(void *owner, uint32_t writer, uint32_t group, uint64_t sequence);
+    void *owner;
 };
 
 /* A stream keeps one connection's commands in order. The caller owns it. */
@@ -52,6 +55,7 @@ struct router_stream {
     uint32_t reads_max;     /* most reads in the next run */
     bool is_paused;         /* no run of reads starts */
     bool is_dropped;        /* nothing starts any more; other rooms may read this field */
+    uint32_t writer;        /* The owner may set this; see router_options.wrote. */
 };
 void router_stream_init(struct router_stream *stream);
 
@@ -79,6 +83,8 @@ struct router_request {
     void (*done)(struct router_request *r);
     /* Set before done(): */
     enum router_outcome outcome;
+    /* A read that one shard of this node has answered has seen this entry. Others leave it. */
+    uint64_t read_index;
     /* private */
     struct list link;          /* in stream->queue, or in router.finished, or unlinked */
     struct list deadline_link; /* in router.deadlines, once its run has started */

@@ -348,6 +348,9 @@ static void on_shard_done(struct shard_request *shard, enum shard_verdict verdic
         struct router_batch *b = t->batch;
         ensure(b->state == BATCH_STATE_LOCAL && b->in_shard > 0);
         b->in_shard--;
+        if (verdict == SHARD_DONE && !t->is_write && t->request->task->next_part == NULL) {
+            t->request->read_index = shard->index;
+        }
         judge(r, t, verdict, replica_node(replica_leader(b->route->where->replica)));
         router_batch_settle(r, b);
     }

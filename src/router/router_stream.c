@@ -15,6 +15,7 @@ void router_stream_init(struct router_stream *stream)
     stream->reads_max = ROUTER_RUN_READS_FIRST;
     stream->is_paused = false;
     stream->is_dropped = false;
+    stream->writer = 0;
 }
 
 static struct router_request *first_of(const struct router_stream *stream)
@@ -73,6 +74,10 @@ static void open_write(struct router_task *t)
 {
     t->sequence = ++t->route->sequence_last;
     list_append(&t->route->open, &t->open_link);
+    if (t->request->stream->writer != 0) {
+        const struct router_options *o = &t->router->options;
+        o->wrote(o->owner, t->request->stream->writer, t->route->group, t->sequence);
+    }
 }
 
 /* The write is answered or given up, so the acked watermark may pass it (DUP-3). */

@@ -64,6 +64,7 @@ struct server {
     unsigned level;        /* see server_set_level */
     unsigned level_possible;
     bool awaits_links;      /* A command has waited for a majority of the nodes. */
+    bool awaits_changes;    /* A command has waited until the changes of all groups arrive. */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct env_timer over_budget_timer;
     struct env_timer stop_timer;

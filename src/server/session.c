@@ -90,7 +90,8 @@ void session_count_memory(struct session *session)
     uint64_t now = session->input.memory + session->output.memory + session->reply_bytes +
                    session->sending_bytes + session->note_bytes + session->pubsub.held_bytes +
                    session->request_count * REQUEST_BYTES + resp_parser_memory(&session->parser) +
-                   session_multi_memory(&session->multi) + session_block_memory(session);
+                   session_multi_memory(&session->multi) + session_block_memory(session) +
+                   tracker_held_bytes(session->client.tracker);
     session->server->memory += now - session->memory;
     session->memory = now;
 }
@@ -132,6 +133,8 @@ void session_close(struct session *session)
         output_clear(&session->output);
         session_monitor_stop(session);
         pubsub_leave(session->server->facts.pubsub, &session->client.subscriber);
+        tracker_destroy(session->client.tracker);
+        session->client.tracker = NULL;
         session_multi_forget(session);
         session_wake(session);
         session_count_memory(session);

@@ -22,7 +22,8 @@ struct session_request {
     struct session_watch *watch; /* the request's WATCH, or NULL */
     struct pubsub_waiter waiter;
     uint64_t published_cost;
-    uint64_t held_bytes; /* of messages that wait behind the unfinished reply */
+    uint64_t held_bytes;   /* of messages that wait behind the unfinished reply */
+    uint64_t tracked_read; /* its number at the client's tracker, or 0 */
     uint64_t started_us;
     bool is_done;
     bool is_silent;      /* the reply is dropped because of CLIENT REPLY */

@@ -1,6 +1,7 @@
 /* This file parses a connection's input and starts its commands, unless they have to wait. */
 #include "base/assert.h"
 #include "command/admin.h"
+#include "command/client_tracking.h"
 #include "command/pubsub.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
@@ -67,6 +68,9 @@ static void mind_client(struct session_request *r, bool was_monitor)
     r->is_silent = session->client.is_silent || session->client.is_skipping;
     session->client.is_skipping = session->client.will_skip;
     session->client.will_skip = false;
+    if (session->client.tracker != NULL) {
+        session_tracking_mind(r);
+    }
 }
 
 void session_run_handler(struct session *session,
@@ -249,6 +253,9 @@ static bool start(struct session_request *r,
     }
     r->command = command;
     take_note(r, args, command_own_arg_count(command, arg_count));
+    if (tracker_has(session->client.tracker, TRACKING_ON)) {
+        session_tracking_read(r, &(struct txn_command){command, args, arg_count, 0}, 1);
+    }
     if (command->policy != COMMAND_LOCAL) {
         submit(r, command, args, arg_count);
     } else if (!run_local(r, command, args, arg_count)) {
@@ -326,14 +333,15 @@ static bool run_command(struct session *session, const struct bytes *args, size_
     }
     struct session_request *r = session_request_create(session);
     const struct command *command = command_resolve(args, arg_count, &r->reply);
+    bool listens = command != NULL && command_listens(command, args, arg_count);
     session->pubsub.awaits_place = false;
     if ((needs_place(session, command) && session_pubsub_awaits_place(session)) ||
-        (command != NULL && session_level_awaits(session, command))) {
+        (command != NULL && session_level_awaits(session, command, listens))) {
         session_request_release(r);
         return false;
     }
     if (command == NULL || !command_fits_subscriber(command, &session->client, &r->reply) ||
-        !server_level_permits(session->server, command, &r->reply)) {
+        !server_level_permits(session->server, command, listens, &r->reply)) {
         return reject(r, args, arg_count);
     }
     session->client.last_command = command;

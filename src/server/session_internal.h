@@ -45,12 +45,15 @@ void session_block_deinit(struct session *session);
 
 /* session_level.c */
 /* Returns true if the command has to wait for its level, and must be run again. */
-bool session_level_awaits(struct session *session, const struct command *command);
+bool session_level_awaits(struct session *session, const struct command *command, bool listens);
 void session_level_end_wait(struct session *session);
-/* Lets the waiting commands try again if the node has just been linked to a majority. */
+/* Lets the waiting commands try again if the node has just got its majority, or its changes. */
 void server_mind_links(struct server *s);
-/* If the command lacks its level or its majority, writes the error reply and returns false. */
-bool server_level_permits(const struct server *s, const struct command *command, struct buf *reply);
+/* If the command lacks what it may wait for, writes the error reply and returns false. */
+bool server_level_permits(const struct server *s,
+                          const struct command *command,
+                          bool listens,
+                          struct buf *reply);
 
 /* session_prepare.c */
 void session_prepare_deinit(struct session *session);
@@ -79,6 +82,14 @@ void session_pubsub_note(struct session_request *r);
 void session_pubsub_finish(struct session_request *r);
 /* Ends the turn. This may close the connection. */
 void session_pubsub_flush(struct session *session);
+
+/* session_tracking.c */
+/* Call this before the commands of a request start, if the client has tracking on. */
+void session_tracking_read(struct session_request *r,
+                           const struct txn_command *commands,
+                           size_t count);
+/* Call this once for each command of a client that has a tracker, after it has started. */
+void session_tracking_mind(struct session_request *r);
 
 /* session_reply.c */
 static inline struct session_request *session_request_of(struct list *link)

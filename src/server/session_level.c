@@ -2,7 +2,8 @@
  * A node takes connections before it has confirmed the cluster's level (base/level.h), and no group
  * may see a command of a higher level. Such a command waits in its connection's input, for at most
  * the request timeout. It is refused at once only if an older build holds the level back. In the
- * same way, publishing and subscribing wait until the node is linked to a majority (PUBSUB-2).
+ * same way, publishing and subscribing wait until the node is linked to a majority (PUBSUB-2), and
+ * a command that listens to changes until those of all groups arrive (NOTIFY-2).
  */
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
@@ -38,12 +39,21 @@ void server_mind_links(struct server *s)
         s->awaits_links = false;
         try_all_again(s);
     }
+    if (s->awaits_changes && notify_is_ready(s->facts.notify)) {
+        s->awaits_changes = false;
+        try_all_again(s);
+    }
 }
 
 static bool lacks_links(const struct server *s, const struct command *command)
 {
     return (command->flags & COMMAND_LINKED) != 0 && command->level <= s->level &&
            !pubsub_has_majority(s->facts.pubsub);
+}
+
+static bool lacks_changes(const struct server *s, const struct command *command, bool listens)
+{
+    return listens && command->level <= s->level && !notify_ask(s->facts.notify);
 }
 
 static void level_due(struct env_timer *timer)
@@ -53,14 +63,17 @@ static void level_due(struct env_timer *timer)
     session_mark_dirty(session);
 }
 
-bool session_level_awaits(struct session *session, const struct command *command)
+bool session_level_awaits(struct session *session, const struct command *command, bool listens)
 {
     struct server *s = session->server;
     bool lacks_level = command->level > s->level && command->level <= s->level_possible;
-    if (!(lacks_level || lacks_links(s, command)) || session->level_wait == LEVEL_WAIT_EXPIRED) {
+    bool is_unlinked = lacks_links(s, command);
+    bool is_deaf = lacks_changes(s, command, listens);
+    if (!(lacks_level || is_unlinked || is_deaf) || session->level_wait == LEVEL_WAIT_EXPIRED) {
         return false;
     }
-    s->awaits_links = s->awaits_links || !lacks_level;
+    s->awaits_links = s->awaits_links || is_unlinked;
+    s->awaits_changes = s->awaits_changes || is_deaf;
     if (session->level_wait == LEVEL_WAIT_NONE) {
         session->level_timer.cb = level_due;
         env_timer_start(s->env, &session->level_timer, router_request_timeout_ms(s->router));
@@ -77,7 +90,10 @@ void session_level_end_wait(struct session *session)
     }
 }
 
-bool server_level_permits(const struct server *s, const struct command *command, struct buf *reply)
+bool server_level_permits(const struct server *s,
+                          const struct command *command,
+                          bool listens,
+                          struct buf *reply)
 {
     if (command->level > s->level && command->level <= s->level_possible) {
         resp_write_errorf(reply,
@@ -89,6 +105,12 @@ bool server_level_permits(const struct server *s, const struct command *command,
     if (lacks_links(s, command)) {
         resp_write_error(reply,
                          "CLUSTERDOWN this node does not reach a majority of the nodes; the "
+                         "command was not executed");
+        return false;
+    }
+    if (lacks_changes(s, command, listens)) {
+        resp_write_error(reply,
+                         "CLUSTERDOWN this node does not reach a replica of each group; the "
                          "command was not executed");
         return false;
     }

@@ -37,6 +37,7 @@ struct session_request *session_request_create(struct session *session)
     r->exec = NULL;
     r->watch = NULL;
     r->held_bytes = 0;
+    r->tracked_read = 0;
     r->started_us = session->taken_us;
     list_append(&session->requests, &r->link);
     session->request_count++;
@@ -69,6 +70,9 @@ void session_request_release(struct session_request *r)
         session->pubsub.confirmation = NULL;
     }
     list_remove(&r->link);
+    if (r->tracked_read != 0 && session->client.tracker != NULL) {
+        tracker_end_read(session->client.tracker, r->tracked_read, r->route.read_index);
+    }
     drop_transaction(r);
     if (s->free_request_count >= FREE_REQUESTS_MAX) {
         session_request_destroy(r);

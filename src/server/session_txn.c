@@ -422,6 +422,9 @@ enum session_multi_next session_exec_start(struct session_request *r)
         /* The connection was a monitor, and these lines overflowed its output. */
         return SESSION_MULTI_ANSWERED;
     }
+    if (tracker_has(session->client.tracker, TRACKING_ON)) {
+        session_tracking_read(r, e->commands, e->count);
+    }
     bool needs_watches = e->watches.count > 0;
     if (e->keyed == 0 && !needs_watches) {
         write_outcome(e, TXN_COMMITTED);

@@ -15,6 +15,7 @@ shard_lib = static_library(
         'shard_ahead.c',
         'shard_apply.c',
         'shard_audit.c',
+        'shard_changes.c',
         'shard_chores.c',
         'shard_copy.c',
         'shard_exec.c',

@@ -99,6 +99,7 @@ static bool repeat_writes(struct shard *s, const struct script_outcome *o)
     exec_init(&e, &s->write_set.base, o->work.time_ms, o->seed);
     s->write_set.now_ms = o->work.time_ms;
     s->write_set.says_due = true;
+    shard_changes_origin(s, &o->request);
     bool is_done = exec_run(s, &e, &o->work);
     exec_deinit(&e);
     return is_done;

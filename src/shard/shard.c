@@ -77,6 +77,7 @@ struct shard *shard_create(struct env *env,
     omap_init(&s->stock.missed);
     omap_init(&s->stock.fetching);
     write_set_init(&s->write_set, &s->apply_view.base);
+    shard_changes_init(s);
     buf_init(&s->scratch_reply, SIZE_MAX / 2);
     return s;
 }
@@ -126,6 +127,7 @@ void shard_destroy(struct shard *s)
     shard_reads_deinit(s);
     shard_stock_deinit(s);
     lock_queue_deinit(s);
+    shard_changes_deinit(s);
     client_sessions_destroy(s->client_sessions);
     participant_destroy(s->participant);
     deletions_destroy(s->deletions);

@@ -16,6 +16,7 @@
 #include "consensus/replica.h"
 #include "env/env.h"
 #include "keyspace/view_local.h"
+#include "notify/changes.h"
 #include "shard/client_sessions.h"
 #include "shard/entry.h"
 #include "shard/txn_record.h"
@@ -151,6 +152,12 @@ void shard_submit(struct shard *s, struct shard_request *r);
  * submitting a read with may_follow.
  */
 bool shard_can_follow(const struct shard *s);
+
+/*
+ * Makes the shard add the changes of keys to `out` as it applies them, or stop that for NULL. The
+ * buffer must stay valid as long as the shard applies entries.
+ */
+void shard_watch(struct shard *s, struct changes *out);
 
 /* Stops all timers of the shard for good. */
 void shard_stop(struct shard *s);

@@ -99,6 +99,7 @@ static enum status run(struct shard *s,
     uint64_t own = (uint64_t)s->progress.commands << 32;
     view_local_begin(v, &space, s->time_ms, 0);
     v->execution.extent_next.serial = own;
+    shard_changes_begin(s, command);
     if (command->id == COMMAND_ID_LEVEL) {
         shard_level_apply(s, reply);
         return STATUS_OK;
@@ -117,7 +118,7 @@ static enum status run(struct shard *s,
     }
     struct command_call call = shard_call(s, command, c, &v->base, reply);
     call.seed = s->progress.seed + own;
-    enum command_result result = command->handler(&call);
+    enum command_result result = command_run_named(&call);
     return result == COMMAND_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
 
@@ -464,6 +465,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
         return status;
     }
     s->progress.seed = reader.header.seed;
+    s->changes.direct.index = index;
     s->stamp_ms = reader.header.stamp_ms;
     shard_advance_time(s, s->stamp_ms);
     struct proposal *p = find_proposal(s, index);

@@ -55,7 +55,7 @@ static enum command_result run_one(struct shard *s,
         return COMMAND_NOT_CACHED;
     }
     view_select(e->view, c->database);
-    return command->handler(&call);
+    return command_run_named(&call);
 }
 
 bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)

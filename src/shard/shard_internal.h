@@ -2,6 +2,7 @@
 #ifndef SHARD_SHARD_INTERNAL_H
 #define SHARD_SHARD_INTERNAL_H
 
+#include "command/events.h"
 #include "keyspace/write_set.h"
 #include "shard/participant.h"
 #include "shard/reservations.h"
@@ -203,6 +204,15 @@ struct stock_fetch {
     struct omap missed;   /* for the next one */
 };
 
+/* Holds the changes of keys that are still to be reported (shard_changes.c). */
+struct shard_changes {
+    struct changes *out;         /* NULL while nobody listens */
+    struct event_namer direct;   /* observes apply_view, and adds to `out` */
+    struct event_namer deferred; /* observes the write set, and adds to `pending` */
+    struct changes pending;
+    struct omap prepared; /* transaction id → the records of its changes */
+};
+
 struct shard {
     struct env *env;
     struct store *store;
@@ -271,6 +281,7 @@ struct shard {
     struct chores chores;
     struct follow follow;
     struct stock_fetch stock;
+    struct shard_changes changes;
 
     /* These fields drive the resumption of apply, and active expiry. */
     struct env_timer resume_timer; /* runs while apply waits for the store to catch up */
@@ -333,6 +344,13 @@ uint64_t shard_gather_own(struct shard *s,
                           size_t count);
 /* Does the same for a SCRIPTED, whose commands write about rows_bytes. */
 uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t rows_bytes);
+
+/* ---- shard_changes.c ------------------------------------------------------------------------- */
+
+void shard_changes_init(struct shard *s);
+void shard_changes_deinit(struct shard *s);
+/* Says that the state has been replaced. */
+void shard_changes_lose(struct shard *s);
 
 /* ---- shard_space.c --------------------------------------------------------------------------- */
 

@@ -392,6 +392,7 @@ enum status shard_restore(void *owner,
     }
     shard_apply_cancel(s);
     shard_walk_end(s);
+    shard_changes_lose(s);
     s->progress = (struct progress){.is_inside = to.row.is_inside, .commands = to.row.commands};
     client_sessions_destroy(s->client_sessions);
     s->client_sessions = to.client_sessions;

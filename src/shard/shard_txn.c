@@ -236,6 +236,7 @@ void shard_txn_begin_view(struct shard *s)
 enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
 {
     s->apply_view.notes_absent = s->level >= LEVEL_DELETIONS;
+    s->apply_view.base.observer = NULL; /* The commands have named these changes already. */
     enum status status = effects != NULL ? effects_apply(*effects, &s->apply_view.base)
                                          : write_set_commit(&s->write_set);
     s->apply_view.notes_absent = false;
@@ -245,6 +246,9 @@ enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
     }
     status = status == STATUS_OK ? STATUS_OK : shard_apply_stopped(s);
     ensure(status != STATUS_NOT_CACHED); /* All keys are cached or kept. */
+    if (status == STATUS_OK && effects == NULL) {
+        shard_changes_commit(s);
+    }
     return status;
 }
 
@@ -493,6 +497,7 @@ static enum status record_yes(struct shard *s,
         return shard_apply_stopped(s);
     }
     set_since(s, &v->work->id);
+    shard_changes_prepare(s, v->work);
     participant_vote_row(s->participant, &v->work->id, row);
     return STATUS_OK;
 }
@@ -641,6 +646,9 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
     s->apply_view.has_lock = NULL; /* The transaction holds these locks itself. */
     enum status status = shard_txn_do_effects(s, &record.effects);
     s->apply_view.has_lock = shard_has_lock;
+    if (status == STATUS_OK) {
+        shard_changes_release(s, id, record.effects);
+    }
     return status;
 }
 
@@ -649,6 +657,7 @@ static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
     uint8_t key[SINCE_KEY_BYTES];
     participant_settle(s->participant, id, is_commit);
     omap_remove(&s->prepared_since, since_key(id, key));
+    shard_changes_forget(s, id);
     s->lock_queue.has_changed = true;
 }
 

@@ -112,4 +112,17 @@ static inline struct bytes exec_error(const struct exec *e)
 /* Writes the answer as one RESP bulk. */
 void exec_answer(struct buf *reply, const struct txn_answer *answer);
 
+/* ---- shard_changes.c ------------------------------------------------------------------------- */
+
+/* Call this before each run of a logged command. */
+void shard_changes_begin(struct shard *s, const struct command *command);
+/* Says which request makes the following changes, if not that of the command. */
+void shard_changes_origin(struct shard *s, const struct request_id *id);
+/* Reports the changes of the write set, which has been committed. */
+void shard_changes_commit(struct shard *s);
+/* These keep the changes of a yes vote, report them at COMMIT, and free them at either outcome. */
+void shard_changes_prepare(struct shard *s, const struct txn_work *work);
+void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects);
+void shard_changes_forget(struct shard *s, const struct txn_id *id);
+
 #endif

@@ -510,6 +510,7 @@ static void start(struct txn *t, struct router_stream *stream)
 {
     t->charged = sizeof *t + plan_bytes(&t->plan);
     t->m->memory += t->charged;
+    t->writer = stream->writer;
     bool is_watch_of_one = t->plan.way == TXN_WAY_WATCH && t->plan.group_count == 1;
     if (t->plan.way == TXN_WAY_ONE || is_watch_of_one) {
         txn_read_one(t, stream);

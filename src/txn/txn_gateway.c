@@ -11,6 +11,7 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "command/events.h"
 #include "keyspace/write_set.h"
 #include "protocol/resp_writer.h"
 #include "txn/txn_internal.h"
@@ -87,7 +88,7 @@ static bool writes_fit(const struct view *view)
 
 static enum command_result run_for_script(struct script_runner *runner, struct command_call *call)
 {
-    enum command_result result = call->command->handler(call);
+    enum command_result result = command_run_named(call);
     (void)runner;
     return writes_fit(call->view) ? result : COMMAND_NOT_CACHED;
 }
@@ -115,7 +116,7 @@ static bool run_one(struct txn *t,
         .level = txn_has_level(t->m, LEVEL_PAGES) ? *t->m->options.level : LEVEL_PAGES,
     };
     view_select(view, c->database);
-    enum command_result result = call.command->handler(&call);
+    enum command_result result = command_run_named(&call);
     return result == COMMAND_ERROR;
 }
 
@@ -180,6 +181,24 @@ static bool keep_effect(void *ctx, const struct effect *e)
     }
     t->has_effects = true;
     return effect_write(&t->recorded.base, &group->body, e);
+}
+
+/* Replicas see only rows, so they are told the events. Without any, they report a gap. */
+static bool keep_events(struct txn *t, const struct changes *events)
+{
+    struct bytes rest = events->has_gap ? (struct bytes){0} : buf_bytes(&events->records);
+    for (struct key_change c; t->has_effects && change_take(&rest, &c);) {
+        struct effect e = {
+            .kind = EFFECT_EVENT,
+            .database = c.database,
+            .key = c.key,
+            .event = (uint8_t)c.event,
+        };
+        if (!view_spend(&t->recorded.base, WORK_SEEK + c.key.size) || !keep_effect(t, &e)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Collects the names of the keys that the client watches. */
@@ -273,6 +292,8 @@ static void run(void *ctx)
     struct txn *t = ctx;
     const struct txn_options *o = &t->m->options;
     struct write_set write_set;
+    struct changes events;
+    struct event_namer namer;
     struct execution execution = {
         .extent_next.origin = EXTENT_ORIGIN_GATEWAY | (uint64_t)o->node << 32 | o->start_number,
         .extent_next.serial = t->m->runs++ * RUN_EXTENTS,
@@ -296,13 +317,18 @@ static void run(void *ctx)
     write_set_init(&write_set, &t->recorded.base);
     write_set.now_ms = t->recorded.now_ms;
     write_set.says_due = true;
+    changes_init(&events);
+    event_namer_init(&namer, &events);
+    write_set.base.observer = txn_has_level(t->m, LEVEL_CHANGES) ? &namer.observer : NULL;
     t->fits =
         !t->recorded.is_damaged && run_commands(t, &write_set) && view_spend(&write_set.base, 0);
     t->has_effects = false;
     if (t->fits && !t->recorded.has_missed) {
         add_all_compares(t);
-        t->fits = t->has_error || write_set_each_effect(&write_set, keep_effect, t);
+        t->fits = t->has_error ||
+                  (write_set_each_effect(&write_set, keep_effect, t) && keep_events(t, &events));
     }
+    changes_deinit(&events);
     write_set_deinit(&write_set);
     t->recorded.base.execution = NULL;
 }

@@ -228,6 +228,7 @@ struct txn {
     bool is_barrier_up;
     bool is_strict;
     uint8_t resp;
+    uint32_t writer; /* of the client's stream */
     struct router_request barrier;
     struct list joined;    /* for SCRIPT: the later txns that its request in flight includes */
     struct list join_link; /* in that list of an earlier txn */

@@ -142,6 +142,7 @@ static void part_send(struct txn_part *part, enum part_phase phase)
         argument = buf_bytes(scratch);
     }
     uint8_t resp = attempt->txn != NULL ? attempt->txn->resp : 2;
+    part->exchange.stream.writer = attempt->txn != NULL ? attempt->txn->writer : 0;
     txn_exchange_start(&part->exchange, phases[phase].command, part->group, resp, argument, NULL);
 }
 

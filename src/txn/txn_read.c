@@ -506,6 +506,7 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
         append_work(t, group, true, argument);
     }
     t->readings[0].exchange.done = on_one;
+    t->readings[0].exchange.stream.writer = t->writer;
     t->reads_busy = 1;
     txn_exchange_start(&t->readings[0].exchange,
                        command,

@@ -221,7 +221,6 @@ def meant_to_differ(g):
     """What belongs to Raft here, or does not exist: each must come often enough to be seen."""
     return g.pick(
         [
-            Step([[b"CLIENT", b"TRACKING", b"ON"], [b"CLIENT", b"TRACKING", b"OFF"]]),
             [b"REPLICAOF", b"NO", b"ONE"],
             [b"LATENCY", b"HISTOGRAM", b"nosuch"],
             [b"DEBUG", b"JMAP"],

@@ -52,6 +52,7 @@ unit_tests = {
     'data': ['row', 'slot'],
     'pubsub': ['pubsub', 'pubsub_random'],
     'wait': ['waits'],
+    'notify': ['feeds', 'trackers'],
     'sandbox': [
         'bounds',
         'functions',
@@ -83,6 +84,7 @@ unit_tests = {
         'connection',
         'dump',
         'error_counts',
+        'events',
         'expire',
         'expiry',
         'geo',
@@ -119,6 +121,7 @@ unit_tests = {
         'shard_active',
         'shard_apply',
         'shard_bands',
+        'shard_changes',
         'shard_exec',
         'shard_expiry',
         'shard_follow',

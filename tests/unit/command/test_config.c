@@ -145,8 +145,9 @@ TEST(set_what_is_fixed)
         {"CONFIG SET maxmemory-policy allkeys-lru",
          FAILED("maxmemory-policy") "nothing is ever evicted: data is kept on disk, see "
                                     "--cache-memory\r\n"},
-        {"CONFIG SET notify-keyspace-events KEA",
-         FAILED("notify-keyspace-events") "keyspace notifications do not exist yet\r\n"},
+        {"CONFIG SET notify-keyspace-events KEm",
+         FAILED("notify-keyspace-events") "key misses (m) are not announced, because reads are not "
+                                          "logged\r\n"},
         {"CONFIG SET appendonly no",
          FAILED("appendonly") "every acknowledged write is logged and synced, always\r\n"},
         {"CONFIG SET requirepass secret",

@@ -261,8 +261,6 @@ TEST(tracking_is_off)
         {"CLIENT TRACKING off", "+OK\r\n"},
         {"CLIENT TRACKING x", "-ERR syntax error\r\n"},
         {"CLIENT TRACKING on PREFIX", "-ERR syntax error\r\n"},
-        {"CLIENT TRACKING on BCAST PREFIX a",
-         "-ERR client-side caching is not supported: tracking stays off\r\n"},
         {"CLIENT CACHING yes",
          "-ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "
          "OPTOUT mode enabled\r\n"},

@@ -1,0 +1,27 @@
+/*
+ * A namer observes a view, and turns what each command does to keys into the events of Redis. The
+ * handlers know nothing of it, so none can change a key unnoticed (NOTIFY-1).
+ */
+#ifndef COMMAND_EVENTS_H
+#define COMMAND_EVENTS_H
+
+#include "command/command.h"
+#include "notify/changes.h"
+
+struct event_namer {
+    struct view_observer observer; /* The owner puts this into the view. */
+    struct changes *out;
+    uint64_t index; /* These two are copied into each change. */
+    uint64_t origin;
+    /* private */
+    const struct command_call *call; /* NULL between commands */
+    bool has_emptied;                /* A move has taken the last element of its source. */
+};
+
+void event_namer_init(struct event_namer *n, struct changes *out);
+/* Runs the handler of a call whose view may have a namer as its observer. */
+enum command_result command_run_named(struct command_call *call);
+/* Returns false for a write whose changes would invalidate, but reach no subscriber. */
+bool command_has_events(const struct command *command);
+
+#endif

@@ -1,0 +1,182 @@
+/*
+ * A mark says that a client may have cached a key. It is made before the read starts, so that no
+ * change can slip in between (NOTIFY-4), and goes with the invalidation.
+ */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "notify/notify_internal.h"
+#include "protocol/resp_writer.h"
+
+/* A tick frees at most this many void marks. */
+#define SWEEP_MARKS 8192u
+/* Each new mark frees this many, newest first, so that short-lived clients pile none up on a key.
+ */
+#define SWEEP_MARKS_EACH 2u
+
+/* This is the value of a row in tracking.marks, whose key is size, key and client id. */
+struct mark {
+    struct list age_link;
+    struct list owner_link; /* in tracker.marks, or in tracking.void_marks */
+    struct list fresh_link;
+    struct bytes name; /* the key of the row */
+    uint64_t client_id;
+    uint64_t read;    /* the read that has made it */
+    uint64_t seen;    /* That read has seen the entries up to this one. */
+    uint64_t changed; /* the last entry that has changed the key while the mark was fresh */
+};
+
+static struct mark *mark_of(const struct omap_item *item)
+{
+    return (struct mark *)(void *)item->value->data;
+}
+
+static struct bytes key_of(const struct mark *m)
+{
+    return bytes_of(m->name.data + sizeof(uint32_t), get_u32_le(m->name.data));
+}
+
+/* The size comes first, so the marks of a key are adjacent. */
+static struct bytes name_of(struct tracking *k, struct bytes key, uint64_t client_id)
+{
+    uint8_t number[sizeof client_id];
+    buf_clear(&k->name, NOTIFY_BYTES_KEPT);
+    put_u32_le(number, (uint32_t)key.size);
+    buf_append(&k->name, number, sizeof(uint32_t));
+    buf_append_bytes(&k->name, key);
+    put_u64_be(number, client_id);
+    buf_append(&k->name, number, sizeof number);
+    return buf_bytes(&k->name);
+}
+
+/* Returns NULL if the mark is void. */
+static struct tracker *tracker_of(const struct tracking *k, const struct mark *m)
+{
+    struct tracker *t = tracker_find(k, m->client_id);
+    return t != NULL && m->read >= t->marks_from ? t : NULL;
+}
+
+/* Frees the mark, and invalidates its key unless it is void. */
+static void remove_mark(struct notify *n, struct mark *m)
+{
+    struct tracking *k = &n->tracking;
+    struct tracker *t = tracker_of(k, m);
+    if (t != NULL) {
+        resp_write_bulk(&k->keys, key_of(m));
+        tracker_invalidate(t, buf_bytes(&k->keys), 1);
+        buf_clear(&k->keys, NOTIFY_BYTES_KEPT);
+    }
+    n->steps += NOTIFY_MARK_STEPS;
+    k->mark_key_bytes -= key_of(m).size;
+    list_remove(&m->age_link);
+    list_remove(&m->fresh_link);
+    list_remove(&m->owner_link);
+    omap_remove(&k->marks, name_of(k, key_of(m), m->client_id));
+}
+
+static void sweep(struct notify *n, unsigned most)
+{
+    const struct list *marks = &n->tracking.void_marks;
+    for (unsigned i = 0; i < most && !list_is_empty(marks); i++) {
+        remove_mark(n, container_of(marks->prev, struct mark, owner_link));
+    }
+}
+
+static struct mark *add_mark(struct notify *n, struct bytes key, uint64_t client_id)
+{
+    struct tracking *k = &n->tracking;
+    struct omap_item item;
+    sweep(n, SWEEP_MARKS_EACH);
+    while (k->marks.count >= LIMIT_TRACKED_KEYS ||
+           k->mark_key_bytes + key.size > LIMIT_TRACKED_KEYS_BYTES) {
+        remove_mark(n, container_of(k->marks_by_age.next, struct mark, age_link));
+    }
+    struct bytes name = name_of(k, key, client_id);
+    omap_put(&k->marks, name, blob_create(sizeof(struct mark)));
+    bool is_there = omap_get(&k->marks, name, &item);
+    ensure(is_there);
+    struct mark *m = mark_of(&item);
+    *m = (struct mark){.name = item.key, .client_id = client_id};
+    list_init(&m->age_link);
+    list_init(&m->owner_link);
+    list_init(&m->fresh_link);
+    k->mark_key_bytes += key.size;
+    return m;
+}
+
+void tracker_mark(struct tracker *t, struct bytes key)
+{
+    struct tracking *k = &t->notify->tracking;
+    struct omap_item item;
+    bool is_there = omap_get(&k->marks, name_of(k, key, t->client.id), &item);
+    struct mark *m = is_there ? mark_of(&item) : add_mark(t->notify, key, t->client.id);
+    if (!is_there || m->read < t->marks_from) {
+        m->read = t->read_last;
+        m->changed = 0;
+        list_append(&t->fresh, &m->fresh_link);
+        list_remove(&m->owner_link);
+        list_append(&t->marks, &m->owner_link);
+    }
+    list_remove(&m->age_link);
+    list_append(&k->marks_by_age, &m->age_link);
+}
+
+/*
+ * A follower often applies a change only because a read needs it. The client then gets the new
+ * value, so the invalidation is decided when it is known what the read has seen.
+ */
+static void change_mark(struct notify *n, struct mark *m, uint64_t index, uint32_t writer)
+{
+    const struct tracker *t = tracker_of(&n->tracking, m);
+    if (t != NULL && tracker_is_writer(t, writer)) {
+        return;
+    }
+    if (!list_is_empty(&m->fresh_link)) {
+        m->changed = index > m->changed ? index : m->changed;
+    } else if (t == NULL || index > m->seen) {
+        remove_mark(n, m);
+    }
+}
+
+void marks_change(struct notify *n, const struct key_change *change, uint32_t writer)
+{
+    struct tracking *k = &n->tracking;
+    struct omap_item item;
+    uint64_t client_id = 0;
+    while (k->marks.count > 0) {
+        n->steps += NOTIFY_MARK_STEPS;
+        if (!omap_seek(&k->marks, name_of(k, change->key, client_id), &item) ||
+            !bytes_equal(key_of(mark_of(&item)), change->key)) {
+            return;
+        }
+        client_id = mark_of(&item)->client_id + 1;
+        change_mark(n, mark_of(&item), change->index, writer);
+    }
+}
+
+void marks_end_read(struct tracker *t, uint64_t number, uint64_t index)
+{
+    while (!list_is_empty(&t->fresh)) {
+        struct mark *m = container_of(t->fresh.next, struct mark, fresh_link);
+        if (m->read > number) {
+            return;
+        }
+        list_remove(&m->fresh_link);
+        m->seen = index;
+        if (m->changed > m->seen) {
+            remove_mark(t->notify, m);
+        }
+    }
+}
+
+void marks_forget(struct tracker *t)
+{
+    t->marks_from = t->notify->tracking.read_last + 1;
+    list_move_all(&t->notify->tracking.void_marks, &t->marks);
+    while (list_take_first(&t->fresh) != NULL) {
+    }
+}
+
+void marks_sweep(struct notify *n)
+{
+    sweep(n, SWEEP_MARKS);
+}

@@ -1,0 +1,11 @@
+notify_lib = static_library(
+    'room_notify',
+    files('changes.c', 'event.c', 'feeds.c', 'marks.c', 'notify.c', 'prefixes.c', 'trackers.c'),
+    include_directories: root_inc,
+    dependencies: pubsub_dep,
+)
+notify_dep = declare_dependency(
+    link_with: notify_lib,
+    include_directories: root_inc,
+    dependencies: pubsub_dep,
+)

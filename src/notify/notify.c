@@ -1,0 +1,235 @@
+/* This file has the lifecycle and the timers, and hands the queued changes to the clients. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "notify/notify_internal.h"
+
+/* A client that was told to wait has this long to come back. */
+#define ASKED_TICKS 2u
+/*
+ * The first listener waits for at most this many rounds of NOTIFY_HASTE_MS until the followers here
+ * have caught up. That only spares it the changes from just before it came.
+ */
+#define WARM_ROUNDS 10u
+/* Taking a change from the queue costs this many steps. */
+#define CHANGE_STEPS 20u
+
+/* ---- announcing ------------------------------------------------------------------------------ */
+
+static bool has_subscribers(const struct notify *n)
+{
+    return pubsub_has_key_subscribers(n->options.pubsub);
+}
+
+static bool is_announcing(const struct notify *n)
+{
+    return (*n->options.event_flags & (EVENTS_KEYSPACE | EVENTS_KEYEVENT)) != 0 &&
+           has_subscribers(n);
+}
+
+bool notify_has_audience(const struct notify *n)
+{
+    return n->tracking.active_count > 0 || n->asked_ticks > 0 || is_announcing(n);
+}
+
+static void publish(struct notify *n,
+                    const char *start,
+                    uint8_t database,
+                    struct bytes subject,
+                    struct bytes text)
+{
+    buf_clear(&n->channel, NOTIFY_BYTES_KEPT);
+    buf_printf(&n->channel, "%s%u__:", start, (unsigned)database);
+    buf_append_bytes(&n->channel, subject);
+    n->steps += pubsub_deliver_here(n->options.pubsub, buf_bytes(&n->channel), text);
+}
+
+static void announce(struct notify *n, const struct key_change *c)
+{
+    uint64_t flags = *n->options.event_flags;
+    if ((flags & event_class(c->event)) == 0 || !has_subscribers(n)) {
+        return;
+    }
+    struct bytes name = bytes_of_text(event_name(c->event));
+    if ((flags & EVENTS_KEYSPACE) != 0) {
+        publish(n, PUBSUB_KEYSPACE, c->database, c->key, name);
+    }
+    if ((flags & EVENTS_KEYEVENT) != 0) {
+        publish(n, PUBSUB_KEYEVENT, c->database, name, c->key);
+    }
+}
+
+/* Afterwards no client has a use for the queued changes (NOTIFY-3). */
+static void announce_gap(struct notify *n)
+{
+    changes_clear(&n->queue);
+    tracking_invalidate_all(n);
+    if (is_announcing(n)) {
+        pubsub_drop_key_subscribers(n->options.pubsub);
+    }
+}
+
+/* One write may have several events, such as `set` and `expire`, but invalidates only once. */
+static bool is_same_write(const struct key_change *a, const struct key_change *b)
+{
+    return a->index == b->index && a->origin == b->origin && bytes_equal(a->key, b->key);
+}
+
+static void drain(struct notify *n)
+{
+    struct bytes rest = buf_bytes(&n->queue.records);
+    struct key_change before = {0};
+    bool has_flushed = false;
+    for (struct key_change c; n->steps < NOTIFY_TURN_STEPS && change_take(&rest, &c);) {
+        n->steps += CHANGE_STEPS + c.key.size;
+        announce(n, &c);
+        if (c.event == EVENT_FLUSHED && !has_flushed) {
+            has_flushed = true; /* No read can begin before the next flush in this loop. */
+            tracking_invalidate_all(n);
+        } else if (c.event != EVENT_FLUSHED && c.event != EVENT_NEW &&
+                   !is_same_write(&c, &before)) {
+            tracking_change(n, &c);
+            before = c;
+        }
+    }
+    prefixes_send(n);
+    if (rest.size > 0) {
+        buf_drop_front(&n->queue.records, n->queue.records.size - rest.size);
+        env_timer_start(n->options.env, &n->again, 0);
+    } else {
+        changes_clear(&n->queue);
+    }
+}
+
+/* ---- turns ----------------------------------------------------------------------------------- */
+
+static void update(struct notify *n)
+{
+    bool was_wanted = n->is_wanted;
+    bool was_active = n->is_active;
+    /* Subscribers want the feeds even while events are off, so that CONFIG SET need not wait. */
+    n->is_wanted = n->tracking.active_count > 0 || n->asked_ticks > 0 || has_subscribers(n);
+    n->is_active = n->is_wanted || n->listener_count > 0;
+    if (n->is_wanted != was_wanted) {
+        n->is_ready = false;
+        n->warm_rounds = WARM_ROUNDS;
+    }
+    if (n->is_active || was_active) {
+        feeds_update(n);
+    }
+}
+
+bool notify_ask(struct notify *n)
+{
+    n->asked_ticks = ASKED_TICKS;
+    if (!n->is_stopped) {
+        update(n);
+    }
+    return n->is_ready;
+}
+
+bool notify_is_ready(const struct notify *n)
+{
+    return n->is_ready;
+}
+
+static void tick_due(struct env_timer *timer)
+{
+    struct notify *n = container_of(timer, struct notify, tick);
+    n->is_ticking = false;
+    n->asked_ticks -= n->asked_ticks > 0 && n->is_ready ? 1 : 0;
+    feeds_tick(n);
+    marks_sweep(n);
+}
+
+static void haste_due(struct env_timer *timer)
+{
+    struct notify *n = container_of(timer, struct notify, haste);
+    n->is_hasting = false;
+    n->warm_rounds -= n->warm_rounds > 0 ? 1 : 0;
+    (void)feeds_await_commit(n, true);
+}
+
+static void again_due(struct env_timer *timer)
+{
+    (void)timer; /* The turn that follows does the work. */
+}
+
+static void pass_on(struct notify *n)
+{
+    struct env *env = n->options.env;
+    feeds_collect(n);
+    n->steps = 0;
+    if (n->queue.has_gap) {
+        announce_gap(n);
+    }
+    drain(n);
+    if (!feeds_await_commit(n, false)) {
+        n->warm_rounds = 0;
+    } else if (!n->is_hasting) {
+        n->is_hasting = true;
+        env_timer_start(env, &n->haste, NOTIFY_HASTE_MS);
+    }
+    if (n->is_wanted && !n->is_ready && n->warm_rounds == 0 && feeds_are_started(n)) {
+        n->is_ready = true;
+        env_timer_start(env, &n->again, 0);
+    }
+}
+
+void notify_flush(struct notify *n)
+{
+    if (n->is_stopped) {
+        return;
+    }
+    update(n);
+    if (n->is_active) {
+        pass_on(n);
+    } else {
+        changes_clear(&n->queue);
+    }
+    if (!n->is_ticking && (n->is_active || !list_is_empty(&n->tracking.void_marks))) {
+        n->is_ticking = true;
+        env_timer_start(n->options.env, &n->tick, NOTIFY_TICK_MS);
+    }
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct notify *notify_create(const struct notify_options *options)
+{
+    struct notify *n = mem_alloc_zero(sizeof *n + options->group_count * sizeof n->feeds[0]);
+    n->options = *options;
+    tracking_init(&n->tracking, options->hash_seed);
+    changes_init(&n->queue);
+    buf_init(&n->channel, SIZE_MAX / 2);
+    for (uint32_t group = 1; group <= options->group_count; group++) {
+        n->feeds[group - 1].is_here = options->look(options->owner, group).is_here;
+        changes_init(&n->feeds[group - 1].changes);
+    }
+    n->tick.cb = tick_due;
+    n->haste.cb = haste_due;
+    n->again.cb = again_due;
+    return n;
+}
+
+void notify_stop(struct notify *n)
+{
+    n->is_stopped = true;
+    env_timer_stop(n->options.env, &n->tick);
+    env_timer_stop(n->options.env, &n->haste);
+    env_timer_stop(n->options.env, &n->again);
+}
+
+void notify_destroy(struct notify *n)
+{
+    if (n == NULL) {
+        return;
+    }
+    for (struct feed *f = n->feeds; f < n->feeds + n->options.group_count; f++) {
+        changes_deinit(&f->changes);
+        mem_free(f->listeners);
+    }
+    tracking_deinit(&n->tracking);
+    changes_deinit(&n->queue);
+    buf_deinit(&n->channel);
+    mem_free(n);
+}

@@ -1,0 +1,71 @@
+/*
+ * Each node has one struct notify. While a client listens, it gathers the changes of all groups:
+ * from this node's replicas as they apply entries, and otherwise from a replica on another node. It
+ * turns them into keyspace notifications and invalidations for this node's clients.
+ */
+#ifndef NOTIFY_NOTIFY_H
+#define NOTIFY_NOTIFY_H
+
+#include "notify/changes.h"
+#include "pubsub/pubsub.h"
+
+/* While anybody listens, the groups are looked at this often. */
+#define NOTIFY_TICK_MS 500u
+/* A group that could not be followed for this many ticks counts as a gap. */
+#define NOTIFY_STALL_TICKS 10u
+/* A follower with entries that it cannot apply yet asks this often whether they are committed. */
+#define NOTIFY_HASTE_MS 2u
+/* This many attempts in a row to find a source name every replica of a group. */
+#define NOTIFY_SOURCES 4u
+
+struct notify;
+
+/* This describes a group's replica on this node. */
+struct notify_replica {
+    bool is_here;
+    bool has_leader;    /* It leads, or takes the entries of a leader. */
+    bool has_backlog;   /* Some committed entry is not applied. */
+    bool awaits_commit; /* It follows, and has entries that it does not know to be committed. */
+    uint64_t applied;
+};
+
+struct notify_options {
+    struct env *env;
+    struct pubsub *pubsub;
+    const struct pubsub_events *events; /* Invalidations reach a client as messages do. */
+    const uint64_t *event_flags;        /* `notify-keyspace-events`, read anew each time */
+    uint32_t node_count;
+    uint32_t group_count; /* The groups 1 … group_count have keys. */
+    uint64_t hash_seed;
+    struct notify_replica (*look)(void *owner, uint32_t group);
+    /* From now on the replica here adds its changes to `out`. NULL ends that. */
+    void (*watch)(void *owner, uint32_t group, struct changes *out);
+    /* Makes the replica here ask its leader what is committed. */
+    void (*hasten)(void *owner, uint32_t group);
+    /* Names another node with a replica of the group, or returns 0. */
+    uint32_t (*source)(void *owner, uint32_t group, uint32_t attempt);
+    /* Returns false if it has no room. What it takes arrives in order, or the connection ends. */
+    bool (*send)(void *owner, uint32_t node, struct bytes head, struct bytes body);
+    void *owner;
+};
+
+struct notify *notify_create(const struct notify_options *options);
+/* Stops the timers and all sending, for a clean shutdown. */
+void notify_stop(struct notify *n);
+/* Frees memory and does nothing else. All trackers must have left. Accepts NULL. */
+void notify_destroy(struct notify *n);
+
+/*
+ * Says that a client wants to listen. It may begin only if the result is true, which means that all
+ * later changes will reach this node (NOTIFY-2). Otherwise ask again once notify_is_ready.
+ */
+MUST_CHECK bool notify_ask(struct notify *n);
+bool notify_is_ready(const struct notify *n);
+
+/* Handles a MESSAGE_CHANGES. On MALFORMED no part of it is used, which counts as a gap. */
+MUST_CHECK enum status notify_received(struct notify *n, uint32_t node, struct bytes message);
+void notify_disconnected(struct notify *n, uint32_t node);
+/* Passes on the changes of this turn. Call before the peers and the clients are flushed. */
+void notify_flush(struct notify *n);
+
+#endif

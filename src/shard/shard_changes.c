@@ -1,0 +1,132 @@
+/*
+ * This file reports the changes of keys as entries make them take effect (NOTIFY-1). Those on the
+ * write set wait for its commit, and those of a vote for COMMIT. Nothing here is part of the
+ * group's state, and no reply depends on it.
+ */
+#include "shard/shard_txn.h"
+
+void shard_changes_init(struct shard *s)
+{
+    struct shard_changes *c = &s->changes;
+    changes_init(&c->pending);
+    omap_init(&c->prepared);
+    event_namer_init(&c->direct, NULL);
+    event_namer_init(&c->deferred, &c->pending);
+}
+
+void shard_changes_deinit(struct shard *s)
+{
+    changes_deinit(&s->changes.pending);
+    omap_deinit(&s->changes.prepared);
+}
+
+/* A paused command keeps its namer, and with it the buffer that it began with. */
+void shard_watch(struct shard *s, struct changes *out)
+{
+    s->changes.out = out;
+}
+
+void shard_changes_lose(struct shard *s)
+{
+    omap_deinit(&s->changes.prepared);
+    if (s->changes.out != NULL) {
+        changes_lose(s->changes.out);
+    }
+}
+
+void shard_changes_origin(struct shard *s, const struct request_id *id)
+{
+    uint64_t origin = change_origin(s->options.group, id->node, id->start_number, id->sequence);
+    s->changes.direct.origin = origin;
+    s->changes.deferred.origin = origin;
+}
+
+/* A vote is always observed, because somebody may begin to listen before its COMMIT. */
+void shard_changes_begin(struct shard *s, const struct command *command)
+{
+    struct shard_changes *c = &s->changes;
+    bool is_observed = c->out != NULL || command->id == COMMAND_ID_TXNPREPARE;
+    s->apply_view.base.observer = c->out != NULL ? &c->direct.observer : NULL;
+    s->write_set.base.observer = is_observed ? &c->deferred.observer : NULL;
+    if (is_observed) {
+        c->direct.out = c->out;
+        changes_clear(&c->pending);
+        shard_changes_origin(s, &s->progress.request);
+    }
+}
+
+static void report(struct shard_changes *c, struct bytes records)
+{
+    for (struct key_change change; change_take(&records, &change);) {
+        change.index = c->direct.index;
+        changes_add(c->out, &change);
+    }
+}
+
+void shard_changes_commit(struct shard *s)
+{
+    struct shard_changes *c = &s->changes;
+    if (c->out == NULL || s->write_set.base.observer == NULL) {
+        return; /* This entry was committed before anybody listened. */
+    }
+    if (c->pending.has_gap) {
+        changes_lose(c->out);
+    }
+    report(c, buf_bytes(&c->pending.records));
+    changes_clear(&c->pending);
+}
+
+/* ---- votes ----------------------------------------------------------------------------------- */
+
+static struct bytes key_of(const struct txn_id *id)
+{
+    _Static_assert(sizeof *id == 2 * sizeof(uint64_t), "an id has no padding");
+    return bytes_of(id, sizeof *id);
+}
+
+/* Where a transaction has run at its gateway, the events come with the effects. */
+static void take_events(struct shard_changes *c, struct bytes effects)
+{
+    for (struct effect e; effect_take(&effects, &e) == STATUS_OK;) {
+        if (e.kind == EFFECT_EVENT) {
+            enum event event = e.event < EVENT_COUNT ? (enum event)e.event : EVENT_CHANGED;
+            changes_add(&c->pending,
+                        &(struct key_change){event, e.database, 0, c->deferred.origin, e.key});
+        }
+    }
+}
+
+void shard_changes_prepare(struct shard *s, const struct txn_work *work)
+{
+    struct shard_changes *c = &s->changes;
+    if ((work->flags & TXN_IS_EFFECTS) != 0) {
+        take_events(c, work->body);
+    }
+    struct bytes records = buf_bytes(&c->pending.records);
+    if (records.size > 0 && !c->pending.has_gap &&
+        c->prepared.bytes + records.size <= LIMIT_CHANGES_BYTES) {
+        struct blob *blob = blob_create(records.size);
+        memcpy(blob->data, records.data, records.size);
+        omap_put(&c->prepared, key_of(&work->id), blob);
+    }
+    changes_clear(&c->pending);
+}
+
+void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects)
+{
+    struct shard_changes *c = &s->changes;
+    struct omap_item item;
+    if (c->out == NULL) {
+        return;
+    }
+    if (omap_get(&c->prepared, key_of(id), &item)) {
+        report(c, blob_bytes(item.value));
+    } else if (effects.size > 0) {
+        changes_lose(c->out); /* The vote was restored from rows, or had too many events. */
+    }
+}
+
+void shard_changes_forget(struct shard *s, const struct txn_id *id)
+{
+    omap_remove(&s->changes.prepared, key_of(id));
+}

@@ -1,0 +1,19 @@
+/* tests/process/test_notify.py compares the events themselves with those of Redis. */
+#include "command/events.h"
+#include "harness.h"
+
+/* Scripts and blocking commands run other commands, which have the events. */
+static void check_events(void *ctx, const struct command *command)
+{
+    (void)ctx;
+    if ((command->flags & COMMAND_WRITE) != 0 && command->keys.first != 0 &&
+        (command->flags & (COMMAND_SCRIPT | COMMAND_BLOCKING)) == 0 &&
+        !command_has_events(command)) {
+        CHECK_TEXT(command->name, "a command with a row in src/command/events.c");
+    }
+}
+
+TEST(every_write_has_its_events)
+{
+    command_each(check_events, NULL);
+}

@@ -1,0 +1,180 @@
+/* Tests the races of reads and changes (NOTIFY-4, NOTIFY-5), and the limits of tracking. */
+#include "notify/notify_world.h"
+
+static uint64_t begin_read(struct user *u, const char *key)
+{
+    uint64_t number = tracker_begin_read(u->tracker);
+    tracker_mark(u->tracker, bytes_of_text(key));
+    return number;
+}
+
+static void read_key(struct user *u, const char *key)
+{
+    tracker_end_read(u->tracker, begin_read(u, key), 0);
+}
+
+TEST(a_key_is_invalidated_once_for_each_reader)
+{
+    struct world *w = world_start();
+    struct user users[3];
+    for (size_t i = 0; i < 3; i++) {
+        track(w, &users[i], &w->near, 0);
+        read_key(&users[i], i == 1 ? "ab" : "a");
+    }
+    set(w, "a");
+    set(w, "a");
+    for (size_t i = 0; i < 3; i++) {
+        check_got(&users[i], i == 1 ? "" : INVALIDATE("a"));
+        leave(&users[i]);
+    }
+    rest(w);
+    pass_ticks(w, 1);
+    CHECK_EQ(tracking_counts(w->near.notify).marks, 0u);
+    world_stop(w);
+}
+
+TEST(an_invalidation_follows_the_reads_under_way)
+{
+    for (unsigned mode = 0; mode <= TRACKING_BCAST; mode += TRACKING_BCAST) {
+        struct world *w = world_start();
+        struct user u;
+        track(w, &u, &w->near, mode);
+        const char *key = mode == 0 ? "a" : "unused";
+        uint64_t first = begin_read(&u, key);
+        uint64_t second = begin_read(&u, key);
+        set(w, "a");
+        tracker_end_read(u.tracker, first, 0);
+        uint64_t third = begin_read(&u, key);
+        check_got(&u, "");
+        tracker_end_read(u.tracker, second, 0);
+        check_got(&u, INVALIDATE("a"));
+        changes_lose(w->near.watch);
+        rest(w);
+        check_got(&u, "");
+        tracker_end_read(u.tracker, third, 0);
+        check_got(&u, EVERYTHING);
+        leave(&u);
+        world_stop(w);
+    }
+}
+
+TEST(only_a_change_that_the_read_has_seen_is_skipped)
+{
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->near, 0);
+    uint64_t number = begin_read(&u, "a");
+    set(w, "a");
+    set_by(w, bytes_of_text("a"), 1); /* This one is passed on after the reply. */
+    tracker_end_read(u.tracker, number, w->near.replica.applied);
+    rest(w);
+    check_got(&u, "");
+    set(w, "a");
+    check_got(&u, INVALIDATE("a"));
+    number = begin_read(&u, "a");
+    set(w, "a");
+    tracker_end_read(u.tracker, number, w->near.replica.applied - 1);
+    check_got(&u, INVALIDATE("a"));
+    leave(&u);
+    world_stop(w);
+}
+
+TEST(noloop_skips_only_the_own_write)
+{
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->far, TRACKING_NOLOOP);
+    read_key(&u, "a");
+    tracking_note_write(w->far.notify, tracker_writer(u.tracker), 7);
+    set_by(w, bytes_of_text("a"), 7);
+    rest(w);
+    check_got(&u, "");
+    set_by(w, bytes_of_text("a"), 7 + (UINT64_C(1) << 32));
+    rest(w);
+    check_got(&u, INVALIDATE("a"));
+    leave(&u);
+    world_stop(w);
+}
+
+TEST(a_key_is_tracked_again_after_everything_was_invalidated)
+{
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->near, 0);
+    read_key(&u, "a");
+    read_key(&u, "b");
+    tracker_invalidate_all(u.tracker);
+    read_key(&u, "b");
+    set(w, "a");
+    pass_ticks(w, 1);
+    set(w, "b");
+    check_got(&u, EVERYTHING INVALIDATE("b"));
+    leave(&u);
+    world_stop(w);
+}
+
+static void check_oldest_goes(size_t count, size_t key_bytes)
+{
+    static uint8_t key[LIMIT_KEY_BYTES];
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->near, 0);
+    read_key(&u, "a");
+    uint64_t number = tracker_begin_read(u.tracker);
+    for (uint32_t i = 1; i < count; i++) {
+        put_u32_be(key, i);
+        tracker_mark(u.tracker, bytes_of(key, key_bytes - (i == 1 ? 1 : 0)));
+    }
+    tracker_end_read(u.tracker, number, 0);
+    check_got(&u, "");
+    read_key(&u, "b");
+    check_got(&u, INVALIDATE("a"));
+    leave(&u);
+    world_stop(w);
+}
+
+TEST(beyond_the_limits_the_oldest_key_is_invalidated)
+{
+    check_oldest_goes(LIMIT_TRACKED_KEYS, 5);
+    check_oldest_goes(LIMIT_TRACKED_KEYS_BYTES / LIMIT_KEY_BYTES + 1, LIMIT_KEY_BYTES);
+}
+
+TEST(too_many_held_invalidations_become_one_of_everything)
+{
+    static const uint8_t key[LIMIT_HELD_INVALIDATIONS_BYTES / 2] = {0};
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->near, TRACKING_BCAST);
+    uint64_t reads[2];
+    for (size_t i = 0; i < 2; i++) {
+        reads[i] = tracker_begin_read(u.tracker);
+        set_by(w, bytes_of(key, sizeof key), 1);
+        rest(w);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        tracker_end_read(u.tracker, reads[i], 0);
+        check_got(&u, EVERYTHING);
+    }
+    leave(&u);
+    world_stop(w);
+}
+
+TEST(a_node_has_a_limit_of_prefixes)
+{
+    struct world *w = world_start();
+    struct user users[LIMIT_PREFIXES / LIMIT_CLIENT_PREFIXES + 1];
+    const size_t count = sizeof users / sizeof users[0];
+    for (size_t i = 0; i < count; i++) {
+        track(w, &users[i], &w->near, 0);
+        CHECK_EQ(tracker_has_room(users[i].tracker, LIMIT_CLIENT_PREFIXES), i + 1 < count);
+        for (uint32_t k = 0; k < LIMIT_CLIENT_PREFIXES && i + 1 < count; k++) {
+            tracker_add_prefix(users[i].tracker, bytes_of(&k, sizeof k));
+        }
+        CHECK(!tracker_has_room(users[i].tracker, 1));
+    }
+    for (size_t i = 0; i < count; i++) {
+        leave(&users[i]);
+    }
+    CHECK_EQ(tracking_counts(w->near.notify).prefixes, 0u);
+    world_stop(w);
+}
