@@ -15,6 +15,7 @@
 #define NODE_OS_BYTES 256u
 
 struct node;
+struct waits;
 struct store_engine;
 
 /* INFO shows these facts about the process that runs the node. */
@@ -154,6 +155,8 @@ bool node_is_spent(const struct node *node);
 uint64_t node_snapshots_taken(const struct node *node);
 /* Returns the number of client reads that this node has answered as a follower. */
 uint64_t node_reads_followed(const struct node *node);
+/* Returns the node's waiters and queues (wait/waits.h). */
+const struct waits *node_waits(const struct node *node);
 /*
  * Repairs a stopped node whose log or store is damaged. Moves both to DIR/damaged.N and raises the
  * replica epoch, so that the node restarts with new replicas, which the other nodes fill (LOG-7,

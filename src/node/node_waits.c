@@ -49,6 +49,11 @@ void node_waits_destroy(struct node *node)
     buf_deinit(&node->filled_name);
 }
 
+const struct waits *node_waits(const struct node *node)
+{
+    return node->waits;
+}
+
 void node_waits_connected(struct node *node, const struct peer_hello *hello)
 {
     if (hello->level_newest >= LEVEL_WAITS && node_level_newest(node) >= LEVEL_WAITS) {

@@ -120,6 +120,18 @@ void waits_filled(struct waits *w, struct bytes name)
     }
 }
 
+uint32_t waits_count_queued(const struct waits *w, struct bytes name, uint32_t node)
+{
+    const struct wait_queue *q = wait_map_get(&w->queues, name);
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    uint32_t count = 0;
+    while (q != NULL && omap_next(&q->queued, &at, &item)) {
+        count += node_of(wait_pointer_of(&item)) == node ? 1 : 0;
+    }
+    return count;
+}
+
 /* ---- registrations --------------------------------------------------------------------------- */
 
 /* What was promised to it, or what it has kept those behind it from, may now go to another. */

@@ -241,6 +241,18 @@ void waits_end(struct waits *w, struct waiter *waiter)
     waiter->interests = NULL;
 }
 
+uint32_t waits_count_tickets(const struct waits *w, struct bytes name)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    uint32_t count = 0;
+    while (omap_next(&w->interests, &at, &item)) {
+        const struct interest *interest = wait_pointer_of(&item);
+        count += interest->ticket.term != 0 && bytes_equal(interest->name, name) ? 1 : 0;
+    }
+    return count;
+}
+
 void waiters_tick(struct waits *w, uint64_t now_us)
 {
     struct waiter *waiter = NULL;

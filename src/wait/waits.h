@@ -105,4 +105,11 @@ void waits_flush(struct waits *w);
 /* Asks for another turn if work has come up since waits_flush. */
 void waits_end_turn(struct waits *w);
 
+/* ---- for the simulator, which has to know when waiters have their places --------------------- */
+
+/* Counts this node's waiters that have a ticket for the name. It looks at all of them. */
+uint32_t waits_count_tickets(const struct waits *w, struct bytes name);
+/* Counts the waiters of a node that are in this leader's queue for the name, without a notice. */
+uint32_t waits_count_queued(const struct waits *w, struct bytes name, uint32_t node);
+
 #endif
