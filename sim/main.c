@@ -449,6 +449,10 @@ static void summary_print_contents(const struct summary *s)
         [RUN_NOTES] = "\nruns with scripts: chance",
         [RUN_TRANSFERS] = " transfers",
         [RUN_LOADED] = " loaded",
+        [RUN_SERVED] = "\nruns with waiters: served",
+        [RUN_VANISHED] = " vanished",
+        [RUN_ORDERED] = " ordered",
+        [RUN_BEREAVED] = " leader_killed",
     };
     for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
         (void)printf("%s=%" PRIu64, labels[i], s->containing[i]);

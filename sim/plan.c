@@ -22,6 +22,9 @@
 #define SCRIPTS_FORCED_SEED_MIN 2000u
 #define SCRIPTS_PER_MILLE 480 /* share of the runs with transactions */
 #define SCRIPTS_DEALERS_MIN 4u
+/* Nor do forced plans below this seed have waiters, unless they are for them. */
+#define WAITERS_FORCED_SEED_MIN 3000u
+#define WAITERS_FAULTS_US (15 * SECOND_US)
 /* Good clocks differ by at most the supported half second; bad ones differ by far more. */
 #define CLOCK_OFFSET_MS_GOOD 250u
 #define CLOCK_OFFSET_MS_MAX 2000u
@@ -48,6 +51,7 @@ const char *plan_name(enum plan_kind kind)
         "expiry",
         "deals",
         "gateways",
+        "waiters",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -353,6 +357,39 @@ static void pick_scripts(struct plan *plan, struct prng *p, bool is_needed)
     }
 }
 
+/* Waiters take the place of some other work, in runs that are cheap so far. */
+static void add_waiters(struct plan *plan)
+{
+    plan->waiters = (struct waiters_options){
+        .is_on = true,
+        .groups = plan->env.groups,
+        .think_us_max = plan->faults_us / 40,
+        .dwell_us_max = plan->faults_us / 40,
+    };
+    plan->workload.think_us_max += plan->workload.think_us_max / 8;
+}
+
+/* All else is cut down, so that thousands of these runs take minutes. */
+static void pick_for_waiters(struct plan *plan, struct prng *p)
+{
+    plan->env.groups = 1 + plan->env.groups % 3;
+    plan->env.store_write_back_rows += 32;
+    plan->env.log_segment_bytes = 32 * KIB;
+    plan->faults.gap_us_max = prng_between(p, 2000, 7000) * MS_US;
+    plan->workload.clients = 2;
+    plan->workload.has_order = false;
+    plan->workload.think_us_max = SECOND_US / 2;
+    plan->workload.has_scripts = prng_chance(p, 300);
+    /* Order and promptness can be judged more often if no write is slow. */
+    plan->network.slow_write_per_mille = prng_chance(p, 150) ? SLOW_WRITE_PER_MILLE : 0;
+    if (prng_chance(p, 300)) {
+        pick_builds(plan, p);
+    }
+    add_waiters(plan);
+    plan->waiters.may_kill = true;
+    plan->waiters.dwell_us_max /= 2;
+}
+
 /* ---- faults ---------------------------------------------------------------------------------- */
 
 struct weight {
@@ -517,6 +554,19 @@ static const struct weight at_deals[] = {
     {SIM_FAULT_CLOCK_JUMP, 1, false},
 };
 
+static const struct weight at_waiters[] = {
+    {SIM_FAULT_KILL_LEADER, 8, true},
+    {SIM_FAULT_BREAK, 3, true},
+    {SIM_FAULT_ISOLATE, 2, false},
+    {SIM_FAULT_CUT, 2, false},
+    {SIM_FAULT_LATE, 2, false},
+    {SIM_FAULT_PARTITION, 1, false},
+    {SIM_FAULT_DELAY, 1, false},
+    {SIM_FAULT_PAUSE, 1, false},
+    {SIM_FAULT_POWER_LOSS, 1, false},
+    {SIM_FAULT_CLEAN_STOP, 1, false},
+};
+
 #define ADD(plan, p, weights) add_weights(plan, p, weights, sizeof(weights) / sizeof(weights)[0])
 
 static void pick_faults(struct plan *plan, struct prng *p)
@@ -565,6 +615,9 @@ static void pick_faults(struct plan *plan, struct prng *p)
     case PLAN_DEALS:
         ADD(plan, p, at_deals);
         break;
+    case PLAN_WAITERS:
+        ADD(plan, p, at_waiters);
+        break;
     case PLAN_CALM:
     case PLAN_FAILOVER:
     case PLAN_GATEWAYS:
@@ -595,11 +648,16 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     bool has_faults = plan->kind != PLAN_SOLE || prng_below(p, 16) != 0;
     plan->has_faults = has_faults && plan->kind != PLAN_CALM;
     plan->faults_us = plan->kind == PLAN_SOLE ? SOLE_FAULTS_US : FAULTS_US;
+    plan->faults_us = plan->kind == PLAN_WAITERS ? WAITERS_FAULTS_US : plan->faults_us;
     pick_network(plan, p);
     pick_env(plan, p);
     pick_cluster(plan, p);
     pick_workload(plan, p);
     pick_faults(plan, p);
+    if (plan->kind == PLAN_WAITERS) {
+        pick_for_waiters(plan, p);
+        return;
+    }
     bool is_hard_start = prng_chance(p, 300);
     plan->is_hard_start = plan->kind == PLAN_SOLE || (plan->kind == PLAN_MIXED && is_hard_start);
     pick_pipeliners(plan, p);
@@ -617,5 +675,10 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     }
     if (forced == PLAN_KIND_COUNT || seed >= SCRIPTS_FORCED_SEED_MIN) {
         pick_scripts(plan, p, is_for_scripts);
+    }
+    bool is_costly = plan->has_objects || plan->has_large || plan->has_heavy;
+    if (!is_costly && !is_for_scripts &&
+        (forced == PLAN_KIND_COUNT || seed >= WAITERS_FORCED_SEED_MIN)) {
+        add_waiters(plan);
     }
 }

@@ -5,6 +5,7 @@
 #include "sim/deals.h"
 #include "sim/faults.h"
 #include "sim/ghosts.h"
+#include "sim/waiters.h"
 #include "sim/workload.h"
 
 #define PLAN_CLUSTER_BYTES (SIM_NODES_MAX * SIM_ADDRESS_BYTES)
@@ -35,6 +36,7 @@ enum plan_kind {
     PLAN_EXPIRY,    /* many keys with a time to live, clocks that jump, leaders that die */
     PLAN_DEALS,     /* many transactions, whose participants die or are cut off */
     PLAN_GATEWAYS,  /* measures how long a dead gateway's keys stay locked */
+    PLAN_WAITERS,   /* a short run for blocking pops, which no seed picks by itself */
     PLAN_KIND_COUNT,
 };
 
@@ -51,6 +53,7 @@ struct plan {
     struct workload_options workload;
     struct deals_options deals;
     struct ghosts_options ghosts;
+    struct waiters_options waiters;
     bool has_writers; /* see writers.h */
     bool has_large;   /* see large.h */
     bool has_objects; /* see objects.h */
@@ -58,6 +61,12 @@ struct plan {
     bool has_heavy;   /* see heavy.h */
     struct faults_options faults;
 };
+
+static inline bool plan_has_slow_reads(const struct plan *plan)
+{
+    return plan->nodes > 1 && plan->env.miss_per_mille > 0 && plan->env.buffer_memory == 0 &&
+           plan->kind != PLAN_WAITERS;
+}
 
 const char *plan_name(enum plan_kind kind);
 /* `forced` overrides the kind that the seed picks, unless it is PLAN_KIND_COUNT. */

@@ -39,6 +39,7 @@
 #define SPARE_OPERATIONS 20u               /* operations that must finish in that time */
 #define LOG_SLACK 3u                       /* segments allowed beyond log_segments */
 #define EXPIRY_PATIENCE_US (9 * SECOND_US) /* longest TTL, two clock jumps and a margin */
+#define WAITERS_LINGER_US (4 * SECOND_US)  /* the part of that in which waiters go on */
 #define BOOT_GAP_US_MAX (500 * MS_US)
 #define EVENTS_MAX 20000000u
 #define PURPOSE_OPTIONS 1u
@@ -62,6 +63,7 @@ struct run {
     struct large large;
     struct heavy heavy;
     struct objects objects;
+    struct waiters waiters;
     struct prng prng;
     struct buf *report;
 };
@@ -120,6 +122,11 @@ static bool is_idle(const struct run *r)
     return is_lost || (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
                        ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) &&
                        large_is_idle(&r->large) && objects_is_idle(&r->objects));
+}
+
+static bool are_waiters_idle(const struct run *r)
+{
+    return waiters_is_idle(&r->waiters);
 }
 
 static bool is_all_down(const struct run *r)
@@ -230,7 +237,8 @@ static bool is_repaired(const struct run *r)
 
 static bool has_operations(const struct run *r)
 {
-    return !is_cluster(r) || r->workload.operations >= RUN_OPERATIONS_MIN;
+    uint64_t least = r->plan.kind == PLAN_WAITERS ? RUN_OPERATIONS_FEW : RUN_OPERATIONS_MIN;
+    return !is_cluster(r) || r->workload.operations >= least;
 }
 
 static bool has_faults(const struct run *r)
@@ -390,6 +398,7 @@ static void heal(struct run *r)
     writers_stop(&r->writers);
     large_stop(&r->large);
     expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
+    waiters_heal(&r->waiters);
     faults_heal(&r->faults);
     workload_expect_answers(&r->workload);
     workload_expect_space(&r->workload, SPACE_PATIENCE_US);
@@ -403,7 +412,10 @@ static void heal(struct run *r)
     upgrade(r);
     workload_drain(&r->workload);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
-    run_for(r, EXPIRY_PATIENCE_US);
+    run_for(r, WAITERS_LINGER_US);
+    waiters_drain(&r->waiters);
+    expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
+    run_for(r, EXPIRY_PATIENCE_US - WAITERS_LINGER_US);
 }
 
 static void check_open_conns(struct run *r)
@@ -425,7 +437,9 @@ static void read_all(struct run *r, unsigned node, const char *what)
     deals_read_all(&r->deals, node);
     large_read_all(&r->large, node);
     objects_read_all(&r->objects, node);
+    waiters_read_all(&r->waiters, node);
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
+    expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
     run_for(r, SECOND_US);
     check_open_conns(r);
 }
@@ -468,7 +482,7 @@ static void fill_and_free(struct run *r)
 static void read_slowly(struct run *r)
 {
     const struct sim_env_options *o = &r->plan.env;
-    if (!is_running(r) || !is_cluster(r) || o->miss_per_mille == 0 || o->buffer_memory > 0) {
+    if (!is_running(r) || !plan_has_slow_reads(&r->plan)) {
         return;
     }
     slow_reads_start(&r->slow_reads, o->election_timeout_ms * MS_US / HEARTBEATS);
@@ -566,6 +580,7 @@ static void run_phases(struct run *r)
     writers_start(&r->writers);
     large_start(&r->large);
     objects_start(&r->objects);
+    waiters_start(&r->waiters);
     if (r->plan.kind == PLAN_FAILOVER && is_running(r)) {
         failover_start(&r->failover);
     } else if (r->plan.kind == PLAN_GATEWAYS && is_running(r)) {
@@ -626,6 +641,7 @@ static void on_deal_sent(void *owner, unsigned node, const uint32_t *groups, uns
 static void on_crashing(void *owner, const struct sim_env *e)
 {
     deaths_note(&((struct run *)owner)->deaths, e);
+    waiters_note_crash(&((struct run *)owner)->waiters, e);
 }
 
 static void run_init(struct run *r, enum plan_kind forced_plan)
@@ -663,6 +679,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     slow_reads_init(&r->slow_reads, &r->network);
     large_init(&r->large, &r->workload, plan->has_large);
     objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
+    waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     r->network.crashing = on_crashing;
     r->network.owner = r;
@@ -673,6 +690,7 @@ static void run_deinit(struct run *r)
     slow_reads_deinit(&r->slow_reads);
     large_deinit(&r->large);
     objects_deinit(&r->objects);
+    waiters_deinit(&r->waiters);
     heavy_deinit(&r->heavy);
     failover_deinit(&r->failover);
     glut_deinit(&r->glut);
@@ -686,6 +704,28 @@ static void run_deinit(struct run *r)
     }
     sim_network_deinit(&r->network);
     world_deinit(&r->world);
+}
+
+static void note_contents(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    if (tally_is_contained(&r->deals.pushed)) {
+        out_contains[RUN_LISTS] = true;
+        out_contains[RUN_CONVERTED] = tally_is_contained(&r->objects.converted);
+        out_contains[RUN_REMOVED] = tally_is_contained(&r->objects.removed);
+        out_contains[RUN_RENAMED] = tally_is_contained(&r->objects.renamed);
+        out_contains[RUN_SNAPSHOTTED] = r->watch.has_snapshot_amid_pages;
+    }
+    out_contains[RUN_SETS] = tally_is_contained(&r->deals.on_sets);
+    out_contains[RUN_SORTED_SETS] = tally_is_contained(&r->deals.on_sorted_sets);
+    out_contains[RUN_SORTS] = tally_is_contained(&r->deals.sorts);
+    out_contains[RUN_PAGED_SETS] = tally_is_contained(&r->objects.on_paged_sets);
+    out_contains[RUN_NOTES] = tally_is_contained(&r->deals.notes);
+    out_contains[RUN_TRANSFERS] = tally_is_contained(&r->deals.transfers);
+    out_contains[RUN_LOADED] = tally_is_contained(&r->deals.loaded);
+    bool has_served = out_contains[RUN_SERVED] = tally_is_contained(&r->waiters.handouts.served);
+    out_contains[RUN_VANISHED] = has_served && tally_is_contained(&r->waiters.handouts.vanished);
+    out_contains[RUN_ORDERED] = has_served && tally_is_contained(&r->waiters.lines.ordered);
+    out_contains[RUN_BEREAVED] = has_served && r->waiters.has_lost_leader;
 }
 
 static struct run_result run_result(const struct run *r)
@@ -732,20 +772,7 @@ static struct run_result run_result(const struct run *r)
     for (unsigned i = 0; i < r->plan.nodes; i++) {
         result.boots += r->nodes[i].boot_count;
     }
-    if (tally_is_contained(&r->deals.pushed)) {
-        result.contains[RUN_LISTS] = true;
-        result.contains[RUN_CONVERTED] = tally_is_contained(&r->objects.converted);
-        result.contains[RUN_REMOVED] = tally_is_contained(&r->objects.removed);
-        result.contains[RUN_RENAMED] = tally_is_contained(&r->objects.renamed);
-        result.contains[RUN_SNAPSHOTTED] = r->watch.has_snapshot_amid_pages;
-    }
-    result.contains[RUN_SETS] = tally_is_contained(&r->deals.on_sets);
-    result.contains[RUN_SORTED_SETS] = tally_is_contained(&r->deals.on_sorted_sets);
-    result.contains[RUN_SORTS] = tally_is_contained(&r->deals.sorts);
-    result.contains[RUN_PAGED_SETS] = tally_is_contained(&r->objects.on_paged_sets);
-    result.contains[RUN_NOTES] = tally_is_contained(&r->deals.notes);
-    result.contains[RUN_TRANSFERS] = tally_is_contained(&r->deals.transfers);
-    result.contains[RUN_LOADED] = tally_is_contained(&r->deals.loaded);
+    note_contents(r, result.contains);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);
     memcpy(result.fault_count, r->world.fault_count, sizeof result.fault_count);

@@ -14,6 +14,7 @@
  * A multi-node run with faults is extended until it meets these minimums, and fails if it cannot.
  */
 #define RUN_OPERATIONS_MIN 2000u
+#define RUN_OPERATIONS_FEW 50u /* takes its place in PLAN_WAITERS */
 #define RUN_FAULTS_MIN 5u
 #define RUN_LEADER_CHANGES_MIN 1u
 
@@ -31,6 +32,10 @@ enum run_content {
     RUN_NOTES,      /* Scripts have stored what the clock and chance gave them. */
     RUN_TRANSFERS,
     RUN_LOADED, /* The dealers have called loaded scripts and functions. */
+    RUN_SERVED, /* Blocking pops have got elements. The next three count only beside this. */
+    RUN_VANISHED,
+    RUN_ORDERED,
+    RUN_BEREAVED, /* The leader of a key has died while a client of another node waited for it. */
     RUN_CONTENT_COUNT,
 };
 

@@ -8,6 +8,9 @@
 
 #include "sim/sim_internal.h"
 
+/* Without a fault, neither a chunk nor a call of drained() takes longer. */
+#define SIM_USUAL_US_MAX (10 * MS_US)
+
 enum sim_chunk_kind {
     SIM_CHUNK_KNOCK,     /* requests the connection, like SYN */
     SIM_CHUNK_CONNECTED, /* accepts it, like SYN-ACK */
@@ -52,6 +55,7 @@ struct sim_end {
     struct sim_env *env;       /* NULL for a client, or until accepted */
     struct sim_socket *socket; /* exists from connect or accept to closed() */
     struct buf received;       /* arrived but not yet read */
+    uint64_t over_us;          /* see sim_conn_over_us; 0 until then */
     bool is_connected;         /* writing is allowed */
     bool has_end;
     bool is_end_told;
@@ -90,6 +94,14 @@ static inline struct sim_end *sim_end_other(struct sim_end *end)
 static inline bool sim_end_is_asking(const struct sim_end *end)
 {
     return end == &end->conn->end[0];
+}
+
+/* Notes that something takes until then which usually takes a few milliseconds. */
+static inline void sim_network_note_late(struct sim_network *n, uint64_t until_us)
+{
+    if (until_us > n->world->now_us + SIM_USUAL_US_MAX && until_us > n->late_until_us) {
+        n->late_until_us = until_us;
+    }
 }
 
 /* ---- sim_pipe.c ------------------------------------------------------------------------------ */

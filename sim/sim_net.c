@@ -35,6 +35,21 @@ static struct sim_socket *socket_create(struct sim_end *end)
     return socket;
 }
 
+static void note_relinked(struct sim_end *end)
+{
+    struct sim_network *n = end->conn->network;
+    if (end->conn->port == SIM_PORT_PEER && end->is_connected) {
+        n->relinked_us[end->host][sim_end_other(end)->host] = n->world->now_us;
+    }
+}
+
+static void note_over(struct sim_end *end)
+{
+    if (end->over_us == 0) {
+        end->over_us = end->env->world->now_us;
+    }
+}
+
 /* ---- what arrives ---------------------------------------------------------------------------- */
 
 static void read_if_due(struct sim_end *end)
@@ -122,6 +137,7 @@ static void fire_accept(struct sim_end *end)
                    end->conn->id);
     struct sim_socket *socket = socket_create(end);
     world_trace(e->world, "%s c%" PRIu64 " accept %s", e->name, end->conn->id, peer);
+    note_relinked(end);
     listener->accepted(listener, &socket->conn, peer);
     if (!end->is_closed && !e->env.is_halted && socket->conn.events == NULL) {
         sim_env_misuse(e, "accepted() set no events");
@@ -137,6 +153,7 @@ static void fire_connected(struct sim_end *end)
         return;
     }
     end->is_connected = true;
+    note_relinked(end);
     trace(end, "connected");
     end->socket->conn.events->connected(&end->socket->conn);
     if (end->socket != NULL) {
@@ -176,6 +193,7 @@ static void fire_read(struct sim_end *end)
         give_bytes(end);
     } else if (end->has_end && !end->is_end_told) {
         end->is_end_told = true;
+        note_over(end);
         trace(end, "ended");
         end->socket->conn.events->ended(&end->socket->conn);
     }
@@ -341,7 +359,9 @@ bool sim_net_write(struct env_conn *port, struct bytes bytes)
     end->owes_drained = true;
     uint64_t most_us =
         prng_chance(&e->prng, n->options.slow_write_per_mille) ? 500 * MS_US : 5 * MS_US;
-    world_schedule(e->world, prng_between(&e->prng, 10, most_us), fire_written, end, NULL, e->boot);
+    uint64_t delay_us = prng_between(&e->prng, 10, most_us);
+    sim_network_note_late(n, e->world->now_us + delay_us);
+    world_schedule(e->world, delay_us, fire_written, end, NULL, e->boot);
     return false;
 }
 
@@ -379,6 +399,8 @@ void sim_net_close(struct env_conn *port)
         return;
     }
     end->is_closed = true;
+    note_over(end);
+    note_relinked(end);
     end->waits_for_window = false;
     discard_received(end);
     sim_pipe_end(end);
@@ -410,6 +432,7 @@ static void end_crash(struct sim_end *end, enum sim_crash kind)
     end->waits_for_window = false;
     discard_received(end);
     end->is_gone = true;
+    note_over(end);
     end->is_silent =
         kind == SIM_CRASH_POWER_LOSS && prng_chance(&end->conn->network->prng, SILENT_PER_MILLE);
     sim_pipe_lose(end);

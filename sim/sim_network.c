@@ -258,6 +258,11 @@ bool sim_conn_is_noticed(const struct sim_conn *conn)
     return end->is_gone || end->is_closed;
 }
 
+uint64_t sim_conn_over_us(const struct sim_conn *conn)
+{
+    return conn->end[1].over_us > 0 ? conn->end[1].over_us : UINT64_MAX;
+}
+
 /* ---- faults ---------------------------------------------------------------------------------- */
 
 static bool is_across(const struct sim_conn *conn, unsigned a, unsigned b)
@@ -355,6 +360,24 @@ static bool is_whole(const struct sim_conn *conn)
         }
     }
     return true;
+}
+
+static bool is_clear(const struct sim_link *link)
+{
+    return link->cuts == 0 && link->loss_per_mille == 0 && link->delay_us_max == 0;
+}
+
+bool sim_network_is_linked(const struct sim_network *n, unsigned a, unsigned b)
+{
+    if (!is_clear(&n->links[a][b]) || !is_clear(&n->links[b][a])) {
+        return false;
+    }
+    list_each(l, &n->conns) {
+        if (is_across(sim_conn_of(l), a, b) && is_whole(sim_conn_of(l))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Picks an intact connection with an end at e, or one between two machines if e is NULL. */

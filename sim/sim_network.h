@@ -51,6 +51,10 @@ struct sim_network {
     /* If set, this is called just before a machine crashes, while it is still up. */
     void (*crashing)(void *owner, const struct sim_env *e);
     void *owner; /* passed to crashing() */
+    /* Up to this time, some data is on its way for longer than the usual latency. */
+    uint64_t late_until_us;
+    /* These say when the first machine last accepted, made or closed a connection to the second. */
+    uint64_t relinked_us[SIM_NODES_MAX][SIM_NODES_MAX];
     /* private */
     struct prng prng;
     struct list conns; /* struct sim_conn */
@@ -100,6 +104,10 @@ void sim_conn_hangup(struct sim_conn *conn);
 void sim_conn_reset(struct sim_conn *conn);
 /* Returns whether the node has closed its end or died. */
 bool sim_conn_is_noticed(const struct sim_conn *conn);
+/* Returns when the node was told of the end of input, closed its end or died, or UINT64_MAX. */
+uint64_t sim_conn_over_us(const struct sim_conn *conn);
+/* Returns whether two machines have an intact connection, and no fault is on their link. */
+bool sim_network_is_linked(const struct sim_network *n, unsigned a, unsigned b);
 
 /* ---- faults ---------------------------------------------------------------------------------- */
 

@@ -69,6 +69,7 @@ static void schedule_arrival(struct sim_end *from, uint64_t delay_us)
     uint64_t at_us = w->now_us + delay_us;
     struct sim_pipe *pipe = &from->out;
     pipe->last_at_us = at_us > pipe->last_at_us ? at_us : pipe->last_at_us;
+    sim_network_note_late(from->conn->network, pipe->last_at_us);
     world_schedule(w, pipe->last_at_us - w->now_us, fire_arrival, from, NULL, 0);
 }
 
