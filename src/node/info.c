@@ -95,7 +95,7 @@ static void write_clients(struct node *node, struct buf *out)
     buf_printf(out, "client_recent_max_output_buffer:%" PRIu64 "\r\n", counts.output_bytes_max);
     buf_printf(out, "blocked_clients:%" PRIu64 "\r\n", counts.waiting);
     buf_printf(out, "tracking_clients:%" PRIu64 "\r\n", tracking_counts(node->notify).clients);
-    buf_printf(out, "clients_in_timeout_table:0\r\n");
+    buf_printf(out, "clients_in_timeout_table:%" PRIu64 "\r\n", waits_count_timed(node->waits));
     buf_printf(out, "monitors:%" PRIu64 "\r\n", counts.monitors);
 }
 

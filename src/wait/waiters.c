@@ -253,6 +253,11 @@ uint32_t waits_count_tickets(const struct waits *w, struct bytes name)
     return count;
 }
 
+uint64_t waits_count_timed(const struct waits *w)
+{
+    return w->deadlines.count;
+}
+
 void waiters_tick(struct waits *w, uint64_t now_us)
 {
     struct waiter *waiter = NULL;

@@ -86,6 +86,9 @@ static inline bool waiter_has_slept(const struct waiter *waiter)
     return waiter->asleep_count == waiter->interest_count;
 }
 
+/* Counts this node's waiters whose timeout is still to come. */
+uint64_t waits_count_timed(const struct waits *w);
+
 /* ---- calls from the node --------------------------------------------------------------------- */
 
 /* Sets the term in which this node leads the group and has applied what it inherited, or 0. */

@@ -404,6 +404,7 @@ TEST(timeouts_come_once_and_sleeping_costs_nothing)
     begin(w, 3, 2, 1, 2000);
     end(w, 3);
     settle(w);
+    CHECK_EQ(waits_count_timed(waits_of(w, 0)), 2u);
     unsigned looks = w->looks;
     pass(w, 999);
     CHECK_TEXT(happened(w), "");
