@@ -29,6 +29,8 @@ STEPS = 120
 ROUNDS = 40
 # These are the numbers of src/base/limits.h.
 TRACKED_READ_KEYS = 8192
+TRACKED_READ_BYTES = 4 << 20
+KEY_BYTES = 64 << 10
 PREFIX_BYTES = 1024
 CLIENT_PREFIXES = 256
 
@@ -343,6 +345,12 @@ def check_limits(cluster: Cluster) -> None:
     cache.expect([b"0"], "at the limit of keys")
     cache.call("EXISTS", *range(TRACKED_READ_KEYS + 1))
     cache.expect([EVERYTHING], "beyond the limit of keys")
+    long_keys = [f"{n}".ljust(KEY_BYTES) for n in range(TRACKED_READ_BYTES // KEY_BYTES)]
+    cache.call("EXISTS", *long_keys)
+    pipeline(cache, [["PING"], ["SET", long_keys[0], 1]])
+    cache.expect([long_keys[0].encode()], "at the limit of bytes")
+    cache.call("EXISTS", *long_keys, "x")
+    cache.expect([EVERYTHING], "beyond the limit of bytes")
     client, bcast = Connection(cluster.nodes[0].port), ["CLIENT", "TRACKING", "ON", "BCAST"]
     many = [word for n in range(CLIENT_PREFIXES) for word in ("PREFIX", f"{n}".ljust(PREFIX_BYTES))]
     for words, kind in [
