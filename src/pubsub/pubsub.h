@@ -115,7 +115,7 @@ void pubsub_share_event_flags(struct pubsub *p);
 /* These two concern this node's subscribers of topics for which topic_is_of_keys holds. */
 bool pubsub_has_key_subscribers(const struct pubsub *p);
 void pubsub_drop_key_subscribers(struct pubsub *p);
-/* Delivers a message only to this node's subscribers, and returns the steps that this has taken. */
+/* Delivers a key event only to this node's subscribers, and returns the steps that it has taken. */
 uint64_t pubsub_deliver_here(struct pubsub *p, struct bytes channel, struct bytes text);
 
 /* ---- the subscriptions of all nodes ---------------------------------------------------------- */

@@ -73,8 +73,7 @@ static inline struct topic *topic_of(struct list *link)
 }
 
 /* subscribers.c */
-/* Returns the steps of matching and delivering. */
-uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
+void subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
 void subscribers_drop_all(struct pubsub *p);
 
 /* links.c */

@@ -200,7 +200,11 @@ static uint64_t deliver(struct pubsub *p, struct topic *t, struct bytes channel,
     return steps;
 }
 
-uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text)
+/* Nobody can refuse a key event that is too costly to match, so other patterns stay out of it. */
+static uint64_t deliver_to_all(struct pubsub *p,
+                               struct topic_name channel,
+                               struct bytes text,
+                               bool is_key_event)
 {
     struct topic *t = topic_find(p, channel);
     uint64_t delivered = t != NULL ? deliver(p, t, channel.name, text) : 0;
@@ -210,6 +214,9 @@ uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct
     uint64_t steps = 0;
     list_each(link, &p->by_kind[TOPIC_PATTERN]) {
         t = topic_of(link);
+        if (is_key_event && !topic_is_of_keys(t->id)) {
+            continue;
+        }
         if (!list_is_empty(&t->subscriptions) && topic_matches(t, channel.name, &steps)) {
             delivered += deliver(p, t, channel.name, text);
         } else if (steps > LIMIT_MATCH_STEPS) {
@@ -222,7 +229,12 @@ uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct
     return delivered + steps + p->topic_counts[TOPIC_PATTERN] * PUBSUB_DELIVERY_STEPS;
 }
 
+void subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text)
+{
+    (void)deliver_to_all(p, channel, text, false);
+}
+
 uint64_t pubsub_deliver_here(struct pubsub *p, struct bytes channel, struct bytes text)
 {
-    return subscribers_deliver(p, (struct topic_name){TOPIC_CHANNEL, channel}, text);
+    return deliver_to_all(p, (struct topic_name){TOPIC_CHANNEL, channel}, text, true);
 }

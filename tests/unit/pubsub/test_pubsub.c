@@ -1,3 +1,4 @@
+#include "base/limits.h"
 #include "pubsub/pubsub_world.h"
 
 static void cut(struct world *w, uint32_t a, uint32_t b)
@@ -195,4 +196,28 @@ TEST(topics_that_keyspace_notifications_reach)
         struct topic_name topic = {cases[i].kind, bytes_of_text(cases[i].name)};
         CHECK_EQ(topic_is_of_keys(topic), cases[i].is_reached);
     }
+}
+
+TEST(a_costly_key_event_drops_only_subscribers_of_key_events)
+{
+    static uint8_t channel[LIMIT_KEY_BYTES] = PUBSUB_KEYSPACE;
+    uint8_t costly[LIMIT_PATTERN_BYTES];
+    memset(channel + strlen(PUBSUB_KEYSPACE), 'a', sizeof channel - strlen(PUBSUB_KEYSPACE));
+    memset(costly, 'a', sizeof costly);
+    costly[0] = '*';
+    costly[sizeof costly - 1] = 'b';
+    struct bytes patterns[] = {bytes_of(costly, sizeof costly), bytes_of_text("news.*")};
+    struct listener listeners[2] = {{.node = 1}, {.node = 1}};
+    struct world *w = world_start(1);
+    struct pubsub *p = w->members[1].pubsub;
+    for (size_t i = 0; i < 2; i++) {
+        struct topic_name pattern = {TOPIC_PATTERN, patterns[i]};
+        pubsub_subscribe(p, &listeners[i].subscriber, pattern);
+    }
+    (void)pubsub_deliver_here(p, bytes_of(channel, sizeof channel), bytes_of_text("set"));
+    CHECK(listeners[0].is_dropped && !listeners[1].is_dropped);
+    for (size_t i = 0; i < 2; i++) {
+        leave(w, &listeners[i]);
+    }
+    world_stop(w);
 }
