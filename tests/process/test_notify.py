@@ -33,6 +33,7 @@ TRACKED_READ_BYTES = 4 << 20
 KEY_BYTES = 64 << 10
 PREFIX_BYTES = 1024
 CLIENT_PREFIXES = 256
+SUBSCRIBER_BYTES = 32 << 20
 
 OK = ("+", b"OK")
 EVERYTHING = None  # stands for the keys in an invalidation of all
@@ -362,6 +363,18 @@ def check_limits(cluster: Cluster) -> None:
         check_eq(client.call(*words)[0], kind, f"{len(words)} words with prefixes")
 
 
+def check_a_large_reply(cluster: Cluster) -> None:
+    """The invalidation is held until the reply is in the output, and none of that is sent yet."""
+    key, size = keys_of(cluster, "large")[0], SUBSCRIBER_BYTES + 1
+    cache = Cache(cluster.nodes[0])
+    cache.call("SETRANGE", key, size - 1, "x")
+    send(cache, [["MULTI"], ["GET", key], ["EXISTS", *range(TRACKED_READ_KEYS)], ["EXEC"]])
+    reply = [cache.read() for _ in range(4)][-1]
+    check(reply != CLOSED and len(reply[1][0][1]) == size, "a large reply before an invalidation")
+    cache.expect([EVERYTHING], "behind a large reply")
+    cache.call("DEL", key)
+
+
 def check_dialogue(cluster: Cluster) -> None:
     redis = Server(REDIS, redis_options=["--appendonly", "no"]).start()
     connections = Connection(cluster.nodes[0].port), Connection(redis.port)
@@ -379,6 +392,7 @@ def test_tracking() -> None:
     for node in cluster.nodes:
         check_chosen_keys(cluster, node)
     check_limits(cluster)
+    check_a_large_reply(cluster)
     check_no_value_stays_stale(cluster)
     check_redirect(cluster)
 
