@@ -236,6 +236,8 @@ uint64_t replica_applied(const struct replica *r);
 uint64_t replica_ask_index(struct replica *r);
 /* Returns true if replica_ask_index would not return 0. */
 bool replica_can_ask_index(const struct replica *r);
+/* Returns the highest index that such an answer has named. It is committed, but may not be here. */
+uint64_t replica_told_index(const struct replica *r);
 
 bool replica_is_leader(const struct replica *r);
 /* Returns true if this replica leads and has applied the entries it inherited and any barrier. */

@@ -54,6 +54,11 @@ uint64_t replica_known_commit(const struct replica *r)
     return is_here ? r->told_index : r->index_commit;
 }
 
+uint64_t replica_told_index(const struct replica *r)
+{
+    return r->told_index;
+}
+
 /* ---- leading --------------------------------------------------------------------------------- */
 
 bool replica_read_point(const struct replica *r, uint64_t *out_index, uint64_t *out_term)

@@ -15,7 +15,8 @@ static struct notify_replica look(void *owner, uint32_t group)
     return (struct notify_replica){
         .is_here = true,
         .has_leader = is_following || replica_is_leader(r),
-        .has_backlog = replica_commit_index(r) > replica_applied(r),
+        .has_backlog = replica_commit_index(r) > replica_applied(r) ||
+                       replica_told_index(r) > replica_applied(r),
         .awaits_commit = is_following && replica_last_index(r) > replica_commit_index(r),
         .applied = replica_applied(r),
     };

@@ -123,6 +123,10 @@ static void tick_here(struct notify *n, struct feed *f)
 {
     struct notify_replica r = n->options.look(n->options.owner, group_of(n, f));
     bool is_following = r.applied != f->applied || (r.has_leader && !r.has_backlog);
+    if (r.applied == f->applied) {
+        /* One that waits for a snapshot gets no entries, and would take the group for idle. */
+        n->options.hasten(n->options.owner, group_of(n, f));
+    }
     f->applied = r.applied;
     f->stalled_ticks = is_following ? 0 : f->stalled_ticks + 1;
     if (f->stalled_ticks < NOTIFY_STALL_TICKS) {

@@ -24,7 +24,7 @@ struct notify;
 struct notify_replica {
     bool is_here;
     bool has_leader;    /* It leads, or takes the entries of a leader. */
-    bool has_backlog;   /* Some committed entry is not applied. */
+    bool has_backlog;   /* Some committed entry is not applied, or is known to be missing. */
     bool awaits_commit; /* It follows, and has entries that it does not know to be committed. */
     uint64_t applied;
 };

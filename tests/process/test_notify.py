@@ -27,6 +27,9 @@ GROUPS = 4
 SEQUENCES = int(os.environ.get("SEQUENCES", 2))
 STEPS = 120
 ROUNDS = 40
+# So much is written that a node which was away needs a snapshot.
+BEHIND_WRITES = 250
+BEHIND_BYTES = 60_000
 # These are the numbers of src/base/limits.h.
 TRACKED_READ_KEYS = 8192
 TRACKED_READ_BYTES = 4 << 20
@@ -417,6 +420,23 @@ def test_a_gap_is_told_and_the_setting_outlasts_a_restart() -> None:
     keys = keys_of(cluster, "later")
     cache.fetch(keys)
     pipeline(Connection(cluster.nodes[1].port), writes(keys, 1)[0])
+    cache.listen_until(lambda: not cache.values)
+
+
+def test_a_node_that_waits_for_a_snapshot_tells_of_the_gap() -> None:
+    """It hears its leader and has nothing to apply, and at this rate the snapshot takes hours."""
+    cluster = Cluster(3, 1, ["--log-size", "2mb", "--snapshot-rate", "1kb"]).start()
+    node, writer = cluster.nodes[2], Connection(cluster.nodes[0].port)
+    node.stop()
+    for number in range(BEHIND_WRITES):
+        value = random.Random(number).randbytes(BEHIND_BYTES)
+        wait_until(lambda: writer.call("SET", number, value) == OK, WAIT_SECONDS, "a write")
+    node.start()
+    asker, taking = Connection(node.port), b"snapshots_taking:1"
+    wait_until(lambda: taking in asker.call("INFO", "everything")[1], WAIT_SECONDS, "a snapshot")
+    cache = Cache(node)
+    cache.fetch([b"key"])
+    writer.call("SET", "key", 1)
     cache.listen_until(lambda: not cache.values)
 
 
