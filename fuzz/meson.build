@@ -6,6 +6,7 @@ fuzz_targets = {
     'libraries': 'sandbox',
     'log': 'log',
     'message': 'consensus',
+    'notify': 'notify',
     'peer': 'peer',
     'pubsub': 'pubsub',
     'resp': 'protocol',
