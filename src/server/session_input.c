@@ -404,7 +404,8 @@ void session_pause_or_resume(struct session *session)
 {
     bool must_pause = session_has_unrun_input(session) || !can_take_more(session);
     must_pause = must_pause && !session_may_read_ahead(session);
-    if (session->is_sending && (must_pause || session->is_evicted)) {
+    if ((session->is_sending && (must_pause || session->is_evicted)) ||
+        (must_pause && session->block != NULL)) {
         server_mind_stuck(session->server);
     }
     if (session->conn == NULL || session->is_closing || session->has_ended ||

@@ -116,7 +116,7 @@ void session_cut(struct session *session, enum status status, const char *why);
 void server_read_ahead_init(struct server *s);
 /* Returns whether the socket may be read although its commands cannot run yet. */
 bool session_may_read_ahead(const struct session *session);
-/* Schedules a check for clients that do not read their replies. */
+/* Schedules a check for clients that do not read their replies, or are blocked and not read. */
 void server_mind_stuck(struct server *s);
 
 /* session_monitor.c */

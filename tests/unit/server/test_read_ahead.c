@@ -1,4 +1,5 @@
 /* A client that writes before it reads gets all replies or an error, and never blocks others. */
+#include "base/level.h"
 #include "server_world.h"
 
 #define ECHO_BYTES (10u * KIB)
@@ -176,6 +177,37 @@ TEST(client_that_leaves_during_a_pause_is_noticed)
     CHECK_EVENTS(&s.below, "");
     caller_leave(&a);
     scene_stop(&s);
+}
+
+/* With input behind its pop, the client is read again only once memory is plentiful. */
+TEST(blocked_client_that_leaves_is_noticed_when_memory_is_short)
+{
+    struct scene s;
+    struct caller alone, followed;
+    scene_start(&s);
+    struct waits *waits = waits_create(&(struct waits_options){
+        .env = &s.below.env.base,
+        .node = 1,
+        .node_count = 1,
+        .group_count = LIMIT_GROUPS,
+    });
+    s.server.options.waits = waits;
+    s.server.options.buffer_memory = 8 * MIB;
+    server_set_level(&s.server, LEVEL_WAITS, LEVEL_WAITS);
+    server_set_memory_below(&s.server, 5 * MIB);
+    caller_start(&alone, &s);
+    caller_start(&followed, &s);
+    CHECK_SAYS(&alone, "BLPOP a 0\r\n", "");
+    CHECK_SAYS(&followed, "BLPOP a 0\r\nPING\r\n", "");
+    caller_leave(&alone);
+    CHECK_EQ(s.server.session_count, 1u);
+    caller_leave(&followed);
+    pass(&s, 1000);
+    server_set_memory_below(&s.server, 0);
+    pass(&s, 1000);
+    CHECK_EQ(s.server.session_count, 0u);
+    scene_stop(&s);
+    waits_destroy(waits);
 }
 
 /* Postponed input takes at most half of the memory budget, so it causes no eviction. */
