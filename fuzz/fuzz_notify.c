@@ -94,7 +94,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .pubsub = p,
         .events = &events,
         .event_flags = &flags,
-        .node_count = 2,
         .group_count = 2,
         .look = look,
         .watch = watch,

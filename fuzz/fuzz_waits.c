@@ -52,7 +52,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct waits *w = waits_create(&(struct waits_options){
         .env = &env,
         .node = 1,
-        .node_count = 2,
         .group_count = 2,
         .stock = stock_of,
         .send = send_to,

@@ -44,7 +44,9 @@ enum level {
     LEVEL_WAITS = 5,  /* There are blocking pops, and waiters register at leaders. */
     /* Nodes send each other changes of keys. The effects of a gateway include their events. */
     LEVEL_CHANGES = 5,
-    LEVEL_NEWEST = LEVEL_SCRIPTS,
+    /* The metadata group has a map of the nodes, which join and leave. Replicas move with it. */
+    LEVEL_MAP = 6,
+    LEVEL_NEWEST = LEVEL_MAP,
 };
 
 #endif

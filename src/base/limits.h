@@ -15,6 +15,9 @@
 #define LIMIT_COMMAND_BYTES (LIMIT_VALUE_BYTES + 16u * MIB)
 #define LIMIT_INLINE_BYTES (64u * KIB)
 #define LIMIT_CONNECTIONS 10000u
+/* A cluster has at most this many nodes at one time, each with at most this weight. */
+#define LIMIT_NODES 256u
+#define LIMIT_WEIGHT 1000u
 /* A node listens for clients on at most this many addresses, as in Redis. */
 #define LIMIT_LISTEN_ADDRESSES 16u
 /* Limits the total size of the values in the reply to a multi-key read. */

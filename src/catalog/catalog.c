@@ -36,6 +36,8 @@ static const struct preparation {
     {"function", "load", catalog_function_load, true},
     {"function", "restore", catalog_function_restore, true},
     {"function", "stats", catalog_function_stats, false},
+    {"dougong", "drain", catalog_drain, true},
+    {"dougong", "remove", catalog_remove, true},
 };
 
 static const struct preparation *preparation_of(const struct command *command)

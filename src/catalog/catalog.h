@@ -1,7 +1,7 @@
 /*
  * The catalog knows the cluster's scripts and libraries. Each node has one. It *prepares* the
  * commands with COMMAND_PREPARED: for EVAL and its kind it finds the program, and the subcommands
- * of SCRIPT and FUNCTION it carries out.
+ * of SCRIPT and FUNCTION it carries out. So it does with DOUGONG DRAIN and REMOVE.
  */
 #ifndef CATALOG_CATALOG_H
 #define CATALOG_CATALOG_H
@@ -17,7 +17,9 @@ struct catalog_options {
     struct router *router;
     struct peers *peers;
     struct scripts *scripts;
-    uint32_t node_count;
+    /* Reports the text of a map that is stored in the metadata group. It may be NULL. */
+    void (*map_stored)(void *owner, struct bytes text);
+    void *owner;
 };
 
 struct catalog *catalog_create(const struct catalog_options *options);

@@ -69,7 +69,7 @@ MUST_CHECK bool job_sleep(struct catalog_job *job, uint64_t delay_ms);
 /* Lets a sleeping job go on. It may be freed afterwards. */
 void job_wake(struct catalog_job *job);
 /*
- * Runs a command on a hash of the metadata group; `args` follow its key. The value borrows from
+ * Runs a command on a key of the metadata group; `args` follow its key. The value borrows from
  * job->answer. An error of the group becomes the job's reply.
  */
 MUST_CHECK bool job_ask_metadata(struct catalog_job *job,
@@ -127,6 +127,10 @@ void catalog_function_delete(struct catalog_job *job);
 void catalog_function_flush(struct catalog_job *job);
 void catalog_function_load(struct catalog_job *job);
 void catalog_function_restore(struct catalog_job *job);
+
+/* catalog_nodes.c */
+void catalog_drain(struct catalog_job *job);
+void catalog_remove(struct catalog_job *job);
 
 /* catalog_functions.c */
 /* In a payload of FUNCTION DUMP, this byte precedes the text of each library. */

@@ -114,7 +114,7 @@ bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, stru
     job->ticket = env_random(c->options.env) | 1;
     job->awaited = 0;
     put_u64_le(header + AT_TICKET, job->ticket);
-    for (uint32_t node = 1; node <= c->options.node_count && text.size == 0; node++) {
+    for (uint32_t node = 1; node <= peers_last(c->options.peers) && text.size == 0; node++) {
         job->awaited += send_to(c, node, header, about) ? 1 : 0;
     }
     bool goes_on = job->awaited == 0 || job_sleep(job, ANSWER_MS);

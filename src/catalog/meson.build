@@ -4,6 +4,7 @@ catalog_lib = static_library(
         'catalog.c',
         'catalog_functions.c',
         'catalog_libraries.c',
+        'catalog_nodes.c',
         'catalog_peers.c',
         'catalog_scripts.c',
         'libraries.c',

@@ -1,6 +1,6 @@
 /*
  * The replies of the DOUGONG subcommands. The node fills in these structs, and the writers encode
- * them as maps (flat arrays in RESP2). `dougong status|nodes|groups|transactions|locate` prints the
+ * them as maps (flat arrays in RESP2). The verbs of the same names print the
  * same field names, so fields may be added but never renamed or removed. Pointers are borrowed for
  * the duration of the call.
  */
@@ -34,13 +34,16 @@ struct cluster_status {
     uint32_t disks_full; /* connected nodes whose disk is full */
     /*
      * A healthy cluster is formed, has a leader for every group, has all nodes connected and with
-     * free disk space, and runs at the highest level that all of them understand.
+     * free disk space, runs at the highest level that all of them understand, and moves nothing.
      */
     bool is_healthy;
     const char *version;
     uint64_t uptime_s;
     uint32_t level;                            /* the cluster's level (base/level.h) */
     struct cluster_node_list upgrades_awaited; /* nodes that keep the level below ours */
+    uint32_t map_epoch;
+    uint32_t moves;
+    const char *healing; /* what is wrong and what is being done about it, in words, or "" */
 };
 
 struct cluster_node {
@@ -52,6 +55,11 @@ struct cluster_node {
     bool is_disk_full;   /* the node accepts no writes */
     uint32_t groups_led; /* as far as this node knows */
     uint32_t replicas;
+    const char *state; /* the names of enum map_state and map_health */
+    const char *health;
+    const char *zone;
+    const char *host;
+    uint32_t weight;
 };
 
 struct cluster_group {
@@ -60,6 +68,7 @@ struct cluster_group {
     uint16_t slot_last;
     uint32_t leader;
     struct cluster_node_list replicas; /* in the order of the group's table */
+    struct cluster_node_list voting;   /* those of them that vote, according to the map */
     /* Unless this node has a replica, the fields after is_here are unknown and shown as null. */
     bool is_here;
     uint64_t term;
@@ -90,15 +99,29 @@ struct cluster_transaction {
     uint64_t age_ms; /* as far as this node knows */
     const uint16_t *participants;
     size_t participant_count;
+    const char *gateway; /* how the coordinator's node is: "connected", "absent" or "gone" */
+};
+
+/* The figures are those of a snapshot that is arriving. rows_total is 0 if none is. */
+struct cluster_move {
+    uint32_t group;
+    uint32_t node;
+    const char *action;
+    const char *reason;
+    uint64_t bytes; /* below 2^48 */
+    uint64_t rows;  /* at most rows_total */
+    uint64_t rows_total;
+    uint64_t elapsed_ms;
 };
 
 /* Writes the whole reply to STATUS. */
 void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status);
-/* For NODES, GROUPS and TRANSACTIONS, write the count first and then that many items. */
+/* For NODES, GROUPS, TRANSACTIONS and MOVES, write the count first and then that many items. */
 void cluster_write_count(struct buf *reply, size_t count);
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node);
 void cluster_write_group(struct buf *reply, int resp, const struct cluster_group *group);
 void cluster_write_transaction(struct buf *reply, int resp, const struct cluster_transaction *t);
+void cluster_write_move(struct buf *reply, int resp, const struct cluster_move *move);
 /* Writes the whole reply to LOCATE. */
 void cluster_write_place(struct buf *reply, int resp, const struct cluster_place *place);
 

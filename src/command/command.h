@@ -209,6 +209,7 @@ enum command_id {
     COMMAND_ID_BZPOPMIN = 186,
     COMMAND_ID_BZPOPMAX = 187,
     COMMAND_ID_BZMPOP = 188,
+    COMMAND_ID_MAPSWAP = 189, /* internal: stores the next map in the metadata group */
     COMMAND_ID_COUNT
 };
 
@@ -313,6 +314,7 @@ enum command_cluster {
     COMMAND_CLUSTER_GROUPS,
     COMMAND_CLUSTER_LOCATE,
     COMMAND_CLUSTER_TRANSACTIONS,
+    COMMAND_CLUSTER_MOVES,
 };
 
 struct command_clients; /* command/clients.h: the connections of this node */
@@ -528,6 +530,8 @@ MUST_CHECK enum status command_look_up(struct command_call *call,
                                        struct bytes key,
                                        struct object *out_object);
 
+/* This handler passes on the reply that the catalog has prepared. */
+enum command_result command_reply_prepared(struct command_call *call);
 /* Writes text as the error reply and returns COMMAND_ERROR. */
 enum command_result command_fail(struct command_call *call, const char *text);
 /*

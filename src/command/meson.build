@@ -76,10 +76,10 @@ command_lib = static_library(
         'zset_range.c',
     ),
     include_directories: root_inc,
-    dependencies: [keyspace_dep, notify_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, notify_dep, placement_dep, sandbox_dep, lzf_dep, m_dep],
 )
 command_dep = declare_dependency(
     link_with: command_lib,
     include_directories: root_inc,
-    dependencies: [keyspace_dep, notify_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, notify_dep, placement_dep, sandbox_dep, lzf_dep, m_dep],
 )

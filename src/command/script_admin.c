@@ -5,12 +5,11 @@
 #include "base/level.h"
 #include "command/help.h"
 
-static enum command_result prepared_run(struct command_call *call);
 static enum command_result script_help_run(struct command_call *call);
 static enum command_result function_help_run(struct command_call *call);
 
 #define PREPARED(parent, more)                                                                     \
-    .container = (parent), .handler = prepared_run, .level = LEVEL_SCRIPTS,                        \
+    .container = (parent), .handler = command_reply_prepared, .level = LEVEL_SCRIPTS,              \
     .flags = COMMAND_PREPARED | COMMAND_NO_SCRIPT | (more), .group = "scripting"
 
 static const struct command script_subcommands[] = {
@@ -216,7 +215,7 @@ const struct command command_table_script_admin[] = {
     {.name = NULL},
 };
 
-static enum command_result prepared_run(struct command_call *call)
+enum command_result command_reply_prepared(struct command_call *call)
 {
     buf_append_bytes(call->reply, call->args[call->arg_count - 1]);
     return COMMAND_DONE;

@@ -1,5 +1,7 @@
 #include "config/address.h"
 
+#include <stdio.h>
+
 /* Returns the index of the last colon, or address.size if there is none. */
 static size_t last_colon(struct bytes address)
 {
@@ -69,4 +71,22 @@ bool address_is_same(struct bytes a, struct bytes b)
     uint16_t port_b = 0;
     return address_split(a, &host_a, &port_a) && address_split(b, &host_b, &port_b) &&
            port_a == port_b && bytes_equal(numeric_host(host_a), numeric_host(host_b));
+}
+
+bool address_for_peers(const char *client, char out_address[ADDRESS_BYTES])
+{
+    struct bytes host = {0};
+    uint16_t port = 0;
+    if (!address_split(bytes_of_text(client), &host, &port) ||
+        port > UINT16_MAX - ADDRESS_PEER_PORT_DISTANCE) {
+        return false;
+    }
+    int host_size = (int)(strrchr(client, ':') - client);
+    int size = snprintf(out_address,
+                        ADDRESS_BYTES,
+                        "%.*s:%u",
+                        host_size,
+                        client,
+                        port + ADDRESS_PEER_PORT_DISTANCE);
+    return size > 0 && (size_t)size < ADDRESS_BYTES;
 }

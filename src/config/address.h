@@ -13,6 +13,7 @@
 
 /* This is enough for a 253-byte name, brackets, a port and the terminating NUL. */
 #define ADDRESS_BYTES 272u
+#define ADDRESS_PEER_PORT_DISTANCE 10000u
 
 struct address_list {
     uint32_t count;
@@ -24,6 +25,12 @@ struct address_list {
  * or the address does not fit into ADDRESS_BYTES.
  */
 bool address_split(struct bytes address, struct bytes *out_host, uint16_t *out_port);
+
+/*
+ * Writes the default peer address that belongs to a client address: the same host, and a port that
+ * is ADDRESS_PEER_PORT_DISTANCE higher. Returns false if there is no such address.
+ */
+bool address_for_peers(const char *client, char out_address[ADDRESS_BYTES]);
 
 /* Returns true for ::1, localhost and any host that starts with "127.". */
 bool address_host_is_loopback(struct bytes host);

@@ -9,25 +9,54 @@
 
 /* ---- parsing --------------------------------------------------------------------------------- */
 
-static bool parse_bytes(const char *text, uint64_t *out_value)
-{
-    static const struct {
-        const char *unit;
-        uint64_t bytes;
-    } units[] = {{"", 1}, {"kb", KIB}, {"mb", MIB}, {"gb", (uint64_t)1024 * MIB}};
+/* A list of units ends with a NULL name. */
+struct unit {
+    const char *name;
+    uint64_t factor;
+};
 
+static const struct unit sizes[] = {{"", 1},
+                                    {"kb", KIB},
+                                    {"mb", MIB},
+                                    {"gb", (uint64_t)1024 * MIB},
+                                    {NULL, 0}};
+static const struct unit durations[] =
+    {{"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {NULL, 0}};
+
+static bool parse_amount(const char *text, const struct unit *units, uint64_t *out_value)
+{
     size_t digits = strspn(text, "0123456789");
     int64_t number = 0;
     if (!bytes_to_i64(bytes_of(text, digits), &number)) {
         return false;
     }
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        if (bytes_equal_nocase(bytes_of_text(text + digits), units[i].unit)) {
-            *out_value = (uint64_t)number * units[i].bytes;
-            return number > 0 && (uint64_t)number <= INT64_MAX / units[i].bytes;
+    for (const struct unit *unit = units; unit->name != NULL; unit++) {
+        if (bytes_equal_nocase(bytes_of_text(text + digits), unit->name)) {
+            *out_value = (uint64_t)number * unit->factor;
+            return number > 0 && (uint64_t)number <= INT64_MAX / unit->factor;
         }
     }
     return false;
+}
+
+static enum status set_duration(const struct option *o,
+                                const char *value,
+                                uint32_t *out_field,
+                                struct error *error)
+{
+    uint64_t ms = 0;
+    if (!parse_amount(value, durations, &ms) || ms < o->min || ms > o->max) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%s %s: must be from %" PRIu32 "s to %" PRIu32
+                         "h; say a number with s, m or h",
+                         o->name,
+                         value,
+                         o->min / 1000,
+                         o->max / 3600000);
+    }
+    *out_field = (uint32_t)ms;
+    return STATUS_OK;
 }
 
 static enum status set_bytes(const struct option *o,
@@ -36,7 +65,7 @@ static enum status set_bytes(const struct option *o,
                              struct error *error)
 {
     uint64_t bytes = 0;
-    if (!parse_bytes(value, &bytes)) {
+    if (!parse_amount(value, sizes, &bytes)) {
         return error_set(error,
                          STATUS_INVALID,
                          "%s %s: not a size; say a number with kb, mb or gb",
@@ -139,6 +168,8 @@ static enum status set(const struct option *o, const char *value, void *to, stru
         return STATUS_OK;
     case OPTION_NUMBER:
         return set_number(o, value, field, error);
+    case OPTION_DURATION:
+        return set_duration(o, value, field, error);
     case OPTION_ADDRESSES:
         return add_addresses(o, value, field, error);
     case OPTION_BYTES:
@@ -256,16 +287,7 @@ static enum status derive_peer(struct options *o, struct error *error)
                          listen,
                          peer_port);
     }
-    bool is_v6 = listen[0] == '[';
-    int size = snprintf(o->peer_listen,
-                        sizeof o->peer_listen,
-                        "%s%.*s%s:%" PRIu32,
-                        is_v6 ? "[" : "",
-                        (int)host.size,
-                        (const char *)host.data,
-                        is_v6 ? "]" : "",
-                        peer_port);
-    if (size < 0 || (size_t)size >= sizeof o->peer_listen) {
+    if (!address_for_peers(listen, o->peer_listen)) {
         return error_set(error, STATUS_INVALID, "--listen %s: too long", listen);
     }
     return STATUS_OK;
@@ -332,7 +354,6 @@ static enum status check_cluster(const struct options *o, struct error *error)
 {
     struct bytes initial_members[OPTIONS_INITIAL_MEMBERS_MAX];
     size_t count = 0;
-    bool has_own = false;
     for (const char *at = o->cluster;; at++) {
         if (count == OPTIONS_INITIAL_MEMBERS_MAX) {
             return error_set(error,
@@ -346,21 +367,31 @@ static enum status check_cluster(const struct options *o, struct error *error)
         if (s != STATUS_OK) {
             return s;
         }
-        has_own = has_own || bytes_equal_text(initial_members[count], o->peer_listen);
         count++;
         at += size;
         if (*at == '\0') {
-            break;
+            return STATUS_OK;
         }
     }
-    if (!has_own) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--cluster: this node's own peer address %s is not in the list; give "
-                         "--peer just as it stands there",
-                         o->peer_listen);
+}
+
+enum status options_check_founder(const struct options *o, struct error *error)
+{
+    for (const char *at = o->cluster; at != NULL; at = at[0] != '\0' ? at + 1 : NULL) {
+        size_t size = strcspn(at, ",");
+        if (bytes_equal_text(bytes_of(at, size), o->peer_listen)) {
+            return STATUS_OK;
+        }
+        at += size;
     }
-    return STATUS_OK;
+    if (o->cluster == NULL) {
+        return STATUS_OK;
+    }
+    return error_set(error,
+                     STATUS_INVALID,
+                     "--cluster: this node's own peer address %s is not in the list; give "
+                     "--peer just as it stands there",
+                     o->peer_listen);
 }
 
 /* Checks the syntax of an address, and that it is a loopback address unless --insecure is given. */
@@ -418,6 +449,60 @@ static enum status cut_log(struct options *o, struct error *error)
     return STATUS_OK;
 }
 
+static struct bytes host_of(const char *address)
+{
+    struct bytes host = {0};
+    uint16_t port = 0;
+    return address_split(bytes_of_text(address), &host, &port) ? host : bytes_of_text("");
+}
+
+/* A node that is alone has a peer address if one follows from --listen, so that others can join. */
+static enum status check_peer(struct options *o, struct error *error)
+{
+    bool is_needed = o->cluster != NULL || o->join.count > 0 || o->peer != NULL;
+    enum status s = find_peer(o, error);
+    if (s == STATUS_OK) {
+        s = check_listen("--peer", o->peer_listen, o, error);
+    }
+    if (s == STATUS_OK && o->cluster == NULL && address_host_is_any(host_of(o->peer_listen))) {
+        s = error_set(error,
+                      STATUS_INVALID,
+                      "other nodes cannot call %s; give --peer with one address of this machine",
+                      o->peer_listen);
+    }
+    if (s != STATUS_OK && !is_needed) {
+        o->peer_listen[0] = '\0';
+        return STATUS_OK;
+    }
+    return s;
+}
+
+static bool is_name(const char *text)
+{
+    size_t size = 0;
+    while (text[size] > ' ' && text[size] <= '~') {
+        size++;
+    }
+    return text[size] == '\0' && size > 0 && size <= OPTIONS_NAME_BYTES_MAX && text[0] != '-';
+}
+
+/* Checks --zone and --host, and fills host_name. */
+static enum status check_place(struct options *o, struct error *error)
+{
+    bool is_zone_good = o->zone == NULL || is_name(o->zone);
+    if (!is_zone_good || (o->host != NULL && !is_name(o->host))) {
+        return error_set(
+            error,
+            STATUS_INVALID,
+            "%s: a name has 1 to %u printable ASCII characters, no blank, and no dash in front",
+            is_zone_good ? "--host" : "--zone",
+            OPTIONS_NAME_BYTES_MAX);
+    }
+    struct bytes host = o->host != NULL ? bytes_of_text(o->host) : host_of(o->peer_listen);
+    memcpy(o->host_name, host.data, host.size);
+    return STATUS_OK;
+}
+
 static enum status check_server(struct options *o, struct error *error)
 {
     if (!is_given(o->data)) {
@@ -436,17 +521,11 @@ static enum status check_server(struct options *o, struct error *error)
     if (s != STATUS_OK) {
         return s;
     }
-    if (o->cluster == NULL) {
-        return o->peer == NULL ? STATUS_OK
-                               : error_set(error,
-                                           STATUS_INVALID,
-                                           "--peer needs --cluster: a node alone has no peers");
+    s = check_peer(o, error);
+    if (s == STATUS_OK && o->cluster != NULL) {
+        s = check_cluster(o, error);
     }
-    s = find_peer(o, error);
-    if (s == STATUS_OK) {
-        s = check_listen("--peer", o->peer_listen, o, error);
-    }
-    return s == STATUS_OK ? check_cluster(o, error) : s;
+    return s == STATUS_OK ? check_place(o, error) : s;
 }
 
 enum status options_parse(int arg_count,

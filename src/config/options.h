@@ -14,7 +14,10 @@
 
 #define OPTIONS_INITIAL_MEMBERS_MAX 16u
 /* By default, the peer port is the client port plus this number. */
-#define OPTIONS_PEER_PORT_DISTANCE 10000u
+#define OPTIONS_PEER_PORT_DISTANCE ADDRESS_PEER_PORT_DISTANCE
+
+/* This limits --zone and --host. */
+#define OPTIONS_NAME_BYTES_MAX 255u
 
 #define OPTIONS_STORE_ROCKS "rocks"
 #define OPTIONS_STORE_MEM "mem"
@@ -35,7 +38,12 @@ struct options {
     struct address_list listen; /* the first address is advertised to others */
     const char *cluster;        /* peer addresses of all initial members, or NULL */
     const char *peer;           /* --peer as given, or NULL */
-    uint32_t groups;            /* 0 if not given */
+    struct address_list join;
+    const char *zone; /* NULL if not given */
+    const char *host; /* --host as given, or NULL */
+    uint32_t weight;
+    uint32_t down_out_ms;
+    uint32_t groups; /* 0 if not given */
     uint32_t request_timeout_ms;
     uint32_t election_timeout_ms;
     uint64_t buffer_memory; /* bytes; 0 means an eighth of the machine's memory */
@@ -46,13 +54,14 @@ struct options {
     const char *store;      /* one of OPTIONS_STORE_… */
     bool insecure;
     /*
-     * This node's peer address is given by --peer or derived from --listen. It is listed in
-     * `cluster`, and is empty if `cluster` is NULL.
+     * This node's peer address is given by --peer or derived from --listen. It is empty if none
+     * can be derived, and neither `cluster` nor `join` needs one.
      */
     char peer_listen[ADDRESS_BYTES];
-    uint64_t log_segment_bytes; /* size of one log segment */
-    uint32_t log_segments;      /* log_size in segments */
-    const char *repeated;       /* see options_parse */
+    char host_name[ADDRESS_BYTES]; /* --host, or else the host of peer_listen */
+    uint64_t log_segment_bytes;    /* size of one log segment */
+    uint32_t log_segments;         /* log_size in segments */
+    const char *repeated;          /* see options_parse */
 };
 
 /* `dougong rebuild` */
@@ -88,6 +97,8 @@ MUST_CHECK enum status options_parse(int arg_count,
                                      char **args,
                                      struct options *out_options,
                                      struct error *error);
+/* Returns INVALID if --cluster lacks this node. Only a node that has moved may start like that. */
+MUST_CHECK enum status options_check_founder(const struct options *o, struct error *error);
 MUST_CHECK enum status options_parse_rebuild(int arg_count,
                                              char **args,
                                              struct options_rebuild *out_options,

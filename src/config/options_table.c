@@ -29,12 +29,57 @@ const struct option options_server_table[] = {
                 "to 16, and the same list on each. Default: a cluster of one.",
     },
     {
+        .name = "--join",
+        .value = "HOST:PORT",
+        .type = OPTION_ADDRESSES,
+        .offset = offsetof(struct options, join),
+        .help =
+            "makes an empty DIR a member of the cluster of this node, named by its address for\n"
+            "peers or for clients. Give up to 16. Later starts do not need it",
+    },
+    {
         .name = "--peer",
         .value = "HOST:PORT",
         .type = OPTION_TEXT,
         .offset = offsetof(struct options, peer),
-        .help = "this node's address for the other nodes, as written in --cluster. Default: the\n"
-                "first --listen address, with its port + 10000.",
+        .help = "this node's address for the other nodes; a founder's is in --cluster. Default:\n"
+                "the first --listen address, with its port + 10000.",
+    },
+    {
+        .name = "--zone",
+        .value = "NAME",
+        .type = OPTION_TEXT,
+        .offset = offsetof(struct options, zone),
+        .help = "the rack or data centre of this node. Copies of a key avoid sharing one.",
+    },
+    {
+        .name = "--host",
+        .value = "NAME",
+        .type = OPTION_TEXT,
+        .offset = offsetof(struct options, host),
+        .help = "the machine of this node. Copies of a key avoid sharing one. Default: the host\n"
+                "of its peer address.",
+    },
+    {
+        .name = "--weight",
+        .value = "W",
+        .type = OPTION_NUMBER,
+        .min = 1,
+        .max = LIMIT_WEIGHT,
+        .fallback = "1",
+        .offset = offsetof(struct options, weight),
+        .help = "this node's share of the replicas, relative to the other nodes' weights",
+    },
+    {
+        .name = "--down-out",
+        .value = "TIME",
+        .type = OPTION_DURATION,
+        .min = 2000,
+        .max = 720u * 3600000u,
+        .fallback = "5m",
+        .offset = offsetof(struct options, down_out_ms),
+        .help = "how long a node may be absent before its copies are made anew on others, with s,\n"
+                "m or h. Give all nodes the same",
     },
     {
         .name = "--groups",
@@ -44,7 +89,7 @@ const struct option options_server_table[] = {
         .max = LIMIT_GROUPS,
         .offset = offsetof(struct options, groups),
         .help = "groups that share the keys; set when the cluster is founded, the same on each\n"
-                "node. Default: 1, or 16 with more than three founders",
+                "node. Default: 1, or 16 with more than five founders",
     },
     {
         .name = "--request-timeout",

@@ -10,6 +10,7 @@ enum option_type {
     OPTION_TEXT,      /* const char * */
     OPTION_BYTES,     /* uint64_t; a number with an optional kb, mb or gb */
     OPTION_NUMBER,    /* uint32_t from min to max */
+    OPTION_DURATION,  /* uint32_t milliseconds; a number with ms, s, m or h, or else seconds */
     OPTION_FLAG,      /* bool; takes no value */
     OPTION_ADDRESSES, /* struct address_list; comma-separated, or given several times */
 };
@@ -18,8 +19,8 @@ struct option {
     const char *name;
     const char *value; /* the value's placeholder in --help */
     enum option_type type;
-    uint32_t min;         /* for NUMBER and BYTES */
-    uint32_t max;         /* for NUMBER */
+    uint32_t min;         /* for NUMBER, BYTES and DURATION */
+    uint32_t max;         /* for NUMBER and DURATION */
     const char *fallback; /* the default as typed; NULL if none, or if `help` describes it */
     size_t offset;
     const char *help;

@@ -1,43 +1,52 @@
 #include "consensus/members.h"
 
-#include "base/assert.h"
 #include "consensus/replica.h"
 
-static bool is_wished(const uint64_t *wished, unsigned count, uint64_t id)
+/* This holds what one call of members_next works on. */
+struct change {
+    const struct engine_config *now;
+    const struct members_wish *wish;
+    enum member_condition conditions[ENGINE_MEMBERS_MAX]; /* of now->members */
+    unsigned voters;
+    struct engine_config *next;
+};
+
+static bool is_among(const uint64_t *ids, unsigned count, uint64_t id)
 {
     for (unsigned i = 0; i < count; i++) {
-        if (wished[i] == id) {
+        if (ids[i] == id) {
             return true;
         }
     }
     return false;
 }
 
-static bool is_valid_wish(const uint64_t *wished, unsigned count)
+static bool is_wished(const struct change *c, unsigned at)
 {
-    if (count == 0 || count > ENGINE_MEMBERS_MAX) {
+    return is_among(c->wish->ids, c->wish->count, c->now->members[at].id);
+}
+
+static bool should_vote(const struct change *c, unsigned at)
+{
+    return is_among(c->wish->ids, c->wish->voters, c->now->members[at].id);
+}
+
+static bool is_valid_wish(const struct members_wish *wish)
+{
+    if (wish->voters == 0 || wish->voters > wish->count || wish->count > ENGINE_MEMBERS_MAX) {
         return false;
     }
-    for (unsigned i = 0; i < count; i++) {
+    for (unsigned i = 0; i < wish->count; i++) {
         for (unsigned j = 0; j < i; j++) {
-            if (replica_node(wished[i]) == replica_node(wished[j])) {
+            if (replica_node(wish->ids[i]) == replica_node(wish->ids[j])) {
                 return false;
             }
         }
-        if (wished[i] == 0) {
+        if (wish->ids[i] == 0) {
             return false;
         }
     }
     return true;
-}
-
-static unsigned voters_of(const struct engine_config *config)
-{
-    unsigned voters = 0;
-    for (unsigned i = 0; i < config->count; i++) {
-        voters += config->members[i].is_voter ? 1 : 0;
-    }
-    return voters;
 }
 
 /*
@@ -45,101 +54,69 @@ static unsigned voters_of(const struct engine_config *config)
  * Such a voter is removed before its successor is promoted. That never raises the number of live
  * voters that a majority needs, and dead voters do not pile up if the node is lost again meanwhile.
  */
-static bool is_dead(const uint64_t *wished, unsigned count, uint64_t id)
+static bool is_dead(const struct members_wish *wish, uint64_t id)
 {
-    for (unsigned i = 0; i < count; i++) {
-        if (replica_node(wished[i]) == replica_node(id) && wished[i] > id) {
+    for (unsigned i = 0; i < wish->count; i++) {
+        if (replica_node(wish->ids[i]) == replica_node(id) && wish->ids[i] > id) {
             return true;
         }
     }
     return false;
 }
 
-static enum members_step remove_at(const struct engine_config *now,
-                                   unsigned at,
-                                   struct engine_config *out_next)
+static enum members_step remove_at(struct change *c, unsigned at)
 {
-    if (now->members[at].is_voter && voters_of(now) <= 2) {
-        return MEMBERS_BLOCKED;
-    }
-    *out_next = *now;
-    out_next->count--;
-    for (unsigned i = at; i < out_next->count; i++) {
-        out_next->members[i] = now->members[i + 1];
+    c->next->count--;
+    for (unsigned i = at; i < c->next->count; i++) {
+        c->next->members[i] = c->now->members[i + 1];
     }
     return MEMBERS_CHANGE;
 }
 
-static enum members_step add(const struct engine_config *now,
-                             uint64_t id,
-                             struct engine_config *out_next)
-{
-    if (now->count == ENGINE_MEMBERS_MAX) {
-        return MEMBERS_BLOCKED;
-    }
-    *out_next = *now;
-    out_next->members[out_next->count++] = (struct engine_member){.id = id};
-    return MEMBERS_CHANGE;
-}
+/* ---- the kinds of steps; each returns DONE if it has nothing to do --------------------------- */
 
-/* Finds the first unwanted member that can go before others are added, or returns now->count. */
-static unsigned find_spare(const struct engine_config *now, const uint64_t *wished, unsigned count)
+static enum members_step remove_spare(struct change *c)
 {
-    bool has_spare_voter = voters_of(now) > 2;
-    for (unsigned i = 0; i < now->count; i++) {
-        const struct engine_member *m = &now->members[i];
-        if (!is_wished(wished, count, m->id) &&
-            (!m->is_voter || (has_spare_voter && is_dead(wished, count, m->id)))) {
-            return i;
+    for (unsigned i = 0; i < c->now->count; i++) {
+        const struct engine_member *m = &c->now->members[i];
+        if (!is_wished(c, i) && (!m->is_voter || (c->voters > 2 && is_dead(c->wish, m->id)))) {
+            return remove_at(c, i);
         }
     }
-    return now->count;
+    return MEMBERS_DONE;
 }
 
-static unsigned find_unwished(const struct engine_config *now,
-                              const uint64_t *wished,
-                              unsigned count)
+static enum members_step add_missing(struct change *c)
 {
-    for (unsigned i = 0; i < now->count; i++) {
-        if (!is_wished(wished, count, now->members[i].id)) {
-            return i;
-        }
-    }
-    return now->count;
-}
-
-static uint64_t find_missing(const struct engine_config *now,
-                             const uint64_t *wished,
-                             unsigned count)
-{
-    for (unsigned i = 0; i < count; i++) {
+    for (unsigned i = 0; i < c->wish->count; i++) {
         unsigned at = 0;
-        while (at < now->count && now->members[at].id != wished[i]) {
+        while (at < c->now->count && c->now->members[at].id != c->wish->ids[i]) {
             at++;
         }
-        if (at == now->count) {
-            return wished[i];
+        if (at == ENGINE_MEMBERS_MAX) {
+            return MEMBERS_BLOCKED;
+        }
+        if (at == c->now->count) {
+            c->next->members[c->next->count++] = (struct engine_member){.id = c->wish->ids[i]};
+            return MEMBERS_CHANGE;
         }
     }
-    return 0;
+    return MEMBERS_DONE;
 }
 
 /*
- * Promotes a learner, once all desired replicas are members. A sole voter with several learners
- * waits until two have caught up, because a group of two voters tolerates no failure (MOVE-6).
+ * A sole voter that is to get several others waits until two have caught up, because a group of two
+ * voters tolerates no failure (MOVE-6).
  */
-static enum members_step promote(const struct engine_config *now,
-                                 bool (*has_caught_up)(void *ctx, uint64_t id),
-                                 void *ctx,
-                                 struct engine_config *out_next)
+static enum members_step promote(struct change *c)
 {
     unsigned learners = 0;
     unsigned ready = 0;
     unsigned first = 0;
-    for (unsigned i = 0; i < now->count; i++) {
-        if (!now->members[i].is_voter) {
+    for (unsigned i = 0; i < c->now->count; i++) {
+        if (!c->now->members[i].is_voter && should_vote(c, i)) {
             learners++;
-            if (has_caught_up(ctx, now->members[i].id)) {
+            if (c->conditions[i] == MEMBER_CURRENT) {
                 first = ready == 0 ? i : first;
                 ready++;
             }
@@ -148,37 +125,62 @@ static enum members_step promote(const struct engine_config *now,
     if (learners == 0) {
         return MEMBERS_DONE;
     }
-    unsigned needed = voters_of(now) == 1 && learners >= 2 ? 2 : 1;
-    if (ready < needed) {
+    if (ready < (c->voters == 1 && learners >= 2 ? 2u : 1u)) {
         return MEMBERS_WAIT;
     }
-    *out_next = *now;
-    out_next->members[first].is_voter = true;
+    c->next->members[first].is_voter = true;
     return MEMBERS_CHANGE;
 }
 
+/* The voter in the worst condition goes first, so the leader goes last. */
+static enum members_step demote(struct change *c)
+{
+    unsigned worst = c->now->count;
+    unsigned answering = 0;
+    for (unsigned i = 0; i < c->now->count; i++) {
+        if (c->now->members[i].is_voter) {
+            bool is_worse = worst == c->now->count || c->conditions[i] < c->conditions[worst];
+            worst = !should_vote(c, i) && is_worse ? i : worst;
+            answering += c->conditions[i] != MEMBER_SILENT ? 1 : 0;
+        }
+    }
+    if (worst == c->now->count) {
+        return MEMBERS_DONE;
+    }
+    if (c->voters <= 2) {
+        return MEMBERS_BLOCKED;
+    }
+    answering -= c->conditions[worst] != MEMBER_SILENT ? 1 : 0;
+    if (answering <= (c->voters - 1) / 2) {
+        return MEMBERS_WAIT; /* The other voters could not even commit this change. */
+    }
+    if (c->conditions[worst] == MEMBER_LEADING) {
+        return MEMBERS_HAND_OVER;
+    }
+    c->next->members[worst].is_voter = false;
+    return is_wished(c, worst) ? MEMBERS_CHANGE : remove_at(c, worst);
+}
+
 enum members_step members_next(const struct engine_config *now,
-                               const uint64_t *wished,
-                               unsigned wished_count,
-                               bool (*has_caught_up)(void *ctx, uint64_t id),
+                               const struct members_wish *wish,
+                               enum member_condition (*condition_of)(void *ctx, uint64_t id),
                                void *ctx,
                                struct engine_config *out_next)
 {
-    if (!is_valid_wish(wished, wished_count) || now->count == 0) {
+    static enum members_step (*const steps[])(
+        struct change *) = {remove_spare, add_missing, promote, demote};
+    if (!is_valid_wish(wish) || now->count == 0) {
         return MEMBERS_BLOCKED;
     }
-    unsigned spare = find_spare(now, wished, wished_count);
-    if (spare < now->count) {
-        return remove_at(now, spare, out_next);
+    struct change c = {.now = now, .wish = wish, .next = out_next};
+    for (unsigned i = 0; i < now->count; i++) {
+        c.conditions[i] = condition_of(ctx, now->members[i].id);
+        c.voters += now->members[i].is_voter ? 1 : 0;
     }
-    uint64_t missing = find_missing(now, wished, wished_count);
-    if (missing != 0) {
-        return add(now, missing, out_next);
+    *out_next = *now;
+    enum members_step step = MEMBERS_DONE;
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0] && step == MEMBERS_DONE; i++) {
+        step = steps[i](&c);
     }
-    enum members_step step = promote(now, has_caught_up, ctx, out_next);
-    if (step != MEMBERS_DONE) {
-        return step;
-    }
-    unsigned unwished = find_unwished(now, wished, wished_count);
-    return unwished < now->count ? remove_at(now, unwished, out_next) : MEMBERS_DONE;
+    return step;
 }

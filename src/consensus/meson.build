@@ -19,6 +19,7 @@ consensus_lib = static_library(
         'replica_follow.c',
         'replica_install.c',
         'replica_log.c',
+        'replica_members.c',
         'replica_pull.c',
         'replica_records.c',
         'replica_replay.c',

@@ -25,6 +25,7 @@ enum message_kind {
     MESSAGE_PUBSUB = 13,  /* pubsub: messages and subscriptions (LEVEL_PUBSUB) */
     MESSAGE_WAITS = 14,   /* wait: registrations and notices (LEVEL_WAITS) */
     MESSAGE_CHANGES = 15, /* notify: changes of keys for a node without a replica (LEVEL_CHANGES) */
+    MESSAGE_MAP = 16,     /* node: the map, its epoch, and requests to join (LEVEL_MAP) */
 };
 
 /* A message names its group and both replica ids. Any other replica drops it (MOVE-1). */

@@ -55,6 +55,12 @@ void read_index_add(struct read_index *x, struct read_index_group *g, struct rep
     x->by_number[replica_group(replica)] = g;
 }
 
+void read_index_remove(struct read_index *x, struct read_index_group *g)
+{
+    read_index_reset(g);
+    x->by_number[replica_group(g->replica)] = NULL;
+}
+
 static void forget(struct read_index_group *g, struct question *q)
 {
     list_remove(&q->link);

@@ -38,6 +38,7 @@ struct read_index *read_index_create(struct env *env, struct peers *peers);
 void read_index_destroy(struct read_index *x);
 
 void read_index_add(struct read_index *x, struct read_index_group *g, struct replica *replica);
+void read_index_remove(struct read_index *x, struct read_index_group *g);
 /* Drops the group's pending requests. Call it when leadership begins or ends, or at a stop. */
 void read_index_reset(struct read_index_group *g);
 

@@ -109,6 +109,13 @@ void read_rounds_add(struct read_rounds *r, struct round_group *g, struct replic
     r->by_number[replica_group(replica)] = g;
 }
 
+void read_rounds_remove(struct read_rounds *r, struct round_group *g)
+{
+    read_rounds_reset(g);
+    list_remove(&g->link);
+    r->by_number[replica_group(g->replica)] = NULL;
+}
+
 void read_rounds_reset(struct round_group *g)
 {
     g->asked = 0;

@@ -38,6 +38,7 @@ struct read_rounds *read_rounds_create(struct env *env, struct peers *peers);
 void read_rounds_destroy(struct read_rounds *r);
 
 void read_rounds_add(struct read_rounds *r, struct round_group *g, struct replica *replica);
+void read_rounds_remove(struct read_rounds *r, struct round_group *g);
 /* Forgets all rounds and answers of the group. Call it when leadership begins or ends. */
 void read_rounds_reset(struct round_group *g);
 /* Registers a new read and returns the round that must be confirmed for it. */

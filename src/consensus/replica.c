@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/members.h"
 #include "consensus/replica_internal.h"
 
 /*
@@ -29,8 +28,6 @@
 #define PULL_PIECE_BYTES (248u * KIB)
 /* This caps the campaign delay after a slow sync of term and vote, in election timeouts. */
 #define QUIET_ELECTIONS_MAX 16u
-/* A learner may be promoted when it lags by no more than the entries that could be in flight. */
-#define CAUGHT_UP_ENTRIES (2u * WINDOW_ENTRIES)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
@@ -109,6 +106,15 @@ void replica_stop(struct replica *r)
     read_rounds_reset(&r->round);
     read_index_reset(&r->questions);
     env_timer_stop(r->env, &r->timer);
+}
+
+void replica_retire(struct replica *r)
+{
+    replica_stop(r);
+    replica_void(r, r->entry_last + 1); /* The log must not expect the entries that it lacks. */
+    r->is_retired = true;
+    read_rounds_remove(r->rounds, &r->round);
+    read_index_remove(r->read_index, &r->questions);
 }
 
 /* On the first start, every initial member writes the same configuration as entry 1. */
@@ -193,6 +199,19 @@ enum status replica_start(struct replica *r,
         replica_settle(r, s);
     }
     return s;
+}
+
+void replica_begin(struct replica *r, uint32_t generation)
+{
+    struct error error;
+    ensure(r->engine == NULL && !r->replay.is_restored);
+    r->generation = generation;
+    replica_state_begin(r, &(struct replica_base){0});
+    r->state_batch = replica_log_summary(r, LOG_KIND_BEGIN);
+    r->state_since_ms = replica_now_ms(r);
+    enum status s = start_engine(r, &error);
+    ensure(s == STATUS_OK);
+    replica_settle(r, s);
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -358,48 +377,6 @@ void replica_set_full(struct replica *r, bool is_full)
 void replica_limit_appends(struct replica *r, uint64_t bytes_max)
 {
     r->append_bytes_max = bytes_max;
-}
-
-/* ---- members --------------------------------------------------------------------------------- */
-
-static bool has_caught_up(void *ctx, uint64_t id)
-{
-    const struct replica *r = ctx;
-    uint64_t match = engine_match(r->engine, id);
-    return match > 0 && match + CAUGHT_UP_ENTRIES >= r->entry_last;
-}
-
-/* Returns true if the configuration is committed and applied, so the next change may follow. */
-static bool is_settled_config(const struct replica *r, const struct engine_config *config)
-{
-    return config->index == r->change_points[r->change_point_count - 1].config.index;
-}
-
-enum status replica_set_members(struct replica *r,
-                                const uint64_t *ids,
-                                unsigned count,
-                                bool *out_is_done)
-{
-    *out_is_done = false;
-    struct engine_config now;
-    if (!replica_is_leader(r) || r->is_full || replica_is_transferring(r)) {
-        return STATUS_OK;
-    }
-    engine_config(r->engine, &now);
-    if (!is_settled_config(r, &now)) {
-        return STATUS_OK; /* A change is in progress. */
-    }
-    struct engine_config next = {0};
-    enum members_step step = members_next(&now, ids, count, has_caught_up, r, &next);
-    *out_is_done = step == MEMBERS_DONE;
-    if (step != MEMBERS_CHANGE) {
-        return step == MEMBERS_BLOCKED ? STATUS_INVALID : STATUS_OK;
-    }
-    uint64_t index = 0;
-    enum status s = engine_change(r->engine, replica_now_ms(r), &next, &index);
-    ensure(s != STATUS_INVALID); /* members_next only makes changes that the engine accepts. */
-    replica_settle(r, s == STATUS_BUSY ? STATUS_OK : s);
-    return STATUS_OK;
 }
 
 /* ---- leadership ------------------------------------------------------------------------------ */

@@ -14,6 +14,7 @@
 #include "base/shared.h"
 #include "base/stat.h"
 #include "consensus/engine.h"
+#include "consensus/members.h"
 #include "consensus/message.h"
 #include "consensus/read_index.h"
 #include "consensus/read_rounds.h"
@@ -80,6 +81,7 @@ struct replica_options {
     uint64_t payload_bytes;  /* cap on written-back payloads that G3 would keep; 0: the default */
     uint64_t log_bytes_max;  /* log backlog above which no entries are added; 0: the default */
     uint64_t pinned_bytes;   /* memory above which pinned entries are dropped; 0: the default */
+    uint64_t missed_bytes;   /* memory up to which entries stay for members that lack them */
 };
 
 #define REPLICA_TRAILING_BYTES_DEFAULT (4u * MIB)
@@ -113,8 +115,24 @@ MUST_CHECK enum status replica_replay(struct replica *r,
 MUST_CHECK enum status replica_start(struct replica *r,
                                      const struct engine_config *initial_members,
                                      struct error *error);
+/*
+ * Returns false after replay if the map has placed this replica here, but the log has nothing of
+ * it. Destroy it then: a fresh one needs replica_begin instead of replica_start.
+ */
+bool replica_has_begun(const struct replica *r);
+/*
+ * Starts a replica without entries while the node runs. The generation must have no rows, and the
+ * owner must be ready to apply entries to it, because restore() is not called.
+ */
+void replica_begin(struct replica *r, uint32_t generation);
 /* Stops elections and messages, for a clean shutdown. */
 void replica_stop(struct replica *r);
+/*
+ * Stops the replica for good while the node goes on. It calls no event any more, and another
+ * replica of the group may be created. From now on only replica_resume, replica_pin_entries, the
+ * getters and replica_destroy may be called.
+ */
+void replica_retire(struct replica *r);
 
 /* ---- state, log and memory ------------------------------------------------------------------- */
 
@@ -164,14 +182,14 @@ uint32_t replica_generation(const struct replica *r);
 /* ---- members --------------------------------------------------------------------------------- */
 
 /*
- * On the leader, takes one step towards these members (members.h) if a step is possible now. The
- * ids must belong to different nodes. Call it periodically until *out_is_done reports that they are
- * the members and all vote. Returns INVALID if no safe step leads there.
+ * On the leader, takes one step towards these members if a step is possible now, and returns which
+ * it was. Call it periodically until it returns MEMBERS_DONE.
  */
-MUST_CHECK enum status replica_set_members(struct replica *r,
-                                           const uint64_t *ids,
-                                           unsigned count,
-                                           bool *out_is_done);
+enum members_step replica_set_members(struct replica *r, const struct members_wish *wish);
+/* Gets the configuration in force. Returns true if this replica leads and has applied it. */
+bool replica_settled_config(const struct replica *r, struct engine_config *out_config);
+/* Returns how a member looks to this leader. */
+enum member_condition replica_condition(const struct replica *r, uint64_t id);
 
 /* ---- leadership ------------------------------------------------------------------------------ */
 
@@ -278,16 +296,27 @@ void replica_read_index_told(struct replica *r,
                              uint64_t clock_ms);
 
 /*
- * A replica id combines the node number with the replica epoch, which counts how often the node was
- * rebuilt. A node that returns without its data is therefore a different replica (MOVE-1).
+ * From the lowest bits up, a replica id has the node number, the node's replica epoch, and the
+ * epoch of the map that placed the replica, which is 0 for a founding one. So a node that returns
+ * to a group, or returns without its data, has a new and higher id (MOVE-1).
  */
+#define REPLICA_EPOCH_MAX 0xffffu
+
 static inline uint32_t replica_node(uint64_t replica_id)
 {
     return (uint32_t)(replica_id & 0xffffu);
 }
+static inline uint32_t replica_placed(uint64_t replica_id)
+{
+    return (uint32_t)(replica_id >> 32);
+}
 static inline uint64_t replica_id_of(uint32_t node, uint32_t replica_epoch)
 {
-    return ((uint64_t)replica_epoch << 16) | node;
+    return ((uint64_t)(replica_epoch & REPLICA_EPOCH_MAX) << 16) | node;
+}
+static inline uint64_t replica_id_placed(uint32_t node, uint32_t replica_epoch, uint32_t placed)
+{
+    return (uint64_t)placed << 32 | replica_id_of(node, replica_epoch);
 }
 
 #endif

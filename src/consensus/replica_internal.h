@@ -65,6 +65,7 @@ struct replay {
     bool is_restored; /* events.restore was called, so the generation is known. */
     /* An entry or INSTALL was read, so no later entry may leave a gap. */
     bool is_placed;
+    bool is_foreign;           /* The records are those of an earlier replica on this node. */
     uint64_t index_restored;   /* last index of the state found in the store */
     struct aside_entry *aside; /* sorted by index */
     size_t aside_count;
@@ -143,6 +144,7 @@ struct replica {
     bool is_waiting; /* apply() lacks rows until replica_resume. */
     bool is_full;    /* The disk is full. */
     bool is_yielding;
+    bool has_given_up_absent; /* What an absent member has missed is beyond missed_bytes. */
 
     uint32_t generation;
     /*
@@ -176,6 +178,7 @@ struct replica {
     struct env_timer timer;
     uint64_t timer_due_ms; /* 0: not running */
     bool is_stopped;
+    bool is_retired;
     bool is_settling;
     struct buf scratch;
     struct engine_entry *loaded; /* scratch: entries of the append being sent */
@@ -244,6 +247,8 @@ MUST_CHECK enum status replica_state_advance(struct replica *r,
                                              const struct kept_entry *e);
 /* Gets the base at `index`, which must lie between the durable and the applied index. */
 void replica_state_at(const struct replica *r, uint64_t index, struct replica_base *out_base);
+/* Appends a GROUP or BEGIN record, and returns its batch. */
+uint64_t replica_log_summary(struct replica *r, enum log_kind kind);
 /* Compaction reports a write-back to the engine and drops the entries that it no longer needs. */
 bool replica_can_compact(const struct replica *r);
 MUST_CHECK enum status replica_compact(struct replica *r);

@@ -357,13 +357,49 @@ static enum status replay_install(struct replica *r,
     return restore(r, g.generation, error);
 }
 
+/* ---- earlier replicas of the group ----------------------------------------------------------- */
+
+/*
+ * The log may still have records of an earlier replica of the group on this node. Only GROUP,
+ * INSTALL and BEGIN name their replica, so entries before the first of them are taken on trial.
+ * Returns true if the record is not this replica's (LOG-17).
+ */
+static bool is_foreign(struct replica *r, const struct log_record *record, struct bytes payload)
+{
+    struct group_record g;
+    bool is_named = record->kind == LOG_KIND_GROUP || record->kind == LOG_KIND_INSTALL ||
+                    record->kind == LOG_KIND_BEGIN;
+    if (!is_named || group_record_decode(payload, &g) != STATUS_OK) {
+        return r->replay.is_foreign;
+    }
+    bool is_earlier = g.replica_id < r->options.id;
+    if (is_earlier || record->kind == LOG_KIND_BEGIN) {
+        reached("consensus: replay starts over behind an earlier replica");
+        replica_replay_deinit(r);
+        replica_void(r, 1);
+        r->term = 0;
+        r->vote = 0;
+        r->index_commit_noted = 0;
+    }
+    r->replay.is_foreign = is_earlier;
+    return is_earlier;
+}
+
+bool replica_has_begun(const struct replica *r)
+{
+    return replica_placed(r->options.id) == 0 || r->replay.is_restored;
+}
+
 enum status replica_replay(struct replica *r,
                            const struct log_record *record,
                            struct bytes payload,
                            struct error *error)
 {
     ensure(r->engine == NULL);
-    if (!r->replay.is_restored && is_bootstrap(record)) {
+    if (!replica_has_begun(r) && is_foreign(r, record, payload)) {
+        return STATUS_OK;
+    }
+    if (replica_has_begun(r) && !r->replay.is_restored && is_bootstrap(record)) {
         enum status s = restore(r, 0, error);
         if (s != STATUS_OK) {
             return s;
@@ -391,6 +427,7 @@ enum status replica_replay(struct replica *r,
     case LOG_KIND_COMMIT:
         return replay_commit(r, record, error);
     case LOG_KIND_GROUP:
+    case LOG_KIND_BEGIN:
         return replay_group(r, record, payload, error);
     case LOG_KIND_INSTALL:
         return replay_install(r, record, payload, error);

@@ -115,6 +115,46 @@ static uint32_t pinned_before(struct replica *r, uint64_t index)
     return (uint32_t)(index + 1 - first);
 }
 
+/*
+ * Returns the first entry that some member may still need, if that is in memory. Only a leader
+ * knows how far a member has got; any other replica keeps all it has, as it may lead next.
+ */
+static uint64_t first_missed(struct replica *r, bool *out_is_any_absent)
+{
+    uint64_t oldest = r->payload_first > r->entry_first ? r->payload_first : r->entry_first;
+    uint64_t first = REPLICA_PIN_NONE;
+    struct engine_config config;
+    engine_config(r->engine, &config);
+    for (unsigned i = 0; i < config.count; i++) {
+        uint64_t id = config.members[i].id;
+        uint64_t match = replica_match(r, id);
+        bool is_absent = replica_node(id) != replica_node(r->options.id) &&
+                         !peers_is_connected(r->peers, replica_node(id));
+        *out_is_any_absent = *out_is_any_absent || is_absent;
+        if (match == 0 && is_absent && !r->has_given_up_absent) {
+            first = oldest;
+        } else if (match >= oldest && match < first && id != r->options.id) {
+            first = match;
+        }
+    }
+    return first;
+}
+
+/* Returns how many entries up to `index` stay, so that a member that returns needs no snapshot. */
+static uint32_t missed_before(struct replica *r, uint64_t index)
+{
+    bool is_any_absent = false;
+    uint64_t first = first_missed(r, &is_any_absent);
+    uint64_t count = r->entry_last + 1 - r->entry_first;
+    bool fits = r->kept_bytes + count * sizeof(struct kept_entry) <= r->options.missed_bytes;
+    r->has_given_up_absent = is_any_absent && (r->has_given_up_absent || !fits);
+    if (first > index || !fits) {
+        return 0;
+    }
+    reached("consensus: entries stay for a member that misses them");
+    return (uint32_t)(index + 1 - first);
+}
+
 void replica_pin_entries(struct replica *r, uint64_t index)
 {
     r->index_pinned = index;
@@ -162,6 +202,8 @@ enum status replica_compact(struct replica *r)
     replica_state_at(r, index, &base);
     uint32_t trailing = trailing_before(r, index);
     uint32_t pinned = pinned_before(r, index);
+    uint32_t missed = missed_before(r, index);
+    pinned = pinned > missed ? pinned : missed;
     trailing = trailing > pinned ? trailing : pinned;
     r->index_compacted = index;
     enum status s = engine_compacted(r->engine,
@@ -232,7 +274,7 @@ void replica_synced(struct replica *r, uint64_t index)
  * During an install the record describes the new state, although the INSTALL record is not durable
  * yet. That is safe because any replay that reaches this record has passed the INSTALL record.
  */
-void replica_log_group(struct replica *r)
+uint64_t replica_log_summary(struct replica *r, enum log_kind kind)
 {
     struct group_record g = {
         .generation = r->is_installing ? r->install_generation : r->generation,
@@ -242,8 +284,14 @@ void replica_log_group(struct replica *r)
     struct buf payload;
     buf_init(&payload, KIB);
     group_record_encode(&g, &payload);
-    (void)replica_log_record(r, LOG_KIND_GROUP, r->term, r->vote, buf_bytes(&payload));
+    uint64_t batch = replica_log_record(r, kind, r->term, r->vote, buf_bytes(&payload));
     buf_deinit(&payload);
+    return batch;
+}
+
+void replica_log_group(struct replica *r)
+{
+    (void)replica_log_summary(r, LOG_KIND_GROUP);
 }
 
 bool replica_relocate(struct replica *r, uint64_t batch_last)

@@ -366,6 +366,9 @@ static void halt(struct replica *r, enum status status)
 
 void replica_settle(struct replica *r, enum status status)
 {
+    if (r->is_retired) {
+        return; /* A late fetch or timer of the owner must not apply anything. */
+    }
     if (r->is_settling) {
         ensure(status == STATUS_OK);
         return; /* The outer call's loop handles the effects of this step. */

@@ -40,6 +40,7 @@ enum log_kind {
     LOG_KIND_PIECE_FIRST = 11,
     LOG_KIND_PIECE = 12,
     LOG_KIND_PIECE_LAST = 13,
+    LOG_KIND_BEGIN = 14, /* a new replica; the group's earlier records are of another (LEVEL_MAP) */
 };
 
 enum log_batch_flags {

@@ -1,6 +1,8 @@
 /* The entry point. It dispatches the verbs, and for `server` runs one node on the real env. */
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "adapters/uv/uv_env.h"
 #include "base/mem.h"
@@ -13,6 +15,7 @@
 #include "main/query.h"
 #include "main/rebuild.h"
 #include "main/usage.h"
+#include "node/identity.h"
 #include "node/node.h"
 #include "node/version.h"
 #include "store/engine.h"
@@ -27,6 +30,7 @@ static const struct query queries[] = {
     {.verb = "nodes", .subcommand = "NODES"},
     {.verb = "groups", .subcommand = "GROUPS"},
     {.verb = "transactions", .subcommand = "TRANSACTIONS"},
+    {.verb = "moves", .subcommand = "MOVES"},
     {.verb = "locate", .subcommand = "LOCATE", .needs_key = true},
 };
 
@@ -81,6 +85,10 @@ static int run(const struct options *options)
     for (uint32_t i = 1; i < options->listen.count; i++) {
         listen_also[i - 1] = options->listen.text[i];
     }
+    const char *join[LIMIT_LISTEN_ADDRESSES + 1] = {NULL};
+    for (uint32_t i = 0; i < options->join.count; i++) {
+        join[i] = options->join.text[i];
+    }
     bool is_mem = strcmp(options->store, OPTIONS_STORE_MEM) == 0;
     struct node_options node_options = {
         .data_dir = options->data,
@@ -96,7 +104,12 @@ static int run(const struct options *options)
         .open_engine = is_mem ? open_mem : NULL,
         .is_store_volatile = is_mem,
         .cluster = options->cluster,
-        .peer_listen = options->cluster != NULL ? options->peer_listen : NULL,
+        .join = options->join.count > 0 ? join : NULL,
+        .peer_listen = options->peer_listen[0] != '\0' ? options->peer_listen : NULL,
+        .zone = options->zone,
+        .host = options->host_name,
+        .weight = options->weight,
+        .down_out_ms = options->down_out_ms,
         .groups = options->groups,
         .election_timeout_ms = options->election_timeout_ms,
         .request_timeout_ms = options->request_timeout_ms,
@@ -128,12 +141,20 @@ static int run(const struct options *options)
     return exit_status;
 }
 
+static bool has_identity(const char *dir)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" IDENTITY_FILE, dir);
+    return access(path, F_OK) == 0;
+}
+
 static int serve(int arg_count, char **args)
 {
     memory_set_heap();
     struct options options;
     struct error error;
-    if (options_parse(arg_count, args, &options, &error) != STATUS_OK) {
+    if (options_parse(arg_count, args, &options, &error) != STATUS_OK ||
+        (!has_identity(options.data) && options_check_founder(&options, &error) != STATUS_OK)) {
         return usage_refuse(&error);
     }
     usage_note_repeated(options.repeated);

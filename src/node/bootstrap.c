@@ -389,7 +389,7 @@ static bool judge_formed(struct bootstrap *f, const struct peer_hello *hello)
     if (!identity_id_is_set(hello->cluster_id)) {
         /* A member that crashed before forming is admitted: it can form only this cluster. */
         if (!is_member) {
-            say(f, "the cluster is formed; this directory is new: " BOOTSTRAP_ADVICE);
+            say(f, BOOTSTRAP_TOO_LATE);
         }
         return is_member;
     }
@@ -474,6 +474,10 @@ void bootstrap_init(struct bootstrap *f,
         .count = identity_initial_member_count(identity),
     };
     ensure(f->count <= IDENTITY_INITIAL_MEMBERS_MAX);
+    if (identity->has_joined) {
+        f->state = BOOTSTRAP_STATE_FORMED;
+        return;
+    }
     ensure(is_same_id(member_of(f, identity->number), identity->node));
     if (identity->is_formed) {
         ensure(identity_id_is_set(identity->cluster));

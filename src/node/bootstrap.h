@@ -58,12 +58,15 @@
 #define BOOTSTRAP_TEXT_BYTES 256u
 /* Every final refusal ends with this text. A node that receives one can never become a member. */
 #define BOOTSTRAP_ADVICE "use the directory it had"
+#define BOOTSTRAP_TOO_LATE                                                                         \
+    "the cluster is formed; this directory is new: empty it and start it with --join instead of "  \
+    "--cluster, or " BOOTSTRAP_ADVICE
 
 /*
  * With up to this many initial members, every node holds every key, so extra groups would gain
  * nothing and add votes to transactions. Larger clusters default to BOOTSTRAP_GROUPS groups.
  */
-#define BOOTSTRAP_NODES_OF_ONE_GROUP 3u
+#define BOOTSTRAP_NODES_OF_ONE_GROUP 5u
 #define BOOTSTRAP_GROUPS 16u
 
 /* These values come from the command line. A list with one address is also a cluster of one. */

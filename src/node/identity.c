@@ -10,9 +10,11 @@
 #include "base/level.h"
 
 #define PATH_BYTES 512u
-#define FILE_BYTES_MAX 8192u /* enough for the longest list and all other fields */
+#define READ_BYTES 8192u /* enough for the longest list and all other fields but the map */
+#define FILE_BYTES_MAX (READ_BYTES + MAP_TEXT_BYTES_MAX)
 #define HEX_BYTES (2u * IDENTITY_ID_BYTES + 1u)
 #define NO_LIST "-"
+#define JOINED "joined"
 
 bool identity_id_is_set(const uint8_t id[IDENTITY_ID_BYTES])
 {
@@ -20,9 +22,21 @@ bool identity_id_is_set(const uint8_t id[IDENTITY_ID_BYTES])
     return memcmp(id, zeros, IDENTITY_ID_BYTES) != 0;
 }
 
+void identity_deinit(struct identity *identity)
+{
+    map_destroy(identity->map);
+    identity->map = NULL;
+}
+
+uint32_t identity_node_count(const struct identity *identity)
+{
+    return identity->map != NULL ? map_count_nodes(identity->map)
+                                 : identity_initial_member_count(identity);
+}
+
 uint32_t identity_initial_member_count(const struct identity *identity)
 {
-    uint32_t count = 1;
+    uint32_t count = identity->has_joined ? 0 : 1;
     for (const char *c = identity->initial_members; *c != '\0'; c++) {
         count += *c == ',' ? 1 : 0;
     }
@@ -65,7 +79,7 @@ static void print(const struct identity *identity, unsigned format, struct buf *
     buf_printf(out,
                "number %" PRIu32 "\nfounders %s\ngroups %" PRIu32 "\nformed %u\ncluster %s\n",
                identity->number,
-               list,
+               identity->has_joined ? JOINED : list,
                identity->groups,
                identity->is_formed ? 1u : 0u,
                id);
@@ -79,6 +93,9 @@ static void print(const struct identity *identity, unsigned format, struct buf *
         buf_printf(out, "life %" PRIu32 "\n", identity->replica_epoch);
     }
     buf_printf(out, "log %u\n", identity->has_log ? 1u : 0u);
+    if (identity->map != NULL) {
+        map_print(identity->map, out);
+    }
     buf_printf(out, "checksum %08" PRIx32 "\n", crc32c(0, out->data, out->size));
 }
 
@@ -121,7 +138,8 @@ static bool parse_head(const char *text, struct identity *out, int *out_size)
                         cluster,
                         out_size);
     out->is_formed = is_formed == 1;
-    if (strcmp(out->initial_members, NO_LIST) == 0) {
+    out->has_joined = strcmp(out->initial_members, JOINED) == 0;
+    if (out->has_joined || strcmp(out->initial_members, NO_LIST) == 0) {
         out->initial_members[0] = '\0';
     }
     return fields == 6 && *out_size > 0 && from_hex(node, out->node) &&
@@ -151,6 +169,9 @@ static bool parse_tail(const char *text, unsigned format, struct identity *out)
                         &has_log);
     }
     out->has_log = has_log == 1;
+    const char *map = strstr(text, "\nmap ");
+    const char *end = map != NULL ? strstr(map, "\nchecksum ") : NULL;
+    out->map = end != NULL ? map_parse(bytes_of(map + 1, (size_t)(end - map))) : NULL;
     return fields == 3;
 }
 
@@ -172,10 +193,26 @@ static bool parse_rest(const char *text, unsigned format, struct identity *out)
     return parse_tail(text, format, out);
 }
 
+static bool fits_map(const struct identity *identity)
+{
+    const struct map *map = identity->map;
+    return identity->level >= LEVEL_MAP && identity->is_formed &&
+           map_has_node(map, identity->number) &&
+           map_find_id(map, identity->node) == identity->number &&
+           map->group_count == identity->groups + 1 &&
+           memcmp(map->cluster, identity->cluster, IDENTITY_ID_BYTES) == 0;
+}
+
 /* Rejects combinations of fields that no node writes, even if the checksum is valid. */
 static bool is_consistent(const struct identity *identity)
 {
     uint32_t count = identity_initial_member_count(identity);
+    if (identity->map != NULL && !fits_map(identity)) {
+        return false;
+    }
+    if (identity->has_joined) {
+        return identity->map != NULL || (identity->number == 0 && !identity->is_formed);
+    }
     if (identity->number == 0 || identity->number > count ||
         memcmp(identity->members[identity->number - 1], identity->node, IDENTITY_ID_BYTES) != 0 ||
         identity_id_is_set(identity->cluster) != identity->is_formed) {
@@ -213,6 +250,7 @@ static enum status parse(const char *text,
     if (!parse_head(text, &identity, &head_size) ||
         !parse_rest(text + head_size, format, &identity) || !is_exact(&identity, format, text) ||
         !is_consistent(&identity)) {
+        identity_deinit(&identity);
         return damaged(path, error);
     }
     *out = identity;
@@ -235,15 +273,19 @@ enum status identity_load(struct env *env,
     if (s != STATUS_OK) {
         return error_set(error, s, "%s: cannot open", path);
     }
-    char text[FILE_BYTES_MAX + 1] = "";
-    size_t size = 0;
-    s = env_file_read(env, file, 0, text, FILE_BYTES_MAX, &size);
-    env_file_close(env, file);
-    if (s != STATUS_OK) {
-        return error_set(error, s, "%s: cannot read", path);
+    struct buf text;
+    size_t size = READ_BYTES;
+    buf_init(&text, FILE_BYTES_MAX + READ_BYTES + 1);
+    while (s == STATUS_OK && size == READ_BYTES && text.size <= FILE_BYTES_MAX) {
+        s = env_file_read(env, file, text.size, buf_reserve(&text, READ_BYTES), READ_BYTES, &size);
+        buf_extend(&text, s == STATUS_OK ? size : 0);
     }
-    text[size] = '\0';
-    return parse(text, path, level_newest, out_identity, error);
+    env_file_close(env, file);
+    buf_append(&text, "", 1);
+    s = s == STATUS_OK ? parse((const char *)text.data, path, level_newest, out_identity, error)
+                       : error_set(error, s, "%s: cannot read", path);
+    buf_deinit(&text);
+    return s;
 }
 
 /*

@@ -7,6 +7,7 @@
 
 #include "base/status.h"
 #include "env/env.h"
+#include "placement/map.h"
 
 #define IDENTITY_FILE "node"
 
@@ -22,7 +23,8 @@
 
 struct identity {
     uint8_t node[IDENTITY_ID_BYTES]; /* random, made at the first start */
-    uint32_t number;                 /* position among the initial members, from 1 */
+    uint32_t number;                 /* from 1; 0 while it waits to join */
+    bool has_joined;                 /* It is no initial member, and does not know them. */
     char initial_members[IDENTITY_LIST_BYTES_MAX + 1]; /* --cluster as given, or "" */
     uint32_t groups;                                   /* data groups of the cluster */
     bool is_formed;                     /* Once this is set, members and cluster never change. */
@@ -34,12 +36,18 @@ struct identity {
     bool has_log;           /* A log was created, so an empty log directory means damage. */
     /* Only builds that understand this enum level may open the directory. It never falls. */
     uint32_t level;
+    /* This is owned, or NULL before the first map. It says which replicas this node has. */
+    struct map *map;
 };
+
+void identity_deinit(struct identity *identity);
 
 /* An id of zeros stands for none. */
 bool identity_id_is_set(const uint8_t id[IDENTITY_ID_BYTES]);
-/* Returns the number of addresses in the list, or 1 for a cluster of one. */
+/* Returns the number of addresses in the list, 1 for a cluster of one, and 0 if has_joined. */
 uint32_t identity_initial_member_count(const struct identity *identity);
+/* Returns the number of nodes that the cluster has as far as the identity tells. */
+uint32_t identity_node_count(const struct identity *identity);
 
 /*
  * Reads DIR/node. Returns NOT_FOUND for a new directory, CORRUPT for a damaged file, and

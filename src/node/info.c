@@ -403,7 +403,7 @@ static void write_cluster(struct node *node, struct buf *out)
     buf_printf(out, "cluster_enabled:0\r\n"); /* Clients need not know where keys are. */
     buf_printf(out, "node:%" PRIu32 "\r\n", node->identity.number);
     buf_printf(out, "life:%" PRIu32 "\r\n", node->identity.replica_epoch);
-    buf_printf(out, "nodes:%" PRIu32 "\r\n", node->node_count);
+    buf_printf(out, "nodes:%" PRIu32 "\r\n", map_count_nodes(node->map));
     buf_printf(out, "groups:%" PRIu32 "\r\n", node->identity.groups);
     buf_printf(out, "formed:%d\r\n", bootstrap_is_formed(&node->bootstrap) ? 1 : 0);
 }
@@ -431,7 +431,7 @@ static void write_transactions(struct node *node, struct buf *out)
     }
 }
 
-/* Counts only the groups with a replica here. With up to three nodes, that is all of them. */
+/* Counts only the groups with a replica here. With one group, that is all or nothing. */
 static void write_keyspace(struct node *node, struct buf *out)
 {
     for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {

@@ -4,7 +4,8 @@
  *   leader's disk   a voter's disk   decision
  *   SOUND           any              stay
  *   SLOW            SOUND            hand over
- *   FULL            SOUND, SLOW      hand over: that voter accepts writes
+ *   LEAVING         SOUND, SLOW      hand over: the node is to be emptied
+ *   FULL            a better one     hand over: that voter accepts writes
  *   SPENT           a better one     hand over: that voter accepts at least deletions
  *   any             as bad, worse    stay: there is no gain, and leadership would bounce
  */
@@ -17,9 +18,10 @@
 /* The values are ordered from best to worst. */
 enum disk_health {
     DISK_HEALTH_SOUND,
-    DISK_HEALTH_SLOW,  /* much slower than the others' */
-    DISK_HEALTH_FULL,  /* only deletions are written */
-    DISK_HEALTH_SPENT, /* nothing is written */
+    DISK_HEALTH_SLOW,    /* much slower than the others' */
+    DISK_HEALTH_LEAVING, /* Its node is being drained or removed. */
+    DISK_HEALTH_FULL,    /* only deletions are written */
+    DISK_HEALTH_SPENT,   /* nothing is written */
 };
 
 /* A handover to a voter that lacks more entries would stall all writes while it catches up. */

@@ -13,7 +13,8 @@
 static void move(struct node *node, enum node_state to)
 {
     static const bool allowed[NODE_STATE_STOPPED + 1][NODE_STATE_STOPPED + 1] = {
-        [NODE_STATE_CREATED] = {[NODE_STATE_RUNNING] = true},
+        [NODE_STATE_CREATED] = {[NODE_STATE_JOINING] = true, [NODE_STATE_RUNNING] = true},
+        [NODE_STATE_JOINING] = {[NODE_STATE_RUNNING] = true, [NODE_STATE_CLOSING] = true},
         [NODE_STATE_RUNNING] = {[NODE_STATE_DRAINING] = true},
         [NODE_STATE_DRAINING] = {[NODE_STATE_SYNCING] = true, [NODE_STATE_CLOSING] = true},
         [NODE_STATE_SYNCING] = {[NODE_STATE_CLOSING] = true},
@@ -79,7 +80,7 @@ static void begin_last_sync(struct node *node)
 static bool is_disk_at_rest(const struct node *node)
 {
     return !store_is_busy(&node->store) && !node_disk_is_busy(node) &&
-           !node->level_write.is_under_way &&
+           !node->identity_write.is_under_way &&
            (node->snapshots == NULL || !snapshots_is_busy(node->snapshots));
 }
 
@@ -183,6 +184,16 @@ static void turn(void *owner)
     }
 }
 
+static void turn_of_guest(void *owner)
+{
+    struct node *node = owner;
+    peers_flush(node->peers);
+    if (node->state == NODE_STATE_CLOSING && node->is_peers_closed) {
+        move(node, NODE_STATE_STOPPED);
+        node->stopped(node->stopped_owner);
+    }
+}
+
 /* ---- becoming a member ----------------------------------------------------------------------- */
 
 static void start_groups(struct node *node)
@@ -194,8 +205,7 @@ static void start_groups(struct node *node)
         return;
     }
     node_status_start(node);
-    node_lead_start(node);
-    if (node->state == NODE_STATE_RUNNING) {
+    if (node->state == NODE_STATE_RUNNING && node->identity.level < LEVEL_MAP) {
         node_announce(node);
     }
 }
@@ -239,7 +249,8 @@ static void bootstrap_send(void *owner, uint32_t number, struct bytes message)
 static void bootstrap_formed(void *owner)
 {
     struct node *node = owner;
-    env_log(node->env, ENV_LEVEL_INFO, "cluster formed nodes=%" PRIu32, node->node_count);
+    env_log(node->env, ENV_LEVEL_INFO, "cluster formed nodes=%" PRIu32, node->map->node_count);
+    node_map_load(node);
     start_groups(node);
 }
 
@@ -296,41 +307,62 @@ struct node *node_create(struct env *env, const struct node_options *options)
     if (node->options.cache_memory == 0) {
         node->options.cache_memory = NODE_CACHE_MEMORY_DEFAULT;
     }
+    if (node->options.down_out_ms == 0) {
+        node->options.down_out_ms = NODE_DOWN_OUT_MS_DEFAULT;
+    }
     node_status_init(node);
+    node_keeper_init(node);
     node->bootstrap_timer.cb = bootstrap_due;
     node_announce_init(node);
     node_admin_init(node);
     return node;
 }
 
-/* Splits the list of initial members into node->addresses. */
-static void cut_addresses(struct node *node)
+static void create_peers(struct node *node)
 {
-    node->node_count = identity_initial_member_count(&node->identity);
-    size_t size = strlen(node->identity.initial_members) + 1;
-    node->address_text = mem_alloc(size);
-    memcpy(node->address_text, node->identity.initial_members, size);
-    char *rest = node->address_text;
-    for (uint32_t i = 0; i < node->node_count; i++) {
-        node->addresses[i] = strsep(&rest, ",");
-    }
-}
-
-static void create_members(struct node *node)
-{
-    cut_addresses(node);
+    const struct node_options *o = &node->options;
     struct peer_options options = {
-        .listen = node->node_count > 1 ? node->options.peer_listen : NULL,
+        .listen = o->peer_listen,
         .self = node->identity.number,
-        .count = node->node_count,
-        .addresses = node->addresses,
+        .count = identity_initial_member_count(&node->identity),
+        .seeds = o->join,
         /* The start number is raised only later. */
         .start_number = node->identity.start_number + 1,
         .level_newest = node_level_newest(node),
     };
     memcpy(options.node_id, node->identity.node, PEER_ID_BYTES);
-    bootstrap_init(&node->bootstrap, &node->identity, &bootstrap_callbacks, node);
     node->peers = peers_create(node->env, &options, node_peer_events(), node);
+    memcpy(node->profile.id, node->identity.node, MAP_ID_BYTES);
+    node->profile.weight = o->weight > 0 ? o->weight : 1;
+    map_set_word(node->profile.peer, o->peer_listen);
+    map_set_word(node->profile.client, o->listen);
+    map_set_word(node->profile.zone, o->zone);
+    map_set_word(node->profile.host, o->host);
+}
+
+/* A cluster of one needs its peer port only to be joined, so it also runs without. */
+static enum status start_peers(struct node *node, struct error *error)
+{
+    bool is_alone = identity_node_count(&node->identity) == 1;
+    if (!is_alone && node->options.peer_listen == NULL) {
+        return error_set(
+            error,
+            STATUS_INVALID,
+            "this node has peers, so it needs an address for them; give --peer HOST:PORT");
+    }
+    enum status s = peers_start(node->peers, error);
+    if (s != STATUS_OK && is_alone) {
+        env_log(node->env, ENV_LEVEL_WARNING, "%s; no other node can join this one", error->text);
+        map_set_word(node->profile.peer, "");
+        return STATUS_OK;
+    }
+    return s;
+}
+
+static void create_members(struct node *node)
+{
+    bootstrap_init(&node->bootstrap, &node->identity, &bootstrap_callbacks, node);
+    node_map_load(node);
     node->rounds = read_rounds_create(node->env, node->peers);
     node->read_index = read_index_create(node->env, node->peers);
     if (node_store_lasts(node)) {
@@ -344,6 +376,12 @@ static void create_members(struct node *node)
     node_create_groups(node);
 }
 
+static uint32_t start_closed(void *owner, uint32_t number)
+{
+    const struct node *node = owner;
+    return map_start_closed(node->map, number);
+}
+
 static void create_router(struct node *node)
 {
     struct router_options options = {
@@ -353,6 +391,7 @@ static void create_router(struct node *node)
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
         .wrote = node_notify_write,
+        .start_closed = start_closed,
         .owner = node,
     };
     node->router = router_create(node->env, node->peers, &node->stats, &options);
@@ -380,7 +419,8 @@ static void create_catalog(struct node *node)
         .router = node->router,
         .peers = node->peers,
         .scripts = &node->scripts,
-        .node_count = node->node_count,
+        .map_stored = node_map_stored,
+        .owner = node,
     };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
     node->catalog = catalog_create(&options);
@@ -412,6 +452,12 @@ static enum status start_server(struct node *node, struct error *error)
 /* Makes a new start number durable before any other node can see it (NODE-2). */
 static enum status raise_start_number(struct node *node, struct error *error)
 {
+    if (node->identity.start_number >=
+        map_start_ceiling(map_node(node->map, node->identity.number))) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "this node was started too often; remove it, and join a new one");
+    }
     node->identity.start_number++;
     node->identity.has_log = true;
     return node_store_identity(node, error);
@@ -419,10 +465,7 @@ static enum status raise_start_number(struct node *node, struct error *error)
 
 static enum status open_all(struct node *node, struct error *error)
 {
-    enum status s = node_open_dir(node, error);
-    if (s == STATUS_OK) {
-        s = node_open_store(node, error);
-    }
+    enum status s = node_open_store(node, error);
     if (s != STATUS_OK) {
         return s;
     }
@@ -434,6 +477,7 @@ static enum status open_all(struct node *node, struct error *error)
     if (s != STATUS_OK) {
         return s;
     }
+    node_drop_unbegun(node);
     create_router(node);
     create_txn(node);
     create_catalog(node);
@@ -441,12 +485,11 @@ static enum status open_all(struct node *node, struct error *error)
     node_waits_create(node);
     node_notify_create(node);
     s = start_server(node, error);
-    return s == STATUS_OK ? peers_start(node->peers, error) : s;
+    return s == STATUS_OK && node->state != NODE_STATE_JOINING ? start_peers(node, error) : s;
 }
 
-enum status node_start(struct node *node, struct error *error)
+enum status node_open_member(struct node *node, struct error *error)
 {
-    ensure(node->state == NODE_STATE_CREATED);
     uint64_t started_us = env_now_us(node->env);
     enum status s = open_all(node, error);
     if (s != STATUS_OK) {
@@ -471,22 +514,49 @@ enum status node_start(struct node *node, struct error *error)
             " cut_bytes=%" PRIu64 " took_ms=%" PRIu64,
             node->options.listen,
             node->identity.number,
-            node->node_count,
+            map_count_nodes(node->map),
             node->identity.start_number,
             node->log.stats.cut_bytes,
             node->ready_us / 1000);
     return STATUS_OK;
 }
 
+enum status node_start(struct node *node, struct error *error)
+{
+    ensure(node->state == NODE_STATE_CREATED);
+    enum status s = node_open_dir(node, error);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    create_peers(node);
+    if (node->identity.number > 0) {
+        return node_open_member(node, error);
+    }
+    s = start_peers(node, error);
+    if (s == STATUS_OK) {
+        node->env->turn = turn_of_guest;
+        node->env->turn_owner = node;
+        move(node, NODE_STATE_JOINING);
+        node_join_start(node);
+    }
+    return s;
+}
+
 /* ---- stopping -------------------------------------------------------------------------------- */
 
 void node_stop(struct node *node, void (*stopped)(void *owner), void *owner)
 {
-    if (node->state != NODE_STATE_RUNNING) {
+    if (node->state != NODE_STATE_RUNNING && node->state != NODE_STATE_JOINING) {
         return; /* The node is already stopping, or never started. */
     }
     node->stopped = stopped;
     node->stopped_owner = owner;
+    if (node->state == NODE_STATE_JOINING) {
+        move(node, NODE_STATE_CLOSING);
+        env_timer_stop(node->env, &node->joining.timer);
+        peers_close(node->peers, on_peers_closed, node);
+        return;
+    }
     server_stop(&node->server);
     move(node, NODE_STATE_DRAINING); /* go_on_stopping continues at the end of this turn. */
 }
@@ -520,6 +590,9 @@ void node_destroy(struct node *node)
     }
     log_deinit(&node->log);
     buf_deinit(&node->reclaim.drops);
-    mem_free(node->address_text);
+    node_keeper_deinit(node);
+    map_destroy(node->map);
+    identity_deinit(&node->identity);
+    identity_deinit(&node->identity_write.identity);
     mem_free(node);
 }

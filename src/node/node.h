@@ -14,6 +14,7 @@
 
 #define NODE_OS_BYTES 256u
 
+struct map;
 struct node;
 struct waits;
 struct store_engine;
@@ -43,6 +44,8 @@ struct node_options {
     uint64_t trailing_bytes;         /* entries kept per group for slow followers; 0: the default */
     /* This caps a group's applied entries in memory. 0 derives it from buffer_memory and groups. */
     uint64_t payload_bytes;
+    /* This caps a group's entries that stay for absent members. 0 derives it in the same way. */
+    uint64_t missed_bytes;
     uint64_t snapshot_rate;        /* bytes a second; 0: the default */
     uint64_t snapshot_chunk_bytes; /* 0: the default */
     uint64_t disk_reserve;         /* writes are refused when less is free; 0: the default */
@@ -60,16 +63,21 @@ struct node_options {
      * log, which is never freed; entries stay in memory, and no snapshots are sent or received.
      */
     bool is_store_volatile;
-    /* `cluster` lists the initial members. NULL means a cluster of one, without a peer port. */
-    const char *cluster;          /* peer addresses "h:p,h:p,…", the same list on each node */
-    const char *peer_listen;      /* this node's address in that list */
+    /* With neither `cluster` nor `join`, a new directory becomes a cluster of one. */
+    const char *cluster;     /* initial members "h:p,h:p,…", the same list on each of them */
+    const char *const *join; /* addresses of members, NULL-terminated; may be NULL */
+    const char *peer_listen; /* this node's address for other nodes; NULL if it has none */
+    const char *zone;        /* may be NULL, like `host` */
+    const char *host;
+    uint32_t weight;              /* 0: the default */
+    uint32_t down_out_ms;         /* absence after which a node's copies are remade; 0: default */
     uint32_t groups;              /* data groups, at the first start; 0: the default */
     uint32_t election_timeout_ms; /* 0: the default; a follower waits 1 to 2 times this long */
     uint32_t request_timeout_ms;  /* 0: the default */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
-    /* This runs at the end of a turn in which a client sent SHUTDOWN, and should call node_stop. If
-     * it is NULL, SHUTDOWN is refused. */
+    /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and
+     * should call node_stop. If it is NULL, SHUTDOWN is refused. */
     void (*stop_wanted)(void *owner);
     void *stop_wanted_owner;
     bool is_expiry_off; /* Expired keys are removed only when they are accessed. */
@@ -97,7 +105,7 @@ struct node_group {
     uint32_t level;       /* enum level that the group's log has reached */
     bool is_inside_entry; /* The state contains a part of the entry after applied_index. */
     struct shard_page_counts pages;
-    /* This replica votes in a committed configuration that has the intended number of replicas. */
+    /* This replica is in a committed configuration that is as the map wishes it. */
     bool is_settled;
 };
 
@@ -117,7 +125,8 @@ struct node *node_create(struct env *env, const struct node_options *options);
 
 /*
  * Opens DIR, replays the log and starts listening. It blocks on file calls, so call it before the
- * loop runs. After an error, whose text says what to do, the node may only be destroyed.
+ * loop runs. After an error, whose text says what to do, the node may only be destroyed. A node
+ * that has yet to join only calls its seeds here, and does the rest on the loop.
  */
 MUST_CHECK enum status node_start(struct node *node, struct error *error);
 
@@ -141,6 +150,10 @@ enum txn_state node_group_txn_state(const struct node *node,
 void node_each_txn(const struct node *node,
                    void (*fn)(void *ctx, const struct txn_shown *shown),
                    void *ctx);
+/* Returns the newest map that the node has, or NULL while it waits to join. */
+const struct map *node_map(const struct node *node);
+/* Returns 0 while the node waits to join. */
+uint32_t node_number(const struct node *node);
 /* Returns the enum level that all nodes have confirmed and all local groups have reached. */
 uint32_t node_level(const struct node *node);
 /* All figures are zero before node_start. */

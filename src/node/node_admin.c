@@ -9,12 +9,16 @@ static uint64_t wall_us(void *owner)
     return env_wall_ms(node->env) * MILLISECOND_US;
 }
 
-/* An acknowledged write is on a majority of replicas. Returns that number minus the leader. */
+/* An acknowledged write is on a majority of voters. Returns that number minus the leader. */
 static uint32_t acknowledged_replicas(void *owner)
 {
     const struct node *node = owner;
-    uint32_t replicas = node->node_count < NODE_REPLICAS ? node->node_count : NODE_REPLICAS;
-    return replicas / 2;
+    uint32_t fewest = UINT32_MAX;
+    for (uint32_t g = NODE_GROUP_METADATA + 1; g < node->map->group_count; g++) {
+        uint32_t voters = map_count_voters(&node->map->groups[g]);
+        fewest = voters < fewest ? voters : fewest;
+    }
+    return fewest / 2;
 }
 
 uint64_t node_applied_entries(const struct node *node)

@@ -1,6 +1,6 @@
 /*
- * At each start, a node publishes its client address as a key in the metadata group. Lookups read
- * the local replica, so the address that a tool shows may be slightly stale.
+ * Below LEVEL_MAP, a node publishes its client address as a key in the metadata group at each
+ * start. Lookups read the local replica, so the address that a tool shows may be slightly stale.
  */
 #include <inttypes.h>
 
@@ -81,8 +81,9 @@ void node_announce(struct node *node)
 
 void node_client_address(struct node *node, uint32_t number, struct buf *out)
 {
-    if (number == node->identity.number) {
-        buf_append_text(out, node->options.listen);
+    const char *mapped = map_node(node->map, number)->profile.client;
+    if (number == node->identity.number || mapped[0] != '\0') {
+        buf_append_text(out, number == node->identity.number ? node->options.listen : mapped);
         return;
     }
     struct shard *metadata = node->groups[NODE_GROUP_METADATA].shard;

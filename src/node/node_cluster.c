@@ -7,6 +7,7 @@
 #include "data/slot.h"
 #include "node/node_internal.h"
 #include "node/version.h"
+#include "placement/moves.h"
 
 #define SECOND_US 1000000u
 #define MILLISECOND_US 1000u
@@ -30,6 +31,26 @@ static bool is_disk_full(const struct node *node, uint32_t number)
                                            : node->facts[number - 1].is_full;
 }
 
+static bool is_well(const struct node *node, uint32_t number)
+{
+    const struct map_node *row = map_node(node->map, number);
+    bool is_announced = node->level < LEVEL_MAP || row->profile.client[0] != '\0';
+    return is_connected(node, number) && row->health == MAP_UP && is_announced;
+}
+
+/* The map marks a node as down only after some seconds, and only if a majority is left. */
+static void describe(const struct node *node, struct buf *out)
+{
+    moves_describe(node->map, out);
+    for (uint32_t n = 1; n <= node->map->node_count; n++) {
+        if (map_has_node(node->map, n) && !is_connected(node, n) &&
+            map_node(node->map, n)->health == MAP_UP) {
+            buf_printf(out, "%snode %" PRIu32 " is not connected", out->size > 0 ? "; " : "", n);
+        }
+    }
+    buf_append(out, "", 1);
+}
+
 static void write_status(struct node *node, int resp, struct buf *reply)
 {
     char cluster_id[2 * IDENTITY_ID_BYTES + 1] = "";
@@ -40,7 +61,9 @@ static void write_status(struct node *node, int resp, struct buf *reply)
     struct cluster_status status = {
         .cluster_id = cluster_id,
         .node = node->identity.number,
-        .node_count = node->node_count,
+        .node_count = map_count_nodes(node->map),
+        .map_epoch = node->map->epoch,
+        .moves = moves_each(node->map, NULL, NULL),
         .group_count = node_groups(node),
         .is_formed = is_formed,
         .version = DOUGONG_VERSION,
@@ -52,16 +75,21 @@ static void write_status(struct node *node, int resp, struct buf *reply)
         status.groups_led += leader == node->identity.number ? 1 : 0;
         status.groups_without_leader += leader == CLUSTER_NODE_NONE ? 1 : 0;
     }
-    status.is_healthy = is_formed && status.groups_without_leader == 0;
-    for (uint32_t n = 1; n <= node->node_count; n++) {
+    status.is_healthy = is_formed && status.groups_without_leader == 0 && moves_are_done(node->map);
+    for (uint32_t n = 1; n <= node->map->node_count; n++) {
         status.disks_full += is_disk_full(node, n) ? 1 : 0;
-        status.is_healthy = status.is_healthy && is_connected(node, n);
+        status.is_healthy = status.is_healthy && (!map_has_node(node->map, n) || is_well(node, n));
     }
     status.is_healthy = status.is_healthy && status.disks_full == 0 && !node_level_rises(node);
-    uint32_t holders[IDENTITY_INITIAL_MEMBERS_MAX];
+    uint32_t holders[LIMIT_NODES];
     status.upgrades_awaited.count = node_level_holders(node, holders);
     status.upgrades_awaited.nodes = holders;
+    struct buf healing;
+    buf_init(&healing, MIB);
+    describe(node, &healing);
+    status.healing = (const char *)healing.data;
     cluster_write_status(reply, resp, &status);
+    buf_deinit(&healing);
 }
 
 static void count_groups(struct node *node, struct cluster_node *row)
@@ -76,15 +104,21 @@ static void count_groups(struct node *node, struct cluster_node *row)
 
 static void write_nodes(struct node *node, int resp, struct buf *reply)
 {
-    cluster_write_count(reply, node->node_count);
-    for (uint32_t n = 1; n <= node->node_count; n++) {
+    cluster_write_count(reply, node->map->node_count);
+    for (uint32_t n = 1; n <= node->map->node_count; n++) {
+        const struct map_node *mapped = map_node(node->map, n);
         struct buf client;
         buf_init(&client, LIMIT_VALUE_BYTES);
         node_client_address(node, n, &client);
         buf_append(&client, "", 1);
         struct cluster_node row = {
             .node = n,
-            .peer = node->addresses[n - 1],
+            .peer = mapped->profile.peer,
+            .state = map_state_name(mapped->state),
+            .health = map_has_node(node->map, n) ? map_health_name(mapped->health) : "",
+            .zone = mapped->profile.zone,
+            .host = mapped->profile.host,
+            .weight = mapped->profile.weight,
             .client = (const char *)client.data,
             .is_self = n == node->identity.number,
             .is_connected = is_connected(node, n),
@@ -114,6 +148,13 @@ static void write_groups(struct node *node, int resp, struct buf *reply)
             .voters = facts.voters,
             .learners = facts.learners,
         };
+        uint32_t voting[MAP_REPLICAS_MAX];
+        row.voting.nodes = voting;
+        for (uint32_t i = 0; i < node->map->groups[g].count; i++) {
+            const struct map_replica *r = &node->map->groups[g].replicas[i];
+            voting[row.voting.count] = r->node;
+            row.voting.count += r->role == MAP_VOTER ? 1 : 0;
+        }
         if (g != CLUSTER_GROUP_METADATA) {
             row.slot_first = (uint16_t)node_first_slot(groups, g);
             row.slot_last = (uint16_t)(node_first_slot(groups, g + 1) - 1);
@@ -143,14 +184,23 @@ static void count_transaction(void *ctx, const struct txn_shown *shown)
     (*count)++;
 }
 
-struct transaction_writer {
+struct row_writer {
+    const struct node *node;
     struct buf *reply;
     int resp;
 };
 
+static const char *gateway_of(const struct node *node, const struct txn_id *id)
+{
+    if (id->start_number <= map_start_closed(node->map, id->node)) {
+        return "gone";
+    }
+    return is_connected(node, id->node) ? "connected" : "absent";
+}
+
 static void write_transaction(void *ctx, const struct txn_shown *shown)
 {
-    struct transaction_writer *w = ctx;
+    struct row_writer *w = ctx;
     struct cluster_transaction row = {
         .node = shown->id.node,
         .start_number = shown->id.start_number,
@@ -161,17 +211,45 @@ static void write_transaction(void *ctx, const struct txn_shown *shown)
         .age_ms = shown->age_us / MILLISECOND_US,
         .participants = shown->participants,
         .participant_count = shown->participant_count,
+        .gateway = gateway_of(w->node, &shown->id),
     };
     cluster_write_transaction(w->reply, w->resp, &row);
 }
 
 static void write_transactions(struct node *node, int resp, struct buf *reply)
 {
-    struct transaction_writer w = {reply, resp};
+    struct row_writer w = {node, reply, resp};
     size_t count = 0;
     txn_each_open(node->txn, count_transaction, &count);
     cluster_write_count(reply, count);
     txn_each_open(node->txn, write_transaction, &w);
+}
+
+static void write_move(void *ctx, const struct move *m)
+{
+    struct row_writer *w = ctx;
+    struct snapshot_progress progress = {0};
+    if (m->action == MOVE_COPY) {
+        (void)node_map_progress(w->node, m->node, m->group, &progress);
+    }
+    struct cluster_move row = {
+        .group = m->group,
+        .node = m->node,
+        .action = move_action_name(m->action),
+        .reason = m->reason,
+        .bytes = progress.bytes,
+        .rows = progress.rows,
+        .rows_total = progress.rows_total,
+        .elapsed_ms = progress.elapsed_ms,
+    };
+    cluster_write_move(w->reply, w->resp, &row);
+}
+
+static void write_moves(struct node *node, int resp, struct buf *reply)
+{
+    struct row_writer w = {node, reply, resp};
+    cluster_write_count(reply, moves_each(node->map, NULL, NULL));
+    (void)moves_each(node->map, write_move, &w);
 }
 
 void node_write_cluster(void *owner,
@@ -193,6 +271,9 @@ void node_write_cluster(void *owner,
         return;
     case COMMAND_CLUSTER_TRANSACTIONS:
         write_transactions(node, resp, reply);
+        return;
+    case COMMAND_CLUSTER_MOVES:
+        write_moves(node, resp, reply);
         return;
     case COMMAND_CLUSTER_LOCATE:
         write_place(node, key, resp, reply);

@@ -74,6 +74,7 @@ void node_write_back_starts(void *owner, bool is_sync)
 {
     struct node *node = owner;
     bool is_lasting = is_sync && node_store_lasts(node);
+    node->is_store_settling = node->is_store_settling || (is_sync && node->has_started_groups);
     if (node->snapshots != NULL) {
         snapshots_write_back_starts(node->snapshots, is_lasting);
     }
@@ -106,6 +107,7 @@ void node_written_back(void *owner)
 void node_synced(void *owner)
 {
     struct node *node = owner;
+    node->is_store_settled = node->is_store_settling;
     if (!node_store_lasts(node)) {
         return; /* A volatile store does not survive a restart. */
     }
@@ -139,9 +141,9 @@ static bool garbage_is_covered(void *owner, uint64_t segment)
 {
     struct node *node = owner;
     for (uint32_t g = 0; g < node_groups(node); g++) {
-        uint64_t top = log_segment_top(&node->log, segment, (uint16_t)g);
-        /* top > 0 implies a local replica, because replay rejects records of other groups. */
-        if (top > 0 && top > replica_synced_index(node->groups[g].replica)) {
+        const struct replica *r = node->groups[g].replica;
+        if (r != NULL &&
+            log_segment_top(&node->log, segment, (uint16_t)g) > replica_synced_index(r)) {
             return false;
         }
     }

@@ -1,4 +1,4 @@
-/* This file creates a node's groups and dispatches the messages from other nodes. */
+/* This file creates the replicas that the map places on this node, and retires them. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -6,30 +6,9 @@
 #include "base/mem.h"
 #include "data/slot.h"
 #include "node/node_internal.h"
+#include "node/node_members.h"
 
-/* ---- groups ---------------------------------------------------------------------------------- */
-
-/* Placement is round-robin: group g gets consecutive nodes, starting at node g + 1. */
-static void place(const struct node *node, uint32_t group, struct router_group *out_group)
-{
-    uint32_t most = group == NODE_GROUP_METADATA ? NODE_METADATA_REPLICAS : NODE_REPLICAS;
-    uint32_t count = node->node_count < most ? node->node_count : most;
-    out_group->node_count = count;
-    for (uint32_t i = 0; i < count; i++) {
-        out_group->nodes[i] = (group + i) % node->node_count + 1;
-    }
-}
-
-/* Returns true if node `number` has a replica of the group. */
-static bool holds(const struct router_group *group, uint32_t number)
-{
-    for (uint32_t i = 0; i < group->node_count; i++) {
-        if (group->nodes[i] == number) {
-            return true;
-        }
-    }
-    return false;
-}
+/* ---- creating -------------------------------------------------------------------------------- */
 
 static void on_leader_changed(void *owner, uint32_t group)
 {
@@ -68,13 +47,26 @@ static uint64_t trailing_bytes(const struct node *node)
     return most < REPLICA_TRAILING_BYTES_DEFAULT ? most : REPLICA_TRAILING_BYTES_DEFAULT;
 }
 
+/* An explicit tail is all that a group keeps, unless more is asked for as well. */
+static uint64_t missed_bytes(const struct node *node)
+{
+    const struct node_options *o = &node->options;
+    if (o->missed_bytes > 0 || o->trailing_bytes > 0) {
+        return o->missed_bytes;
+    }
+    uint64_t budget =
+        o->buffer_memory < LIMIT_BUFFER_MEMORY_BYTES ? o->buffer_memory : LIMIT_BUFFER_MEMORY_BYTES;
+    return budget / NODE_ENTRIES_PART / node->identity.groups;
+}
+
 uint32_t node_first_slot(uint32_t groups, uint32_t group)
 {
     return ((group - 1) * SLOT_COUNT + groups - 1) / groups;
 }
 
-static void create_group(struct node *node, uint16_t number, struct router_group *group)
+static void create_group(struct node *node, uint16_t number, uint32_t placed)
 {
+    struct router_group *group = &node->groups[number];
     struct shard_options shard_options = {
         .group = number,
         .leader_changed = on_leader_changed,
@@ -95,13 +87,14 @@ static void create_group(struct node *node, uint16_t number, struct router_group
     uint32_t election_ms = node->options.election_timeout_ms;
     struct replica_options replica_options = {
         .group = number,
-        .id = replica_id_of(node->identity.number, node->identity.replica_epoch),
+        .id = replica_id_placed(node->identity.number, node->identity.replica_epoch, placed),
         .election_timeout_ms = election_ms,
         .heartbeat_ms = election_ms / NODE_HEARTBEATS,
         .log_bytes_max = 2 * node_log_bytes_max(node), /* Followers lag, so they get more. */
         .trailing_bytes = trailing_bytes(node),
         .payload_bytes = payload_bytes(node),
         .pinned_bytes = pinned_bytes(node),
+        .missed_bytes = missed_bytes(node),
     };
     group->shard = shard_create(node->env, &node->store, &node->stats, &shard_options);
     group->replica = replica_create(node->env,
@@ -118,68 +111,185 @@ static void create_group(struct node *node, uint16_t number, struct router_group
     }
 }
 
+void node_update_route(struct node *node, uint32_t number)
+{
+    const struct map_group *row = &node->map->groups[number];
+    const struct map_replica *own = map_replica(node->map, number, node->identity.number);
+    struct router_group *group = &node->groups[number];
+    group->node_count = row->count;
+    for (uint32_t i = 0; i < row->count; i++) {
+        group->nodes[i] = row->replicas[i].node;
+    }
+    group->is_passing = own == NULL || own->role == MAP_NONE || own->wish == MAP_NONE;
+    if (node->router != NULL) {
+        router_group_changed(node->router, number);
+    }
+    if (node->notify != NULL && number != NODE_GROUP_METADATA) {
+        notify_group_changed(node->notify, number);
+    }
+}
+
 void node_create_groups(struct node *node)
 {
-    uint32_t count = node->identity.groups + 1;
+    uint32_t count = node->map->group_count;
     node->groups = mem_alloc_zero(count * sizeof node->groups[0]);
-    node->leads_since_ms = mem_alloc_zero(count * sizeof node->leads_since_ms[0]);
+    node->seats = mem_alloc_zero(count * sizeof node->seats[0]);
     for (uint32_t g = 0; g < count; g++) {
-        place(node, g, &node->groups[g]);
-        if (holds(&node->groups[g], node->identity.number)) {
-            create_group(node, (uint16_t)g, &node->groups[g]);
+        const struct map_replica *own = map_replica(node->map, g, node->identity.number);
+        if (own != NULL) {
+            create_group(node, (uint16_t)g, own->placed);
         }
+        node_update_route(node, g);
     }
+}
+
+static void destroy_group(struct router_group *group)
+{
+    shard_destroy(group->shard);
+    replica_destroy(group->replica);
+    group->shard = NULL;
+    group->replica = NULL;
 }
 
 void node_destroy_groups(struct node *node)
 {
     for (uint32_t g = 0; g < node_groups(node); g++) {
-        shard_destroy(node->groups[g].shard);
-        replica_destroy(node->groups[g].replica);
+        destroy_group(&node->groups[g]);
+        destroy_group(&node->seats[g].retired);
     }
     mem_free(node->groups);
     node->groups = NULL;
-    mem_free(node->leads_since_ms);
-    node->leads_since_ms = NULL;
+    mem_free(node->seats);
+    node->seats = NULL;
 }
 
-/* Builds entry 1 of the group's log. It is the same on all nodes and uses replica epoch 0. */
-static void initial_members_of(const struct router_group *group, struct engine_config *out_config)
+/* ---- moving ---------------------------------------------------------------------------------- */
+
+static void retire(struct node *node, uint32_t number)
 {
-    *out_config = (struct engine_config){.index = 1, .count = group->node_count};
-    for (uint32_t i = 0; i < group->node_count; i++) {
+    struct router_group *group = &node->groups[number];
+    struct seat *seat = &node->seats[number];
+    uint32_t staged =
+        node->snapshots != NULL ? snapshots_remove(node->snapshots, (uint16_t)number) : 0;
+    uint32_t current = replica_generation(group->replica);
+    seat->generation_last = staged > current ? staged : current;
+    if (node->waits != NULL && number != NODE_GROUP_METADATA) {
+        waits_set_term(node->waits, number, 0);
+    }
+    shard_retire(group->shard);
+    seat->retired = *group;
+    group->shard = NULL;
+    group->replica = NULL;
+    node_update_route(node, number);
+}
+
+void node_drop_unbegun(struct node *node)
+{
+    for (uint32_t g = 0; g < node_groups(node); g++) {
+        if (node->groups[g].replica != NULL && !replica_has_begun(node->groups[g].replica)) {
+            reached("node: a replica of the map is not in the log");
+            retire(node, g);
+        }
+    }
+}
+
+/* Returns true if nothing of an earlier replica is left in memory. */
+static bool free_retired(struct node *node, uint32_t number)
+{
+    struct router_group *retired = &node->seats[number].retired;
+    if (retired->shard != NULL && shard_is_idle(retired->shard) &&
+        (node->snapshots == NULL || !snapshots_has_group(node->snapshots, (uint16_t)number))) {
+        shard_stop(retired->shard); /* A fetch that has ended may have started a timer. */
+        destroy_group(retired);
+    }
+    return retired->shard == NULL;
+}
+
+/* The rows that were dropped at the start must be gone before a generation is used again. */
+static void begin(struct node *node, uint32_t number, uint32_t placed)
+{
+    if (!node->is_store_settled) {
+        if (!node->is_store_settling) {
+            store_sync_soon(&node->store);
+        }
+        return;
+    }
+    uint32_t generation = node->seats[number].generation_last + 1;
+    create_group(node, (uint16_t)number, placed);
+    shard_begin(node->groups[number].shard, generation);
+    replica_begin(node->groups[number].replica, generation);
+    node_update_route(node, number);
+    env_log(node->env, ENV_LEVEL_INFO, "replica created group=%" PRIu32, number);
+}
+
+/*
+ * A replica goes only once a durable map lacks it, so the node never makes one with that id again
+ * (MOVE-1). A new one is in a durable map before it is in the log, so replay can tell them apart.
+ */
+void node_update_replicas(struct node *node)
+{
+    const struct map *durable = node->identity.map;
+    for (uint32_t g = 0; durable != NULL && g < node_groups(node) && !node->env->is_halted; g++) {
+        const struct map_replica *own = map_replica(durable, g, node->identity.number);
+        const struct replica *r = node->groups[g].replica;
+        if (r != NULL && (own == NULL || own->placed != replica_placed(replica_id(r)))) {
+            retire(node, g);
+            env_log(node->env, ENV_LEVEL_INFO, "replica dropped group=%" PRIu32, g);
+        }
+        if (free_retired(node, g) && node->groups[g].replica == NULL && own != NULL &&
+            !node_is_out_of_space(node)) {
+            begin(node, g, own->placed);
+        }
+    }
+}
+
+/* ---- starting -------------------------------------------------------------------------------- */
+
+/* Builds entry 1 of the group's log. It is the same on all nodes and uses replica epoch 0. */
+static void initial_members_of(const struct map_group *group, struct engine_config *out_config)
+{
+    *out_config = (struct engine_config){.index = 1, .count = group->count};
+    for (uint32_t i = 0; i < group->count; i++) {
         uint32_t at = i;
-        while (at > 0 && out_config->members[at - 1].id > group->nodes[i]) {
+        while (at > 0 && out_config->members[at - 1].id > group->replicas[i].node) {
             out_config->members[at] = out_config->members[at - 1];
             at--;
         }
         out_config->members[at] = (struct engine_member){
-            .id = replica_id_of(group->nodes[i], 0),
+            .id = replica_id_of(group->replicas[i].node, 0),
             .is_voter = true,
         };
     }
+}
+
+static enum status start_replica(const struct node *node, struct replica *r, struct error *error)
+{
+    if (replica_id(r) != replica_id_of(node->identity.number, 0)) {
+        return replica_start(r, NULL, error);
+    }
+    struct engine_config initial_members;
+    struct map_group founding;
+    map_found_group(identity_initial_member_count(&node->identity), replica_group(r), &founding);
+    initial_members_of(&founding, &initial_members);
+    return replica_start(r, &initial_members, error);
 }
 
 enum status node_start_groups(struct node *node, struct error *error)
 {
     ensure(!node->has_started_groups);
     for (uint32_t g = 0; g < node_groups(node); g++) {
-        struct router_group *group = &node->groups[g];
-        if (group->replica != NULL) {
-            struct engine_config initial_members;
-            initial_members_of(group, &initial_members);
-            bool is_initial_member = node->identity.replica_epoch == 0;
-            enum status s =
-                replica_start(group->replica, is_initial_member ? &initial_members : NULL, error);
-            if (s != STATUS_OK) {
-                return node_add_hint(node, s, error);
-            }
+        struct replica *r = node->groups[g].replica;
+        enum status s = r != NULL ? start_replica(node, r, error) : STATUS_OK;
+        if (s != STATUS_OK) {
+            return node_add_hint(node, s, error);
         }
     }
     node_finish_store(node);
     node->has_started_groups = true; /* The node serves no requests before this point. */
     return STATUS_OK;
 }
+
+/* ---- looking --------------------------------------------------------------------------------- */
 
 uint32_t node_group_count(const struct node *node)
 {
@@ -226,8 +336,9 @@ void node_group(const struct node *node, uint32_t number, struct node_group *out
         out_group->learners += m->is_voter ? 0 : 1;
         out_group->is_voter = out_group->is_voter || (m->is_voter && m->id == replica_id(r));
     }
-    out_group->is_settled = out_group->is_voter && config.index <= out_group->commit_index &&
-                            config.count == node->groups[number].node_count;
+    out_group->is_settled =
+        config.index <= out_group->commit_index &&
+        node_members_are_placed(&config, &node->map->groups[number], replica_id(r));
     if (node->groups[number].shard != NULL) {
         struct shard_txn_counts counts = shard_txn_counts(node->groups[number].shard);
         out_group->prepared = counts.prepared;
@@ -296,166 +407,4 @@ bool node_group_audit(const struct node *node, uint32_t number)
     ensure(number < node_groups(node) && node->groups[number].shard != NULL);
     const struct shard *shard = node->groups[number].shard;
     return shard_audit_pages(shard) && shard_audit_bands(shard);
-}
-
-/* ---- messages between nodes ------------------------------------------------------------------ */
-
-/* Placement is fixed, so messages from nodes outside the group are rejected, even votes. */
-static bool is_known(const struct node *node, uint32_t from, const struct message_route *route)
-{
-    return replica_node(route->sender) == from && route->group < node_groups(node) &&
-           holds(&node->groups[route->group], from);
-}
-
-static enum status receive_raft(struct node *node, uint32_t from, struct bytes message)
-{
-    struct message_route route;
-    struct engine_message m;
-    enum status s = message_decode(message, &route, &m, &node->entries);
-    if (s != STATUS_OK || !is_known(node, from, &route)) {
-        return STATUS_MALFORMED;
-    }
-    if (node->groups[route.group].replica != NULL) {
-        replica_receive(node->groups[route.group].replica, &route, &m);
-    }
-    return STATUS_OK;
-}
-
-static enum status receive_piece(struct node *node, uint32_t from, struct bytes message)
-{
-    struct message_route route;
-    struct message_piece piece;
-    enum status s = message_piece_decode(message, &route, &piece);
-    if (s != STATUS_OK || !is_known(node, from, &route)) {
-        return STATUS_MALFORMED;
-    }
-    if (node->groups[route.group].replica != NULL) {
-        replica_receive_piece(node->groups[route.group].replica, &route, &piece);
-    }
-    return STATUS_OK;
-}
-
-static enum status receive_snapshot(struct node *node, uint32_t from, struct bytes message)
-{
-    if (node->snapshots == NULL) {
-        return STATUS_OK; /* A volatile store takes no snapshots. */
-    }
-    return snapshots_received(node->snapshots, from, message);
-}
-
-static enum status receive(struct node *node, uint32_t from, struct bytes message)
-{
-    if (message.size == 0) {
-        return STATUS_MALFORMED;
-    }
-    enum message_kind kind = (enum message_kind)message.data[0];
-    if (kind == MESSAGE_BOOTSTRAP) {
-        bootstrap_received(&node->bootstrap, from, message);
-        return STATUS_OK;
-    }
-    if (kind == MESSAGE_PUBSUB) {
-        return pubsub_received(node->pubsub, from, message); /* A greeting is sent only once. */
-    }
-    if (kind == MESSAGE_WAITS) {
-        return waits_received(node->waits, from, message); /* So is the word of a leader. */
-    }
-    if (!node->has_started_groups) {
-        return STATUS_OK; /* Before the cluster is formed, the node neither replies nor votes. */
-    }
-    switch (kind) {
-    case MESSAGE_RAFT:
-        return receive_raft(node, from, message);
-    case MESSAGE_PIECE:
-        return receive_piece(node, from, message);
-    case MESSAGE_READ_ROUND:
-    case MESSAGE_READ_ROUND_RESULT:
-        return read_rounds_received(node->rounds, from, message);
-    case MESSAGE_READ_INDEX:
-    case MESSAGE_READ_INDEX_RESULT:
-        return read_index_received(node->read_index, from, message);
-    case MESSAGE_REQUESTS:
-    case MESSAGE_REPLIES:
-        return router_received(node->router, from, message);
-    case MESSAGE_NODE:
-        return node_status_receive(node, from, message);
-    case MESSAGE_SNAPSHOT:
-        return receive_snapshot(node, from, message);
-    case MESSAGE_SCRIPTS:
-        return catalog_received(node->catalog, from, message);
-    case MESSAGE_CHANGES:
-        return notify_received(node->notify, from, message);
-    case MESSAGE_BOOTSTRAP:
-    case MESSAGE_PUBSUB:
-    case MESSAGE_WAITS:
-        break;
-    }
-    return STATUS_MALFORMED;
-}
-
-static void on_received(void *owner, uint32_t from, enum peer_class class, struct bytes message)
-{
-    struct node *node = owner;
-    (void)class;
-    if (node->state == NODE_STATE_CREATED || node->state >= NODE_STATE_CLOSING) {
-        return;
-    }
-    if (receive(node, from, message) != STATUS_OK) {
-        reached("node: malformed message");
-        node->stats.messages_malformed++;
-    }
-}
-
-static bool on_judge(void *owner, const struct peer_hello *hello, const char **out_reason)
-{
-    struct node *node = owner;
-    return bootstrap_judge(&node->bootstrap, hello, out_reason) &&
-           node_level_judge(node, hello, out_reason);
-}
-
-static void on_refused(void *owner, uint32_t number, const char *reason)
-{
-    struct node *node = owner;
-    bootstrap_refused(&node->bootstrap, number, reason);
-}
-
-static void on_connected(void *owner, const struct peer_hello *hello)
-{
-    struct node *node = owner;
-    bootstrap_connected(&node->bootstrap, hello->number);
-    read_rounds_connected(node->rounds, hello->number);
-    router_connected(node->router, hello->number);
-    catalog_connected(node->catalog);
-    node_pubsub_connected(node, hello);
-    node_waits_connected(node, hello);
-    node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
-    if (node->has_started_groups) {
-        node_status_send(node, hello->number);
-        node_level_update(node);
-    }
-}
-
-static void on_disconnected(void *owner, uint32_t number)
-{
-    struct node *node = owner;
-    read_index_disconnected(node->read_index, number);
-    router_disconnected(node->router, number);
-    pubsub_disconnected(node->pubsub, number);
-    waits_disconnected(node->waits, number);
-    notify_disconnected(node->notify, number);
-    node_fact_disconnect(&node->facts[number - 1]);
-    if (node->snapshots != NULL) {
-        snapshots_disconnected(node->snapshots, number);
-    }
-}
-
-const struct peer_events *node_peer_events(void)
-{
-    static const struct peer_events events = {
-        .judge = on_judge,
-        .refused = on_refused,
-        .connected = on_connected,
-        .disconnected = on_disconnected,
-        .received = on_received,
-    };
-    return &events;
 }

@@ -16,7 +16,9 @@
 #include "node/node.h"
 #include "node/node_message.h"
 #include "node/rates.h"
+#include "peer/peer_frame.h"
 #include "peer/peers.h"
+#include "placement/map.h"
 #include "router/router.h"
 #include "server/server.h"
 #include "shard/shard.h"
@@ -25,9 +27,6 @@
 #include "txn/txn.h"
 
 #define NODE_PATH_BYTES 400u
-/* A group has this many replicas, unless there are fewer nodes. */
-#define NODE_REPLICAS 3u
-#define NODE_METADATA_REPLICAS 5u
 #define NODE_ELECTION_TIMEOUT_MS_DEFAULT 300u
 /* All groups share this time budget for finding expired keys, ten times a second. */
 #define NODE_EXPIRY_SCANS_US 10000u
@@ -87,19 +86,28 @@
 #define NODE_PINNED_PART 2u
 /* Half of cache_memory is for the row cache and half for the engine. */
 #define NODE_CACHE_MEMORY_DEFAULT (2u * STORE_CACHE_BYTES_DEFAULT)
-/* At this interval, a leader compares its groups' members with the nodes' replica epochs. */
+/* At this interval, a node compares its replicas, and a leader its members, with the map. */
 #define NODE_MEMBERS_MS 200u
+/* A node is present if it was heard within this time, in which it sends two statuses. */
+#define NODE_PRESENT_MS (2u * NODE_MESSAGE_EVERY_MS + 500u)
+/* After so long an absence a node is down, and others vote in its place. */
+#define NODE_DOWN_MS 10000u
+#define NODE_DOWN_OUT_MS_DEFAULT (5u * 60u * 1000u)
+/* A removed node that is empty and has not stopped after this time is cut off. */
+#define NODE_FAREWELL_MS 30000u
+/* A node that reads this at the end of a refusal stops, because it is no member any more. */
+#define NODE_REMOVED "was removed from the cluster; to join again, empty its directory"
 /* A leader waits this long after its election, or a failed handover, before it hands over. */
 #define NODE_LEAD_MS_MIN 2000u
 #define NODE_HINT_BYTES (NODE_PATH_BYTES + 64u)
 /* A description of damage is truncated to this length, so that the hint still fits after it. */
 #define NODE_DAMAGE_BYTES 300
 #define NODE_REASON_BYTES 128u
-/* The metadata group has one key per node, "node:N". */
 #define NODE_GROUP_METADATA 0u
 
 enum node_state {
     NODE_STATE_CREATED,
+    NODE_STATE_JOINING, /* Only the peers exist, and the seeds are asked for a number. */
     NODE_STATE_RUNNING,
     NODE_STATE_DRAINING, /* Input has stopped; accepted commands are being answered. */
     NODE_STATE_SYNCING,  /* The store is synced so that the next start has little to replay. */
@@ -128,7 +136,7 @@ struct reclaim {
     struct buf drops;  /* key ranges of flushed databases */
 };
 
-/* This is the request that publishes the node's client address in the metadata group. */
+/* This is the request that publishes the node's client address below LEVEL_MAP. */
 struct announcement {
     struct router_request request;
     struct router_stream stream;
@@ -139,8 +147,8 @@ struct announcement {
     bool is_under_way;
 };
 
-/* This job writes a new level to DIR/node. A worker owns it while is_under_way is set. */
-struct level_write {
+/* This job writes a new level or map to DIR/node. A worker owns it while is_under_way is set. */
+struct identity_write {
     struct env_work work;
     struct env *env;
     const char *dir;
@@ -150,6 +158,44 @@ struct level_write {
     bool is_under_way;
 };
 
+/* A node keeps this for each group, besides its struct router_group. */
+struct seat {
+    uint64_t leads_since_ms; /* when it began to lead or last tried to hand over; 0 if it follows */
+    uint64_t round;          /* read round that proves its leadership for a report to the map */
+    uint64_t round_term;     /* 0 if no round was asked for since the group's row changed */
+    uint32_t generation_last;    /* the highest that replicas of this process have left behind */
+    struct router_group retired; /* the replica that was here, while workers still use it */
+};
+
+/* A node keeps this for each other node, besides its struct node_fact. */
+struct presence {
+    uint32_t map_epoch;  /* of its newest map; 0 if it is not connected */
+    uint32_t absent_ms;  /* counts only while the metadata group has a leader */
+    uint32_t emptied_ms; /* since it is being removed and has no replica */
+    struct buf progress; /* its last word on the snapshots that it is taking */
+};
+
+/* This is the state of node_keeper.c. */
+struct keeper {
+    struct router_request request;
+    struct router_stream stream;
+    struct buf reply;
+    struct map *draft; /* the map being built or proposed, or NULL */
+    bool is_under_way;
+    uint64_t applied_read;  /* the metadata group's entry as of which its map was last read */
+    uint32_t epoch_planned; /* the last map on which this node has run the planner */
+    uint32_t applicant_count;
+    struct map_profile applicants[PEER_GUESTS_MAX];
+};
+
+/* This is the state of node_join.c while the node waits to join. */
+struct joining {
+    struct env_timer timer;
+    uint32_t waited_ms;
+    bool was_answered;
+    char notice[PEER_REASON_BYTES_MAX + 1]; /* the last reason to wait that was logged */
+};
+
 struct node {
     struct env *env;
     struct node_options options;
@@ -157,11 +203,13 @@ struct node {
     struct command_admin admin;
     bool is_stop_wanted; /* set by SHUTDOWN */
     enum node_state state;
-    uint32_t node_count;
     unsigned looks_with_room; /* consecutive checks of a full disk with space for a sync */
     uint64_t first_room;      /* free bytes at the first of them */
     bool is_store_open;
     bool has_started_groups;
+    bool has_company;       /* There are or were other nodes, so their timers run. */
+    bool is_store_settling; /* A sync has begun since the leftovers were dropped at the start. */
+    bool is_store_settled;  /* It has ended, so their generations may be used again. */
     bool is_members_warned;
     bool is_bootstrap_warned;
     bool is_behind;    /* New entries wait until the log or the write buffer has shrunk. */
@@ -189,18 +237,21 @@ struct node {
 
     struct bootstrap bootstrap;
     struct env_timer bootstrap_timer;
-    char *address_text; /* copy of identity.initial_members, split at its commas */
-    const char *addresses[IDENTITY_INITIAL_MEMBERS_MAX];
-    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX]; /* status of node [number - 1] */
+    struct joining joining;
+    /* Replicas here follow identity.map, which is durable. Everything else follows this one. */
+    struct map *map;
+    uint64_t map_asked_us;
+    struct map_profile profile;
+    struct keeper keeper;
+    struct node_fact facts[LIMIT_NODES]; /* status of node [number - 1] */
+    struct presence presences[LIMIT_NODES];
     uint32_t level; /* highest level known to be confirmed by all nodes */
-    struct level_write level_write;
+    struct identity_write identity_write;
     char level_reason[NODE_REASON_BYTES];
     struct env_timer status_timer;
     struct env_timer members_timer;
     struct env_timer lead_timer;
-    /* This holds, per group, when the node began to lead or last tried to hand over; 0 if it is not
-     * the leader. */
-    uint64_t *leads_since_ms;
+    struct seat *seats; /* [0 … identity.groups] */
     struct peers *peers;
     struct read_rounds *rounds;
     struct read_index *read_index;
@@ -223,14 +274,26 @@ struct node {
     void *stopped_owner;
 };
 
-/* node_groups.c: groups and messages between nodes. */
+/* node.c */
+/* Opens all that the identity of a member leads to, and starts serving. */
+MUST_CHECK enum status node_open_member(struct node *node, struct error *error);
+
+/* node_peers.c: connections to other nodes, and their messages. */
+const struct peer_events *node_peer_events(void);
+
+/* node_groups.c: the replicas on this node. */
 /* Sums over the groups with a replica here. */
 struct shard_page_counts node_page_counts(const struct node *node);
 void node_create_groups(struct node *node);
+/* Lets go of the replicas of which the replayed log had nothing. */
+void node_drop_unbegun(struct node *node);
 /* Starts the replicas, which may then vote. Call it once the cluster is formed. */
 MUST_CHECK enum status node_start_groups(struct node *node, struct error *error);
+/* Creates and retires replicas until they are those of the durable map. Call it periodically. */
+void node_update_replicas(struct node *node);
+/* Tells the router and the listeners where the group is. */
+void node_update_route(struct node *node, uint32_t group);
 void node_destroy_groups(struct node *node);
-const struct peer_events *node_peer_events(void);
 static inline uint32_t node_groups(const struct node *node)
 {
     return node->groups == NULL ? 0 : node->identity.groups + 1;
@@ -238,6 +301,58 @@ static inline uint32_t node_groups(const struct node *node)
 
 /* Returns a group's first slot, as in router_group_of_slot, or SLOT_COUNT for groups + 1. */
 uint32_t node_first_slot(uint32_t groups, uint32_t group);
+
+/* node_map.c: the newest map, and how it spreads. */
+/* These numbers follow the kind in a MESSAGE_MAP, so only append to them. */
+enum map_message {
+    MAP_MESSAGE_EPOCH = 1, /* with the progress of incoming snapshots */
+    MAP_MESSAGE_ASK = 2,
+    MAP_MESSAGE_MAP = 3,
+    MAP_MESSAGE_JOIN = 4,
+    MAP_MESSAGE_WAIT = 5,
+    MAP_MESSAGE_NEVER = 6,
+};
+#define MAP_MESSAGE_HEAD_BYTES 2u
+void node_map_message_start(struct buf *out, enum map_message type);
+/* Sets node->map from the identity. Call it again when the cluster has formed. */
+void node_map_load(struct node *node);
+/* Takes over a stored map, and adopts it if it is newer than this node's. */
+void node_map_adopt(struct node *node, struct map *map);
+/* Does the same with a map's text. This implements catalog_options.map_stored. */
+void node_map_stored(void *owner, struct bytes text);
+/* Tells pubsub which nodes count for majorities. */
+void node_map_count_nodes(struct node *node);
+/* Sends the epoch of the map to a node. */
+void node_map_tell(struct node *node, uint32_t number);
+/* Returns true if a connected node has a newer map, and asks for it. */
+bool node_map_is_stale(struct node *node);
+MUST_CHECK enum status node_map_receive(struct node *node, uint32_t from, struct bytes message);
+/* Returns false unless that node has reported a snapshot of the group that is on its way. */
+bool node_map_progress(const struct node *node,
+                       uint32_t number,
+                       uint32_t group,
+                       struct snapshot_progress *out);
+
+/* node_keeper.c: the changes of the map that nodes make by themselves. */
+void node_keeper_init(struct node *node);
+void node_keeper_deinit(struct node *node);
+/* Call this every NODE_MEMBERS_MS. */
+void node_keeper_tick(struct node *node);
+/* Proposes to admit a node. The request may get lost, so the node repeats it. */
+void node_keeper_apply(struct node *node, const struct map_profile *profile);
+/* Returns true if this map has the node as removed, and without replicas. */
+bool node_is_dismissed(const struct map *map, uint32_t number);
+
+/* node_join.c */
+void node_join_start(struct node *node);
+/* Asks a seed that has just connected, or takes its answer. */
+void node_join_ask(struct node *node, uint32_t number);
+void node_join_receive(struct node *node, struct bytes message);
+/* This implements peer_events.guest. */
+void node_join_answer(void *owner,
+                      const struct peer_hello *hello,
+                      struct bytes message,
+                      struct buf *out_answer);
 
 /* node_start.c */
 /* Returns true if the store's synced state survives a restart. */
@@ -252,6 +367,8 @@ MUST_CHECK enum status node_open_store(struct node *node, struct error *error);
 void node_finish_store(struct node *node);
 MUST_CHECK enum status node_open_log(struct node *node, struct error *error);
 MUST_CHECK enum status node_store_identity(struct node *node, struct error *error);
+/* Sets the advice for damage, which depends on the number of nodes. */
+void node_set_damage_hint(struct node *node);
 
 /* node_disk.c and node_reclaim.c: durability, freeing the log, and disk space. */
 /* Returns NO_SPACE if the disk is too full even to start. */
@@ -287,6 +404,10 @@ void node_synced(void *owner);
 /* node_status.c: the node status exchange and the decisions based on it. */
 void node_status_init(struct node *node);
 void node_status_start(struct node *node);
+/* Starts what a cluster of one does not need, once the map has another node. */
+void node_status_mind_company(struct node *node);
+/* Lets the leaders on this node take the next step towards the map. */
+void node_update_members(struct node *node);
 void node_status_stop(struct node *node);
 /* These send this node's status to all other nodes, or to one. */
 void node_status_broadcast(struct node *node);
@@ -309,17 +430,18 @@ static inline uint32_t node_level_newest(const struct node *node)
     return LEVEL_NEWEST - node->options.levels_unknown;
 }
 /* Collects the known status of all nodes, including this one. */
-void node_all_facts(const struct node *node,
-                    struct node_fact out_facts[IDENTITY_INITIAL_MEMBERS_MAX]);
-/* Takes the next possible steps to raise the cluster's level. Call it when a status changes. */
+void node_all_facts(const struct node *node, struct node_fact out_facts[LIMIT_NODES]);
+/*
+ * Takes the next possible steps to raise the cluster's level, and makes the newest map durable.
+ * Call it when a status or the map changes.
+ */
 void node_level_update(struct node *node);
 /* Returns true if all nodes understand a higher level than the cluster has, so it will rise. */
 bool node_level_rises(const struct node *node);
 /* Returns false, with a reason, if the peer's build does not understand the cluster's level. */
 bool node_level_judge(struct node *node, const struct peer_hello *hello, const char **out_reason);
 /* Lists the nodes that keep the cluster below this build's newest level; returns their count. */
-uint32_t node_level_holders(const struct node *node,
-                            uint32_t out_nodes[IDENTITY_INITIAL_MEMBERS_MAX]);
+uint32_t node_level_holders(const struct node *node, uint32_t out_nodes[LIMIT_NODES]);
 
 /* This implements shard_options.space. */
 enum shard_space node_group_space(void *owner, uint32_t group);
@@ -346,7 +468,7 @@ uint64_t node_applied_entries(const struct node *node);
 void node_announce_init(struct node *node);
 void node_announce(struct node *node);
 void node_announce_deinit(struct node *node);
-/* Appends a node's client address from the local metadata replica, or nothing if it is unknown. */
+/* Appends a node's client address, or nothing if it is unknown. */
 void node_client_address(struct node *node, uint32_t number, struct buf *out);
 
 /* node_waits.c */

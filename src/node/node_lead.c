@@ -10,6 +10,11 @@
 #include "node/leadership.h"
 #include "node/node_internal.h"
 
+static bool is_leaving(const struct node *node, uint32_t number)
+{
+    return map_node(node->map, number)->state != MAP_MEMBER;
+}
+
 static enum disk_health own_health(const struct node *node)
 {
     if (node_is_spent(node)) {
@@ -17,6 +22,9 @@ static enum disk_health own_health(const struct node *node)
     }
     if (node_is_out_of_space(node)) {
         return DISK_HEALTH_FULL;
+    }
+    if (is_leaving(node, node->identity.number)) {
+        return DISK_HEALTH_LEAVING;
     }
     return node->pace.is_slow ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
 }
@@ -27,13 +35,17 @@ static bool is_as_slow(const struct node *node, const struct node_fact *f)
     return node->pace.is_slow && f->pace_us * DISK_PACE_SOUND > node->pace_told_us;
 }
 
-static enum disk_health health_of(const struct node *node, const struct node_fact *f)
+static enum disk_health health_of(const struct node *node, uint32_t number)
 {
+    const struct node_fact *f = &node->facts[number - 1];
     if (f->is_spent) {
         return DISK_HEALTH_SPENT;
     }
     if (f->is_full) {
         return DISK_HEALTH_FULL;
+    }
+    if (is_leaving(node, number)) {
+        return DISK_HEALTH_LEAVING;
     }
     return f->is_slow || is_as_slow(node, f) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
 }
@@ -57,15 +69,16 @@ static unsigned other_voters(const struct node *node,
     for (unsigned i = 0; i < config.count; i++) {
         uint64_t id = config.members[i].id;
         uint32_t number = replica_node(id);
-        if (!config.members[i].is_voter || number == node->identity.number || number == 0 ||
-            number > node->node_count) {
+        const struct map_replica *row = map_replica(node->map, replica_group(r), number);
+        if (!config.members[i].is_voter || number == node->identity.number || row == NULL ||
+            row->wish != MAP_VOTER) {
             continue;
         }
         const struct node_fact *f = &node->facts[number - 1];
         out_others[count++] = (struct leadership_voter){
             .id = id,
-            .health = health_of(node, f),
-            .is_able = is_able(f) && id == replica_id_of(number, f->replica_epoch),
+            .health = health_of(node, number),
+            .is_able = is_able(f) && id == replica_id_placed(number, f->replica_epoch, row->placed),
             .behind = replica_last_index(r) - replica_match(r, id),
         };
     }
@@ -74,13 +87,13 @@ static unsigned other_voters(const struct node *node,
 
 static void check_group(struct node *node, uint32_t group, enum disk_health own)
 {
-    static const char *const names[] = {"sound", "slow", "full", "spent"};
+    static const char *const names[] = {"sound", "slow", "leaving", "full", "spent"};
     struct replica *r = node->groups[group].replica;
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
     unsigned count = other_voters(node, r, others);
     replica_set_yielding(r, leadership_should_yield(own, others, count));
     uint64_t now_ms = env_now_us(node->env) / 1000;
-    uint64_t *since_ms = &node->leads_since_ms[group];
+    uint64_t *since_ms = &node->seats[group].leads_since_ms;
     if (!replica_is_leader(r)) {
         *since_ms = 0;
         return;
@@ -140,9 +153,9 @@ static int compare_paces(const void *left, const void *right)
 /* Returns the upper median of the other nodes' paces, or 0 if none is known. */
 static uint64_t pace_of_others(const struct node *node)
 {
-    uint64_t paces[IDENTITY_INITIAL_MEMBERS_MAX];
+    uint64_t paces[LIMIT_NODES];
     size_t count = 0;
-    for (uint32_t n = 0; n < node->node_count; n++) {
+    for (uint32_t n = 0; n < node->map->node_count; n++) {
         if (node->facts[n].pace_us > 0) {
             paces[count++] = node->facts[n].pace_us;
         }
@@ -203,9 +216,7 @@ void node_lead_wrote(struct node *node)
 void node_lead_start(struct node *node)
 {
     node->lead_timer.cb = look_due;
-    if (node->node_count > 1) {
-        env_timer_start(node->env, &node->lead_timer, DISK_PACE_LOOK_MS);
-    }
+    env_timer_start(node->env, &node->lead_timer, DISK_PACE_LOOK_MS);
 }
 
 void node_lead_stop(struct node *node)

@@ -14,11 +14,15 @@
 #include "node/levels.h"
 #include "node/node_internal.h"
 
-void node_all_facts(const struct node *node,
-                    struct node_fact out_facts[IDENTITY_INITIAL_MEMBERS_MAX])
+void node_all_facts(const struct node *node, struct node_fact out_facts[LIMIT_NODES])
 {
-    memcpy(out_facts, node->facts, sizeof node->facts);
-    levels_reached(out_facts, node->node_count, node->level);
+    memcpy(out_facts, node->facts, node->map->node_count * sizeof node->facts[0]);
+    for (uint32_t n = 1; n <= node->map->node_count; n++) {
+        if (!map_has_node(node->map, n)) {
+            out_facts[n - 1].level = NODE_MESSAGE_LEVEL_MAX; /* It holds no level back. */
+        }
+    }
+    levels_reached(out_facts, node->map->node_count, node->level);
     out_facts[node->identity.number - 1] = (struct node_fact){
         .is_heard = true,
         .is_full = node_is_out_of_space(node),
@@ -32,14 +36,25 @@ void node_all_facts(const struct node *node,
 
 static void write_run(struct env_work *work)
 {
-    struct level_write *w = container_of(work, struct level_write, work);
+    struct identity_write *w = container_of(work, struct identity_write, work);
     w->status = identity_store(w->env, w->dir, &w->identity, &w->error);
+}
+
+static void note_level(struct node *node, uint32_t level)
+{
+    node->identity.level = level;
+    log_set_level(&node->log, level);
+    env_log(node->env,
+            ENV_LEVEL_INFO,
+            "level written level=%" PRIu32 ": an older build cannot open this directory any more",
+            level);
+    node_status_broadcast(node);
 }
 
 static void write_done(struct env_work *work)
 {
-    struct level_write *w = container_of(work, struct level_write, work);
-    struct node *node = container_of(w, struct node, level_write);
+    struct identity_write *w = container_of(work, struct identity_write, work);
+    struct node *node = container_of(w, struct node, identity_write);
     w->is_under_way = false;
     if (w->status == STATUS_NO_SPACE) {
         reached("node: no space to write down the level"); /* The timer retries. */
@@ -49,28 +64,42 @@ static void write_done(struct env_work *work)
         env_halt(node->env, "%s", w->error.text);
         return;
     }
-    node->identity.level = w->identity.level;
-    log_set_level(&node->log, node->identity.level);
-    env_log(node->env,
-            ENV_LEVEL_INFO,
-            "level written level=%" PRIu32 ": an older build cannot open this directory any more",
-            node->identity.level);
-    node_status_broadcast(node);
+    identity_deinit(&node->identity);
+    node->identity.map = w->identity.map;
+    w->identity.map = NULL;
+    node_set_damage_hint(node);
+    if (w->identity.level > node->identity.level) {
+        note_level(node, w->identity.level);
+    }
+    if (node->state == NODE_STATE_RUNNING) {
+        node_update_replicas(node);
+    }
     node_level_update(node);
 }
 
-/* Writing a copy is safe, because nothing else changes the identity of a running, formed node. */
-static void write_level(struct node *node, uint32_t level)
+/*
+ * Writing a copy is safe, because nothing else changes the identity of a running, formed node. A
+ * map is written even on a full disk, because it may let the node drop replicas.
+ */
+static void update_identity(struct node *node, uint32_t level)
 {
-    struct level_write *w = &node->level_write;
-    *w = (struct level_write){
+    struct identity_write *w = &node->identity_write;
+    const struct map *durable = node->identity.map;
+    bool has_level = level > node->identity.level && !node_is_out_of_space(node);
+    bool has_map = node->map->epoch > (durable != NULL ? durable->epoch : 0);
+    if (w->is_under_way || !(has_level || has_map)) {
+        return;
+    }
+    identity_deinit(&w->identity);
+    *w = (struct identity_write){
         .work = {.run = write_run, .done = write_done},
         .env = node->env,
         .dir = node->options.data_dir,
         .identity = node->identity,
         .is_under_way = true,
     };
-    w->identity.level = level;
+    w->identity.level = has_level ? level : node->identity.level;
+    w->identity.map = node->map->epoch > 0 ? map_copy(node->map) : NULL;
     env_work_submit(node->env, &w->work);
 }
 
@@ -79,7 +108,7 @@ static void write_level(struct node *node, uint32_t level)
 /* A group's level proves that all nodes confirmed it, even those that are disconnected now. */
 static uint32_t level_of_groups(const struct node *node)
 {
-    uint32_t highest = LEVEL_FIRST;
+    uint32_t highest = node->map->epoch > 0 ? LEVEL_MAP : LEVEL_FIRST;
     for (uint32_t g = 0; g < node_groups(node); g++) {
         const struct shard *shard = node->groups[g].shard;
         if (shard != NULL && shard_level(shard) > highest) {
@@ -103,7 +132,7 @@ uint32_t node_level(const struct node *node)
     uint32_t lowest = node->level;
     for (uint32_t g = 0; g < node_groups(node); g++) {
         const struct shard *shard = node->groups[g].shard;
-        if (shard != NULL && shard_level(shard) < lowest) {
+        if (shard != NULL && !node->groups[g].is_passing && shard_level(shard) < lowest) {
             lowest = shard_level(shard);
         }
     }
@@ -112,9 +141,9 @@ uint32_t node_level(const struct node *node)
 
 bool node_level_rises(const struct node *node)
 {
-    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX];
+    struct node_fact facts[LIMIT_NODES];
     node_all_facts(node, facts);
-    return node_level(node) < levels_understood(facts, node->node_count);
+    return node_level(node) < levels_understood(facts, node->map->node_count);
 }
 
 /* ---- raising the level ----------------------------------------------------------------------- */
@@ -123,7 +152,7 @@ bool node_level_rises(const struct node *node)
 static uint32_t level_possible(const struct node *node)
 {
     uint32_t lowest = node_level_newest(node);
-    for (uint32_t n = 1; n <= node->node_count; n++) {
+    for (uint32_t n = 1; n <= node->map->node_count; n++) {
         if (n != node->identity.number && peers_is_connected(node->peers, n) &&
             peers_level(node->peers, n) < lowest) {
             lowest = peers_level(node->peers, n);
@@ -134,12 +163,12 @@ static uint32_t level_possible(const struct node *node)
 
 void node_level_update(struct node *node)
 {
-    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX];
+    struct node_fact facts[LIMIT_NODES];
     if (!node->has_started_groups || node->state != NODE_STATE_RUNNING || node->env->is_halted) {
         return;
     }
     node_all_facts(node, facts);
-    uint32_t confirmed = levels_confirmed(facts, node->node_count);
+    uint32_t confirmed = levels_confirmed(facts, node->map->node_count);
     uint32_t applied = level_of_groups(node);
     confirmed = confirmed > applied ? confirmed : applied;
     if (confirmed > node->level) {
@@ -149,11 +178,7 @@ void node_level_update(struct node *node)
     }
     server_set_level(&node->server, node->level, level_possible(node));
     raise_groups(node);
-    uint32_t understood = levels_understood(facts, node->node_count);
-    if (understood > node->identity.level && !node->level_write.is_under_way &&
-        !node_is_out_of_space(node)) {
-        write_level(node, understood);
-    }
+    update_identity(node, levels_understood(facts, node->map->node_count));
 }
 
 bool node_level_judge(struct node *node, const struct peer_hello *hello, const char **out_reason)
@@ -171,13 +196,12 @@ bool node_level_judge(struct node *node, const struct peer_hello *hello, const c
     return false;
 }
 
-uint32_t node_level_holders(const struct node *node,
-                            uint32_t out_nodes[IDENTITY_INITIAL_MEMBERS_MAX])
+uint32_t node_level_holders(const struct node *node, uint32_t out_nodes[LIMIT_NODES])
 {
-    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX];
+    struct node_fact facts[LIMIT_NODES];
     uint32_t count = 0;
     node_all_facts(node, facts);
-    for (uint32_t n = 0; n < node->node_count; n++) {
+    for (uint32_t n = 0; n < node->map->node_count; n++) {
         if (levels_holds_back(&facts[n], node_level_newest(node))) {
             out_nodes[count++] = n + 1;
         }

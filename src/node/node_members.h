@@ -1,21 +1,35 @@
-/* These pure functions decide from the nodes' status which replicas a group should have. */
+/* These pure functions compare a group's configuration with the map and the nodes' status. */
 #ifndef NODE_NODE_MEMBERS_H
 #define NODE_NODE_MEMBERS_H
 
 #include "consensus/replica.h"
 #include "node/node_message.h"
+#include "placement/map.h"
 
 /*
- * Computes the desired replica ids: one per node, with the higher of the replica epoch in
- * facts[node - 1] and the one in the configuration. A node that has not reported yet stays as it
- * is, member or not. out_ids needs space for count ids. Returns true if the configuration differs.
+ * Computes the desired replica ids, each with the higher of the replica epoch in facts[node - 1]
+ * and the one in the configuration. A node that has not reported yet is not added. Returns false if
+ * the configuration is as desired.
  */
 bool node_members_wished(const struct engine_config *now,
-                         const uint32_t *nodes,
-                         unsigned count,
+                         const struct map_group *row,
                          const struct node_fact *facts,
-                         uint64_t *out_ids,
-                         unsigned *out_count);
+                         struct members_wish *out_wish);
+/* Returns true if the configuration has a replica that only a later map than this one has placed.
+ */
+bool node_members_are_newer(const struct engine_config *now, uint32_t map_epoch);
+/*
+ * Sets the roles in a row as a leader with this applied configuration sees them, and takes out the
+ * replicas that have left.
+ */
+void node_members_observe(const struct engine_config *now,
+                          enum member_condition (*condition_of)(void *ctx, uint64_t id),
+                          void *ctx,
+                          struct map_group *row);
+/* Returns true if the configuration has this id, and it and the row's roles are all as wished. */
+bool node_members_are_placed(const struct engine_config *now,
+                             const struct map_group *row,
+                             uint64_t id);
 /*
  * Returns true if a majority of the voters has disk space, or if there are no voters. is_full has
  * node_count elements, indexed by node number - 1.

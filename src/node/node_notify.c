@@ -2,14 +2,15 @@
 #include "base/endian.h"
 #include "node/node_internal.h"
 
-_Static_assert(NOTIFY_SOURCES == 1 + NODE_REPLICAS, "the leader, and then each replica");
+_Static_assert(NOTIFY_SOURCES == 1 + MAP_REPLICAS_MAX, "the leader, and then each replica");
 
 static struct notify_replica look(void *owner, uint32_t group)
 {
     const struct node *node = owner;
     const struct replica *r = node->groups[group].replica;
-    if (r == NULL || !node->has_started_groups) {
-        return (struct notify_replica){.is_here = r != NULL};
+    bool is_here = r != NULL && !node->groups[group].is_passing;
+    if (!is_here || !node->has_started_groups) {
+        return (struct notify_replica){.is_here = is_here};
     }
     bool is_following = replica_can_ask_index(r);
     return (struct notify_replica){
@@ -25,7 +26,9 @@ static struct notify_replica look(void *owner, uint32_t group)
 static void watch(void *owner, uint32_t group, struct changes *out)
 {
     struct node *node = owner;
-    shard_watch(node->groups[group].shard, out);
+    if (node->groups[group].shard != NULL) {
+        shard_watch(node->groups[group].shard, out);
+    }
 }
 
 static void hasten(void *owner, uint32_t group)
@@ -38,7 +41,7 @@ static void hasten(void *owner, uint32_t group)
 static uint32_t source(void *owner, uint32_t group, uint32_t attempt)
 {
     const struct node *node = owner;
-    uint32_t turn = attempt % NOTIFY_SOURCES;
+    uint32_t turn = attempt % (1 + node->groups[group].node_count);
     return turn == 0 ? router_leader_of(node->router, group) : node->groups[group].nodes[turn - 1];
 }
 
@@ -59,7 +62,6 @@ void node_notify_create(struct node *node)
         .pubsub = node->pubsub,
         .events = server_pubsub_events(),
         .event_flags = &node->settings.event_flags,
-        .node_count = node->node_count,
         .group_count = node->identity.groups,
         .hash_seed = get_u64_le(node->identity.node),
         .look = look,

@@ -11,7 +11,8 @@ bool node_pubsub_has_room(void *owner, uint32_t number, bool is_late)
 {
     const struct node *node = owner;
     uint64_t queued = peers_queued_bytes(node->peers, number, PEER_BULK);
-    uint64_t share = node->server.options.buffer_memory / 4 / (node->node_count - 1);
+    uint32_t others = is_late ? map_count_nodes(node->map) - 1 : 1;
+    uint64_t share = node->server.options.buffer_memory / 4 / (others > 0 ? others : 1);
     return peers_is_connected(node->peers, number) && queued < PEER_WINDOW_BYTES &&
            (!is_late || (queued < share && queued < PEER_WINDOW_BYTES / 2));
 }
@@ -30,7 +31,7 @@ void node_pubsub_create(struct node *node)
         .env = node->env,
         .events = server_pubsub_events(),
         .node = node->identity.number,
-        .node_count = node->node_count,
+        .node_count = node->map->node_count,
         .start_number = node->identity.start_number,
         .timeout_ms = router_request_timeout_ms(node->router),
         .hash_seed = get_u64_le(node->identity.node),
@@ -41,6 +42,7 @@ void node_pubsub_create(struct node *node)
     };
     node->pubsub = pubsub_create(&options);
     node->scripts.pubsub = node->pubsub;
+    node_map_count_nodes(node);
 }
 
 void node_pubsub_connected(struct node *node, const struct peer_hello *hello)

@@ -65,51 +65,95 @@ enum status node_store_identity(struct node *node, struct error *error)
 
 static enum status read_flags(struct node *node, struct bootstrap_flags *out, struct error *error)
 {
-    *out = (struct bootstrap_flags){
-        .initial_members = node->options.cluster,
-        .number = 1,
-        .groups = node->options.groups,
-    };
-    if (node->options.cluster == NULL) {
+    const struct node_options *o = &node->options;
+    *out =
+        (struct bootstrap_flags){.initial_members = o->cluster, .number = 1, .groups = o->groups};
+    if (o->cluster == NULL) {
         return STATUS_OK;
     }
     uint32_t count = 0;
-    return bootstrap_parse_list(node->options.cluster,
-                                node->options.peer_listen,
-                                &count,
-                                &out->number,
-                                error);
+    return bootstrap_parse_list(o->cluster, o->peer_listen, &count, &out->number, error);
 }
 
-static enum status open_identity(struct node *node, struct error *error)
+/* Once the map has the addresses, a node may come back under one that --cluster does not list. */
+static enum status check_flags(struct node *node, struct error *error)
 {
+    const struct node_options *o = &node->options;
+    const struct identity *identity = &node->identity;
+    if (identity->has_joined && o->cluster != NULL) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "this directory was started with --join; leave out --cluster");
+    }
+    if (identity->number == 0) {
+        return o->join != NULL
+                   ? STATUS_OK
+                   : error_set(error,
+                               STATUS_INVALID,
+                               "this directory has not joined yet; give --join ADDRESS again");
+    }
+    if (o->join != NULL && (identity->map == NULL || identity->map->node_count == 1)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "this directory belongs to a cluster already; --join needs an empty one");
+    }
     struct bootstrap_flags flags;
     enum status s = read_flags(node, &flags, error);
-    if (s == STATUS_OK) {
-        s = identity_load(node->env,
-                          node->options.data_dir,
-                          node_level_newest(node),
-                          &node->identity,
-                          error);
+    if (identity->map != NULL && (s != STATUS_OK || o->cluster == NULL || o->join != NULL)) {
+        flags.number = identity->number;
+        s = STATUS_OK;
     }
-    if (s == STATUS_OK) {
-        return bootstrap_check_flags(&node->identity, &flags, error);
+    if (o->join != NULL && o->cluster == NULL) {
+        flags.initial_members = identity->initial_members;
     }
-    if (s != STATUS_NOT_FOUND) {
+    return s == STATUS_OK ? bootstrap_check_flags(identity, &flags, error) : s;
+}
+
+/* A node that joins keeps its id from the start, so that asking again admits no second node. */
+static enum status create_identity(struct node *node, struct error *error)
+{
+    const struct node_options *o = &node->options;
+    struct bootstrap_flags flags;
+    if (o->join != NULL && (o->cluster != NULL || o->groups != 0)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "a node that joins founds nothing; leave out --cluster and --groups");
+    }
+    enum status s = read_flags(node, &flags, error);
+    if (s != STATUS_OK) {
         return s;
     }
     uint8_t node_id[IDENTITY_ID_BYTES];
     uint8_t cluster_id[IDENTITY_ID_BYTES];
     new_id(node->env, node_id);
     new_id(node->env, cluster_id);
-    bootstrap_identity(&node->identity, &flags, node_id, cluster_id);
+    if (o->join != NULL) {
+        node->identity = (struct identity){.has_joined = true, .level = LEVEL_MAP};
+        memcpy(node->identity.node, node_id, IDENTITY_ID_BYTES);
+    } else {
+        bootstrap_identity(&node->identity, &flags, node_id, cluster_id);
+    }
     return node_store_identity(node, error);
 }
 
-/* A rebuild needs at least three nodes, so that the others are a majority (rebuild.c). */
-static void set_damage_hint(struct node *node)
+static enum status open_identity(struct node *node, struct error *error)
 {
-    bool can_rebuild = identity_initial_member_count(&node->identity) > 2;
+    const char *dir = node->options.data_dir;
+    struct identity *identity = &node->identity;
+    enum status s = identity_load(node->env, dir, node_level_newest(node), identity, error);
+    if (s != STATUS_OK) {
+        return s == STATUS_NOT_FOUND ? create_identity(node, error) : s;
+    }
+    if (identity->map != NULL && node_is_dismissed(identity->map, identity->number)) {
+        return error_set(error, STATUS_INVALID, "node %" PRIu32 " " NODE_REMOVED, identity->number);
+    }
+    return check_flags(node, error);
+}
+
+/* A rebuild needs at least three nodes, so that the others are a majority (rebuild.c). */
+void node_set_damage_hint(struct node *node)
+{
+    bool can_rebuild = identity_node_count(&node->identity) > 2;
     (void)snprintf(node->damage_hint,
                    sizeof node->damage_hint,
                    can_rebuild ? "rebuild this node from its peers: dougong rebuild --data %s"
@@ -153,7 +197,7 @@ enum status node_open_dir(struct node *node, struct error *error)
         s = open_identity(node, error);
     }
     if (s == STATUS_OK) {
-        set_damage_hint(node);
+        node_set_damage_hint(node);
         s = create_dir(node, node->log_dir, error);
     }
     return s;
@@ -227,13 +271,25 @@ enum status node_open_store(struct node *node, struct error *error)
     return s == STATUS_OK ? s : error_set(error, s, "%s: cannot sync the directory", o->data_dir);
 }
 
-/* Each group now knows its generation, so the rows of other generations are dropped. */
+/*
+ * Each group now knows its generation, so the rows of other generations are dropped. So are those
+ * of groups that have moved away, as the node may have died before their drop was durable.
+ */
 void node_finish_store(struct node *node)
 {
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].shard != NULL) {
-            shard_drop_leftovers(node->groups[g].shard);
+    uint32_t first_away = 0;
+    for (uint32_t g = 0; g <= node_groups(node); g++) {
+        struct shard *shard = g < node_groups(node) ? node->groups[g].shard : NULL;
+        if (shard == NULL && g < node_groups(node)) {
+            continue;
         }
+        if (first_away < g && node->identity.map != NULL) {
+            shard_drop_groups(&node->store, first_away, g);
+        }
+        if (shard != NULL) {
+            shard_drop_leftovers(shard);
+        }
+        first_away = g + 1;
     }
     store_ready(&node->store);
 }
@@ -271,7 +327,11 @@ static enum status replay(void *ctx,
                           struct error *error)
 {
     struct node *node = ctx;
-    if (record->group >= node_groups(node) || node->groups[record->group].replica == NULL) {
+    bool is_group = record->group < node_groups(node);
+    if (is_group && node->groups[record->group].replica == NULL && node->identity.map != NULL) {
+        return STATUS_OK; /* The group has moved away. */
+    }
+    if (!is_group || node->groups[record->group].replica == NULL) {
         return error_set(error,
                          STATUS_CORRUPT,
                          "group %u is not of this node",

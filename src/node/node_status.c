@@ -1,7 +1,7 @@
 /*
  * This file runs the node status exchange (MESSAGE_NODE) and acts on it. A leader accepts only
  * writes that free space if its own disk, or at least half of its voters' disks, are full. A leader
- * also replaces the old replica of a rebuilt node with the new one (MOVE-1).
+ * also makes its group's members those of the map, with the replica epochs that the nodes report.
  */
 #include <inttypes.h>
 
@@ -31,12 +31,13 @@ void node_status_send(struct node *node, uint32_t number)
         !peers_send(node->peers, number, PEER_URGENT, &part, 1)) {
         reached("node: own facts dropped"); /* The timer resends the status. */
     }
+    node_map_tell(node, number);
 }
 
 void node_status_broadcast(struct node *node)
 {
     node->pace_told_us = node_lead_pace_us(node);
-    for (uint32_t n = 1; n <= node->node_count; n++) {
+    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
         if (n != node->identity.number) {
             node_status_send(node, n);
         }
@@ -48,13 +49,12 @@ enum status node_status_receive(struct node *node, uint32_t from, struct bytes m
     struct node_message m;
     enum status s = node_message_decode(message, &m);
     if (s == STATUS_OK) {
-        ensure(from > 0 && from <= node->node_count);
         uint32_t level = node->facts[from - 1].level;
         node_fact_update(&node->facts[from - 1], &m);
         /* While a node is away, one without replicas has no other way to learn the level. */
         bool is_news = m.is_confirmed && m.level > node->level;
         if (is_news) {
-            levels_reached(node->facts, node->node_count, m.level);
+            levels_reached(node->facts, node->map->node_count, m.level);
         }
         if (is_news || node->facts[from - 1].level > level) {
             node_level_update(node);
@@ -75,15 +75,15 @@ static void status_due(struct env_timer *timer)
 /* Returns true if at least half of the group's voters have full (or, if is_spent, spent) disks. */
 static bool are_most(const struct node *node, uint32_t group, bool is_spent)
 {
-    bool is_full[IDENTITY_INITIAL_MEMBERS_MAX];
+    bool is_full[LIMIT_NODES];
     struct engine_config config;
-    for (uint32_t n = 0; n < node->node_count; n++) {
+    for (uint32_t n = 0; n < node->map->node_count; n++) {
         is_full[n] = is_spent ? node->facts[n].is_spent : node->facts[n].is_full;
     }
     is_full[node->identity.number - 1] =
         is_spent ? node_is_spent(node) : node_is_out_of_space(node);
     replica_config(node->groups[group].replica, &config);
-    return !node_members_have_space(&config, is_full, node->node_count);
+    return !node_members_have_space(&config, is_full, node->map->node_count);
 }
 
 bool node_are_most_full(const struct node *node, uint32_t group)
@@ -94,7 +94,7 @@ bool node_are_most_full(const struct node *node, uint32_t group)
 static bool is_any_full(const struct node *node)
 {
     bool is_full = node_is_out_of_space(node);
-    for (uint32_t n = 0; n < node->node_count; n++) {
+    for (uint32_t n = 0; n < node->map->node_count; n++) {
         is_full = is_full || node->facts[n].is_full;
     }
     return is_full;
@@ -127,27 +127,29 @@ static void warn_once(struct node *node, uint32_t group)
     node->is_members_warned = true;
     env_log(node->env,
             ENV_LEVEL_WARNING,
-            "members group=%" PRIu32 ": a node was rebuilt, but its replica cannot be replaced "
-            "safely with so few nodes; take a copy of the data, and found a cluster of three",
+            "members group=%" PRIu32 ": a replica cannot be replaced or dropped safely with so few "
+            "nodes; join another node",
             group);
 }
 
-static void check_members(struct node *node, uint32_t group, const struct node_fact *facts)
+/* A leader with a stale map would undo what its predecessor has done, so it waits for the new. */
+void node_update_members(struct node *node)
 {
-    const struct router_group *g = &node->groups[group];
-    struct engine_config now;
-    uint64_t wished[ENGINE_MEMBERS_MAX];
-    unsigned count = 0;
-    replica_config(g->replica, &now);
-    if (!node_members_wished(&now, g->nodes, g->node_count, facts, wished, &count)) {
+    struct node_fact facts[LIMIT_NODES];
+    if (node_map_is_stale(node)) {
         return;
     }
-    bool is_done = false;
-    enum status s = replica_set_members(g->replica, wished, count, &is_done);
-    if (s != STATUS_OK) {
-        warn_once(node, group);
-    } else if (is_done) {
-        env_log(node->env, ENV_LEVEL_INFO, "members replaced group=%" PRIu32, group);
+    node_all_facts(node, facts);
+    for (uint32_t g = 0; g < node_group_count(node) && !node->env->is_halted; g++) {
+        struct replica *r = node->groups[g].replica;
+        struct engine_config now;
+        struct members_wish wish;
+        if (r != NULL && replica_settled_config(r, &now) &&
+            !node_members_are_newer(&now, node->map->epoch) &&
+            node_members_wished(&now, &node->map->groups[g], facts, &wish) &&
+            replica_set_members(r, &wish) == MEMBERS_BLOCKED) {
+            warn_once(node, g);
+        }
     }
 }
 
@@ -155,12 +157,10 @@ static void members_due(struct env_timer *timer)
 {
     struct node *node = container_of(timer, struct node, members_timer);
     env_timer_start(node->env, timer, NODE_MEMBERS_MS);
-    struct node_fact facts[IDENTITY_INITIAL_MEMBERS_MAX];
-    node_all_facts(node, facts);
-    for (uint32_t g = 0; g < node_group_count(node) && !node->env->is_halted; g++) {
-        if (node->groups[g].replica != NULL && replica_is_leader(node->groups[g].replica)) {
-            check_members(node, g, facts);
-        }
+    if (node->state == NODE_STATE_RUNNING) {
+        node_update_replicas(node);
+        node_update_members(node);
+        node_keeper_tick(node);
     }
     node_level_update(node);
     log_garbage_tick(&node->garbage);
@@ -178,9 +178,16 @@ void node_status_start(struct node *node)
 {
     env_timer_start(node->env, &node->members_timer, NODE_MEMBERS_MS);
     node_level_update(node);
-    if (node->node_count > 1) {
+    node_status_mind_company(node);
+}
+
+void node_status_mind_company(struct node *node)
+{
+    if (node->map->node_count > 1 && !node->has_company) {
+        node->has_company = true;
         node_status_broadcast(node);
         env_timer_start(node->env, &node->status_timer, NODE_MESSAGE_EVERY_MS);
+        node_lead_start(node);
     }
 }
 

@@ -32,7 +32,6 @@ void node_waits_create(struct node *node)
         .env = node->env,
         .stats = &node->stats,
         .node = node->identity.number,
-        .node_count = node->node_count,
         .group_count = node->identity.groups,
         .hash_seed = get_u64_le(node->identity.node),
         .stock = stock_of,

@@ -17,13 +17,14 @@
 
 #include "base/assert.h"
 #include "base/level.h"
+#include "consensus/replica.h"
 #include "node/identity.h"
 #include "node/node.h"
 
 #define PATH_BYTES 512u
 #define DAMAGED_MAX 1000u
 /* With two nodes, the other one alone is no majority and could never add the new replicas. */
-#define INITIAL_MEMBERS_MIN 3u
+#define NODES_MIN 3u
 
 static void join(char out_path[PATH_BYTES], const char *dir, const char *name)
 {
@@ -33,13 +34,19 @@ static void join(char out_path[PATH_BYTES], const char *dir, const char *name)
 
 static enum status check(const struct identity *identity, const char *dir, struct error *error)
 {
-    uint32_t initial_members = identity_initial_member_count(identity);
-    if (initial_members >= INITIAL_MEMBERS_MIN) {
+    uint32_t nodes = identity_node_count(identity);
+    if (identity->replica_epoch >= REPLICA_EPOCH_MAX) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%s was rebuilt too often; remove this node, and join a new one",
+                         dir);
+    }
+    if (nodes >= NODES_MIN) {
         return STATUS_OK;
     }
     return error_set(error,
                      STATUS_INVALID,
-                     initial_members == 1
+                     nodes <= 1
                          ? "%s: a cluster of one has no peers to be rebuilt from; restore a backup"
                          : "%s: of two nodes the other one alone is no majority and cannot "
                            "rebuild this one; restore a backup of both",
@@ -62,6 +69,7 @@ static enum status open_identity(struct env *env,
     if (s != STATUS_OK) {
         return s;
     }
+    identity_deinit(out_identity);
     s = env_dir_lock(env, dir);
     if (s != STATUS_OK) {
         return error_set(error,
@@ -132,14 +140,12 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
     if (s == STATUS_OK) {
         s = move_aside(env, data_dir, aside, "store", error);
     }
-    if (s != STATUS_OK) {
-        return s;
-    }
     /* An unformed node has not voted (NODE-5), so it has nothing to forget. It keeps replica epoch
      * 0, which the groups' initial configurations name. */
     identity.replica_epoch += identity.is_formed ? 1 : 0;
     identity.has_log = false;
-    s = identity_store(env, data_dir, &identity, error);
+    s = s == STATUS_OK ? identity_store(env, data_dir, &identity, error) : s;
+    identity_deinit(&identity);
     if (s == STATUS_OK) {
         env_log(env,
                 ENV_LEVEL_INFO,

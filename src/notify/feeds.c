@@ -74,8 +74,9 @@ static void mind_watch(struct notify *n, struct feed *f)
 static void set_listener(struct notify *n, struct feed *f, uint32_t node, uint64_t token)
 {
     if (f->listeners == NULL) {
-        f->listeners = mem_alloc_zero(n->options.node_count * sizeof f->listeners[0]);
+        f->listeners = mem_alloc_zero(LIMIT_NODES * sizeof f->listeners[0]);
     }
+    n->node_last = node > n->node_last ? node : n->node_last;
     struct listener *l = &f->listeners[node - 1];
     uint32_t others = f->listener_count - (l->token != 0 ? 1 : 0);
     n->listener_count -= f->listener_count;
@@ -106,7 +107,7 @@ void feeds_collect(struct notify *n)
 {
     bool has_audience = notify_has_audience(n);
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
-        for (uint32_t node = 1; f->listener_count > 0 && node <= n->options.node_count; node++) {
+        for (uint32_t node = 1; f->listener_count > 0 && node <= n->node_last; node++) {
             serve(n, f, node);
         }
         if (has_audience && f->changes.has_gap) {
@@ -134,7 +135,7 @@ static void tick_here(struct notify *n, struct feed *f)
     }
     f->stalled_ticks = 0;
     changes_lose(&f->changes);
-    for (uint32_t i = 0; f->listeners != NULL && i < n->options.node_count; i++) {
+    for (uint32_t i = 0; f->listeners != NULL && i < n->node_last; i++) {
         f->listeners[i].owed = FEED_END;
     }
 }
@@ -238,6 +239,32 @@ void feeds_tick(struct notify *n)
     }
 }
 
+/* Those who listen here lose their source, and whoever listens to this node meets a gap. */
+void notify_group_changed(struct notify *n, uint32_t group)
+{
+    struct feed *f = &n->feeds[group - 1];
+    if (n->options.look(n->options.owner, group).is_here == f->is_here) {
+        return;
+    }
+    for (uint32_t node = 1; f->listener_count > 0; node++) {
+        if (f->listeners[node - 1].token != 0) {
+            (void)send_to(n, f, node, FEED_END, f->listeners[node - 1].token);
+            set_listener(n, f, node, 0);
+        }
+    }
+    if (f->is_watched) {
+        n->options.watch(n->options.owner, group, NULL);
+        changes_clear(&f->changes);
+        changes_lose(&n->queue);
+    }
+    leave_source(n, f);
+    f->is_watched = false;
+    f->is_here = !f->is_here;
+    f->stalled_ticks = 0;
+    n->warm_rounds = NOTIFY_WARM_ROUNDS;
+    feeds_update(n);
+}
+
 static void lose_source(struct notify *n, uint32_t node)
 {
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
@@ -271,8 +298,7 @@ static bool is_valid(const struct notify *n, struct bytes message)
     while (type == FEED_CHANGES && change_take(&records, &change)) {
     }
     return records.size == 0 && type >= FEED_LISTEN && type <= FEED_END && group >= 1 &&
-           group <= n->options.group_count && get_u64_le(message.data + AT_TOKEN) != 0 &&
-           n->feeds[group - 1].is_here == (type <= FEED_LEAVE);
+           group <= n->options.group_count && get_u64_le(message.data + AT_TOKEN) != 0;
 }
 
 enum status notify_received(struct notify *n, uint32_t node, struct bytes message)
@@ -284,7 +310,9 @@ enum status notify_received(struct notify *n, uint32_t node, struct bytes messag
     uint8_t type = message.data[AT_TYPE];
     uint64_t token = get_u64_le(message.data + AT_TOKEN);
     struct feed *f = &n->feeds[get_u16_le(message.data + AT_GROUP) - 1];
-    if (type == FEED_LISTEN) {
+    if (type == FEED_LISTEN && !f->is_here) {
+        (void)send_to(n, f, node, FEED_END, token);
+    } else if (type == FEED_LISTEN) {
         set_listener(n, f, node, token);
     } else if (type == FEED_LEAVE) {
         if (f->listeners != NULL && f->listeners[node - 1].token == token) {

@@ -5,11 +5,6 @@
 
 /* A client that was told to wait has this long to come back. */
 #define ASKED_TICKS 2u
-/*
- * The first listener waits for at most this many rounds of NOTIFY_HASTE_MS until the followers here
- * have caught up. That only spares it the changes from just before it came.
- */
-#define WARM_ROUNDS 10u
 /* Taking a change from the queue costs this many steps. */
 #define CHANGE_STEPS 20u
 
@@ -111,7 +106,7 @@ static void update(struct notify *n)
     n->is_active = n->is_wanted || n->listener_count > 0;
     if (n->is_wanted != was_wanted) {
         n->is_ready = false;
-        n->warm_rounds = WARM_ROUNDS;
+        n->warm_rounds = NOTIFY_WARM_ROUNDS;
     }
     if (n->is_active || was_active) {
         feeds_update(n);

@@ -16,13 +16,13 @@
 /* A follower with entries that it cannot apply yet asks this often whether they are committed. */
 #define NOTIFY_HASTE_MS 2u
 /* This many attempts in a row to find a source name every replica of a group. */
-#define NOTIFY_SOURCES 4u
+#define NOTIFY_SOURCES 13u
 
 struct notify;
 
 /* This describes a group's replica on this node. */
 struct notify_replica {
-    bool is_here;
+    bool is_here;       /* It exists, has caught up once, and is not leaving. */
     bool has_leader;    /* It leads, or takes the entries of a leader. */
     bool has_backlog;   /* Some committed entry is not applied, or is known to be missing. */
     bool awaits_commit; /* It follows, and has entries that it does not know to be committed. */
@@ -34,8 +34,7 @@ struct notify_options {
     struct pubsub *pubsub;
     const struct pubsub_events *events; /* Invalidations reach a client as messages do. */
     const uint64_t *event_flags;        /* `notify-keyspace-events`, read anew each time */
-    uint32_t node_count;
-    uint32_t group_count; /* The groups 1 … group_count have keys. */
+    uint32_t group_count;               /* The groups 1 … group_count have keys. */
     uint64_t hash_seed;
     struct notify_replica (*look)(void *owner, uint32_t group);
     /* From now on the replica here adds its changes to `out`. NULL ends that. */
@@ -64,6 +63,8 @@ bool notify_is_ready(const struct notify *n);
 
 /* Handles a MESSAGE_CHANGES. On MALFORMED no part of it is used, which counts as a gap. */
 MUST_CHECK enum status notify_received(struct notify *n, uint32_t node, struct bytes message);
+/* Says that is_here may have changed for the group. */
+void notify_group_changed(struct notify *n, uint32_t group);
 void notify_disconnected(struct notify *n, uint32_t node);
 /* Passes on the changes of this turn. Call before the peers and the clients are flushed. */
 void notify_flush(struct notify *n);

@@ -13,6 +13,12 @@
 /* Finding, adding or removing a mark takes about this many. */
 #define NOTIFY_MARK_STEPS 200u
 
+/*
+ * The first listener waits for at most this many rounds of NOTIFY_HASTE_MS until the followers here
+ * have caught up. That only spares it the changes from just before it came.
+ */
+#define NOTIFY_WARM_ROUNDS 10u
+
 struct listener;
 struct writer;
 
@@ -59,6 +65,7 @@ struct notify {
     uint64_t steps;       /* of this turn */
     uint64_t token_last;
     uint32_t listener_count; /* over all feeds */
+    uint32_t node_last;      /* the highest number of a node that has listened */
     uint32_t asked_ticks;    /* A client has asked, so the feeds stay for this many more ticks. */
     uint32_t warm_rounds;    /* The replicas here may take this many more rounds to catch up. */
     bool is_wanted;          /* A client of this node listens, or has asked to. */

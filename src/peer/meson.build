@@ -5,12 +5,13 @@ peer_lib = static_library(
         'peer_frame.c',
         'peer_queue.c',
         'peers.c',
+        'peers_connect.c',
     ),
     include_directories: root_inc,
-    dependencies: [env_dep],
+    dependencies: [config_dep, env_dep],
 )
 peer_dep = declare_dependency(
     link_with: peer_lib,
     include_directories: root_inc,
-    dependencies: [env_dep],
+    dependencies: [config_dep, env_dep],
 )

@@ -50,6 +50,7 @@ struct peer_conn {
     struct list link; /* for the owner's list */
     void *owner;
     uint32_t number; /* the peer's claimed node number, or 0; set by the owner */
+    void *slot;      /* for the owner */
     bool is_dialled;
     enum peer_conn_state state;
     struct peer_intro ours;

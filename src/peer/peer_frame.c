@@ -26,7 +26,8 @@ enum {
     AT_NODE_ID = 64,
     AT_CLUSTER_ID = 80,
     AT_NONCE = 96,
-    AT_END = 112, /* zeros from here */
+    AT_MAP_EPOCH = 112,
+    AT_END = 116, /* zeros from here */
 };
 
 #define MAGIC_BYTES 8u
@@ -126,6 +127,7 @@ void peer_hello_encode(const struct peer_intro *intro, uint8_t out[PEER_HELLO_BY
     memcpy(out + AT_NODE_ID, intro->about.node_id, PEER_ID_BYTES);
     memcpy(out + AT_CLUSTER_ID, intro->about.cluster_id, PEER_ID_BYTES);
     memcpy(out + AT_NONCE, intro->nonce, PEER_NONCE_BYTES);
+    put_u32_le(out + AT_MAP_EPOCH, intro->about.map_epoch);
     put_size_and_crc(out, PEER_HELLO_BYTES);
 }
 
@@ -157,6 +159,7 @@ enum status peer_hello_decode(struct bytes bytes, struct peer_intro *out_intro)
     memcpy(intro.about.node_id, at + AT_NODE_ID, PEER_ID_BYTES);
     memcpy(intro.about.cluster_id, at + AT_CLUSTER_ID, PEER_ID_BYTES);
     memcpy(intro.nonce, at + AT_NONCE, PEER_NONCE_BYTES);
+    intro.about.map_epoch = get_u32_le(at + AT_MAP_EPOCH);
     *out_intro = intro;
     return STATUS_OK;
 }

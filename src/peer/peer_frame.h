@@ -33,8 +33,8 @@ enum peer_greeting {
 /* This is a complete hello. Users of peers.h see only `about`. */
 struct peer_intro {
     struct peer_hello about;
-    uint32_t target; /* number of the intended receiver */
-    uint32_t count;  /* number of nodes according to the sender */
+    uint32_t target; /* number of the intended receiver; 0 for any */
+    uint32_t count;  /* number of founders according to the sender */
     uint16_t version_min;
     uint16_t version_max;
     uint8_t nonce[PEER_NONCE_BYTES];

@@ -8,15 +8,17 @@
  * connection and the frame number, so replayed, repeated and missing frames are detected. A
  * connection is established only by a first valid frame, so a replayed hello cannot displace one.
  *
- * The node with the smaller number dials. A pair's newest connection replaces the older one.
+ * The node with the smaller number dials. Once there is a map the other does too, but later, in
+ * case it has a new address or is not known yet. A pair's newest connection replaces the older one.
  */
 #ifndef PEER_PEERS_H
 #define PEER_PEERS_H
 
+#include "base/limits.h"
 #include "base/shared.h"
 #include "env/env.h"
 
-#define PEER_NODES_MAX 256u
+#define PEER_NODES_MAX LIMIT_NODES
 #define PEER_ID_BYTES 16u
 #define PEER_FRAME_BYTES_MAX (256u * 1024u)
 
@@ -55,12 +57,19 @@ enum peer_class {
 #define PEER_RETRY_MS_MAX 1000u
 /* A connection that lasted this long is redialled at once when it breaks. */
 #define PEER_STABLE_MS 1000u
+/* The node with the larger number waits this long for the other before it dials. */
+#define PEER_PATIENCE_MS (2u * PEER_RETRY_MS_MAX)
+/* A guest is a node that has no number yet. So many may be connected, each for so long. */
+#define PEER_GUESTS_MAX 8u
+#define PEER_GUEST_MS 10000u
+#define PEER_SEEDS_MAX 16u
 
 struct peer_options {
-    const char *listen;             /* NULL: a cluster of one, nothing listens or dials */
-    uint32_t self;                  /* node number, 1 … count */
-    uint32_t count;                 /* number of nodes */
-    const char *const *addresses;   /* "host:port" at [number - 1]; borrowed until peers_destroy */
+    const char *listen;             /* NULL: nothing listens */
+    uint32_t self;                  /* node number; 0 for a node that wants to join */
+    uint32_t count;                 /* number of founders; 0 if this node is none */
+    const char *const *addresses;   /* "host:port" of founder [number - 1]; copied; may be NULL */
+    const char *const *seeds;       /* addresses of any nodes, NULL-terminated; may be NULL */
     uint8_t node_id[PEER_ID_BYTES]; /* this node's id */
     uint32_t start_number;          /* start number of this process */
     uint32_t level_newest;          /* highest level that this build understands */
@@ -73,6 +82,7 @@ struct peer_hello {
     uint8_t node_id[PEER_ID_BYTES];
     uint8_t cluster_id[PEER_ID_BYTES]; /* all zeros before bootstrap */
     uint32_t level_newest;             /* highest level that the peer's build understands */
+    uint32_t map_epoch;                /* of the newest map that the peer has; 0 for none */
 };
 
 /*
@@ -93,6 +103,14 @@ struct peer_events {
     void (*disconnected)(void *owner, uint32_t number);
     /* The message is borrowed for the call. */
     void (*received)(void *owner, uint32_t number, enum peer_class class, struct bytes message);
+    /*
+     * Answers a message of a guest, whose hello had the number 0. An empty answer is not sent. If
+     * this is NULL, guests are refused.
+     */
+    void (*guest)(void *owner,
+                  const struct peer_hello *hello,
+                  struct bytes message,
+                  struct buf *out_answer);
 };
 
 struct peers;
@@ -107,13 +125,24 @@ struct peers *peers_create(struct env *env,
 /* Frees memory without calling the env, after closed() or the env's death. Accepts NULL. */
 void peers_destroy(struct peers *p);
 
-/* Listens and dials. */
+/* Listens and dials. After an error, nodes that are added later are still dialled. */
 MUST_CHECK enum status peers_start(struct peers *p, struct error *error);
-/* Sets the cluster id for future hellos. Existing connections are not affected. */
+/* These set what future hellos say. Existing connections are not affected. */
 void peers_set_cluster(struct peers *p, const uint8_t cluster_id[PEER_ID_BYTES]);
+void peers_set_epoch(struct peers *p, uint32_t map_epoch);
+/* Gives a node that has joined its number. The connections that it had as a guest end. */
+void peers_set_self(struct peers *p, uint32_t number, uint32_t start_number);
+/* Sets where a node is dialled. With an empty address it is not dialled. */
+void peers_set_address(struct peers *p, uint32_t number, const char *address);
+/* Ends the connection to a node, if there is one. */
+void peers_drop(struct peers *p, uint32_t number);
+/* Returns the hello of a node, or NULL if it is not connected. */
+const struct peer_hello *peers_hello(const struct peers *p, uint32_t number);
+/* Returns a number that no node above has been connected or given an address. */
+uint32_t peers_last(const struct peers *p);
 
 /*
- * Queues one message for node `number` (1 … count). The parts are copied and concatenated, and must
+ * Queues one message for node `number`. The parts are copied and concatenated, and must
  * total 1 … PEER_MESSAGE_BYTES_MAX bytes. Returns false and queues nothing if the node is not
  * connected or the class's window is full.
  */

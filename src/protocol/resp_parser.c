@@ -235,6 +235,11 @@ static bool split_word(struct split *s, struct bytes *out_word)
 
 static enum resp_parse next_inline(struct resp_parser *p, struct bytes input, size_t *out_used)
 {
+    /* A node's greeting may have no line end, and the node would wait for an answer in vain. */
+    static const char greeting[] = "DGONGPER\x80";
+    if (input.size >= sizeof greeting && memcmp(input.data, greeting, sizeof greeting) == 0) {
+        return fail(p, "this port is for clients, not for nodes");
+    }
     size_t line_end = 0;
     switch (line_find(p, input, '\n', &line_end)) {
     case LINE_MORE:

@@ -15,8 +15,9 @@ enum message_field {
     HEADER_BYTES = 18,
 };
 
-static struct link *link_of(struct pubsub *p, uint32_t node)
+struct link *links_of(struct pubsub *p, uint32_t node)
 {
+    p->link_count = node > p->link_count ? node : p->link_count;
     return &p->links[node - 1];
 }
 
@@ -25,8 +26,8 @@ static struct link *link_of(struct pubsub *p, uint32_t node)
 void links_tell(struct pubsub *p, const struct pubsub_record *record)
 {
     p->position++;
-    link_of(p, p->options.node)->tally.count += record->type == PUBSUB_MESSAGE ? 1 : 0;
-    if (p->options.node_count > 1) {
+    links_of(p, p->options.node)->tally.count += record->type == PUBSUB_MESSAGE ? 1 : 0;
+    if (p->link_count > 1) {
         pubsub_record_append(&p->outbox, record);
     }
 }
@@ -48,17 +49,17 @@ static void append_tally(struct pubsub *p, uint32_t node, struct buf *out)
     struct pubsub_record record = {
         .type = PUBSUB_TALLY,
         .node = node,
-        .start_number = link_of(p, node)->tally.start_number,
-        .count = link_of(p, node)->tally.count,
+        .start_number = links_of(p, node)->tally.start_number,
+        .count = links_of(p, node)->tally.count,
     };
     pubsub_record_append(out, &record);
 }
 
 void links_tell_news(struct pubsub *p)
 {
-    for (uint32_t node = 1; node <= p->options.node_count; node++) {
-        if (link_of(p, node)->has_news) {
-            link_of(p, node)->has_news = false;
+    for (uint32_t node = 1; node <= p->link_count; node++) {
+        if (links_of(p, node)->has_news) {
+            links_of(p, node)->has_news = false;
             append_tally(p, node, &p->outbox);
         }
     }
@@ -66,7 +67,7 @@ void links_tell_news(struct pubsub *p)
 
 static void send_to(struct pubsub *p, uint32_t node, struct bytes records)
 {
-    struct link *l = link_of(p, node);
+    struct link *l = links_of(p, node);
     uint8_t head[HEADER_BYTES] = {[AT_KIND] = MESSAGE_PUBSUB, [AT_IS_GREETING] = l->must_greet};
     put_u64_le(head + AT_POSITION, p->position);
     put_u64_le(head + AT_ACKED, l->received);
@@ -80,7 +81,7 @@ static void greet(struct pubsub *p, uint32_t node)
 {
     struct buf records;
     buf_init(&records, SIZE_MAX / 2);
-    for (uint32_t other = 1; other <= p->options.node_count; other++) {
+    for (uint32_t other = 1; other <= p->link_count; other++) {
         append_tally(p, other, &records);
     }
     if (p->setting.count > 0) {
@@ -91,7 +92,7 @@ static void greet(struct pubsub *p, uint32_t node)
             struct pubsub_record record = {
                 .type = PUBSUB_INTEREST,
                 .topic = topic_of(link)->id,
-                .count = topic_of(link)->counts[p->options.node - 1],
+                .count = topic_count_at(topic_of(link), p->options.node),
             };
             if (record.count > 0) {
                 pubsub_record_append(&records, &record);
@@ -104,8 +105,8 @@ static void greet(struct pubsub *p, uint32_t node)
 
 void links_send(struct pubsub *p)
 {
-    for (uint32_t node = 1; node <= p->options.node_count && !p->is_stopped; node++) {
-        struct link *l = link_of(p, node);
+    for (uint32_t node = 1; node <= p->link_count && !p->is_stopped; node++) {
+        struct link *l = links_of(p, node);
         if (!l->is_connected || !(l->must_greet || l->must_ack || p->outbox.size > 0)) {
             continue;
         }
@@ -123,7 +124,7 @@ void links_send(struct pubsub *p)
 
 bool links_have_work(const struct pubsub *p)
 {
-    for (const struct link *l = p->links; l < p->links + p->options.node_count; l++) {
+    for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
         if (l->has_news || (l->is_connected && (l->must_greet || l->must_ack))) {
             return true;
         }
@@ -135,8 +136,8 @@ bool links_have_work(const struct pubsub *p)
 
 void links_lose(struct pubsub *p, uint32_t node)
 {
-    if (link_of(p, node)->is_greeted) {
-        link_of(p, node)->is_greeted = false;
+    if (links_of(p, node)->is_greeted) {
+        links_of(p, node)->is_greeted = false;
         topics_forget_node(p, node);
         subscribers_drop_all(p);
     }
@@ -145,7 +146,7 @@ void links_lose(struct pubsub *p, uint32_t node)
 /* Handles a tally that has come from `sender`, which may be the node that it is about. */
 static void take_tally(struct pubsub *p, uint32_t sender, const struct pubsub_record *r)
 {
-    struct link *l = link_of(p, r->node);
+    struct link *l = links_of(p, r->node);
     bool is_earlier = r->start_number < l->tally.start_number;
     bool is_same = r->start_number == l->tally.start_number;
     if (r->node == p->options.node || (l->is_greeted && !is_earlier)) {
@@ -168,9 +169,8 @@ static void take_tally(struct pubsub *p, uint32_t sender, const struct pubsub_re
 static bool has_room_for_topics(const struct pubsub *p)
 {
     uint64_t each = (uint64_t)LIMIT_SUBSCRIPTIONS * (sizeof(struct topic) + 1) +
-                    (uint64_t)LIMIT_SUBSCRIPTIONS * p->options.node_count * sizeof(uint32_t) +
                     (uint64_t)LIMIT_SUBSCRIPTIONS_BYTES;
-    return p->topics.bytes < each * p->options.node_count;
+    return p->topics.bytes < each * p->link_count;
 }
 
 static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_record *r)
@@ -178,8 +178,8 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
     struct topic *t = NULL;
     switch (r->type) {
     case PUBSUB_MESSAGE:
-        link_of(p, sender)->tally.count++;
-        link_of(p, sender)->has_news = true;
+        links_of(p, sender)->tally.count++;
+        links_of(p, sender)->has_news = true;
         subscribers_deliver(p, r->topic, r->text);
         return;
     case PUBSUB_INTEREST:
@@ -197,12 +197,12 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
     }
 }
 
-static bool are_valid(const struct pubsub *p, struct bytes records)
+static bool are_valid(struct bytes records)
 {
     struct pubsub_record r;
     while (records.size > 0) {
         if (!pubsub_record_take(&records, &r) ||
-            (r.type == PUBSUB_TALLY && (r.node == 0 || r.node > p->options.node_count))) {
+            (r.type == PUBSUB_TALLY && (r.node == 0 || r.node > LIMIT_NODES))) {
             return false;
         }
     }
@@ -211,7 +211,7 @@ static bool are_valid(const struct pubsub *p, struct bytes records)
 
 enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
 {
-    struct link *l = link_of(p, node);
+    struct link *l = links_of(p, node);
     if (message.size < HEADER_BYTES) {
         return STATUS_MALFORMED;
     }
@@ -219,7 +219,7 @@ enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
     uint64_t position = get_u64_le(message.data + AT_POSITION);
     uint64_t acked = get_u64_le(message.data + AT_ACKED);
     bool is_greeting = message.data[AT_IS_GREETING] != 0;
-    if (!(is_greeting || l->is_greeted) || acked > p->position || !are_valid(p, records)) {
+    if (!(is_greeting || l->is_greeted) || acked > p->position || !are_valid(records)) {
         return STATUS_MALFORMED;
     }
     if (is_greeting) {

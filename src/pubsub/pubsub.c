@@ -9,14 +9,22 @@
 
 static bool is_majority(const struct pubsub *p, uint32_t others)
 {
-    return others + 1 > p->options.node_count / 2;
+    return others + 1 > (p->counted + 1) / 2;
+}
+
+void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted)
+{
+    struct link *l = links_of(p, node);
+    p->counted -= l->is_counted ? 1 : 0;
+    l->is_counted = is_counted && node != p->options.node;
+    p->counted += l->is_counted ? 1 : 0;
 }
 
 bool pubsub_has_majority(const struct pubsub *p)
 {
     uint32_t linked = 0;
-    for (const struct link *l = p->links; l < p->links + p->options.node_count; l++) {
-        linked += l->is_greeted ? 1 : 0;
+    for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
+        linked += l->is_greeted && l->is_counted ? 1 : 0;
     }
     return is_majority(p, linked);
 }
@@ -53,11 +61,11 @@ static bool is_awaited(const struct link *l, uint64_t position)
 static bool is_settled(const struct pubsub *p, const struct pubsub_waiter *w)
 {
     uint32_t have_it = 0;
-    for (const struct link *l = p->links; l < p->links + p->options.node_count; l++) {
+    for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
         if (is_awaited(l, w->position)) {
             return false;
         }
-        have_it += l->acked >= w->position ? 1 : 0;
+        have_it += l->acked >= w->position && l->is_counted ? 1 : 0;
     }
     return !w->needs_majority || is_majority(p, have_it);
 }
@@ -81,7 +89,7 @@ bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w)
 
 static void mark_late(struct pubsub *p, uint64_t position)
 {
-    for (struct link *l = p->links; l < p->links + p->options.node_count; l++) {
+    for (struct link *l = p->links; l < p->links + p->link_count; l++) {
         if (is_awaited(l, position)) {
             l->late_until = p->position;
         }
@@ -126,7 +134,7 @@ void pubsub_flush(struct pubsub *p)
 
 void pubsub_connected(struct pubsub *p, uint32_t node)
 {
-    struct link *l = &p->links[node - 1];
+    struct link *l = links_of(p, node);
     l->is_connected = true;
     l->must_greet = true;
     l->received = 0;
@@ -154,8 +162,11 @@ enum status pubsub_received(struct pubsub *p, uint32_t node, struct bytes messag
 
 struct pubsub *pubsub_create(const struct pubsub_options *options)
 {
-    struct pubsub *p = mem_alloc_zero(sizeof *p + options->node_count * sizeof p->links[0]);
+    struct pubsub *p = mem_alloc_zero(sizeof *p);
     p->options = *options;
+    for (uint32_t node = 1; node <= options->node_count; node++) {
+        pubsub_count_node(p, node, true);
+    }
     p->links[options->node - 1].tally.start_number = options->start_number;
     omap_init(&p->topics);
     omap_init(&p->subscriptions);
@@ -182,7 +193,7 @@ void pubsub_destroy(struct pubsub *p)
 {
     if (p != NULL) {
         ensure(p->subscriptions.count == 0);
-        omap_deinit(&p->topics);
+        topics_deinit(p);
         omap_deinit(&p->subscriptions);
         buf_deinit(&p->key);
         buf_deinit(&p->frame);

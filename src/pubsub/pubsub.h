@@ -39,7 +39,7 @@ struct pubsub_options {
     struct env *env;
     const struct pubsub_events *events;
     uint32_t node;
-    uint32_t node_count;
+    uint32_t node_count; /* The nodes up to this number count at first (pubsub_count_node). */
     uint32_t start_number;
     uint32_t timeout_ms; /* for the acknowledgements of a majority */
     uint64_t hash_seed;
@@ -135,6 +135,8 @@ MUST_CHECK bool pubsub_each_topic(const struct pubsub *p,
 
 /* ---- calls from the node --------------------------------------------------------------------- */
 
+/* Says whether a node counts for majorities. Linked nodes get all messages in any case. */
+void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted);
 void pubsub_connected(struct pubsub *p, uint32_t node);
 void pubsub_disconnected(struct pubsub *p, uint32_t node);
 /* Handles a MESSAGE_PUBSUB. On MALFORMED no part of it is used, and subscribers are dropped. */

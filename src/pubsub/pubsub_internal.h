@@ -15,7 +15,8 @@ struct topic {
     struct list subscriptions; /* of this node's clients, oldest first */
     struct topic_name id;      /* The name is borrowed from the key of the row. */
     uint64_t total;
-    uint32_t counts[]; /* subscribers on each node, at [number - 1] */
+    uint32_t *counts;   /* subscribers on each node, at [number - 1] */
+    uint32_t node_last; /* length of `counts` */
 };
 
 /* This says how many messages one process of a node is known to have published. */
@@ -30,6 +31,7 @@ struct link {
     uint64_t received;   /* the other node's position, as far as it has arrived here */
     uint64_t acked;      /* our position, as far as it has arrived there */
     uint64_t late_until; /* It is not waited for until it has acknowledged this position. */
+    bool is_counted;     /* It is another node, and counts for majorities. */
     bool is_connected;
     bool is_greeted; /* Its greeting has come, so all that it publishes from then on arrives. */
     bool must_greet; /* It needs our greeting, and gets nothing else before. */
@@ -55,7 +57,9 @@ struct pubsub {
     struct env_timer tick;
     bool is_ticking;
     bool is_stopped;
-    struct link links[]; /* at [number - 1] */
+    uint32_t counted;               /* links with is_counted */
+    uint32_t link_count;            /* the highest node number so far */
+    struct link links[LIMIT_NODES]; /* at [number - 1] */
 };
 
 /* topics.c */
@@ -64,6 +68,7 @@ struct topic *topic_find_or_add(struct pubsub *p, struct topic_name id);
 /* Sets the number of a node's subscribers. The topic is freed if it has none left anywhere. */
 void topic_set_count(struct pubsub *p, struct topic *t, uint32_t node, uint32_t count);
 void topics_forget_node(struct pubsub *p, uint32_t node);
+void topics_deinit(struct pubsub *p);
 /* Adds to *steps. Beyond LIMIT_MATCH_STEPS nothing matches any more. */
 bool topic_matches(const struct topic *pattern, struct bytes channel, uint64_t *steps);
 
@@ -72,11 +77,17 @@ static inline struct topic *topic_of(struct list *link)
     return container_of(link, struct topic, link);
 }
 
+static inline uint32_t topic_count_at(const struct topic *t, uint32_t node)
+{
+    return node <= t->node_last ? t->counts[node - 1] : 0;
+}
+
 /* subscribers.c */
 void subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
 void subscribers_drop_all(struct pubsub *p);
 
 /* links.c */
+struct link *links_of(struct pubsub *p, uint32_t node);
 /* Adds a message or a change of interest to the outbox. */
 void links_tell(struct pubsub *p, const struct pubsub_record *record);
 /* Adopts a setting and passes it on, unless a later one is known. */

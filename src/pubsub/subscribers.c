@@ -36,7 +36,7 @@ static struct subscription *find(const struct pubsub *p, struct pair pair)
 
 static void change_interest(struct pubsub *p, struct topic *t, bool is_more)
 {
-    uint32_t count = t->counts[p->options.node - 1];
+    uint32_t count = topic_count_at(t, p->options.node);
     count = is_more ? count + 1 : count - 1;
     links_tell(p, &(struct pubsub_record){.type = PUBSUB_INTEREST, .topic = t->id, .count = count});
     topic_set_count(p, t, p->options.node, count);

@@ -1,6 +1,7 @@
 /* This table has the topics of the whole cluster, with the number of subscribers on each node. */
 #include "base/assert.h"
 #include "base/glob.h"
+#include "base/mem.h"
 #include "pubsub/pubsub_internal.h"
 
 /* Trying a pattern at all costs as much as this many steps of matching. */
@@ -31,7 +32,7 @@ struct topic *topic_find_or_add(struct pubsub *p, struct topic_name id)
     if (t != NULL) {
         return t;
     }
-    size_t size = sizeof *t + p->options.node_count * sizeof t->counts[0];
+    size_t size = sizeof *t;
     struct bytes key = key_of(p, id);
     struct omap_item item;
     omap_put(&p->topics, key, blob_create(size));
@@ -47,9 +48,15 @@ struct topic *topic_find_or_add(struct pubsub *p, struct topic_name id)
 
 void topic_set_count(struct pubsub *p, struct topic *t, uint32_t node, uint32_t count)
 {
+    if (node > t->node_last) {
+        t->counts = mem_realloc(t->counts, p->link_count * sizeof t->counts[0]);
+        memset(t->counts + t->node_last, 0, (p->link_count - t->node_last) * sizeof t->counts[0]);
+        t->node_last = p->link_count;
+    }
     t->total = t->total - t->counts[node - 1] + count;
     t->counts[node - 1] = count;
     if (t->total == 0) {
+        mem_free(t->counts);
         p->topic_counts[t->id.kind]--;
         list_remove(&t->link);
         omap_remove(&p->topics, key_of(p, t->id));
@@ -65,6 +72,16 @@ void topics_forget_node(struct pubsub *p, uint32_t node)
             topic_set_count(p, topic_of(link), node, 0);
         }
     }
+}
+
+void topics_deinit(struct pubsub *p)
+{
+    for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
+        list_each(link, &p->by_kind[kind]) {
+            mem_free(topic_of(link)->counts);
+        }
+    }
+    omap_deinit(&p->topics);
 }
 
 /* ---- matching -------------------------------------------------------------------------------- */

@@ -23,7 +23,6 @@ static void create_routes(struct router *r)
         route->where = &r->options.groups[g];
         ensure(route->where->node_count > 0 && route->where->node_count <= ENGINE_MEMBERS_MAX);
         ensure((route->where->shard == NULL) == (route->where->replica == NULL));
-        ensure((route->where->shard != NULL) == router_is_member(route, r->options.node));
         list_init(&route->open);
         list_init(&route->window_blocked);
         list_init(&route->waiting);

@@ -27,11 +27,13 @@
 /* Commands and replies of at least this size travel in their own messages and are not copied. */
 #define ROUTER_LARGE_BYTES (512u * KIB)
 
-/* Describes where a group's replicas are. This does not change while the program runs. */
+/* Describes where a group's replicas are. After a change, call router_group_changed. */
 struct router_group {
     struct shard *shard;     /* NULL if this node has no replica of the group */
     struct replica *replica; /* NULL if shard is NULL */
-    uint32_t node_count;     /* nodes that hold a replica */
+    /* The replica here is joining or leaving, so it may not hear of the leader. */
+    bool is_passing;
+    uint32_t node_count; /* nodes that hold a replica */
     uint32_t nodes[ENGINE_MEMBERS_MAX];
 };
 
@@ -43,6 +45,8 @@ struct router_options {
     uint32_t request_timeout_ms;       /* 0 selects the default */
     /* This reports the sequence of each write whose stream has a `writer`. */
     void (*wrote)(void *owner, uint32_t writer, uint32_t group, uint64_t sequence);
+    /* Returns the start number up to which a node is gone for good (TXN-12). It may be NULL. */
+    uint32_t (*start_closed)(void *owner, uint32_t node);
     void *owner;
 };
 
@@ -178,6 +182,8 @@ void router_connected(struct router *r, uint32_t node);
 void router_disconnected(struct router *r, uint32_t node);
 /* Reports that a group's leader or term has changed, so that waiting requests are retried. */
 void router_leader_changed(struct router *r, uint32_t group);
+/* Reports that the group's struct router_group has changed. */
+void router_group_changed(struct router *r, uint32_t group);
 
 /* Returns whether that process is alive: it has sent requests, and its node sent data recently. */
 bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number);

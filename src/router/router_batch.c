@@ -140,12 +140,18 @@ uint32_t router_leader_of(const struct router *r, uint32_t group)
     return replica_node(replica_leader(route->where->replica));
 }
 
+/* A settled replica here learns of a new leader as soon as any node does. */
+static bool hears_of_leaders(const struct route *route)
+{
+    return route->where->replica != NULL && !route->where->is_passing;
+}
+
 /* Returns the node to send to, or 0 if there is none at the moment. */
 static uint32_t target_of(struct router *r, struct route *route)
 {
     uint32_t leader = router_leader_of(r, route->group);
-    if (leader != 0 || route->where->replica != NULL) {
-        return leader; /* a local replica learns of a new leader as soon as any node does */
+    if (leader != 0 || hears_of_leaders(route)) {
+        return leader;
     }
     for (uint32_t i = 0; i < route->where->node_count; i++) {
         uint32_t node = route->where->nodes[(route->member_next + i) % route->where->node_count];
@@ -198,7 +204,7 @@ static void not_leader(struct router *r, struct route *route, uint32_t from, uin
 }
 
 /* The node that answered is the leader, unless the answer came from the local follower. */
-static void note_leader(const struct router_batch *b)
+static void note_leader(const struct router_batch *b, uint32_t self)
 {
     struct route *route = b->route;
     if (b->is_following) {
@@ -206,7 +212,7 @@ static void note_leader(const struct router_batch *b)
     }
     route->backoff_ms = 0;
     route->hints_followed = 0;
-    if (route->where->replica == NULL) {
+    if (!hears_of_leaders(route) && b->target != self) {
         route->hint = b->target;
     }
 }
@@ -277,7 +283,7 @@ static bool answer_no_space(struct router_task *t)
                       "until there is space again",
                       status_prefix(STATUS_NO_SPACE));
     t->request->outcome = ROUTER_REFUSED;
-    note_leader(t->batch);
+    note_leader(b, t->router->options.node);
     router_task_answered(t);
     return true;
 }
@@ -299,7 +305,7 @@ static void judge(struct router *r,
     t->is_sent = false;
     switch (verdict) {
     case SHARD_DONE:
-        note_leader(b);
+        note_leader(b, r->options.node);
         if (t->is_write) {
             router_task_answered(t);
         } else {
@@ -757,6 +763,15 @@ void router_disconnected(struct router *r, uint32_t node)
             r->routes[g].hint = 0;
         }
     }
+}
+
+void router_group_changed(struct router *r, uint32_t group)
+{
+    struct route *route = &r->routes[group];
+    if (hears_of_leaders(route) || !router_is_member(route, route->hint)) {
+        route->hint = 0;
+    }
+    route->retry_us = 0;
 }
 
 void router_leader_changed(struct router *r, uint32_t group)

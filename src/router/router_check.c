@@ -205,9 +205,10 @@ static bool are_keys_good(const struct router *r, uint32_t group, struct bytes k
 
 /*
  * Only the coordinator may raise its finished watermark, and only a node itself may declare its
- * earlier start numbers dead. Any node may send CHECK, COMMIT or ABORT.
+ * earlier start numbers dead, unless it was removed. Any node may send CHECK, COMMIT or ABORT.
  */
-static bool is_order_good(const struct router_peer *peer,
+static bool is_order_good(const struct router *r,
+                          const struct router_peer *peer,
                           enum command_id command,
                           struct bytes argument)
 {
@@ -218,12 +219,15 @@ static bool is_order_good(const struct router_peer *peer,
     bool is_own = is_of_peer(peer, &order.id);
     bool is_of_one = order.id.sequence > 0 && (order.watermark == 0 || is_own);
     bool is_dead = order.id.node == peer->node && order.id.start_number < peer->start_number;
+    bool is_removed =
+        r->options.start_closed != NULL && order.id.start_number > 0 &&
+        order.id.start_number <= r->options.start_closed(r->options.owner, order.id.node);
     switch ((int)command) {
     case COMMAND_ID_TXNMARK:
         return is_own && order.id.sequence == 0;
     case COMMAND_ID_TXNCLOSE:
     case COMMAND_ID_TXNEND:
-        return is_dead && order.id.sequence == 0;
+        return (is_dead || is_removed) && order.id.sequence == 0;
     default:
         return is_of_one && order.watermark < order.id.sequence;
     }
@@ -254,7 +258,7 @@ static bool is_transact_good(struct router *r,
     case COMMAND_ID_TXNMARK:
     case COMMAND_ID_TXNCLOSE:
     case COMMAND_ID_TXNEND:
-        return is_order_good(peer, command->id, argument);
+        return is_order_good(r, peer, command->id, argument);
     default:
         return false; /* EXPIREDUE is for leaders, not for gateways */
     }
@@ -277,10 +281,16 @@ bool router_is_good(struct router *r,
     if (command == NULL || !is_head_good(command, &c) || !is_request_good(peer, command, &c)) {
         return false;
     }
+    if (command->id == COMMAND_ID_MAPSWAP) {
+        return group == 0 && are_args_good(r, group, command, &c, &reader) &&
+               entry_is_read(&reader);
+    }
     if ((command->flags & COMMAND_INTERNAL) != 0) {
+        /* The metadata group has no transactions, but it has client sessions to close. */
+        bool is_for_group = group > 0 || command->id == COMMAND_ID_TXNCLOSE;
         struct bytes argument;
         return entry_next_arg(&reader, &argument) == STATUS_OK && entry_is_read(&reader) &&
-               group > 0 && is_transact_good(r, peer, group, command, argument);
+               is_for_group && is_transact_good(r, peer, group, command, argument);
     }
     return !is_script(command) && are_args_good(r, group, command, &c, &reader) &&
            entry_is_read(&reader);

@@ -264,6 +264,13 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
     return REQUEST_EXECUTED;
 }
 
+void client_sessions_close(struct client_sessions *d, uint32_t node, uint32_t start_number)
+{
+    struct request_id next = {.node = node, .start_number = start_number + 1};
+    struct bytes none;
+    (void)client_sessions_judge(d, &next, 0, &none);
+}
+
 bool client_sessions_find(const struct client_sessions *d,
                           const struct request_id *id,
                           struct bytes *out_reply)

@@ -492,6 +492,25 @@ static void on_leadership(void *owner, bool is_leader)
     shard_watch_chores(s);
 }
 
+void shard_retire(struct shard *s)
+{
+    replica_stop(s->replica);
+    shard_apply_cancel(s);
+    on_leadership(s, false);
+    shard_readers_deinit(s);
+    shard_watch(s, NULL);
+    shard_stop(s);
+    replica_retire(s->replica);
+    shard_drop_state(s);
+}
+
+bool shard_is_idle(const struct shard *s)
+{
+    return list_is_empty(&s->fetches) && list_is_empty(&s->copies) && list_is_empty(&s->tasks) &&
+           !s->is_apply_fetching && s->ahead_count == 0 && s->stock.fetching.count == 0 &&
+           store_fetch_count(&s->chores.fetch) == 0;
+}
+
 static bool on_is_staged(void *owner, uint64_t index, uint64_t term, uint32_t *out_generation)
 {
     struct shard *s = owner;

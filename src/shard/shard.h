@@ -161,6 +161,16 @@ void shard_watch(struct shard *s, struct changes *out);
 
 /* Stops all timers of the shard for good. */
 void shard_stop(struct shard *s);
+/* Readies a new shard to apply entries to an unused generation; see replica_begin. */
+void shard_begin(struct shard *s, uint32_t generation);
+/*
+ * Stops the shard while the node goes on, refuses the requests that it has, and drops its rows.
+ * Nothing may be submitted afterwards. Once shard_is_idle, it may be destroyed.
+ */
+void shard_retire(struct shard *s);
+bool shard_is_idle(const struct shard *s);
+/* Drops all rows of the groups from `first` to before `end`, like shard_drop_leftovers. */
+void shard_drop_groups(struct store *store, uint32_t first, uint32_t end);
 
 /*
  * Returns true if this kind of command may be a placed read: a read that is given a sequence and

@@ -726,6 +726,7 @@ MUST_CHECK enum status shard_restore(void *owner,
  * would stall the loop after many deletions.
  */
 void shard_save_deletions(struct shard *s);
+void shard_drop_state(struct shard *s);
 
 /* ---- script_*.c ------------------------------------------------------------------------------ */
 void script_queue_init(struct shard *s);

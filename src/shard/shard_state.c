@@ -323,22 +323,33 @@ static enum status find_rows(struct restoring *to, uint32_t generation)
     return status == STATUS_OK && !is_whole(to) ? STATUS_CORRUPT : status;
 }
 
-/* Drops the group's generations from first to last, inclusive, with the next write-back. */
-static void drop_generations(struct shard *s, uint32_t first, uint32_t last)
+/* Drops the rows from one generation of a group on, and before another. */
+static void drop_between(struct store *store,
+                         uint32_t group,
+                         uint32_t generation,
+                         uint32_t end_group,
+                         uint32_t end_generation)
 {
     struct buf from;
     struct buf to;
     buf_init(&from, HEAD_KEY_BYTES_MAX);
     buf_init(&to, HEAD_KEY_BYTES_MAX);
-    row_key_append_generation(&from, s->options.group, first);
-    if (last < UINT32_MAX) {
-        row_key_append_generation(&to, s->options.group, last + 1);
-    } else {
-        row_key_append_generation(&to, (uint16_t)(s->options.group + 1), 0);
-    }
-    store_drop(s->store, buf_bytes(&from), buf_bytes(&to));
+    row_key_append_generation(&from, (uint16_t)group, generation);
+    row_key_append_generation(&to, (uint16_t)end_group, end_generation);
+    store_drop(store, buf_bytes(&from), buf_bytes(&to));
     buf_deinit(&from);
     buf_deinit(&to);
+}
+
+/* Drops the group's generations from first to last, inclusive, with the next write-back. */
+static void drop_generations(struct shard *s, uint32_t first, uint32_t last)
+{
+    uint32_t group = s->options.group;
+    if (last < UINT32_MAX) {
+        drop_between(s->store, group, first, group, last + 1);
+    } else {
+        drop_between(s->store, group, first, group + 1, 0);
+    }
 }
 
 /*
@@ -417,6 +428,13 @@ enum status shard_restore(void *owner,
     return STATUS_OK;
 }
 
+void shard_begin(struct shard *s, uint32_t generation)
+{
+    ensure(!s->is_restored);
+    s->generation = generation;
+    s->is_restored = true;
+}
+
 /* ---- leftovers ------------------------------------------------------------------------------- */
 
 /*
@@ -432,6 +450,18 @@ void shard_drop_leftovers(struct shard *s)
         drop_generations(s, s->generation + 1, UINT32_MAX);
     }
     store_write_back_soon(s->store); /* Until then, every read checks the dropped ranges. */
+}
+
+void shard_drop_state(struct shard *s)
+{
+    drop_generations(s, s->generation, s->generation);
+    store_write_back_soon(s->store);
+}
+
+void shard_drop_groups(struct store *store, uint32_t first, uint32_t end)
+{
+    drop_between(store, first, 0, end, 0);
+    store_write_back_soon(store);
 }
 
 /* ---- inspection ------------------------------------------------------------------------------ */

@@ -728,6 +728,10 @@ static enum status apply_order(struct shard *s, const struct command *command, s
         answer_count(0, reply);
         return STATUS_OK;
     case COMMAND_ID_TXNCLOSE:
+        /* A node that closes its own earlier starts has done this with the request's id. */
+        if (id->node != s->progress.request.node) {
+            client_sessions_close(s->client_sessions, id->node, id->start_number);
+        }
         answer_count(participant_close(s->participant, id->node, id->start_number), reply);
         return STATUS_OK;
     default:

@@ -68,6 +68,15 @@ bool snapshot_rows_has_head(const struct snapshot_rows *r)
             r->heads.txn == r->heads_said.txn && r->heads.deletions == r->heads_said.deletions);
 }
 
+uint64_t snapshot_rows_missing(const struct snapshot_rows *r)
+{
+    uint64_t sum = 0;
+    for (unsigned part = 0; part < SNAPSHOT_PARTS; part++) {
+        sum += r->missing[part];
+    }
+    return sum;
+}
+
 unsigned snapshot_rows_next(const struct snapshot_rows *r, unsigned part)
 {
     do {

@@ -28,6 +28,8 @@ void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row);
 MUST_CHECK bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key);
 /* Returns true if the head row counts match. Call it after the last head row. */
 bool snapshot_rows_has_head(const struct snapshot_rows *r);
+/* Counts the rows beyond the head that are still expected. */
+uint64_t snapshot_rows_missing(const struct snapshot_rows *r);
 /* Returns the first part after `part` that still expects rows, or SNAPSHOT_PARTS if none does. */
 unsigned snapshot_rows_next(const struct snapshot_rows *r, unsigned part);
 /* Writes the bounds of a part's key range. */

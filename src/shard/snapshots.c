@@ -140,6 +140,55 @@ void snapshots_add(struct snapshots *s, uint16_t group, struct replica *r)
     s->groups[group].replica = r;
 }
 
+uint32_t snapshots_remove(struct snapshots *s, uint16_t group)
+{
+    struct snapshots_group *g = snapshots_group(s, group);
+    ensure(g != NULL);
+    struct list *next;
+    for (struct list *item = s->sendings.next; item != &s->sendings; item = next) {
+        next = item->next;
+        struct sending *x = container_of(item, struct sending, link);
+        if (x->group == group) {
+            sending_end(x, true, 0);
+        }
+    }
+    if (g->receiving != NULL) {
+        receiving_end(g->receiving, true);
+    }
+    g->replica = NULL;
+    return g->generation_last;
+}
+
+bool snapshots_has_group(const struct snapshots *s, uint16_t group)
+{
+    list_each(item, &s->sendings) {
+        if (container_of(item, struct sending, link)->group == group) {
+            return true;
+        }
+    }
+    list_each(item, &s->takings) {
+        if (container_of(item, struct receiving, link)->group == group) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool snapshots_progress(const struct snapshots *s, uint16_t group, struct snapshot_progress *out)
+{
+    const struct receiving *t = group < s->group_count ? s->groups[group].receiving : NULL;
+    if (t == NULL) {
+        return false;
+    }
+    *out = (struct snapshot_progress){
+        .bytes = t->bytes,
+        .rows = t->rows_total - snapshot_rows_missing(&t->rows),
+        .rows_total = t->rows_total,
+        .elapsed_ms = (env_now_us(s->env) - t->began_us) / 1000,
+    };
+    return true;
+}
+
 void snapshots_set_full(struct snapshots *s, bool is_full)
 {
     if (is_full && !s->is_full) {

@@ -76,6 +76,12 @@ bool snapshots_is_busy(const struct snapshots *s);
 
 /* Registers a group of this node when the group is created. */
 void snapshots_add(struct snapshots *s, uint16_t group, struct replica *r);
+/*
+ * Ends the group's transfers and forgets its replica, which must stay in memory while
+ * snapshots_has_group holds. Returns the highest generation that a transfer was given.
+ */
+uint32_t snapshots_remove(struct snapshots *s, uint16_t group);
+bool snapshots_has_group(const struct snapshots *s, uint16_t group);
 
 /* While the disk is full, offers are refused. Incoming transfers end when it becomes full. */
 void snapshots_set_full(struct snapshots *s, bool is_full);
@@ -104,6 +110,16 @@ bool snapshots_is_staged(const struct snapshots *s,
  * staged.
  */
 const struct omap *snapshots_take(struct snapshots *s, uint16_t group, uint32_t generation);
+
+/* This says how far an incoming transfer has got. */
+struct snapshot_progress {
+    uint64_t bytes;
+    uint64_t rows;
+    uint64_t rows_total; /* 0 until the head rows have arrived */
+    uint64_t elapsed_ms;
+};
+/* Returns false if no snapshot of the group is arriving. */
+bool snapshots_progress(const struct snapshots *s, uint16_t group, struct snapshot_progress *out);
 
 const struct snapshots_stats *snapshots_stats(const struct snapshots *s);
 

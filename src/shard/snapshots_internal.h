@@ -75,6 +75,9 @@ struct receiving {
     uint64_t number;     /* number of the next chunk */
     struct buf last_key; /* key of the last row, without group and generation */
     struct snapshot_rows rows;
+    uint64_t rows_total; /* rows beyond the head, once the group row has arrived */
+    uint64_t bytes;      /* of the chunks so far */
+    uint64_t began_us;
     struct store_write write;
     struct store_range range; /* reads the head rows */
     struct omap head;         /* head rows read so far */

@@ -66,6 +66,7 @@ static void receiving_start(struct snapshots *s, const struct snapshot_message *
     t->sender = m->route.sender;
     t->session = m->session;
     t->base = m->base;
+    t->began_us = env_now_us(s->env);
     t->generation = ++g->generation_last;
     ensure(t->generation < UINT32_MAX);
     buf_init(&t->last_key, KEY_BYTES_MAX);
@@ -93,7 +94,7 @@ void receiving_destroy(struct receiving *t)
 void receiving_forget(struct receiving *t)
 {
     ensure(!t->is_working);
-    struct snapshots_group *g = snapshots_group(t->snapshots, t->group);
+    struct snapshots_group *g = &t->snapshots->groups[t->group];
     if (g->receiving == t) {
         g->receiving = NULL;
     }
@@ -219,6 +220,7 @@ static bool take_row(struct receiving *t,
         }
         t->has_base = true;
         snapshot_rows_expect(&t->rows, &row);
+        t->rows_total = snapshot_rows_missing(&t->rows);
     }
     if (!snapshot_rows_count(&t->rows, key)) {
         return false;
@@ -316,6 +318,7 @@ static enum status take_chunk(struct receiving *t,
     }
     t->number++;
     t->is_last = m->is_last;
+    t->bytes += bytes.size;
     t->snapshots->stats.taken_bytes += bytes.size;
     if (t->write.rows.count == 0) {
         sync_all(t); /* The last chunk may be empty. */

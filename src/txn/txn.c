@@ -92,6 +92,7 @@ void txn_destroy(struct txn_manager *m)
     for (uint32_t g = 0; g <= m->options.group_count; g++) {
         txn_exchange_deinit(&m->groups[g].exchange);
     }
+    txn_exchange_deinit(&m->closing.exchange);
     mem_free(m->groups);
     mem_free(m->place_of_group);
     buf_deinit(&m->scratch);

@@ -124,6 +124,12 @@ void txn_watch(struct txn_manager *m, struct txn_watch_request *r);
 /* Submits pending COMMITs if the router has something to send. Call right before router_flush. */
 void txn_flush(struct txn_manager *m);
 
+/*
+ * Ends the transactions and client sessions of a removed node, up to this start number, in all
+ * groups (TXN-12). Call it periodically, for one node at a time, until it returns true.
+ */
+bool txn_close_node(struct txn_manager *m, uint32_t node, uint32_t start_number);
+
 /* These counters are shown by INFO and `dougong transactions`. */
 struct txn_counts {
     uint64_t open; /* unanswered transactions and WATCHes of this node's clients */

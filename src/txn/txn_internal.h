@@ -278,6 +278,13 @@ struct txn_group {
     struct txn_due again;
 };
 
+/* This is how far txn_close_node has got. */
+struct txn_closing {
+    struct txn_exchange exchange;
+    struct txn_id id;
+    uint32_t step; /* CLOSE goes to the groups 0 … group_count, and then END to 1 … group_count. */
+};
+
 struct txn_manager {
     struct env *env;
     struct router *router;
@@ -302,6 +309,7 @@ struct txn_manager {
     bool is_stopped;
     struct txn_group *groups; /* [0 … group_count] */
     uint32_t closed_count;
+    struct txn_closing closing;
     struct txn_due recovery_due;
     struct txn_due watermark_due;
     struct buf scratch;

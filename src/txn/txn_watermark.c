@@ -1,8 +1,8 @@
 /*
  * This file tells groups which transaction records they may forget. The finished watermark (TXN-9,
  * TXN-10) travels with every command of an attempt, and in a MARK to groups that get no such
- * commands. Records under this node's earlier start numbers are retired with CLOSE and END
- * (TXN-12).
+ * commands. Records under this node's earlier start numbers, and those of removed nodes, are
+ * retired with CLOSE and END (TXN-12).
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -158,10 +158,63 @@ static void close_due(struct txn_due *due)
     close_old_starts(container_of(due, struct txn_group, again));
 }
 
+/* ---- removed nodes --------------------------------------------------------------------------- */
+
+static bool is_node_closed(const struct txn_manager *m)
+{
+    return m->closing.step > 2 * m->options.group_count;
+}
+
+static void close_next(struct txn_manager *m)
+{
+    struct txn_closing *c = &m->closing;
+    bool is_end = c->step > m->options.group_count;
+    struct buf *argument = txn_scratch(m);
+    txn_order_append(argument, &(struct txn_order){.id = c->id});
+    txn_exchange_start(&c->exchange,
+                       is_end ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE,
+                       is_end ? c->step - m->options.group_count : c->step,
+                       2,
+                       buf_bytes(argument),
+                       NULL);
+}
+
+/* A group that still has a prepared transaction recovers it by itself, and is asked again. */
+static void on_node_closed(struct txn_exchange *e,
+                           enum txn_result result,
+                           const struct txn_answer *answer)
+{
+    struct txn_manager *m = e->m;
+    if (result == TXN_RESULT_ANSWER && answer->prepared == 0) {
+        m->closing.step++;
+        if (!is_node_closed(m) && !m->is_stopped) {
+            close_next(m);
+        }
+    }
+}
+
+bool txn_close_node(struct txn_manager *m, uint32_t node, uint32_t start_number)
+{
+    struct txn_closing *c = &m->closing;
+    if (c->exchange.is_busy) {
+        return false;
+    }
+    if (c->id.node != node || c->id.start_number != start_number) {
+        c->id = (struct txn_id){.node = node, .start_number = start_number};
+        c->step = 0;
+    }
+    if (!is_node_closed(m)) {
+        close_next(m);
+    }
+    return is_node_closed(m);
+}
+
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void txn_watermark_init(struct txn_manager *m)
 {
+    txn_exchange_init(&m->closing.exchange, m);
+    m->closing.exchange.done = on_node_closed;
     m->groups = mem_alloc_zero(((size_t)m->options.group_count + 1) * sizeof m->groups[0]);
     for (uint32_t g = 0; g <= m->options.group_count; g++) {
         struct txn_group *group = &m->groups[g];

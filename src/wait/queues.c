@@ -317,7 +317,7 @@ static void stop_awaiting(struct waits *w, struct wait_office *office, uint32_t 
 {
     office->is_awaited[node] = false;
     if (office->opens_us != 0 &&
-        memchr(office->is_awaited, true, (size_t)w->options.node_count + 1) == NULL) {
+        memchr(office->is_awaited, true, (size_t)w->node_last + 1) == NULL) {
         open_office(w, office);
     }
 }
@@ -369,7 +369,7 @@ void waits_set_term(struct waits *w, uint32_t group, uint64_t term)
     }
     office->opens_us = env_now_us(w->options.env) + (uint64_t)WAIT_GATHER_MS * MS_US;
     waits_wake_at(w, office->opens_us);
-    for (uint32_t node = 1; node <= w->options.node_count; node++) {
+    for (uint32_t node = 1; node <= w->node_last; node++) {
         office->is_awaited[node] = w->links[node].is_up;
         announce(w, node, group);
     }

@@ -42,13 +42,13 @@ struct waits *waits_create(const struct waits_options *options)
 {
     struct waits *w = mem_alloc_zero(sizeof *w);
     size_t groups = (size_t)options->group_count + 1;
-    ensure(options->node_count <= PEER_NODES_MAX);
     w->options = *options;
+    w->node_last = options->node;
     w->timer.cb = on_timer;
-    w->links = mem_alloc_zero(((size_t)options->node_count + 1) * sizeof w->links[0]);
+    w->links = mem_alloc_zero((PEER_NODES_MAX + 1) * sizeof w->links[0]);
     w->routes = mem_alloc_zero(groups * sizeof w->routes[0]);
     w->offices = mem_alloc_zero(groups * sizeof w->offices[0]);
-    for (uint32_t node = 0; node <= options->node_count; node++) {
+    for (uint32_t node = 0; node <= PEER_NODES_MAX; node++) {
         buf_init(&w->links[node].outbox, SIZE_MAX / 2);
     }
     for (size_t g = 0; g < groups; g++) {
@@ -84,7 +84,7 @@ void waits_destroy(struct waits *w)
     }
     ensure(w->interests.count == 0);
     queues_deinit(w);
-    for (uint32_t node = 0; node <= w->options.node_count; node++) {
+    for (uint32_t node = 0; node <= w->node_last; node++) {
         buf_deinit(&w->links[node].outbox);
     }
     buf_deinit(&w->own);
@@ -100,6 +100,7 @@ void waits_destroy(struct waits *w)
 
 void waits_connected(struct waits *w, uint32_t node)
 {
+    w->node_last = node > w->node_last ? node : w->node_last;
     w->links[node].is_up = true;
     queues_greet_node(w, node);
 }
@@ -200,7 +201,7 @@ static void hear_own(struct waits *w)
 static void send_outboxes(struct waits *w)
 {
     w->is_held = false;
-    for (uint32_t node = 1; node <= w->options.node_count; node++) {
+    for (uint32_t node = 1; node <= w->node_last; node++) {
         struct buf *outbox = &w->links[node].outbox;
         if (outbox->size == 0 || node == w->options.node) {
             continue;

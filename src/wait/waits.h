@@ -28,8 +28,7 @@ struct wait_stock {
 struct waits_options {
     struct env *env;
     struct stats *stats;
-    uint32_t node; /* 1 … node_count */
-    uint32_t node_count;
+    uint32_t node;
     uint32_t group_count; /* Groups have the numbers 1 … group_count. */
     uint64_t hash_seed;
     /* Looks at a name in a group that this node leads. The name may have come from any peer. */

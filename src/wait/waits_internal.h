@@ -42,6 +42,7 @@ struct wait_office {
 
 struct waits {
     struct waits_options options;
+    uint32_t node_last;      /* the highest number of a node that has been linked */
     struct wait_link *links; /* by node number */
     struct buf own;          /* the records from this node that it is handling */
     struct env_timer timer;

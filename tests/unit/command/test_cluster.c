@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*13\r\n"                                                                                      \
+    "*19\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -22,6 +22,12 @@
     "+    Return the group and the nodes that hold <key>.\r\n"                                     \
     "+TRANSACTIONS\r\n"                                                                            \
     "+    Return the transactions over groups that are open, as far as this node knows.\r\n"       \
+    "+MOVES\r\n"                                                                                   \
+    "+    Return the replicas that are being copied, changed or dropped.\r\n"                      \
+    "+DRAIN <node> [FORCE|UNDO]\r\n"                                                               \
+    "+    Move the node's replicas and leaderships away. FORCE accepts two copies.\r\n"            \
+    "+REMOVE <node> [FORCE]\r\n"                                                                   \
+    "+    Drain the node, and then take it out of the cluster for good.\r\n"                       \
     "+HELP\r\n"                                                                                    \
     "+    Prints this help.\r\n"
 
@@ -99,6 +105,7 @@ TEST(each_subcommand_asks_its_question)
         {"nodes", NULL, COMMAND_CLUSTER_NODES, ""},
         {"Groups", NULL, COMMAND_CLUSTER_GROUPS, ""},
         {"Transactions", NULL, COMMAND_CLUSTER_TRANSACTIONS, ""},
+        {"moves", NULL, COMMAND_CLUSTER_MOVES, ""},
         {"LOCATE", "a key", COMMAND_CLUSTER_LOCATE, "a key"},
         {"LOCATE", "", COMMAND_CLUSTER_LOCATE, ""},
     };
@@ -173,17 +180,21 @@ TEST(status_golden)
         .uptime_s = 60,
         .level = 1,
         .upgrades_awaited = {late, 2},
+        .map_epoch = 8,
+        .moves = 2,
+        .healing = "node 3 is down",
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_status(&out, 3, &status);
     check_reply(&out,
-                "%13\r\n$10\r\ncluster_id\r\n$4\r\n00ff\r\n$4\r\nnode\r\n:2\r\n"
+                "%16\r\n$10\r\ncluster_id\r\n$4\r\n00ff\r\n$4\r\nnode\r\n:2\r\n"
                 "$5\r\nnodes\r\n:3\r\n$6\r\ngroups\r\n:17\r\n$6\r\nformed\r\n#t\r\n"
                 "$7\r\nleaders\r\n:6\r\n$21\r\ngroups_without_leader\r\n:1\r\n"
                 "$10\r\ndisks_full\r\n:2\r\n$7\r\nhealthy\r\n#f\r\n$7\r\nversion\r\n$5\r\n1.2.3\r\n"
                 "$14\r\nuptime_seconds\r\n:60\r\n$5\r\nlevel\r\n:1\r\n"
-                "$16\r\nupgrades_awaited\r\n*2\r\n:1\r\n:3\r\n");
+                "$16\r\nupgrades_awaited\r\n*2\r\n:1\r\n:3\r\n$9\r\nmap_epoch\r\n:8\r\n"
+                "$5\r\nmoves\r\n:2\r\n$7\r\nhealing\r\n$14\r\nnode 3 is down\r\n");
 }
 
 TEST(nodes_golden)
@@ -197,15 +208,22 @@ TEST(nodes_golden)
         .groups_led = 4,
         .replicas = 17,
         .is_disk_full = true,
+        .state = "member",
+        .health = "up",
+        .zone = "z",
+        .host = "h",
+        .weight = 7,
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_count(&out, 1);
     cluster_write_node(&out, 2, &node);
     check_reply(&out,
-                "*1\r\n*16\r\n$4\r\nnode\r\n:1\r\n$4\r\npeer\r\n$3\r\nh:2\r\n"
+                "*1\r\n*26\r\n$4\r\nnode\r\n:1\r\n$4\r\npeer\r\n$3\r\nh:2\r\n"
                 "$6\r\nclient\r\n$0\r\n\r\n$4\r\nself\r\n:1\r\n$9\r\nconnected\r\n:0\r\n"
-                "$5\r\nleads\r\n:4\r\n$8\r\nreplicas\r\n:17\r\n$9\r\ndisk_full\r\n:1\r\n");
+                "$5\r\nleads\r\n:4\r\n$8\r\nreplicas\r\n:17\r\n$9\r\ndisk_full\r\n:1\r\n"
+                "$5\r\nstate\r\n$6\r\nmember\r\n$6\r\nhealth\r\n$2\r\nup\r\n"
+                "$4\r\nzone\r\n$1\r\nz\r\n$4\r\nhost\r\n$1\r\nh\r\n$6\r\nweight\r\n:7\r\n");
 }
 
 TEST(groups_golden)
@@ -217,6 +235,7 @@ TEST(groups_golden)
         .slot_last = 16383,
         .leader = 3,
         .replicas = {nodes, 2},
+        .voting = {nodes, 1},
         .is_here = true,
         .term = 4,
         .applied_index = 9,
@@ -228,10 +247,11 @@ TEST(groups_golden)
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_group(&out, 3, &here);
     check_reply(&out,
-                "%10\r\n$5\r\ngroup\r\n:16\r\n$5\r\nslots\r\n$11\r\n15360-16383\r\n"
+                "%11\r\n$5\r\ngroup\r\n:16\r\n$5\r\nslots\r\n$11\r\n15360-16383\r\n"
                 "$6\r\nleader\r\n:3\r\n$4\r\nterm\r\n:4\r\n$8\r\nreplicas\r\n*2\r\n:1\r\n:3\r\n"
                 "$7\r\napplied\r\n:9\r\n$6\r\ncommit\r\n:10\r\n"
-                "$6\r\nvoters\r\n:3\r\n$8\r\nlearners\r\n:1\r\n$4\r\nhere\r\n#t\r\n");
+                "$6\r\nvoters\r\n:3\r\n$8\r\nlearners\r\n:1\r\n$4\r\nhere\r\n#t\r\n"
+                "$6\r\nvoting\r\n*1\r\n:1\r\n");
 
     /* The metadata group has no slots; of a group that is elsewhere little is known. */
     const struct cluster_group elsewhere = {.term = 7,
@@ -242,9 +262,10 @@ TEST(groups_golden)
     cluster_write_group(&out, 3, &elsewhere);
     check_reply(
         &out,
-        "%10\r\n$5\r\ngroup\r\n:0\r\n$5\r\nslots\r\n$0\r\n\r\n$6\r\nleader\r\n_\r\n"
+        "%11\r\n$5\r\ngroup\r\n:0\r\n$5\r\nslots\r\n$0\r\n\r\n$6\r\nleader\r\n_\r\n"
         "$4\r\nterm\r\n_\r\n$8\r\nreplicas\r\n*0\r\n$7\r\napplied\r\n_\r\n"
-        "$6\r\ncommit\r\n_\r\n$6\r\nvoters\r\n_\r\n$8\r\nlearners\r\n_\r\n$4\r\nhere\r\n#f\r\n");
+        "$6\r\ncommit\r\n_\r\n$6\r\nvoters\r\n_\r\n$8\r\nlearners\r\n_\r\n$4\r\nhere\r\n#f\r\n"
+        "$6\r\nvoting\r\n*0\r\n");
 }
 
 TEST(transactions_golden)
@@ -260,14 +281,15 @@ TEST(transactions_golden)
         .age_ms = 1500,
         .participants = groups,
         .participant_count = 2,
+        .gateway = "gone",
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_transaction(&out, 3, &t);
     check_reply(&out,
-                "%6\r\n$2\r\nid\r\n$5\r\n2-3-4\r\n$4\r\nrole\r\n$11\r\ncoordinator\r\n"
+                "%7\r\n$2\r\nid\r\n$5\r\n2-3-4\r\n$4\r\nrole\r\n$11\r\ncoordinator\r\n"
                 "$5\r\ngroup\r\n_\r\n$5\r\nstate\r\n$9\r\npreparing\r\n$6\r\nage_ms\r\n:1500\r\n"
-                "$12\r\nparticipants\r\n*2\r\n:1\r\n:16\r\n");
+                "$12\r\nparticipants\r\n*2\r\n:1\r\n:16\r\n$7\r\ngateway\r\n$4\r\ngone\r\n");
     t.is_coordinator = false;
     t.node = UINT32_MAX;
     t.start_number = UINT32_MAX;
@@ -275,10 +297,10 @@ TEST(transactions_golden)
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_transaction(&out, 2, &t);
     check_reply(&out,
-                "*12\r\n$2\r\nid\r\n$42\r\n4294967295-4294967295-18446744073709551615\r\n"
+                "*14\r\n$2\r\nid\r\n$42\r\n4294967295-4294967295-18446744073709551615\r\n"
                 "$4\r\nrole\r\n$11\r\nparticipant\r\n$5\r\ngroup\r\n:9\r\n"
                 "$5\r\nstate\r\n$9\r\npreparing\r\n$6\r\nage_ms\r\n:1500\r\n"
-                "$12\r\nparticipants\r\n*2\r\n:1\r\n:16\r\n");
+                "$12\r\nparticipants\r\n*2\r\n:1\r\n:16\r\n$7\r\ngateway\r\n$4\r\ngone\r\n");
 }
 
 TEST(place_golden)

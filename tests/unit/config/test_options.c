@@ -62,7 +62,7 @@ TEST(defaults)
     CHECK(!options.insecure);
     CHECK(options.cluster == NULL);
     CHECK(options.peer == NULL);
-    CHECK_TEXT(options.peer_listen, "");
+    CHECK_TEXT(options.peer_listen, "127.0.0.1:17379");
     CHECK_EQ(options.groups, 0u);
     CHECK_EQ(options.request_timeout_ms, 5000u);
     CHECK_EQ(options.election_timeout_ms, 300u);
@@ -331,9 +331,6 @@ TEST(refusals)
         {"--data d --request-timeout 5s", "from 100 to 3600000"},
         {"--data d --election-timeout 49", "from 50 to 60000"},
         {"--data d --election-timeout -400", "from 50 to 60000"},
-        {"--data d --peer 127.0.0.1:1", "--peer needs --cluster"},
-        {"--data d --cluster 127.0.0.1:7379", "own peer address 127.0.0.1:17379 is not in"},
-        {"--data d --cluster localhost:17379", "give --peer just as it stands there"},
         {"--data d --cluster 127.0.0.1:17379,127.0.0.1:17379", "twice"},
         {"--data d --cluster a:1,127.0.0.1:17379,a:1", "a:1 stands there twice"},
         {"--data d --cluster ,127.0.0.1:17379", "'' is no address"},
@@ -358,6 +355,28 @@ TEST(refusals)
         CHECK_EQ(error.code, STATUS_INVALID);
         CHECK(strstr(error.text, cases[i].why) != NULL);
         CHECK_TEXT(options.data, "untouched");
+    }
+}
+
+/* The list may lack a node that has moved, so only a founding start insists on it. */
+TEST(founder_must_be_in_the_list)
+{
+    static const struct {
+        char text[64];
+        const char *why;
+    } cases[] = {
+        {"--data d", NULL},
+        {"--data d --cluster 127.0.0.1:17379,a:1", NULL},
+        {"--data d --cluster a:1,127.0.0.1:17379", NULL},
+        {"--data d --cluster a:1,127.0.0.1:7379", "own peer address 127.0.0.1:17379 is not in"},
+        {"--data d --cluster localhost:17379", "give --peer just as it stands there"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char text[64];
+        memcpy(text, cases[i].text, sizeof text);
+        CHECK_EQ(parse(text), STATUS_OK);
+        CHECK_EQ(options_check_founder(&options, &error) == STATUS_OK, cases[i].why == NULL);
+        CHECK(cases[i].why == NULL || strstr(error.text, cases[i].why) != NULL);
     }
 }
 
@@ -513,7 +532,7 @@ TEST(help_names_every_option)
                                         "--cluster P1,P2,P3",
                                         "--peer HOST:PORT",
                                         "--groups G",
-                                        "Default: 1, or 16 with more than three founders.",
+                                        "Default: 1, or 16 with more than five founders.",
                                         "--request-timeout MS",
                                         "default 5000.",
                                         "--election-timeout MS",

@@ -129,6 +129,18 @@ uint32_t peers_level(const struct peers *p, uint32_t number)
     return p->world->level;
 }
 
+bool peers_is_connected(const struct peers *p, uint32_t number)
+{
+    const struct world *w = p->world;
+    return number <= w->count && w->nodes[number].is_up && !w->is_cut[number] &&
+           !w->is_cut[p->node];
+}
+
+uint64_t peers_heard_us(const struct peers *p, uint32_t number)
+{
+    return peers_is_connected(p, number) ? p->world->nodes[p->node].env.now_us : 0;
+}
+
 /* Takes a packet out; its bytes are the caller's. */
 static inline struct packet packet_take(struct world *w, size_t i)
 {
@@ -698,6 +710,16 @@ static inline void world_calm(struct world *w)
 static inline uint64_t propose(struct node *n, const char *text)
 {
     return replica_propose(n->replica, bytes_of_text(text), NULL);
+}
+
+/* Wishes that the replicas which the nodes have now all vote. */
+static inline struct members_wish wish_of(const struct world *w)
+{
+    struct members_wish wish = {.count = w->count, .voters = w->count};
+    for (uint32_t i = 1; i <= w->count; i++) {
+        wish.ids[i - 1] = replica_id_of(i, w->nodes[i].life);
+    }
+    return wish;
 }
 
 static inline void check_applied(const struct node *n, const char *text)

@@ -9,15 +9,33 @@
 #define STEPS_MAX 40u
 #define WALKED_SLOTS 65536u
 
-static bool caught_up(void *ctx, uint64_t id)
+static enum member_condition condition_of(void *ctx, uint64_t id)
 {
     const uint64_t *behind = ctx; /* up to a 0 */
     for (size_t i = 0; behind != NULL && behind[i] != 0; i++) {
         if (behind[i] == id) {
-            return false;
+            return MEMBER_BEHIND;
         }
     }
-    return true;
+    return MEMBER_CURRENT;
+}
+
+static struct members_wish wish_of(const uint64_t *ids, unsigned count, unsigned voters)
+{
+    struct members_wish wish = {.count = count, .voters = voters};
+    memcpy(wish.ids, ids, count * sizeof ids[0]);
+    return wish;
+}
+
+/* Takes a step towards members that all vote. */
+static enum members_step step_to(const struct engine_config *now,
+                                 const uint64_t *ids,
+                                 unsigned count,
+                                 uint64_t *behind,
+                                 struct engine_config *out_next)
+{
+    struct members_wish wish = wish_of(ids, count, count);
+    return members_next(now, &wish, condition_of, behind, out_next);
 }
 
 static struct engine_config config_of(const uint64_t *ids, unsigned count, unsigned voters)
@@ -59,19 +77,19 @@ TEST(a_replaced_replica)
     uint64_t behind[] = {ID(3, 1), 0};
     struct engine_config now = config_of(old, 3, 3);
     struct engine_config next = {0};
-    CHECK_EQ(members_next(&now, wished, 3, caught_up, behind, &next), MEMBERS_CHANGE);
+    CHECK_EQ(step_to(&now, wished, 3, behind, &next), MEMBERS_CHANGE);
     check_is(&next, wished, 2);
     now = next;
-    CHECK_EQ(members_next(&now, wished, 3, caught_up, behind, &next), MEMBERS_CHANGE);
+    CHECK_EQ(step_to(&now, wished, 3, behind, &next), MEMBERS_CHANGE);
     CHECK_EQ(next.count, 3u);
     CHECK_EQ(next.members[2].id, ID(3, 1));
     CHECK(!next.members[2].is_voter);
     now = next;
-    CHECK_EQ(members_next(&now, wished, 3, caught_up, behind, &next), MEMBERS_WAIT);
-    CHECK_EQ(members_next(&now, wished, 3, caught_up, NULL, &next), MEMBERS_CHANGE);
+    CHECK_EQ(step_to(&now, wished, 3, behind, &next), MEMBERS_WAIT);
+    CHECK_EQ(step_to(&now, wished, 3, NULL, &next), MEMBERS_CHANGE);
     check_is(&next, wished, 3);
     now = next;
-    CHECK_EQ(members_next(&now, wished, 3, caught_up, NULL, &next), MEMBERS_DONE);
+    CHECK_EQ(step_to(&now, wished, 3, NULL, &next), MEMBERS_DONE);
 }
 
 /* However often nodes are rebuilt, the live voters remain a majority. */
@@ -83,7 +101,7 @@ TEST(a_node_that_begins_anew_again_and_again)
     for (uint32_t life = 1; life < 20; life++) {
         const uint64_t wished[] = {1, 2, ID(3, life)};
         for (uint32_t step = 0; step < life % 5; step++) {
-            if (members_next(&now, wished, 3, caught_up, NULL, &next) == MEMBERS_CHANGE) {
+            if (step_to(&now, wished, 3, NULL, &next) == MEMBERS_CHANGE) {
                 now = next;
             }
             CHECK(voters_of(&now) <= 3u); /* 1 and 2, which live, are a majority */
@@ -98,10 +116,10 @@ TEST(earlier_lives_go_first)
     const uint64_t wished[] = {1, 2, ID(3, 2)};
     struct engine_config now = config_of(now_ids, 4, 3);
     struct engine_config next = {0};
-    CHECK_EQ(members_next(&now, wished, 3, caught_up, NULL, &next), MEMBERS_CHANGE);
+    CHECK_EQ(step_to(&now, wished, 3, NULL, &next), MEMBERS_CHANGE);
     CHECK_EQ(next.count, 3u);
     now = next;
-    CHECK_EQ(members_next(&now, wished, 3, caught_up, NULL, &next), MEMBERS_CHANGE);
+    CHECK_EQ(step_to(&now, wished, 3, NULL, &next), MEMBERS_CHANGE);
     check_is(&next, wished, 2);
 }
 
@@ -112,12 +130,12 @@ TEST(growth_from_a_single_voter)
     uint64_t behind[] = {3, 0};
     struct engine_config now = config_of(wished, 3, 1);
     struct engine_config next = {0};
-    CHECK_EQ(members_next(&now, wished, 3, caught_up, behind, &next), MEMBERS_WAIT);
-    CHECK_EQ(members_next(&now, wished, 3, caught_up, NULL, &next), MEMBERS_CHANGE);
+    CHECK_EQ(step_to(&now, wished, 3, behind, &next), MEMBERS_WAIT);
+    CHECK_EQ(step_to(&now, wished, 3, NULL, &next), MEMBERS_CHANGE);
     CHECK_EQ(voters_of(&next), 2u);
     const uint64_t two[] = {1, 2};
     now = config_of(two, 2, 1);
-    CHECK_EQ(members_next(&now, two, 2, caught_up, NULL, &next), MEMBERS_CHANGE);
+    CHECK_EQ(step_to(&now, two, 2, NULL, &next), MEMBERS_CHANGE);
     check_is(&next, two, 2);
 }
 
@@ -128,19 +146,19 @@ TEST(no_safe_step)
     const uint64_t none[] = {0, 2};
     struct engine_config now = config_of(two, 2, 2);
     struct engine_config next = {0};
-    CHECK_EQ(members_next(&now, two, 1, caught_up, NULL, &next), MEMBERS_BLOCKED); /* G4 */
-    CHECK_EQ(members_next(&now, same_node, 2, caught_up, NULL, &next), MEMBERS_BLOCKED);
-    CHECK_EQ(members_next(&now, none, 2, caught_up, NULL, &next), MEMBERS_BLOCKED);
-    CHECK_EQ(members_next(&now, two, 0, caught_up, NULL, &next), MEMBERS_BLOCKED);
+    CHECK_EQ(step_to(&now, two, 1, NULL, &next), MEMBERS_BLOCKED); /* G4 */
+    CHECK_EQ(step_to(&now, same_node, 2, NULL, &next), MEMBERS_BLOCKED);
+    CHECK_EQ(step_to(&now, none, 2, NULL, &next), MEMBERS_BLOCKED);
+    CHECK_EQ(step_to(&now, two, 0, NULL, &next), MEMBERS_BLOCKED);
     now.count = 0; /* waits to be added: it decides nothing */
-    CHECK_EQ(members_next(&now, two, 2, caught_up, NULL, &next), MEMBERS_BLOCKED);
+    CHECK_EQ(step_to(&now, two, 2, NULL, &next), MEMBERS_BLOCKED);
     uint64_t many[ENGINE_MEMBERS_MAX];
     for (unsigned i = 0; i < ENGINE_MEMBERS_MAX; i++) {
         many[i] = i + 1;
     }
     now = config_of(many, ENGINE_MEMBERS_MAX, ENGINE_MEMBERS_MAX);
     const uint64_t another[] = {1, 2, ENGINE_MEMBERS_MAX + 1};
-    CHECK_EQ(members_next(&now, another, 3, caught_up, NULL, &next), MEMBERS_BLOCKED);
+    CHECK_EQ(step_to(&now, another, 3, NULL, &next), MEMBERS_BLOCKED);
 }
 
 /* ---- all small configurations ---------------------------------------------------------------- */
@@ -199,7 +217,7 @@ static void walk(const struct engine_config *from,
         CHECK(steps < STEPS_MAX);
         passed[steps++] = number;
         struct engine_config next = {0};
-        enum members_step s = members_next(&now, wished, count, caught_up, NULL, &next);
+        enum members_step s = step_to(&now, wished, count, NULL, &next);
         CHECK(s != MEMBERS_WAIT);
         if (s == MEMBERS_DONE) {
             check_is(&now, wished, count);
@@ -232,7 +250,7 @@ static void walk_behind(const struct engine_config *from, const uint64_t *wished
     struct engine_config next = {0};
     unsigned voters = voters_of(&now);
     unsigned step = 0;
-    while (members_next(&now, wished, count, caught_up, behind, &next) == MEMBERS_CHANGE) {
+    while (step_to(&now, wished, count, behind, &next) == MEMBERS_CHANGE) {
         CHECK(step++ < STEPS_MAX);
         check_step(&now, &next);
         now = next;

@@ -316,14 +316,11 @@ static void serve_install(struct chaos *c, struct node *n, bool is_sent)
 
 static void set_members(struct chaos *c, struct node *n)
 {
-    uint64_t ids[NODES_MAX];
-    for (uint32_t i = 1; i <= c->world->count; i++) {
-        ids[i - 1] = replica_id(c->world->nodes[i].replica);
-    }
-    bool is_done = false;
-    CHECK_EQ(replica_set_members(n->replica, ids, c->world->count, &is_done), STATUS_OK);
+    struct members_wish wish = wish_of(c->world);
+    enum members_step step = replica_set_members(n->replica, &wish);
+    CHECK(step != MEMBERS_BLOCKED);
     if (replica_is_leader(n->replica)) {
-        c->is_settled = is_done;
+        c->is_settled = step == MEMBERS_DONE;
     }
 }
 

@@ -109,12 +109,11 @@ TEST(base_is_of_what_is_applied)
     CHECK_EQ(base.config.index, 1u);
     CHECK_EQ(base.config.count, 3u);
     uint64_t term = base.term;
-    uint64_t ids[] = {1, 2, 3};
-    ids[other_of(w, leader, NULL)->number - 1] += 0x10000; /* nobody answers for it */
-    bool is_done = true;
+    struct members_wish wish = wish_of(w);
+    wish.ids[other_of(w, leader, NULL)->number - 1] += 0x10000; /* nobody answers for it */
     for (unsigned i = 0; i < 5; i++) {
-        CHECK_EQ(replica_set_members(leader->replica, ids, 3, &is_done), STATUS_OK);
-        CHECK(!is_done);
+        enum members_step step = replica_set_members(leader->replica, &wish);
+        CHECK(step == MEMBERS_CHANGE || step == MEMBERS_WAIT);
         world_settle(w);
     }
     struct replica_base later;
@@ -616,11 +615,10 @@ TEST(full_disk_takes_no_entries)
 
 static void set_members(struct world *w, struct node *leader, bool *out_is_done)
 {
-    uint64_t ids[NODES_MAX];
-    for (uint32_t i = 1; i <= w->count; i++) {
-        ids[i - 1] = replica_id(w->nodes[i].replica);
-    }
-    CHECK_EQ(replica_set_members(leader->replica, ids, w->count, out_is_done), STATUS_OK);
+    struct members_wish wish = wish_of(w);
+    enum members_step step = replica_set_members(leader->replica, &wish);
+    CHECK(step != MEMBERS_BLOCKED);
+    *out_is_done = step == MEMBERS_DONE;
 }
 
 /* LOG-7, MOVE-1: a node that lost everything is another member, and comes to hold everything. */
@@ -684,12 +682,9 @@ TEST(members_that_cannot_be)
 {
     struct node *leader = NULL;
     struct world *w = world_with_leader(&leader);
-    const uint64_t none[] = {0};
-    bool is_done = true;
-    CHECK_EQ(replica_set_members(leader->replica, none, 1, &is_done), STATUS_INVALID);
-    CHECK(!is_done);
+    const struct members_wish none = {.count = 1, .voters = 1};
+    CHECK_EQ(replica_set_members(leader->replica, &none), MEMBERS_BLOCKED);
     struct node *follower = other_of(w, leader, NULL);
-    CHECK_EQ(replica_set_members(follower->replica, none, 1, &is_done), STATUS_OK); /* not it */
-    CHECK(!is_done);
+    CHECK_EQ(replica_set_members(follower->replica, &none), MEMBERS_WAIT); /* not it */
     world_destroy(w);
 }

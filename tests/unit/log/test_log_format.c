@@ -305,6 +305,7 @@ TEST(kinds_golden)
         {11, "piece_first", STATUS_CORRUPT, STATUS_OK, true},
         {12, "piece", STATUS_CORRUPT, STATUS_OK, true},
         {13, "piece_last", STATUS_CORRUPT, STATUS_OK, true},
+        {14, "begin", STATUS_OK, STATUS_OK, false},
     };
     for (size_t i = 0; i < sizeof golden / sizeof golden[0]; i++) {
         CHECK_TEXT(log_kind_find(golden[i].kind)->name, golden[i].name);
@@ -319,8 +320,7 @@ TEST(kinds_golden)
 
 TEST(unknown_kinds_are_of_a_newer_version)
 {
-    for (unsigned kind = 0; kind <= UINT8_MAX;
-         kind = kind == 0 ? LOG_KIND_PIECE_LAST + 1 : kind + 1) {
+    for (unsigned kind = 0; kind <= UINT8_MAX; kind = kind == 0 ? LOG_KIND_BEGIN + 1 : kind + 1) {
         struct log_record r = {.kind = (uint8_t)kind, .term = 1, .index = 1};
         CHECK(log_kind_find((uint8_t)kind) == NULL);
         CHECK_EQ(log_record_check(&r, 0), STATUS_UNSUPPORTED);

@@ -327,7 +327,7 @@ TEST(judge_of_a_formed_founder)
     settle();
     CHECK(judge(2, 2, 1, ""));
     CHECK(judge(2, 2, 0, ""));
-    CHECK(!judge(2, 77, 0, "this directory is new: " BOOTSTRAP_ADVICE));
+    CHECK(!judge(2, 77, 0, "with --join instead of --cluster, or " BOOTSTRAP_ADVICE));
     CHECK(!judge(2, 77, 1, "another identity"));
     CHECK(!judge(2, 3, 1, "another identity"));
     CHECK(!judge(2, 2, 9, "another cluster"));

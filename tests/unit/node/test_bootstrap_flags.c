@@ -93,7 +93,13 @@ TEST(groups_that_nobody_asked_for)
     static const struct {
         const char *initial_members;
         uint32_t groups;
-    } cases[] = {{NULL, 1}, {"a:1", 1}, {list, 1}, {"a:1,b:1,c:1,d:1", 16}};
+    } cases[] = {
+        {NULL, 1},
+        {"a:1", 1},
+        {list, 1},
+        {"a:1,b:1,c:1,d:1,e:1", 1},
+        {"a:1,b:1,c:1,d:1,e:1,f:1", 16},
+    };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct bootstrap_flags flags = {.initial_members = cases[i].initial_members, .number = 1};
         bootstrap_identity(&identity, &flags, node, node);

@@ -23,7 +23,13 @@ static struct node_fact heard(uint32_t replica_epoch)
 
 static const struct node_fact unheard;
 
-static const uint32_t nodes[] = {2, 3, 1}; /* in the order of placement, not of the ids */
+/* The replicas stand in the order of placement, not of the ids. */
+static const struct map_group founded = {
+    .count = 3,
+    .replicas = {{2, 0, MAP_VOTER, MAP_VOTER},
+                 {3, 0, MAP_VOTER, MAP_VOTER},
+                 {1, 0, MAP_VOTER, MAP_VOTER}},
+};
 
 TEST(nothing_to_do)
 {
@@ -31,20 +37,19 @@ TEST(nothing_to_do)
     struct engine_config now = config_of(3, members);
     /* Node 4 holds none of this group. */
     struct node_fact facts[] = {heard(0), heard(0), heard(0), heard(9)};
-    uint64_t ids[3] = {0};
-    unsigned count = 0;
-    CHECK_EQ(node_members_wished(&now, nodes, 3, facts, ids, &count), false);
-    CHECK_EQ(count, 3u);
-    CHECK_EQ(ids[0], 2u);
-    CHECK_EQ(ids[1], 3u);
-    CHECK_EQ(ids[2], 1u);
+    struct members_wish wish;
+    CHECK_EQ(node_members_wished(&now, &founded, facts, &wish), false);
+    CHECK_EQ(wish.count, 3u);
+    CHECK_EQ(wish.ids[0], 2u);
+    CHECK_EQ(wish.ids[1], 3u);
+    CHECK_EQ(wish.ids[2], 1u);
 }
 
 /* Node 3 was rebuilt. The configuration differs until only its new replica is there and votes. */
 TEST(another_life)
 {
     struct node_fact facts[] = {heard(0), heard(0), heard(2)};
-    uint64_t ids[3] = {0};
+    struct members_wish wish;
     struct engine_member steps[][4] = {
         {member(1, 0, true), member(2, 0, true), member(3, 0, true)},
         {member(1, 0, true), member(2, 0, true), member(3, 0, true), member(3, 2, false)},
@@ -56,12 +61,11 @@ TEST(another_life)
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         struct engine_config now = config_of(counts[i], steps[i]);
         bool differs = i + 1 < sizeof counts / sizeof counts[0];
-        unsigned count = 0;
-        CHECK_EQ(node_members_wished(&now, nodes, 3, facts, ids, &count), differs);
-        CHECK_EQ(count, 3u);
-        CHECK_EQ(ids[0], 2u);
-        CHECK_EQ(ids[1], 2u << 16 | 3u);
-        CHECK_EQ(ids[2], 1u);
+        CHECK_EQ(node_members_wished(&now, &founded, facts, &wish), differs);
+        CHECK_EQ(wish.count, 3u);
+        CHECK_EQ(wish.ids[0], 2u);
+        CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
+        CHECK_EQ(wish.ids[2], 1u);
     }
 }
 
@@ -73,16 +77,15 @@ TEST(older_life_is_never_wished)
                                       member(3, 1, true),
                                       member(3, 2, false)};
     struct engine_config now = config_of(4, members);
-    uint64_t ids[3] = {0};
-    unsigned count = 0;
+    struct members_wish wish;
     struct node_fact none[] = {unheard, unheard, unheard};
-    CHECK_EQ(node_members_wished(&now, nodes, 3, none, ids, &count), true);
-    CHECK_EQ(count, 3u);
-    CHECK_EQ(ids[1], 2u << 16 | 3u);
+    CHECK_EQ(node_members_wished(&now, &founded, none, &wish), true);
+    CHECK_EQ(wish.count, 3u);
+    CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
     struct node_fact older[] = {unheard, unheard, heard(1)};
-    CHECK_EQ(node_members_wished(&now, nodes, 3, older, ids, &count), true);
-    CHECK_EQ(count, 3u);
-    CHECK_EQ(ids[1], 2u << 16 | 3u);
+    CHECK_EQ(node_members_wished(&now, &founded, older, &wish), true);
+    CHECK_EQ(wish.count, 3u);
+    CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
 }
 
 /* Its earlier replica was removed, and the leader died before it could add the new one. */
@@ -90,17 +93,16 @@ TEST(no_life_is_made_up)
 {
     struct engine_member members[] = {member(1, 0, true), member(2, 0, true)};
     struct engine_config now = config_of(2, members);
-    uint64_t ids[3] = {0};
-    unsigned count = 0;
+    struct members_wish wish;
     struct node_fact facts[] = {heard(0), unheard, unheard};
-    CHECK_EQ(node_members_wished(&now, nodes, 3, facts, ids, &count), false);
-    CHECK_EQ(count, 2u);
-    CHECK_EQ(ids[0], 2u); /* A member that has not reported stays a member. */
-    CHECK_EQ(ids[1], 1u);
+    CHECK_EQ(node_members_wished(&now, &founded, facts, &wish), false);
+    CHECK_EQ(wish.count, 2u);
+    CHECK_EQ(wish.ids[0], 2u); /* A member that has not reported stays a member. */
+    CHECK_EQ(wish.ids[1], 1u);
     facts[2] = heard(2);
-    CHECK_EQ(node_members_wished(&now, nodes, 3, facts, ids, &count), true);
-    CHECK_EQ(count, 3u);
-    CHECK_EQ(ids[1], 2u << 16 | 3u);
+    CHECK_EQ(node_members_wished(&now, &founded, facts, &wish), true);
+    CHECK_EQ(wish.count, 3u);
+    CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
 }
 
 TEST(space_of_a_majority)

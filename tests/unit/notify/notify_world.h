@@ -103,7 +103,6 @@ static inline void member_start(struct member *m)
         .pubsub = m->pubsub,
         .events = &events,
         .event_flags = &m->event_flags,
-        .node_count = 2,
         .group_count = 1,
         .look = on_look,
         .watch = on_watch,

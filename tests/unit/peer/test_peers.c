@@ -488,27 +488,27 @@ TEST(what_the_hello_says_of_the_cluster_can_change)
 
 /* ---- the end --------------------------------------------------------------------------------- */
 
-TEST(a_cluster_of_one_is_quiet)
+TEST(a_cluster_of_one_only_listens)
 {
     struct world w;
     world_create(&w, 1);
     world_start(&w);
     world_run(&w, 1000);
     CHECK_EQ(w.net.connects, 0u);
-    CHECK(list_is_empty(&w.net.listeners));
+    CHECK(!list_is_empty(&w.net.listeners));
     node_close(node_of(&w, 1));
     CHECK_EQ(node_of(&w, 1)->closed_count, 1u);
     world_destroy(&w);
 }
 
-TEST(without_an_address_nothing_happens)
+TEST(without_an_address_nothing_listens)
 {
     struct world w;
     world_create(&w, 2);
     node_of(&w, 1)->options.listen = NULL;
     node_start(node_of(&w, 1));
     world_run(&w, 1000);
-    CHECK_EQ(w.net.connects, 0u);
+    CHECK(list_is_empty(&w.net.listeners));
     node_close(node_of(&w, 1));
     CHECK_EQ(node_of(&w, 1)->closed_count, 1u);
     world_destroy(&w);

@@ -335,6 +335,12 @@ bool peers_is_connected(const struct peers *p, uint32_t number)
     return p->is_connected[number];
 }
 
+uint32_t peers_last(const struct peers *p)
+{
+    (void)p;
+    return NODES;
+}
+
 uint64_t peers_heard_us(const struct peers *p, uint32_t number)
 {
     return p->is_connected[number] ? p->heard_us : 0;

@@ -188,7 +188,6 @@ TEST(blocked_client_that_leaves_is_noticed_when_memory_is_short)
     struct waits *waits = waits_create(&(struct waits_options){
         .env = &s.below.env.base,
         .node = 1,
-        .node_count = 1,
         .group_count = LIMIT_GROUPS,
     });
     s.server.options.waits = waits;

@@ -30,6 +30,7 @@ struct replica {
     uint64_t question; /* that new reads at a follower wait for; 0: it can ask nobody */
     uint64_t pending_bytes;
     bool is_transferring;
+    bool is_retired;
     uint64_t apply_to;     /* what world_apply wants applied */
     bool is_held;          /* apply() returned NOT_CACHED; replica_resume retries. */
     unsigned holds;        /* how often so far */
@@ -174,7 +175,19 @@ static inline void world_go_on(struct replica *r)
 void replica_resume(struct replica *r)
 {
     r->is_held = false;
-    world_go_on(r);
+    if (!r->is_retired) {
+        world_go_on(r);
+    }
+}
+
+void replica_stop(struct replica *r)
+{
+    (void)r;
+}
+
+void replica_retire(struct replica *r)
+{
+    r->is_retired = true;
 }
 
 #endif

@@ -141,7 +141,6 @@ static struct world *world_start(void)
             .env = &m->env.base,
             .stats = &w->stats,
             .node = node,
-            .node_count = NODES,
             .group_count = 1,
             .stock = on_stock,
             .send = on_send,

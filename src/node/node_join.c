@@ -1,0 +1,179 @@
+/*
+ * A node with an empty directory joins as a guest of any member. It repeats its request until the
+ * member answers with a map that has it, stores that map, and then starts like any other node.
+ *
+ *   guest                   member
+ *   JOIN profile       -->  proposes a map with the guest
+ *                      <--  WAIT or NEVER, with a reason; or nothing yet
+ *   JOIN profile       -->
+ *                      <--  MAP
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "node/node_internal.h"
+#include "placement/map_edit.h"
+
+#define ASK_MS 100u
+/* The guest says so once if no seed has answered within this time. */
+#define SILENCE_MS 3000u
+/* In a JOIN, one byte precedes the profile. It says whether the guest's store is volatile. */
+#define JOIN_HEAD_BYTES (MAP_MESSAGE_HEAD_BYTES + 1u)
+
+/* ---- the guest ------------------------------------------------------------------------------- */
+
+void node_join_ask(struct node *node, uint32_t number)
+{
+    struct buf message;
+    uint8_t is_volatile = node_store_lasts(node) ? 0 : 1;
+    buf_init(&message, MAP_TEXT_BYTES_MAX);
+    node_map_message_start(&message, MAP_MESSAGE_JOIN);
+    buf_append(&message, &is_volatile, 1);
+    map_profile_print(&node->profile, &message);
+    struct bytes part = buf_bytes(&message);
+    node->joining.was_answered |= peers_send(node->peers, number, PEER_URGENT, &part, 1);
+    buf_deinit(&message);
+}
+
+/* This blocks the loop, which is harmless because no client is served yet. */
+static void become_member(struct node *node)
+{
+    struct error error;
+    struct identity *identity = &node->identity;
+    identity->number = map_find_id(identity->map, identity->node);
+    identity->groups = identity->map->group_count - 1;
+    identity->is_formed = true;
+    identity->start_number = map_start_floor(map_node(identity->map, identity->number));
+    memcpy(identity->cluster, identity->map->cluster, IDENTITY_ID_BYTES);
+    node_set_damage_hint(node);
+    peers_set_self(node->peers, identity->number, identity->start_number + 1);
+    env_log(node->env, ENV_LEVEL_INFO, "joined node=%" PRIu32, identity->number);
+    if (node_store_identity(node, &error) != STATUS_OK ||
+        node_open_member(node, &error) != STATUS_OK) {
+        env_halt(node->env, "%s", error.text);
+    }
+}
+
+static void ask_due(struct env_timer *timer)
+{
+    struct node *node = container_of(timer, struct node, joining.timer);
+    struct joining *j = &node->joining;
+    if (node->identity.map != NULL) {
+        become_member(node);
+        return;
+    }
+    env_timer_start(node->env, timer, ASK_MS);
+    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
+        node_join_ask(node, n);
+    }
+    j->waited_ms += j->waited_ms <= SILENCE_MS ? ASK_MS : 0;
+    if (j->waited_ms == SILENCE_MS) {
+        env_log(node->env,
+                ENV_LEVEL_WARNING,
+                j->was_answered ? "not admitted yet; has the cluster of %s a majority? Still trying"
+                                : "no node answers at %s; still trying",
+                node->options.join[0]);
+    }
+}
+
+void node_join_start(struct node *node)
+{
+    node->joining.timer.cb = ask_due;
+    env_timer_start(node->env, &node->joining.timer, ASK_MS);
+    env_log(node->env, ENV_LEVEL_INFO, "joining join=%s", node->options.join[0]);
+}
+
+static void take_map(struct node *node, struct bytes text)
+{
+    struct map *map = map_parse(text);
+    if (map == NULL || !map_has_node(map, map_find_id(map, node->identity.node))) {
+        map_destroy(map);
+        return;
+    }
+    node->identity.map = map;
+    env_timer_start(node->env, &node->joining.timer, 0);
+}
+
+static void take_reason(struct node *node, bool is_final, struct bytes text)
+{
+    char reason[sizeof node->joining.notice] = "";
+    for (size_t i = 0; i < text.size && i + 1 < sizeof reason; i++) {
+        reason[i] = (char)(text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
+    }
+    if (is_final) {
+        env_halt(node->env, "this node cannot join: %s", reason);
+    } else if (strcmp(reason, node->joining.notice) != 0) {
+        memcpy(node->joining.notice, reason, sizeof reason);
+        env_log(node->env, ENV_LEVEL_WARNING, "this node cannot join yet: %s", reason);
+    }
+}
+
+void node_join_receive(struct node *node, struct bytes message)
+{
+    if (message.size < MAP_MESSAGE_HEAD_BYTES || message.data[0] != MESSAGE_MAP ||
+        node->identity.map != NULL) {
+        return;
+    }
+    uint8_t type = message.data[1];
+    struct bytes body =
+        bytes_of(message.data + MAP_MESSAGE_HEAD_BYTES, message.size - MAP_MESSAGE_HEAD_BYTES);
+    if (type == MAP_MESSAGE_MAP) {
+        take_map(node, body);
+    } else if (type == MAP_MESSAGE_WAIT || type == MAP_MESSAGE_NEVER) {
+        take_reason(node, type == MAP_MESSAGE_NEVER, body);
+    }
+}
+
+/* ---- the member ------------------------------------------------------------------------------ */
+
+static bool is_address_in_use(const struct node *node, const char *address)
+{
+    for (uint32_t n = 1; n <= node->map->node_count; n++) {
+        if ((n == node->identity.number || peers_is_connected(node->peers, n)) &&
+            strcmp(map_node(node->map, n)->profile.peer, address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void refuse(struct buf *out_answer, enum map_message type, const char *reason)
+{
+    node_map_message_start(out_answer, type);
+    buf_append_text(out_answer, reason);
+}
+
+void node_join_answer(void *owner,
+                      const struct peer_hello *hello,
+                      struct bytes message,
+                      struct buf *out_answer)
+{
+    struct node *node = owner;
+    struct map_profile profile;
+    if (message.size <= JOIN_HEAD_BYTES || message.data[0] != MESSAGE_MAP ||
+        message.data[1] != MAP_MESSAGE_JOIN ||
+        !map_profile_parse(bytes_of(message.data + JOIN_HEAD_BYTES, message.size - JOIN_HEAD_BYTES),
+                           &profile) ||
+        memcmp(profile.id, hello->node_id, MAP_ID_BYTES) != 0) {
+        node->stats.messages_malformed++;
+        return;
+    }
+    uint32_t number = map_find_id(node->map, profile.id);
+    if (map_has_node(node->map, number)) {
+        node_map_message_start(out_answer, MAP_MESSAGE_MAP);
+        map_print(node->map, out_answer);
+    } else if (number != 0) {
+        refuse(out_answer, MAP_MESSAGE_NEVER, "it " NODE_REMOVED);
+    } else if (message.data[MAP_MESSAGE_HEAD_BYTES] != 0 && node_store_lasts(node)) {
+        refuse(out_answer, MAP_MESSAGE_NEVER, "with --store mem it could not take a copy");
+    } else if (map_free_number(node->map) == 0) {
+        refuse(out_answer,
+               MAP_MESSAGE_NEVER,
+               "the cluster has as many nodes as it can; remove one");
+    } else if (is_address_in_use(node, profile.peer)) {
+        refuse(out_answer, MAP_MESSAGE_WAIT, "a running node has its peer address; give --peer");
+    } else {
+        node_keeper_apply(node, &profile);
+    }
+}

@@ -1,0 +1,222 @@
+/* This file decides which nodes may connect, and dispatches their messages. */
+#include "base/assert.h"
+#include "node/node_internal.h"
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+/*
+ * Until there is a map, placement is fixed, so messages from nodes outside the group are rejected.
+ * Afterwards this node's map may be stale, and the group's log decides (MOVE-4).
+ */
+static bool is_known(const struct node *node, uint32_t from, const struct message_route *route)
+{
+    return replica_node(route->sender) == from && route->group < node_groups(node) &&
+           (node->identity.level >= LEVEL_MAP ||
+            map_replica(node->map, route->group, from) != NULL);
+}
+
+static enum status receive_raft(struct node *node, uint32_t from, struct bytes message)
+{
+    struct message_route route;
+    struct engine_message m;
+    enum status s = message_decode(message, &route, &m, &node->entries);
+    if (s != STATUS_OK || !is_known(node, from, &route)) {
+        return STATUS_MALFORMED;
+    }
+    if (node->groups[route.group].replica != NULL) {
+        replica_receive(node->groups[route.group].replica, &route, &m);
+    }
+    return STATUS_OK;
+}
+
+static enum status receive_piece(struct node *node, uint32_t from, struct bytes message)
+{
+    struct message_route route;
+    struct message_piece piece;
+    enum status s = message_piece_decode(message, &route, &piece);
+    if (s != STATUS_OK || !is_known(node, from, &route)) {
+        return STATUS_MALFORMED;
+    }
+    if (node->groups[route.group].replica != NULL) {
+        replica_receive_piece(node->groups[route.group].replica, &route, &piece);
+    }
+    return STATUS_OK;
+}
+
+static enum status receive_snapshot(struct node *node, uint32_t from, struct bytes message)
+{
+    if (node->snapshots == NULL) {
+        return STATUS_OK; /* A volatile store takes no snapshots. */
+    }
+    return snapshots_received(node->snapshots, from, message);
+}
+
+static enum status receive(struct node *node, uint32_t from, struct bytes message)
+{
+    if (message.size == 0) {
+        return STATUS_MALFORMED;
+    }
+    enum message_kind kind = (enum message_kind)message.data[0];
+    if (kind == MESSAGE_BOOTSTRAP) {
+        bootstrap_received(&node->bootstrap, from, message);
+        return STATUS_OK;
+    }
+    /* These two kinds greet only once, so they cannot wait for the cluster to form. */
+    if (kind == MESSAGE_PUBSUB) {
+        return pubsub_received(node->pubsub, from, message);
+    }
+    if (kind == MESSAGE_WAITS) {
+        return waits_received(node->waits, from, message);
+    }
+    if (!node->has_started_groups) {
+        return STATUS_OK; /* Before the cluster is formed, the node neither replies nor votes. */
+    }
+    switch (kind) {
+    case MESSAGE_RAFT:
+        return receive_raft(node, from, message);
+    case MESSAGE_PIECE:
+        return receive_piece(node, from, message);
+    case MESSAGE_READ_ROUND:
+    case MESSAGE_READ_ROUND_RESULT:
+        return read_rounds_received(node->rounds, from, message);
+    case MESSAGE_READ_INDEX:
+    case MESSAGE_READ_INDEX_RESULT:
+        return read_index_received(node->read_index, from, message);
+    case MESSAGE_REQUESTS:
+    case MESSAGE_REPLIES:
+        return router_received(node->router, from, message);
+    case MESSAGE_NODE:
+        return node_status_receive(node, from, message);
+    case MESSAGE_SNAPSHOT:
+        return receive_snapshot(node, from, message);
+    case MESSAGE_SCRIPTS:
+        return catalog_received(node->catalog, from, message);
+    case MESSAGE_CHANGES:
+        return notify_received(node->notify, from, message);
+    case MESSAGE_MAP:
+        return node_map_receive(node, from, message);
+    case MESSAGE_BOOTSTRAP:
+    case MESSAGE_PUBSUB:
+    case MESSAGE_WAITS:
+        break;
+    }
+    return STATUS_MALFORMED;
+}
+
+static void on_received(void *owner, uint32_t from, enum peer_class class, struct bytes message)
+{
+    struct node *node = owner;
+    (void)class;
+    if (node->state == NODE_STATE_CREATED || node->state >= NODE_STATE_CLOSING) {
+        return;
+    }
+    if (node->state == NODE_STATE_JOINING) {
+        node_join_receive(node, message);
+    } else if (receive(node, from, message) != STATUS_OK) {
+        reached("node: malformed message");
+        node->stats.messages_malformed++;
+    }
+}
+
+/* ---- connections ----------------------------------------------------------------------------- */
+
+/*
+ * Of two nodes, the one with the newer map judges the other. So a node that was away admits those
+ * that have joined meanwhile, and a removed node is refused by all that know of it.
+ */
+static const char *objection(struct node *node, const struct peer_hello *hello)
+{
+    const struct map *map = node->map;
+    if (hello->number == 0) {
+        return map->epoch > 0 ? NULL : "not yet: all nodes must be up and upgraded first";
+    }
+    if (!identity_id_is_set(hello->cluster_id)) {
+        return BOOTSTRAP_TOO_LATE;
+    }
+    if (memcmp(hello->cluster_id, map->cluster, MAP_ID_BYTES) != 0) {
+        return "this is another cluster: the cluster ids differ";
+    }
+    bool is_member =
+        map_has_node(map, hello->number) && map_find_id(map, hello->node_id) == hello->number;
+    return is_member || hello->map_epoch > map->epoch ? NULL : "this node " NODE_REMOVED;
+}
+
+static bool on_judge(void *owner, const struct peer_hello *hello, const char **out_reason)
+{
+    struct node *node = owner;
+    if (node->state == NODE_STATE_JOINING) {
+        return true;
+    }
+    bool has_map = node->identity.is_formed && (node->map->epoch > 0 || hello->map_epoch > 0);
+    if (has_map || hello->number == 0) {
+        *out_reason = objection(node, hello);
+        return *out_reason == NULL && node_level_judge(node, hello, out_reason);
+    }
+    return bootstrap_judge(&node->bootstrap, hello, out_reason) &&
+           node_level_judge(node, hello, out_reason);
+}
+
+static void on_refused(void *owner, uint32_t number, const char *reason)
+{
+    struct node *node = owner;
+    if (node->state == NODE_STATE_JOINING) {
+        node->joining.was_answered = true;
+    } else if (strcmp(reason, "this node " NODE_REMOVED) == 0) {
+        env_halt(node->env, "%s", reason);
+    } else {
+        bootstrap_refused(&node->bootstrap, number, reason);
+    }
+}
+
+static void on_connected(void *owner, const struct peer_hello *hello)
+{
+    struct node *node = owner;
+    if (node->state == NODE_STATE_JOINING) {
+        node_join_ask(node, hello->number);
+        return;
+    }
+    node->presences[hello->number - 1].map_epoch = hello->map_epoch;
+    bootstrap_connected(&node->bootstrap, hello->number);
+    read_rounds_connected(node->rounds, hello->number);
+    router_connected(node->router, hello->number);
+    catalog_connected(node->catalog);
+    node_pubsub_connected(node, hello);
+    node_waits_connected(node, hello);
+    node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
+    if (node->has_started_groups) {
+        node_status_send(node, hello->number);
+        node_level_update(node);
+    }
+}
+
+static void on_disconnected(void *owner, uint32_t number)
+{
+    struct node *node = owner;
+    if (node->router == NULL) {
+        return; /* This node was a guest there. */
+    }
+    node->presences[number - 1].map_epoch = 0;
+    buf_clear(&node->presences[number - 1].progress, 0);
+    read_index_disconnected(node->read_index, number);
+    router_disconnected(node->router, number);
+    pubsub_disconnected(node->pubsub, number);
+    waits_disconnected(node->waits, number);
+    notify_disconnected(node->notify, number);
+    node_fact_disconnect(&node->facts[number - 1]);
+    if (node->snapshots != NULL) {
+        snapshots_disconnected(node->snapshots, number);
+    }
+}
+
+const struct peer_events *node_peer_events(void)
+{
+    static const struct peer_events events = {
+        .judge = on_judge,
+        .refused = on_refused,
+        .connected = on_connected,
+        .disconnected = on_disconnected,
+        .received = on_received,
+        .guest = node_join_answer,
+    };
+    return &events;
+}

@@ -1,0 +1,440 @@
+/* This file dials and accepts connections, and decides which one stands for each node. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "config/address.h"
+#include "peer/peers_internal.h"
+
+/* These are the minimum intervals between log lines about one node, and about invalid input. */
+#define LOG_INTERVAL_US (1000u * 1000u)
+#define STRANGER_LOG_INTERVAL_US (10u * 1000u * 1000u)
+
+/* ---- complaints ------------------------------------------------------------------------------ */
+
+static void complain(struct peer *peer, struct complaint *c, const char *event, const char *reason)
+{
+    struct env *env = peer->p->env;
+    uint64_t now_us = env_now_us(env);
+    bool is_first = c->text[0] == '\0';
+    if (strncmp(c->text, reason, PEER_REASON_BYTES_MAX) == 0 ||
+        (!is_first && now_us - c->logged_us < LOG_INTERVAL_US)) {
+        return;
+    }
+    (void)snprintf(c->text, sizeof c->text, "%s", reason);
+    c->logged_us = now_us;
+    if (peer->kind == PEER_SEED) {
+        env_log(env, ENV_LEVEL_WARNING, "%s join=%s reason=%s", event, peer->address, reason);
+    } else {
+        env_log(env,
+                ENV_LEVEL_WARNING,
+                "%s node=%" PRIu32 " reason=%s",
+                event,
+                peer->number,
+                reason);
+    }
+}
+
+static void complain_of_stranger(struct peers *p, uint32_t number, const char *why)
+{
+    uint64_t now_us = env_now_us(p->env);
+    p->strangers_count++;
+    if (p->has_logged_strangers && now_us - p->strangers_logged_us < STRANGER_LOG_INTERVAL_US) {
+        return;
+    }
+    env_log(p->env,
+            ENV_LEVEL_WARNING,
+            "peer_input_refused node=%" PRIu32 " count=%" PRIu64 " reason=%s",
+            number,
+            p->strangers_count,
+            why);
+    p->has_logged_strangers = true;
+    p->strangers_logged_us = now_us;
+    p->strangers_count = 0;
+}
+
+/* ---- dialling -------------------------------------------------------------------------------- */
+
+static const struct peer_conn_events conn_events;
+
+/* Pass either an accepted port, or the peer to dial. */
+static struct peer_conn *add_conn(struct peers *p, struct env_conn *port, struct peer *dialled)
+{
+    struct peer_intro ours = {
+        .about =
+            {
+                .number = p->options.self,
+                .start_number = p->options.start_number,
+                .level_newest = p->options.level_newest,
+                .map_epoch = p->map_epoch,
+            },
+        .target = dialled != NULL ? dialled->number : 0,
+        .count = p->options.count,
+        .version_min = PEER_VERSION_MIN,
+        .version_max = PEER_VERSION_MAX,
+    };
+    memcpy(ours.about.node_id, p->options.node_id, PEER_ID_BYTES);
+    memcpy(ours.about.cluster_id, p->cluster_id, PEER_ID_BYTES);
+    const char *address = dialled != NULL ? dialled->address : NULL;
+    struct peer_conn *c = peer_conn_create(p->env, &ours, port, address, &conn_events, p);
+    c->number = ours.target;
+    c->slot = dialled;
+    list_append(&p->conns, &c->link);
+    return c;
+}
+
+/* Returns true if the other side does not dial first. A guest's seeds do not know of it. */
+static bool dials_first(const struct peer *peer)
+{
+    uint32_t self = peer->p->options.self;
+    return peer->kind == PEER_SEED ? self == 0 : self < peer->number;
+}
+
+static bool may_dial(const struct peer *peer)
+{
+    const struct peers *p = peer->p;
+    return p->is_started && !peers_are_closing(p) && peer->address != NULL && peer->conn == NULL &&
+           peer->dial == NULL && (dials_first(peer) || p->map_epoch > 0);
+}
+
+/* A member needs its seeds only while it misses some node, and a guest while it has none. */
+static bool needs_seeds(const struct peers *p)
+{
+    bool misses_one = false;
+    bool has_one = false;
+    for (uint32_t n = 1; n <= p->last; n++) {
+        const struct peer *peer = p->nodes[n];
+        misses_one = misses_one || (peer != NULL && peer->address != NULL && peer->conn == NULL);
+        has_one = has_one || (peer != NULL && peer->conn != NULL);
+    }
+    return p->options.self == 0 ? !has_one : misses_one;
+}
+
+void peer_dial_soon(struct peer *peer)
+{
+    if (may_dial(peer)) {
+        env_timer_start(peer->p->env, &peer->timer, dials_first(peer) ? 0 : PEER_PATIENCE_MS);
+    }
+}
+
+static void dial_later(struct peer *peer)
+{
+    if (!may_dial(peer)) {
+        return;
+    }
+    struct env *env = peer->p->env;
+    uint64_t most_ms = peer->retry_ms;
+    uint64_t delay_ms = most_ms - env_random(env) % (most_ms / 2 + 1);
+    peer->retry_ms = most_ms * 2 < PEER_RETRY_MS_MAX ? most_ms * 2 : PEER_RETRY_MS_MAX;
+    env_timer_start(env, &peer->timer, delay_ms + (dials_first(peer) ? 0 : PEER_PATIENCE_MS));
+}
+
+void peer_timer_due(struct env_timer *timer)
+{
+    struct peer *peer = container_of(timer, struct peer, timer);
+    if (peer->kind == PEER_GUEST) {
+        peer_disconnect(peer);
+    } else if (peer->kind == PEER_SEED && !needs_seeds(peer->p)) {
+        dial_later(peer);
+    } else if (may_dial(peer)) {
+        peer->dial = add_conn(peer->p, NULL, peer);
+    }
+}
+
+/* People name a node by the address that they know, which is that for clients. */
+static void shift_seed(struct peer *seed)
+{
+    char shifted[ADDRESS_BYTES];
+    if (!seed->is_shifted && address_for_peers(seed->address, shifted)) {
+        env_log(seed->p->env,
+                ENV_LEVEL_INFO,
+                "join=%s is no address for peers; trying %s",
+                seed->address,
+                shifted);
+        seed->is_shifted = true;
+        peer_set_address(seed, shifted);
+    }
+}
+
+/* ---- admission ------------------------------------------------------------------------------- */
+
+/* Returns why the hello contradicts this node's options, or NULL if it does not. */
+static const char *contradiction(const struct peers *p, const struct peer_conn *c)
+{
+    const struct peer_options *o = &p->options;
+    const struct peer_intro *theirs = &c->theirs;
+    uint32_t number = theirs->about.number;
+    bool is_guest = number == 0 && !c->is_dialled && p->events->guest != NULL;
+    bool is_fixed = o->self > 0 && !is_guest && p->map_epoch == 0 && theirs->about.map_epoch == 0;
+    if ((number == 0 && !is_guest) || number > (is_fixed ? o->count : PEER_NODES_MAX)) {
+        return "node number out of range";
+    }
+    if (number == o->self || memcmp(theirs->about.node_id, o->node_id, PEER_ID_BYTES) == 0) {
+        return "node number or id is our own";
+    }
+    if (is_fixed && theirs->count != o->count) {
+        return "another number of nodes";
+    }
+    if (theirs->target != o->self && (theirs->target != 0 || is_fixed || c->is_dialled)) {
+        return "meant for another node";
+    }
+    if (c->is_dialled && c->number != 0 && number != c->number) {
+        return "another node than the address is for";
+    }
+    if (is_fixed && !c->is_dialled && number > o->self) {
+        return "the node with the smaller number dials";
+    }
+    return NULL;
+}
+
+static const char *on_greeted(struct peer_conn *c)
+{
+    struct peers *p = c->owner;
+    struct peer *dialled = c->slot;
+    const char *reason = contradiction(p, c);
+    if (reason != NULL) {
+        return reason;
+    }
+    c->number = c->theirs.about.number;
+    if (dialled != NULL && dialled->kind == PEER_SEED && peers_is_connected(p, c->number)) {
+        peer_conn_close(c);
+        dialled->dial = NULL;
+        dial_later(dialled);
+        return NULL;
+    }
+    if (!p->events->judge(p->owner, &c->theirs.about, &reason)) {
+        return reason != NULL ? reason : "not welcome";
+    }
+    return NULL;
+}
+
+/* Returns the peer that a connection is for, or NULL if the other side has not said who it is. */
+static struct peer *peer_of(struct peer_conn *c)
+{
+    return c->slot != NULL || c->number == 0 ? c->slot : peers_node(c->owner, c->number);
+}
+
+static void on_refused(struct peer_conn *c, const char *reason)
+{
+    struct peers *p = c->owner;
+    struct peer *peer = peer_of(c);
+    if (peer != NULL) {
+        complain(peer, &peer->refused_us, "peer_refused_us", reason);
+        p->events->refused(p->owner, c->number, reason);
+    }
+}
+
+/* ---- established connections ----------------------------------------------------------------- */
+
+void peer_disconnect(struct peer *peer)
+{
+    struct peers *p = peer->p;
+    peer_conn_close(peer->conn);
+    peer->conn = NULL;
+    peer_queue_clear(&peer->queue);
+    if (peer->kind == PEER_GUEST) {
+        env_timer_stop(p->env, &peer->timer);
+    } else {
+        p->events->disconnected(p->owner, peer->number);
+    }
+}
+
+static void open_guest(struct peers *p, struct peer_conn *c)
+{
+    for (struct peer **guest = p->guests; guest < p->guests + PEER_GUESTS_MAX; guest++) {
+        *guest = *guest != NULL ? *guest : peer_create(p, PEER_GUEST);
+        if ((*guest)->conn == NULL) {
+            (*guest)->conn = c;
+            c->slot = *guest;
+            env_timer_start(p->env, &(*guest)->timer, PEER_GUEST_MS);
+            return;
+        }
+    }
+    reached("peer: too many guests");
+    peer_conn_close(c);
+}
+
+/* If both sides dial at once, the one with the larger number gives way. */
+static void end_dials(struct peer_conn *c, struct peer *peer)
+{
+    struct peer *dialled = c->slot;
+    if (dialled != NULL) {
+        dialled->dial = NULL;
+    }
+    if (dialled != NULL && dialled->kind == PEER_SEED) {
+        dial_later(dialled);
+    }
+    if (peer->dial != NULL && !dials_first(peer)) {
+        peer_conn_close(peer->dial);
+        peer->dial = NULL;
+    }
+}
+
+static void on_opened(struct peer_conn *c)
+{
+    struct peers *p = c->owner;
+    if (c->number == 0) {
+        open_guest(p, c);
+        return;
+    }
+    struct peer *peer = peers_node(p, c->number);
+    end_dials(c, peer);
+    c->slot = peer;
+    if (peer->conn != NULL) {
+        reached("peer: second connection of a pair");
+        peer_disconnect(peer);
+        if (c->state != PEER_CONN_OPEN) {
+            return; /* The disconnected() callback called peers_close. */
+        }
+    }
+    peer->conn = c;
+    peer->opened_us = env_now_us(p->env);
+    peer->refused_by_us.text[0] = '\0';
+    peer->refused_us.text[0] = '\0';
+    p->events->connected(p->owner, &c->theirs.about);
+}
+
+/* A guest that does not read gets no more than one answer. */
+static void serve_guest(struct peers *p, struct peer *guest, struct bytes message)
+{
+    struct buf answer;
+    buf_init(&answer, PEER_MESSAGE_BYTES_MAX);
+    if (peer_queue_is_empty(&guest->queue)) {
+        p->events->guest(p->owner, &guest->conn->theirs.about, message, &answer);
+    }
+    struct bytes part = buf_bytes(&answer);
+    if (part.size > 0 && guest->conn != NULL) {
+        (void)peer_queue_add(&guest->queue, PEER_URGENT, &part, 1);
+    }
+    buf_deinit(&answer);
+}
+
+static void on_received(struct peer_conn *c,
+                        enum peer_class class,
+                        struct bytes message,
+                        struct buf *holder)
+{
+    struct peers *p = c->owner;
+    struct peer *peer = c->slot;
+    ensure(peer->conn == c);
+    if (peer->kind == PEER_GUEST) {
+        serve_guest(p, peer, message);
+        return;
+    }
+    p->received = holder;
+    p->events->received(p->owner, c->number, class, message);
+    p->received = NULL;
+}
+
+/*
+ * A connection that was stable is redialled at once. One that failed early is redialled after a
+ * delay, or else two nodes that cannot agree would keep each other busy.
+ */
+static void lose(struct peer *peer)
+{
+    bool was_stable = env_now_us(peer->p->env) - peer->opened_us >= PEER_STABLE_MS * 1000u;
+    peer_disconnect(peer);
+    if (was_stable) {
+        peer->retry_ms = PEER_RETRY_MS_MIN;
+        peer_dial_soon(peer);
+    } else {
+        dial_later(peer);
+    }
+}
+
+void peers_drop(struct peers *p, uint32_t number)
+{
+    if (peers_is_connected(p, number)) {
+        lose(p->nodes[number]);
+    }
+}
+
+static void on_failed(struct peer_conn *c, enum peer_failure failure, const char *why)
+{
+    struct peers *p = c->owner;
+    struct peer *peer = peer_of(c);
+    bool is_seed = peer != NULL && peer->kind == PEER_SEED;
+    if (failure == PEER_FAILURE_STRANGE && is_seed) {
+        shift_seed(peer);
+    } else if (failure == PEER_FAILURE_REFUSED && peer != NULL) {
+        complain(peer, &peer->refused_by_us, "peer_refused", why);
+    } else if (failure == PEER_FAILURE_REFUSED || failure == PEER_FAILURE_STRANGE) {
+        complain_of_stranger(p, c->number, why);
+    } else {
+        env_log(p->env, ENV_LEVEL_DEBUG, "peer_lost node=%" PRIu32 " reason=%s", c->number, why);
+    }
+    if (peer != NULL && peer->dial == c) {
+        peer->dial = NULL;
+        dial_later(peer);
+    } else if (peer != NULL && peer->conn == c) {
+        lose(peer);
+    }
+}
+
+static void on_closed(struct peer_conn *c)
+{
+    struct peers *p = c->owner;
+    peer_conn_destroy(c);
+    if (peers_are_closing(p) && list_is_empty(&p->conns)) {
+        p->closed(p->closed_owner); /* This comes last because it may destroy p. */
+    }
+}
+
+static const struct peer_conn_events conn_events = {
+    .greeted = on_greeted,
+    .opened = on_opened,
+    .received = on_received,
+    .refused = on_refused,
+    .failed = on_failed,
+    .closed = on_closed,
+};
+
+/* ---- accepting ------------------------------------------------------------------------------- */
+
+static void ignore(struct env_conn *port)
+{
+    (void)port;
+}
+
+static void ignore_bytes(struct env_conn *port, struct bytes bytes)
+{
+    (void)port;
+    (void)bytes;
+}
+
+static const struct env_conn_events turned_away_events = {
+    .read = ignore_bytes,
+    .ended = ignore,
+    .drained = ignore,
+    .closed = ignore,
+};
+
+static unsigned count_strangers(const struct peers *p)
+{
+    unsigned count = 0;
+    list_each(item, &p->conns) {
+        const struct peer_conn *c = container_of(item, struct peer_conn, link);
+        count +=
+            !c->is_dialled && (c->state == PEER_CONN_GREETING || c->state == PEER_CONN_PROVING);
+    }
+    return count;
+}
+
+void peers_accepted(struct env_listener *listener, struct env_conn *port, const char *from)
+{
+    (void)from;
+    struct peers *p = listener->owner;
+    bool is_crowded = count_strangers(p) >= PEER_STRANGERS_MAX;
+    /* The others learn of a guest's number before it does, and will dial again. */
+    if (peers_are_closing(p) || is_crowded || p->options.self == 0) {
+        port->events = &turned_away_events;
+        port->owner = NULL;
+        env_conn_close(port);
+        if (is_crowded) {
+            reached("peer: too many strangers");
+            complain_of_stranger(p, 0, "too many connections without a greeting");
+        }
+        return;
+    }
+    (void)add_conn(p, port, NULL);
+}

@@ -1,0 +1,78 @@
+/* peers.c and peers_connect.c share these definitions. Only this room may include them. */
+#ifndef PEER_PEERS_INTERNAL_H
+#define PEER_PEERS_INTERNAL_H
+
+#include "peer/peer_conn.h"
+
+/* A complaint remembers the last logged reason, so that only a different one is logged again. */
+struct complaint {
+    char text[PEER_REASON_BYTES_MAX + 1];
+    uint64_t logged_us;
+};
+
+enum peer_kind {
+    PEER_NODE,
+    PEER_SEED,  /* It is only dialled. The connection then goes to the node that has answered. */
+    PEER_GUEST, /* It is never dialled. */
+};
+
+struct peer {
+    struct peers *p;
+    enum peer_kind kind;
+    uint32_t number;        /* of a node; 0 for the other kinds */
+    char *address;          /* NULL if it is not dialled */
+    struct peer_conn *conn; /* the established connection, or NULL */
+    struct peer_conn *dial; /* our dialled connection until it is established, or NULL */
+    struct peer_queue queue;
+    struct env_timer timer; /* until the next dial, or until a guest must leave */
+    uint64_t retry_ms;      /* the next redial delay */
+    uint64_t opened_us;
+    bool is_shifted; /* A seed's address has turned out to be that for clients. */
+    struct complaint refused_by_us;
+    struct complaint refused_us;
+};
+
+struct peers {
+    struct env *env;
+    struct peer_options options;
+    const struct peer_events *events;
+    void *owner;
+    uint8_t cluster_id[PEER_ID_BYTES];
+    uint32_t map_epoch;
+    uint32_t last; /* see peers_last */
+    struct env_listener listener;
+    struct env_timer more; /* triggers another turn while more can be written */
+    struct list conns;     /* all struct peer_conn */
+    struct buf scratch;
+    struct buf *received; /* inside received(), the buffer that may be kept, or NULL */
+    bool is_started;
+    bool has_logged_strangers;
+    uint64_t strangers_logged_us;
+    uint64_t strangers_count;    /* incidents since the last log line */
+    void (*closed)(void *owner); /* not NULL: closing */
+    void *closed_owner;
+    struct peer *nodes[PEER_NODES_MAX + 1]; /* at [number]; NULL until it is first needed */
+    struct peer *seeds[PEER_SEEDS_MAX];
+    struct peer *guests[PEER_GUESTS_MAX];
+};
+
+static inline bool peers_are_closing(const struct peers *p)
+{
+    return p->closed != NULL;
+}
+
+/* peers.c */
+struct peer *peer_create(struct peers *p, enum peer_kind kind);
+/* Returns the peer for a valid node number, and creates it at the first call. */
+struct peer *peers_node(struct peers *p, uint32_t number);
+void peer_set_address(struct peer *peer, const char *address);
+
+/* peers_connect.c */
+void peer_timer_due(struct env_timer *timer);
+/* Plans a dial, unless the peer is connected or is being dialled. */
+void peer_dial_soon(struct peer *peer);
+/* Closes the established connection, drops the queue and tells the owner. */
+void peer_disconnect(struct peer *peer);
+void peers_accepted(struct env_listener *listener, struct env_conn *port, const char *from);
+
+#endif

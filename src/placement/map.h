@@ -1,0 +1,152 @@
+/*
+ * The map names the cluster's nodes and says where each group should have replicas. The metadata
+ * group stores it and every node keeps a copy. It is a wish and a hint: a group's own log decides
+ * who its members are (MOVE-4).
+ */
+#ifndef PLACEMENT_MAP_H
+#define PLACEMENT_MAP_H
+
+#include "base/bytes.h"
+#include "base/limits.h"
+#include "base/status.h"
+
+/* The metadata group has the map under this key. */
+#define MAP_KEY "map"
+#define MAP_ID_BYTES 16u
+/* An address, zone or host fits into this size with its NUL. */
+#define MAP_WORD_BYTES 272u
+/* A group has room for its five copies, their replacements, and some that are on their way out. */
+#define MAP_REPLICAS_MAX 12u
+/* The text of the largest map fits into one row. */
+#define MAP_TEXT_BYTES_MAX MIB
+/* The nodes that hold one number in turn have start numbers from separate ranges of this size. */
+#define MAP_TENANCY_STARTS (1u << 24)
+#define MAP_TENANCY_MAX 254u
+
+/* A node's state only moves down this list, except from DRAINING back to MEMBER. */
+enum map_state {
+    MAP_MEMBER,
+    MAP_DRAINING, /* Its replicas and leaderships move to other nodes. */
+    MAP_REMOVING, /* The same holds, and it stops once it is empty. */
+    MAP_CLOSING,  /* No node talks to it, and the groups end its transactions (TXN-12). */
+    MAP_GONE,
+    MAP_STATE_COUNT
+};
+
+enum map_health {
+    MAP_UP,
+    MAP_DOWN, /* It has been absent for some seconds, so others vote in its place if they can. */
+    MAP_OUT,  /* It has been absent for --down-out, so its copies are made anew elsewhere. */
+    MAP_HEALTH_COUNT
+};
+
+enum map_role {
+    MAP_NONE,
+    MAP_LEARNER,
+    MAP_VOTER,
+    MAP_ROLE_COUNT
+};
+
+/* A node says this about itself. A word is empty if it is unknown. */
+struct map_profile {
+    uint8_t id[MAP_ID_BYTES];
+    uint32_t weight;
+    char peer[MAP_WORD_BYTES];
+    char client[MAP_WORD_BYTES];
+    char zone[MAP_WORD_BYTES];
+    char host[MAP_WORD_BYTES];
+};
+
+struct map_node {
+    struct map_profile profile;
+    uint32_t tenancy; /* how many nodes have had this number before */
+    enum map_state state;
+    enum map_health health;
+    bool is_forced; /* Its replicas go even if that leaves a group with two. */
+};
+
+struct map_replica {
+    uint32_t node;
+    uint32_t placed; /* epoch of the map that first had it; part of its id (MOVE-1) */
+    enum map_role
+        wish; /* NONE is final: the replica leaves the map once its group has let it go. */
+    enum map_role role; /* as the group's leader last reported; NONE until it has caught up */
+};
+
+struct map_group {
+    uint32_t count;
+    struct map_replica replicas[MAP_REPLICAS_MAX]; /* at most one for each node */
+};
+
+struct map {
+    uint32_t epoch; /* rises by one with each change; 0 for the map that the founders imply */
+    uint8_t cluster[MAP_ID_BYTES];
+    uint32_t node_count;      /* the highest node number ever used */
+    uint32_t group_count;     /* including the metadata group */
+    struct map_node *nodes;   /* at [number - 1] */
+    struct map_group *groups; /* at [number] */
+};
+
+/*
+ * Group g is founded on the nodes from g + 1 on. This must never change, because founders of any
+ * build write the same first entry.
+ */
+void map_found_group(uint32_t founders, uint32_t number, struct map_group *out_group);
+/* Creates the map of epoch 0, with empty profiles. */
+struct map *map_create(uint32_t founders, uint32_t group_count);
+struct map *map_copy(const struct map *map);
+/* Returns a copy with the next epoch, to be changed and proposed. */
+struct map *map_draft(const struct map *map);
+/* Accepts NULL. */
+void map_destroy(struct map *map);
+
+static inline struct map_node *map_node(const struct map *map, uint32_t number)
+{
+    return &map->nodes[number - 1];
+}
+
+/* Returns true if this is the number of a node that the others still talk to. */
+static inline bool map_has_node(const struct map *map, uint32_t number)
+{
+    return number >= 1 && number <= map->node_count && map_node(map, number)->state < MAP_CLOSING;
+}
+
+/* Counts the nodes for which map_has_node holds. */
+uint32_t map_count_nodes(const struct map *map);
+/* Returns the number of the node with this id, in any state, or 0. */
+uint32_t map_find_id(const struct map *map, const uint8_t id[MAP_ID_BYTES]);
+/* Returns the node's replica of the group, or NULL. */
+struct map_replica *map_replica(const struct map *map, uint32_t group, uint32_t number);
+uint32_t map_count_replicas(const struct map *map, uint32_t number);
+uint32_t map_count_voters(const struct map_group *group);
+bool map_is_same_group(const struct map_group *a, const struct map_group *b);
+bool map_is_same_profile(const struct map_profile *a, const struct map_profile *b);
+
+/* A node's start numbers lie above the floor and at or below the ceiling. */
+static inline uint32_t map_start_floor(const struct map_node *node)
+{
+    return node->tenancy * MAP_TENANCY_STARTS;
+}
+static inline uint32_t map_start_ceiling(const struct map_node *node)
+{
+    return map_start_floor(node) + MAP_TENANCY_STARTS - 1;
+}
+/* Returns the start number up to which all processes with this node number are gone for good. */
+uint32_t map_start_closed(const struct map *map, uint32_t number);
+
+/* ---- text (docs/disk-format.md) -------------------------------------------------------------- */
+
+const char *map_state_name(enum map_state state);
+const char *map_health_name(enum map_health health);
+/* Copies a word into a profile. One that is too long, or has blanks, is stored as unknown. */
+void map_set_word(char out_word[MAP_WORD_BYTES], const char *text);
+
+void map_print(const struct map *map, struct buf *out);
+/* Returns NULL unless the text is exactly that of a valid map with an epoch above 0. */
+struct map *map_parse(struct bytes text);
+/* Returns the epoch at the beginning of a map's text, or 0 if there is none. */
+uint32_t map_epoch_of(struct bytes text);
+void map_profile_print(const struct map_profile *profile, struct buf *out);
+MUST_CHECK bool map_profile_parse(struct bytes text, struct map_profile *out_profile);
+
+#endif

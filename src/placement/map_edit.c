@@ -1,0 +1,165 @@
+#include "placement/map_edit.h"
+
+#include <inttypes.h>
+
+#include "base/mem.h"
+#include "placement/planner.h"
+
+/* A number is used again only when there is no fresh one, so that logs stay easy to read. */
+uint32_t map_free_number(const struct map *map)
+{
+    if (map->node_count < LIMIT_NODES) {
+        return map->node_count + 1;
+    }
+    uint32_t best = 0;
+    uint32_t least = MAP_TENANCY_MAX;
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        if (map_node(map, n)->state == MAP_GONE && map_node(map, n)->tenancy < least) {
+            least = map_node(map, n)->tenancy;
+            best = n;
+        }
+    }
+    return best;
+}
+
+uint32_t map_join(struct map *map, const struct map_profile *profile)
+{
+    uint32_t known = map_find_id(map, profile->id);
+    uint32_t number = map_free_number(map);
+    if (known != 0 || number == 0) {
+        return known;
+    }
+    uint32_t tenancy = 0;
+    if (number > map->node_count) {
+        map->node_count = number;
+        map->nodes = mem_realloc(map->nodes, number * sizeof map->nodes[0]);
+    } else {
+        tenancy = map_node(map, number)->tenancy + 1;
+    }
+    *map_node(map, number) = (struct map_node){.tenancy = tenancy};
+    map_announce(map, number, profile);
+    return number;
+}
+
+void map_announce(struct map *map, uint32_t number, const struct map_profile *profile)
+{
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        if (map_has_node(map, n) && strcmp(map_node(map, n)->profile.peer, profile->peer) == 0) {
+            map_set_word(map_node(map, n)->profile.peer, "");
+        }
+    }
+    map_node(map, number)->profile = *profile;
+}
+
+void map_forget_replica(struct map_group *group, struct map_replica *replica)
+{
+    group->count--;
+    memmove(replica,
+            replica + 1,
+            (size_t)(group->replicas + group->count - replica) * sizeof *replica);
+}
+
+/* ---- what operators ask ---------------------------------------------------------------------- */
+
+static enum status check_number(const struct map *map, uint32_t number, struct error *error)
+{
+    if (number < 1 || number > map->node_count) {
+        return error_set(error, STATUS_INVALID, "there is no node %" PRIu32, number);
+    }
+    return STATUS_OK;
+}
+
+/* Counts the nodes besides this one that are to keep replicas. */
+static uint32_t count_others(const struct map *map, uint32_t number)
+{
+    uint32_t count = 0;
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        count += n != number && map_node(map, n)->state == MAP_MEMBER ? 1 : 0;
+    }
+    return count;
+}
+
+static bool has_vote(const struct map *map, uint32_t number)
+{
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        const struct map_replica *r = map_replica(map, g, number);
+        if (r != NULL && r->role == MAP_VOTER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum status check_forced(const struct map *map, uint32_t number, struct error *error)
+{
+    if (count_others(map, number) >= PLANNER_VOTERS_MIN || !has_vote(map, number)) {
+        return STATUS_OK;
+    }
+    return error_set(error,
+                     STATUS_INVALID,
+                     "fewer than two nodes would be left, and no group can safely go from two "
+                     "voters to one; join another node first");
+}
+
+static enum status check_staying(const struct map *map, uint32_t number, struct error *error)
+{
+    enum status s = check_number(map, number, error);
+    if (s == STATUS_OK && map_node(map, number)->state > MAP_DRAINING) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "node %" PRIu32 " is removed, which cannot be undone; an empty directory "
+                         "can join as a new node",
+                         number);
+    }
+    return s;
+}
+
+enum status map_drain(struct map *map, uint32_t number, bool is_forced, struct error *error)
+{
+    enum status s = check_staying(map, number, error);
+    if (s == STATUS_OK && is_forced) {
+        s = check_forced(map, number, error);
+    }
+    if (s == STATUS_OK) {
+        map_node(map, number)->state = MAP_DRAINING;
+        map_node(map, number)->is_forced |= is_forced;
+    }
+    return s;
+}
+
+enum status map_undrain(struct map *map, uint32_t number, struct error *error)
+{
+    enum status s = check_staying(map, number, error);
+    if (s == STATUS_OK) {
+        map_node(map, number)->state = MAP_MEMBER;
+        map_node(map, number)->is_forced = false;
+    }
+    return s;
+}
+
+/* A node that has no vote anywhere, such as one that died while it joined, goes without force. */
+enum status map_remove(struct map *map, uint32_t number, bool is_forced, struct error *error)
+{
+    enum status s = check_number(map, number, error);
+    if (s != STATUS_OK || !map_has_node(map, number)) {
+        return s;
+    }
+    struct map_node *node = map_node(map, number);
+    if (node->state == MAP_REMOVING && !is_forced) {
+        return STATUS_OK;
+    }
+    bool is_short = count_others(map, number) < PLANNER_COPIES;
+    s = check_forced(map, number, error);
+    if (s == STATUS_OK && is_short && !is_forced && has_vote(map, number)) {
+        s = error_set(error,
+                      STATUS_INVALID,
+                      "without node %" PRIu32 " there would be two copies, and both would be "
+                      "needed; join another node first, or force it",
+                      number);
+    }
+    if (s == STATUS_OK) {
+        node->state = MAP_REMOVING;
+        node->is_forced |= is_forced || is_short;
+    }
+    return s;
+}

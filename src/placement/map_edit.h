@@ -1,0 +1,31 @@
+/*
+ * These functions change a draft of the map as nodes and operators ask. The caller then runs the
+ * planner and proposes the result. Each may be repeated, as happens when a reply is lost.
+ */
+#ifndef PLACEMENT_MAP_EDIT_H
+#define PLACEMENT_MAP_EDIT_H
+
+#include "placement/map.h"
+
+/* Returns the number that the next node would get, or 0 if the cluster has no room for it. */
+uint32_t map_free_number(const struct map *map);
+/* Adds a node unless its id is in the map. Returns its number, or 0 as map_free_number does. */
+uint32_t map_join(struct map *map, const struct map_profile *profile);
+/* Sets a node's profile. Any other node that had this peer address is no longer dialled there. */
+void map_announce(struct map *map, uint32_t number, const struct map_profile *profile);
+
+/* These three return INVALID, with a sentence for the operator, if they change nothing. */
+MUST_CHECK enum status map_drain(struct map *map,
+                                 uint32_t number,
+                                 bool is_forced,
+                                 struct error *error);
+MUST_CHECK enum status map_undrain(struct map *map, uint32_t number, struct error *error);
+MUST_CHECK enum status map_remove(struct map *map,
+                                  uint32_t number,
+                                  bool is_forced,
+                                  struct error *error);
+
+/* Takes a replica out of its group's row. */
+void map_forget_replica(struct map_group *group, struct map_replica *replica);
+
+#endif

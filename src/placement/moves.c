@@ -1,0 +1,145 @@
+#include "placement/moves.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "placement/planner.h"
+
+static const struct {
+    const char *name;
+    const char *one;
+    const char *many;
+} actions[MOVE_ACTION_COUNT] = {
+    [MOVE_COPY] = {"copy", "copy is being made", "copies are being made"},
+    [MOVE_PROMOTE] = {"promote", "copy is getting a vote", "copies are getting a vote"},
+    [MOVE_DEMOTE] = {"demote", "copy is giving up its vote", "copies are giving up their vote"},
+    [MOVE_REMOVE] = {"remove", "copy is being dropped", "copies are being dropped"},
+    [MOVE_STUCK] = {"stuck", "copy has nowhere to go", "copies have nowhere to go"},
+};
+
+const char *move_action_name(enum move_action action)
+{
+    return actions[action].name;
+}
+
+/* Returns what is the matter with a node, or NULL. */
+static const char *trouble_of(const struct map_node *node)
+{
+    if (node->state == MAP_DRAINING) {
+        return "is draining";
+    }
+    if (node->state == MAP_REMOVING || node->state == MAP_CLOSING) {
+        return "is being removed";
+    }
+    if (node->state == MAP_GONE || node->health == MAP_UP) {
+        return NULL;
+    }
+    return node->health == MAP_DOWN ? "is down" : "has been down for longer than --down-out";
+}
+
+/* Returns MOVE_ACTION_COUNT if the replica is where and what it should be. */
+static enum move_action action_of(const struct map *map, const struct map_replica *r)
+{
+    if (r->wish == MAP_NONE) {
+        return MOVE_REMOVE;
+    }
+    if (r->role == MAP_NONE) {
+        return MOVE_COPY;
+    }
+    if (r->role != r->wish) {
+        return r->wish == MAP_VOTER ? MOVE_PROMOTE : MOVE_DEMOTE;
+    }
+    bool is_stuck = r->wish == MAP_VOTER && !planner_wants(map_node(map, r->node));
+    return is_stuck ? MOVE_STUCK : MOVE_ACTION_COUNT;
+}
+
+/* The cause is the replica's own node if that is in trouble, or else another node of its group. */
+static void write_reason(const struct map *map, struct move *m)
+{
+    const struct map_group *group = &map->groups[m->group];
+    bool is_growth = m->action == MOVE_COPY || m->action == MOVE_PROMOTE;
+    uint32_t cause = m->node;
+    for (uint32_t i = 0; is_growth && i < group->count; i++) {
+        cause = trouble_of(map_node(map, cause)) == NULL ? group->replicas[i].node : cause;
+    }
+    const char *trouble = trouble_of(map_node(map, cause));
+    if (trouble != NULL) {
+        (void)snprintf(m->reason, sizeof m->reason, "node %" PRIu32 " %s", cause, trouble);
+    } else {
+        (void)snprintf(m->reason,
+                       sizeof m->reason,
+                       is_growth ? "the group has too few" : "the group has enough without it");
+    }
+}
+
+uint32_t moves_each(const struct map *map, void (*fn)(void *ctx, const struct move *m), void *ctx)
+{
+    uint32_t count = 0;
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        for (uint32_t i = 0; i < map->groups[g].count; i++) {
+            const struct map_replica *r = &map->groups[g].replicas[i];
+            struct move m = {.group = g, .node = r->node, .action = action_of(map, r)};
+            count += m.action != MOVE_ACTION_COUNT ? 1 : 0;
+            if (m.action != MOVE_ACTION_COUNT && fn != NULL) {
+                write_reason(map, &m);
+                fn(ctx, &m);
+            }
+        }
+    }
+    return count;
+}
+
+static void count_action(void *ctx, const struct move *m)
+{
+    uint32_t *counts = ctx;
+    counts[m->action]++;
+}
+
+bool moves_are_done(const struct map *map)
+{
+    uint32_t counts[MOVE_ACTION_COUNT] = {0};
+    bool is_done = moves_each(map, count_action, counts) == counts[MOVE_STUCK];
+    for (uint32_t n = 1; n <= map->node_count && is_done; n++) {
+        enum map_state state = map_node(map, n)->state;
+        is_done = state != MAP_REMOVING && state != MAP_CLOSING;
+    }
+    return is_done;
+}
+
+static bool lacks_spare(const struct map *map)
+{
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        if (map_count_voters(&map->groups[g]) == PLANNER_VOTERS_MIN) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void moves_describe(const struct map *map, struct buf *out)
+{
+    const char *gap = "";
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        const struct map_node *node = map_node(map, n);
+        const char *trouble = trouble_of(node);
+        if (node->state == MAP_DRAINING && map_count_replicas(map, n) == 0) {
+            trouble = "is drained";
+        }
+        if (trouble != NULL) {
+            buf_printf(out, "%snode %" PRIu32 " %s", gap, n, trouble);
+            gap = "; ";
+        }
+    }
+    uint32_t counts[MOVE_ACTION_COUNT] = {0};
+    (void)moves_each(map, count_action, counts);
+    for (unsigned a = 0; a < MOVE_ACTION_COUNT; a++) {
+        if (counts[a] > 0) {
+            const char *what = counts[a] == 1 ? actions[a].one : actions[a].many;
+            buf_printf(out, "%s%" PRIu32 " %s", gap, counts[a], what);
+            gap = "; ";
+        }
+    }
+    if (lacks_spare(map)) {
+        buf_printf(out, "%sno spare: there are two voters, and both are needed", gap);
+    }
+}

@@ -1,0 +1,33 @@
+/* These functions tell an operator what the map is about to change, and why. */
+#ifndef PLACEMENT_MOVES_H
+#define PLACEMENT_MOVES_H
+
+#include "placement/map.h"
+
+#define MOVE_REASON_BYTES 96u
+
+enum move_action {
+    MOVE_COPY,
+    MOVE_PROMOTE,
+    MOVE_DEMOTE,
+    MOVE_REMOVE,
+    MOVE_STUCK, /* The replica should leave its node, but no other node can take it. */
+    MOVE_ACTION_COUNT
+};
+
+struct move {
+    uint32_t group;
+    uint32_t node;
+    enum move_action action;
+    char reason[MOVE_REASON_BYTES];
+};
+
+const char *move_action_name(enum move_action action);
+/* Calls fn, unless it is NULL, for each move in the order of the groups. Returns their number. */
+uint32_t moves_each(const struct map *map, void (*fn)(void *ctx, const struct move *m), void *ctx);
+/* Returns true if no replica is changing and no node is being removed. Stuck ones do not count. */
+bool moves_are_done(const struct map *map);
+/* Appends what is being healed, in words. It appends nothing if all is well. */
+void moves_describe(const struct map *map, struct buf *out);
+
+#endif

@@ -1,0 +1,24 @@
+/*
+ * The planner decides which nodes should hold each group, and which of them vote. It is a pure
+ * function of the map, so any node can go on where another has stopped (MOVE-8).
+ */
+#ifndef PLACEMENT_PLANNER_H
+#define PLACEMENT_PLANNER_H
+
+#include "placement/map.h"
+
+/* A group has this many copies and voters, unless there are fewer nodes. */
+#define PLANNER_COPIES 3u
+/* The metadata group has this many copies, and so has a data group that is the only one. */
+#define PLANNER_COPIES_WIDE 5u
+/* A group that has had two voters never has fewer (MOVE-6). */
+#define PLANNER_VOTERS_MIN 2u
+
+/* Adds replicas to a draft and sets their wishes. Returns true if it has changed anything. */
+bool planner_run(struct map *map);
+
+/* Returns true if the node is to have replicas: it is a member, and has not been absent for long.
+ */
+bool planner_wants(const struct map_node *node);
+
+#endif
