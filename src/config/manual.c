@@ -4,7 +4,7 @@
 
 #include "config/options_table.h"
 
-#define VERB_NAMES_MAX 5u
+#define VERB_NAMES_MAX 6u
 #define TEXT_BYTES_MAX (64u * KIB)
 
 /* Describes verbs that share their options. The texts contain the line breaks that --help shows. */
@@ -20,8 +20,9 @@ static const char about_all[] =
     "A durable store that speaks the Redis protocol. Every acknowledged write is on disk.\n";
 
 static const char exit_status[] =
-    "0: done, or stopped on request. 1: a node could not start, a query failed, or\n"
-    "a node of local ended by itself. 2: wrong arguments. 70: halted to protect the data.\n";
+    "0: done, or stopped on request. 1: a node could not start, a query or an order\n"
+    "failed, or a node of local ended by itself. 2: wrong arguments. 70: halted to protect\n"
+    "the data.\n";
 
 static const struct verb verbs[] = {
     {
@@ -41,14 +42,29 @@ static const struct verb verbs[] = {
         .options = options_local_table,
     },
     {
-        .names = {"status", "nodes", "groups", "transactions", "locate"},
-        .usage = "status | nodes | groups | transactions | locate KEY [options]",
-        .about =
-            "ask a running node who it is and whether the\n"
-            "cluster is healthy; which nodes there are; who leads which group; which transactions "
-            "over\nseveral groups are open there; where a key is (-- KEY, if the key begins with "
-            "two dashes).\n",
+        .names = {"status", "nodes", "groups", "transactions", "moves", "locate"},
+        .usage = "status | nodes | groups | transactions | moves | locate KEY [options]",
+        .about = "ask a running node who it is and whether\n"
+                 "the cluster is healthy; which nodes there are; who leads which group; which "
+                 "transactions\n"
+                 "over several groups are open there; which copies are being made, and how fast; "
+                 "where a key\n"
+                 "is (-- KEY, if the key begins with two dashes).\n",
         .options = options_query_table,
+    },
+    {
+        .names = {"drain"},
+        .usage = "drain NODE [options]",
+        .about = "moves the copies and leaderships of a node, named by its number or an address,\n"
+                 "to other nodes, and waits for that. The node goes on serving clients.\n",
+        .options = options_drain_table,
+    },
+    {
+        .names = {"remove"},
+        .usage = "remove NODE [options]",
+        .about = "drains a node, dead or alive, takes it out of the cluster for good, and waits\n"
+                 "for that. The node stops by itself.\n",
+        .options = options_remove_table,
     },
     {
         .names = {"rebuild"},
@@ -257,7 +273,7 @@ void manual_markdown(struct buf *out)
                     "All options are given on the command line; there is no configuration file.\n"
                     "The service takes them from `DOUGONG_OPTIONS` in `/etc/default/dougong`.\n"
                     "Sizes may end in `kb`, `mb` or `gb`. If an option is repeated, the last\n"
-                    "value counts, except that each `--listen` adds an address.\n\n"
+                    "value counts, except that each `--listen` or `--join` adds an address.\n\n"
                     "This page is made by `tools/configuration-doc` from the table that the "
                     "program itself reads.\n");
     for (size_t i = 0; i < VERB_COUNT; i++) {

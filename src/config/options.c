@@ -188,29 +188,23 @@ static const struct option *find(const struct option *table, const char *name)
     return NULL;
 }
 
-/* Takes the single positional argument. out_word is NULL if the verb accepts none. */
-static enum status take_word(const char *word, const char **out_word, struct error *error)
-{
-    if (out_word == NULL) {
-        return error_set(error, STATUS_INVALID, "%s: unknown option; see `dougong --help`", word);
-    }
-    if (*out_word != NULL) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s: one key only; quote it if it has blanks",
-                         word);
-    }
-    *out_word = word;
-    return STATUS_OK;
-}
-
 struct parser {
     const struct option *table;
-    void *to;                           /* the options struct to fill in */
-    const char **out_word;              /* see take_word */
+    void *to;              /* the options struct to fill in */
+    const char **out_word; /* the single positional argument; NULL if the verb takes none */
+    const char *one_only;  /* what to say of a second one */
     const char *given[OPTION_ROWS_MAX]; /* the last value given for each option */
     const char *repeated;               /* see options_parse */
 };
+
+static enum status take_word(const struct parser *p, const char *word, struct error *error)
+{
+    if (*p->out_word != NULL) {
+        return error_set(error, STATUS_INVALID, "%s: %s", word, p->one_only);
+    }
+    *p->out_word = word;
+    return STATUS_OK;
+}
 
 static enum status take_value(struct parser *p,
                               const struct option *o,
@@ -245,9 +239,12 @@ static enum status parse(struct parser *p, int arg_count, char **args, struct er
         const struct option *o = is_word ? NULL : find(p->table, args[i]);
         enum status s = STATUS_OK;
         if (is_word) {
-            s = take_word(args[i], out_word, error);
+            s = take_word(p, args[i], error);
         } else if (o == NULL) {
-            s = take_word(args[i], NULL, error);
+            s = error_set(error,
+                          STATUS_INVALID,
+                          "%s: unknown option; see `dougong --help`",
+                          args[i]);
         } else if (o->type == OPTION_FLAG) {
             s = set(o, NULL, p->to, error);
         } else if (i + 1 < arg_count) {
@@ -595,6 +592,20 @@ enum status options_parse_local(int arg_count,
     return STATUS_OK;
 }
 
+static enum status check_connect(const char *connect, struct error *error)
+{
+    struct bytes host = {0};
+    uint16_t port = 0;
+    ensure(connect != NULL); /* It has a default. */
+    if (!address_split(bytes_of_text(connect), &host, &port)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--connect %s: write it as HOST:PORT, IPv6 in brackets",
+                         connect);
+    }
+    return STATUS_OK;
+}
+
 enum status options_parse_query(int arg_count,
                                 char **args,
                                 bool needs_key,
@@ -603,25 +614,55 @@ enum status options_parse_query(int arg_count,
 {
     struct options_query o = {0};
     const char *key = NULL;
-    struct parser p = {.table = options_query_table, .to = &o, .out_word = needs_key ? &key : NULL};
+    struct parser p = {
+        .table = options_query_table,
+        .to = &o,
+        .out_word = needs_key ? &key : NULL,
+        .one_only = "one key only; quote it if it has blanks",
+    };
     enum status s = parse(&p, arg_count, args, error);
     o.repeated = p.repeated;
     if (s != STATUS_OK) {
         return s;
     }
-    ensure(o.connect != NULL); /* it has a default */
     if (needs_key && key == NULL) {
         return error_set(error, STATUS_INVALID, "a KEY is required: `dougong locate KEY`");
     }
-    struct bytes host = {0};
-    uint16_t port = 0;
-    if (!address_split(bytes_of_text(o.connect), &host, &port)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--connect %s: write it as HOST:PORT, IPv6 in brackets",
-                         o.connect);
+    s = check_connect(o.connect, error);
+    if (s == STATUS_OK) {
+        o.key = key;
+        *out_options = o;
     }
-    o.key = key;
-    *out_options = o;
-    return STATUS_OK;
+    return s;
+}
+
+enum status options_parse_order(int arg_count,
+                                char **args,
+                                bool is_removal,
+                                struct options_order *out_options,
+                                struct error *error)
+{
+    struct options_order o = {0};
+    struct parser p = {
+        .table = is_removal ? options_remove_table : options_drain_table,
+        .to = &o,
+        .out_word = &o.node,
+        .one_only = "one node at a time",
+    };
+    enum status s = parse(&p, arg_count, args, error);
+    o.repeated = p.repeated;
+    if (s == STATUS_OK && !is_given(o.node)) {
+        s = error_set(
+            error,
+            STATUS_INVALID,
+            "a NODE is required: its number or its address, as `dougong nodes` shows them");
+    }
+    if (s == STATUS_OK && o.is_forced && o.is_undone) {
+        s = error_set(error, STATUS_INVALID, "--undo needs no --force");
+    }
+    s = s == STATUS_OK ? check_connect(o.connect, error) : s;
+    if (s == STATUS_OK) {
+        *out_options = o;
+    }
+    return s;
 }

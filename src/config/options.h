@@ -79,11 +79,22 @@ struct options_local {
     const char *repeated;
 };
 
-/* `dougong status`, `nodes`, `groups`, `transactions`, `locate KEY` */
+/* `dougong status`, `nodes`, `groups`, `transactions`, `moves`, `locate KEY` */
 struct options_query {
     const char *connect;
     const char *key; /* only for locate */
     bool is_json;
+    bool is_watching;
+    const char *repeated;
+};
+
+/* `dougong drain NODE`, `dougong remove NODE` */
+struct options_order {
+    const char *connect;
+    const char *node; /* its number, or one of its addresses */
+    bool is_forced;
+    bool is_undone; /* only for drain */
+    bool is_detached;
     const char *repeated;
 };
 
@@ -111,6 +122,11 @@ MUST_CHECK enum status options_parse_query(int arg_count,
                                            char **args,
                                            bool needs_key,
                                            struct options_query *out_options,
+                                           struct error *error);
+MUST_CHECK enum status options_parse_order(int arg_count,
+                                           char **args,
+                                           bool is_removal,
+                                           struct options_order *out_options,
                                            struct error *error);
 
 #endif

@@ -226,21 +226,51 @@ const struct option options_local_table[] = {
     {.name = NULL},
 };
 
+#define CONNECT_OPTION(options)                                                                    \
+    {                                                                                              \
+        .name = "--connect", .value = "HOST:PORT", .type = OPTION_TEXT,                            \
+        .fallback = "127.0.0.1:7379", .offset = offsetof(struct options, connect),                 \
+        .help = "the node to ask, by its address for clients",                                     \
+    }
+#define ORDER_FLAG(name_, field, help_)                                                            \
+    {                                                                                              \
+        .name = (name_), .type = OPTION_FLAG, .offset = offsetof(struct options_order, field),     \
+        .help = (help_),                                                                           \
+    }
+#define FORCE_OPTION                                                                               \
+    ORDER_FLAG("--force", is_forced, "go on even if only two copies are left, both of them needed.")
+#define NO_WAIT_OPTION                                                                             \
+    ORDER_FLAG("--no-wait", is_detached, "return as soon as the cluster has taken the order.")
+
+const struct option options_drain_table[] = {
+    CONNECT_OPTION(options_order),
+    FORCE_OPTION,
+    ORDER_FLAG("--undo", is_undone, "let the node hold copies and lead again."),
+    NO_WAIT_OPTION,
+    {.name = NULL},
+};
+
+const struct option options_remove_table[] = {
+    CONNECT_OPTION(options_order),
+    FORCE_OPTION,
+    NO_WAIT_OPTION,
+    {.name = NULL},
+};
+
 const struct option options_query_table[] = {
-    {
-        .name = "--connect",
-        .value = "HOST:PORT",
-        .type = OPTION_TEXT,
-        .fallback = "127.0.0.1:7379",
-        .offset = offsetof(struct options_query, connect),
-        .help = "the node to ask, by its address for clients",
-    },
+    CONNECT_OPTION(options_query),
     {
         .name = "--json",
         .type = OPTION_FLAG,
         .offset = offsetof(struct options_query, is_json),
         .help = "one JSON array or object instead of a table; bytes that are not UTF-8 are\n"
                 "written \\u00XX.",
+    },
+    {
+        .name = "--watch",
+        .type = OPTION_FLAG,
+        .offset = offsetof(struct options_query, is_watching),
+        .help = "ask again every second, until Ctrl-C.",
     },
     {.name = NULL},
 };

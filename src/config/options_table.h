@@ -33,5 +33,7 @@ extern const struct option options_server_table[];
 extern const struct option options_rebuild_table[];
 extern const struct option options_local_table[];
 extern const struct option options_query_table[];
+extern const struct option options_drain_table[];
+extern const struct option options_remove_table[];
 
 #endif

@@ -11,6 +11,7 @@
 #include "main/exit.h"
 #include "main/local.h"
 #include "main/memory.h"
+#include "main/order.h"
 #include "main/process.h"
 #include "main/query.h"
 #include "main/rebuild.h"
@@ -187,6 +188,9 @@ int main(int argc, char **argv)
     }
     if (strcmp(verb, "local") == 0) {
         return local_run(arg_count, args);
+    }
+    if (strcmp(verb, "drain") == 0 || strcmp(verb, "remove") == 0) {
+        return order_run(strcmp(verb, "remove") == 0, arg_count, args);
     }
     for (size_t i = 0; i < QUERY_COUNT; i++) {
         if (strcmp(verb, queries[i].verb) == 0) {

@@ -7,6 +7,7 @@ main_lib = static_library(
         'local.c',
         'loopback.c',
         'memory.c',
+        'order.c',
         'process.c',
         'query.c',
         'rebuild.c',

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/limits.h"
 #include "config/options.h"
@@ -10,19 +11,13 @@
 #include "main/show.h"
 #include "main/usage.h"
 
+#define WATCH_SECONDS 1u
+#define CLEAR_SCREEN "\033[H\033[2J"
+
 static int complain(const struct error *error, int exit_status)
 {
     (void)fprintf(stderr, "dougong: %s\n", error->text);
     return exit_status;
-}
-
-static int complain_of_silence(const struct error *error)
-{
-    (void)fprintf(stderr,
-                  "dougong: %s; is a node running there? (start some with `dougong local`, or give "
-                  "--connect HOST:PORT)\n",
-                  error->text);
-    return EXIT_FAILURE;
 }
 
 /* If the node sent an error reply, turns it into a printable error. */
@@ -41,17 +36,34 @@ static enum status check_reply(const char *address, struct bytes reply, struct e
     return error_set(error, STATUS_INVALID, "%s: %s%s", address, text, hint);
 }
 
+enum status query_ask(const char *address,
+                      const struct bytes *words,
+                      size_t word_count,
+                      unsigned timeout_ms,
+                      struct buf *out_reply,
+                      struct error *error)
+{
+    struct error why;
+    enum status s = ask_node(address, words, word_count, timeout_ms, out_reply, &why);
+    if (s == STATUS_OK) {
+        return check_reply(address, buf_bytes(out_reply), error);
+    }
+    const char *hint = s == STATUS_IO ? "; is a node running there? (start some with `dougong "
+                                        "local`, or give --connect HOST:PORT)"
+                                      : "";
+    return error_set(error, s, "%s%s", why.text, hint);
+}
+
 static enum status show(const struct options_query *options,
                         struct bytes reply,
                         struct error *error)
 {
-    enum status s = check_reply(options->connect, reply, error);
-    if (s != STATUS_OK) {
-        return s;
-    }
     struct buf out;
     buf_init(&out, SIZE_MAX / 2);
-    s = options->is_json ? show_json(reply, &out) : show_table(reply, &out);
+    if (options->is_watching && !options->is_json && isatty(STDOUT_FILENO)) {
+        buf_append_text(&out, CLEAR_SCREEN);
+    }
+    enum status s = options->is_json ? show_json(reply, &out) : show_table(reply, &out);
     if (s != STATUS_OK) {
         s = error_set(error,
                       s,
@@ -84,13 +96,11 @@ int query_run(const struct query *query, int arg_count, char **args)
     }
     struct buf reply;
     buf_init(&reply, ASK_REPLY_BYTES_MAX);
-    enum status s = ask_node(options.connect, words, word_count, ASK_TIMEOUT_MS, &reply, &error);
-    int exit_status = EXIT_SUCCESS;
-    if (s == STATUS_IO) {
-        exit_status = complain_of_silence(&error);
-    } else if (s != STATUS_OK || show(&options, buf_bytes(&reply), &error) != STATUS_OK) {
-        exit_status = complain(&error, EXIT_FAILURE);
-    }
+    enum status s = STATUS_OK;
+    do {
+        s = query_ask(options.connect, words, word_count, ASK_TIMEOUT_MS, &reply, &error);
+        s = s == STATUS_OK ? show(&options, buf_bytes(&reply), &error) : s;
+    } while (s == STATUS_OK && options.is_watching && sleep(WATCH_SECONDS) == 0);
     buf_deinit(&reply);
-    return exit_status;
+    return s == STATUS_OK ? EXIT_SUCCESS : complain(&error, EXIT_FAILURE);
 }

@@ -1,11 +1,14 @@
 /*
- * `dougong status`, `nodes`, `groups`, `transactions` and `locate KEY` print one node's knowledge
- * of its cluster.
+ * `dougong status`, `nodes`, `groups`, `transactions`, `moves` and `locate KEY` print one node's
+ * knowledge of its cluster.
  */
 #ifndef MAIN_QUERY_H
 #define MAIN_QUERY_H
 
 #include <stdbool.h>
+
+#include "base/bytes.h"
+#include "base/status.h"
 
 struct query {
     const char *verb;
@@ -15,5 +18,13 @@ struct query {
 
 /* Takes the arguments after the verb, and returns the exit status. */
 int query_run(const struct query *query, int arg_count, char **args);
+
+/* Works like ask_node, but an error reply is an error too, and errors come with advice. */
+MUST_CHECK enum status query_ask(const char *address,
+                                 const struct bytes *words,
+                                 size_t word_count,
+                                 unsigned timeout_ms,
+                                 struct buf *out_reply,
+                                 struct error *error);
 
 #endif

@@ -154,7 +154,7 @@ enum status map_remove(struct map *map, uint32_t number, bool is_forced, struct 
         s = error_set(error,
                       STATUS_INVALID,
                       "without node %" PRIu32 " there would be two copies, and both would be "
-                      "needed; join another node first, or force it",
+                      "needed; join another node first, or say --force",
                       number);
     }
     if (s == STATUS_OK) {
