@@ -83,6 +83,7 @@ struct node_options {
     bool is_expiry_off; /* Expired keys are removed only when they are accessed. */
     /* Tests imitate an older build by hiding this many of the newest levels from the node. */
     uint32_t levels_unknown;
+    uint32_t down_ms; /* Tests let a node count as down after this absence; 0: the default */
     uint32_t step_work; /* Tests make commands pause after this little work; 0: the default */
 };
 
@@ -107,6 +108,14 @@ struct node_group {
     struct shard_page_counts pages;
     /* This replica is in a committed configuration that is as the map wishes it. */
     bool is_settled;
+    bool is_transferring; /* It leads, and is handing over. */
+};
+
+/* This is a leader's view of one member of its group, for tests. */
+struct node_member {
+    uint64_t id;
+    bool is_voter;
+    uint64_t match; /* the index up to which it has acknowledged the leader's log */
 };
 
 /* These figures describe a node's disk activity since it started, for tests and tools. */
@@ -140,6 +149,10 @@ void node_stop(struct node *node, void (*stopped)(void *owner), void *owner);
 /* Returns the number of groups including the metadata group, or 0 until the cluster is formed. */
 uint32_t node_group_count(const struct node *node);
 void node_group(const struct node *node, uint32_t group, struct node_group *out_group);
+/* Returns the number of members, or 0 unless this node leads and their list is committed. */
+unsigned node_group_members(const struct node *node,
+                            uint32_t group,
+                            struct node_member out_members[ENGINE_MEMBERS_MAX]);
 /* Counts the transactions of `coordinator` that are prepared in a group led here. It is slow. */
 uint64_t node_group_prepared_of(const struct node *node, uint32_t group, uint32_t coordinator);
 /* Returns the local replica's record of a transaction, or NONE without a record or a replica. */
@@ -152,6 +165,8 @@ void node_each_txn(const struct node *node,
                    void *ctx);
 /* Returns the newest map that the node has, or NULL while it waits to join. */
 const struct map *node_map(const struct node *node);
+/* Returns true while a change of the map that the node has made by itself is on its way. */
+bool node_is_proposing(const struct node *node);
 /* Returns 0 while the node waits to join. */
 uint32_t node_number(const struct node *node);
 /* Returns the enum level that all nodes have confirmed and all local groups have reached. */

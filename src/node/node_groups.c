@@ -329,6 +329,7 @@ void node_group(const struct node *node, uint32_t number, struct node_group *out
         .applied_index = replica_applied(r),
         .synced_index = replica_synced_index(r),
         .replica_id = replica_id(r),
+        .is_transferring = replica_is_transferring(r),
     };
     for (unsigned i = 0; i < config.count; i++) {
         const struct engine_member *m = &config.members[i];
@@ -347,6 +348,25 @@ void node_group(const struct node *node, uint32_t number, struct node_group *out
         out_group->is_inside_entry = shard_is_inside_entry(node->groups[number].shard);
         out_group->pages = shard_page_counts(node->groups[number].shard);
     }
+}
+
+unsigned node_group_members(const struct node *node,
+                            uint32_t number,
+                            struct node_member out_members[ENGINE_MEMBERS_MAX])
+{
+    const struct replica *r = number < node_group_count(node) ? node->groups[number].replica : NULL;
+    struct engine_config config;
+    if (r == NULL || !replica_settled_config(r, &config)) {
+        return 0;
+    }
+    for (unsigned i = 0; i < config.count; i++) {
+        out_members[i] = (struct node_member){
+            .id = config.members[i].id,
+            .is_voter = config.members[i].is_voter,
+            .match = replica_match(r, config.members[i].id),
+        };
+    }
+    return config.count;
 }
 
 struct prepared_of {

@@ -91,7 +91,7 @@
 /* A node is present if it was heard within this time, in which it sends two statuses. */
 #define NODE_PRESENT_MS (2u * NODE_MESSAGE_EVERY_MS + 500u)
 /* After so long an absence a node is down, and others vote in its place. */
-#define NODE_DOWN_MS 10000u
+#define NODE_DOWN_MS_DEFAULT 10000u
 #define NODE_DOWN_OUT_MS_DEFAULT (5u * 60u * 1000u)
 /* A removed node that is empty and has not stopped after this time is cut off. */
 #define NODE_FAREWELL_MS 30000u

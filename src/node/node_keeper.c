@@ -157,7 +157,7 @@ static enum map_health health_of(const struct node *node, uint32_t number)
     if (absent_ms >= node->options.down_out_ms) {
         return MAP_OUT;
     }
-    return health == MAP_UP && absent_ms >= NODE_DOWN_MS ? MAP_DOWN : health;
+    return health == MAP_UP && absent_ms >= node->options.down_ms ? MAP_DOWN : health;
 }
 
 /* A removed node answers the commands that it has accepted, so it is cut off only afterwards. */
@@ -271,6 +271,11 @@ static void run(struct node *node)
         k->applied_read = replica_applied(metadata);
         submit(node);
     }
+}
+
+bool node_is_proposing(const struct node *node)
+{
+    return node->keeper.is_under_way && node->keeper.draft != NULL;
 }
 
 void node_keeper_tick(struct node *node)
