@@ -98,7 +98,7 @@ test: setup-test build-all build-fuzz
 	@tools/run-tests all
 
 sim: build-sim
-	@exec build/sim/dougong-sim run --seed $(SEED) --trace
+	@exec build/sim/dougong-sim run --seed $(SEED) $(if $(PLAN),--plan $(PLAN)) --trace
 
 soak: build-check build-sim
 	@tools/run-tests sim --seeds $(SEEDS)

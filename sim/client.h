@@ -54,6 +54,7 @@ struct workload_client {
     struct prng prng;
     struct sim_conn *conn;
     unsigned node; /* the node of the current or last connection */
+    uint64_t boot; /* that machine's `boot` when the client began to connect */
     uint32_t session;
     struct buf input;
     struct pending pending[CLIENT_PENDING_MAX];

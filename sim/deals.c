@@ -235,7 +235,7 @@ static void dealer_connect(struct dealer *c)
 {
     struct sim_network *n = c->deals->network;
     bool is_fixed = c->is_final || c->is_auditor || c->deals->workload->options.is_pinned;
-    if (!is_fixed || n->machines[c->node]->has_refused) {
+    if (!is_fixed || sim_env_is_away(n->machines[c->node])) {
         c->node = (unsigned)prng_below(&c->prng, n->machine_count);
     }
     c->is_connected = false;

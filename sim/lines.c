@@ -50,7 +50,7 @@ static uint32_t group_of(const struct lines *l, uint32_t key)
 
 static bool is_running(const struct sim_env *e)
 {
-    return e->is_up && !e->env.is_halted;
+    return sim_env_is_running(e) && e->number > 0;
 }
 
 static struct line_leader find_leader(const struct lines *l)
@@ -88,16 +88,16 @@ static uint32_t count_known(const struct lines *l, unsigned gateway, unsigned le
         .type = key_is_sorted_set(l->key) ? OBJECT_TYPE_ZSET : OBJECT_TYPE_LIST,
         .key = key_name(l->key, text),
     };
-    if (!is_running(e)) {
+    uint32_t number = l->network->machines[gateway]->number;
+    if (!is_running(e) || number == 0) {
         return 0;
     }
     struct buf name;
     buf_init(&name, WAIT_NAME_BYTES_MAX);
     awaited_key_append(&name, &awaited);
     const struct waits *waits = node_waits(e->node);
-    uint32_t count = leader != WATCH_NOBODY
-                         ? waits_count_queued(waits, buf_bytes(&name), gateway + 1)
-                         : waits_count_tickets(waits, buf_bytes(&name));
+    uint32_t count = leader != WATCH_NOBODY ? waits_count_queued(waits, buf_bytes(&name), number)
+                                            : waits_count_tickets(waits, buf_bytes(&name));
     buf_deinit(&name);
     return count;
 }

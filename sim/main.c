@@ -317,6 +317,7 @@ struct summary {
     uint64_t containing[RUN_CONTENT_COUNT];
     uint64_t fault_count[SIM_FAULT_COUNT];
     uint64_t death_count[DEATH_COUNT];
+    uint64_t step_count[STEP_COUNT];
 };
 
 static void keep_least(uint64_t *least, uint64_t value, bool is_first)
@@ -335,6 +336,9 @@ static void summary_add(struct summary *s, const struct run_result *r)
     }
     for (unsigned i = 0; i < DEATH_COUNT; i++) {
         s->death_count[i] += r->death_count[i];
+    }
+    for (unsigned i = 0; i < STEP_COUNT; i++) {
+        s->step_count[i] += r->step_count[i];
     }
     for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
         s->containing[i] += r->contains[i] ? 1 : 0;
@@ -453,9 +457,20 @@ static void summary_print_contents(const struct summary *s)
         [RUN_VANISHED] = " vanished",
         [RUN_ORDERED] = " ordered",
         [RUN_BEREAVED] = " leader_killed",
+        [RUN_CHANGES] = "\nruns with members: changes",
+        [RUN_JOINS] = " joins",
+        [RUN_DRAINS] = " drains",
+        [RUN_DEATHS] = " deaths",
+        [RUN_REPLACEMENTS] = " replacements",
+        [RUN_HAND_OVERS] = " transfers",
+        [RUN_GENTLE] = " gentle",
     };
     for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
         (void)printf("%s=%" PRIu64, labels[i], s->containing[i]);
+    }
+    (void)printf("\ncrashes in steps:");
+    for (unsigned i = 0; i < STEP_COUNT; i++) {
+        (void)printf(" %s=%" PRIu64, step_name((enum step)i), s->step_count[i]);
     }
     (void)printf("\n");
 }

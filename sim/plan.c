@@ -35,23 +35,9 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",
-        "calm",
-        "failover",
-        "leaders",
-        "mixed",
-        "network",
-        "pauses",
-        "crashes",
-        "wipe",
-        "snapshots",
-        "garbage",
-        "full",
-        "rot",
-        "expiry",
-        "deals",
-        "gateways",
-        "waiters",
+        "sole",    "calm",     "failover",  "leaders", "mixed",   "network", "pauses",
+        "crashes", "wipe",     "snapshots", "garbage", "full",    "rot",     "expiry",
+        "deals",   "gateways", "waiters",   "members", "rejoins", "heirs",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -163,9 +149,26 @@ static void pick_env(struct plan *plan, struct prng *p)
     bool has_start_crashes = plan->has_faults && plan->kind != PLAN_FAILOVER;
     o->start_crash_per_mille = has_start_crashes ? start_crash_per_mille : 0;
     o->wall_offset_ms = (int64_t)prng_below(p, 7200001) - 3600000;
-    for (unsigned i = 0; i < SIM_NODES_MAX; i++) {
+    for (unsigned i = 0; i < PLAN_FOUNDERS_MAX; i++) {
         plan->skew_ppm[i] = (int64_t)prng_below(p, 401) - 200;
     }
+}
+
+void plan_set_founders(struct plan *plan, unsigned count)
+{
+    plan->founders = count;
+    size_t at = 0;
+    for (unsigned i = 0; i < count; i++) {
+        int size = snprintf(plan->cluster + at,
+                            sizeof plan->cluster - at,
+                            "%sn%u:17379",
+                            i > 0 ? "," : "",
+                            i + 1);
+        ensure(size > 0);
+        at += (size_t)size;
+        ensure(at < sizeof plan->cluster);
+    }
+    plan->env.cluster = count > 1 ? plan->cluster : NULL;
 }
 
 static void pick_cluster(struct plan *plan, struct prng *p)
@@ -181,25 +184,14 @@ static void pick_cluster(struct plan *plan, struct prng *p)
     bool has_request_timeout = prng_chance(p, 500);
     uint32_t request_timeout_ms = (uint32_t)prng_between(p, 500, 5000);
     if (plan->kind == PLAN_SOLE) {
-        plan->nodes = 1;
+        plan->nodes = plan->founders = 1;
         return;
     }
     plan->nodes = is_large ? 5 : 3;
     bool has_defaults = is_timed(plan) || plan->kind == PLAN_CALM;
     o->election_timeout_ms = has_election_timeout && !has_defaults ? election_timeout_ms : 0;
     o->request_timeout_ms = has_request_timeout && !has_defaults ? request_timeout_ms : 0;
-    size_t at = 0;
-    for (unsigned i = 0; i < plan->nodes; i++) {
-        int size = snprintf(plan->cluster + at,
-                            sizeof plan->cluster - at,
-                            "%sn%u:17379",
-                            i > 0 ? "," : "",
-                            i + 1);
-        ensure(size > 0);
-        at += (size_t)size;
-        ensure(at < sizeof plan->cluster);
-    }
-    o->cluster = plan->cluster;
+    plan_set_founders(plan, plan->nodes);
 }
 
 static void pick_workload(struct plan *plan, struct prng *p)
@@ -567,6 +559,21 @@ static const struct weight at_waiters[] = {
     {SIM_FAULT_CLEAN_STOP, 1, false},
 };
 
+/* Most crashes of this plan are aimed by steps.h. */
+static const struct weight at_members[] = {
+    {SIM_FAULT_LATE, 6, true},
+    {SIM_FAULT_CUT, 4, false},
+    {SIM_FAULT_BREAK, 3, false},
+    {SIM_FAULT_PARTITION, 2, false},
+    {SIM_FAULT_ISOLATE, 3, false},
+    {SIM_FAULT_DELAY, 1, false},
+    {SIM_FAULT_PAUSE, 2, false},
+    {SIM_FAULT_POWER_LOSS, 2, false},
+    {SIM_FAULT_CLEAN_STOP, 2, false},
+    {SIM_FAULT_KILL_ALL, 1, false},
+    {SIM_FAULT_SLOW_DISK, 1, false},
+};
+
 #define ADD(plan, p, weights) add_weights(plan, p, weights, sizeof(weights) / sizeof(weights)[0])
 
 static void pick_faults(struct plan *plan, struct prng *p)
@@ -618,6 +625,11 @@ static void pick_faults(struct plan *plan, struct prng *p)
     case PLAN_WAITERS:
         ADD(plan, p, at_waiters);
         break;
+    case PLAN_MEMBERS:
+        ADD(plan, p, at_members);
+        break;
+    case PLAN_REJOINS:
+    case PLAN_HEIRS:
     case PLAN_CALM:
     case PLAN_FAILOVER:
     case PLAN_GATEWAYS:
@@ -656,6 +668,10 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     pick_faults(plan, p);
     if (plan->kind == PLAN_WAITERS) {
         pick_for_waiters(plan, p);
+        return;
+    }
+    if (plan->kind >= PLAN_MEMBERS) {
+        plan_pick_members(plan, p);
         return;
     }
     bool is_hard_start = prng_chance(p, 300);

@@ -5,10 +5,12 @@
 #include "sim/deals.h"
 #include "sim/faults.h"
 #include "sim/ghosts.h"
+#include "sim/scenarios.h"
 #include "sim/waiters.h"
 #include "sim/workload.h"
 
-#define PLAN_CLUSTER_BYTES (SIM_NODES_MAX * SIM_ADDRESS_BYTES)
+#define PLAN_FOUNDERS_MAX 5u
+#define PLAN_CLUSTER_BYTES (PLAN_FOUNDERS_MAX * SIM_ADDRESS_BYTES)
 
 /* These seeds all have scripts, and neither large nor heavy values, which would only cost time. */
 #define PLAN_SCRIPTS_SEED_MIN 1000000u
@@ -37,12 +39,16 @@ enum plan_kind {
     PLAN_DEALS,     /* many transactions, whose participants die or are cut off */
     PLAN_GATEWAYS,  /* measures how long a dead gateway's keys stay locked */
     PLAN_WAITERS,   /* a short run for blocking pops, which no seed picks by itself */
+    PLAN_MEMBERS,   /* nodes join, leave and die; no seed picks this or the next two either */
+    PLAN_REJOINS,   /* This and the next are the scenarios of scenarios.h. */
+    PLAN_HEIRS,
     PLAN_KIND_COUNT,
 };
 
 struct plan {
     enum plan_kind kind;
-    unsigned nodes;
+    unsigned nodes;    /* machines */
+    unsigned founders; /* The other machines are vacant at first. */
     bool has_faults;
     bool is_hard_start; /* faults begin before the cluster has formed */
     uint64_t faults_us; /* minimum length of the fault phase */
@@ -60,15 +66,21 @@ struct plan {
     bool has_sets;    /* The objects include sets and sorted sets. */
     bool has_heavy;   /* see heavy.h */
     struct faults_options faults;
+    struct admin_options admin;
+    enum scenario_kind scenario;
 };
 
 static inline bool plan_has_slow_reads(const struct plan *plan)
 {
     return plan->nodes > 1 && plan->env.miss_per_mille > 0 && plan->env.buffer_memory == 0 &&
-           plan->kind != PLAN_WAITERS;
+           plan->kind != PLAN_WAITERS && !plan->admin.is_on;
 }
 
 const char *plan_name(enum plan_kind kind);
+/* Makes the first `count` machines the founders. */
+void plan_set_founders(struct plan *plan, unsigned count);
+/* Turns a plan into one whose operator changes the members (plan_members.c). */
+void plan_pick_members(struct plan *plan, struct prng *p);
 /* `forced` overrides the kind that the seed picks, unless it is PLAN_KIND_COUNT. */
 void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind forced);
 

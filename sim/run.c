@@ -1,25 +1,15 @@
-#include "sim/run.h"
-
+/* These are the phases of a run. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/limits.h"
-#include "sim/deals.h"
-#include "sim/failover.h"
-#include "sim/ghosts.h"
-#include "sim/glut.h"
-#include "sim/heavy.h"
-#include "sim/large.h"
-#include "sim/objects.h"
-#include "sim/orphans.h"
-#include "sim/slow_reads.h"
-#include "sim/writers.h"
+#include "sim/run_internal.h"
 
 #define ROUND_PATIENCE_US (15 * SECOND_US)
 #define CALM_US SECOND_US         /* how long clients continue after healing */
 #define SETTLE_US (2 * SECOND_US) /* wait after forming before elections are banned */
+#define CLOSE_US (100 * MS_US)    /* for a node to see a client go, in the short plans */
 #define SETTLE_GAP_US (20 * MS_US)
 #define FORM_PATIENCE_US (20 * SECOND_US)   /* until all groups have leaders */
 #define EXTENSION_US (60 * SECOND_US)       /* extra time to reach the run's minimums */
@@ -30,7 +20,8 @@
 #define SPACE_PATIENCE_US (3 * SECOND_US)   /* until writes are accepted again */
 #define FREE_PATIENCE_US (60 * SECOND_US)   /* until disks are filled and freed again */
 #define REPAIR_PATIENCE_US (40 * SECOND_US) /* until a rebuilt node has all its groups */
-#define HEARTBEATS 5u                       /* heartbeats per election timeout */
+#define SCENARIO_PATIENCE_US (900 * SECOND_US)
+#define HEARTBEATS 5u /* heartbeats per election timeout */
 #define HEAVY_PATIENCE_US (60 * SECOND_US)
 #define HEAVY_SEGMENT_BYTES (8u * MIB)
 #define HEAVY_SEGMENTS 16u
@@ -42,31 +33,6 @@
 #define WAITERS_LINGER_US (4 * SECOND_US)  /* the part of that in which waiters go on */
 #define BOOT_GAP_US_MAX (500 * MS_US)
 #define EVENTS_MAX 20000000u
-#define PURPOSE_OPTIONS 1u
-
-struct run {
-    struct world world;
-    struct plan plan;
-    struct sim_network network;
-    struct sim_env nodes[SIM_NODES_MAX];
-    struct workload workload;
-    struct watch watch;
-    struct faults faults;
-    struct failover failover;
-    struct glut glut;
-    struct deals deals;
-    struct orphans orphans;
-    struct deaths deaths;
-    struct ghosts ghosts;
-    struct writers writers;
-    struct slow_reads slow_reads;
-    struct large large;
-    struct heavy heavy;
-    struct objects objects;
-    struct waiters waiters;
-    struct prng prng;
-    struct buf *report;
-};
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
@@ -142,7 +108,7 @@ static bool is_all_down(const struct run *r)
 static bool is_all_up(const struct run *r)
 {
     for (unsigned i = 0; i < r->plan.nodes; i++) {
-        if (!r->nodes[i].is_up && !r->nodes[i].has_refused) {
+        if (!r->nodes[i].is_up && !sim_env_is_away(&r->nodes[i])) {
             return false;
         }
     }
@@ -179,7 +145,7 @@ static bool has_risen(const struct run *r)
         if (r->nodes[i].has_refused) {
             return true;
         }
-        risen += has_newest_level(&r->nodes[i]) ? 1 : 0;
+        risen += r->nodes[i].is_vacant || has_newest_level(&r->nodes[i]) ? 1 : 0;
     }
     return risen == r->plan.nodes;
 }
@@ -198,6 +164,21 @@ static bool settle(struct run *r)
         run_for(r, SETTLE_GAP_US);
     }
     return false;
+}
+
+static bool is_placed(const struct run *r)
+{
+    return !is_cluster(r) || watch_is_placed(&r->watch);
+}
+
+static bool is_admin_done(const struct run *r)
+{
+    return admin_is_done(&r->admin);
+}
+
+static bool is_scenario_done(const struct run *r)
+{
+    return scenario_is_done(&r->scenario);
 }
 
 static bool are_chores_done(const struct run *r)
@@ -228,7 +209,8 @@ static bool are_rounds_over(const struct run *r)
 static bool is_repaired(const struct run *r)
 {
     for (unsigned i = 0; i < r->plan.nodes; i++) {
-        if (r->nodes[i].is_waiting_for_operator || !watch_is_whole(&r->watch, i)) {
+        bool is_whole = r->nodes[i].is_vacant || watch_is_whole(&r->watch, i);
+        if (r->nodes[i].is_waiting_for_operator || !is_whole) {
             return false;
         }
     }
@@ -237,7 +219,8 @@ static bool is_repaired(const struct run *r)
 
 static bool has_operations(const struct run *r)
 {
-    uint64_t least = r->plan.kind == PLAN_WAITERS ? RUN_OPERATIONS_FEW : RUN_OPERATIONS_MIN;
+    bool is_short = r->plan.kind == PLAN_WAITERS || r->plan.admin.is_on;
+    uint64_t least = is_short ? RUN_OPERATIONS_FEW : RUN_OPERATIONS_MIN;
     return !is_cluster(r) || r->workload.operations >= least;
 }
 
@@ -246,8 +229,7 @@ static bool has_faults(const struct run *r)
     return !r->plan.has_faults || faults_count(&r->world) >= RUN_FAULTS_MIN;
 }
 
-/* Returns whether the event that the plan is meant to cause has happened. */
-static bool has_purpose(const struct run *r)
+bool run_has_purpose(const struct run *r)
 {
     switch ((unsigned)r->plan.kind) {
     case PLAN_SNAPSHOTS:
@@ -274,12 +256,13 @@ static bool has_leader_changes(const struct run *r)
 
 static bool has_minimum(const struct run *r)
 {
-    return !is_cluster(r) || (has_operations(r) && has_faults(r) && has_leader_changes(r));
+    bool has_trouble = r->plan.admin.is_on || (has_faults(r) && has_leader_changes(r));
+    return !is_cluster(r) || (has_operations(r) && has_trouble);
 }
 
 static bool has_all(const struct run *r)
 {
-    return has_minimum(r) && has_purpose(r);
+    return has_minimum(r) && run_has_purpose(r);
 }
 
 /* ---- phases ---------------------------------------------------------------------------------- */
@@ -294,7 +277,7 @@ static void fire_first_boot(void *owner, void *item, uint64_t tag)
 /* The initial members start in random order within half a second. */
 static void boot(struct run *r)
 {
-    for (unsigned i = 0; i < r->plan.nodes; i++) {
+    for (unsigned i = 0; i < r->plan.founders; i++) {
         uint64_t delay_us = is_cluster(r) ? prng_below(&r->prng, BOOT_GAP_US_MAX) : 0;
         world_schedule(&r->world, delay_us, fire_first_boot, r, &r->nodes[i], 0);
     }
@@ -340,6 +323,21 @@ static void expect(struct run *r,
     if (!run_until_true(r, is_true, patience_us) && is_running(r)) {
         watch_print(&r->watch, r->report);
         world_fail(&r->world, "%s", else_failure);
+    }
+}
+
+static void change_members(struct run *r)
+{
+    expect(r, is_placed, FORM_PATIENCE_US, "the founders do not get a map");
+    if (!is_running(r)) {
+        return;
+    }
+    admin_start(&r->admin);
+    if (r->plan.scenario == SCENARIO_NONE) {
+        steps_start(&r->steps);
+    } else {
+        scenario_start(&r->scenario);
+        expect(r, is_scenario_done, SCENARIO_PATIENCE_US, "the scenario does not come to its end");
     }
 }
 
@@ -399,17 +397,21 @@ static void heal(struct run *r)
     large_stop(&r->large);
     expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
     waiters_heal(&r->waiters);
+    steps_stop(&r->steps);
+    admin_finish(&r->admin);
     faults_heal(&r->faults);
     workload_expect_answers(&r->workload);
     workload_expect_space(&r->workload, SPACE_PATIENCE_US);
     run_for(r, CALM_US);
     expect(r, is_refused, REFUSE_PATIENCE_US, "an emptied node did not refuse to go on");
     expect(r, has_operations, OPERATIONS_PATIENCE_US, "clients got too few answers");
+    expect(r, is_admin_done, REPAIR_PATIENCE_US, "the changes of members do not come to an end");
     scrub(r);
     if (r->plan.kind == PLAN_ROT) {
         spare_one(r);
     }
     upgrade(r);
+    expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
     workload_drain(&r->workload);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
     run_for(r, WAITERS_LINGER_US);
@@ -429,7 +431,7 @@ static void check_open_conns(struct run *r)
 
 static void read_all(struct run *r, unsigned node, const char *what)
 {
-    if (!is_running(r) || r->nodes[node].has_refused) {
+    if (!is_running(r) || sim_env_is_away(&r->nodes[node])) {
         return;
     }
     world_trace(&r->world, "reading all keys through %s %s", r->nodes[node].name, what);
@@ -440,7 +442,7 @@ static void read_all(struct run *r, unsigned node, const char *what)
     waiters_read_all(&r->waiters, node);
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
-    run_for(r, SECOND_US);
+    run_for(r, r->plan.admin.is_on ? CLOSE_US : SECOND_US);
     check_open_conns(r);
 }
 
@@ -455,7 +457,8 @@ static void read_everywhere(struct run *r, const char *what)
     }
 }
 
-static void compare(struct run *r)
+/* After a clean restart the stores are synced, and show all of the state. */
+static void compare(struct run *r, bool is_synced)
 {
     if (is_cluster(r) && !settle(r) && is_running(r)) {
         watch_print(&r->watch, r->report);
@@ -463,6 +466,7 @@ static void compare(struct run *r)
     }
     expect(r, are_chores_done, ANSWER_PATIENCE_US, "chores are left undone");
     watch_audit(&r->watch);
+    roster_audit_rows(&r->watch.roster, is_synced);
 }
 
 /* Has one client fill and free disks: twice all of them, then a random number. */
@@ -475,7 +479,7 @@ static void fill_and_free(struct run *r)
         glut_start(&r->glut, node, round < 2 ? r->plan.nodes : some, round == 1);
         expect(r, is_freed, FREE_PATIENCE_US, "disks that are full are not freed");
     }
-    compare(r);
+    compare(r, false);
 }
 
 /* Runs the slow-read check on clusters that have cache misses and the default memory budget. */
@@ -496,6 +500,7 @@ static void stop_all(struct run *r)
 {
     r->watch.are_terms_fixed = false;
     r->workload.options.is_calm = false;
+    r->workload.options.is_gentle = false;
     for (unsigned i = 0; is_running(r) && i < r->plan.nodes; i++) {
         sim_env_stop(&r->nodes[i]);
     }
@@ -571,43 +576,14 @@ static void rot(struct run *r)
     read_all(r, 0, "after rot");
 }
 
-static void run_phases(struct run *r)
+static unsigned pick_reader(struct run *r)
 {
-    form(r);
-    workload_start(&r->workload);
-    deals_start(&r->deals);
-    ghosts_start(&r->ghosts);
-    writers_start(&r->writers);
-    large_start(&r->large);
-    objects_start(&r->objects);
-    waiters_start(&r->waiters);
-    if (r->plan.kind == PLAN_FAILOVER && is_running(r)) {
-        failover_start(&r->failover);
-    } else if (r->plan.kind == PLAN_GATEWAYS && is_running(r)) {
-        orphans_start(&r->orphans);
-    } else if (r->plan.has_faults) {
-        faults_start(&r->faults);
+    unsigned node = (unsigned)prng_below(&r->prng, r->plan.nodes);
+    while (r->nodes[node].is_vacant) {
+        node = (node + 1) % r->plan.nodes;
     }
-    work(r);
-    heal(r);
-    read_everywhere(r, "at the end");
-    read_slowly(r);
-    compare(r);
-    if (r->plan.kind == PLAN_FULL) {
-        fill_and_free(r);
-    }
-    bear_heavy(r);
-    stop_all(r);
-    run_for(r, SECOND_US);
-    expect(r, is_all_up, ANSWER_PATIENCE_US, "not all nodes are up after a clean stop of all");
-    read_all(r, (unsigned)prng_below(&r->prng, r->plan.nodes), "after a clean restart");
-    compare(r);
-    if (is_running(r) && !is_cluster(r) && prng_chance(&r->prng, 500)) {
-        rot(r);
-    }
+    return node;
 }
-
-/* ---- a whole run ----------------------------------------------------------------------------- */
 
 static void check_minimum(struct run *r)
 {
@@ -626,175 +602,42 @@ static void check_minimum(struct run *r)
     }
 }
 
-static void on_key_ended(void *owner)
+void run_phases(struct run *r)
 {
-    faults_key_ended(&((struct run *)owner)->faults);
-}
-
-static void on_deal_sent(void *owner, unsigned node, const uint32_t *groups, unsigned group_count)
-{
-    struct run *r = owner;
-    orphans_sent(&r->orphans, node);
-    faults_deal_sent(&r->faults, node, groups, group_count);
-}
-
-static void on_crashing(void *owner, const struct sim_env *e)
-{
-    deaths_note(&((struct run *)owner)->deaths, e);
-    waiters_note_crash(&((struct run *)owner)->waiters, e);
-}
-
-static void run_init(struct run *r, enum plan_kind forced_plan)
-{
-    r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
-    plan_init(&r->plan, r->world.seed, &r->prng, forced_plan);
-    const struct plan *plan = &r->plan;
-    world_trace(&r->world,
-                "plan %s nodes=%u groups=%" PRIu32 " clients=%u",
-                plan_name(plan->kind),
-                plan->nodes,
-                plan->env.groups,
-                plan->workload.clients);
-    sim_network_init(&r->network, &r->world, &plan->network);
-    for (unsigned i = 0; i < plan->nodes; i++) {
-        struct sim_env_options options = plan->env;
-        options.skew_ppm = plan->skew_ppm[i];
-        sim_env_init(&r->nodes[i], &r->network, i, &options);
+    form(r);
+    workload_start(&r->workload);
+    deals_start(&r->deals);
+    ghosts_start(&r->ghosts);
+    writers_start(&r->writers);
+    large_start(&r->large);
+    objects_start(&r->objects);
+    waiters_start(&r->waiters);
+    if (r->plan.admin.is_on) {
+        change_members(r);
     }
-    workload_init(&r->workload, &r->network, &plan->workload);
-    r->workload.key_ended = on_key_ended;
-    r->workload.owner = r;
-    watch_init(&r->watch, &r->network);
-    deals_init(&r->deals, &r->workload, &plan->deals);
-    r->deals.sent = on_deal_sent;
-    r->deals.owner = r;
-    unsigned clients = r->workload.client_count + r->deals.dealer_count;
-    faults_init(&r->faults, &r->network, &r->watch, clients, &plan->faults);
-    failover_init(&r->failover, &r->network, &r->watch);
-    glut_init(&r->glut, &r->network);
-    orphans_init(&r->orphans, &r->network, &r->watch, &r->deals);
-    deaths_init(&r->deaths, &r->network);
-    ghosts_init(&r->ghosts, &r->network, &plan->ghosts);
-    writers_init(&r->writers, &r->network, plan->has_writers);
-    slow_reads_init(&r->slow_reads, &r->network);
-    large_init(&r->large, &r->workload, plan->has_large);
-    objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
-    waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
-    heavy_init(&r->heavy, &r->network, plan->env.groups);
-    r->network.crashing = on_crashing;
-    r->network.owner = r;
-}
-
-static void run_deinit(struct run *r)
-{
-    slow_reads_deinit(&r->slow_reads);
-    large_deinit(&r->large);
-    objects_deinit(&r->objects);
-    waiters_deinit(&r->waiters);
-    heavy_deinit(&r->heavy);
-    failover_deinit(&r->failover);
-    glut_deinit(&r->glut);
-    watch_deinit(&r->watch);
-    ghosts_deinit(&r->ghosts);
-    writers_deinit(&r->writers);
-    deals_deinit(&r->deals);
-    workload_deinit(&r->workload);
-    for (unsigned i = 0; i < r->plan.nodes; i++) {
-        sim_env_deinit(&r->nodes[i]);
+    if (r->plan.kind == PLAN_FAILOVER && is_running(r)) {
+        failover_start(&r->failover);
+    } else if (r->plan.kind == PLAN_GATEWAYS && is_running(r)) {
+        orphans_start(&r->orphans);
+    } else if (r->plan.has_faults) {
+        faults_start(&r->faults);
     }
-    sim_network_deinit(&r->network);
-    world_deinit(&r->world);
-}
-
-static void note_contents(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
-{
-    if (tally_is_contained(&r->deals.pushed)) {
-        out_contains[RUN_LISTS] = true;
-        out_contains[RUN_CONVERTED] = tally_is_contained(&r->objects.converted);
-        out_contains[RUN_REMOVED] = tally_is_contained(&r->objects.removed);
-        out_contains[RUN_RENAMED] = tally_is_contained(&r->objects.renamed);
-        out_contains[RUN_SNAPSHOTTED] = r->watch.has_snapshot_amid_pages;
+    work(r);
+    heal(r);
+    read_everywhere(r, "at the end");
+    read_slowly(r);
+    compare(r, false);
+    if (r->plan.kind == PLAN_FULL) {
+        fill_and_free(r);
     }
-    out_contains[RUN_SETS] = tally_is_contained(&r->deals.on_sets);
-    out_contains[RUN_SORTED_SETS] = tally_is_contained(&r->deals.on_sorted_sets);
-    out_contains[RUN_SORTS] = tally_is_contained(&r->deals.sorts);
-    out_contains[RUN_PAGED_SETS] = tally_is_contained(&r->objects.on_paged_sets);
-    out_contains[RUN_NOTES] = tally_is_contained(&r->deals.notes);
-    out_contains[RUN_TRANSFERS] = tally_is_contained(&r->deals.transfers);
-    out_contains[RUN_LOADED] = tally_is_contained(&r->deals.loaded);
-    bool has_served = out_contains[RUN_SERVED] = tally_is_contained(&r->waiters.handouts.served);
-    out_contains[RUN_VANISHED] = has_served && tally_is_contained(&r->waiters.handouts.vanished);
-    out_contains[RUN_ORDERED] = has_served && tally_is_contained(&r->waiters.lines.ordered);
-    out_contains[RUN_BEREAVED] = has_served && r->waiters.has_lost_leader;
-}
-
-static struct run_result run_result(const struct run *r)
-{
-    struct run_result result = {
-        .is_failed = r->world.is_failed,
-        .kind = r->plan.kind,
-        .nodes = r->plan.nodes,
-        .groups = r->watch.group_count,
-        .virtual_us = r->world.now_us,
-        .events = r->world.events,
-        .operations = r->workload.operations,
-        .refused = r->workload.refused,
-        .unknown = r->workload.unknown,
-        .undecided = r->workload.history.undecided,
-        .faults = faults_count(&r->world),
-        .leader_changes = r->watch.leader_changes,
-        .has_purpose = has_purpose(r),
-        .snapshots = r->watch.snapshots,
-        .segments_released = r->watch.segments_released,
-        .segments_max = r->watch.segments_max,
-        .no_space = r->workload.no_space,
-        .reads_when_full = r->workload.reads_when_full,
-        .deletions_when_full = r->workload.deletions_when_full,
-        .failover_us = r->failover.longest_us,
-        .deals = r->deals.done,
-        .deals_changed = r->deals.changed,
-        .deals_failed = r->deals.failed,
-        .deals_appended = r->deals.appended,
-        .deals_sums = r->deals.sums,
-        .orphans = r->orphans.found,
-        .orphans_us = r->orphans.longest_us,
-        .ghosts = r->ghosts.rounds,
-        .slow_reads = r->slow_reads.reads,
-        .slow_reads_write_us = r->slow_reads.longest_us,
-        .large = r->large.done,
-        .large_faults = r->large.faults_last - r->large.faults_first,
-        .followed = r->watch.followed,
-        .followed_faults = r->watch.followed_faults_last - r->watch.followed_faults_first,
-        .heavy = r->heavy.rounds,
-        .heavy_write_us = r->heavy.longest_us,
-        .hash = r->world.trace_hash,
-    };
-    for (unsigned i = 0; i < r->plan.nodes; i++) {
-        result.boots += r->nodes[i].boot_count;
+    bear_heavy(r);
+    stop_all(r);
+    run_for(r, SECOND_US);
+    expect(r, is_all_up, ANSWER_PATIENCE_US, "not all nodes are up after a clean stop of all");
+    read_all(r, pick_reader(r), "after a clean restart");
+    compare(r, true);
+    if (is_running(r) && !is_cluster(r) && prng_chance(&r->prng, 500)) {
+        rot(r);
     }
-    note_contents(r, result.contains);
-    memcpy(result.failure, r->world.failure, sizeof result.failure);
-    memcpy(result.death_count, r->deaths.count, sizeof result.death_count);
-    memcpy(result.fault_count, r->world.fault_count, sizeof result.fault_count);
-    return result;
-}
-
-void run_seed(uint64_t seed,
-              enum plan_kind forced_plan,
-              bool is_trace_printed,
-              struct run_result *out_result,
-              struct buf *out_report)
-{
-    struct run r = {.report = out_report};
-    world_init(&r.world, seed, is_trace_printed);
-    run_init(&r, forced_plan);
-    run_phases(&r);
-    check_minimum(&r);
-    if (!r.world.is_failed) {
-        workload_check(&r.workload, out_report);
-        deals_check(&r.deals, out_report);
-        large_check(&r.large, out_report);
-    }
-    *out_result = run_result(&r);
-    run_deinit(&r);
+    check_minimum(r);
 }

@@ -8,13 +8,14 @@
 
 #include "sim/deaths.h"
 #include "sim/plan.h"
+#include "sim/steps.h"
 #include "sim/world.h"
 
 /*
  * A multi-node run with faults is extended until it meets these minimums, and fails if it cannot.
  */
 #define RUN_OPERATIONS_MIN 2000u
-#define RUN_OPERATIONS_FEW 50u /* takes its place in PLAN_WAITERS */
+#define RUN_OPERATIONS_FEW 50u /* takes its place in the short plans */
 #define RUN_FAULTS_MIN 5u
 #define RUN_LEADER_CHANGES_MIN 1u
 
@@ -36,6 +37,13 @@ enum run_content {
     RUN_VANISHED,
     RUN_ORDERED,
     RUN_BEREAVED, /* The leader of a key has died while a client of another node waited for it. */
+    RUN_CHANGES,  /* Replicas have come or gone. The rest counts only beside this. */
+    RUN_JOINS,
+    RUN_DRAINS,
+    RUN_DEATHS,
+    RUN_REPLACEMENTS,
+    RUN_HAND_OVERS,
+    RUN_GENTLE, /* No client was allowed an error. */
     RUN_CONTENT_COUNT,
 };
 
@@ -81,6 +89,7 @@ struct run_result {
     bool contains[RUN_CONTENT_COUNT];
     uint64_t fault_count[SIM_FAULT_COUNT];
     uint64_t death_count[DEATH_COUNT];
+    uint64_t step_count[STEP_COUNT];
     uint64_t hash;
 };
 

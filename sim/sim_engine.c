@@ -348,6 +348,7 @@ enum status sim_engine_open(void *ctx,
     engine->base.ops = e->options.miss_per_mille > 0 ? &ops_elsewhere : &ops_cached;
     engine->inner = store_engine_mem_create(e->disk.medium);
     engine->machine = e;
+    e->rows = engine->inner;
     if (e->options.miss_per_mille > 0) {
         store_engine_mem_miss(engine->inner, 0, 0); /* this wrapper picks the misses */
     }

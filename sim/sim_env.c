@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/level.h"
 #include "base/mem.h"
 #include "sim/sim_internal.h"
 
@@ -54,6 +53,19 @@ static bool is_excused(const struct sim_env *e)
 {
     return e->disk.is_dead || e->disk.has_failed || e->is_start_allowed_to_fail || e->is_rotten ||
            was_surprised_by_full_disk(e);
+}
+
+/* Returns whether the text is that of a node which rightly gives up because it was removed. */
+static bool is_farewell(const struct sim_env *e, const char *text)
+{
+    return e->is_removed && strstr(text, "was removed from the cluster") != NULL;
+}
+
+static void end_for_good(struct sim_env *e)
+{
+    e->is_vacant = true;
+    e->is_kept_down = true;
+    sim_env_end(e, SIM_CRASH_KILL);
 }
 
 /* ---- clocks, random numbers, timers ---------------------------------------------------------- */
@@ -205,6 +217,12 @@ static bool run_turn(struct sim_env *e)
 /* Carries out a halt or stop after the node's code has returned. Returns true if the node lives. */
 static bool settle(struct sim_env *e)
 {
+    e->number = node_number(e->node);
+    if (e->env.is_halted && is_farewell(e, e->halt_text)) {
+        reached("sim: a removed node hears of it late");
+        end_for_good(e);
+        return false;
+    }
     if (e->env.is_halted) {
         world_trace(e->world, "%s ends after its halt", e->name);
         if (e->is_start_allowed_to_fail && !e->disk.has_failed) {
@@ -253,11 +271,14 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
     e->place = SIM_PLACE_LOOP;
     bool crashes = run_turn(e);
     e->place = SIM_PLACE_OUTSIDE;
-    if (crashes) {
+    /* A node that joins uses its disk on the loop, and the disk may die there. */
+    if (crashes || (e->disk.is_dead && e->number == 0)) {
         sim_env_crash(e, e->planned_crash);
         return;
     }
-    (void)settle(e);
+    if (settle(e) && e->network->turned != NULL) {
+        e->network->turned(e->network->owner, e);
+    }
 }
 
 /* ---- workers --------------------------------------------------------------------------------- */
@@ -395,7 +416,8 @@ static bool may_level_rise(const struct sim_env *e)
 {
     bool may_rise = true;
     for (unsigned i = 0; i < e->network->machine_count; i++) {
-        may_rise = may_rise && e->network->machines[i]->has_run_newest;
+        const struct sim_env *other = e->network->machines[i];
+        may_rise = may_rise && (other->has_run_newest || other->is_vacant);
     }
     return may_rise;
 }
@@ -420,7 +442,7 @@ static void halt(struct env *env, const char *reason)
     sim_env_check_loop(e, "halt");
     world_trace(e->world, "%s halt %s", e->name, reason);
     (void)snprintf(e->halt_text, sizeof e->halt_text, "%s", reason);
-    if (!is_excused(e)) {
+    if (!is_excused(e) && !is_farewell(e, reason)) {
         world_fail(e->world, "%s halted: %s", e->name, reason);
     }
 }
@@ -594,7 +616,8 @@ static void plan_early_crash(struct sim_env *e)
 /* In a cluster only the peer port is required, because the client port may open later. */
 static bool listens(const struct sim_env *e)
 {
-    return e->listeners[e->options.cluster != NULL ? SIM_PORT_PEER : SIM_PORT_CLIENT] != NULL;
+    bool has_peers = e->options.cluster != NULL || e->options.may_grow;
+    return e->listeners[has_peers ? SIM_PORT_PEER : SIM_PORT_CLIENT] != NULL;
 }
 
 /*
@@ -620,6 +643,8 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
         reached("sim: an older build refuses the directory");
         e->options.older_build_per_mille = 0; /* the error asks for an upgrade */
         sim_env_end(e, SIM_CRASH_KILL);
+    } else if (!is_ok && is_farewell(e, error->text)) {
+        end_for_good(e);
     } else if (!is_ok && e->is_start_allowed_to_fail) {
         world_trace(e->world, "%s refuses to start: %s", e->name, error->text);
         refuse(e);
@@ -635,6 +660,7 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
         world_fail(e->world, "%s started, but does not listen", e->name);
     } else {
         e->is_up = true;
+        e->number = node_number(e->node);
         sim_network_machine_up(e->network, e);
         e->disk.ops_until_death = 0; /* cancels a crash planned for the start */
         plan_early_crash(e);
@@ -644,49 +670,7 @@ static void judge_start(struct sim_env *e, enum status status, const struct erro
 
 bool sim_env_has_level(const struct sim_env *e, unsigned level)
 {
-    return e->is_up && !e->env.is_halted && node_level(e->node) >= level;
-}
-
-/* Replicas must stay equal although one pauses at every page and another never does (STEP-4). */
-static uint32_t pick_step_work(struct sim_env *e)
-{
-    static const uint32_t works[] = {WORK_PAGE, 2 * WORK_PAGE, 4 * WORK_PAGE, 10 * WORK_PAGE, 0};
-    uint32_t work = works[prng_below(&e->prng, sizeof works / sizeof works[0])];
-    if (!e->options.has_large_values || work == 0) {
-        return work;
-    }
-    /* With a job for every few pages, reading 2 MiB could take longer than a request may. */
-    return e->options.request_timeout_ms == 0 ? 10 * WORK_PAGE : 0;
-}
-
-static struct node_options node_options_of(struct sim_env *e)
-{
-    const struct sim_env_options *o = &e->options;
-    return (struct node_options){
-        .data_dir = e->dir,
-        .listen = e->addresses[SIM_PORT_CLIENT],
-        .log_segment_bytes = o->log_segment_bytes,
-        .log_segments = o->log_segments,
-        .store_write_back_rows = o->store_write_back_rows,
-        .store_write_back_bytes = o->store_write_back_bytes,
-        .cache_memory = o->cache_memory,
-        .buffer_memory = o->buffer_memory,
-        .trailing_bytes = o->trailing_bytes,
-        .payload_bytes = o->payload_bytes,
-        .snapshot_rate = o->snapshot_rate,
-        .snapshot_chunk_bytes = o->snapshot_chunk_bytes,
-        .disk_reserve = o->disk_reserve,
-        .open_engine = sim_engine_open,
-        .open_engine_ctx = e,
-        .cluster = o->cluster,
-        .peer_listen = o->cluster != NULL ? e->addresses[SIM_PORT_PEER] : NULL,
-        .groups = o->groups,
-        .election_timeout_ms = o->election_timeout_ms,
-        .request_timeout_ms = o->request_timeout_ms,
-        .is_expiry_off = o->is_expiry_off,
-        .levels_unknown = e->is_older ? LEVEL_NEWEST - LEVEL_FIRST : 0,
-        .step_work = o->has_small_steps ? pick_step_work(e) : 0,
-    };
+    return e->is_vacant || (sim_env_is_running(e) && node_level(e->node) >= level);
 }
 
 void sim_env_boot(struct sim_env *e)
@@ -701,7 +685,7 @@ void sim_env_boot(struct sim_env *e)
     world_trace(e->world, "%s boot %" PRIu64, e->name, e->boot_count);
     e->is_older = o->older_build_per_mille > 0 && prng_chance(&e->prng, o->older_build_per_mille);
     e->has_run_newest = e->has_run_newest || !e->is_older;
-    struct node_options options = node_options_of(e);
+    struct node_options options = sim_env_node_options(e);
     e->node = node_create(&e->env, &options);
     plan_start_crash(e);
     struct error error = {.text = ""};
@@ -716,6 +700,20 @@ static void stopped(void *owner)
     struct sim_env *e = owner;
     world_trace(e->world, "%s stopped", e->name);
     e->is_stopped = true;
+}
+
+/* The machine then starts its node again, as a service manager might, and the node must refuse. */
+void sim_env_stop_wanted(void *owner)
+{
+    struct sim_env *e = owner;
+    if (!e->is_removed) {
+        world_fail(e->world, "%s stops although nobody has removed it", e->name);
+    }
+    if (!e->is_stopping) {
+        e->is_stopping = true;
+        node_stop(e->node, stopped, e);
+        expect_end(e, "did not stop after its removal");
+    }
 }
 
 void sim_env_stop(struct sim_env *e)

@@ -46,6 +46,7 @@ enum sim_call {
 };
 #define SIM_CALLS_ALL 63u
 
+struct store_engine;
 struct store_medium;
 
 struct sim_disk {
@@ -80,6 +81,7 @@ struct sim_env_options {
     uint64_t cache_memory; /* here and below, 0 means the node's default */
     uint64_t trailing_bytes;
     uint64_t payload_bytes;
+    uint64_t missed_bytes;
     uint64_t snapshot_rate;
     uint64_t snapshot_chunk_bytes;
     uint64_t disk_bytes; /* capacity; 0 means practically unlimited */
@@ -100,6 +102,9 @@ struct sim_env_options {
     uint32_t groups;
     uint32_t election_timeout_ms; /* here and below, 0 means the node's default */
     uint32_t request_timeout_ms;
+    uint32_t down_ms;
+    uint32_t down_out_ms;
+    bool may_grow; /* Even a single node listens for peers. */
 };
 
 /* One pool of a node's workers; see env_crew_size. */
@@ -130,7 +135,12 @@ struct sim_env {
     bool is_waiting_for_operator; /* the node has asked to be rebuilt */
     bool is_older;                /* the running build does not know the newest level */
     bool has_run_newest;          /* the newest build has run here at least once */
+    bool is_vacant;               /* it has no node, or one that is dead or removed */
+    bool has_joined;              /* its node is no founder */
+    bool is_removed;              /* the operator has asked to remove its node */
+    uint32_t number;              /* of its node, even while that is down; 0 if it has none yet */
     uint64_t rebuilds;
+    const char *seeds[SIM_NODES_MAX]; /* for --join, NULL-terminated */
     char addresses[SIM_PORT_COUNT][SIM_ADDRESS_BYTES];
     /* private */
     struct prng prng;      /* for delays */
@@ -163,6 +173,9 @@ struct sim_env {
     bool is_powerless; /* down since a power loss */
     bool pauses_jobs;
     struct env_listener *listeners[SIM_PORT_COUNT];
+    char seed_texts[SIM_NODES_MAX][SIM_ADDRESS_BYTES];
+    unsigned moves;            /* how often its addresses have changed */
+    struct store_engine *rows; /* the running node's store, without the faults */
     char halt_text[SIM_TEXT_BYTES];
     uint64_t booted_at_us;
     uint64_t filled_at_us;
@@ -238,7 +251,27 @@ void sim_env_scrub(struct sim_env *e);
 /* Gradually takes all disk space except left_bytes, and returns it after `us` or on healing. */
 void sim_env_fill(struct sim_env *e, uint64_t left_bytes, uint64_t us);
 
-/* Returns whether the node runs, and has reached the level. */
+/* Stops the node, and has the operator rebuild it although nothing is damaged. */
+void sim_env_rebuild(struct sim_env *e);
+/* Ends the node, if it runs, and keeps the machine down. The disk stays as it is. */
+void sim_env_vacate(struct sim_env *e, enum sim_crash kind);
+/* Makes a vacant machine a new one, with an empty disk. It must then be given seeds. */
+void sim_env_renew(struct sim_env *e);
+/* Gives a machine that is down other addresses. Nothing answers at the old ones. */
+void sim_env_move(struct sim_env *e);
+/* Has later starts name this port of all other occupied machines in --join. */
+void sim_env_set_seeds(struct sim_env *e, enum sim_port port);
+
+static inline bool sim_env_is_running(const struct sim_env *e)
+{
+    return e->is_up && !e->env.is_halted;
+}
+/* Returns whether nobody should wait for this machine to come back. */
+static inline bool sim_env_is_away(const struct sim_env *e)
+{
+    return e->has_refused || e->is_vacant;
+}
+/* Returns whether the node runs and has reached the level, or the machine is vacant. */
 bool sim_env_has_level(const struct sim_env *e, unsigned level);
 /* Counts the client connections that the node has accepted and not yet closed. */
 size_t sim_env_open_conns(const struct sim_env *e);

@@ -248,6 +248,11 @@ void sim_env_scrub(struct sim_env *e)
     }
 }
 
+void sim_env_rebuild(struct sim_env *e)
+{
+    sim_env_call_operator(e, "its operator has chosen dougong rebuild");
+}
+
 /* ---- healing --------------------------------------------------------------------------------- */
 
 void sim_env_heal(struct sim_env *e)
@@ -264,7 +269,7 @@ void sim_env_heal(struct sim_env *e)
 
 void sim_env_release(struct sim_env *e)
 {
-    if (e->has_refused || e->is_waiting_for_operator) {
+    if (sim_env_is_away(e) || e->is_waiting_for_operator) {
         return;
     }
     e->is_kept_down = false;

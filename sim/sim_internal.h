@@ -83,6 +83,10 @@ enum status sim_engine_open(void *ctx,
                             struct store_engine **out_engine,
                             struct error *error);
 
+/* Returns the options with which the machine's node starts now. */
+struct node_options sim_env_node_options(struct sim_env *e);
+/* This implements node_options.stop_wanted. The owner is the machine. */
+void sim_env_stop_wanted(void *owner);
 /* Begins a new process on a machine that is down. */
 void sim_env_begin(struct sim_env *e);
 /* Ends the node's process immediately. The node restarts unless is_kept_down. */

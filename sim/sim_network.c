@@ -141,6 +141,7 @@ static void client_receives(struct sim_end *end, const struct sim_chunk *chunk)
         end->events->connected(end->owner);
         return;
     case SIM_CHUNK_BYTES:
+        end->conn->network->answering = end->conn->target;
         end->events->read(end->owner, bytes_of(chunk->data, chunk->size));
         return;
     case SIM_CHUNK_END:

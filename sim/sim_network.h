@@ -11,7 +11,7 @@
 #include "base/prng.h"
 #include "sim/world.h"
 
-#define SIM_NODES_MAX 5u
+#define SIM_NODES_MAX 6u
 #define SIM_CLIENTS_MAX 28u
 /* Hosts are the endpoints of links. Machines are numbered first, then clients. */
 #define SIM_HOSTS_MAX (SIM_NODES_MAX + SIM_CLIENTS_MAX)
@@ -50,7 +50,10 @@ struct sim_network {
     unsigned machine_count;
     /* If set, this is called just before a machine crashes, while it is still up. */
     void (*crashing)(void *owner, const struct sim_env *e);
-    void *owner; /* passed to crashing() */
+    /* If set, this is called after each turn that a node has survived. It may crash the machine. */
+    void (*turned)(void *owner, struct sim_env *e);
+    void *owner;                     /* passed to crashing() and turned() */
+    const struct sim_env *answering; /* the machine whose bytes a client has last been given */
     /* Up to this time, some data is on its way for longer than the usual latency. */
     uint64_t late_until_us;
     /* These say when the first machine last accepted, made or closed a connection to the second. */

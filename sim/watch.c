@@ -22,16 +22,16 @@ struct watch_group {
     uint64_t inherited_index; /* that leader's last index when it was first seen leading */
     uint64_t fixed_term;
     uint64_t commit_index_max; /* the highest commit index seen on any node */
-    uint32_t *leaders;         /* leader of each term, or WATCH_NOBODY */
+    uint32_t *leaders;         /* the machine that led each term, or WATCH_NOBODY */
     size_t leader_capacity;
     struct node_group seen[SIM_NODES_MAX];
     struct hashed hashed[SIM_NODES_MAX];
-    bool is_member[SIM_NODES_MAX]; /* the node has been seen with a replica */
 };
 
 void watch_init(struct watch *w, struct sim_network *network)
 {
     *w = (struct watch){.world = network->world, .network = network};
+    roster_init(&w->roster, network);
     w->groups = mem_alloc_zero(WATCH_GROUPS_MAX * sizeof w->groups[0]);
     for (uint32_t g = 0; g < WATCH_GROUPS_MAX; g++) {
         w->groups[g].leader = WATCH_NOBODY;
@@ -44,6 +44,7 @@ void watch_deinit(struct watch *w)
         mem_free(w->groups[g].leaders);
     }
     mem_free(w->groups);
+    roster_deinit(&w->roster);
     *w = (struct watch){0};
 }
 
@@ -124,11 +125,16 @@ static void look_at_group(struct watch *w, struct sim_env *e, uint32_t g)
     struct node_group now = {0};
     node_group(e->node, g, &now);
     struct node_group *before = &group->seen[e->index];
+    if (now.replica_id != before->replica_id) {
+        roster_see_replica(&w->roster, g, before->replica_id, now.replica_id);
+        *before = (struct node_group){0};
+    }
     if (!now.is_here) {
         *before = now;
         return;
     }
     check_indexes(w, g, e, &now, before);
+    w->transfers += before->is_transferring && !now.is_leader ? 1 : 0;
     if (now.is_leader && e->is_wiped) {
         world_fail(w->world, "%s leads group %" PRIu32 " although it was emptied", e->name, g);
     }
@@ -138,34 +144,49 @@ static void look_at_group(struct watch *w, struct sim_env *e, uint32_t g)
     if (w->are_terms_fixed && now.term != group->fixed_term) {
         world_fail(w->world, "group %" PRIu32 ": an election without a fault", g);
     }
-    group->is_member[e->index] = true;
     if (now.commit_index > group->commit_index_max) {
         group->commit_index_max = now.commit_index;
     }
     *before = now;
 }
 
-static unsigned count_members(const struct watch_group *group)
+/* A node that never restarts never closes its start numbers, and never finishes a copy. */
+static bool is_anybody_gone(const struct watch *w)
 {
-    unsigned members = 0;
-    for (unsigned i = 0; i < SIM_NODES_MAX; i++) {
-        members += group->is_member[i] ? 1 : 0;
+    for (unsigned i = 0; i < w->network->machine_count; i++) {
+        if (w->network->machines[i]->has_refused) {
+            return true;
+        }
     }
-    return members;
+    return false;
 }
 
-/* Returns whether all the node's replicas vote and no voter of an earlier replica epoch remains. */
-static bool all_vote(const struct watch *w, unsigned node)
+/* Returns whether the node has just the replicas of its map, and their groups are as it wishes. */
+static bool has_its_replicas(const struct watch *w, unsigned node)
 {
+    const struct sim_env *e = w->network->machines[node];
+    if (!sim_env_is_running(e) || node_group_count(e->node) == 0) {
+        return false;
+    }
     for (uint32_t g = 0; g < w->group_count; g++) {
-        const struct watch_group *group = &w->groups[g];
-        const struct node_group *seen = &group->seen[node];
-        bool votes = seen->is_here && seen->is_voter && seen->voters == count_members(group);
-        if (group->is_member[node] && !votes) {
+        const struct map_replica *own = map_replica(node_map(e->node), g, e->number);
+        const struct node_group *seen = &w->groups[g].seen[node];
+        if (seen->is_here != (own != NULL)) {
+            return false;
+        }
+        if (own != NULL && !seen->is_settled && !(is_anybody_gone(w) && own->role == own->wish)) {
             return false;
         }
     }
     return true;
+}
+
+/* Returns whether the newest map has a replica of the group on this machine. */
+static bool is_member(const struct watch *w, uint32_t g, unsigned node)
+{
+    const struct sim_env *e = w->network->machines[node];
+    return !sim_env_is_away(e) && w->roster.map != NULL &&
+           map_replica(w->roster.map, g, e->number) != NULL;
 }
 
 static void look_at_disk(struct watch *w, struct sim_env *e)
@@ -183,7 +204,7 @@ static void look_at_disk(struct watch *w, struct sim_env *e)
     if (sim_env_is_spent(e)) {
         w->world->spent_us = w->world->now_us;
     }
-    if (all_vote(w, e->index)) {
+    if (!watch_is_whole(w, e->index) && has_its_replicas(w, e->index)) {
         w->rebuilds[e->index] = e->rebuilds;
     }
 }
@@ -216,6 +237,9 @@ static void look_at_node(struct watch *w, struct sim_env *e)
     uint32_t count = node_group_count(e->node);
     ensure(count <= WATCH_GROUPS_MAX);
     w->group_count = count > w->group_count ? count : w->group_count;
+    if (count > 0) {
+        roster_see_map(&w->roster, e);
+    }
     for (uint32_t g = 0; g < count; g++) {
         look_at_group(w, e, g);
     }
@@ -273,6 +297,12 @@ void watch_look(struct watch *w)
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         look_at_node(w, w->network->machines[i]);
     }
+    for (uint32_t g = 0; g < w->group_count; g++) {
+        uint32_t leader = watch_leader(w, g);
+        if (leader != WATCH_NOBODY) {
+            roster_see_members(&w->roster, g, w->network->machines[leader], w->groups[g].seen);
+        }
+    }
     w->looks++;
     if (w->group_count > 0 && w->looks % (COMPARE_LOOKS / w->group_count + 1) == 0) {
         (void)compare_states(w, w->compare_next++ % w->group_count);
@@ -317,29 +347,45 @@ bool watch_is_led(const struct watch *w)
 }
 
 /* A voter that lacks committed entries cannot acknowledge new ones, and may need a snapshot. */
-static bool has_majority(const struct watch *w, const struct watch_group *group)
+static bool has_majority(const struct watch *w, const struct watch_group *group, unsigned without)
 {
     const struct node_group *leader = &group->seen[group->leader];
     unsigned count = 0;
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         const struct node_group *seen = &group->seen[i];
-        bool votes = w->network->machines[i]->is_up && seen->is_here && seen->is_voter;
+        bool votes =
+            i != without && w->network->machines[i]->is_up && seen->is_here && seen->is_voter;
         count += votes && seen->last_index >= leader->commit_index ? 1 : 0;
     }
     return count > leader->voters / 2;
 }
 
-bool watch_can_commit(const struct watch *w)
+bool watch_can_spare(const struct watch *w, unsigned node)
 {
     for (uint32_t g = 0; g < w->group_count; g++) {
         uint32_t leader = watch_leader(w, g);
         const struct watch_group *group = &w->groups[g];
         if (leader == WATCH_NOBODY || group->seen[leader].applied_index < group->inherited_index ||
-            !has_majority(w, group)) {
+            !has_majority(w, group, node)) {
             return false;
         }
     }
     return w->group_count > 0;
+}
+
+bool watch_can_commit(const struct watch *w)
+{
+    return watch_can_spare(w, WATCH_NOBODY);
+}
+
+bool watch_is_placed(const struct watch *w)
+{
+    for (unsigned i = 0; i < w->network->machine_count; i++) {
+        if (!sim_env_is_away(w->network->machines[i]) && !has_its_replicas(w, i)) {
+            return false;
+        }
+    }
+    return roster_is_agreed(&w->roster);
 }
 
 bool watch_is_whole(const struct watch *w, unsigned node)
@@ -354,25 +400,15 @@ static bool is_at_end(const struct node_group *seen)
     return seen->applied_index == seen->commit_index && is_all_committed;
 }
 
-/* A node that never restarts never closes its start numbers, so its transaction records remain. */
-static bool is_anybody_gone(const struct watch *w)
+static bool is_group_settled(const struct watch *w, uint32_t g)
 {
-    for (unsigned i = 0; i < w->network->machine_count; i++) {
-        if (w->network->machines[i]->has_refused) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool is_group_settled(const struct watch *w, const struct watch_group *group)
-{
+    const struct watch_group *group = &w->groups[g];
     const struct node_group *first = NULL;
     unsigned members = 0;
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         const struct sim_env *e = w->network->machines[i];
         const struct node_group *seen = &group->seen[i];
-        if (e->has_refused || !group->is_member[i]) {
+        if (!is_member(w, g, i)) {
             continue;
         }
         if (!e->is_up || !seen->is_here || !is_at_end(seen)) {
@@ -394,7 +430,7 @@ static bool are_disks_settled(const struct watch *w, uint64_t segments_max)
 {
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         bool is_up = w->network->machines[i]->is_up;
-        if (is_up && (w->disk[i].segments > segments_max || !all_vote(w, i))) {
+        if (is_up && w->disk[i].segments > segments_max) {
             return false;
         }
     }
@@ -404,11 +440,11 @@ static bool are_disks_settled(const struct watch *w, uint64_t segments_max)
 bool watch_is_settled(struct watch *w, uint64_t segments_max)
 {
     watch_look(w);
-    if (!are_disks_settled(w, segments_max)) {
+    if (!are_disks_settled(w, segments_max) || !watch_is_placed(w)) {
         return false;
     }
     for (uint32_t g = 0; g < w->group_count; g++) {
-        if (!is_group_settled(w, &w->groups[g])) {
+        if (!is_group_settled(w, g)) {
             return false;
         }
     }
@@ -462,21 +498,22 @@ void watch_audit(struct watch *w)
 
 void watch_print(const struct watch *w, struct buf *out)
 {
+    roster_print(&w->roster, out);
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         buf_printf(out,
                    "n%u: %" PRIu64 " segments, %s\n",
                    i + 1,
                    w->disk[i].segments,
-                   all_vote(w, i) ? "all its replicas vote" : "not all its replicas vote");
+                   has_its_replicas(w, i) ? "placed" : "not placed");
     }
     for (uint32_t g = 0; g < w->group_count; g++) {
-        if (is_group_settled(w, &w->groups[g])) {
+        if (is_group_settled(w, g) && watch_is_placed(w)) {
             continue;
         }
         buf_printf(out, "group %" PRIu32, g);
         for (unsigned i = 0; i < w->network->machine_count; i++) {
             const struct node_group *seen = &w->groups[g].seen[i];
-            if (!w->groups[g].is_member[i]) {
+            if (!seen->is_here) {
                 continue;
             }
             buf_printf(out,

@@ -6,9 +6,9 @@
 #ifndef SIM_WATCH_H
 #define SIM_WATCH_H
 
-#include "sim/sim_env.h"
+#include "sim/roster.h"
 
-#define WATCH_GROUPS_MAX 40u
+#define WATCH_GROUPS_MAX ROSTER_GROUPS_MAX
 #define WATCH_NOBODY UINT32_MAX
 
 struct watch_group; /* defined in watch.c */
@@ -16,8 +16,10 @@ struct watch_group; /* defined in watch.c */
 struct watch {
     struct world *world;
     struct sim_network *network;
+    struct roster roster;
     uint32_t group_count; /* the most groups seen on a node; 0 before bootstrap */
     uint64_t leader_changes;
+    uint64_t transfers;   /* leaderships that ended while they were seen being handed over */
     bool are_terms_fixed; /* if set, an election fails the run */
     uint64_t snapshots;   /* snapshots that nodes were seen to receive */
     uint64_t segments_released;
@@ -53,13 +55,18 @@ bool watch_is_led(const struct watch *w);
 bool watch_can_commit(const struct watch *w);
 /*
  * Returns true if the machine was never rebuilt, or if since its last rebuild all its replicas have
- * been seen as voters, with the replicas that they replace removed.
+ * been seen in the roles that the map wishes, with the replicas that they replace removed.
  */
 bool watch_is_whole(const struct watch *w, unsigned node);
+/* Returns whether every group could go on committing if this machine died now. */
+bool watch_can_spare(const struct watch *w, unsigned node);
+/* Returns whether all nodes have the newest map, it is true, and their replicas are as it wishes.
+ */
+bool watch_is_placed(const struct watch *w);
 /*
  * Returns whether the cluster has converged: all running nodes have the same log and state in every
- * group, nothing is in flight, no committed entry is missing, all replicas vote, and no log has
- * more than segments_max segments.
+ * group, nothing is in flight, no committed entry is missing, all replicas are placed, and no log
+ * has more than segments_max segments.
  */
 bool watch_is_settled(struct watch *w, uint64_t segments_max);
 /* Prints how the replicas differ, for a failure report. */

@@ -17,7 +17,7 @@ static bool is_well(const struct sim_env *e)
     bool is_slow = e->paused_until_us + SAMPLE_US > now_us || e->clogged_until_us > now_us ||
                    e->slow_disk_until_us > now_us || e->slow_jobs_until_us > now_us;
     /* A node that is short of memory stops reading from its clients. */
-    return e->is_up && !e->env.is_halted && !e->is_stopping && !is_slow &&
+    return sim_env_is_running(e) && e->number > 0 && !e->is_stopping && !is_slow &&
            e->options.buffer_memory == 0 && !node_is_out_of_space(e->node);
 }
 
@@ -32,9 +32,13 @@ bool weather_is_fair_without(const struct weather *w, unsigned ignored)
     const struct sim_network *n = w->network;
     bool is_fair = n->late_until_us + SAMPLE_US < n->world->now_us;
     for (unsigned a = 0; is_fair && a < n->machine_count; a++) {
+        if (n->machines[a]->is_vacant) {
+            continue;
+        }
         is_fair = a == ignored || is_well(n->machines[a]);
         for (unsigned b = 0; is_fair && b < a; b++) {
-            is_fair = a == ignored || b == ignored || is_link_well(n, a, b);
+            is_fair =
+                a == ignored || b == ignored || n->machines[b]->is_vacant || is_link_well(n, a, b);
         }
     }
     return is_fair;

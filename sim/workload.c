@@ -125,6 +125,11 @@ static void on_ended(void *owner)
                 "client %u lost its connection with %zu unanswered",
                 c->index,
                 c->pending_count);
+    const struct sim_env *e = c->workload->network->machines[c->node];
+    if (c->workload->options.is_gentle && c->is_connected && c->boot == e->boot &&
+        !e->is_stopping) {
+        world_fail(e->world, "%s has closed the connection of client %u", e->name, c->index);
+    }
     client_lost(c);
 }
 
@@ -135,18 +140,19 @@ static const struct sim_client_events client_events = {
 };
 
 /*
- * Connects to the same node or a random one. Even a pinned client leaves a node that has refused.
+ * Connects to the same node or a random one. Even a pinned client leaves a node that is away.
  */
 static void client_connect(struct workload_client *c)
 {
     struct sim_network *n = c->workload->network;
     bool is_fixed = c->role == CLIENT_FINAL_READER || c->role == CLIENT_PIPELINER ||
                     c->workload->options.is_pinned;
-    if (!is_fixed || n->machines[c->node]->has_refused) {
+    if (!is_fixed || sim_env_is_away(n->machines[c->node])) {
         c->node = (unsigned)prng_below(&c->prng, n->machine_count);
     }
     c->session = c->workload->session_next++;
     c->is_connected = false;
+    c->boot = n->machines[c->node]->boot;
     c->conn = sim_connect(n,
                           sim_host_of_client(c->index),
                           n->machines[c->node]->addresses[SIM_PORT_CLIENT],

@@ -1,0 +1,98 @@
+/* These plans change the members. All else is cut down, so that thousands of runs take minutes. */
+#include "base/limits.h"
+#include "sim/plan.h"
+
+#define FAULTS_US (12 * SECOND_US)
+#define GENTLE_PER_MILLE 300
+
+static void pick_clients(struct plan *plan, struct prng *p)
+{
+    struct workload_options *w = &plan->workload;
+    w->clients = 3;
+    w->pipeline_max = 1 + w->pipeline_max % 4;
+    w->think_us_max = 500 * MS_US;
+    w->has_order = prng_chance(p, 300);
+    w->pipeliners = prng_chance(p, 150) ? 1 : 0;
+    w->has_scripts = prng_chance(p, 250);
+    plan->deals = (struct deals_options){
+        .clients = 2,
+        .lists = 4,
+        .accounts = 3,
+        .groups = plan->env.groups,
+        .think_us_max = 400 * MS_US,
+    };
+    plan->has_objects = plan->deals.has_real_lists = prng_chance(p, 80);
+    plan->waiters = (struct waiters_options){
+        .is_on = !plan->has_objects && prng_chance(p, 150),
+        .groups = plan->env.groups,
+        .think_us_max = SECOND_US,
+        .dwell_us_max = SECOND_US / 2,
+    };
+}
+
+/* A node that was away returns by the log if missed_bytes is large, and else by a snapshot. */
+static void pick_nodes(struct plan *plan, struct prng *p)
+{
+    static const unsigned founders[] = {1, 1, 3, 3, 3, 3, 4, 5};
+    struct sim_env_options *o = &plan->env;
+    plan_set_founders(plan, founders[prng_below(p, sizeof founders / sizeof founders[0])]);
+    unsigned machines = prng_chance(p, 600) ? 4 : (unsigned)prng_between(p, 5, SIM_NODES_MAX);
+    plan->nodes = machines > plan->founders ? machines : plan->founders;
+    o->groups = prng_chance(p, 500) ? 1 : (uint32_t)prng_between(p, 2, 3);
+    o->down_ms = (uint32_t)prng_between(p, 800, 3000);
+    o->down_out_ms = o->down_ms + (uint32_t)prng_between(p, 200, 4000);
+    o->trailing_bytes = prng_between(p, 1, 8) * KIB;
+    o->payload_bytes = 0;
+    o->missed_bytes = prng_chance(p, 500) ? MIB : KIB;
+    o->election_timeout_ms = o->election_timeout_ms > 0 ? (uint32_t)prng_between(p, 300, 700) : 0;
+    o->start_crash_per_mille /= 2;
+}
+
+static void calm_down(struct plan *plan)
+{
+    memset(plan->faults.weight, 0, sizeof plan->faults.weight);
+    plan->has_faults = false;
+    plan->network.slow_write_per_mille = 0;
+    plan->env.start_crash_per_mille = 0;
+    plan->env.election_timeout_ms = 0;
+    plan->env.request_timeout_ms = 0;
+}
+
+static void pick_scenario(struct plan *plan)
+{
+    calm_down(plan);
+    plan->scenario = plan->kind == PLAN_REJOINS ? SCENARIO_REJOINS : SCENARIO_HEIRS;
+    plan->nodes = plan->kind == PLAN_REJOINS ? 3 : 4;
+    plan_set_founders(plan, plan->nodes);
+    plan->env.groups = plan->deals.groups = 1;
+    plan->env.down_ms = 0;
+    plan->env.down_out_ms = 0;
+    plan->has_objects = plan->deals.has_real_lists = plan->waiters.is_on = false;
+    plan->faults_us = 0;
+}
+
+void plan_pick_members(struct plan *plan, struct prng *p)
+{
+    plan->faults_us = FAULTS_US;
+    plan->admin.is_on = plan->env.may_grow = true;
+    plan->env.buffer_memory = 0;
+    plan->workload.has_tight_memory = false;
+    plan->env.store_write_back_rows += 16;
+    plan->env.snapshot_rate += 100 * KIB;
+    plan->network.tiny_chunk_per_mille /= 8;
+    pick_nodes(plan, p);
+    pick_clients(plan, p);
+    if (plan->kind != PLAN_MEMBERS) {
+        pick_scenario(plan);
+        return;
+    }
+    plan->faults.gap_us_max = prng_between(p, 1500, 5000) * MS_US;
+    plan->admin.gap_us_max = prng_between(p, 500, 2500) * MS_US;
+    plan->admin.may_force = prng_chance(p, 400);
+    if (prng_chance(p, GENTLE_PER_MILLE)) {
+        calm_down(plan);
+        plan->admin.is_gentle = plan->workload.is_gentle = true;
+        plan->admin.may_force = false;
+        plan->workload.timeout_us = 0;
+    }
+}

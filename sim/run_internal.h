@@ -1,0 +1,49 @@
+/* This is the state of a run, shared by its phases (run.c) and its setup (run_seed.c). */
+#ifndef SIM_RUN_INTERNAL_H
+#define SIM_RUN_INTERNAL_H
+
+#include "sim/deals.h"
+#include "sim/failover.h"
+#include "sim/ghosts.h"
+#include "sim/glut.h"
+#include "sim/heavy.h"
+#include "sim/large.h"
+#include "sim/objects.h"
+#include "sim/orphans.h"
+#include "sim/run.h"
+#include "sim/slow_reads.h"
+#include "sim/writers.h"
+
+struct run {
+    struct world world;
+    struct plan plan;
+    struct sim_network network;
+    struct sim_env nodes[SIM_NODES_MAX];
+    struct workload workload;
+    struct watch watch;
+    struct faults faults;
+    struct failover failover;
+    struct glut glut;
+    struct deals deals;
+    struct orphans orphans;
+    struct deaths deaths;
+    struct ghosts ghosts;
+    struct writers writers;
+    struct slow_reads slow_reads;
+    struct large large;
+    struct heavy heavy;
+    struct objects objects;
+    struct waiters waiters;
+    struct admin admin;
+    struct steps steps;
+    struct scenario scenario;
+    struct prng prng;
+    struct buf *report;
+};
+
+/* Takes a run from its first boot to its last comparison of replicas. */
+void run_phases(struct run *r);
+/* Returns whether the event that the plan is meant to cause has happened. */
+bool run_has_purpose(const struct run *r);
+
+#endif

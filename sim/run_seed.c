@@ -1,0 +1,210 @@
+/* This file sets a run up, and collects its results. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "sim/run_internal.h"
+
+#define PURPOSE_OPTIONS 1u
+
+static void on_key_ended(void *owner)
+{
+    faults_key_ended(&((struct run *)owner)->faults);
+}
+
+static void on_deal_sent(void *owner, unsigned node, const uint32_t *groups, unsigned group_count)
+{
+    struct run *r = owner;
+    orphans_sent(&r->orphans, node);
+    faults_deal_sent(&r->faults, node, groups, group_count);
+}
+
+static void on_crashing(void *owner, const struct sim_env *e)
+{
+    deaths_note(&((struct run *)owner)->deaths, e);
+    waiters_note_crash(&((struct run *)owner)->waiters, e);
+    steps_note_crash(&((struct run *)owner)->steps, e);
+}
+
+static void on_turned(void *owner, struct sim_env *e)
+{
+    scenario_turned(&((struct run *)owner)->scenario, e);
+    steps_turned(&((struct run *)owner)->steps, e);
+}
+
+static void run_init(struct run *r, enum plan_kind forced_plan)
+{
+    r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
+    plan_init(&r->plan, r->world.seed, &r->prng, forced_plan);
+    const struct plan *plan = &r->plan;
+    world_trace(&r->world,
+                "plan %s nodes=%u groups=%" PRIu32 " clients=%u",
+                plan_name(plan->kind),
+                plan->nodes,
+                plan->env.groups,
+                plan->workload.clients);
+    sim_network_init(&r->network, &r->world, &plan->network);
+    for (unsigned i = 0; i < plan->nodes; i++) {
+        struct sim_env_options options = plan->env;
+        options.skew_ppm = plan->skew_ppm[i];
+        sim_env_init(&r->nodes[i], &r->network, i, &options);
+        if (i >= plan->founders) {
+            sim_env_vacate(&r->nodes[i], SIM_CRASH_KILL);
+        }
+    }
+    workload_init(&r->workload, &r->network, &plan->workload);
+    r->workload.key_ended = on_key_ended;
+    r->workload.owner = r;
+    watch_init(&r->watch, &r->network);
+    deals_init(&r->deals, &r->workload, &plan->deals);
+    r->deals.sent = on_deal_sent;
+    r->deals.owner = r;
+    unsigned clients = r->workload.client_count + r->deals.dealer_count;
+    faults_init(&r->faults, &r->network, &r->watch, clients, &plan->faults);
+    failover_init(&r->failover, &r->network, &r->watch);
+    glut_init(&r->glut, &r->network);
+    orphans_init(&r->orphans, &r->network, &r->watch, &r->deals);
+    deaths_init(&r->deaths, &r->network);
+    ghosts_init(&r->ghosts, &r->network, &plan->ghosts);
+    writers_init(&r->writers, &r->network, plan->has_writers);
+    slow_reads_init(&r->slow_reads, &r->network);
+    large_init(&r->large, &r->workload, plan->has_large);
+    objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
+    waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
+    heavy_init(&r->heavy, &r->network, plan->env.groups);
+    admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
+    steps_init(&r->steps, &r->admin);
+    scenario_init(&r->scenario, plan->scenario, &r->admin, &r->faults.links);
+    r->network.turned = on_turned;
+    r->network.crashing = on_crashing;
+    r->network.owner = r;
+}
+
+static void run_deinit(struct run *r)
+{
+    admin_deinit(&r->admin);
+    slow_reads_deinit(&r->slow_reads);
+    large_deinit(&r->large);
+    objects_deinit(&r->objects);
+    waiters_deinit(&r->waiters);
+    heavy_deinit(&r->heavy);
+    failover_deinit(&r->failover);
+    glut_deinit(&r->glut);
+    watch_deinit(&r->watch);
+    ghosts_deinit(&r->ghosts);
+    writers_deinit(&r->writers);
+    deals_deinit(&r->deals);
+    workload_deinit(&r->workload);
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        sim_env_deinit(&r->nodes[i]);
+    }
+    sim_network_deinit(&r->network);
+    world_deinit(&r->world);
+}
+
+static void note_contents(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    if (tally_is_contained(&r->deals.pushed)) {
+        out_contains[RUN_LISTS] = true;
+        out_contains[RUN_CONVERTED] = tally_is_contained(&r->objects.converted);
+        out_contains[RUN_REMOVED] = tally_is_contained(&r->objects.removed);
+        out_contains[RUN_RENAMED] = tally_is_contained(&r->objects.renamed);
+        out_contains[RUN_SNAPSHOTTED] = r->watch.has_snapshot_amid_pages;
+    }
+    out_contains[RUN_SETS] = tally_is_contained(&r->deals.on_sets);
+    out_contains[RUN_SORTED_SETS] = tally_is_contained(&r->deals.on_sorted_sets);
+    out_contains[RUN_SORTS] = tally_is_contained(&r->deals.sorts);
+    out_contains[RUN_PAGED_SETS] = tally_is_contained(&r->objects.on_paged_sets);
+    out_contains[RUN_NOTES] = tally_is_contained(&r->deals.notes);
+    out_contains[RUN_TRANSFERS] = tally_is_contained(&r->deals.transfers);
+    out_contains[RUN_LOADED] = tally_is_contained(&r->deals.loaded);
+    bool has_served = out_contains[RUN_SERVED] = tally_is_contained(&r->waiters.handouts.served);
+    out_contains[RUN_VANISHED] = has_served && tally_is_contained(&r->waiters.handouts.vanished);
+    out_contains[RUN_ORDERED] = has_served && tally_is_contained(&r->waiters.lines.ordered);
+    out_contains[RUN_BEREAVED] = has_served && r->waiters.has_lost_leader;
+}
+
+static void note_changes(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    const struct roster *roster = &r->watch.roster;
+    if (tally_is_contained(&r->admin.amid) && roster->created + roster->destroyed > 0) {
+        out_contains[RUN_CHANGES] = true;
+        out_contains[RUN_JOINS] = r->admin.changes.has_joined;
+        out_contains[RUN_DRAINS] = r->admin.changes.has_drained;
+        out_contains[RUN_DEATHS] = r->admin.changes.has_death;
+        out_contains[RUN_REPLACEMENTS] = r->admin.changes.has_replaced;
+        out_contains[RUN_HAND_OVERS] = r->watch.transfers > 0;
+        out_contains[RUN_GENTLE] = r->plan.admin.is_gentle;
+    }
+}
+
+static struct run_result run_result(const struct run *r)
+{
+    struct run_result result = {
+        .is_failed = r->world.is_failed,
+        .kind = r->plan.kind,
+        .nodes = r->plan.nodes,
+        .groups = r->watch.group_count,
+        .virtual_us = r->world.now_us,
+        .events = r->world.events,
+        .operations = r->workload.operations,
+        .refused = r->workload.refused,
+        .unknown = r->workload.unknown,
+        .undecided = r->workload.history.undecided,
+        .faults = faults_count(&r->world),
+        .leader_changes = r->watch.leader_changes,
+        .has_purpose = run_has_purpose(r),
+        .snapshots = r->watch.snapshots,
+        .segments_released = r->watch.segments_released,
+        .segments_max = r->watch.segments_max,
+        .no_space = r->workload.no_space,
+        .reads_when_full = r->workload.reads_when_full,
+        .deletions_when_full = r->workload.deletions_when_full,
+        .failover_us = r->failover.longest_us,
+        .deals = r->deals.done,
+        .deals_changed = r->deals.changed,
+        .deals_failed = r->deals.failed,
+        .deals_appended = r->deals.appended,
+        .deals_sums = r->deals.sums,
+        .orphans = r->orphans.found,
+        .orphans_us = r->orphans.longest_us,
+        .ghosts = r->ghosts.rounds,
+        .slow_reads = r->slow_reads.reads,
+        .slow_reads_write_us = r->slow_reads.longest_us,
+        .large = r->large.done,
+        .large_faults = r->large.faults_last - r->large.faults_first,
+        .followed = r->watch.followed,
+        .followed_faults = r->watch.followed_faults_last - r->watch.followed_faults_first,
+        .heavy = r->heavy.rounds,
+        .heavy_write_us = r->heavy.longest_us,
+        .hash = r->world.trace_hash,
+    };
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        result.boots += r->nodes[i].boot_count;
+    }
+    note_contents(r, result.contains);
+    note_changes(r, result.contains);
+    memcpy(result.step_count, r->steps.count, sizeof result.step_count);
+    memcpy(result.failure, r->world.failure, sizeof result.failure);
+    memcpy(result.death_count, r->deaths.count, sizeof result.death_count);
+    memcpy(result.fault_count, r->world.fault_count, sizeof result.fault_count);
+    return result;
+}
+
+void run_seed(uint64_t seed,
+              enum plan_kind forced_plan,
+              bool is_trace_printed,
+              struct run_result *out_result,
+              struct buf *out_report)
+{
+    struct run r = {.report = out_report};
+    world_init(&r.world, seed, is_trace_printed);
+    run_init(&r, forced_plan);
+    run_phases(&r);
+    if (!r.world.is_failed) {
+        workload_check(&r.workload, out_report);
+        deals_check(&r.deals, out_report);
+        large_check(&r.large, out_report);
+    }
+    *out_result = run_result(&r);
+    run_deinit(&r);
+}
