@@ -151,10 +151,18 @@ static struct lineup line_up(const struct planner *p, struct map_group *group)
     return l;
 }
 
-/* A forced node votes only if the group would otherwise go from two voters to one. */
+/*
+ * A forced node votes only if the group would otherwise go from two voters to one. An unfinished
+ * copy on a node that is absent and unwanted gets no seat: a leaving voter would wait for it for
+ * ever, and keep its own node from taking the seat again.
+ */
 static bool may_vote(const struct planner *p, const struct map_replica *r, uint32_t at)
 {
-    return !node_of(p, r)->is_forced || at < (r->role == MAP_VOTER ? PLANNER_VOTERS_MIN : 1);
+    const struct map_node *node = node_of(p, r);
+    if (r->role == MAP_NONE && node->health != MAP_UP && !planner_wants(node)) {
+        return false;
+    }
+    return !node->is_forced || at < (r->role == MAP_VOTER ? PLANNER_VOTERS_MIN : 1);
 }
 
 /* A replica that is not needed stays until all the chosen voters do vote (MOVE-9). */
