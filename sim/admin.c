@@ -338,7 +338,9 @@ static void fire_tick(void *owner, void *item, uint64_t tag)
     (void)item;
     (void)tag;
     bool is_quiet = orders_are_done(&o->orders) && watch_is_placed(o->watch);
-    tally_add(&o->amid, o->world, is_quiet ? 0 : o->workload->operations - o->operations_seen);
+    if (!is_quiet && !o->is_finishing) {
+        tally_add(&o->amid, o->world, o->workload->operations - o->operations_seen);
+    }
     o->operations_seen = o->workload->operations;
     note_changes(o);
     if (o->is_finishing) {

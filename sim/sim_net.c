@@ -466,7 +466,8 @@ size_t sim_env_open_conns(const struct sim_env *e)
         const struct sim_conn *conn = sim_conn_of(l);
         const struct sim_end *end = &conn->end[1];
         bool is_open = end->env == e && end->socket != NULL && !end->is_closed;
-        count += is_open && conn->port == SIM_PORT_CLIENT ? 1 : 0;
+        /* A guest may have tried this port and lost power, which only a keepalive will show. */
+        count += is_open && conn->port == SIM_PORT_CLIENT && !conn->end[0].is_silent ? 1 : 0;
     }
     return count;
 }
