@@ -1,24 +1,11 @@
 """A cluster of real processes on this machine, for the process tests."""
 
 import binascii
-import socket
 import time
 
 from lib import START_SECONDS, Client, ReplyError, Server, check, free_port, wait_until
 
 SLOTS = 16384
-
-
-def free_port_pair():
-    """A client port whose port 10000 higher is free, too."""
-    while True:
-        port = free_port()
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port + 10000))
-                return port
-            except OSError:
-                continue
 
 
 def crc16(data):
@@ -75,7 +62,7 @@ class Cluster:
         self.groups = groups
         self.more = list(more)
         self.nodes = []
-        self.nodes += [Node(self, i + 1, free_port_pair()) for i in range(count)]
+        self.nodes += [Node(self, i + 1, free_port()) for i in range(count)]
         self.keys = keys_of_all_groups(groups)
 
     def spawn(self):

@@ -39,6 +39,7 @@ M_MMAP_MAX = -4
 PEER_DISTANCE = 10000  # nodes talk at ports so much higher, unless told otherwise
 # Also those 10000 higher, where nodes talk, are below what the kernel gives to clients (32768).
 # Tests that run beside each other have ranges of their own, so that none takes what another chose.
+# All ranges together span less than PEER_DISTANCE, so no node's peer port lies in any of them.
 PORTS = range(*map(int, os.environ.get("DOUGONG_PORTS", "20000 22700").split()))
 
 _libc = ctypes.CDLL(None)
@@ -74,10 +75,12 @@ _ports = itertools.cycle(random.SystemRandom().sample(PORTS, len(PORTS)))
 
 
 def free_port():
+    """Its peer port is free too, as even a node that is alone listens there."""
     for port in itertools.islice(_ports, len(PORTS)):
-        with socket.socket() as probe:
+        with socket.socket() as probe, socket.socket() as peer_probe:
             try:
                 probe.bind(("127.0.0.1", port))
+                peer_probe.bind(("127.0.0.1", port + PEER_DISTANCE))
                 return port
             except OSError:
                 continue

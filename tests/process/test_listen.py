@@ -9,7 +9,6 @@ import socket
 import struct
 import subprocess
 
-from cluster import free_port_pair
 from lib import (
     BINARY,
     Client,
@@ -18,6 +17,7 @@ from lib import (
     check,
     check_eq,
     die_with_parent,
+    free_port,
     run,
     temp_dir,
 )
@@ -95,7 +95,7 @@ def check_listens(host: str, port: int, shown: str) -> None:
 
 def test_a_node_listens_at_all_its_addresses() -> None:
     need_ipv6()
-    other = free_port_pair()
+    other = free_port()
     for is_list in (False, True):
         server = Server()
         more = [f"[::1]:{server.port}", f"127.0.0.2:{other}"]
@@ -120,7 +120,7 @@ def test_a_node_listens_at_all_its_addresses() -> None:
 
 
 def test_an_address_that_cannot_be_had_is_named() -> None:
-    free, taken = free_port_pair(), free_port_pair()
+    free, taken = free_port(), free_port()
     with socket.create_server(("127.0.0.1", taken)):
         status, line = refusal("--listen", f"127.0.0.1:{free}", "--listen", f"127.0.0.1:{taken}")
     check_eq(status, 1, "exit status")
@@ -128,7 +128,7 @@ def test_an_address_that_cannot_be_had_is_named() -> None:
 
 
 def test_the_number_of_addresses_has_a_limit() -> None:
-    port = free_port_pair()
+    port = free_port()
     addresses = [f"127.0.0.{i + 1}:{port}" for i in range(LISTEN_MAX + 1)]
     server = Server()
     server.node_options = ["--listen", ",".join(addresses[: LISTEN_MAX - 1])]
