@@ -374,6 +374,11 @@ static enum status check_cluster(const struct options *o, struct error *error)
 
 enum status options_check_founder(const struct options *o, struct error *error)
 {
+    if (o->join.count > 0 && (o->cluster != NULL || o->groups != 0)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "a node that joins founds nothing; leave out --cluster and --groups");
+    }
     for (const char *at = o->cluster; at != NULL; at = at[0] != '\0' ? at + 1 : NULL) {
         size_t size = strcspn(at, ",");
         if (bytes_equal_text(bytes_of(at, size), o->peer_listen)) {

@@ -108,7 +108,10 @@ MUST_CHECK enum status options_parse(int arg_count,
                                      char **args,
                                      struct options *out_options,
                                      struct error *error);
-/* Returns INVALID if --cluster lacks this node. Only a node that has moved may start like that. */
+/*
+ * Returns INVALID if --cluster lacks this node, or if it is to found a cluster and to join one.
+ * Only a node that has moved may start like that.
+ */
 MUST_CHECK enum status options_check_founder(const struct options *o, struct error *error);
 MUST_CHECK enum status options_parse_rebuild(int arg_count,
                                              char **args,

@@ -8,9 +8,9 @@ import tempfile
 from typing import Any, Callable
 
 from history import History
-from lib import Client, check, check_eq, die_with_parent, run, wait_until
+from lib import Client, check, check_eq, die_with_parent, free_port, run, wait_until
 from load import info
-from members import SETTLE_SECONDS, Facts, Member, Members, Stock, check_says
+from members import HALTED, SETTLE_SECONDS, Facts, Member, Members, Stock, check_says
 
 WATCHDOG_SECONDS = 280
 KIB = 1 << 10
@@ -174,6 +174,28 @@ def test_a_node_waits_for_a_seed_that_is_dead() -> None:
     first.start()
     guest.wait_said("joined node=2")
     cluster.wait_ready()
+
+
+def test_joins_that_are_refused() -> None:
+    cluster, other = Members(3).start(), Members(1).start()
+    seed, used = cluster.nodes[0].peer(), other.nodes[0]
+    check_eq((used.call("SET", "key", "own"), used.stop()), ("OK", 0), "SET, and exit status")
+    used.origin = ["--join", seed]
+    used.check_refuses("--join needs an empty one")
+    used.origin = []
+    check_eq(used.start().call("GET", "key"), b"own", "what the directory had")
+    for words, text, status in [
+        (["--cluster", seed], "leave out --cluster", 2),
+        (["--groups", "2"], "leave out --cluster and --groups", 2),
+        (["--peer", f"0.0.0.0:{free_port()}", "--insecure"], "one address of this machine", 2),
+        (["--join", "nowhere"], "HOST:PORT", 2),
+        (["--down-out", "soon"], "say a number with s, m or h", 2),
+        (["--store", "mem"], "--store mem", HALTED),
+    ]:
+        guest = Member(0, words)
+        guest.origin = ["--join", seed]
+        guest.check_refuses(text, status)
+    check_eq(len(cluster.nodes[0].table("NODES")), 3, "nodes")
 
 
 def test_orders_that_are_refused() -> None:
