@@ -61,6 +61,34 @@ def test_a_drained_node_serves_without_copies() -> None:
     history.finish()
 
 
+def test_the_transaction_of_a_removed_node_is_ended() -> None:
+    """It stays open for as long as its second group, on nodes 3 to 5, has no majority."""
+    cluster = Members(5, groups=2, more=["--request-timeout", "60000"]).start()
+    gateway, witness, paused = cluster.join(), cluster.nodes[1], cluster.nodes[3:5]
+    cluster.wait_healthy()
+    keys = cluster.keys_named("open")
+
+    def gateways() -> list[str]:
+        return [row["gateway"] for n in cluster.nodes[1:3] for row in n.table("TRANSACTIONS")]
+
+    for node in paused:
+        node.kill()
+    with gateway.client() as client:
+        client.send(client.encode("MSET", keys[0], 1, keys[1], 1))
+        wait_for(lambda: gateways() == ["connected"], "one group has voted")
+        gateway.kill()
+    wait_for(lambda: gateways() == ["absent"], "the gateway is absent")
+    witness.verb("remove", gateway.number, "--no-wait")
+    wait_for(lambda: gateways() == ["gone"], "the gateway is gone")
+    check_eq(witness.about(gateway)["state"], "closing", "its state")
+    check_says(witness.status()["healing"], "node 6 is being removed")
+    for node in paused:
+        node.start()
+    cluster.wait_healthy()
+    check_eq((witness.about(gateway)["state"], gateways()), ("gone", []), "in the end")
+    check(witness.call("MGET", *keys) in ([None, None], [b"1", b"1"]), "half of it was done")
+
+
 # ---- what is shown -------------------------------------------------------------------------------
 
 
@@ -76,6 +104,15 @@ def test_four_and_five_founders_have_one_group() -> None:
                 check_eq(standby.call("GET", "key"), b"%d" % number, "GET at a standby")
             check(info(standby)["reads_followed"] - before > 25, "it forwards its reads")
         check_eq(cluster.stop_all(), [0] * count, "exit status")
+
+
+def test_a_node_without_copies_and_clients_knows_the_leaders() -> None:
+    cluster = Members(5).start()
+    sixth, dead = cluster.join(), cluster.leader()
+    cluster.wait_healthy()
+    check_eq(sixth.about(sixth)["replicas"], 0, "its replicas")
+    dead.kill()
+    wait_for(lambda: sixth.table("GROUPS")[1]["leader"] not in (None, dead.number), "a new leader")
 
 
 def test_moves_show_the_progress_of_a_copy() -> None:
