@@ -73,13 +73,21 @@ void node_map_load(struct node *node)
     update_peers(node);
 }
 
-/* Nodes that are down do not count, or a cluster that has healed could still not publish. */
+/*
+ * Nodes that are down do not count, or a cluster that has healed could still not publish. Nor do
+ * those that are still joining, or a node that was alone would lose its majority by admitting one.
+ */
+static bool is_counted(const struct map *map, uint32_t number)
+{
+    const struct map_replica *r = map_replica(map, NODE_GROUP_METADATA, number);
+    return map_has_node(map, number) && map_node(map, number)->health == MAP_UP &&
+           (r == NULL || r->role != MAP_NONE);
+}
+
 void node_map_count_nodes(struct node *node)
 {
     for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        pubsub_count_node(node->pubsub,
-                          n,
-                          map_has_node(node->map, n) && map_node(node->map, n)->health == MAP_UP);
+        pubsub_count_node(node->pubsub, n, is_counted(node->map, n));
     }
 }
 

@@ -3,6 +3,7 @@
 
 import re
 import signal
+import socket
 import subprocess
 import tempfile
 from typing import Any, Callable
@@ -211,6 +212,17 @@ def test_a_node_waits_for_a_seed_that_is_dead() -> None:
     first.start()
     guest.wait_said("joined node=2")
     cluster.wait_ready()
+
+
+def test_a_node_that_dies_while_it_joins_harms_nobody() -> None:
+    """Its port for clients is taken, which it finds out only once it is admitted."""
+    cluster = Members(1, more=["--request-timeout", "2000"]).start()
+    first, guest = cluster.nodes[0], cluster.guest(cluster.nodes[0].peer())
+    with socket.create_server(("127.0.0.1", guest.port)):
+        guest.check_refuses(guest.address(), HALTED)
+    check_eq((first.call("SET", "key", 1), first.call("PUBLISH", "news", 1)), ("OK", 0), "replies")
+    cluster.remove(guest)
+    cluster.wait_healthy()
 
 
 def test_joins_that_are_refused() -> None:
