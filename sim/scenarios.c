@@ -12,6 +12,7 @@
 #define HEIRS 4u
 /* By then the heir's connections have ended, and with them the votes that it first asked for. */
 #define CUT_US ((PEER_SILENCE_MS + 2 * PEER_KEEPALIVE_MS) * MS_US)
+#define NEWS_US_MAX (600 * MS_US)
 #define RETURN_US (3 * SECOND_US)
 #define HAND_OVER_US (5 * SECOND_US)
 
@@ -108,6 +109,15 @@ static void each_link(struct scenario *s,
     }
 }
 
+/* What the heir hears comes late, or it would learn the map and be gone before it campaigns. */
+static void delay_news(struct scenario *s, uint64_t us_max)
+{
+    struct sim_network *n = s->admin->network;
+    for (unsigned i = 0; i < n->machine_count; i++) {
+        n->links[i][s->member->index].delay_us_max = us_max;
+    }
+}
+
 /* The heir is the first to raise its term, and nobody has heard of that yet. */
 void scenario_turned(struct scenario *s, struct sim_env *e)
 {
@@ -129,6 +139,7 @@ static void watch_return(struct scenario *s)
     if (leader_of(s, GROUP) != s->leader || group_at(s->leader).term != s->term) {
         world_fail(s->admin->world, "%s has come back and deposed the leader", s->member->name);
     } else if (has_lasted(s, RETURN_US) && is_whole(s)) {
+        delay_news(s, 0);
         orders_wish(&s->admin->orders, s->member->number, MAP_MEMBER, false);
         s->rounds++;
         enter(s, SCENARIO_WHOLE);
@@ -154,6 +165,7 @@ static void tick_heirs(struct scenario *s)
                watch_is_led(s->admin->watch)) {
         world_trace(s->admin->world, "%s is reconnected", s->member->name);
         note_leader(s);
+        delay_news(s, NEWS_US_MAX);
         each_link(s, sim_network_uncut);
         enter(s, SCENARIO_RETURNING);
     } else if (s->phase == SCENARIO_RETURNING) {
