@@ -11,20 +11,16 @@ build/bench-results.
 import argparse
 import resource
 import selectors
-import shutil
 import socket
 import statistics
 import struct
-import subprocess
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 from goals import VALUE, AnyCell, Client, Goal, Load, Loaded, request
 from large_objects import Report, compare, running
-from lib import FOLDER, RESULTS, RUN_SECONDS_MAX, Dougong, Figures, Server, System
-from lib import add_run_options, machine_lines, now_text
+from lib import FOLDER, RUN_SECONDS_MAX, Dougong, Figures, Server, System, run_bench
 from run import Redis
 
 WAITERS = 1000
@@ -213,24 +209,5 @@ def measure(options: argparse.Namespace) -> list[str]:
     return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    add_run_options(parser)
-    options = parser.parse_args()
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    try:
-        title = f"# Blocking pops, figures of {now_text()}"
-        lines = [title, "", *machine_lines(), *measure(options)]
-    except (RuntimeError, OSError, subprocess.SubprocessError) as error:
-        sys.exit(f"bench: {error}")
-    finally:
-        shutil.rmtree(FOLDER, ignore_errors=True)
-    text = "\n".join([*lines, ""])
-    print(text)
-    if not options.only:
-        RESULTS.mkdir(parents=True, exist_ok=True)
-        (RESULTS / "blocking.md").write_text(text)
-
-
 if __name__ == "__main__":
-    main()
+    run_bench("Blocking pops", "blocking", __doc__, measure)

@@ -3,6 +3,7 @@
 DOUGONG names another binary than build/dougong; BENCH_FOLDER another place for all data.
 """
 
+import argparse
 import csv
 import ctypes
 import datetime
@@ -18,7 +19,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from typing import NamedTuple
+from typing import Callable, NamedTuple, Optional
 
 ROOT = Path(__file__).resolve().parent.parent
 # Two runs at a time must not meet.
@@ -472,3 +473,24 @@ def table(title, results, cells, kinds):
         texts += [f"{row[name].cpu_us:.1f}" if row[name] else "–" for name in names]
         lines.append(f"| {cell.name} | " + " | ".join(texts) + " |")
     return lines
+
+
+def run_bench(
+    title: str, name: str, about: Optional[str], measure: Callable[[argparse.Namespace], list[str]]
+) -> None:
+    """Is the main function of a benchmark. A complete run is saved as RESULTS/name.md."""
+    parser = argparse.ArgumentParser(description=(about or "").splitlines()[0])
+    add_run_options(parser)
+    options = parser.parse_args()
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    try:
+        lines = [f"# {title}, figures of {now_text()}", "", *machine_lines(), *measure(options)]
+    except (RuntimeError, OSError, subprocess.SubprocessError) as error:
+        sys.exit(f"bench: {error}")
+    finally:
+        shutil.rmtree(FOLDER, ignore_errors=True)
+    text = "\n".join([*lines, ""])
+    print(text)
+    if not options.only:
+        RESULTS.mkdir(parents=True, exist_ok=True)
+        (RESULTS / f"{name}.md").write_text(text)

@@ -9,10 +9,8 @@ for byte. The last lines name what is missed. A whole run is saved in build/benc
 
 import argparse
 import resource
-import shutil
 import socket
 import struct
-import subprocess
 import sys
 import time
 from concurrent.futures import Future, ThreadPoolExecutor, wait
@@ -20,8 +18,7 @@ from contextlib import ExitStack
 
 from goals import VALUE, AnyCell, Client, Goal, Load, Loaded, request
 from large_objects import compare, running
-from lib import FOLDER, RESULTS, RUN_SECONDS_MAX, Dougong, Figures, System
-from lib import add_run_options, machine_lines, now_text
+from lib import FOLDER, RUN_SECONDS_MAX, Dougong, Figures, System, run_bench
 from run import Redis
 
 REQUIRED = 0.5
@@ -106,23 +103,5 @@ def measure(options: argparse.Namespace) -> list[str]:
     return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    add_run_options(parser)
-    options = parser.parse_args()
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    try:
-        lines = [f"# Pub/sub, figures of {now_text()}", "", *machine_lines(), *measure(options)]
-    except (RuntimeError, OSError, subprocess.SubprocessError) as error:
-        sys.exit(f"bench: {error}")
-    finally:
-        shutil.rmtree(FOLDER, ignore_errors=True)
-    text = "\n".join([*lines, ""])
-    print(text)
-    if not options.only:
-        RESULTS.mkdir(parents=True, exist_ok=True)
-        (RESULTS / "pubsub.md").write_text(text)
-
-
 if __name__ == "__main__":
-    main()
+    run_bench("Pub/sub", "pubsub", __doc__, measure)

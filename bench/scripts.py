@@ -9,16 +9,12 @@ active. The last lines name what is missed. A whole run is saved in build/bench-
 
 import argparse
 import hashlib
-import shutil
 import struct
-import subprocess
-import sys
 from collections.abc import Iterable
 
 from goals import AnyCell, Client, Goal, Load, Loaded, request
 from large_objects import compare, converse, fill, integer, running
-from lib import FOLDER, RESULTS, Dougong, Figures
-from lib import add_run_options, machine_lines, now_text
+from lib import FOLDER, Dougong, Figures, run_bench
 from run import Redis
 
 REQUIRED = 0.6
@@ -120,23 +116,5 @@ def measure(options: argparse.Namespace) -> list[str]:
     return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    add_run_options(parser)
-    options = parser.parse_args()
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    try:
-        lines = [f"# Scripts, figures of {now_text()}", "", *machine_lines(), *measure(options)]
-    except (RuntimeError, OSError, subprocess.SubprocessError) as error:
-        sys.exit(f"bench: {error}")
-    finally:
-        shutil.rmtree(FOLDER, ignore_errors=True)
-    text = "\n".join([*lines, ""])
-    print(text)
-    if not options.only:
-        RESULTS.mkdir(parents=True, exist_ok=True)
-        (RESULTS / "scripts.md").write_text(text)
-
-
 if __name__ == "__main__":
-    main()
+    run_bench("Scripts", "scripts", __doc__, measure)
