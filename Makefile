@@ -117,6 +117,7 @@ bench: setup-bench build
 	@bench/run scripts
 	@bench/run pubsub
 	@bench/run blocking
+	@bench/run nodes
 
 fmt: setup-lint
 	@tools/lint --fix

@@ -2,18 +2,20 @@
  * A client that sends prepared bytes and measures: for what redis-benchmark cannot say, and fast
  * enough that the servers are what is measured. On Linux alone.
  *
- *     load PORT CLIENTS TASKS REQUESTS FILE [in-order]
+ *     load PORT CLIENTS TASKS REQUESTS FILE [in-order | RATE]
  *
  * FILE has units: how many bytes and how many replies (u32 each, of this machine), then the bytes.
  * Each of CLIENTS connections has TASKS units under way; as soon as all replies to one have come
  * the next one follows, at random or in the file's order. Prints units per second, and the median
  * and 99th percentile of milliseconds from sending a unit to its last reply. An error in a reply
- * ends it with code 1.
+ * ends it with code 1. With a RATE, so many units a second are due whatever the replies do, each is
+ * timed from when it was due, and SIGTERM ends the run early.
  */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -26,6 +28,7 @@
 
 #define EVENTS 256
 #define READ_BYTES 65536u
+#define SILENCE_NS UINT64_C(20000000000)
 
 struct unit {
     const char *bytes;
@@ -58,6 +61,8 @@ static int epoll;
 static struct unit *units;
 static size_t unit_count;
 static bool is_in_order;
+static double rate; /* units a second, or 0 */
+static volatile sig_atomic_t is_stopped;
 static size_t task_count;
 static uint64_t to_start; /* units */
 static uint64_t done;
@@ -211,7 +216,9 @@ static void take_reply(struct connection *c, uint64_t at_ns)
         times_ms[done++] = (float)(at_ns - t->since_ns) / 1e6f;
         c->first = (c->first + 1) % task_count;
         c->count--;
-        start_task(c, at_ns);
+        if (rate == 0) {
+            start_task(c, at_ns);
+        }
     }
 }
 
@@ -275,25 +282,50 @@ static int compare_times(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
+static void on_signal(int number)
+{
+    (void)number;
+    is_stopped = 1;
+}
+
+/* Starts the units that are due, on each connection in turn. Returns the time until the next. */
+static uint64_t start_due(struct connection *connections, size_t count, uint64_t started_ns)
+{
+    static uint64_t sent;
+    for (; to_start > 0 && connections[sent % count].count < task_count; sent++) {
+        uint64_t due_ns = started_ns + (uint64_t)((double)sent * 1e9 / rate);
+        uint64_t at_ns = now_ns();
+        if (due_ns > at_ns) {
+            return due_ns - at_ns;
+        }
+        start_task(&connections[sent % count], due_ns);
+        flush_out(&connections[sent % count]);
+    }
+    return SILENCE_NS;
+}
+
 static void run(struct connection *connections, size_t count, uint64_t requests)
 {
     struct epoll_event events[EVENTS];
     uint64_t started_ns = now_ns();
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && rate == 0; i++) {
         for (size_t t = 0; t < task_count; t++) {
             start_task(&connections[i], started_ns);
         }
         flush_out(&connections[i]);
     }
-    while (done < requests) {
-        int ready = epoll_wait(epoll, events, EVENTS, 20000);
-        if (ready == 0 || (ready < 0 && errno != EINTR)) {
+    while (done < requests && !(is_stopped && done > 0)) {
+        uint64_t wait_ns = rate > 0 ? start_due(connections, count, started_ns) : SILENCE_NS;
+        struct timespec wait = {(time_t)(wait_ns / 1000000000u), (long)(wait_ns % 1000000000u)};
+        int ready = epoll_pwait2(epoll, events, EVENTS, &wait, NULL);
+        if ((ready == 0 && wait_ns == SILENCE_NS) || (ready < 0 && errno != EINTR)) {
             fail("no reply for 20 s");
         }
         for (int i = 0; i < ready; i++) {
             on_event(events[i].data.ptr, events[i].events);
         }
     }
+    requests = done;
     double seconds = (double)(now_ns() - started_ns) / 1e9;
     qsort(times_ms, requests, sizeof *times_ms, compare_times);
     printf("%.1f %.4f %.4f\n",
@@ -305,8 +337,12 @@ static void run(struct connection *connections, size_t count, uint64_t requests)
 int main(int argc, char **argv)
 {
     is_in_order = argc == 7 && strcmp(argv[6], "in-order") == 0;
-    if (argc != 6 && !is_in_order) {
-        fail("PORT CLIENTS TASKS REQUESTS FILE [in-order]");
+    rate = argc == 7 ? strtod(argv[6], NULL) : 0;
+    if (argc != 6 && !is_in_order && rate <= 0) {
+        fail("PORT CLIENTS TASKS REQUESTS FILE [in-order | RATE]");
+    }
+    if (rate > 0) {
+        (void)signal(SIGTERM, on_signal);
     }
     size_t count = strtoul(argv[2], NULL, 10);
     task_count = strtoul(argv[3], NULL, 10);

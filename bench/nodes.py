@@ -1,0 +1,166 @@
+#!/usr/bin/env python3
+"""A fourth node joins under load, and five nodes share the reads of one group.
+
+    bench/run nodes [--seconds 4] [--repeats 3] [--only join | reads]
+
+The last lines name what is missed. A whole run is saved in build/bench-results.
+"""
+
+import argparse
+import base64
+import contextlib
+import json
+import os
+import statistics
+import subprocess
+import time
+from typing import Iterator
+
+from goals import Client, Load, request, write_units
+from large_objects import Report, converse
+from lib import BINARY, RUN_SECONDS_MAX, Cell, Dougong, Figures, Server
+from lib import calibrate, die_with_parent, free_port, output_of, run_bench
+
+DATA_BYTES = 1 << 30
+VALUE_BYTES = 1024
+JOIN_SECONDS_MAX = 600
+CLIENTS = 50
+# A connection of the paced client may have so many requests under way.
+PACED_TASKS = 1000
+P99_TIMES_MAX = 2.0
+P99_MS_ALLOWED = 10.0
+READS_TIMES_MIN = 1.4
+PEAK = Load("SET, 50 clients", "set", CLIENTS, 1)
+FILL = Cell("SET", "set", CLIENTS, 16, False)
+READS = [
+    Cell("GET, 60 clients", "get", 60, 1, True),
+    Cell("GET, 60 clients, pipeline 16", "get", 60, 16, True),
+]
+
+
+def wait_healthy(system: Dougong, nodes: int, seconds: float) -> None:
+    end, address = time.monotonic() + seconds, f"127.0.0.1:{system.servers[0].port}"
+    while time.monotonic() < end:
+        status = json.loads(output_of(BINARY, "status", "--json", "--connect", address))
+        if status["healthy"] and status["nodes"] == nodes:
+            return
+        system.check_alive()
+        time.sleep(0.2)
+    raise RuntimeError(f"{nodes} nodes are not healthy after {seconds} s")
+
+
+@contextlib.contextmanager
+def cluster(nodes: int) -> Iterator[Dougong]:
+    system = Dougong(nodes)
+    try:
+        system.start()
+        system.wait_ready()
+        wait_healthy(system, nodes, RUN_SECONDS_MAX)
+        system.find_leader()
+        yield system
+    finally:
+        system.stop()
+
+
+def fill(system: Dougong) -> None:
+    """The values are random text, so that the store cannot make much less of them."""
+    values = (base64.b64encode(os.urandom(VALUE_BYTES * 3 // 4)).decode() for _ in iter(int, 1))
+    keys = range(DATA_BYTES // VALUE_BYTES)
+    converse(system, ((request("SET", k, v), b"+OK\r\n") for k, v in zip(keys, values)), 256)
+
+
+@contextlib.contextmanager
+def paced(client: Client, system: Dougong, rate: float, out: list[Figures]) -> Iterator[None]:
+    """Sends SETs at this rate while the block runs, and then adds their figures to `out`."""
+    counts = [system.servers[0].port, CLIENTS, PACED_TASKS, int(rate * JOIN_SECONDS_MAX)]
+    words = [str(word) for word in (client.program, *counts, write_units("set"), rate)]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, preexec_fn=die_with_parent) as load:
+        try:
+            yield
+        finally:
+            load.terminate()
+        said, _ = load.communicate()
+    if load.returncode != 0:
+        raise RuntimeError("the load has failed")
+    out.append(Figures(*map(float, said.split())))
+
+
+def add_node(system: Dougong) -> None:
+    port, seed = free_port(), system.values("NODES", ["peer"])[0][0]
+    argv = [BINARY, "server", "--data", str(system.folder / "joined"), "--join", seed]
+    argv += ["--listen", f"127.0.0.1:{port}", "--peer", f"127.0.0.1:{free_port()}"]
+    system.servers.append(Server("joined", port, argv))
+
+
+def join(options: argparse.Namespace) -> Report:
+    client, runs = Client(options.seconds), list[Figures]()
+    with cluster(3) as system:
+        fill(system)
+        system.find_leader()
+        requests = int(client.measure(system, PEAK, 10000).rate * options.seconds)
+        peak = statistics.median(
+            client.measure(system, PEAK, requests).rate for _ in range(options.repeats)
+        )
+        with paced(client, system, peak / 4, runs):
+            time.sleep(options.seconds * options.repeats)
+        with paced(client, system, peak / 4, runs):
+            started = time.monotonic()
+            add_node(system)
+            wait_healthy(system, 4, JOIN_SECONDS_MAX)
+            seconds = time.monotonic() - started
+    normal, joining = runs
+    allowed = max(P99_TIMES_MAX * normal.p99, P99_MS_ALLOWED)
+    lines = [
+        "",
+        f"A fourth node took 1 GiB in {seconds:.1f} s, {DATA_BYTES / seconds / 1e6:.0f} MB/s, "
+        f"at a quarter of {peak:,.0f} SET/s.",
+        "",
+        "| | SET/s | p50 ms | p99 ms |",
+        "|---|---:|---:|---:|",
+        f"| before | {normal.rate:,.0f} | {normal.p50:.2f} | {normal.p99:.2f} |",
+        f"| while it joins | {joining.rate:,.0f} | {joining.p50:.2f} | {joining.p99:.2f} |",
+        f"| required | | | ≤ {allowed:.2f} |",
+    ]
+    is_met = joining.p99 <= allowed
+    return lines, [] if is_met else [f"- p99 during a join: {joining.p99:.2f} ms"]
+
+
+def per_busiest_second(system: Dougong, cell: Cell, requests: int) -> float:
+    before = [server.cpu_seconds() for server in system.servers]
+    system.measure(cell, requests)
+    return requests / max(s.cpu_seconds() - cpu for s, cpu in zip(system.servers, before))
+
+
+def reads(options: argparse.Namespace) -> Report:
+    lines = [
+        "",
+        "| GETs per CPU second of the busiest node | 3 nodes | 5 nodes | ratio | required |",
+        "|---|---:|---:|---:|---:|",
+    ]
+    missed = []
+    with cluster(3) as three, cluster(5) as five:
+        for system in (three, five):
+            system.measure(FILL, 500000)
+        for cell in READS:
+            requests = calibrate(three, cell, options.seconds)
+            rounds = [
+                [per_busiest_second(system, cell, requests) for system in (three, five)]
+                for _ in range(options.repeats)
+            ]
+            of_three, of_five = map(statistics.median, zip(*rounds))
+            ratio = of_five / of_three
+            figures = f"{of_three:,.0f} | {of_five:,.0f} | {ratio:.2f} | ≥ {READS_TIMES_MIN}"
+            lines.append(f"| {cell.name} | {figures} |")
+            missed += [f"- {cell.name}: {ratio:.2f}"] if ratio < READS_TIMES_MIN else []
+    return lines, missed
+
+
+def measure(options: argparse.Namespace) -> list[str]:
+    reports = [part(options) for part in (join, reads) if options.only in part.__name__]
+    lines = [line for shown, _ in reports for line in shown]
+    missed = [line for _, more in reports for line in more]
+    return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
+
+
+if __name__ == "__main__":
+    run_bench("Nodes", "nodes", __doc__, measure)
