@@ -53,7 +53,7 @@ static void report_nodes(struct node *node)
     struct keeper *k = &node->keeper;
     uint32_t self = node->identity.number;
     if (!map_is_same_profile(&map_node(node->map, self)->profile, &node->profile)) {
-        map_announce(draft(node), self, &node->profile);
+        map_node(draft(node), self)->profile = node->profile;
     }
     for (; k->applicant_count > 0; k->applicant_count--) {
         const struct map_profile *profile = &k->applicants[k->applicant_count - 1];

@@ -37,18 +37,13 @@ uint32_t map_join(struct map *map, const struct map_profile *profile)
         tenancy = map_node(map, number)->tenancy + 1;
     }
     *map_node(map, number) = (struct map_node){.tenancy = tenancy};
-    map_announce(map, number, profile);
-    return number;
-}
-
-void map_announce(struct map *map, uint32_t number, const struct map_profile *profile)
-{
     for (uint32_t n = 1; n <= map->node_count; n++) {
         if (map_has_node(map, n) && strcmp(map_node(map, n)->profile.peer, profile->peer) == 0) {
             map_set_word(map_node(map, n)->profile.peer, "");
         }
     }
     map_node(map, number)->profile = *profile;
+    return number;
 }
 
 void map_forget_replica(struct map_group *group, struct map_replica *replica)

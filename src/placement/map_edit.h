@@ -9,10 +9,11 @@
 
 /* Returns the number that the next node would get, or 0 if the cluster has no room for it. */
 uint32_t map_free_number(const struct map *map);
-/* Adds a node unless its id is in the map. Returns its number, or 0 as map_free_number does. */
+/*
+ * Adds a node unless its id is in the map. Returns its number, or 0 as map_free_number does. A node
+ * that had this peer address is no longer dialled there.
+ */
 uint32_t map_join(struct map *map, const struct map_profile *profile);
-/* Sets a node's profile. Any other node that had this peer address is no longer dialled there. */
-void map_announce(struct map *map, uint32_t number, const struct map_profile *profile);
 
 /* These three return INVALID, with a sentence for the operator, if they change nothing. */
 MUST_CHECK enum status map_drain(struct map *map,
