@@ -574,7 +574,7 @@ static bool reads_keys(const struct router_task *t)
 static bool can_follow(const struct router_batch *b)
 {
     const struct shard *shard = b->route->where->shard;
-    if (b->is_for_leader || shard == NULL || !reads_keys(task_of(b->tasks.next)) ||
+    if (b->is_for_leader || !hears_of_leaders(b->route) || !reads_keys(task_of(b->tasks.next)) ||
         !shard_can_follow(shard)) {
         return false;
     }
