@@ -172,7 +172,7 @@ static void retire(struct node *node, uint32_t number)
     uint32_t staged =
         node->snapshots != NULL ? snapshots_remove(node->snapshots, (uint16_t)number) : 0;
     uint32_t current = replica_generation(group->replica);
-    seat->generation_last = staged > current ? staged : current;
+    seat->generation_end = (staged > current ? staged : current) + 1;
     if (node->waits != NULL && number != NODE_GROUP_METADATA) {
         waits_set_term(node->waits, number, 0);
     }
@@ -214,7 +214,7 @@ static void begin(struct node *node, uint32_t number, uint32_t placed)
         }
         return;
     }
-    uint32_t generation = node->seats[number].generation_last + 1;
+    uint32_t generation = node->seats[number].generation_end;
     create_group(node, (uint16_t)number, placed);
     shard_begin(node->groups[number].shard, generation);
     replica_begin(node->groups[number].replica, generation);
@@ -234,6 +234,7 @@ void node_update_replicas(struct node *node)
         const struct replica *r = node->groups[g].replica;
         if (r != NULL && (own == NULL || own->placed != replica_placed(replica_id(r)))) {
             retire(node, g);
+            node->reclaim.has_retired = true;
             env_log(node->env, ENV_LEVEL_INFO, "replica dropped group=%" PRIu32, g);
         }
         if (free_retired(node, g) && node->groups[g].replica == NULL && own != NULL &&

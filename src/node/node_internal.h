@@ -125,6 +125,7 @@ enum reclaim_state {
 struct reclaim {
     enum reclaim_state state;
     bool is_unknown;        /* Removed pages, or rows deleted before this start, may take space. */
+    bool has_retired;       /* A replica has been dropped since reclaiming last began. */
     bool is_full;           /* The disk was full at the last check. */
     uint64_t looks_alike;   /* checks since is_full changed or compacting began */
     uint64_t looks;         /* disk_watch.looks as last seen */
@@ -163,7 +164,7 @@ struct seat {
     uint64_t leads_since_ms; /* when it began to lead or last tried to hand over; 0 if it follows */
     uint64_t round;          /* read round that proves its leadership for a report to the map */
     uint64_t round_term;     /* 0 if no round was asked for since the group's row changed */
-    uint32_t generation_last;    /* the highest that replicas of this process have left behind */
+    uint32_t generation_end; /* Replicas that this process has retired had lower ones. */
     struct router_group retired; /* the replica that was here, while workers still use it */
 };
 

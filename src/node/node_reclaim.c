@@ -8,9 +8,11 @@
  *
  * Further deletions lead from COMPACTING back to SYNCING, as a compaction may fit only with them.
  * A write or sync of the store that finds no space leads to SYNCING, too, even if the disk watch
- * has seen nothing, because the engine then pauses its compactions until it is asked for them.
+ * has seen nothing, because the engine then pauses its compactions until it is asked for them. So
+ * does a replica that has moved away, because a drained node gets no writes at all.
  */
 #include "base/assert.h"
+#include "data/row.h"
 #include "node/node_internal.h"
 
 /* Reclaiming less than 1/DELETED_PART of the reserve would leave the disk full anyway. */
@@ -47,12 +49,26 @@ static bool was_enough_deleted(const struct node *node)
            node->stats.bytes_deleted - r->bytes_deleted > node->disk.reserve / DELETED_PART;
 }
 
+static void append_retired_rows(uint16_t group, uint32_t generation_end, struct buf *drops)
+{
+    struct buf from;
+    struct buf to;
+    buf_init(&from, ROW_GENERATION_BYTES);
+    buf_init(&to, ROW_GENERATION_BYTES);
+    row_key_append_generation(&from, group, 0);
+    row_key_append_generation(&to, group, generation_end);
+    store_drops_append(drops, buf_bytes(&from), buf_bytes(&to));
+    buf_deinit(&from);
+    buf_deinit(&to);
+}
+
 static void begin(struct node *node)
 {
     struct reclaim *r = &node->reclaim;
     reached("node: room of what was deleted is wanted back");
     r->state = RECLAIM_SYNCING;
     r->is_unknown = false;
+    r->has_retired = false;
     r->bytes_deleted = node->stats.bytes_deleted;
     r->databases_flushed = node->stats.databases_flushed;
     /* A running sync does not count, as it may have begun before the last deletion. */
@@ -62,6 +78,9 @@ static void begin(struct node *node)
     for (uint32_t g = 0; g < node_groups(node); g++) {
         if (node->groups[g].shard != NULL) {
             shard_flushed_rows(node->groups[g].shard, &r->drops);
+        }
+        if (node->seats[g].generation_end > 0) {
+            append_retired_rows((uint16_t)g, node->seats[g].generation_end, &r->drops);
         }
     }
 }
@@ -89,7 +108,8 @@ void node_reclaim(struct node *node)
     r->looks_alike = is_full == r->is_full ? r->looks_alike + 1 : 0;
     r->is_full = is_full;
     mind_removed_pages(node);
-    if (r->state != RECLAIM_SYNCING && r->refusals != node->store.stats.refusals) {
+    if (r->state != RECLAIM_SYNCING &&
+        (r->refusals != node->store.stats.refusals || r->has_retired)) {
         begin(node);
     }
     switch (r->state) {
