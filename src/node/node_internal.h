@@ -308,7 +308,7 @@ uint32_t node_first_slot(uint32_t groups, uint32_t group);
 /* node_map.c: the newest map, and how it spreads. */
 /* These numbers follow the kind in a MESSAGE_MAP, so only append to them. */
 enum map_message {
-    MAP_MESSAGE_EPOCH = 1, /* with the progress of incoming snapshots */
+    MAP_MESSAGE_EPOCH = 1, /* with the groups led, and the progress of incoming snapshots */
     MAP_MESSAGE_ASK = 2,
     MAP_MESSAGE_MAP = 3,
     MAP_MESSAGE_JOIN = 4,

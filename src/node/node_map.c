@@ -12,9 +12,15 @@
 
 /* A node asks for a map at most this often, so that it does not get one from every other. */
 #define ASK_AGAIN_US (100u * 1000u)
-#define EPOCH_BYTES 4u
 /* The figures of a snapshot stay below this, so that computing with them cannot overflow. */
 #define FIGURE_MASK (((uint64_t)1 << 48) - 1)
+
+/* These are followed by the numbers of the groups, two bytes each, and then by the progress. */
+enum epoch_field {
+    AT_EPOCH = 0,
+    AT_LED_COUNT = 4,
+    EPOCH_BYTES = 6,
+};
 
 enum progress_field {
     AT_GROUP = 0,
@@ -170,6 +176,22 @@ void node_map_message_start(struct buf *out, enum map_message type)
     buf_append(out, head, sizeof head);
 }
 
+static void append_epoch(const struct node *node, struct buf *out)
+{
+    size_t at = out->size;
+    uint16_t count = 0;
+    put_u32_le(buf_reserve(out, EPOCH_BYTES) + AT_EPOCH, node->map->epoch);
+    buf_extend(out, EPOCH_BYTES);
+    for (uint32_t g = 0; g < node_groups(node); g++) {
+        if (node->groups[g].replica != NULL && replica_is_leader(node->groups[g].replica)) {
+            put_u16_le(buf_reserve(out, sizeof count), (uint16_t)g);
+            buf_extend(out, sizeof count);
+            count++;
+        }
+    }
+    put_u16_le(out->data + at + AT_LED_COUNT, count);
+}
+
 static void append_progress(const struct node *node, struct buf *out)
 {
     for (uint32_t g = 0; node->snapshots != NULL && g < node_groups(node); g++) {
@@ -212,8 +234,7 @@ static void send_to(struct node *node, uint32_t number, enum map_message type)
     buf_init(&message, MAP_MESSAGE_HEAD_BYTES + MAP_TEXT_BYTES_MAX);
     node_map_message_start(&message, type);
     if (type == MAP_MESSAGE_EPOCH) {
-        put_u32_le(buf_reserve(&message, EPOCH_BYTES), node->map->epoch);
-        buf_extend(&message, EPOCH_BYTES);
+        append_epoch(node, &message);
         append_progress(node, &message);
     } else if (type == MAP_MESSAGE_LEADS) {
         append_leads(node, &message);
@@ -253,16 +274,31 @@ bool node_map_is_stale(struct node *node)
     return best != 0;
 }
 
+/* A node without a replica would otherwise know a group's leader only after it has asked it. */
+static void note_leaders(struct node *node, uint32_t from, struct bytes led)
+{
+    size_t at = 0;
+    for (uint32_t g = 0; g < node_groups(node); g++) {
+        bool leads = at < led.size && get_u16_le(led.data + at) == g;
+        at += leads ? sizeof(uint16_t) : 0;
+        router_note_leader(node->router, g, from, leads);
+    }
+}
+
 static enum status receive_epoch(struct node *node, uint32_t from, struct bytes body)
 {
     struct presence *presence = &node->presences[from - 1];
-    if (body.size < EPOCH_BYTES || (body.size - EPOCH_BYTES) % PROGRESS_BYTES != 0 ||
-        body.size - EPOCH_BYTES > (size_t)node_groups(node) * PROGRESS_BYTES) {
+    size_t led_bytes =
+        body.size >= EPOCH_BYTES ? get_u16_le(body.data + AT_LED_COUNT) * sizeof(uint16_t) : 0;
+    size_t head = EPOCH_BYTES + led_bytes;
+    if (body.size < head || (body.size - head) % PROGRESS_BYTES != 0 ||
+        body.size - head > (size_t)node_groups(node) * PROGRESS_BYTES) {
         return STATUS_MALFORMED;
     }
-    presence->map_epoch = get_u32_le(body.data);
+    presence->map_epoch = get_u32_le(body.data + AT_EPOCH);
+    note_leaders(node, from, bytes_of(body.data + EPOCH_BYTES, led_bytes));
     buf_clear(&presence->progress, KIB);
-    buf_append(&presence->progress, body.data + EPOCH_BYTES, body.size - EPOCH_BYTES);
+    buf_append(&presence->progress, body.data + head, body.size - head);
     (void)node_map_is_stale(node);
     return STATUS_OK;
 }

@@ -765,6 +765,14 @@ void router_disconnected(struct router *r, uint32_t node)
     }
 }
 
+void router_note_leader(struct router *r, uint32_t group, uint32_t node, bool leads)
+{
+    struct route *route = &r->routes[group];
+    if (!hears_of_leaders(route) && (leads ? router_is_member(route, node) : route->hint == node)) {
+        route->hint = leads ? node : 0;
+    }
+}
+
 void router_group_changed(struct router *r, uint32_t group)
 {
     struct route *route = &r->routes[group];
