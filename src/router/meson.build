@@ -7,6 +7,7 @@ router_lib = static_library(
         'fan_out_plan.c',
         'router_forward.c',
         'router_give_up.c',
+        'router_leader.c',
         'router_serve.c',
         'router_fan_out.c',
         'router_stream.c',

@@ -128,95 +128,6 @@ void router_take_back(struct router *r)
     }
 }
 
-/* ---- finding the leader ---------------------------------------------------------------------- */
-
-uint32_t router_leader_of(const struct router *r, uint32_t group)
-{
-    ensure(group <= r->options.group_count);
-    const struct route *route = &r->routes[group];
-    if (route->hint != 0 || route->where->replica == NULL) {
-        return route->hint;
-    }
-    return replica_node(replica_leader(route->where->replica));
-}
-
-/* A settled replica here learns of a new leader as soon as any node does. */
-static bool hears_of_leaders(const struct route *route)
-{
-    return route->where->replica != NULL && !route->where->is_passing;
-}
-
-/* Returns the node to send to, or 0 if there is none at the moment. */
-static uint32_t target_of(struct router *r, struct route *route)
-{
-    uint32_t leader = router_leader_of(r, route->group);
-    if (leader != 0 || hears_of_leaders(route)) {
-        return leader;
-    }
-    for (uint32_t i = 0; i < route->where->node_count; i++) {
-        uint32_t node = route->where->nodes[(route->member_next + i) % route->where->node_count];
-        if (peers_is_connected(r->peers, node)) {
-            return node;
-        }
-    }
-    return 0;
-}
-
-bool router_has_leader(struct router *r, struct route *route)
-{
-    return target_of(r, route) != 0;
-}
-
-static void back_off(struct router *r, struct route *route)
-{
-    uint64_t now_us = env_now_us(r->env);
-    route->hints_followed = 0;
-    if (now_us < route->retry_us) {
-        return; /* already backing off: many batches fail for the same reason */
-    }
-    uint32_t doubled = route->backoff_ms * 2;
-    route->backoff_ms = doubled == 0 ? ROUTER_BACKOFF_MS_MIN : doubled;
-    if (route->backoff_ms > ROUTER_BACKOFF_MS_MAX) {
-        route->backoff_ms = ROUTER_BACKOFF_MS_MAX;
-    }
-    route->retry_us = now_us + (uint64_t)route->backoff_ms * 1000;
-}
-
-/* Notes that `from` does not lead or is unreachable. `hint` is the leader it names, or 0. */
-static void not_leader(struct router *r, struct route *route, uint32_t from, uint32_t hint)
-{
-    /* A hint that names this node is ignored, because the local replica knows better. */
-    bool is_good = hint != from && hint != r->options.node && router_is_member(route, hint);
-    if (is_good && hint == route->hint) {
-        return;
-    }
-    if (is_good && route->hints_followed < ROUTER_HINTS_MAX) {
-        route->hints_followed++;
-        route->hint = hint;
-        route->retry_us = 0;
-        return;
-    }
-    if (route->hint == from) {
-        route->hint = 0;
-    }
-    route->member_next++;
-    back_off(r, route);
-}
-
-/* The node that answered is the leader, unless the answer came from the local follower. */
-static void note_leader(const struct router_batch *b, uint32_t self)
-{
-    struct route *route = b->route;
-    if (b->is_following) {
-        return;
-    }
-    route->backoff_ms = 0;
-    route->hints_followed = 0;
-    if (!hears_of_leaders(route) && b->target != self) {
-        route->hint = b->target;
-    }
-}
-
 /* ---- verdicts -------------------------------------------------------------------------------- */
 
 static void deliver(struct router_batch *b)
@@ -283,7 +194,7 @@ static bool answer_no_space(struct router_task *t)
                       "until there is space again",
                       status_prefix(STATUS_NO_SPACE));
     t->request->outcome = ROUTER_REFUSED;
-    note_leader(b, t->router->options.node);
+    router_note_answer(b, t->router->options.node);
     router_task_answered(t);
     return true;
 }
@@ -305,7 +216,7 @@ static void judge(struct router *r,
     t->is_sent = false;
     switch (verdict) {
     case SHARD_DONE:
-        note_leader(b, r->options.node);
+        router_note_answer(b, r->options.node);
         if (t->is_write) {
             router_task_answered(t);
         } else {
@@ -332,7 +243,7 @@ static void judge(struct router *r,
     } else if (!b->has_failed && !b->is_full && !b->is_turned_away) {
         b->is_turned_away = verdict == SHARD_REFUSED && is_led_by(b->route, b->target, hint);
         if (!b->is_turned_away) {
-            not_leader(r, b->route, b->target, hint);
+            router_not_leader(r, b->route, b->target, hint);
         }
     }
     fail(r, b);
@@ -405,7 +316,7 @@ static void send_requests(struct router *r, struct router_peer *peer);
 static void cannot_send(struct router *r, struct router_batch *b)
 {
     reached("router: peer takes no requests");
-    not_leader(r, b->route, b->target, 0);
+    router_not_leader(r, b->route, b->target, 0);
     wait_for_leader(r, b);
 }
 
@@ -574,8 +485,8 @@ static bool reads_keys(const struct router_task *t)
 static bool can_follow(const struct router_batch *b)
 {
     const struct shard *shard = b->route->where->shard;
-    if (b->is_for_leader || !hears_of_leaders(b->route) || !reads_keys(task_of(b->tasks.next)) ||
-        !shard_can_follow(shard)) {
+    if (b->is_for_leader || !router_hears_of_leaders(b->route) ||
+        !reads_keys(task_of(b->tasks.next)) || !shard_can_follow(shard)) {
         return false;
     }
     list_each(link, &b->tasks) {
@@ -598,9 +509,9 @@ void router_batch_dispatch(struct router *r, struct router_batch *b)
         wait_for_leader(r, b);
         return;
     }
-    uint32_t target = target_of(r, route);
+    uint32_t target = router_target_of(r, route);
     if (target == 0) {
-        back_off(r, route);
+        router_back_off(r, route);
         wait_for_leader(r, b);
         return;
     }
@@ -763,23 +674,6 @@ void router_disconnected(struct router *r, uint32_t node)
             r->routes[g].hint = 0;
         }
     }
-}
-
-void router_note_leader(struct router *r, uint32_t group, uint32_t node, bool leads)
-{
-    struct route *route = &r->routes[group];
-    if (!hears_of_leaders(route) && (leads ? router_is_member(route, node) : route->hint == node)) {
-        route->hint = leads ? node : 0;
-    }
-}
-
-void router_group_changed(struct router *r, uint32_t group)
-{
-    struct route *route = &r->routes[group];
-    if (hears_of_leaders(route) || !router_is_member(route, route->hint)) {
-        route->hint = 0;
-    }
-    route->retry_us = 0;
 }
 
 void router_leader_changed(struct router *r, uint32_t group)

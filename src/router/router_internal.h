@@ -295,11 +295,22 @@ void router_drop(struct router *r, struct router_request *request);
 /* Drops each request in b that router_drop allows. Returns true if that emptied and released b. */
 bool router_drop_untouched(struct router *r, struct router_batch *b);
 
+/* router_leader.c */
+/* Returns whether there is a node to which the group's commands could be sent now. */
+bool router_has_leader(struct router *r, struct route *route);
+/* A settled replica here learns of a new leader as soon as any node does. */
+bool router_hears_of_leaders(const struct route *route);
+/* Returns the node to send to, or 0 if there is none at the moment. */
+uint32_t router_target_of(struct router *r, struct route *route);
+void router_back_off(struct router *r, struct route *route);
+/* Notes that `from` does not lead or is unreachable. `hint` is the leader it names, or 0. */
+void router_not_leader(struct router *r, struct route *route, uint32_t from, uint32_t hint);
+/* The node that answered is the leader, unless the answer came from the local follower. */
+void router_note_answer(const struct router_batch *b, uint32_t self);
+
 /* router_batch.c */
 struct router_batch *router_batch_create(struct router *r, struct route *route);
 void router_batch_dispatch(struct router *r, struct router_batch *b);
-/* Returns whether there is a node to which the group's commands could be sent now. */
-bool router_has_leader(struct router *r, struct route *route);
 /*
  * Delivers replies that no longer wait, and ends or retries the batch. Call after tasks leave it.
  */
