@@ -71,7 +71,7 @@ static void write_status(struct node *node, int resp, struct buf *reply)
         .uptime_s = (env_now_us(node->env) - node->server.started_us) / SECOND_US,
     };
     for (uint32_t g = 0; g < node_groups(node); g++) {
-        uint32_t leader = node_map_leader(node, g);
+        uint32_t leader = router_leader_of(node->router, g);
         status.groups_led += leader == node->identity.number ? 1 : 0;
         status.groups_without_leader += leader == CLUSTER_NODE_NONE ? 1 : 0;
     }
@@ -95,7 +95,7 @@ static void write_status(struct node *node, int resp, struct buf *reply)
 static void count_groups(struct node *node, struct cluster_node *row)
 {
     for (uint32_t g = 0; g < node_groups(node); g++) {
-        row->groups_led += node_map_leader(node, g) == row->node ? 1 : 0;
+        row->groups_led += router_leader_of(node->router, g) == row->node ? 1 : 0;
         for (uint32_t i = 0; i < node->groups[g].node_count; i++) {
             row->replicas += node->groups[g].nodes[i] == row->node ? 1 : 0;
         }
@@ -139,7 +139,7 @@ static void write_groups(struct node *node, int resp, struct buf *reply)
         node_group(node, g, &facts);
         struct cluster_group row = {
             .group = g,
-            .leader = node_map_leader(node, g),
+            .leader = router_leader_of(node->router, g),
             .replicas = replicas_of(node, g),
             .is_here = facts.is_here,
             .term = facts.term,
@@ -171,7 +171,7 @@ static void write_place(struct node *node, struct bytes key, int resp, struct bu
         .key = key,
         .slot = slot,
         .group = group,
-        .leader = node_map_leader(node, group),
+        .leader = router_leader_of(node->router, group),
         .replicas = replicas_of(node, group),
     };
     cluster_write_place(reply, resp, &place);

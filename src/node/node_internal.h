@@ -174,8 +174,6 @@ struct presence {
     uint32_t absent_ms;  /* counts only while the metadata group has a leader */
     uint32_t emptied_ms; /* since it is being removed and has no replica */
     struct buf progress; /* its last word on the snapshots that it is taking */
-    bool has_told_leads;
-    uint8_t leads[LIMIT_GROUPS / 8 + 1]; /* one bit for each group that it leads, by its own word */
 };
 
 /* This is the state of node_keeper.c. */
@@ -314,15 +312,11 @@ enum map_message {
     MAP_MESSAGE_JOIN = 4,
     MAP_MESSAGE_WAIT = 5,
     MAP_MESSAGE_NEVER = 6,
-    MAP_MESSAGE_LEADS = 7, /* one bit for each group that the sender leads */
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void node_map_message_start(struct buf *out, enum map_message type);
 /* Sets node->map from the identity. Call it again when the cluster has formed. */
 void node_map_load(struct node *node);
-/* Returns a group's leader as shown to operators, or 0. The router learns only from its requests.
- */
-uint32_t node_map_leader(const struct node *node, uint32_t group);
 /* Takes over a stored map, and adopts it if it is newer than this node's. */
 void node_map_adopt(struct node *node, struct map *map);
 /* Does the same with a map's text. This implements catalog_options.map_stored. */

@@ -208,25 +208,6 @@ static void append_progress(const struct node *node, struct buf *out)
     }
 }
 
-static size_t leads_bytes(const struct node *node)
-{
-    return (node_groups(node) + 7) / 8;
-}
-
-static bool leads_here(const struct node *node, uint32_t group)
-{
-    return node->groups[group].replica != NULL && replica_is_leader(node->groups[group].replica);
-}
-
-static void append_leads(const struct node *node, struct buf *out)
-{
-    uint8_t *bits = memset(buf_reserve(out, leads_bytes(node)), 0, leads_bytes(node));
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        bits[g / 8] |= (uint8_t)(leads_here(node, g) ? 1u << g % 8 : 0);
-    }
-    buf_extend(out, leads_bytes(node));
-}
-
 /* Each of these is repeated by a timer, so one that finds no room is simply lost. */
 static void send_to(struct node *node, uint32_t number, enum map_message type)
 {
@@ -236,8 +217,6 @@ static void send_to(struct node *node, uint32_t number, enum map_message type)
     if (type == MAP_MESSAGE_EPOCH) {
         append_epoch(node, &message);
         append_progress(node, &message);
-    } else if (type == MAP_MESSAGE_LEADS) {
-        append_leads(node, &message);
     } else if (type == MAP_MESSAGE_MAP) {
         map_print(node->map, &message);
     }
@@ -250,9 +229,6 @@ void node_map_tell(struct node *node, uint32_t number)
 {
     if (node->map->epoch > 0 && peers_is_connected(node->peers, number)) {
         send_to(node, number, MAP_MESSAGE_EPOCH);
-        if (map_count_replicas(node->map, number) < node_groups(node)) {
-            send_to(node, number, MAP_MESSAGE_LEADS);
-        }
     }
 }
 
@@ -303,17 +279,6 @@ static enum status receive_epoch(struct node *node, uint32_t from, struct bytes 
     return STATUS_OK;
 }
 
-static enum status receive_leads(struct node *node, uint32_t from, struct bytes body)
-{
-    struct presence *presence = &node->presences[from - 1];
-    if (body.size != leads_bytes(node)) {
-        return STATUS_MALFORMED;
-    }
-    presence->has_told_leads = true;
-    memcpy(presence->leads, body.data, body.size);
-    return STATUS_OK;
-}
-
 enum status node_map_receive(struct node *node, uint32_t from, struct bytes message)
 {
     if (message.size < MAP_MESSAGE_HEAD_BYTES) {
@@ -324,8 +289,6 @@ enum status node_map_receive(struct node *node, uint32_t from, struct bytes mess
     switch (message.data[1]) {
     case MAP_MESSAGE_EPOCH:
         return receive_epoch(node, from, body);
-    case MAP_MESSAGE_LEADS:
-        return receive_leads(node, from, body);
     case MAP_MESSAGE_ASK:
         if (node->map->epoch > 0 &&
             peers_queued_bytes(node->peers, from, PEER_URGENT) < MAP_TEXT_BYTES_MAX) {
@@ -339,22 +302,6 @@ enum status node_map_receive(struct node *node, uint32_t from, struct bytes mess
     default:
         return STATUS_MALFORMED;
     }
-}
-
-uint32_t node_map_leader(const struct node *node, uint32_t group)
-{
-    const struct router_group *where = &node->groups[group];
-    uint32_t known = router_leader_of(node->router, group);
-    if (where->replica != NULL) {
-        return known;
-    }
-    for (uint32_t i = 0; i < where->node_count; i++) {
-        const struct presence *p = &node->presences[where->nodes[i] - 1];
-        if (p->has_told_leads && (p->leads[group / 8] >> group % 8 & 1) != 0) {
-            return where->nodes[i];
-        }
-    }
-    return known != 0 && node->presences[known - 1].has_told_leads ? 0 : known;
 }
 
 bool node_map_progress(const struct node *node,

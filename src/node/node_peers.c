@@ -196,7 +196,6 @@ static void on_disconnected(void *owner, uint32_t number)
         return; /* This node was a guest there. */
     }
     node->presences[number - 1].map_epoch = 0;
-    node->presences[number - 1].has_told_leads = false;
     buf_clear(&node->presences[number - 1].progress, 0);
     read_index_disconnected(node->read_index, number);
     router_disconnected(node->router, number);
