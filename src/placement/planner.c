@@ -116,6 +116,16 @@ static void add_copies(struct planner *p, uint32_t number)
 
 /* ---- roles ----------------------------------------------------------------------------------- */
 
+/*
+ * A replica on a node that is absent and unwanted is given no vote. A leaving voter would wait for
+ * it for ever, and so keep its own node from taking the seat again.
+ */
+static bool is_hopeless(const struct planner *p, const struct map_replica *r)
+{
+    const struct map_node *node = node_of(p, r);
+    return r->role != MAP_VOTER && node->health != MAP_UP && !planner_wants(node);
+}
+
 /* Says how well a replica would fill place `at` of the lineup. Earlier reasons outweigh later. */
 static uint32_t merit(const struct planner *p,
                       const struct lineup *l,
@@ -123,7 +133,8 @@ static uint32_t merit(const struct planner *p,
                       const struct map_replica *r)
 {
     const struct map_node *node = node_of(p, r);
-    uint32_t sum = !node->is_forced;
+    uint32_t sum = !is_hopeless(p, r);
+    sum = 2 * sum + !node->is_forced;
     sum = 2 * sum + (node->health == MAP_UP);
     sum = 2 * sum + planner_wants(node);
     sum = 2 * sum + (r->role != MAP_NONE);
@@ -151,18 +162,11 @@ static struct lineup line_up(const struct planner *p, struct map_group *group)
     return l;
 }
 
-/*
- * A forced node votes only if the group would otherwise go from two voters to one. An unfinished
- * copy on a node that is absent and unwanted gets no seat: a leaving voter would wait for it for
- * ever, and keep its own node from taking the seat again.
- */
+/* A forced node votes only if the group would otherwise go from two voters to one. */
 static bool may_vote(const struct planner *p, const struct map_replica *r, uint32_t at)
 {
-    const struct map_node *node = node_of(p, r);
-    if (r->role == MAP_NONE && node->health != MAP_UP && !planner_wants(node)) {
-        return false;
-    }
-    return !node->is_forced || at < (r->role == MAP_VOTER ? PLANNER_VOTERS_MIN : 1);
+    return !is_hopeless(p, r) &&
+           (!node_of(p, r)->is_forced || at < (r->role == MAP_VOTER ? PLANNER_VOTERS_MIN : 1));
 }
 
 /* A replica that is not needed stays until all the chosen voters do vote (MOVE-9). */
