@@ -80,6 +80,7 @@ static bool is_refusal(struct bytes text)
     static const char *const prefixes[] = {
         "ERR fewer than two nodes would be left",
         "ERR without node ",
+        "MISCONF ",
         "TRYAGAIN ",
         "CLUSTERDOWN ",
         "UNKNOWNRESULT ",

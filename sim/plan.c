@@ -572,6 +572,8 @@ static const struct weight at_members[] = {
     {SIM_FAULT_CLEAN_STOP, 2, false},
     {SIM_FAULT_KILL_ALL, 1, false},
     {SIM_FAULT_SLOW_DISK, 1, false},
+    {SIM_FAULT_IO_ERROR, 1, false},
+    {SIM_FAULT_CLOCK_JUMP, 1, false},
 };
 
 #define ADD(plan, p, weights) add_weights(plan, p, weights, sizeof(weights) / sizeof(weights)[0])

@@ -4,6 +4,8 @@
 
 #define FAULTS_US (12 * SECOND_US)
 #define GENTLE_PER_MILLE 300
+#define LARGE_PER_MILLE 50
+#define FULL_PER_MILLE 150
 
 static void pick_clients(struct plan *plan, struct prng *p)
 {
@@ -46,6 +48,26 @@ static void pick_nodes(struct plan *plan, struct prng *p)
     o->missed_bytes = prng_chance(p, 500) ? MIB : KIB;
     o->election_timeout_ms = o->election_timeout_ms > 0 ? (uint32_t)prng_between(p, 300, 700) : 0;
     o->start_crash_per_mille /= 2;
+}
+
+/* Each of these has state of its own, which a replica that leaves must let go. */
+static void pick_extras(struct plan *plan, struct prng *p)
+{
+    plan->env.has_small_steps = plan->has_objects || plan->workload.has_scripts;
+    plan->has_sets = plan->deals.has_sets = plan->has_objects;
+    plan->has_writers = prng_chance(p, 50);
+    plan->has_large = plan->env.has_large_values = prng_chance(p, LARGE_PER_MILLE);
+    if (plan->has_large) {
+        plan->env.disk_bytes += 1024 * MIB;
+        plan->env.snapshot_rate += 8 * MIB;
+    } else if (!plan->has_objects && prng_chance(p, 400)) {
+        plan->env.snapshot_rate = prng_between(p, 20, 100) * KIB;
+        plan->env.snapshot_chunk_bytes = KIB;
+    }
+    if (prng_chance(p, FULL_PER_MILLE)) {
+        plan->faults.weight[SIM_FAULT_FILL] = 8;
+        plan->workload.has_full_disks = true;
+    }
 }
 
 static void calm_down(struct plan *plan)
@@ -94,5 +116,7 @@ void plan_pick_members(struct plan *plan, struct prng *p)
         plan->admin.is_gentle = plan->workload.is_gentle = true;
         plan->admin.may_force = false;
         plan->workload.timeout_us = 0;
+    } else {
+        pick_extras(plan, p);
     }
 }

@@ -41,7 +41,7 @@ void sim_env_check_loop(struct sim_env *e, const char *call)
 /* Returns whether the disk filled up before the node could notice. It may then halt and restart. */
 static bool was_surprised_by_full_disk(const struct sim_env *e)
 {
-    bool was_hindered = e->booted_at_us >= e->filled_at_us ||
+    bool was_hindered = e->number == 0 || e->booted_at_us >= e->filled_at_us ||
                         e->paused_until_us > e->filled_at_us ||
                         e->slow_jobs_until_us > e->filled_at_us;
     uint64_t least_bytes = e->options.log_segment_bytes + DISK_HEADROOM_BYTES;
