@@ -5,6 +5,7 @@ fuzz_targets = {
     'forward': 'router',
     'libraries': 'sandbox',
     'log': 'log',
+    'map': 'placement',
     'message': 'consensus',
     'notify': 'notify',
     'peer': 'peer',
