@@ -3,7 +3,7 @@
  */
 #include "command/cluster.h"
 #include "command/command.h"
-#include "harness.h"
+#include "fake_view.h"
 #include "protocol/resp_writer.h"
 
 #define WORDS_MAX 4
@@ -155,6 +155,42 @@ TEST(located_key_has_a_limit)
     buf_deinit(&out);
 }
 
+/* Returns the reply. No client can name this command. */
+static const char *swap(struct fake_view *f, const char *text)
+{
+    static char shown[64];
+    struct bytes args[] = {bytes_of_text("mapswap"), bytes_of_text("map"), bytes_of_text(text)};
+    struct buf reply;
+    buf_init(&reply, sizeof shown - 1);
+    CHECK(command_find(args, 3) == NULL);
+    struct command_call call = {
+        .command = command_by_id(COMMAND_ID_MAPSWAP),
+        .args = args,
+        .arg_count = 3,
+        .resp = 2,
+        .reply = &reply,
+        .view = f->view,
+    };
+    CHECK_EQ(call.command->handler(&call), COMMAND_DONE);
+    (void)snprintf(shown, sizeof shown, "%.*s", (int)reply.size, (const char *)reply.data);
+    buf_deinit(&reply);
+    return shown;
+}
+
+/* MOVE-10 */
+TEST(only_the_next_map_is_stored)
+{
+    struct fake_view f;
+    fake_view_init(&f);
+    CHECK_TEXT(swap(&f, "map 2 a"), "$-1\r\n");
+    CHECK_TEXT(swap(&f, "map 1 a"), "+OK\r\n");
+    CHECK_TEXT(swap(&f, "map 1 b"), "$7\r\nmap 1 a\r\n");
+    CHECK_TEXT(swap(&f, "map 3 b"), "$7\r\nmap 1 a\r\n");
+    CHECK_TEXT(swap(&f, "no map"), "$7\r\nmap 1 a\r\n");
+    CHECK_TEXT(swap(&f, "map 2 b"), "+OK\r\n");
+    CHECK_TEXT(value_of(&f, "map"), "map 2 b");
+}
+
 /* ---- golden replies: programs read these fields ---------------------------------------------- */
 
 static void check_reply(struct buf *out, const char *reply)
@@ -301,6 +337,26 @@ TEST(transactions_golden)
                 "$4\r\nrole\r\n$11\r\nparticipant\r\n$5\r\ngroup\r\n:9\r\n"
                 "$5\r\nstate\r\n$9\r\npreparing\r\n$6\r\nage_ms\r\n:1500\r\n"
                 "$12\r\nparticipants\r\n*2\r\n:1\r\n:16\r\n$7\r\ngateway\r\n$4\r\ngone\r\n");
+}
+
+TEST(moves_golden)
+{
+    struct cluster_move move = {1, 4, "copy", "why", 5000, 25, 100, 500};
+    struct buf out;
+    buf_init(&out, REPLY_BYTES_MAX);
+    cluster_write_move(&out, 3, &move);
+    check_reply(&out,
+                "%8\r\n$5\r\ngroup\r\n:1\r\n$4\r\nnode\r\n:4\r\n$6\r\naction\r\n$4\r\ncopy\r\n"
+                "$7\r\npercent\r\n:25\r\n$5\r\nbytes\r\n:5000\r\n"
+                "$16\r\nbytes_per_second\r\n:10000\r\n$12\r\nseconds_left\r\n:2\r\n"
+                "$6\r\nreason\r\n$3\r\nwhy\r\n");
+    move = (struct cluster_move){.group = 1, .node = 4, .action = "copy", .reason = "why"};
+    buf_init(&out, REPLY_BYTES_MAX);
+    cluster_write_move(&out, 3, &move);
+    check_reply(&out,
+                "%8\r\n$5\r\ngroup\r\n:1\r\n$4\r\nnode\r\n:4\r\n$6\r\naction\r\n$4\r\ncopy\r\n"
+                "$7\r\npercent\r\n_\r\n$5\r\nbytes\r\n_\r\n$16\r\nbytes_per_second\r\n_\r\n"
+                "$12\r\nseconds_left\r\n_\r\n$6\r\nreason\r\n$3\r\nwhy\r\n");
 }
 
 TEST(place_golden)

@@ -63,6 +63,10 @@ TEST(defaults)
     CHECK(options.cluster == NULL);
     CHECK(options.peer == NULL);
     CHECK_TEXT(options.peer_listen, "127.0.0.1:17379");
+    CHECK(options.join.count == 0 && options.zone == NULL);
+    CHECK_TEXT(options.host_name, "127.0.0.1");
+    CHECK_EQ(options.weight, 1u);
+    CHECK_EQ(options.down_out_ms, 300000u);
     CHECK_EQ(options.groups, 0u);
     CHECK_EQ(options.request_timeout_ms, 5000u);
     CHECK_EQ(options.election_timeout_ms, 300u);
@@ -331,6 +335,17 @@ TEST(refusals)
         {"--data d --request-timeout 5s", "from 100 to 3600000"},
         {"--data d --election-timeout 49", "from 50 to 60000"},
         {"--data d --election-timeout -400", "from 50 to 60000"},
+        {"--data d --join a", "--join a: write it as HOST:PORT"},
+        {"--data d --join a:1 --listen 0.0.0.0:1 --insecure", "cannot call 0.0.0.0:10001"},
+        {"--data d --join a:1 --listen 127.0.0.1:55536", "would be 65536"},
+        {"--data d --peer 10.0.0.1:2", "--insecure"},
+        {"--data d --weight 0", "from 1 to 1000"},
+        {"--data d --weight 1001", "from 1 to 1000"},
+        {"--data d --zone -a", "--zone: a name has"},
+        {"--data d --host a\tb", "--host: a name has"},
+        {"--data d --down-out 1999ms", "must be from 2s to 720h"},
+        {"--data d --down-out 721h", "must be from 2s to 720h"},
+        {"--data d --down-out 5d", "say a number with s, m or h"},
         {"--data d --cluster 127.0.0.1:17379,127.0.0.1:17379", "twice"},
         {"--data d --cluster a:1,127.0.0.1:17379,a:1", "a:1 stands there twice"},
         {"--data d --cluster ,127.0.0.1:17379", "'' is no address"},
@@ -355,6 +370,45 @@ TEST(refusals)
         CHECK_EQ(error.code, STATUS_INVALID);
         CHECK(strstr(error.text, cases[i].why) != NULL);
         CHECK_TEXT(options.data, "untouched");
+    }
+}
+
+TEST(options_of_a_node_that_joins)
+{
+    char text[] = "--data d --join a:1,b:2 --join c:3 --zone z --host h --weight 1000";
+    CHECK_EQ(parse(text), STATUS_OK);
+    CHECK_EQ(options.join.count, 3u);
+    CHECK_TEXT(options.join.text[2], "c:3");
+    CHECK_TEXT(options.zone, "z");
+    CHECK_TEXT(options.host_name, "h");
+    CHECK_EQ(options.weight, 1000u);
+    static const struct {
+        const char *text;
+        uint32_t ms;
+    } times[] = {{"2000ms", 2000}, {"7", 7000}, {"7s", 7000}, {"2m", 120000}, {"720h", 2592000000}};
+    for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
+        (void)snprintf(text, sizeof text, "--data d --down-out %s", times[i].text);
+        CHECK_EQ(parse(text), STATUS_OK);
+        CHECK_EQ(options.down_out_ms, times[i].ms);
+    }
+}
+
+TEST(names_have_a_limit)
+{
+    for (int size = OPTIONS_NAME_BYTES_MAX; size <= (int)OPTIONS_NAME_BYTES_MAX + 1; size++) {
+        char text[2 * OPTIONS_NAME_BYTES_MAX];
+        (void)snprintf(text, sizeof text, "--data d --host %0*d", size, 1);
+        CHECK_EQ(parse(text), size == OPTIONS_NAME_BYTES_MAX ? STATUS_OK : STATUS_INVALID);
+    }
+}
+
+TEST(a_node_alone_starts_without_a_peer_address)
+{
+    char texts[][48] = {"--data d --listen 0.0.0.0:1 --insecure",
+                        "--data d --listen 127.0.0.1:55536"};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        CHECK_EQ(parse(texts[i]), STATUS_OK);
+        CHECK_TEXT(options.peer_listen, "");
     }
 }
 

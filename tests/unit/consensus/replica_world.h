@@ -6,210 +6,7 @@
 #ifndef UNIT_CONSENSUS_REPLICA_WORLD_H
 #define UNIT_CONSENSUS_REPLICA_WORLD_H
 
-#include <stdio.h>
-
-#include "base/assert.h"
-#include "base/limits.h"
-#include "base/mem.h"
-#include "consensus/replica_internal.h"
-#include "fake_env.h"
-#include "harness.h"
-
-#define NODES_MAX 3u
-#define GROUP 5u
-#define DIR "log"
-#define SEGMENT_BYTES (256u * KIB)
-#define ELECTION_MS 100u
-#define HEARTBEAT_MS 20u
-#define PACKETS_MAX 4096u
-
-struct world;
-
-/* One node's connections. */
-struct peers {
-    struct world *world;
-    uint32_t node;
-    bool is_full; /* takes nothing */
-};
-
-struct packet {
-    uint32_t from;
-    uint32_t to;
-    enum peer_class class;
-    struct buf bytes;
-};
-
-/* What a store holds of the group: the text of what was applied, and how far that goes. */
-struct state {
-    uint32_t generation;
-    struct replica_base base;
-    struct buf text;
-};
-
-/* Its group's state machine: the text of what was applied, "index:payload;". */
-struct node {
-    struct world *world;
-    uint32_t number; /* 0: not there */
-    bool is_up;
-    struct fake_env env;
-    struct log log;
-    struct peers peers;
-    struct read_rounds *rounds;
-    struct read_index *read_index;
-    struct replica *replica;
-    struct buf applied;
-    enum status apply_status; /* what apply answers from now on */
-    unsigned miss_per_mille;  /* so often it lacks rows first */
-    bool is_over_budget;      /* until replica_resume */
-    unsigned need_calls;
-    uint32_t life;
-    /* These are the store's stages: being written back, written back but volatile, and durable. */
-    struct state writing_back;
-    struct state written_back;
-    struct state synced;
-    struct state staged;        /* of another replica, complete and durable */
-    uint32_t generation_newest; /* of all that were staged here */
-    unsigned restore_calls;
-    uint64_t wanted; /* the replica that wants an install; 0: none */
-    unsigned wanted_calls;
-    uint64_t release_segment; /* may go when this batch is durable; 0: none */
-    uint64_t release_batch;
-    uint64_t trailing_bytes;
-    bool is_leader; /* as told */
-    unsigned leadership_calls;
-    unsigned leader_calls;
-    unsigned advanced_calls;
-    uint64_t answered; /* this follower's newest answered request */
-    uint64_t point;    /* the read index in that answer */
-};
-
-struct world {
-    struct node nodes[NODES_MAX + 1]; /* by number */
-    uint32_t count;
-    uint64_t segment_bytes;
-    uint32_t level;     /* of all nodes, and their directories */
-    uint32_t cut_bytes; /* longer entries travel, and are logged, in pieces of this; 0: as usual */
-    bool is_cut[NODES_MAX + 1]; /* what this node sends, and what is sent to it, is lost */
-    struct packet packets[PACKETS_MAX];
-    size_t packet_count;
-    /* Sees every message as it leaves. May be NULL. */
-    void (*on_sent)(struct node *from, uint32_t to, struct bytes message);
-};
-
-/* ---- connections ----------------------------------------------------------------------------- */
-
-bool peers_send(struct peers *p,
-                uint32_t number,
-                enum peer_class class,
-                const struct bytes *parts,
-                size_t part_count)
-{
-    struct world *w = p->world;
-    if (p->is_full) {
-        return false;
-    }
-    ensure(number >= 1 && number <= w->count && number != p->node);
-    ensure(w->packet_count < PACKETS_MAX);
-    struct packet *packet = &w->packets[w->packet_count];
-    *packet = (struct packet){.from = p->node, .to = number, .class = class};
-    buf_init(&packet->bytes, PEER_MESSAGE_BYTES_MAX);
-    for (size_t i = 0; i < part_count; i++) {
-        buf_append_bytes(&packet->bytes, parts[i]);
-    }
-    w->packet_count++;
-    if (w->on_sent != NULL) {
-        w->on_sent(&w->nodes[p->node], number, buf_bytes(&packet->bytes));
-    }
-    return true;
-}
-
-uint32_t peers_level(const struct peers *p, uint32_t number)
-{
-    (void)number;
-    return p->world->level;
-}
-
-bool peers_is_connected(const struct peers *p, uint32_t number)
-{
-    const struct world *w = p->world;
-    return number <= w->count && w->nodes[number].is_up && !w->is_cut[number] &&
-           !w->is_cut[p->node];
-}
-
-uint64_t peers_heard_us(const struct peers *p, uint32_t number)
-{
-    return peers_is_connected(p, number) ? p->world->nodes[p->node].env.now_us : 0;
-}
-
-/* Takes a packet out; its bytes are the caller's. */
-static inline struct packet packet_take(struct world *w, size_t i)
-{
-    ensure(i < w->packet_count);
-    struct packet packet = w->packets[i];
-    w->packet_count--;
-    memmove(&w->packets[i], &w->packets[i + 1], (w->packet_count - i) * sizeof packet);
-    return packet;
-}
-
-static inline void packets_drop_all(struct world *w)
-{
-    while (w->packet_count > 0) {
-        buf_deinit(&w->packets[--w->packet_count].bytes);
-    }
-}
-
-/* As the node does it. */
-static inline void node_receive(struct node *n, uint32_t from, struct bytes bytes)
-{
-    if (bytes.data[0] == MESSAGE_PIECE) {
-        struct message_route route;
-        struct message_piece piece;
-        CHECK_EQ(message_piece_decode(bytes, &route, &piece), STATUS_OK);
-        replica_receive_piece(n->replica, &route, &piece);
-        return;
-    }
-    if (bytes.data[0] == MESSAGE_READ_INDEX || bytes.data[0] == MESSAGE_READ_INDEX_RESULT) {
-        CHECK_EQ(read_index_received(n->read_index, from, bytes), STATUS_OK);
-        return;
-    }
-    if (bytes.data[0] != MESSAGE_RAFT) {
-        CHECK_EQ(read_rounds_received(n->rounds, from, bytes), STATUS_OK);
-        return;
-    }
-    struct message_route route;
-    struct engine_message m;
-    struct message_entries entries = {0};
-    CHECK_EQ(message_decode(bytes, &route, &m, &entries), STATUS_OK);
-    CHECK_EQ(route.group, GROUP);
-    CHECK_EQ(replica_node(route.sender), from);
-    replica_receive(n->replica, &route, &m);
-    message_entries_deinit(&entries);
-}
-
-/* Brings packet i, unless an end of it is cut off or down. */
-static inline void deliver(struct world *w, size_t i)
-{
-    struct packet packet = packet_take(w, i);
-    struct node *to = &w->nodes[packet.to];
-    if (to->is_up && !w->is_cut[packet.to] && !w->is_cut[packet.from]) {
-        node_receive(to, packet.from, buf_bytes(&packet.bytes));
-    }
-    buf_deinit(&packet.bytes);
-}
-
-/* Brings all packets on their way to that node now. */
-static inline void deliver_to(struct world *w, uint32_t number)
-{
-    size_t count = w->packet_count;
-    for (size_t i = 0; i < count;) {
-        if (w->packets[i].to == number) {
-            deliver(w, i);
-            count--;
-        } else {
-            i++;
-        }
-    }
-}
+#include "replica_net.h"
 
 /* ---- the state machine ----------------------------------------------------------------------- */
 
@@ -456,26 +253,15 @@ static inline void node_cut(struct node *n, uint32_t bytes)
     r->piece_bytes = bytes;
 }
 
-/* Opens the node on the files in its env: everything but replica_start. */
-static inline void node_open(struct node *n)
+static inline void node_create_replica(struct node *n)
 {
-    struct error error;
     struct replica_options options = {
         .group = GROUP,
-        .id = replica_id_of(n->number, n->life),
+        .id = replica_id_placed(n->number, n->life, n->placed),
         .election_timeout_ms = ELECTION_MS,
         .heartbeat_ms = HEARTBEAT_MS,
         .trailing_bytes = n->trailing_bytes,
     };
-    struct log_options log_options = {
-        .dir = DIR,
-        .segment_bytes = n->world->segment_bytes,
-        .group_count = GROUP + 1,
-        .level = n->world->level,
-    };
-    n->peers = (struct peers){.world = n->world, .node = n->number};
-    n->rounds = read_rounds_create(&n->env.base, &n->peers);
-    n->read_index = read_index_create(&n->env.base, &n->peers);
     n->replica = replica_create(&n->env.base,
                                 &n->log,
                                 &n->peers,
@@ -487,6 +273,22 @@ static inline void node_open(struct node *n)
     if (n->world->cut_bytes > 0) {
         node_cut(n, n->world->cut_bytes);
     }
+}
+
+/* Opens the node on the files in its env: everything but replica_start. */
+static inline void node_open(struct node *n)
+{
+    struct error error;
+    struct log_options log_options = {
+        .dir = DIR,
+        .segment_bytes = n->world->segment_bytes,
+        .group_count = GROUP + 1,
+        .level = n->world->level,
+    };
+    n->peers = (struct peers){.world = n->world, .node = n->number};
+    n->rounds = read_rounds_create(&n->env.base, &n->peers);
+    n->read_index = read_index_create(&n->env.base, &n->peers);
+    node_create_replica(n);
     buf_init(&n->applied, SIZE_MAX / 2);
     n->is_up = true;
     n->is_leader = false;
@@ -519,7 +321,8 @@ static inline void node_start(struct node *n)
 {
     struct error error;
     struct engine_config initial_members = initial_members_of(n->world->count);
-    enum status s = replica_start(n->replica, n->life == 0 ? &initial_members : NULL, &error);
+    enum status s =
+        replica_start(n->replica, n->life + n->placed == 0 ? &initial_members : NULL, &error);
     if (s != STATUS_OK) {
         (void)printf("node %u: %s\n", (unsigned)n->number, error.text);
     }
@@ -717,7 +520,7 @@ static inline struct members_wish wish_of(const struct world *w)
 {
     struct members_wish wish = {.count = w->count, .voters = w->count};
     for (uint32_t i = 1; i <= w->count; i++) {
-        wish.ids[i - 1] = replica_id_of(i, w->nodes[i].life);
+        wish.ids[i - 1] = replica_id_placed(i, w->nodes[i].life, w->nodes[i].placed);
     }
     return wish;
 }

@@ -161,7 +161,63 @@ TEST(no_safe_step)
     CHECK_EQ(step_to(&now, another, 3, NULL, &next), MEMBERS_BLOCKED);
 }
 
+static enum member_condition condition_by_node(void *ctx, uint64_t id)
+{
+    return ((const enum member_condition *)ctx)[replica_node(id) - 1];
+}
+
+/* Nodes 1 and 2 are to lose their votes, and node 1 leads (MOVE-7). */
+TEST(the_worst_voter_goes_first_and_the_leader_hands_over)
+{
+    const uint64_t ids[] = {3, 4, 5, 2, 1};
+    enum member_condition conditions[] = {MEMBER_LEADING,
+                                          MEMBER_SILENT,
+                                          MEMBER_CURRENT,
+                                          MEMBER_SILENT,
+                                          MEMBER_SILENT};
+    struct members_wish wish = wish_of(ids, 4, 3);
+    struct engine_config now = config_of(ids, 5, 5);
+    struct engine_config next = {0};
+    CHECK_EQ(members_next(&now, &wish, condition_by_node, conditions, &next), MEMBERS_WAIT);
+    conditions[3] = MEMBER_BEHIND;
+    CHECK_EQ(members_next(&now, &wish, condition_by_node, conditions, &next), MEMBERS_CHANGE);
+    CHECK(next.count == 5 && !next.members[3].is_voter);
+    now = next;
+    CHECK_EQ(members_next(&now, &wish, condition_by_node, conditions, &next), MEMBERS_HAND_OVER);
+    conditions[0] = MEMBER_CURRENT;
+    conditions[2] = MEMBER_LEADING;
+    CHECK_EQ(members_next(&now, &wish, condition_by_node, conditions, &next), MEMBERS_CHANGE);
+    CHECK(next.count == 4 && voters_of(&next) == 3);
+}
+
+/* Without node 3, nodes 1 and 2 are no majority of the four that would be left. */
+TEST(no_vote_goes_that_the_majority_needs)
+{
+    const uint64_t ids[] = {1, 2, 4, 5, 3};
+    enum member_condition conditions[] = {MEMBER_LEADING,
+                                          MEMBER_CURRENT,
+                                          MEMBER_CURRENT,
+                                          MEMBER_SILENT,
+                                          MEMBER_SILENT};
+    struct members_wish wish = wish_of(ids, 4, 4);
+    struct engine_config now = config_of(ids, 5, 5);
+    struct engine_config next = {0};
+    CHECK_EQ(members_next(&now, &wish, condition_by_node, conditions, &next), MEMBERS_WAIT);
+}
+
 /* ---- all small configurations ---------------------------------------------------------------- */
+
+static void check_reached(const struct engine_config *config, const struct members_wish *wish)
+{
+    CHECK_EQ(config->count, wish->count);
+    for (unsigned i = 0; i < wish->count; i++) {
+        unsigned at = 0;
+        while (at < config->count && config->members[at].id != wish->ids[i]) {
+            at++;
+        }
+        CHECK(at < config->count && config->members[at].is_voter == (i < wish->voters));
+    }
+}
 
 /* Each step is one that the engine takes, whoever leads when it is asked for. */
 static void check_step(const struct engine_config *now, const struct engine_config *next)
@@ -205,8 +261,7 @@ static uint64_t *place_of(struct walked *walked, uint64_t number)
 /* With everybody caught up the steps end; every state on the way is a state that others start in,
  * so a leader that dies after any of them changes nothing. */
 static void walk(const struct engine_config *from,
-                 const uint64_t *wished,
-                 unsigned count,
+                 const struct members_wish *wish,
                  struct walked *walked)
 {
     uint64_t passed[STEPS_MAX];
@@ -217,14 +272,14 @@ static void walk(const struct engine_config *from,
         CHECK(steps < STEPS_MAX);
         passed[steps++] = number;
         struct engine_config next = {0};
-        enum members_step s = step_to(&now, wished, count, NULL, &next);
+        enum members_step s = members_next(&now, wish, condition_of, NULL, &next);
         CHECK(s != MEMBERS_WAIT);
         if (s == MEMBERS_DONE) {
-            check_is(&now, wished, count);
+            check_reached(&now, wish);
             break;
         }
         if (s == MEMBERS_BLOCKED) {
-            CHECK_EQ(count, 1u); /* only one voter would be left */
+            CHECK_EQ(wish->voters, 1u); /* only one voter would be left */
             CHECK_EQ(voters_of(&now), 2u);
             break;
         }
@@ -240,17 +295,15 @@ static void walk(const struct engine_config *from,
 }
 
 /* Nobody has caught up: there is nothing but to wait, or to do what needs no learner. */
-static void walk_behind(const struct engine_config *from, const uint64_t *wished, unsigned count)
+static void walk_behind(const struct engine_config *from, const struct members_wish *wish)
 {
     uint64_t behind[ENGINE_MEMBERS_MAX + 1] = {0};
-    for (unsigned i = 0; i < count; i++) {
-        behind[i] = wished[i];
-    }
+    memcpy(behind, wish->ids, wish->count * sizeof behind[0]);
     struct engine_config now = *from;
     struct engine_config next = {0};
     unsigned voters = voters_of(&now);
     unsigned step = 0;
-    while (step_to(&now, wished, count, behind, &next) == MEMBERS_CHANGE) {
+    while (members_next(&now, wish, condition_of, behind, &next) == MEMBERS_CHANGE) {
         CHECK(step++ < STEPS_MAX);
         check_step(&now, &next);
         now = next;
@@ -278,7 +331,7 @@ static struct engine_config config_of_code(unsigned code)
     return config;
 }
 
-/* All such configurations, and all wishes of these nodes. */
+/* All such configurations, and all wishes of these nodes with any number of learners. */
 TEST(every_small_configuration_gets_there)
 {
     static struct engine_config configs[9 * 9 * 9 * 9];
@@ -299,12 +352,17 @@ TEST(every_small_configuration_gets_there)
             }
             lives /= 3;
         }
-        walked = (struct walked){0};
-        for (unsigned i = 0; i < config_count; i++) {
-            walk(&configs[i], wished, count, &walked);
-            walk_behind(&configs[i], wished, count);
-            walks++;
+        for (unsigned voters = 1; voters <= count; voters++) {
+            struct members_wish members = wish_of(wished, count, voters);
+            walked = (struct walked){0};
+            for (unsigned i = 0; i < config_count; i++) {
+                walk(&configs[i], &members, &walked);
+                if (voters == count) {
+                    walk_behind(&configs[i], &members);
+                }
+                walks++;
+            }
         }
     }
-    CHECK(walks > 500000);
+    CHECK(walks > 1300000);
 }

@@ -348,6 +348,110 @@ TEST(levels)
     fake_env_deinit(&env);
 }
 
+/* ---- with a map ------------------------------------------------------------------------------ */
+
+#define NODE_ID "000102030405060708090a0b0c0d0e0f"
+#define CLUSTER_ID "f0f1f2f3f4f5f6f7f8f9fafbfcfdfeff"
+#define JOINED_MAP                                                                                 \
+    "map 5 2 2 " CLUSTER_ID "\n"                                                                   \
+    "node 1 0 member up 0 10101010101010101010101010101010 1 a:1 - - -\n"                          \
+    "node 2 0 member up 0 " NODE_ID " 1 b:1 - - -\n"                                               \
+    "group 0 1 1 0 voter voter\n"                                                                  \
+    "group 1 1 1 0 voter voter\n"
+
+/* The checksum is left out. */
+static const char golden_joined[] = "dougong 9\nnode " NODE_ID "\nnumber 2\nfounders joined\n"
+                                    "groups 1\nformed 1\ncluster " CLUSTER_ID "\n"
+                                    "incarnation 4294967295\nlife 7\nlog 1\n" JOINED_MAP;
+
+static struct identity joined(void)
+{
+    struct identity i = sample();
+    memset(i.members, 0, sizeof i.members);
+    i.initial_members[0] = '\0';
+    i.has_joined = true;
+    i.groups = 1;
+    i.level = LEVEL_MAP;
+    i.map = map_parse(bytes_of_text(JOINED_MAP));
+    return i;
+}
+
+/* Stores the identity, loads it again, and frees its map. */
+static void round_trip(struct identity *in)
+{
+    struct identity out = {0};
+    CHECK_EQ(store(in), STATUS_OK);
+    level_newest = LEVEL_NEWEST;
+    CHECK_EQ(load(&out), STATUS_OK);
+    check_same(in, &out);
+    CHECK_EQ(in->has_joined, out.has_joined);
+    CHECK_EQ(identity_node_count(in), identity_node_count(&out));
+    identity_deinit(&out);
+    identity_deinit(in);
+}
+
+TEST(golden_of_a_joined_node)
+{
+    struct identity in = joined();
+    fake_env_init(&env);
+    CHECK_EQ(identity_node_count(&in), 2);
+    round_trip(&in);
+    CHECK_BYTES(bytes_of(file()->data, file()->size - strlen("checksum 00000000\n")),
+                bytes_of_text(golden_joined));
+    for (size_t at = strlen("dougong 9\n"); at < sizeof golden_joined; at++) {
+        file()->data[at] ^= 1;
+        CHECK_EQ(load(&in), STATUS_CORRUPT);
+        file()->data[at] ^= 1;
+    }
+    in = (struct identity){.node = {1}, .has_joined = true, .level = LEVEL_MAP};
+    round_trip(&in); /* It still waits for its number. */
+    fake_env_deinit(&env);
+}
+
+/* These have good checksums. */
+TEST(a_map_that_does_not_fit)
+{
+    static const char *const edits[][2] = {
+        {"number 2", "number 1"},
+        {"number 2", "number 3"},
+        {"groups 1", "groups 2"},
+        {"formed 1", "formed 0"},
+        {"cluster f0", "cluster f1"},
+        {"dougong 9", "dougong 8"},
+        {"node 2 0 member", "node 2 0 gone"},
+        {JOINED_MAP, ""},
+        {"", ""},
+    };
+    struct identity identity = joined();
+    fake_env_init(&env);
+    round_trip(&identity);
+    for (size_t i = 0; i < sizeof edits / sizeof edits[0]; i++) {
+        const char *at = strstr(golden_joined, edits[i][0]);
+        buf_clear(file(), 0);
+        buf_append(file(), golden_joined, (size_t)(at - golden_joined));
+        buf_printf(file(), "%s%s", edits[i][1], at + strlen(edits[i][0]));
+        buf_printf(file(), "checksum %08x\n", (unsigned)crc32c(0, file()->data, file()->size));
+        CHECK_EQ(load(&identity), edits[i][0][0] != '\0' ? STATUS_CORRUPT : STATUS_OK);
+    }
+    identity_deinit(&identity);
+    fake_env_deinit(&env);
+}
+
+/* The file takes many reads. */
+TEST(a_founder_with_a_large_map)
+{
+    struct identity in = sample();
+    fake_env_init(&env);
+    in.level = LEVEL_MAP;
+    in.groups = LIMIT_GROUPS;
+    in.map = map_create(LIMIT_NODES, LIMIT_GROUPS + 1);
+    in.map->epoch = 1;
+    memcpy(in.map->cluster, in.cluster, MAP_ID_BYTES);
+    memcpy(map_node(in.map, 2)->profile.id, in.node, MAP_ID_BYTES);
+    round_trip(&in);
+    fake_env_deinit(&env);
+}
+
 /* meson.build hands its version to the tests. */
 TEST(one_version)
 {

@@ -19,9 +19,9 @@ static struct leadership_voter voter(uint64_t id, enum disk_health health, uint6
 /* So two bad ones never take turns. */
 TEST(only_a_better_disk_gets_the_leadership)
 {
-    static const enum disk_health all[] = {SOUND, SLOW, FULL, SPENT};
-    for (unsigned own = 0; own < 4; own++) {
-        for (unsigned other = 0; other < 4; other++) {
+    static const enum disk_health all[] = {SOUND, SLOW, DISK_HEALTH_LEAVING, FULL, SPENT};
+    for (unsigned own = 0; own < 5; own++) {
+        for (unsigned other = 0; other < 5; other++) {
             struct leadership_voter v = voter(2, all[other], 0);
             bool is_better = other < own;
             CHECK_EQ(leadership_heir(all[own], &v, 1, 0), is_better ? 2u : 0u);

@@ -105,6 +105,74 @@ TEST(no_life_is_made_up)
     CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
 }
 
+/* ---- replicas that move ---------------------------------------------------------------------- */
+
+#define PLACED(node) replica_id_placed(node, 0, 7)
+
+/* Node 4 is to take the place of node 3. */
+static const struct map_group moving = {
+    .count = 4,
+    .replicas = {{1, 0, MAP_VOTER, MAP_VOTER},
+                 {2, 0, MAP_VOTER, MAP_VOTER},
+                 {3, 0, MAP_LEARNER, MAP_VOTER},
+                 {4, 7, MAP_VOTER, MAP_NONE}},
+};
+
+/* MOVE-9 */
+TEST(no_voter_gives_way_to_a_node_that_was_not_heard)
+{
+    struct engine_config now = {9, 3, {{1, true}, {2, true}, {3, true}}};
+    struct node_fact facts[] = {heard(0), heard(0), heard(0), unheard};
+    struct members_wish wish;
+    CHECK(!node_members_wished(&now, &moving, facts, &wish));
+    CHECK_EQ(wish.voters, 3);
+    facts[3] = heard(0);
+    CHECK(node_members_wished(&now, &moving, facts, &wish));
+    CHECK(wish.count == 4 && wish.voters == 3);
+    CHECK_EQ(wish.ids[2], 0x700000004);
+    CHECK_EQ(wish.ids[3], 3);
+}
+
+static enum member_condition condition_of(void *ctx, uint64_t id)
+{
+    (void)id;
+    return *(enum member_condition *)ctx;
+}
+
+TEST(a_copy_counts_once_it_has_caught_up)
+{
+    struct engine_config now = {9, 4, {{1, true}, {2, true}, {3, true}, {4, true}}};
+    struct map_group row = moving;
+    enum member_condition condition = MEMBER_CURRENT;
+    node_members_observe(&now, condition_of, &condition, &row);
+    CHECK_EQ(row.replicas[3].role, MAP_NONE); /* That member is an earlier replica. */
+    now.members[3] = (struct engine_member){PLACED(4), false};
+    static const enum member_condition course[] = {MEMBER_BEHIND, MEMBER_CURRENT, MEMBER_SILENT};
+    for (unsigned i = 0; i < 3; i++) {
+        condition = course[i];
+        node_members_observe(&now, condition_of, &condition, &row);
+        CHECK_EQ(row.replicas[3].role, i == 0 ? MAP_NONE : MAP_LEARNER);
+    }
+    CHECK(node_members_are_newer(&now, 6));
+    CHECK(!node_members_are_newer(&now, 7));
+}
+
+TEST(a_replica_leaves_the_map_after_its_group)
+{
+    struct engine_config now = {9, 4, {{1, true}, {2, true}, {PLACED(4), true}, {3, true}}};
+    struct map_group row = moving;
+    enum member_condition condition = MEMBER_SILENT;
+    row.replicas[2].wish = MAP_NONE;
+    node_members_observe(&now, condition_of, &condition, &row);
+    CHECK_EQ(row.count, 4);
+    CHECK(!node_members_are_placed(&now, &row, 1));
+    now.count = 3;
+    node_members_observe(&now, condition_of, &condition, &row);
+    CHECK(row.count == 3 && row.replicas[2].node == 4);
+    CHECK(node_members_are_placed(&now, &row, 1));
+    CHECK(!node_members_are_placed(&now, &row, 3));
+}
+
 TEST(space_of_a_majority)
 {
     struct engine_member members[] = {member(1, 0, true),

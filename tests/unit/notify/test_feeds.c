@@ -102,6 +102,49 @@ TEST(a_replica_that_does_not_follow_is_a_gap)
     }
 }
 
+TEST(a_replica_that_leaves_is_a_gap_for_all_who_listen_to_it)
+{
+    struct world *w = world_start();
+    struct user near;
+    struct user far;
+    subscribe(w, &near, &w->near, SETS);
+    subscribe(w, &far, &w->far, SETS);
+    notify_group_changed(w->near.notify, 1);
+    rest(w);
+    CHECK(!near.is_dropped && !far.is_dropped);
+    w->near.replica.is_here = false;
+    notify_group_changed(w->near.notify, 1);
+    CHECK(w->near.watch == NULL);
+    rest(w);
+    CHECK(near.is_dropped && far.is_dropped);
+    pass_ticks(w, 2);
+    CHECK(!notify_ask(w->far.notify));
+    pass_ticks(w, 2);
+    CHECK(!notify_ask(w->far.notify) && w->near.watch == NULL);
+    leave(&near);
+    leave(&far);
+    world_stop(w);
+}
+
+/* The new replica may be ahead of the source that it replaces. */
+TEST(a_replica_that_arrives_is_a_gap_and_then_the_source)
+{
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->far, TRACKING_BCAST);
+    w->far.replica = w->near.replica;
+    notify_group_changed(w->far.notify, 1);
+    pass_ticks(w, 2 * NOTIFY_STALL_TICKS);
+    CHECK(w->near.watch == NULL && w->far.watch != NULL);
+    CHECK(u.got.size > 0 && u.got.size % strlen(EVERYTHING) == 0);
+    buf_clear(&u.got, 0);
+    changes_add(w->far.watch, &(struct key_change){EVENT_SET, 0, 1, 1, bytes_of_text("a")});
+    rest(w);
+    check_got(&u, INVALIDATE("a"));
+    leave(&u);
+    world_stop(w);
+}
+
 TEST(a_follower_asks_what_is_committed)
 {
     struct world *w = world_start();

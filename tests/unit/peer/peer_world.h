@@ -15,7 +15,9 @@
 #include "harness.h"
 #include "peer/peers.h"
 
-#define WORLD_NODES 3u
+#ifndef WORLD_NODES
+#define WORLD_NODES 3u /* Further nodes have no address. */
+#endif
 #define WORLD_STEPS 1000000u
 #define SHOWN_BYTES 40u
 

@@ -93,6 +93,23 @@ TEST(golden_bytes_of_a_hello)
     CHECK_BYTES(bytes_of(got.nonce, 16), bytes_of(intro.nonce, 16));
 }
 
+/* The epoch takes bytes that older builds leave zero and do not read. */
+TEST(golden_bytes_of_the_map_epoch)
+{
+    uint8_t golden[PEER_HELLO_BYTES];
+    uint8_t hello[PEER_HELLO_BYTES];
+    struct peer_intro intro = example_intro();
+    struct bytes expected = unhex(golden_hello, golden, sizeof golden);
+    (void)unhex("d4c3b2a1", golden + 112, 4);
+    renew_crc(golden, sizeof golden);
+    intro.about.map_epoch = 0xa1b2c3d4u;
+    peer_hello_encode(&intro, hello);
+    CHECK_BYTES(bytes_of(hello, sizeof hello), expected);
+    intro.about.map_epoch = 0;
+    CHECK_EQ(peer_hello_decode(expected, &intro), STATUS_OK);
+    CHECK_EQ(intro.about.map_epoch, 0xa1b2c3d4u);
+}
+
 TEST(golden_bytes_of_a_refusal)
 {
     uint8_t golden[128];

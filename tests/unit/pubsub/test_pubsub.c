@@ -75,6 +75,53 @@ TEST(without_a_majority_a_message_is_not_confirmed)
     world_stop(w);
 }
 
+TEST(only_counted_nodes_make_a_majority)
+{
+    struct world *w = world_start(5);
+    struct pubsub *pubsub = w->members[1].pubsub;
+    cut(w, 1, 2);
+    cut(w, 1, 3);
+    CHECK(pubsub_has_majority(pubsub));
+    pubsub_count_node(pubsub, 5, false);
+    pubsub_count_node(pubsub, 5, false);
+    CHECK(!pubsub_has_majority(pubsub));
+    const struct publication *p = publish(w, 1);
+    rest(w);
+    CHECK(!p->is_done);
+    pubsub_count_node(pubsub, 2, false);
+    CHECK(pubsub_has_majority(pubsub));
+    rest(w);
+    CHECK(p->is_confirmed);
+    world_stop(w);
+}
+
+TEST(a_node_that_joins_later_hears_and_is_heard)
+{
+    struct world *w = world_start(1);
+    struct listener old;
+    struct listener new;
+    subscribe(w, &old, 1);
+    for (w->count = 2; w->count <= 3; w->count++) {
+        for (uint32_t other = 1; other < w->count; other++) {
+            buf_init(&w->members[w->count].ends[other].sent, SIZE_MAX / 2);
+            buf_init(&w->members[other].ends[w->count].sent, SIZE_MAX / 2);
+        }
+        start_node(w, w->count);
+    }
+    w->count = 3;
+    connect_all(w);
+    subscribe(w, &new, 3);
+    rest(w);
+    (void)publish(w, 1);
+    (void)publish(w, 3);
+    rest(w);
+    CHECK(old.count == 2 && new.count == 2 && !old.is_dropped && !new.is_dropped);
+    CHECK_EQ(pubsub_audience(w->members[1].pubsub, CHANNEL).receivers, 2);
+    leave(w, &old);
+    leave(w, &new);
+    world_stop(w);
+}
+
 TEST(a_third_node_tells_of_a_message_across_a_partition)
 {
     struct world *w = world_start(3);

@@ -8,13 +8,26 @@
 #define PEER 2u
 #define PEER_START_NUMBER 5u
 
-/* True if the shard of group 1 got it. */
-static bool is_taken(enum command_id id, struct bytes argument)
+#define REMOVED 4u
+#define REMOVED_START_NUMBER 50u
+
+static uint32_t start_closed(void *owner, uint32_t node)
+{
+    (void)owner;
+    return node == REMOVED ? REMOVED_START_NUMBER : 0;
+}
+
+/* Returns true if the group's shard got it. */
+static bool is_taken_by(uint16_t group,
+                        enum command_id id,
+                        const struct bytes *args,
+                        uint32_t count)
 {
     struct world w;
     struct buf command;
     struct buf message;
     world_start(&w);
+    w.router->options.start_closed = start_closed;
     buf_init(&command, SIZE_MAX / 2);
     buf_init(&message, SIZE_MAX / 2);
     bool is_write = (command_by_id((uint16_t)id)->flags & COMMAND_WRITE) != 0;
@@ -23,17 +36,18 @@ static bool is_taken(enum command_id id, struct bytes argument)
         .semantics = 1,
         .resp = 2,
         .request = {.node = PEER, .start_number = PEER_START_NUMBER, .sequence = is_write ? 1 : 0},
-        .arg_count = 1,
+        .arg_count = count,
     };
-    entry_append(&command, &c, &argument);
+    entry_append(&command, &c, args);
     forward_requests_start(&message, PEER_START_NUMBER);
-    forward_batch_append(&message, &(struct forward_batch){.group = 1, .count = 1, .ticket = 1});
+    forward_batch_append(&message,
+                         &(struct forward_batch){.group = group, .count = 1, .ticket = 1});
     forward_command_append(&message, buf_bytes(&command));
     CHECK_EQ(router_received(w.router, PEER, buf_bytes(&message)), STATUS_OK);
-    bool is_taken = w.shards[1].held_count == 1;
+    bool is_taken = w.shards[group].held_count == 1;
     if (is_taken) {
-        CHECK(w.shards[1].held[0]->order_token != 0);
-        answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
+        CHECK(w.shards[group].held[0]->order_token != 0);
+        answer_here(&w, group, SHARD_DONE, "+OK\r\n");
     }
     turn(&w);
     fake_env_forget(&w.env);
@@ -41,6 +55,11 @@ static bool is_taken(enum command_id id, struct bytes argument)
     buf_deinit(&message);
     world_stop(&w);
     return is_taken;
+}
+
+static bool is_taken(enum command_id id, struct bytes argument)
+{
+    return is_taken_by(1, id, &argument, 1);
 }
 
 /* ---- work ------------------------------------------------------------------------------------ */
@@ -224,6 +243,39 @@ TEST(the_dead)
         CHECK(!is_order_taken(orders[i], (struct txn_order){{PEER, PEER_START_NUMBER, 0}, 0}));
         CHECK(!is_order_taken(orders[i], (struct txn_order){{3, PEER_START_NUMBER - 1, 0}, 0}));
     }
+}
+
+TEST(any_node_closes_one_that_its_map_has_removed)
+{
+    static const struct {
+        struct txn_id id;
+        bool is_good;
+    } cases[] = {
+        {{REMOVED, REMOVED_START_NUMBER, 0}, true},
+        {{REMOVED, REMOVED_START_NUMBER + 1, 0}, false},
+        {{REMOVED, REMOVED_START_NUMBER, 1}, false},
+        {{3, 0, 0}, false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct buf order;
+        buf_init(&order, KIB);
+        txn_order_append(&order, &(struct txn_order){.id = cases[i].id});
+        struct bytes argument = buf_bytes(&order);
+        CHECK_EQ(is_taken(COMMAND_ID_TXNCLOSE, argument), cases[i].is_good);
+        CHECK_EQ(is_taken(COMMAND_ID_TXNEND, argument), cases[i].is_good);
+        CHECK_EQ(is_taken_by(0, COMMAND_ID_TXNCLOSE, &argument, 1), cases[i].is_good);
+        CHECK(!is_taken_by(0, COMMAND_ID_TXNEND, &argument, 1));
+        buf_deinit(&order);
+    }
+}
+
+TEST(only_the_metadata_group_takes_a_map)
+{
+    struct bytes args[] = {bytes_of_text("b"), bytes_of_text("map 1"), bytes_of_text("more")};
+    CHECK(is_taken_by(0, COMMAND_ID_MAPSWAP, args, 2));
+    CHECK(!is_taken_by(0, COMMAND_ID_MAPSWAP, args, 1));
+    CHECK(!is_taken_by(0, COMMAND_ID_MAPSWAP, args, 3));
+    CHECK(!is_taken_by(1, COMMAND_ID_MAPSWAP, args, 2));
 }
 
 TEST(keys)

@@ -182,7 +182,8 @@ void replica_resume(struct replica *r)
 
 void replica_stop(struct replica *r)
 {
-    (void)r;
+    r->is_leader = false;
+    r->question = 0;
 }
 
 void replica_retire(struct replica *r)

@@ -209,6 +209,23 @@ static inline void on_world_synced(void *owner)
     shard_synced(((struct shard_world *)owner)->shard);
 }
 
+static inline void world_create_shard(struct shard_world *w)
+{
+    struct shard_options options = {
+        .group = GROUP,
+        .slot_end = SLOT_COUNT,
+        .leader_changed = on_world_leader_changed,
+        .space = on_world_space,
+        .owner = w,
+        .snapshots = &w->snapshots,
+        .is_expiring = &w->is_expiring,
+        .level_newest = w->is_older_build ? LEVEL_FIRST : LEVEL_NEWEST,
+    };
+    w->shard = shard_create(&w->env.base, &w->store, &w->stats, &options);
+    w->replica.shard = w->shard;
+    shard_attach(w->shard, &w->replica);
+}
+
 /* A store on what is left of the medium, and a shard that has not looked at it yet. */
 static inline void world_open(struct shard_world *w)
 {
@@ -225,19 +242,7 @@ static inline void world_open(struct shard_world *w)
         store_engine_mem_miss(engine, 5, w->misses);
     }
     store_init(&w->store, &w->env.base, &store_options, engine);
-    struct shard_options options = {
-        .group = GROUP,
-        .slot_end = SLOT_COUNT,
-        .leader_changed = on_world_leader_changed,
-        .space = on_world_space,
-        .owner = w,
-        .snapshots = &w->snapshots,
-        .is_expiring = &w->is_expiring,
-        .level_newest = w->is_older_build ? LEVEL_FIRST : LEVEL_NEWEST,
-    };
-    w->shard = shard_create(&w->env.base, &w->store, &w->stats, &options);
-    w->replica.shard = w->shard;
-    shard_attach(w->shard, &w->replica);
+    world_create_shard(w);
 }
 
 /* All is durable, then another process opens the store; its shard is not restored yet. */

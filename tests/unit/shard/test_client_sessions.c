@@ -56,6 +56,21 @@ TEST(retry_gets_its_reply)
     client_sessions_destroy(d);
 }
 
+TEST(closing_drops_the_records_and_never_goes_back)
+{
+    struct client_sessions *d = client_sessions_create();
+    execute(d, id_of(1, 5, 1), 0, ":1\r\n");
+    execute(d, id_of(2, 5, 1), 0, ":2\r\n");
+    client_sessions_close(d, 1, 9);
+    CHECK_EQ(judge(d, id_of(1, 5, 1), 0), REQUEST_FINISHED);
+    CHECK_EQ(judge(d, id_of(1, 9, 2), 0), REQUEST_FINISHED);
+    execute(d, id_of(1, 11, 1), 0, ":3\r\n");
+    client_sessions_close(d, 1, 9);
+    check_done(d, id_of(1, 11, 1), 0, ":3\r\n");
+    check_done(d, id_of(2, 5, 1), 0, ":2\r\n");
+    client_sessions_destroy(d);
+}
+
 /* An operation that is judged but blocked leaves no record (DUP-5). */
 TEST(judged_only_is_not_remembered)
 {

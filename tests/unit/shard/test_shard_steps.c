@@ -488,3 +488,99 @@ TEST(a_new_leadership_takes_up_chores_that_were_only_gathered)
     world_win(&w);
     finish(&w, 0);
 }
+
+/* ---- retirement ------------------------------------------------------------------------------ */
+
+/* Takes one small step, so that a test can stop between any two. */
+static void creep(struct shard_world *w, unsigned step)
+{
+    if (step % 3 == 0) {
+        shard_flush(w->shard);
+        world_apply_all(w);
+        world_confirm(w);
+    } else if (step % 3 == 1) {
+        (void)fake_env_run(&w->env);
+    } else {
+        fake_env_advance(&w->env, SHARD_RESUME_MS);
+    }
+}
+
+/* The shard is freed as early as it allows, so that the sanitizer sees any later use of it. */
+static void replace_shard(struct shard_world *w)
+{
+    struct replica *r = &w->replica;
+    while (!shard_is_idle(w->shard)) {
+        CHECK(fake_env_run(&w->env));
+    }
+    shard_stop(w->shard);
+    shard_destroy(w->shard);
+    fake_env_advance(&w->env, 1000);
+    fake_env_run_all(&w->env);
+    while (r->index_last > 0) {
+        buf_deinit(&r->entries[r->index_last--]);
+    }
+    *r = (struct replica){.is_leader = true, .round = 1};
+    world_create_shard(w);
+}
+
+TEST(a_shard_retires_at_any_step_and_leaves_nothing)
+{
+    static const char *const commands[] = {
+        "LRANGE l 0 -1",
+        "GET cold",
+        "SET locked 2",
+        "GET locked",
+        "LPOP l",
+        "LINDEX l 3",
+        "DEL l",
+        "SET e v PX 1",
+        "SCAN 0",
+        "INCR colder",
+    };
+    enum {
+        COUNT = sizeof commands / sizeof commands[0]
+    };
+    for (unsigned steps = 0; steps < 90; steps++) {
+        struct shard_world w;
+        struct ask asks[COUNT];
+        start(&w, NULL, 5);
+        w.is_expiring = true;
+        check_prepare(&w, 1, "SET locked 1", TXN_STATE_YES, OK);
+        world_push_out(&w);
+        for (unsigned i = 0; i < COUNT || i < steps; i++) {
+            if (i < COUNT) {
+                ask(&w, &asks[i], commands[i]);
+            }
+            if (i < steps) {
+                creep(&w, i);
+            }
+        }
+        shard_retire(w.shard);
+        for (unsigned i = 0; i < COUNT; i++) {
+            CHECK(asks[i].is_done);
+            buf_deinit(&asks[i].reply);
+        }
+        replace_shard(&w);
+        CHECK_EQ(count_rows(&w, ROW_KIND_OBJECT) + count_rows(&w, ROW_KIND_PAGE), 0);
+        shard_begin(w.shard, 1);
+        expect(&w, "INCR locked", ":1\r\n");
+        CHECK_EQ(shard_keyspace(w.shard, 0).generation, 1);
+        world_stop(&w);
+    }
+}
+
+/* A write that was proposed may still be committed by the others. */
+TEST(a_retired_shard_does_not_call_a_proposed_write_refused)
+{
+    struct shard_world w;
+    struct ask proposed;
+    struct ask gathered;
+    world_start(&w);
+    ask(&w, &proposed, "INCR n");
+    shard_flush(w.shard);
+    ask(&w, &gathered, "INCR n");
+    shard_retire(w.shard);
+    check_verdict(&proposed, SHARD_LOST);
+    check_verdict(&gathered, SHARD_REFUSED);
+    world_stop(&w);
+}

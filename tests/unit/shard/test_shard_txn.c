@@ -484,6 +484,24 @@ TEST(close_and_end)
     world_stop(&w);
 }
 
+/* TXN-12: a late request of a removed node changes nothing, and the number's next node is free. */
+TEST(close_by_another_node_ends_the_client_session)
+{
+    struct shard_world w;
+    struct ask a;
+    world_start(&w);
+    ask_order(&w, &a, CLOSE, 0, 0);
+    world_settle(&w);
+    buf_deinit(&a.reply);
+    for (uint32_t start = 1; start <= 2; start++) {
+        ask_again(&w, &a, "INCR n", (struct request_id){COORDINATOR, start, 1});
+        world_settle(&w);
+        buf_deinit(&a.reply);
+        check_command(&w, "GET n", start == 1 ? NIL : "$1\r\n1\r\n");
+    }
+    world_stop(&w);
+}
+
 /* ---- what must not be ------------------------------------------------------------------------ */
 
 TEST(commit_onto_a_no_halts)

@@ -193,6 +193,36 @@ TEST(older_start_numbers_are_closed_and_ended)
     world_end(&w);
 }
 
+/* TXN-12: no group may forget its votes while another has a prepared transaction of that node. */
+TEST(a_removed_node_is_closed_everywhere_before_it_is_ended)
+{
+    struct world w;
+    world_start(&w);
+    CHECK(!txn_close_node(w.m, 3, 99));
+    CHECK(!txn_close_node(w.m, 3, 99));
+    answer(&w, 0, TXN_STATE_NONE);
+    answer(&w, 1, TXN_STATE_NONE);
+    answer_with(&w, 2, &(struct txn_answer){.prepared = 1});
+    CHECK_EVENTS(&w, "g0 txnclose 3.99.0/0\ng1 txnclose 3.99.0/0\ng2 txnclose 3.99.0/0\n");
+    CHECK(!txn_close_node(w.m, 3, 99));
+    answer_error(&w, 2, ROUTER_UNKNOWN, "UNKNOWNRESULT");
+    CHECK(!txn_close_node(w.m, 3, 99));
+    for (uint32_t g = 2; g <= GROUPS; g++) {
+        CHECK(strstr(fake_env_events(&w.env), "txnend") == NULL);
+        answer(&w, g, TXN_STATE_NONE);
+    }
+    for (uint32_t g = 1; g <= GROUPS; g++) {
+        CHECK(!txn_close_node(w.m, 3, 99));
+        CHECK(strstr(fake_env_events(&w.env), "txnend 3.99.0/0") != NULL);
+        fake_env_forget(&w.env);
+        answer(&w, g, TXN_STATE_NONE);
+    }
+    CHECK(txn_close_node(w.m, 3, 99));
+    CHECK(!txn_close_node(w.m, 3, 199)); /* the next node with that number */
+    CHECK_EVENTS(&w, "g0 txnclose 3.199.0/0\n");
+    world_stop(&w);
+}
+
 static unsigned the_shown;
 
 static void show(void *ctx, const struct txn_shown *shown)

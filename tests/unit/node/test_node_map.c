@@ -1,0 +1,280 @@
+/* These tests run a whole node that is alone, and play a guest or another node on its peer port. */
+#include "base/level.h"
+#include "base/mem.h"
+#include "fake_env.h"
+#include "node/node_internal.h"
+#include "placement/map_world.h"
+
+#define SAY(w, text) say(w, bytes_of(text, sizeof(text) - 1))
+#define GUEST_ID "07000000000000000000000000000000"
+#define JOIN "\x10\x04\x00" GUEST_ID " 1 b:1 - - -"
+
+struct world {
+    struct fake_net net;
+    struct fake_env env;
+    struct node *node;
+    struct fake_env other_env;
+    struct peers *other;
+    struct buf heard; /* the last MESSAGE_MAP that was not an epoch */
+    char refusal[PEER_REASON_BYTES_MAX + 1];
+};
+
+static bool on_judge(void *owner, const struct peer_hello *hello, const char **out_reason)
+{
+    (void)owner;
+    (void)hello;
+    (void)out_reason;
+    return true;
+}
+
+static void on_refused(void *owner, uint32_t number, const char *reason)
+{
+    struct world *w = owner;
+    (void)number;
+    (void)snprintf(w->refusal, sizeof w->refusal, "%s", reason);
+}
+
+static void on_connected(void *owner, const struct peer_hello *hello)
+{
+    (void)owner;
+    (void)hello;
+}
+
+static void on_disconnected(void *owner, uint32_t number)
+{
+    (void)owner;
+    (void)number;
+}
+
+static void on_received(void *owner, uint32_t number, enum peer_class class, struct bytes message)
+{
+    struct world *w = owner;
+    (void)number;
+    (void)class;
+    if (message.data[0] == MESSAGE_MAP && message.data[1] != MAP_MESSAGE_EPOCH) {
+        buf_clear(&w->heard, 0);
+        buf_append_bytes(&w->heard, message);
+    }
+}
+
+static void run(struct world *w, unsigned ms)
+{
+    for (unsigned passed = 0; passed < ms && !w->env.base.is_halted; passed += 5) {
+        if (w->other != NULL) {
+            fake_env_advance(&w->other_env, 5);
+            peers_flush(w->other);
+        }
+        fake_net_run(&w->net, 1000);
+        fake_env_advance(&w->env, 5);
+        do {
+            w->env.base.turn(w->env.base.turn_owner);
+        } while (fake_env_run(&w->env));
+        fake_env_forget(&w->env);
+    }
+}
+
+static enum status open_engine(void *ctx,
+                               const char *dir,
+                               struct store_engine **out,
+                               struct error *error)
+{
+    (void)ctx;
+    (void)dir;
+    (void)error;
+    *out = store_engine_mem_create(NULL);
+    return STATUS_OK;
+}
+
+static struct world *world_start(void)
+{
+    struct error error;
+    struct world *w = mem_alloc_zero(sizeof *w);
+    const struct node_options options = {
+        .data_dir = "d",
+        .listen = "a:2",
+        .peer_listen = "a:1",
+        .log_segment_bytes = 256 * KIB,
+        .disk_reserve = KIB,
+        .open_engine = open_engine,
+    };
+    fake_net_init(&w->net);
+    fake_env_init(&w->env);
+    buf_init(&w->heard, MIB);
+    w->env.net = &w->net;
+    w->node = node_create(&w->env.base, &options);
+    CHECK_EQ(node_start(w->node, &error), STATUS_OK);
+    run(w, 2000);
+    CHECK(node_map(w->node)->epoch > 0);
+    return w;
+}
+
+static void hang_up(struct world *w)
+{
+    if (w->other != NULL) {
+        fake_env_deinit(&w->other_env);
+        peers_destroy(w->other);
+        w->other = NULL;
+    }
+}
+
+/* Connects as the node with this number and first byte of its id. Returns true if it is let in. */
+static bool call(struct world *w, uint32_t number, uint8_t id, uint32_t epoch)
+{
+    static const char *const seeds[] = {"a:1", NULL};
+    static const struct peer_events events = {
+        .judge = on_judge,
+        .refused = on_refused,
+        .connected = on_connected,
+        .disconnected = on_disconnected,
+        .received = on_received,
+    };
+    struct error error;
+    struct peer_options options = {
+        .self = number,
+        .seeds = seeds,
+        .node_id = {id},
+        .start_number = 1,
+        .level_newest = LEVEL_NEWEST,
+    };
+    hang_up(w);
+    fake_env_init(&w->other_env);
+    w->other_env.net = &w->net;
+    w->other = peers_create(&w->other_env.base, &options, &events, w);
+    peers_set_address(w->other, 1, "a:1");
+    peers_set_cluster(w->other, node_map(w->node)->cluster);
+    peers_set_epoch(w->other, epoch);
+    CHECK_EQ(peers_start(w->other, &error), STATUS_OK);
+    run(w, PEER_PATIENCE_MS + 20);
+    return peers_is_connected(w->other, 1);
+}
+
+/* Returns the type of the answer, or 0 for none. */
+static unsigned say(struct world *w, struct bytes message)
+{
+    buf_clear(&w->heard, 0);
+    CHECK(peers_send(w->other, 1, PEER_URGENT, &message, 1));
+    run(w, 20);
+    return w->heard.size > 0 ? w->heard.data[1] : 0;
+}
+
+static void say_map(struct world *w, struct map *map)
+{
+    struct buf message;
+    buf_init(&message, MIB);
+    node_map_message_start(&message, MAP_MESSAGE_MAP);
+    map_print(map, &message);
+    map_destroy(map);
+    (void)say(w, buf_bytes(&message));
+    buf_deinit(&message);
+}
+
+static struct world *world_with_member(void)
+{
+    struct world *w = world_start();
+    CHECK(call(w, 0, 7, 0));
+    CHECK_EQ(SAY(w, JOIN), 0);
+    CHECK_EQ(SAY(w, JOIN), MAP_MESSAGE_MAP);
+    CHECK(call(w, 2, 7, 1));
+    return w;
+}
+
+static void world_stop(struct world *w)
+{
+    hang_up(w);
+    fake_net_drop(&w->net, &w->env);
+    node_destroy(w->node);
+    for (size_t i = 0; i < w->env.file_count; i++) {
+        w->env.files[i]->open_count = 0; /* The node has died with open files. */
+    }
+    fake_env_deinit(&w->env);
+    fake_net_deinit(&w->net);
+    buf_deinit(&w->heard);
+    mem_free(w);
+}
+
+TEST(a_guest_with_a_wrong_request_gets_no_number)
+{
+    struct world *w = world_start();
+    CHECK(call(w, 0, 7, 0));
+    CHECK_EQ(SAY(w, "\x10"), 0);
+    CHECK_EQ(SAY(w, "\x10\x04\x00"), 0);
+    CHECK_EQ(SAY(w, "\x10\x02"), 0);
+    CHECK_EQ(SAY(w, JOIN " more"), 0);
+    CHECK_EQ(SAY(w,
+                 "\x10\x04\x00"
+                 "08000000000000000000000000000000 1 b:1 - - -"),
+             0);
+    CHECK_EQ(w->node->stats.messages_malformed, 5);
+    CHECK_EQ(SAY(w, "\x10\x04\x01" GUEST_ID " 1 b:1 - - -"), MAP_MESSAGE_NEVER);
+    CHECK_EQ(SAY(w, "\x10\x04\x00" GUEST_ID " 1 a:1 - - -"), MAP_MESSAGE_WAIT);
+    CHECK_EQ(node_map(w->node)->node_count, 1);
+    world_stop(w);
+}
+
+TEST(wrong_messages_of_a_member_change_nothing)
+{
+    struct world *w = world_with_member();
+    uint32_t epoch = node_map(w->node)->epoch;
+    (void)SAY(w, "\x10");
+    (void)SAY(w, "\x10\x09");
+    (void)SAY(w, "\x10\x01\x01\x00\x00");
+    (void)SAY(w, "\x10\x01\x01\x00\x00\x00\x00");
+    (void)SAY(w, JOIN);
+    CHECK_EQ(w->node->stats.messages_malformed, 5);
+    (void)SAY(w, "\x10\x03");
+    (void)SAY(w, "\x10\x03map 999 2 2");
+    struct map *other_cluster = map_draft(node_map(w->node));
+    other_cluster->cluster[0]++;
+    say_map(w, other_cluster);
+    for (uint32_t nodes = 1; nodes <= 2; nodes++) {
+        struct map *other_size = map_create(nodes, 1 + nodes);
+        other_size->epoch = epoch + 1;
+        other_size->nodes[0] = node_map(w->node)->nodes[0];
+        memcpy(other_size->cluster, node_map(w->node)->cluster, MAP_ID_BYTES);
+        say_map(w, other_size);
+    }
+    CHECK_EQ(node_map(w->node)->epoch, epoch);
+    CHECK(!w->env.base.is_halted);
+    CHECK_EQ(SAY(w, "\x10\x02"), MAP_MESSAGE_MAP);
+    CHECK_EQ(map_epoch_of(bytes_of(w->heard.data + 2, w->heard.size - 2)), epoch);
+    CHECK_EQ(SAY(w, "\x10\x01\xff\x00\x00\x00"), MAP_MESSAGE_ASK);
+    world_stop(w);
+}
+
+TEST(a_removed_node_is_cut_off_and_stays_out)
+{
+    struct world *w = world_with_member();
+    struct map *map = map_draft(node_map(w->node));
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        map_forget_replica(&map->groups[g], map_replica(map, g, 2));
+    }
+    map_node(map, 2)->state = MAP_GONE;
+    say_map(w, map);
+    CHECK(!peers_is_connected(w->other, 1));
+    CHECK(!call(w, 2, 7, 1));
+    CHECK_TEXT(w->refusal, "this node " NODE_REMOVED);
+    CHECK(call(w, 0, 7, 0));
+    CHECK_EQ(SAY(w, JOIN), MAP_MESSAGE_NEVER);
+    world_stop(w);
+}
+
+/* Its map is newer, so it is let in although this node's map has no such number. */
+TEST(an_unknown_node_may_say_anything)
+{
+    struct world *w = world_with_member();
+    struct prng prng;
+    prng_init(&prng, 1);
+    CHECK(!call(w, 2, 8, 1));
+    CHECK(!call(w, LIMIT_NODES, 8, 1));
+    CHECK(call(w, LIMIT_NODES, 8, 1000));
+    for (unsigned i = 0; i < 4000; i++) {
+        uint8_t message[80] = {(uint8_t)(i % (MESSAGE_MAP + 2))};
+        for (size_t at = 1; at < sizeof message; at++) {
+            message[at] =
+                (uint8_t)(prng_chance(&prng, at < 3 ? 700 : 100) ? prng_below(&prng, 4) : 0);
+        }
+        (void)say(w, bytes_of(message, prng_between(&prng, 1, sizeof message)));
+    }
+    CHECK(!w->env.base.is_halted);
+    world_stop(w);
+}

@@ -1,0 +1,128 @@
+#include "map_world.h"
+
+static struct error error;
+
+static void check_refused(enum status status, const char *why)
+{
+    CHECK_EQ(status, STATUS_INVALID);
+    CHECK_TEXT(strstr(error.text, why) != NULL ? why : error.text, why);
+}
+
+/* Founders of any build must agree on this. */
+TEST(founding_golden)
+{
+    struct map *map = map_create(6, 7);
+    CHECK_TEXT(row_of(map, 0), "1v 2v 3v 4v 5v");
+    CHECK_TEXT(row_of(map, 1), "2v 3v 4v");
+    CHECK_TEXT(row_of(map, 5), "6v 1v 2v");
+    map_destroy(map);
+    map = map_create(2, 2);
+    CHECK_TEXT(row_of(map, 1), "2v 1v");
+    map_destroy(map);
+}
+
+TEST(a_join_may_be_repeated)
+{
+    struct map *map = founded(3, 1);
+    struct map_profile profile = profile_of(9);
+    CHECK_EQ(map_join(map, &profile), 4);
+    CHECK_EQ(map_join(map, &profile), 4);
+    map_node(map, 4)->state = MAP_GONE;
+    CHECK_EQ(map_join(map, &profile), 4);
+    CHECK(!map_has_node(map, 4));
+    CHECK_EQ(join(map), 5);
+    map_destroy(map);
+}
+
+TEST(an_address_belongs_to_the_node_that_has_it_last)
+{
+    struct map *map = founded(3, 1);
+    struct map_profile profile = profile_of(2);
+    profile.id[1] = 1;
+    CHECK_EQ(map_join(map, &profile), 4);
+    CHECK_TEXT(map_node(map, 2)->profile.peer, "");
+    profile = profile_of(2);
+    map_announce(map, 2, &profile);
+    CHECK_TEXT(map_node(map, 1)->profile.peer, "n1:1");
+    CHECK_TEXT(map_node(map, 2)->profile.peer, "n2:1");
+    CHECK_TEXT(map_node(map, 4)->profile.peer, "");
+    map_destroy(map);
+}
+
+/* TXN-12: a closed start number must never be that of a later node. */
+TEST(a_number_is_used_again_with_higher_start_numbers)
+{
+    struct map *map = founded(LIMIT_NODES - 1, 1);
+    map_node(map, 100)->state = MAP_GONE;
+    CHECK_EQ(join(map), LIMIT_NODES);
+    for (uint32_t tenancy = 1; tenancy <= MAP_TENANCY_MAX; tenancy++) {
+        map_node(map, 100)->state = MAP_CLOSING;
+        CHECK_EQ(join(map), 0);
+        uint32_t closed = map_start_closed(map, 100);
+        CHECK_EQ(closed, map_start_ceiling(map_node(map, 100)));
+        *map_node(map, 100) =
+            (struct map_node){profile_of(7777), tenancy - 1, MAP_GONE, MAP_OUT, 1};
+        CHECK_EQ(join(map), 100);
+        const struct map_node *node = map_node(map, 100);
+        CHECK(node->state == MAP_MEMBER && node->health == MAP_UP && !node->is_forced);
+        CHECK(map_start_floor(node) > closed && map_start_ceiling(node) < UINT32_MAX);
+        CHECK_EQ(map_start_closed(map, 100), map_start_floor(node));
+    }
+    map_node(map, 100)->state = MAP_GONE;
+    CHECK_EQ(join(map), 0);
+    map_node(map, 200)->state = MAP_GONE;
+    CHECK_EQ(join(map), 200);
+    CHECK_EQ(map->node_count, LIMIT_NODES);
+    CHECK_EQ(map_start_closed(map, 0), 0);
+    CHECK_EQ(map_start_closed(map, LIMIT_NODES + 1), 0);
+    map_destroy(map);
+}
+
+TEST(a_drain_can_be_undone_and_a_removal_cannot)
+{
+    struct map *map = founded(4, 1);
+    const struct map_node *node = map_node(map, 2);
+    CHECK_EQ(map_drain(map, 2, true, &error), STATUS_OK);
+    CHECK_EQ(map_drain(map, 2, false, &error), STATUS_OK);
+    CHECK(node->state == MAP_DRAINING && node->is_forced);
+    CHECK_EQ(map_undrain(map, 2, &error), STATUS_OK);
+    CHECK(node->state == MAP_MEMBER && !node->is_forced);
+    CHECK_EQ(map_remove(map, 2, false, &error), STATUS_OK);
+    CHECK(node->state == MAP_REMOVING && !node->is_forced);
+    for (enum map_state state = MAP_REMOVING; state <= MAP_GONE; state++) {
+        map_node(map, 2)->state = state;
+        check_refused(map_undrain(map, 2, &error), "node 2 is removed");
+        check_refused(map_drain(map, 2, false, &error), "node 2 is removed");
+        CHECK_EQ(map_remove(map, 2, false, &error), STATUS_OK);
+        CHECK_EQ(node->state, state);
+    }
+    check_refused(map_drain(map, 0, false, &error), "there is no node 0");
+    check_refused(map_undrain(map, 5, &error), "there is no node 5");
+    check_refused(map_remove(map, 5, true, &error), "there is no node 5");
+    map_destroy(map);
+}
+
+TEST(two_copies_need_force_and_one_is_refused)
+{
+    struct map *map = founded(3, 1);
+    check_refused(map_remove(map, 3, false, &error), "there would be two copies");
+    CHECK_EQ(map_node(map, 3)->state, MAP_MEMBER);
+    CHECK_EQ(map_remove(map, 3, true, &error), STATUS_OK);
+    check_refused(map_remove(map, 2, true, &error), "fewer than two nodes");
+    check_refused(map_drain(map, 2, true, &error), "fewer than two nodes");
+    CHECK(map_node(map, 2)->state == MAP_MEMBER && !map_node(map, 2)->is_forced);
+    CHECK_EQ(map_drain(map, 2, false, &error), STATUS_OK);
+    map_destroy(map);
+}
+
+TEST(a_node_that_never_voted_goes_without_force)
+{
+    struct map *map = founded(1, 1);
+    CHECK_EQ(join(map), 2);
+    CHECK(planner_run(map));
+    CHECK_EQ(map_remove(map, 2, false, &error), STATUS_OK);
+    CHECK(planner_run(map));
+    settle(map);
+    CHECK_TEXT(row_of(map, 1), "1v");
+    map_destroy(map);
+}

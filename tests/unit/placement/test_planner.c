@@ -1,0 +1,146 @@
+/* These are single cases. node/test_healing.c has random histories, with real membership steps. */
+#include "map_world.h"
+
+/* Checks the plan for group 1. */
+static void check_plan(struct map *map, const char *row)
+{
+    map->epoch++;
+    (void)planner_run(map);
+    CHECK_TEXT(row_of(map, 1), row);
+}
+
+TEST(one_node_grows_to_five_copies)
+{
+    static const char *const rows[] = {"1v 2n>v",
+                                       "1v 2v 3n>v",
+                                       "1v 2v 3v 4n>l",
+                                       "1v 2v 3v 4l 5n>l",
+                                       "1v 2v 3v 4l 5l"};
+    static const uint32_t metadata_voters[] = {2, 3, 3, 5, 5};
+    struct map *map = founded(1, 1);
+    for (uint32_t i = 0; i < 5; i++) {
+        uint32_t node = join(map);
+        check_plan(map, rows[i]);
+        CHECK(node > 5 || map_replica(map, 1, node)->placed == map->epoch);
+        settle(map);
+        CHECK_EQ(map_count_voters(&map->groups[0]), metadata_voters[i]);
+    }
+    map_destroy(map);
+}
+
+TEST(a_standby_votes_for_a_node_that_is_down)
+{
+    struct map *map = founded(6, 1);
+    CHECK_TEXT(row_of(map, 1), "2v 3v 4v 6l 1l");
+    map_node(map, 3)->health = MAP_DOWN;
+    check_plan(map, "2v 3v>l 4v 6l>v 1l");
+    obey(map);
+    map_node(map, 3)->health = MAP_UP;
+    check_plan(map, "2v 3l 4v 6v 1l");
+    map_node(map, 3)->health = MAP_OUT;
+    check_plan(map, "2v 3l>n 4v 6v 1l 5n>l");
+    map_destroy(map);
+}
+
+/* MOVE-9 */
+TEST(a_copy_stays_until_its_replacement_votes)
+{
+    struct map *map = founded(4, 2);
+    map_node(map, 3)->state = MAP_DRAINING;
+    check_plan(map, "2v 3v>l 4v 1n>v");
+    map_replica(map, 1, 1)->role = MAP_LEARNER;
+    check_plan(map, "2v 3v>l 4v 1l>v");
+    map_replica(map, 1, 1)->role = MAP_VOTER;
+    check_plan(map, "2v 3v>n 4v 1v");
+    map_destroy(map);
+}
+
+/* MOVE-1: its node may have destroyed it already. */
+TEST(a_replica_that_is_leaving_is_not_called_back)
+{
+    struct map *map = founded(4, 1);
+    map_node(map, 1)->state = MAP_DRAINING;
+    check_plan(map, "2v 3v 4v 1l>n");
+    map_node(map, 1)->state = MAP_MEMBER;
+    check_plan(map, "2v 3v 4v 1l>n");
+    uint32_t placed = map_replica(map, 1, 1)->placed;
+    obey(map);
+    check_plan(map, "2v 3v 4v 1n>l");
+    CHECK(map_replica(map, 1, 1)->placed > placed);
+    map_destroy(map);
+}
+
+TEST(without_another_node_only_force_takes_a_copy_away)
+{
+    struct map *map = founded(3, 1);
+    map_node(map, 3)->health = MAP_OUT;
+    map_node(map, 3)->state = MAP_DRAINING;
+    check_plan(map, "2v 3v 1v");
+    map_node(map, 3)->is_forced = true;
+    check_plan(map, "2v 3v>n 1v");
+    obey(map);
+    map_node(map, 2)->state = MAP_DRAINING;
+    map_node(map, 2)->is_forced = true;
+    check_plan(map, "2v 1v"); /* MOVE-6 */
+    map_destroy(map);
+}
+
+TEST(a_copy_whose_node_went_down_half_way_is_made_elsewhere)
+{
+    struct map *map = founded(5, 2);
+    map_node(map, 3)->health = MAP_OUT;
+    check_plan(map, "2v 3v>l 4v 1n>v");
+    map_node(map, 1)->health = MAP_DOWN;
+    check_plan(map, "2v 3v>l 4v 1n 5n>v");
+    map_destroy(map);
+}
+
+TEST(copies_avoid_a_shared_zone_and_then_a_shared_host)
+{
+    struct map *map = founded(1, 2);
+    map_set_word(map_node(map, 1)->profile.zone, "a");
+    map_set_word(map_node(map, 1)->profile.host, "x");
+    CHECK_EQ(join_in(map, "a", "y"), 2);
+    CHECK_EQ(join_in(map, "b", "x"), 3);
+    CHECK_EQ(join_in(map, "c", "z"), 4);
+    check_plan(map, "1v 4n>v 3n>v");
+    map_destroy(map);
+}
+
+TEST(votes_avoid_a_shared_zone)
+{
+    struct map *map = founded(3, 1);
+    map_set_word(map_node(map, 1)->profile.zone, "a");
+    map_set_word(map_node(map, 2)->profile.zone, "a");
+    CHECK_EQ(join_in(map, "b", NULL), 4);
+    check_plan(map, "2v 3v 1v 4n>l");
+    obey(map);
+    check_plan(map, "2v 3v 1v>l 4l>v");
+    map_destroy(map);
+}
+
+TEST(new_copies_follow_the_weights)
+{
+    struct map *map = founded(3, 63);
+    CHECK_EQ(join(map), 4);
+    CHECK_EQ(join(map), 5);
+    map_node(map, 5)->profile.weight = 4;
+    map_node(map, 3)->health = MAP_OUT;
+    settle(map);
+    CHECK_EQ(map_count_replicas(map, 3), 0);
+    CHECK_EQ(map_count_replicas(map, 4), 13);
+    CHECK_EQ(map_count_replicas(map, 5), 52);
+    map_destroy(map);
+}
+
+TEST(a_full_row_takes_no_more)
+{
+    struct map *map = founded(MAP_REPLICAS_MAX + 1, 2);
+    struct map_group *group = &map->groups[1];
+    for (group->count = 0; group->count < MAP_REPLICAS_MAX; group->count++) {
+        enum map_role wish = group->count < 2 ? MAP_VOTER : MAP_NONE;
+        group->replicas[group->count] = (struct map_replica){group->count + 1, 0, wish, MAP_VOTER};
+    }
+    CHECK(!planner_run(map));
+    map_destroy(map);
+}
