@@ -25,7 +25,7 @@ struct world {
     struct group groups[GROUPS_MAX];
     struct node_fact facts[NODES_MAX]; /* A node is dead unless is_heard. */
     unsigned behind_per_mille;
-    bool was_forced;
+    bool may_have_two; /* voters: by force, or as a node was lost before its vote was reported */
 };
 
 static uint32_t draw(struct world *w, uint32_t limit)
@@ -78,7 +78,7 @@ static void check_change(struct group *g, const struct engine_config *next)
     unsigned voters = voters_of(next);
     CHECK(engine_config_is_valid(next) && engine_config_is_one_change(&g->config, next));
     /* MOVE-6, MOVE-9 */
-    CHECK(voters >= voters_of(&g->config) || voters >= (g->world->was_forced ? 2 : 3));
+    CHECK(voters >= voters_of(&g->config) || voters >= (g->world->may_have_two ? 2 : 3));
     if (next->count > g->config.count) {
         uint64_t id = next->members[next->count - 1].id;
         CHECK(id > g->id_last[replica_node(id)]); /* MOVE-1 */
@@ -115,6 +115,8 @@ static bool propose(struct world *w)
             uint64_t id = w->groups[g].config.members[i].id;
             const struct map_replica *r = map_replica(w->map, g, replica_node(id));
             CHECK(r != NULL && r->placed == replica_placed(id));
+            w->may_have_two |= r != NULL && r->role == MAP_NONE && r->wish == MAP_NONE &&
+                               !lives(w, id) && w->groups[g].config.members[i].is_voter;
         }
     }
     return has_changed;
@@ -197,8 +199,28 @@ static void random_event(struct world *w)
         set_health(w, node, kind < 8 ? MAP_UP : kind == 8 ? MAP_DOWN : MAP_OUT);
     }
     CHECK(s == STATUS_OK || s == STATUS_INVALID);
-    w->was_forced = w->was_forced || map_node(w->map, node)->is_forced;
+    w->may_have_two = w->may_have_two || map_node(w->map, node)->is_forced;
     (void)propose(w);
+}
+
+/* Does the least that healing needs. Lost nodes that are leaving return only for a majority. */
+static void repair(struct world *w)
+{
+    uint32_t members = 0;
+    for (uint32_t n = 1; n <= w->map->node_count; n++) {
+        if (map_node(w->map, n)->state == MAP_MEMBER) {
+            set_health(w, n, MAP_UP);
+            members++;
+        }
+    }
+    for (struct group *g = w->groups; g < w->groups + w->map->group_count; g++) {
+        for (unsigned i = 0; !elect(g, true); i++) {
+            set_health(w, replica_node(g->config.members[i].id), MAP_UP);
+        }
+    }
+    for (; members < PLANNER_COPIES; members++) {
+        add_node(w);
+    }
 }
 
 static void check_healed(const struct world *w)
@@ -232,13 +254,7 @@ TEST(every_history_comes_to_rest_and_heals)
             }
         }
         calm(&w);
-        for (uint32_t n = 1; n <= w.map->node_count; n++) {
-            set_health(&w, n, MAP_UP);
-        }
-        calm(&w);
-        for (unsigned i = 0; i < PLANNER_COPIES; i++) {
-            add_node(&w);
-        }
+        repair(&w);
         calm(&w);
         check_healed(&w);
         map_destroy(w.map);

@@ -217,8 +217,8 @@ TEST(wrong_messages_of_a_member_change_nothing)
     uint32_t epoch = node_map(w->node)->epoch;
     (void)SAY(w, "\x10");
     (void)SAY(w, "\x10\x09");
-    (void)SAY(w, "\x10\x01\x01\x00\x00");
     (void)SAY(w, "\x10\x01\x01\x00\x00\x00\x00");
+    (void)SAY(w, "\x10\x01\x01\x00\x00\x00\x01\x00");
     (void)SAY(w, JOIN);
     CHECK_EQ(w->node->stats.messages_malformed, 5);
     (void)SAY(w, "\x10\x03");
@@ -237,7 +237,7 @@ TEST(wrong_messages_of_a_member_change_nothing)
     CHECK(!w->env.base.is_halted);
     CHECK_EQ(SAY(w, "\x10\x02"), MAP_MESSAGE_MAP);
     CHECK_EQ(map_epoch_of(bytes_of(w->heard.data + 2, w->heard.size - 2)), epoch);
-    CHECK_EQ(SAY(w, "\x10\x01\xff\x00\x00\x00"), MAP_MESSAGE_ASK);
+    CHECK_EQ(SAY(w, "\x10\x01\xff\x00\x00\x00\x01\x00\xff\xff"), MAP_MESSAGE_ASK);
     world_stop(w);
 }
 

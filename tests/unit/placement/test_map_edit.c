@@ -34,18 +34,15 @@ TEST(a_join_may_be_repeated)
     map_destroy(map);
 }
 
-TEST(an_address_belongs_to_the_node_that_has_it_last)
+TEST(a_new_node_takes_over_an_address)
 {
     struct map *map = founded(3, 1);
     struct map_profile profile = profile_of(2);
     profile.id[1] = 1;
     CHECK_EQ(map_join(map, &profile), 4);
     CHECK_TEXT(map_node(map, 2)->profile.peer, "");
-    profile = profile_of(2);
-    map_announce(map, 2, &profile);
     CHECK_TEXT(map_node(map, 1)->profile.peer, "n1:1");
-    CHECK_TEXT(map_node(map, 2)->profile.peer, "n2:1");
-    CHECK_TEXT(map_node(map, 4)->profile.peer, "");
+    CHECK_TEXT(map_node(map, 4)->profile.peer, "n2:1");
     map_destroy(map);
 }
 

@@ -45,6 +45,21 @@ TEST(a_write_outlives_the_replica_that_it_was_given_to)
     world_stop(&w);
 }
 
+TEST(a_node_is_believed_only_about_itself_and_without_a_settled_replica)
+{
+    struct world w;
+    world_start(&w);
+    router_note_leader(w.router, 3, 3, true);
+    router_note_leader(w.router, 3, 2, false);
+    CHECK_EQ(router_leader_of(w.router, 3), 3);
+    router_note_leader(w.router, 3, 3, false);
+    CHECK_EQ(router_leader_of(w.router, 3), 0);
+    w.replicas[2].leader = 0;
+    router_note_leader(w.router, 2, 3, true);
+    CHECK_EQ(router_leader_of(w.router, 2), 0);
+    world_stop(&w);
+}
+
 TEST(a_leader_that_has_left_the_group_is_forgotten)
 {
     struct world w;
