@@ -97,6 +97,7 @@
 #define NODE_FAREWELL_MS 30000u
 /* A node that reads this at the end of a refusal stops, because it is no member any more. */
 #define NODE_REMOVED "was removed from the cluster; to join again, empty its directory"
+#define NODE_TOO_EARLY "all nodes must be up and upgraded first"
 /* A leader waits this long after its election, or a failed handover, before it hands over. */
 #define NODE_LEAD_MS_MIN 2000u
 #define NODE_HINT_BYTES (NODE_PATH_BYTES + 64u)
@@ -348,6 +349,7 @@ bool node_is_dismissed(const struct map *map, uint32_t number);
 void node_join_start(struct node *node);
 /* Asks a seed that has just connected, or takes its answer. */
 void node_join_ask(struct node *node, uint32_t number);
+void node_join_refused(struct node *node, const char *reason);
 void node_join_receive(struct node *node, struct bytes message);
 /* This implements peer_events.guest. */
 void node_join_answer(void *owner,

@@ -68,7 +68,7 @@ static void ask_due(struct env_timer *timer)
         node_join_ask(node, n);
     }
     j->waited_ms += j->waited_ms <= SILENCE_MS ? ASK_MS : 0;
-    if (j->waited_ms == SILENCE_MS) {
+    if (j->waited_ms == SILENCE_MS && j->notice[0] == '\0') {
         env_log(node->env,
                 ENV_LEVEL_WARNING,
                 j->was_answered ? "not admitted yet; has the cluster of %s a majority? Still trying"
@@ -107,6 +107,13 @@ static void take_reason(struct node *node, bool is_final, struct bytes text)
         memcpy(node->joining.notice, reason, sizeof reason);
         env_log(node->env, ENV_LEVEL_WARNING, "this node cannot join yet: %s", reason);
     }
+}
+
+/* Builds below LEVEL_MAP know no guests, and take one for a node with a wrong number. */
+void node_join_refused(struct node *node, const char *reason)
+{
+    bool is_old = strcmp(reason, "node number out of range") == 0;
+    take_reason(node, false, bytes_of_text(is_old ? NODE_TOO_EARLY : reason));
 }
 
 void node_join_receive(struct node *node, struct bytes message)

@@ -128,7 +128,7 @@ static const char *objection(struct node *node, const struct peer_hello *hello)
 {
     const struct map *map = node->map;
     if (hello->number == 0) {
-        return map->epoch > 0 ? NULL : "not yet: all nodes must be up and upgraded first";
+        return map->epoch > 0 ? NULL : NODE_TOO_EARLY;
     }
     if (!identity_id_is_set(hello->cluster_id)) {
         return BOOTSTRAP_TOO_LATE;
@@ -160,7 +160,7 @@ static void on_refused(void *owner, uint32_t number, const char *reason)
 {
     struct node *node = owner;
     if (node->state == NODE_STATE_JOINING) {
-        node->joining.was_answered = true;
+        node_join_refused(node, reason);
     } else if (strcmp(reason, "this node " NODE_REMOVED) == 0) {
         env_halt(node->env, "%s", reason);
     } else {
