@@ -431,6 +431,9 @@ static inline bool shard_read_is_busy(const struct shard_request *r)
 /* Adds the running command's hits and misses to INFO. Call it when its client is answered. */
 static inline void shard_count_lookups(struct shard *s)
 {
+    if (s->options.group == 0) {
+        return; /* Only the nodes themselves read the metadata group. */
+    }
     s->stats->keyspace_hits += s->lookups.hits;
     s->stats->keyspace_misses += s->lookups.misses;
 }
