@@ -44,7 +44,7 @@ def applied(cluster, node):
 
 
 def test_a_node_that_missed_much_catches_up():
-    cluster = Cluster(more=["--log-size", f"{LOG_MIB}mb"]).start()
+    cluster = Cluster(more=["--log-size", f"{LOG_MIB}mb", "--buffer-memory", "64mb"]).start()
     first, second, away = cluster.nodes
     load = Load([first, second], value_bytes=500, keys=3000)
     load.start()

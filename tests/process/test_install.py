@@ -108,7 +108,7 @@ def test_bash_completes():
     cases = [
         (["dougong", "lo"], ["local", "locate"]),
         (["dougong", "server", "--disk"], ["--disk-reserve"]),
-        (["dougong", "groups", "--"], ["--connect", "--json"]),
+        (["dougong", "groups", "--"], ["--connect", "--json", "--watch"]),
         (["dougong", "local", "--data", "so"], ["some data"]),
         (["dougong", "nosuch", "--"], []),
     ]

@@ -7,6 +7,7 @@ import time
 from cluster import Cluster
 from lib import START_SECONDS, Client, Server, check, check_eq, run, wait_until
 from load import info
+from members import Members
 
 PATIENT = ["--request-timeout", "15000"]
 TIMEOUT_MS = 300
@@ -53,8 +54,8 @@ def test_new_restarted_and_rebuilt_nodes() -> None:
 
 
 def test_node_without_replicas_while_another_is_away() -> None:
-    cluster = Cluster(count=7, groups=1, more=PATIENT).start()
-    empty, away, *_ = sorted(cluster.nodes, key=lambda node: info(node)["groups_here"])
+    cluster = Members(5, more=PATIENT).start()
+    away, empty = cluster.nodes[4], cluster.join()
     check_eq(info(empty)["groups_here"], 0, "replicas")
     check_eq([away.stop(), empty.stop()], [0, 0], "exit status")
     check_eq(reply_of(push_at_once(empty)), 1, "LPUSH")

@@ -294,7 +294,7 @@ def test_wrong_arguments():
         (["locate", "a", "b"], "one key only"),
         (["locate", "k" * 65537], "65536 bytes"),
         (["server", "--data", "d", "--groups", "0"], "from 1 to 1024"),
-        (["server", "--data", "d", "--peer", "127.0.0.1:1"], "--cluster"),
+        (["server", "--data", "d", "--peer", "1"], "HOST:PORT"),
         (["server", "--data", "d", "--cluster", "127.0.0.1:1"], "127.0.0.1:17379"),
         (
             ["server", "--data", "d", "--cluster", "10.0.0.1:1", "--peer", "10.0.0.1:1"],

@@ -425,7 +425,8 @@ def test_a_gap_is_told_and_the_setting_outlasts_a_restart() -> None:
 
 def test_a_node_that_waits_for_a_snapshot_tells_of_the_gap() -> None:
     """It hears its leader and has nothing to apply, and at this rate the snapshot takes hours."""
-    cluster = Cluster(3, 1, ["--log-size", "2mb", "--snapshot-rate", "1kb"]).start()
+    small = ["--log-size", "2mb", "--buffer-memory", "16mb"]
+    cluster = Cluster(3, 1, [*small, "--snapshot-rate", "1kb"]).start()
     node, writer = cluster.nodes[2], Connection(cluster.nodes[0].port)
     node.stop()
     for number in range(BEHIND_WRITES):

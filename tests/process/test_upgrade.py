@@ -5,8 +5,10 @@ import subprocess
 from typing import Any
 
 from cluster import Cluster, as_dict
+from history import History
 from lib import BINARY, Server, check, check_eq, run, wait_until
 from load import info, is_whole
+from members import Member, Members, Stock, check_says
 from released import (
     RELOCATED_ENTRY,
     Row,
@@ -34,6 +36,7 @@ OUTCOME_SECONDS = 10
 WATCHDOG_SECONDS = 280
 FIRST = 0  # the level of the first released build
 PAGES = 3  # the level of lists, hashes and pages
+BEFORE_MAP = 5  # the last level at which no node can join
 PAGED_BYTES = 300_000
 OLD_REFUSAL = "ERR DUMP payload version or checksum are wrong"
 DUMP_OF_REDIS_7_2 = bytes.fromhex(
@@ -298,7 +301,7 @@ def test_state_of_the_other_build() -> None:
     """Snapshots go from old to new nodes and back, to one that was away and to a rebuilt one; first
     at the level of the first released build, then at that of the newest one."""
     old, newest, new = binary_of(str(FIRST)), binary_of(levels()[-1]), BINARY
-    cluster = Cluster(groups=1, more=["--log-size", "2mb"])
+    cluster = Cluster(groups=1, more=["--log-size", "2mb", "--buffer-memory", "16mb"])
     first, second, third = cluster.nodes
     for node, binary in zip(cluster.nodes, (old, newest, new)):
         node.binary = binary
@@ -313,6 +316,50 @@ def test_state_of_the_other_build() -> None:
     check_replicas(cluster)
 
 
+def test_an_upgraded_cluster_is_joined() -> None:
+    """The new node asks from the start, and is told why it waits. Then it replaces a founder."""
+    cluster = Members(3, groups=2)
+    founders = list(cluster.nodes)
+    for node in founders:
+        node.binary = binary_of(str(BEFORE_MAP))
+    cluster.start()
+    stock, history = Stock(founders[0], 200, 1000), History(cluster)
+    guest = Member(4)
+    guest.origin = ["--join", founders[0].peer()]
+    guest.spawn()
+    guest.wait_said("cannot join yet: all nodes must be up and upgraded first")
+    for node in founders:
+        check("joined" not in guest.said(), f"it has joined too early: {guest.said()}")
+        history.excuse(node)
+        exchange(cluster, node.number, BINARY)
+        history.add(node)
+        history.go_on()
+        if node is founders[0]:
+            guest.wait_said("reason=all nodes must be up and upgraded first")
+            check_says(node.verb("drain", 1, status=1), f"needs level {BEFORE_MAP + 1}")
+    guest.wait_said("ready listen=")
+    cluster.nodes.append(history.add(guest))
+    cluster.remove(history.excuse(founders[0]))
+    cluster.wait_voters(cluster.living())
+    history.excuse(founders[1]).kill()
+    history.finish()
+    stock.verify(guest)
+
+
+def test_the_directory_of_one_node_is_joined() -> None:
+    for level in (levels()[0], levels()[-1]):
+        cluster = Members(1)
+        cluster.nodes[0].data = str(unpack(level, "one") / "1")
+        cluster.nodes[0].start()
+        for _ in range(2):
+            cluster.join()
+        cluster.wait_voters(cluster.nodes)
+        cluster.nodes[0].kill()
+        with cluster.nodes[2].client() as client:
+            check_rows(read_rows(client), wanted_rows(level, "one"), f"level {level}")
+        cluster.kill_all()
+
+
 if __name__ == "__main__":
     run(
         [
@@ -322,6 +369,8 @@ if __name__ == "__main__":
             test_exchange_under_load,
             test_nobody_is_awaited_at_the_newest_level,
             test_state_of_the_other_build,
+            test_an_upgraded_cluster_is_joined,
+            test_the_directory_of_one_node_is_joined,
         ],
         WATCHDOG_SECONDS,
     )
