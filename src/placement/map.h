@@ -68,8 +68,9 @@ struct map_node {
 struct map_replica {
     uint32_t node;
     uint32_t placed; /* epoch of the map that first had it; part of its id (MOVE-1) */
-    enum map_role
-        wish; /* NONE is final: the replica leaves the map once its group has let it go. */
+    /* With NONE it leaves the map once its group has let it go. Only a voter is ever called back.
+     */
+    enum map_role wish;
     enum map_role role; /* as the group's leader last reported; NONE until it has caught up */
 };
 

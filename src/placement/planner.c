@@ -135,6 +135,7 @@ static uint32_t merit(const struct planner *p,
     const struct map_node *node = node_of(p, r);
     uint32_t sum = !is_hopeless(p, r);
     sum = 2 * sum + !node->is_forced;
+    sum = 2 * sum + (r->wish != MAP_NONE);
     sum = 2 * sum + (node->health == MAP_UP);
     sum = 2 * sum + planner_wants(node);
     sum = 2 * sum + (r->role != MAP_NONE);
@@ -142,11 +143,15 @@ static uint32_t merit(const struct planner *p,
     return 2 * sum + (r->wish == MAP_VOTER);
 }
 
+/*
+ * Roles are reported late, so a replica may have been let go that the group turns out to need. If
+ * it votes, it takes a seat that would stay empty (MOVE-9). It is intact while the map has it.
+ */
 static struct lineup line_up(const struct planner *p, struct map_group *group)
 {
     struct lineup l = {0};
     for (struct map_replica *r = group->replicas; r < group->replicas + group->count; r++) {
-        if (r->wish != MAP_NONE) {
+        if (r->wish != MAP_NONE || r->role == MAP_VOTER) {
             l.replicas[l.count++] = r;
         }
     }
@@ -181,6 +186,8 @@ static void set_wishes(struct planner *p, uint32_t number)
         if (at < voters_wanted(p, number) && may_vote(p, r, at)) {
             r->wish = MAP_VOTER;
             do_all_vote = do_all_vote && r->role == MAP_VOTER;
+        } else if (r->wish == MAP_NONE) {
+            continue;
         } else if (is_wanted && kept < copies_wanted(p, number)) {
             r->wish = MAP_LEARNER;
         } else {

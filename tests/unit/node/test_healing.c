@@ -16,7 +16,7 @@ struct group {
     struct world *world;
     struct engine_config config;
     uint64_t leader;
-    uint64_t id_last[NODES_MAX + 1]; /* the highest id that each node has had as a member */
+    uint64_t id_last[NODES_MAX + 1]; /* the highest id that each node has destroyed */
 };
 
 struct world {
@@ -82,7 +82,6 @@ static void check_change(struct group *g, const struct engine_config *next)
     if (next->count > g->config.count) {
         uint64_t id = next->members[next->count - 1].id;
         CHECK(id > g->id_last[replica_node(id)]); /* MOVE-1 */
-        g->id_last[replica_node(id)] = id;
     }
 }
 
@@ -115,7 +114,7 @@ static bool propose(struct world *w)
             uint64_t id = w->groups[g].config.members[i].id;
             const struct map_replica *r = map_replica(w->map, g, replica_node(id));
             CHECK(r != NULL && r->placed == replica_placed(id));
-            w->may_have_two |= r != NULL && r->role == MAP_NONE && r->wish == MAP_NONE &&
+            w->may_have_two |= r != NULL && r->role != MAP_VOTER && r->wish == MAP_NONE &&
                                !lives(w, id) && w->groups[g].config.members[i].is_voter;
         }
     }
@@ -129,6 +128,11 @@ static bool report(struct world *w, uint32_t number)
     struct map_group before = *row;
     if (elect(g, true)) {
         node_members_observe(&g->config, condition_of, g, row);
+    }
+    for (const struct map_replica *r = before.replicas; r < before.replicas + before.count; r++) {
+        if (map_replica(w->map, number, r->node) == NULL) {
+            g->id_last[r->node] = replica_id_placed(r->node, 0, r->placed);
+        }
     }
     return propose(w) || !map_is_same_group(&before, row);
 }

@@ -70,6 +70,23 @@ TEST(a_replica_that_is_leaving_is_not_called_back)
     map_destroy(map);
 }
 
+/* MOVE-9: the leader had promoted node 4 and demoted node 3 before it heard of the second drain. */
+TEST(a_leaving_voter_is_called_back_to_a_seat_that_would_stay_empty)
+{
+    struct map *map = founded(3, 1);
+    map_node(map, 3)->state = MAP_DRAINING;
+    CHECK_EQ(join(map), 4);
+    check_plan(map, "2v 3v>l 1v 4n>v");
+    map_node(map, 4)->state = MAP_DRAINING;
+    check_plan(map, "2v 3v 1v 4n");
+    map_replica(map, 1, 3)->role = MAP_LEARNER;
+    map_replica(map, 1, 4)->role = MAP_VOTER;
+    check_plan(map, "2v 3l>v 1v 4v>n");
+    map_node(map, 3)->health = MAP_DOWN;
+    check_plan(map, "2v 3l>n 1v 4v");
+    map_destroy(map);
+}
+
 TEST(without_another_node_only_force_takes_a_copy_away)
 {
     struct map *map = founded(3, 1);
@@ -139,7 +156,8 @@ TEST(a_full_row_takes_no_more)
     struct map_group *group = &map->groups[1];
     for (group->count = 0; group->count < MAP_REPLICAS_MAX; group->count++) {
         enum map_role wish = group->count < 2 ? MAP_VOTER : MAP_NONE;
-        group->replicas[group->count] = (struct map_replica){group->count + 1, 0, wish, MAP_VOTER};
+        enum map_role role = group->count < 2 ? MAP_VOTER : MAP_LEARNER;
+        group->replicas[group->count] = (struct map_replica){group->count + 1, 0, wish, role};
     }
     CHECK(!planner_run(map));
     map_destroy(map);
