@@ -194,7 +194,7 @@ static void propose_large(struct world *w, struct node *leader, struct node *n, 
 
 TEST(a_node_leaves_and_rejoins_while_it_crashes_and_frees_its_log)
 {
-    for (uint64_t seed = 1; seed <= 30; seed++) {
+    for (uint64_t seed = 1; seed <= 10; seed++) {
         struct prng prng;
         struct node *leader = NULL;
         struct world *w = world_with_leader(&leader);

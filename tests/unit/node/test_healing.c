@@ -25,7 +25,7 @@ struct world {
     struct group groups[GROUPS_MAX];
     struct node_fact facts[NODES_MAX]; /* A node is dead unless is_heard. */
     unsigned behind_per_mille;
-    bool may_have_two; /* voters: by force, or as a node was lost before its vote was reported */
+    bool may_have_two; /* voters: by force, or as the node of a replacement was lost */
 };
 
 static uint32_t draw(struct world *w, uint32_t limit)
@@ -99,9 +99,21 @@ static bool step(struct world *w, uint32_t number)
     CHECK(s != MEMBERS_DONE);
     if (s == MEMBERS_CHANGE) {
         check_change(g, &next);
+        CHECK(voters_of(&next) >= voters_of(&g->config) || voters_of(&next) >= wish.voters);
         g->config = next;
     }
     return s == MEMBERS_CHANGE || (s == MEMBERS_HAND_OVER && elect(g, false));
+}
+
+static bool has_lost_learner(const struct map *map, const struct map_group *row)
+{
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        const struct map_node *node = map_node(map, r->node);
+        if (r->role != MAP_VOTER && node->health != MAP_UP && !planner_wants(node)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A node destroys the replicas that the map lacks, so those must not be members. */
@@ -110,12 +122,11 @@ static bool propose(struct world *w)
     w->map->epoch++;
     bool has_changed = planner_run(w->map);
     for (uint32_t g = 0; g < w->map->group_count; g++) {
+        w->may_have_two = w->may_have_two || has_lost_learner(w->map, &w->map->groups[g]);
         for (unsigned i = 0; i < w->groups[g].config.count; i++) {
             uint64_t id = w->groups[g].config.members[i].id;
             const struct map_replica *r = map_replica(w->map, g, replica_node(id));
             CHECK(r != NULL && r->placed == replica_placed(id));
-            w->may_have_two |= r != NULL && r->role != MAP_VOTER && r->wish == MAP_NONE &&
-                               !lives(w, id) && w->groups[g].config.members[i].is_voter;
         }
     }
     return has_changed;
@@ -176,7 +187,8 @@ static void world_start(struct world *w, uint64_t seed)
     }
     for (uint32_t g = 0; g < w->map->group_count; g++) {
         struct group *group = &w->groups[g];
-        *group = (struct group){.world = w, .config = {1, w->map->groups[g].count}};
+        *group =
+            (struct group){.world = w, .config = {.index = 1, .count = w->map->groups[g].count}};
         for (unsigned i = 0; i < group->config.count; i++) {
             group->config.members[i] =
                 (struct engine_member){w->map->groups[g].replicas[i].node, 1};

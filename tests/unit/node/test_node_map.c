@@ -182,10 +182,9 @@ static void world_stop(struct world *w)
 {
     hang_up(w);
     fake_net_drop(&w->net, &w->env);
+    env_file_close(&w->env.base, w->node->log.file);
+    env_file_close(&w->env.base, w->node->log.prepared);
     node_destroy(w->node);
-    for (size_t i = 0; i < w->env.file_count; i++) {
-        w->env.files[i]->open_count = 0; /* The node has died with open files. */
-    }
     fake_env_deinit(&w->env);
     fake_net_deinit(&w->net);
     buf_deinit(&w->heard);

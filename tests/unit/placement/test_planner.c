@@ -112,6 +112,16 @@ TEST(a_copy_whose_node_went_down_half_way_is_made_elsewhere)
     map_destroy(map);
 }
 
+TEST(a_learner_on_a_lost_node_is_not_waited_for)
+{
+    struct map *map = founded(4, 1);
+    map_replica(map, 1, 2)->wish = MAP_NONE;
+    map_node(map, 1)->state = MAP_REMOVING;
+    map_node(map, 1)->health = MAP_DOWN;
+    check_plan(map, "2v 3v 4v 1l>n");
+    map_destroy(map);
+}
+
 TEST(copies_avoid_a_shared_zone_and_then_a_shared_host)
 {
     struct map *map = founded(1, 2);

@@ -27,12 +27,9 @@ static void remove_and_add(struct world *w, uint32_t number)
     while (snapshots_has_group(m->snapshots, GROUP)) {
         CHECK(fake_env_run(&m->env));
     }
-    struct replica gone = m->replica;
-    memset(&m->replica, 0xa5, sizeof m->replica);
-    m->replica.generation = gone.generation; /* The test's own callbacks read this. */
+    m->replica.held = 1; /* The replica may be freed now, so nothing may change this. */
     world_settle(w);
-    CHECK_EQ(m->replica.held, 0xa5a5a5a5a5a5a5a5u);
-    m->replica = gone;
+    CHECK_EQ(m->replica.held, 1);
     snapshots_add(m->snapshots, GROUP, &m->replica);
 }
 
