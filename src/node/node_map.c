@@ -142,8 +142,10 @@ void node_map_adopt(struct node *node, struct map *map)
     for (uint32_t n = 1; n <= map->node_count; n++) {
         note_node(node, old, n);
     }
+    /* A row may have changed and changed back in maps that this node has missed (MOVE-11). */
+    bool has_missed = map->epoch > old->epoch + 1;
     for (uint32_t g = 0; g < map->group_count; g++) {
-        if (!map_is_same_group(&old->groups[g], &map->groups[g])) {
+        if (has_missed || !map_is_same_group(&old->groups[g], &map->groups[g])) {
             node->seats[g].round_term = 0;
             node_update_route(node, g);
         }

@@ -240,6 +240,20 @@ TEST(wrong_messages_of_a_member_change_nothing)
     world_stop(w);
 }
 
+/* MOVE-11: in a map that this node has missed, a leaving voter may have been called back. */
+TEST(a_leader_that_has_missed_a_map_must_be_confirmed_again)
+{
+    struct world *w = world_with_member();
+    for (uint32_t missed = 0; missed <= 1; missed++) {
+        struct map *map = map_draft(node_map(w->node));
+        map->epoch += missed;
+        w->node->seats[1].round_term = 1;
+        say_map(w, map);
+        CHECK_EQ(w->node->seats[1].round_term, missed == 0 ? 1 : 0);
+    }
+    world_stop(w);
+}
+
 TEST(a_removed_node_is_cut_off_and_stays_out)
 {
     struct world *w = world_with_member();
