@@ -52,12 +52,6 @@ static bool has_left(const struct scenario *s)
     return map_count_replicas(s->admin->watch->roster.map, s->member->number) == 0;
 }
 
-static struct sim_env *leader_of(const struct scenario *s, uint32_t group)
-{
-    uint32_t leader = watch_leader(s->admin->watch, group);
-    return leader != WATCH_NOBODY ? s->admin->network->machines[leader] : NULL;
-}
-
 static struct node_group group_at(const struct sim_env *e)
 {
     struct node_group group;
@@ -136,7 +130,8 @@ void scenario_turned(struct scenario *s, struct sim_env *e)
 
 static void watch_return(struct scenario *s)
 {
-    if (leader_of(s, GROUP) != s->leader || group_at(s->leader).term != s->term) {
+    if (watch_leader(s->admin->watch, GROUP) != s->leader->index ||
+        group_at(s->leader).term != s->term) {
         world_fail(s->admin->world, "%s has come back and deposed the leader", s->member->name);
     } else if (has_lasted(s, RETURN_US) && is_whole(s)) {
         delay_news(s, 0);
@@ -148,8 +143,9 @@ static void watch_return(struct scenario *s)
 
 static void note_leader(struct scenario *s)
 {
-    s->leader = leader_of(s, GROUP);
-    ensure(s->leader != NULL);
+    uint32_t leader = watch_leader(s->admin->watch, GROUP);
+    ensure(leader != WATCH_NOBODY);
+    s->leader = s->admin->network->machines[leader];
     s->term = group_at(s->leader).term;
 }
 
