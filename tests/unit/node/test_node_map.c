@@ -92,7 +92,7 @@ static struct world *world_start(void)
     const struct node_options options = {
         .data_dir = "d",
         .listen = "a:2",
-        .peer_listen = "a:1",
+        .peer_listen = "a:10002",
         .log_segment_bytes = 256 * KIB,
         .disk_reserve = KIB,
         .open_engine = open_engine,
@@ -120,7 +120,7 @@ static void hang_up(struct world *w)
 /* Connects as the node with this number and first byte of its id. Returns true if it is let in. */
 static bool call(struct world *w, uint32_t number, uint8_t id, uint32_t epoch)
 {
-    static const char *const seeds[] = {"a:1", NULL};
+    static const char *const seeds[] = {"a:2", NULL}; /* This is the address for clients. */
     static const struct peer_events events = {
         .judge = on_judge,
         .refused = on_refused,
@@ -140,7 +140,7 @@ static bool call(struct world *w, uint32_t number, uint8_t id, uint32_t epoch)
     fake_env_init(&w->other_env);
     w->other_env.net = &w->net;
     w->other = peers_create(&w->other_env.base, &options, &events, w);
-    peers_set_address(w->other, 1, "a:1");
+    peers_set_address(w->other, 1, number > 0 ? "a:10002" : "");
     peers_set_cluster(w->other, node_map(w->node)->cluster);
     peers_set_epoch(w->other, epoch);
     CHECK_EQ(peers_start(w->other, &error), STATUS_OK);
@@ -205,7 +205,7 @@ TEST(a_guest_with_a_wrong_request_gets_no_number)
              0);
     CHECK_EQ(w->node->stats.messages_malformed, 5);
     CHECK_EQ(SAY(w, "\x10\x04\x01" GUEST_ID " 1 b:1 - - -"), MAP_MESSAGE_NEVER);
-    CHECK_EQ(SAY(w, "\x10\x04\x00" GUEST_ID " 1 a:1 - - -"), MAP_MESSAGE_WAIT);
+    CHECK_EQ(SAY(w, "\x10\x04\x00" GUEST_ID " 1 a:10002 - - -"), MAP_MESSAGE_WAIT);
     CHECK_EQ(node_map(w->node)->node_count, 1);
     world_stop(w);
 }

@@ -189,3 +189,34 @@ TEST(lost_identity)
     CHECK(has_file(DIR "/log/0001.log"));
     fake_env_deinit(&env);
 }
+
+/* MOVE-1: a replica id has 16 bits for the epoch, so a higher one would repeat an id. */
+TEST(the_replica_epoch_has_a_limit)
+{
+    struct identity in = initial_member("a:1,b:1,c:1", true);
+    in.replica_epoch = UINT16_MAX - 1;
+    begin(&in);
+    CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_OK);
+    CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_INVALID);
+    CHECK_EQ(load().replica_epoch, UINT16_MAX);
+    fake_env_deinit(&env);
+}
+
+TEST(the_map_says_whether_there_are_enough_nodes_and_is_kept)
+{
+    for (uint32_t nodes = 2; nodes <= 3; nodes++) {
+        struct identity in = initial_member(nodes == 2 ? "a:1,b:1,c:1" : "a:1", true);
+        in.level = LEVEL_MAP;
+        in.map = map_create(nodes, in.groups + 1);
+        in.map->epoch = 1;
+        memcpy(in.map->cluster, in.cluster, MAP_ID_BYTES);
+        memcpy(map_node(in.map, 1)->profile.id, in.node, MAP_ID_BYTES);
+        begin(&in);
+        identity_deinit(&in);
+        CHECK_EQ(node_rebuild(&env.base, DIR, &error), nodes == 2 ? STATUS_INVALID : STATUS_OK);
+        in = load();
+        CHECK_EQ(identity_node_count(&in), nodes);
+        identity_deinit(&in);
+        fake_env_deinit(&env);
+    }
+}
