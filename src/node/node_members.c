@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "placement/map_edit.h"
+#include "placement/planner.h"
 
 /* Returns the member that this replica of the map stands for, of the highest epoch, or NULL. */
 static const struct engine_member *member_of(const struct engine_config *config,
@@ -42,21 +43,28 @@ static enum map_role role_of(const struct engine_config *config, uint64_t id)
     return MAP_NONE;
 }
 
-/* No voter gives way to a replica whose id is not even known yet (MOVE-9). */
+/*
+ * No voter gives way to a replica whose id is not even known yet (MOVE-9). Nor does it if the
+ * planner, which learns roles late, has let it go for one that was then lost.
+ */
 bool node_members_wished(const struct engine_config *now,
                          const struct map_group *row,
+                         bool is_forced,
                          const struct node_fact *facts,
                          struct members_wish *out_wish)
 {
     uint64_t ids[MAP_REPLICAS_MAX];
     bool lacks_voter = false;
+    uint32_t voters = 0;
     for (uint32_t i = 0; i < row->count; i++) {
         ids[i] = newest_of(now, &row->replicas[i], facts);
         lacks_voter = lacks_voter || (ids[i] == 0 && row->replicas[i].wish == MAP_VOTER);
+        voters += row->replicas[i].wish == MAP_VOTER ? 1 : 0;
     }
     if (lacks_voter) {
         reached("node: a node is no member, and was not heard yet");
     }
+    lacks_voter = lacks_voter || (voters < PLANNER_COPIES && !is_forced);
     bool differs = false;
     *out_wish = (struct members_wish){0};
     for (enum map_role role = MAP_VOTER; role > MAP_NONE; role--) {

@@ -9,10 +9,11 @@
 /*
  * Computes the desired replica ids, each with the higher of the replica epoch in facts[node - 1]
  * and the one in the configuration. A node that has not reported yet is not added. Returns false if
- * the configuration is as desired.
+ * the configuration is as desired. is_forced is the result of map_is_forced.
  */
 bool node_members_wished(const struct engine_config *now,
                          const struct map_group *row,
+                         bool is_forced,
                          const struct node_fact *facts,
                          struct members_wish *out_wish);
 /* Returns true if the configuration has a replica that only a later map than this one has placed.

@@ -146,7 +146,11 @@ void node_update_members(struct node *node)
         struct members_wish wish;
         if (r != NULL && replica_settled_config(r, &now) &&
             !node_members_are_newer(&now, node->map->epoch) &&
-            node_members_wished(&now, &node->map->groups[g], facts, &wish) &&
+            node_members_wished(&now,
+                                &node->map->groups[g],
+                                map_is_forced(node->map, g),
+                                facts,
+                                &wish) &&
             replica_set_members(r, &wish) == MEMBERS_BLOCKED) {
             warn_once(node, g);
         }

@@ -112,6 +112,16 @@ uint32_t map_count_voters(const struct map_group *group)
     return count;
 }
 
+bool map_is_forced(const struct map *map, uint32_t group)
+{
+    for (uint32_t i = 0; i < map->groups[group].count; i++) {
+        if (map_node(map, map->groups[group].replicas[i].node)->is_forced) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool map_is_same_group(const struct map_group *a, const struct map_group *b)
 {
     bool is_same = a->count == b->count;

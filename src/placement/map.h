@@ -67,10 +67,8 @@ struct map_node {
 
 struct map_replica {
     uint32_t node;
-    uint32_t placed; /* epoch of the map that first had it; part of its id (MOVE-1) */
-    /* With NONE it leaves the map once its group has let it go. Only a voter is ever called back.
-     */
-    enum map_role wish;
+    uint32_t placed;    /* epoch of the map that first had it; part of its id (MOVE-1) */
+    enum map_role wish; /* With NONE it leaves the map once its group has let it go. */
     enum map_role role; /* as the group's leader last reported; NONE until it has caught up */
 };
 
@@ -120,6 +118,8 @@ uint32_t map_find_id(const struct map *map, const uint8_t id[MAP_ID_BYTES]);
 struct map_replica *map_replica(const struct map *map, uint32_t group, uint32_t number);
 uint32_t map_count_replicas(const struct map *map, uint32_t number);
 uint32_t map_count_voters(const struct map_group *group);
+/* Returns true if the group has a replica on a forced node, and so may be left with two voters. */
+bool map_is_forced(const struct map *map, uint32_t group);
 bool map_is_same_group(const struct map_group *a, const struct map_group *b);
 bool map_is_same_profile(const struct map_profile *a, const struct map_profile *b);
 

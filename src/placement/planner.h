@@ -17,8 +17,7 @@
 /* Adds replicas to a draft and sets their wishes. Returns true if it has changed anything. */
 bool planner_run(struct map *map);
 
-/* Returns true if the node is to have replicas: it is a member, and has not been absent for long.
- */
+/* Returns true if the node is to have replicas: it is a member that has not been away for long. */
 bool planner_wants(const struct map_node *node);
 
 #endif

@@ -25,7 +25,7 @@ struct world {
     struct group groups[GROUPS_MAX];
     struct node_fact facts[NODES_MAX]; /* A node is dead unless is_heard. */
     unsigned behind_per_mille;
-    bool may_have_two; /* voters: by force, or as the node of a replacement was lost */
+    bool may_have_two; /* Force may leave a group with two voters. */
 };
 
 static uint32_t draw(struct world *w, uint32_t limit)
@@ -91,8 +91,11 @@ static bool step(struct world *w, uint32_t number)
     struct group *g = &w->groups[number];
     struct members_wish wish;
     struct engine_config next;
-    if (!elect(g, true) ||
-        !node_members_wished(&g->config, &w->map->groups[number], w->facts, &wish)) {
+    if (!elect(g, true) || !node_members_wished(&g->config,
+                                                &w->map->groups[number],
+                                                map_is_forced(w->map, number),
+                                                w->facts,
+                                                &wish)) {
         return false;
     }
     enum members_step s = members_next(&g->config, &wish, condition_of, g, &next);
@@ -105,24 +108,12 @@ static bool step(struct world *w, uint32_t number)
     return s == MEMBERS_CHANGE || (s == MEMBERS_HAND_OVER && elect(g, false));
 }
 
-static bool has_lost_learner(const struct map *map, const struct map_group *row)
-{
-    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        const struct map_node *node = map_node(map, r->node);
-        if (r->role != MAP_VOTER && node->health != MAP_UP && !planner_wants(node)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A node destroys the replicas that the map lacks, so those must not be members. */
 static bool propose(struct world *w)
 {
     w->map->epoch++;
     bool has_changed = planner_run(w->map);
     for (uint32_t g = 0; g < w->map->group_count; g++) {
-        w->may_have_two = w->may_have_two || has_lost_learner(w->map, &w->map->groups[g]);
         for (unsigned i = 0; i < w->groups[g].config.count; i++) {
             uint64_t id = w->groups[g].config.members[i].id;
             const struct map_replica *r = map_replica(w->map, g, replica_node(id));

@@ -38,7 +38,7 @@ TEST(nothing_to_do)
     /* Node 4 holds none of this group. */
     struct node_fact facts[] = {heard(0), heard(0), heard(0), heard(9)};
     struct members_wish wish;
-    CHECK_EQ(node_members_wished(&now, &founded, facts, &wish), false);
+    CHECK_EQ(node_members_wished(&now, &founded, false, facts, &wish), false);
     CHECK_EQ(wish.count, 3u);
     CHECK_EQ(wish.ids[0], 2u);
     CHECK_EQ(wish.ids[1], 3u);
@@ -61,7 +61,7 @@ TEST(another_life)
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         struct engine_config now = config_of(counts[i], steps[i]);
         bool differs = i + 1 < sizeof counts / sizeof counts[0];
-        CHECK_EQ(node_members_wished(&now, &founded, facts, &wish), differs);
+        CHECK_EQ(node_members_wished(&now, &founded, false, facts, &wish), differs);
         CHECK_EQ(wish.count, 3u);
         CHECK_EQ(wish.ids[0], 2u);
         CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
@@ -79,11 +79,11 @@ TEST(older_life_is_never_wished)
     struct engine_config now = config_of(4, members);
     struct members_wish wish;
     struct node_fact none[] = {unheard, unheard, unheard};
-    CHECK_EQ(node_members_wished(&now, &founded, none, &wish), true);
+    CHECK_EQ(node_members_wished(&now, &founded, false, none, &wish), true);
     CHECK_EQ(wish.count, 3u);
     CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
     struct node_fact older[] = {unheard, unheard, heard(1)};
-    CHECK_EQ(node_members_wished(&now, &founded, older, &wish), true);
+    CHECK_EQ(node_members_wished(&now, &founded, false, older, &wish), true);
     CHECK_EQ(wish.count, 3u);
     CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
 }
@@ -95,12 +95,12 @@ TEST(no_life_is_made_up)
     struct engine_config now = config_of(2, members);
     struct members_wish wish;
     struct node_fact facts[] = {heard(0), unheard, unheard};
-    CHECK_EQ(node_members_wished(&now, &founded, facts, &wish), false);
+    CHECK_EQ(node_members_wished(&now, &founded, false, facts, &wish), false);
     CHECK_EQ(wish.count, 2u);
     CHECK_EQ(wish.ids[0], 2u); /* A member that has not reported stays a member. */
     CHECK_EQ(wish.ids[1], 1u);
     facts[2] = heard(2);
-    CHECK_EQ(node_members_wished(&now, &founded, facts, &wish), true);
+    CHECK_EQ(node_members_wished(&now, &founded, false, facts, &wish), true);
     CHECK_EQ(wish.count, 3u);
     CHECK_EQ(wish.ids[1], 2u << 16 | 3u);
 }
@@ -124,10 +124,10 @@ TEST(no_voter_gives_way_to_a_node_that_was_not_heard)
     struct engine_config now = {9, 3, {{1, true}, {2, true}, {3, true}}};
     struct node_fact facts[] = {heard(0), heard(0), heard(0), unheard};
     struct members_wish wish;
-    CHECK(!node_members_wished(&now, &moving, facts, &wish));
+    CHECK(!node_members_wished(&now, &moving, false, facts, &wish));
     CHECK_EQ(wish.voters, 3);
     facts[3] = heard(0);
-    CHECK(node_members_wished(&now, &moving, facts, &wish));
+    CHECK(node_members_wished(&now, &moving, false, facts, &wish));
     CHECK(wish.count == 4 && wish.voters == 3);
     CHECK_EQ(wish.ids[2], 0x700000004);
     CHECK_EQ(wish.ids[3], 3);
