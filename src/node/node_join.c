@@ -72,7 +72,7 @@ static void ask_due(struct env_timer *timer)
         env_log(node->env,
                 ENV_LEVEL_WARNING,
                 j->was_answered ? "not admitted yet; has the cluster of %s a majority? Still trying"
-                                : "no node answers at %s; still trying",
+                                : "no node answers at %s; is that its peer address? Still trying",
                 node->options.join[0]);
     }
 }

@@ -203,7 +203,7 @@ def test_a_node_waits_for_a_seed_that_is_dead() -> None:
     check_eq(first.stop(), 0, "exit status")
     guest = cluster.guest(first.peer())
     guest.spawn()
-    guest.wait_said(f"no node answers at {first.peer()}")
+    guest.wait_said(f"no node answers at {first.peer()}; is that its peer address?")
     check_eq(guest.stop(), 0, "exit status while it waits")
     guest.origin = []
     guest.check_refuses("has not joined yet; give --join")
