@@ -206,7 +206,11 @@ def test_a_joined_node_is_rebuilt() -> None:
     history.add(third.start())
     wait_until(lambda: is_whole(cluster, third), SETTLE_SECONDS, "it votes again")
     check_eq(third.status()["node"], 3, "its number")
-    history.excuse(cluster.nodes[0]).kill()
+    founder = history.excuse(cluster.nodes[0])
+    founder.kill()
+    history.go_on()
+    history.add(founder.start())  # with the same words as when it was alone
+    cluster.wait_healthy()
     history.finish()
     verify(cluster, stock)
 
