@@ -97,6 +97,8 @@ if not raft_dep.found() or raft_dep.version() != '0.22.1'
     error('libraft must be exactly 0.22.1, found ' + raft_found + '; run `make setup`')
 endif
 
+subdir('lib')
+
 # One static library per room, from the lowest line up; a room links only what is below it.
 root_inc = include_directories('.', 'src')
 subdir('src/base')

@@ -1,6 +1,7 @@
 # tests/unit/<room>/test_<file>.c becomes the program test_<room>_<file>; it links its room and
 # those below. Run one by hand: build/check/tests/unit/test_base_bytes [part of a test's name].
 unit_tests = {
+    'ring': ['score'],
     'base': ['bytes', 'crc', 'fiber', 'glob', 'list', 'prng', 'shared', 'status'],
     'env': ['timers'],
     'adapters': ['uv_connect', 'uv_env', 'uv_net'],
