@@ -207,9 +207,13 @@ static bool sim_engine_compact(struct store_engine *e, struct bytes drops)
     struct sim_engine *s = engine_of(e);
     struct sim_disk *d = &s->machine->disk;
     (void)drops;
+    /* This call cannot report an error, so one that is planned waits for a later operation. */
+    uint64_t ops_until_error = d->ops_until_error;
+    d->ops_until_error = 0;
     if (sim_disk_pass(s->machine, "store compact", SIM_CALL_STORE) == SIM_GATE_OPEN) {
         d->dead_bytes = d->dead_bytes > KIB ? d->dead_bytes / 2 : 0;
     }
+    d->ops_until_error = ops_until_error;
     return d->dead_bytes == 0;
 }
 
