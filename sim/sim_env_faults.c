@@ -79,7 +79,8 @@ static void fire_must_resume(void *owner, void *item, uint64_t tag)
     (void)item;
     uint64_t since_us = e->world->now_us - RESUME_US;
     bool was_slow = e->paused_until_us > since_us || e->slow_jobs_until_us > since_us;
-    if (tag == e->boot && e->is_up && !was_slow && e->filled_at_us < since_us &&
+    bool is_watching = e->is_up && e->number > 0; /* A guest looks again only when it has joined. */
+    if (tag == e->boot && is_watching && !was_slow && e->filled_at_us < since_us &&
         !e->env.is_halted && node_is_out_of_space(e->node)) {
         world_fail(e->world, "%s has space again, and does not see it", e->name);
     }
