@@ -299,7 +299,7 @@ void cluster_write_group(struct buf *reply, int resp, const struct cluster_group
         ensure(size > 0 && (size_t)size < sizeof slots);
     }
     bool is_here = group->is_here;
-    resp_write_map(reply, resp, 11);
+    resp_write_map(reply, resp, 14);
     write_number(reply, "group", group->group);
     write_text(reply, "slots", slots);
     write_known(reply, resp, "leader", group->leader != CLUSTER_NODE_NONE, group->leader);
@@ -311,6 +311,9 @@ void cluster_write_group(struct buf *reply, int resp, const struct cluster_group
     write_known(reply, resp, "learners", is_here, group->learners);
     write_flag(reply, resp, "here", is_here);
     write_nodes(reply, "voting", &group->voting);
+    write_number(reply, "reads_per_second", group->reads_per_second);
+    write_number(reply, "writes_per_second", group->writes_per_second);
+    write_number(reply, "bytes_per_second", group->bytes_per_second);
 }
 
 void cluster_write_transaction(struct buf *reply, int resp, const struct cluster_transaction *t)

@@ -69,6 +69,9 @@ struct cluster_group {
     uint32_t leader;
     struct cluster_node_list replicas; /* in the order of the group's table */
     struct cluster_node_list voting;   /* those of them that vote, according to the map */
+    uint64_t reads_per_second;         /* These three are those of the whole cluster. */
+    uint64_t writes_per_second;
+    uint64_t bytes_per_second;
     /* Unless this node has a replica, the fields after is_here are unknown and shown as null. */
     bool is_here;
     uint64_t term;

@@ -377,6 +377,7 @@ static void create_members(struct node *node)
             snapshots_create(node->env, &node->store, node->peers, &snapshots_options);
     }
     node_create_groups(node);
+    node_load_create(node);
 }
 
 static uint32_t start_closed(void *owner, uint32_t number)
@@ -594,6 +595,7 @@ void node_destroy(struct node *node)
     log_deinit(&node->log);
     buf_deinit(&node->reclaim.drops);
     node_keeper_deinit(node);
+    node_load_destroy(node);
     map_destroy(node->map);
     identity_deinit(&node->identity);
     identity_deinit(&node->identity_write.identity);

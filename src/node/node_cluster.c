@@ -137,6 +137,7 @@ static void write_groups(struct node *node, int resp, struct buf *reply)
     for (uint32_t g = 0; g < node_groups(node); g++) {
         struct node_group facts;
         node_group(node, g, &facts);
+        struct group_load load = node_group_load(node, g);
         struct cluster_group row = {
             .group = g,
             .leader = router_leader_of(node->router, g),
@@ -147,6 +148,9 @@ static void write_groups(struct node *node, int resp, struct buf *reply)
             .commit_index = facts.commit_index,
             .voters = facts.voters,
             .learners = facts.learners,
+            .reads_per_second = load.reads,
+            .writes_per_second = load.writes,
+            .bytes_per_second = load.bytes,
         };
         uint32_t voting[MAP_REPLICAS_MAX];
         row.voting.nodes = voting;

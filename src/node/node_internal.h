@@ -12,6 +12,7 @@
 #include "node/disk_pace.h"
 #include "node/disk_watch.h"
 #include "node/identity.h"
+#include "node/load_report.h"
 #include "node/log_garbage.h"
 #include "node/node.h"
 #include "node/node_message.h"
@@ -254,6 +255,7 @@ struct node {
     struct env_timer members_timer;
     struct env_timer lead_timer;
     struct seat *seats; /* [0 … identity.groups] */
+    struct load *load;  /* private to node_load.c */
     struct peers *peers;
     struct read_rounds *rounds;
     struct read_index *read_index;
@@ -313,6 +315,7 @@ enum map_message {
     MAP_MESSAGE_JOIN = 4,
     MAP_MESSAGE_WAIT = 5,
     MAP_MESSAGE_NEVER = 6,
+    MAP_MESSAGE_LOAD = 7,
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void node_map_message_start(struct buf *out, enum map_message type);
@@ -426,6 +429,16 @@ void node_lead_update(struct node *node);
 void node_lead_wrote(struct node *node);
 /* Returns the average duration of a small log write, or 0 if it is unknown. */
 uint64_t node_lead_pace_us(const struct node *node);
+
+/* node_load.c: how busy the groups are, in the whole cluster. */
+void node_load_create(struct node *node);
+void node_load_destroy(struct node *node);
+/* Measures this node's part and tells the others. Call it every NODE_MESSAGE_EVERY_MS. */
+void node_load_tick(struct node *node);
+MUST_CHECK enum status node_load_receive(struct node *node, uint32_t from, struct bytes body);
+void node_load_forget(struct node *node, uint32_t number);
+/* Returns the sum of what this node and the connected ones have last reported. It is O(1). */
+struct group_load node_group_load(const struct node *node, uint32_t group);
 
 /* node_level.c */
 static inline uint32_t node_level_newest(const struct node *node)

@@ -301,6 +301,8 @@ enum status node_map_receive(struct node *node, uint32_t from, struct bytes mess
         node_map_stored(node, body);
         (void)node_map_is_stale(node);
         return STATUS_OK;
+    case MAP_MESSAGE_LOAD:
+        return node_load_receive(node, from, body);
     default:
         return STATUS_MALFORMED;
     }

@@ -197,6 +197,7 @@ static void on_disconnected(void *owner, uint32_t number)
     }
     node->presences[number - 1].map_epoch = 0;
     buf_clear(&node->presences[number - 1].progress, 0);
+    node_load_forget(node, number);
     read_index_disconnected(node->read_index, number);
     router_disconnected(node->router, number);
     pubsub_disconnected(node->pubsub, number);

@@ -68,6 +68,7 @@ static void status_due(struct env_timer *timer)
     struct node *node = container_of(timer, struct node, status_timer);
     env_timer_start(node->env, timer, NODE_MESSAGE_EVERY_MS);
     node_status_broadcast(node);
+    node_load_tick(node);
 }
 
 /* ---- disk space of a group ------------------------------------------------------------------- */
@@ -181,6 +182,7 @@ void node_status_init(struct node *node)
 void node_status_start(struct node *node)
 {
     env_timer_start(node->env, &node->members_timer, NODE_MEMBERS_MS);
+    env_timer_start(node->env, &node->status_timer, NODE_MESSAGE_EVERY_MS);
     node_level_update(node);
     node_status_mind_company(node);
 }
@@ -190,7 +192,6 @@ void node_status_mind_company(struct node *node)
     if (node->map->node_count > 1 && !node->has_company) {
         node->has_company = true;
         node_status_broadcast(node);
-        env_timer_start(node->env, &node->status_timer, NODE_MESSAGE_EVERY_MS);
         node_lead_start(node);
     }
 }

@@ -150,6 +150,13 @@ uint64_t shard_memory(const struct shard *s)
            participant_memory(s->participant) - s->participant_empty_bytes;
 }
 
+struct shard_load shard_take_load(struct shard *s)
+{
+    struct shard_load load = s->load;
+    s->load = (struct shard_load){0};
+    return load;
+}
+
 const char *shard_hint(const struct shard *s, enum status status)
 {
     if (status == STATUS_UNSUPPORTED) {

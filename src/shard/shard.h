@@ -217,6 +217,19 @@ struct shard_stock {
 };
 struct shard_stock shard_stock(struct shard *s, uint8_t database, struct bytes key);
 
+/*
+ * A replica counts the commands of clients that it answers, and the bytes of those and of their
+ * replies. Only the leader that has proposed a write answers it, so the sum over a group's replicas
+ * has each write once, and nothing of replay or catching up.
+ */
+struct shard_load {
+    uint64_t reads;
+    uint64_t writes;
+    uint64_t bytes;
+};
+/* Returns the counts since the last call. */
+struct shard_load shard_take_load(struct shard *s);
+
 /* Proposes the gathered writes and resets the reply budget. Call it at the end of a turn. */
 void shard_flush(struct shard *s);
 /* Replaces shard_flush while the log is busy: it resets the reply budget but proposes nothing. */

@@ -213,6 +213,7 @@ static enum status conclude(struct shard *s,
     if (r != NULL) {
         list_remove(&r->link);
         shard_count_lookups(s);
+        shard_count_load(s, r, !at->has_place, at->load);
         r->done(r, at->is_blocked ? SHARD_REFUSED : SHARD_DONE);
     }
     buf_clear(&s->scratch_reply, SCRATCH_BYTES_KEPT);
@@ -301,6 +302,20 @@ static bool is_cached(void *ctx, uint8_t database, struct bytes key, bool is_wri
     return !shard_lacks_row(ctx, database, key, &damage); /* The command itself reports damage. */
 }
 
+/* A transaction counts as the commands in its body, and the rest of its protocol as none. */
+static uint32_t load_of(const struct shard *s, const struct command *command)
+{
+    struct txn_work work;
+    if (command->handler != NULL) {
+        return 1;
+    }
+    bool has_body = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE;
+    if (!has_body || txn_work_read(s->args.list[1], &work) != STATUS_OK) {
+        return 0;
+    }
+    return (work.flags & TXN_IS_EFFECTS) != 0 ? 1 : work.command_count;
+}
+
 /* Completes the reader's next command, or leaves a task for it. */
 static enum status apply_command(struct shard *s,
                                  struct entry_reader *reader,
@@ -320,6 +335,7 @@ static enum status apply_command(struct shard *s,
     struct buf *reply = r != NULL ? r->reply : &s->scratch_reply;
     size_t before = reply->size;
     s->progress.request = c.request;
+    s->progress.load = r != NULL ? load_of(s, command) : 0;
     s->progress.has_place = shard_has_place(command, &c);
     s->progress.is_blocked = false;
     s->lookups = (struct command_lookups){0};

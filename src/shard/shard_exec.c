@@ -244,6 +244,8 @@ static bool read_exec(struct shard *s,
     exec_init(&e, &versions->view->base, now_ms, next_seed(s));
     bool is_done = add_versions(s, &work, versions) && exec_run(s, &e, &work) &&
                    answer_exec(&e, &work, buf_bytes(&versions->out), reply);
+    /* The request itself counts as one read when it is answered. */
+    s->load.reads += is_done && work.command_count > 0 ? work.command_count - 1 : 0;
     exec_deinit(&e);
     return is_done;
 }

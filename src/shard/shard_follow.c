@@ -223,7 +223,10 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
     enum follow_step step = is_full || r->is_copied ? FOLLOW_ANSWERED : run(s, r);
     switch (step) {
     case FOLLOW_ANSWERED:
-        s->stats->reads_followed += is_full ? 0 : 1;
+        if (!is_full) {
+            s->stats->reads_followed++;
+            shard_count_load(s, r, false, 1);
+        }
         pass_on(reads, r);
         list_remove(&r->link);
         r->done(r, is_full ? SHARD_FULL : SHARD_DONE);

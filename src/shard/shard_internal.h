@@ -181,6 +181,7 @@ struct progress {
     uint64_t seed;
     /* These describe the running command. */
     struct request_id request;
+    uint32_t load; /* the commands of clients that it stands for */
     bool has_place;
     bool is_blocked;
     struct task *task;  /* NULL unless it runs in steps */
@@ -278,6 +279,7 @@ struct shard {
     uint64_t read_work;
     uint64_t read_seed;
 
+    struct shard_load load;
     struct chores chores;
     struct follow follow;
     struct stock_fetch stock;
@@ -436,6 +438,16 @@ static inline void shard_count_lookups(struct shard *s)
     }
     s->stats->keyspace_hits += s->lookups.hits;
     s->stats->keyspace_misses += s->lookups.misses;
+}
+
+/* Adds a request that is about to end as DONE to the load. */
+static inline void shard_count_load(struct shard *s,
+                                    const struct shard_request *r,
+                                    bool is_write,
+                                    uint32_t commands)
+{
+    *(is_write ? &s->load.writes : &s->load.reads) += commands;
+    s->load.bytes += r->bytes.size + r->reply->size;
 }
 
 /* Accounts for the lookups and the reply size of a completed read. */

@@ -146,6 +146,9 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
 static enum read_step take_read(struct shard *s, struct shard_request *r)
 {
     enum read_step step = answer_read(s, r);
+    if (step == READ_IS_ANSWERED) {
+        shard_count_load(s, r, false, 1);
+    }
     if (step == READ_IS_ANSWERED || step == READ_IS_FULL) {
         r->done(r, step == READ_IS_FULL ? SHARD_FULL : SHARD_DONE);
     }

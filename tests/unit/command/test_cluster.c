@@ -278,16 +278,21 @@ TEST(groups_golden)
         .commit_index = 10,
         .voters = 3,
         .learners = 1,
+        .reads_per_second = 5,
+        .writes_per_second = 6,
+        .bytes_per_second = 700,
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_group(&out, 3, &here);
     check_reply(&out,
-                "%11\r\n$5\r\ngroup\r\n:16\r\n$5\r\nslots\r\n$11\r\n15360-16383\r\n"
+                "%14\r\n$5\r\ngroup\r\n:16\r\n$5\r\nslots\r\n$11\r\n15360-16383\r\n"
                 "$6\r\nleader\r\n:3\r\n$4\r\nterm\r\n:4\r\n$8\r\nreplicas\r\n*2\r\n:1\r\n:3\r\n"
                 "$7\r\napplied\r\n:9\r\n$6\r\ncommit\r\n:10\r\n"
                 "$6\r\nvoters\r\n:3\r\n$8\r\nlearners\r\n:1\r\n$4\r\nhere\r\n#t\r\n"
-                "$6\r\nvoting\r\n*1\r\n:1\r\n");
+                "$6\r\nvoting\r\n*1\r\n:1\r\n"
+                "$16\r\nreads_per_second\r\n:5\r\n$17\r\nwrites_per_second\r\n:6\r\n"
+                "$16\r\nbytes_per_second\r\n:700\r\n");
 
     /* The metadata group has no slots; of a group that is elsewhere little is known. */
     const struct cluster_group elsewhere = {.term = 7,
@@ -298,10 +303,12 @@ TEST(groups_golden)
     cluster_write_group(&out, 3, &elsewhere);
     check_reply(
         &out,
-        "%11\r\n$5\r\ngroup\r\n:0\r\n$5\r\nslots\r\n$0\r\n\r\n$6\r\nleader\r\n_\r\n"
+        "%14\r\n$5\r\ngroup\r\n:0\r\n$5\r\nslots\r\n$0\r\n\r\n$6\r\nleader\r\n_\r\n"
         "$4\r\nterm\r\n_\r\n$8\r\nreplicas\r\n*0\r\n$7\r\napplied\r\n_\r\n"
         "$6\r\ncommit\r\n_\r\n$6\r\nvoters\r\n_\r\n$8\r\nlearners\r\n_\r\n$4\r\nhere\r\n#f\r\n"
-        "$6\r\nvoting\r\n*0\r\n");
+        "$6\r\nvoting\r\n*0\r\n"
+        "$16\r\nreads_per_second\r\n:0\r\n$17\r\nwrites_per_second\r\n:0\r\n"
+        "$16\r\nbytes_per_second\r\n:0\r\n");
 }
 
 TEST(transactions_golden)

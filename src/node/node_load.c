@@ -1,0 +1,171 @@
+/*
+ * This file turns what the replicas have counted into rates, and exchanges them with the other
+ * nodes. Every node adds up the same reports, its own among them, so all show the same figures.
+ */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "node/node_internal.h"
+
+/* A rate is the mean over this many ticks, so it is exactly 0 that long after the last command. */
+#define STEPS 4u
+#define SECOND_MS 1000u
+
+struct load_of_group {
+    struct shard_load steps[STEPS]; /* counted here */
+    struct group_load sum;          /* of all reports */
+};
+
+struct load {
+    unsigned step; /* the oldest, which the next tick replaces */
+    uint64_t step_ms[STEPS];
+    uint64_t ticked_ms;
+    struct buf reports[LIMIT_NODES]; /* the last of node [number - 1], or empty */
+    struct load_of_group groups[];
+};
+
+static uint64_t now_ms(const struct node *node)
+{
+    return env_now_us(node->env) / 1000;
+}
+
+void node_load_create(struct node *node)
+{
+    struct load *l = mem_alloc_zero(sizeof *l + node_groups(node) * sizeof l->groups[0]);
+    l->ticked_ms = now_ms(node);
+    for (unsigned i = 0; i < STEPS; i++) {
+        l->step_ms[i] = NODE_MESSAGE_EVERY_MS;
+    }
+    for (uint32_t n = 0; n < LIMIT_NODES; n++) {
+        buf_init(&l->reports[n], MIB);
+    }
+    node->load = l;
+}
+
+void node_load_destroy(struct node *node)
+{
+    for (uint32_t n = 0; node->load != NULL && n < LIMIT_NODES; n++) {
+        buf_deinit(&node->load->reports[n]);
+    }
+    mem_free(node->load);
+}
+
+/* ---- the reports of all nodes ---------------------------------------------------------------- */
+
+static struct load_report report_of(const struct node *node, uint32_t number)
+{
+    struct load_report report = {0};
+    struct bytes body = buf_bytes(&node->load->reports[number - 1]);
+    enum status s = body.size > 0 ? load_report_read(body, node_groups(node), &report) : STATUS_OK;
+    ensure(s == STATUS_OK); /* node_load_receive has checked it. */
+    return report;
+}
+
+void node_load_forget(struct node *node, uint32_t number)
+{
+    struct load_report report = report_of(node, number);
+    uint32_t group = 0;
+    struct group_load told;
+    while (load_report_next_group(&report, &group, &told)) {
+        struct group_load *sum = &node->load->groups[group].sum;
+        sum->reads -= told.reads;
+        sum->writes -= told.writes;
+        sum->bytes -= told.bytes;
+    }
+    buf_clear(&node->load->reports[number - 1], KIB);
+}
+
+enum status node_load_receive(struct node *node, uint32_t from, struct bytes body)
+{
+    struct load_report report;
+    uint32_t group = 0;
+    struct group_load told;
+    if (load_report_read(body, node_groups(node), &report) != STATUS_OK) {
+        return STATUS_MALFORMED;
+    }
+    node_load_forget(node, from);
+    buf_append_bytes(&node->load->reports[from - 1], body);
+    while (load_report_next_group(&report, &group, &told)) {
+        struct group_load *sum = &node->load->groups[group].sum;
+        sum->reads += told.reads;
+        sum->writes += told.writes;
+        sum->bytes += told.bytes;
+    }
+    return STATUS_OK;
+}
+
+struct group_load node_group_load(const struct node *node, uint32_t group)
+{
+    ensure(group < node_groups(node));
+    return node->load->groups[group].sum;
+}
+
+/* ---- this node's report ---------------------------------------------------------------------- */
+
+/* This rounds up, so that only an idle group shows 0. */
+static uint64_t per_second(uint64_t count, uint64_t span_ms)
+{
+    return (count * SECOND_MS + span_ms - 1) / span_ms;
+}
+
+static struct group_load rates_of(const struct load *l, uint32_t group)
+{
+    struct shard_load total = {0};
+    uint64_t span_ms = 0;
+    for (unsigned i = 0; i < STEPS; i++) {
+        total.reads += l->groups[group].steps[i].reads;
+        total.writes += l->groups[group].steps[i].writes;
+        total.bytes += l->groups[group].steps[i].bytes;
+        span_ms += l->step_ms[i];
+    }
+    return (struct group_load){
+        .reads = per_second(total.reads, span_ms),
+        .writes = per_second(total.writes, span_ms),
+        .bytes = per_second(total.bytes, span_ms),
+    };
+}
+
+/* The metadata group serves the nodes and not their clients, so it is left out. */
+static void measure(struct node *node, struct buf *report)
+{
+    struct load *l = node->load;
+    uint64_t now = now_ms(node);
+    l->step_ms[l->step] = now > l->ticked_ms ? now - l->ticked_ms : 1;
+    l->ticked_ms = now;
+    for (uint32_t g = NODE_GROUP_METADATA + 1; g < node_groups(node); g++) {
+        struct shard *shard = node->groups[g].shard;
+        l->groups[g].steps[l->step] =
+            shard != NULL ? shard_take_load(shard) : (struct shard_load){0};
+        struct group_load rates = rates_of(l, g);
+        if (rates.reads > 0 || rates.writes > 0) {
+            load_report_add_group(report, g, &rates);
+        }
+    }
+    l->step = (l->step + 1) % STEPS;
+}
+
+/* An empty report is sent too, so one that finds no room is made up for by the next. */
+static void tell(struct node *node, struct bytes report)
+{
+    static const uint8_t head[MAP_MESSAGE_HEAD_BYTES] = {MESSAGE_MAP, MAP_MESSAGE_LOAD};
+    const struct bytes parts[] = {bytes_of(head, sizeof head), report};
+    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
+        if (peers_is_connected(node->peers, n)) {
+            (void)peers_send(node->peers, n, PEER_URGENT, parts, 2);
+        }
+    }
+}
+
+void node_load_tick(struct node *node)
+{
+    struct buf report;
+    buf_init(&report, MIB);
+    load_report_start(&report);
+    measure(node, &report);
+    enum status s = node_load_receive(node, node->identity.number, buf_bytes(&report));
+    ensure(s == STATUS_OK);
+    /* Without a map, other nodes may be of builds that do not know the message. */
+    if (node->map->epoch > 0) {
+        tell(node, buf_bytes(&report));
+    }
+    buf_deinit(&report);
+}
