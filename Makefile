@@ -81,6 +81,7 @@ IS_SUDO = $(filter 0:$(SUDO_UID),$(shell id -u):$(shell stat -c %u .))
 install: setup
 	@$(if $(IS_SUDO),sudo -u '#$(SUDO_UID)') $(MAKE) -s build-for-prefix PREFIX='$(PREFIX)'
 	@trap 'rm -f build/meson-logs/install-log.txt' EXIT; meson install -C build --no-rebuild --quiet
+	@[ -n '$(DESTDIR)' ] || [ ! -w /etc/ld.so.cache ] || /sbin/ldconfig
 
 deb: setup-deb
 	@tools/build-deb
@@ -103,7 +104,7 @@ sim: build-sim
 soak: build-check build-sim
 	@tools/run-tests sim --seeds $(SEEDS)
 
-mutants: build-sim
+mutants: setup-mutants build-sim
 	@tools/run-tests mutants
 
 fuzz: build-fuzz
@@ -118,6 +119,7 @@ bench: setup-bench build
 	@bench/run pubsub
 	@bench/run blocking
 	@bench/run nodes
+	@bench/run ring
 
 fmt: setup-lint
 	@tools/lint --fix

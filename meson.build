@@ -58,7 +58,7 @@ if programs == ['fuzz']
 endif
 
 # Libraries. Each is used by one room only (isa-l: base, libuv: adapters/uv, libraft: consensus,
-# RocksDB: store, liblzf: command, Lua and libmd: sandbox).
+# RocksDB: store, liblzf: command, Lua and libmd: sandbox). The ring library has libmd, too.
 isal_dep = dependency('libisal')
 uv_dep = dependency('libuv', version: '>=1.44')
 xxhash_dep = dependency('libxxhash')

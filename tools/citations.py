@@ -152,7 +152,7 @@ class Tree:
             if not is_pattern and not self.has_path(match[0].rstrip("./")):
                 yield f"no file {match[0]}"
         for end in SOURCE_FILE.findall(PATH.sub("", line)):
-            if not any(name.endswith(f"/{end}") for name in self.texts) and end not in self.headers:
+            if not any(f"/{n}".endswith(f"/{end}") for n in self.texts) and end not in self.headers:
                 yield f"no file {end}"
 
     def check_page(self, page: str) -> Iterator[tuple[int, str]]:

@@ -127,6 +127,13 @@ def test_systemd_accepts_the_unit() -> None:
     check("--cluster" in machine.sh("man dougong"), "the manual page lacks an option")
 
 
+def test_the_ring_library_works() -> None:
+    """The example was built against the library that `make install` has installed."""
+    check("without west" in machine.sh("/opt/ring-example"), "the example's output")
+    check("dougong_ring_lookup" in machine.sh("man 3 dougong-ring"), "the library's manual page")
+    machine.sh("ls /usr/include/dougong/ring.h /usr/lib/*/pkgconfig/dougong-ring.pc")
+
+
 def test_local_answers_redis_cli() -> None:
     """The program in /opt is the one that `make install` has installed from the clone."""
     for program in ("/usr/bin/dougong", "/opt/dougong"):
@@ -201,6 +208,8 @@ BUILD = f"""
         git clone file:///mnt/dougong.git ~/clone
         cd ~/clone
         sudo make install
+        cc lib/example.c $(pkg-config --cflags --libs dougong-ring) -o /mnt/ring-example
+        /mnt/ring-example
         sudo tools/setup --packages deb
         test -z "$(find . -user root)"
         make deb
@@ -208,7 +217,7 @@ BUILD = f"""
 """
 DOWNLOAD = f"""
     cp /mnt/dougong_*.deb /root
-    cp /mnt/dougong /opt
+    cp /mnt/dougong /mnt/ring-example /opt
     {INSTALL} --download-only /root/dougong_*.deb redis-tools man-db
 """
 
@@ -229,6 +238,7 @@ if __name__ == "__main__":
                 [
                     test_installing_starts_nothing,
                     test_systemd_accepts_the_unit,
+                    test_the_ring_library_works,
                     test_local_answers_redis_cli,
                     test_the_service_is_a_node_of_a_cluster,
                     test_a_killed_node_is_restarted,

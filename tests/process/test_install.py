@@ -24,11 +24,19 @@ COMMAND_SECONDS = 60
 READY_SECONDS = 40
 INSTALLED = [
     "bin/dougong",
+    "include/dougong/ring.h",
+    "lib/libdougong-ring.a",
+    "lib/libdougong-ring.so",
+    "lib/libdougong-ring.so.0",
+    "lib/libdougong-ring.so.0.1.0",
+    "lib/pkgconfig/dougong-ring.pc",
     "lib/systemd/system/dougong.service",
     "lib/sysusers.d/dougong.conf",
     "share/bash-completion/completions/dougong",
     "share/doc/dougong/dougong.default",
+    "share/doc/dougong/examples/example.c",
     "share/man/man1/dougong.1",
+    "share/man/man3/dougong-ring.3",
 ]
 
 
@@ -57,7 +65,8 @@ def install(folder):
 def test_all_files_are_there():
     folder = temp_dir()
     prefix = install(folder)
-    found = sorted(str(p.relative_to(prefix)) for p in prefix.rglob("*") if p.is_file())
+    found = [str(p.relative_to(prefix)) for p in prefix.rglob("*") if p.is_file()]
+    found = sorted(re.sub(r"^lib/[^/]+-linux-[^/]+/", "lib/", name) for name in found)
     check_eq(found, INSTALLED, "installed files")
 
 
@@ -136,6 +145,45 @@ def test_systemd_takes_the_unit():
     check_eq((status, out + complaint), (0, ""), "systemd-analyze verify")
 
 
+def output(words, folder, **env):
+    status, out, complaint = call(words, folder, **env)
+    check_eq((status, complaint), (0, ""), f"exit status and complaints of {words}")
+    return out
+
+
+def test_the_ring_example_builds_through_pkg_config():
+    folder = temp_dir()
+    prefix = install(folder)
+    (described,) = prefix.rglob("dougong-ring.pc")
+    staged = {"PKG_CONFIG_LIBDIR": str(described.parent), "PKG_CONFIG_SYSROOT_DIR": str(folder)}
+    shown = re.search(r"(?s)```text\n(.*?)```", (ROOT / "docs/ring.md").read_text())[1]
+    ways = [(["cc", "-std=c99"], []), (["c++", "-xc++"], []), (["cc", "-static"], ["--static"])]
+    for compiler, asked in ways:
+        flags = output(["pkg-config", "--cflags", "--libs", *asked, "dougong-ring"], "/", **staged)
+        source = prefix / "share/doc/dougong/examples/example.c"
+        output([*compiler, "-Wall", "-Wextra", "-Wpedantic", source, *flags.split()], folder)
+        said = output(["./a.out"], folder, LD_LIBRARY_PATH=str(described.parent.parent))
+        check_eq(said, shown, f"output of the example, built by {compiler}")
+        is_shared = "[libdougong-ring.so.0]" in output(["readelf", "-d", "a.out"], folder)
+        check_eq(is_shared, not asked, "whether it needs the shared library by its soname")
+
+
+def test_the_ring_library_exports_and_documents_its_header():
+    folder = temp_dir()
+    prefix = install(folder)
+    header = (prefix / "include/dougong/ring.h").read_text()
+    functions = sorted(re.findall(r"(dougong_ring_\w+)\(", header))
+    (shared,) = prefix.rglob("libdougong-ring.so")
+    symbols = ["nm", "--defined-only", "--extern-only", "--just-symbols"]
+    check_eq(sorted(output([*symbols, "-D", shared], folder).split()), functions, "exported")
+    static = output([*symbols, shared.with_suffix(".a")], folder).split()
+    check_eq([s for s in static if not s.startswith("dougong_ring_")], [], "names without prefix")
+    page = prefix / "share/man/man3/dougong-ring.3"
+    text = output(["man", "--warnings", "-l", page], folder, MANWIDTH="100")
+    constants = re.findall(r"(DOUGONG_RING_\w+(?= =)|DOUGONG_RING_\w+_M(?:AX|IN))", header)
+    check_eq([name for name in functions + constants if name not in text], [], "not in the manual")
+
+
 if __name__ == "__main__":
     run(
         [
@@ -145,6 +193,8 @@ if __name__ == "__main__":
             test_the_manual_has_every_option,
             test_bash_completes,
             test_systemd_takes_the_unit,
+            test_the_ring_example_builds_through_pkg_config,
+            test_the_ring_library_exports_and_documents_its_header,
         ],
         WATCHDOG_SECONDS,
     )

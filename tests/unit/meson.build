@@ -1,7 +1,7 @@
 # tests/unit/<room>/test_<file>.c becomes the program test_<room>_<file>; it links its room and
 # those below. Run one by hand: build/check/tests/unit/test_base_bytes [part of a test's name].
 unit_tests = {
-    'ring': ['score'],
+    'ring': ['errors', 'ketama', 'schemes', 'score'],
     'base': ['bytes', 'crc', 'fiber', 'glob', 'list', 'prng', 'shared', 'status'],
     'env': ['timers'],
     'adapters': ['uv_connect', 'uv_env', 'uv_net'],
@@ -211,6 +211,12 @@ unit_tests = {
     'sim': ['append', 'chains', 'linear', 'order', 'pipeline', 'sim_disk', 'sim_net'],
 }
 
+# libmemcached is named only here, so that the simulator can be configured without it.
+unit_link_args = {
+    'ring_errors': ['-Wl,--wrap=calloc'],
+    'ring_ketama': ['-lmemcached'],
+}
+
 harness_lib = static_library('harness', 'harness.c', include_directories: root_inc)
 fake_env_lib = static_library(
     'fake_env',
@@ -225,7 +231,8 @@ foreach room, files : unit_tests
             'test_' + room + '_' + file,
             room / 'test_' + file + '.c',
             include_directories: [root_inc, include_directories('.')],
-            dependencies: get_variable(room + '_dep'),
+            dependencies: [get_variable(room + '_dep'), m_dep],
+            link_args: unit_link_args.get(room + '_' + file, []),
             link_with: [harness_lib, fake_env_lib],
             c_args: [
                 '-DMESON_VERSION="' + meson.project_version() + '"',
