@@ -4,6 +4,7 @@ fuzz_targets = {
     'entry': 'shard',
     'forward': 'router',
     'libraries': 'sandbox',
+    'load': 'node',
     'log': 'log',
     'map': 'placement',
     'message': 'consensus',

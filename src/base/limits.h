@@ -182,6 +182,9 @@
 #define LIMIT_MONITOR_ARGUMENT_BYTES (64u * KIB)
 #define LIMIT_MONITOR_LINE_BYTES (256u * KIB)
 #define LIMIT_SLOWLOG_ENTRIES 4096u
+/* Each node contributes so many keys to HOTKEYS, which shows so much of each. */
+#define LIMIT_HOT_KEYS 32u
+#define LIMIT_HOT_KEY_BYTES 256u
 #define LIMIT_GROUPS 1024u /* data groups, not counting the metadata group 0 */
 
 #endif

@@ -337,6 +337,8 @@ struct command_server {
                     struct bytes key,
                     uint8_t resp,
                     struct buf *reply);
+    /* Writes the reply to HOTKEYS, with at most `count` keys, using command/hot_keys.h. */
+    void (*hot_keys)(void *owner, uint64_t count, uint8_t resp, struct buf *reply);
     void *owner;
     const struct command_clients *clients;
     const struct command_admin *admin;
@@ -489,6 +491,7 @@ extern const struct command command_table_introspect[];
 extern const struct command command_table_config[];
 extern const struct command command_table_debug[];
 extern const struct command command_table_diagnose[];
+extern const struct command command_table_hot_keys[];
 extern const struct command command_table_refused[];
 extern const struct command command_table_cluster[];
 extern const struct command command_table_transactions[];

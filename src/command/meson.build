@@ -35,6 +35,7 @@ command_lib = static_library(
         'hash.c',
         'hash_all.c',
         'help.c',
+        'hot_keys.c',
         'hyperloglog.c',
         'introspect.c',
         'keys.c',

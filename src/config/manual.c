@@ -53,6 +53,13 @@ static const struct verb verbs[] = {
         .options = options_query_table,
     },
     {
+        .names = {"hotkeys"},
+        .usage = "hotkeys [options]",
+        .about = "lists the ten most used keys of the whole cluster, with their reads and writes\n"
+                 "per second.\n",
+        .options = options_query_table,
+    },
+    {
         .names = {"drain"},
         .usage = "drain NODE [options]",
         .about = "moves the copies and leaderships of a node, named by its number or an address,\n"

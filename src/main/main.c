@@ -32,6 +32,7 @@ static const struct query queries[] = {
     {.verb = "groups", .subcommand = "GROUPS"},
     {.verb = "transactions", .subcommand = "TRANSACTIONS"},
     {.verb = "moves", .subcommand = "MOVES"},
+    {.verb = "hotkeys", .command = "HOTKEYS"},
     {.verb = "locate", .subcommand = "LOCATE", .needs_key = true},
 };
 

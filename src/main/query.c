@@ -84,8 +84,11 @@ int query_run(const struct query *query, int arg_count, char **args)
         return usage_refuse(&error);
     }
     usage_note_repeated(options.repeated);
-    struct bytes words[3] = {bytes_of_text("DOUGONG"), bytes_of_text(query->subcommand)};
-    size_t word_count = 2;
+    struct bytes words[3] = {bytes_of_text(query->command != NULL ? query->command : "DOUGONG")};
+    size_t word_count = 1;
+    if (query->command == NULL) {
+        words[word_count++] = bytes_of_text(query->subcommand);
+    }
     if (query->needs_key) {
         words[word_count++] = bytes_of_text(options.key);
         if (words[2].size > LIMIT_KEY_BYTES) {

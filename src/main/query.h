@@ -1,6 +1,6 @@
 /*
- * `dougong status`, `nodes`, `groups`, `transactions`, `moves` and `locate KEY` print one node's
- * knowledge of its cluster.
+ * `dougong status`, `nodes`, `groups`, `transactions`, `moves`, `hotkeys` and `locate KEY` print
+ * one node's knowledge of its cluster.
  */
 #ifndef MAIN_QUERY_H
 #define MAIN_QUERY_H
@@ -13,6 +13,7 @@
 struct query {
     const char *verb;
     const char *subcommand; /* the DOUGONG subcommand to send */
+    const char *command;    /* is sent instead, if it is not NULL */
     bool needs_key;
 };
 

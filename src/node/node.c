@@ -443,6 +443,7 @@ static enum status start_server(struct node *node, struct error *error)
     struct command_server facts = {
         .info = write_info,
         .cluster = node_write_cluster,
+        .hot_keys = node_write_hot_keys,
         .owner = node,
         .admin = &node->admin,
         .pubsub = node->pubsub,

@@ -439,6 +439,8 @@ MUST_CHECK enum status node_load_receive(struct node *node, uint32_t from, struc
 void node_load_forget(struct node *node, uint32_t number);
 /* Returns the sum of what this node and the connected ones have last reported. It is O(1). */
 struct group_load node_group_load(const struct node *node, uint32_t group);
+/* This implements command_server.hot_keys. */
+void node_write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *reply);
 
 /* node_level.c */
 static inline uint32_t node_level_newest(const struct node *node)

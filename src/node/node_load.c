@@ -1,10 +1,12 @@
 /*
  * This file turns what the replicas have counted into rates, and exchanges them with the other
  * nodes. Every node adds up the same reports, its own among them, so all show the same figures.
+ * The hottest keys of each gateway travel in the same way.
  */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "node/node_internal.h"
+#include "protocol/resp_writer.h"
 
 /* A rate is the mean over this many ticks, so it is exactly 0 that long after the last command. */
 #define STEPS 4u
@@ -99,6 +101,28 @@ struct group_load node_group_load(const struct node *node, uint32_t group)
     return node->load->groups[group].sum;
 }
 
+/* This node's keys come from its table, so that a client sees its own commands at once. */
+void node_write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *reply)
+{
+    const struct node *node = owner;
+    uint32_t last = peers_last(node->peers);
+    struct hot_key *keys = mem_alloc(((size_t)last + 1) * LIMIT_HOT_KEYS * sizeof keys[0]);
+    size_t found = hot_keys_top(&node->server.hot_keys, now_ms(node), keys);
+    for (uint32_t n = 1; n <= last; n++) {
+        struct load_report report = report_of(node, n);
+        while (n != node->identity.number && load_report_next_key(&report, &keys[found])) {
+            found++;
+        }
+    }
+    found = hot_keys_merge(keys, found);
+    found = found < count ? found : (size_t)count;
+    resp_write_array(reply, found);
+    for (size_t i = 0; i < found; i++) {
+        hot_keys_write(reply, resp, &keys[i], router_group_of_slot(node->router, keys[i].slot));
+    }
+    mem_free(keys);
+}
+
 /* ---- this node's report ---------------------------------------------------------------------- */
 
 /* This rounds up, so that only an idle group shows 0. */
@@ -143,6 +167,16 @@ static void measure(struct node *node, struct buf *report)
     l->step = (l->step + 1) % STEPS;
 }
 
+static void add_keys(struct node *node, struct buf *report)
+{
+    struct hot_key keys[LIMIT_HOT_KEYS];
+    hot_keys_tick(&node->server.hot_keys, now_ms(node));
+    size_t count = hot_keys_top(&node->server.hot_keys, now_ms(node), keys);
+    for (size_t i = 0; i < count; i++) {
+        load_report_add_key(report, &keys[i]);
+    }
+}
+
 /* An empty report is sent too, so one that finds no room is made up for by the next. */
 static void tell(struct node *node, struct bytes report)
 {
@@ -161,6 +195,7 @@ void node_load_tick(struct node *node)
     buf_init(&report, MIB);
     load_report_start(&report);
     measure(node, &report);
+    add_keys(node, &report);
     enum status s = node_load_receive(node, node->identity.number, buf_bytes(&report));
     ensure(s == STATUS_OK);
     /* Without a map, other nodes may be of builds that do not know the message. */

@@ -105,6 +105,7 @@ void server_init(struct server *s,
     list_init(&s->sessions);
     list_init(&s->dirty);
     list_init(&s->free_requests);
+    hot_keys_init(&s->hot_keys, 0, env_now_us(env) / 1000);
     server_monitors_init(s);
     server_clients_init(s);
     server_read_ahead_init(s);

@@ -15,6 +15,7 @@
 #include "command/command.h"
 #include "command/command_stats.h"
 #include "command/error_counts.h"
+#include "command/hot_keys.h"
 #include "command/latency.h"
 #include "command/slowlog.h"
 #include "env/env.h"
@@ -81,7 +82,8 @@ struct server {
     bool is_over_budget; /* over the memory budget: no socket is read */
     bool is_above_max;   /* over server_memory_max(): no read command starts */
     bool is_stopping;
-    struct env_timer again; /* forces a turn when there is work that no event will announce */
+    struct env_timer again;   /* forces a turn when there is work that no event will announce */
+    struct hot_keys hot_keys; /* The node ticks and reads this. */
 };
 
 /* INFO shows these counts of connections. */

@@ -241,6 +241,18 @@ static bool is_queued(const struct session *session, const struct command *comma
     return session->client.is_multi && (command->flags & COMMAND_NOT_QUEUED) == 0;
 }
 
+static void sample_keys(struct session *session,
+                        const struct command *command,
+                        const struct bytes *args,
+                        size_t arg_count)
+{
+    hot_keys_sample(&session->server->hot_keys,
+                    command,
+                    args,
+                    command_own_arg_count(command, arg_count),
+                    session->client.is_multi ? session->multi.database : session->client.database);
+}
+
 /* Returns false if the command has to wait and must be run again. */
 static bool start(struct session_request *r,
                   const struct command *command,
@@ -248,6 +260,9 @@ static bool start(struct session_request *r,
                   size_t arg_count)
 {
     struct session *session = r->session;
+    if (command->policy != COMMAND_LOCAL && hot_keys_is_due(&session->server->hot_keys)) {
+        sample_keys(session, command, args, arg_count);
+    }
     if (is_queued(session, command)) {
         return gather(r, command, args, arg_count);
     }

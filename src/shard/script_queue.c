@@ -378,7 +378,7 @@ void script_queue_deliver(struct shard *s)
             s->stats->keyspace_hits += job->lookups.hits;
             s->stats->keyspace_misses += job->lookups.misses;
             buf_take(job->request->reply, &job->reply);
-            shard_count_load(s, job->request, job->proposal != 0, 1);
+            shard_count_load(s, job->request, job->proposal != 0, job->work.command_count);
             finish(job, SHARD_DONE);
         }
     }

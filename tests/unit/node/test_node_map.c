@@ -15,7 +15,7 @@ struct world {
     struct node *node;
     struct fake_env other_env;
     struct peers *other;
-    struct buf heard; /* the last MESSAGE_MAP that was not an epoch */
+    struct buf heard; /* the last MESSAGE_MAP that was not a periodic one */
     char refusal[PEER_REASON_BYTES_MAX + 1];
 };
 
@@ -51,7 +51,8 @@ static void on_received(void *owner, uint32_t number, enum peer_class class, str
     struct world *w = owner;
     (void)number;
     (void)class;
-    if (message.data[0] == MESSAGE_MAP && message.data[1] != MAP_MESSAGE_EPOCH) {
+    if (message.data[0] == MESSAGE_MAP && message.data[1] != MAP_MESSAGE_EPOCH &&
+        message.data[1] != MAP_MESSAGE_LOAD) {
         buf_clear(&w->heard, 0);
         buf_append_bytes(&w->heard, message);
     }
@@ -289,5 +290,36 @@ TEST(an_unknown_node_may_say_anything)
         (void)say(w, bytes_of(message, prng_between(&prng, 1, sizeof message)));
     }
     CHECK(!w->env.base.is_halted);
+    world_stop(w);
+}
+
+static void say_load(struct world *w, uint32_t group, uint64_t reads)
+{
+    struct buf report;
+    struct buf message;
+    buf_init(&report, KIB);
+    buf_init(&message, KIB);
+    load_report_start(&report);
+    load_report_add_group(&report, group, &(struct group_load){.reads = reads});
+    node_map_message_start(&message, MAP_MESSAGE_LOAD);
+    buf_append_bytes(&message, buf_bytes(&report));
+    (void)say(w, buf_bytes(&message));
+    buf_deinit(&report);
+    buf_deinit(&message);
+}
+
+TEST(the_load_of_a_node_counts_until_its_next_report_or_its_end)
+{
+    struct world *w = world_with_member();
+    say_load(w, 1, 50);
+    say_load(w, 1, 70);
+    CHECK_EQ(node_group_load(w->node, 1).reads, 70);
+    say_load(w, 2, 90);
+    run(w, NODE_MESSAGE_EVERY_MS);
+    CHECK_EQ(w->node->stats.messages_malformed, 1);
+    CHECK_EQ(node_group_load(w->node, 1).reads, 70);
+    peers_drop(w->node->peers, 2);
+    run(w, 20);
+    CHECK_EQ(node_group_load(w->node, 1).reads, 0);
     world_stop(w);
 }
