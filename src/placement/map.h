@@ -110,6 +110,12 @@ static inline bool map_has_node(const struct map *map, uint32_t number)
     return number >= 1 && number <= map->node_count && map_node(map, number)->state < MAP_CLOSING;
 }
 
+/* Returns true if the node is to have replicas: it is a member that has not been away for long. */
+static inline bool map_is_wanted(const struct map_node *node)
+{
+    return node->state == MAP_MEMBER && node->health != MAP_OUT;
+}
+
 /* Counts the nodes for which map_has_node holds. */
 uint32_t map_count_nodes(const struct map *map);
 /* Returns the number of the node with this id, in any state, or 0. */

@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "placement/domains.h"
+#include "placement/map_edit.h"
 #include "placement/planner.h"
 
 static const struct {
@@ -49,13 +51,35 @@ static enum move_action action_of(const struct map *map, const struct map_replic
     if (r->role != r->wish) {
         return r->wish == MAP_VOTER ? MOVE_PROMOTE : MOVE_DEMOTE;
     }
-    bool is_stuck = r->wish == MAP_VOTER && !planner_wants(map_node(map, r->node));
+    bool is_stuck = r->wish == MAP_VOTER && !map_is_wanted(map_node(map, r->node));
     return is_stuck ? MOVE_STUCK : MOVE_ACTION_COUNT;
 }
 
-/* The cause is the replica's own node if that is in trouble, or else another node of its group. */
-static void write_reason(const struct map *map, struct move *m)
+/* Says why a replica is made or promoted in a group whose nodes are all well. */
+static const char *purpose_of(const struct domains *d, const struct move *m)
 {
+    const struct map_group *group = &d->map->groups[m->group];
+    struct seats all = {0};
+    for (uint32_t i = 0; i < group->count; i++) {
+        seats_add(&all, group->replicas[i].node);
+    }
+    if (group->count <= planner_copies(d->map, m->group) &&
+        (m->action == MOVE_COPY || map_count_voters(group) != PLANNER_COPIES || m->group == 0)) {
+        return "the group has too few";
+    }
+    for (const struct map_replica *r = group->replicas; r < group->replicas + group->count; r++) {
+        if (r->wish != MAP_VOTER && domains_overlap(d, r->node, &all, r->node) >
+                                        domains_overlap(d, m->node, &all, m->node)) {
+            return "copies share a zone or host";
+        }
+    }
+    return "another node has more than its share";
+}
+
+/* The cause is the replica's own node if that is in trouble, or else another node of its group. */
+static void write_reason(const struct domains *d, struct move *m)
+{
+    const struct map *map = d->map;
     const struct map_group *group = &map->groups[m->group];
     bool is_growth = m->action == MOVE_COPY || m->action == MOVE_PROMOTE;
     uint32_t cause = m->node;
@@ -68,20 +92,23 @@ static void write_reason(const struct map *map, struct move *m)
     } else {
         (void)snprintf(m->reason,
                        sizeof m->reason,
-                       is_growth ? "the group has too few" : "the group has enough without it");
+                       "%s",
+                       is_growth ? purpose_of(d, m) : "the group has enough without it");
     }
 }
 
 uint32_t moves_each(const struct map *map, void (*fn)(void *ctx, const struct move *m), void *ctx)
 {
     uint32_t count = 0;
+    struct domains domains;
+    domains_init(&domains, map);
     for (uint32_t g = 0; g < map->group_count; g++) {
         for (uint32_t i = 0; i < map->groups[g].count; i++) {
             const struct map_replica *r = &map->groups[g].replicas[i];
             struct move m = {.group = g, .node = r->node, .action = action_of(map, r)};
             count += m.action != MOVE_ACTION_COUNT ? 1 : 0;
             if (m.action != MOVE_ACTION_COUNT && fn != NULL) {
-                write_reason(map, &m);
+                write_reason(&domains, &m);
                 fn(ctx, &m);
             }
         }
@@ -104,6 +131,21 @@ bool moves_are_done(const struct map *map)
         is_done = state != MAP_REMOVING && state != MAP_CLOSING;
     }
     return is_done;
+}
+
+void moves_foresee(struct map *map)
+{
+    do {
+        for (struct map_group *g = map->groups; g < map->groups + map->group_count; g++) {
+            for (uint32_t i = g->count; i-- > 0;) {
+                g->replicas[i].role = g->replicas[i].wish;
+                if (g->replicas[i].wish == MAP_NONE) {
+                    map_forget_replica(g, &g->replicas[i]);
+                }
+            }
+        }
+        map->epoch++;
+    } while (planner_run(map));
 }
 
 static bool lacks_spare(const struct map *map)

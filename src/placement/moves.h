@@ -27,6 +27,8 @@ const char *move_action_name(enum move_action action);
 uint32_t moves_each(const struct map *map, void (*fn)(void *ctx, const struct move *m), void *ctx);
 /* Returns true if no replica is changing and no node is being removed. Stuck ones do not count. */
 bool moves_are_done(const struct map *map);
+/* Changes a copy of the map to what it will be when all moves have ended. */
+void moves_foresee(struct map *map);
 /* Appends what is being healed, in words. It appends nothing if all is well. */
 void moves_describe(const struct map *map, struct buf *out);
 

@@ -16,8 +16,9 @@
 
 /* Adds replicas to a draft and sets their wishes. Returns true if it has changed anything. */
 bool planner_run(struct map *map);
-
-/* Returns true if the node is to have replicas: it is a member that has not been away for long. */
-bool planner_wants(const struct map_node *node);
+/* Does the same, and lets a hot node exchange one copy for a quieter one. loads are at [group]. */
+bool planner_cool(struct map *map, const uint64_t *loads);
+/* Returns how many copies the group has if there are enough nodes. */
+uint32_t planner_copies(const struct map *map, uint32_t group);
 
 #endif

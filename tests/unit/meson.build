@@ -51,7 +51,7 @@ unit_tests = {
         'log_segments',
     ],
     'peer': ['peer_frame', 'peer_guests', 'peer_strangers', 'peers', 'peers_large'],
-    'placement': ['map_edit', 'map_text', 'moves', 'planner'],
+    'placement': ['histories', 'leaders', 'map_edit', 'map_text', 'moves', 'planner'],
     'data': ['row', 'slot'],
     'pubsub': ['pubsub', 'pubsub_random'],
     'wait': ['waits'],

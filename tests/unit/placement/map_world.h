@@ -15,6 +15,7 @@ static inline struct map_profile profile_of(uint32_t name)
     struct map_profile profile = {.weight = 1};
     put_u32_le(profile.id, name);
     (void)snprintf(profile.peer, sizeof profile.peer, "n%u:1", (unsigned)name);
+    (void)snprintf(profile.client, sizeof profile.client, "n%u:2", (unsigned)name);
     return profile;
 }
 
@@ -31,15 +32,20 @@ static inline uint32_t join(struct map *map)
     return join_in(map, NULL, NULL);
 }
 
+static inline void obey_group(struct map_group *g)
+{
+    for (uint32_t i = g->count; i-- > 0;) {
+        g->replicas[i].role = g->replicas[i].wish;
+        if (g->replicas[i].wish == MAP_NONE) {
+            map_forget_replica(g, &g->replicas[i]);
+        }
+    }
+}
+
 static inline void obey(struct map *map)
 {
     for (struct map_group *g = map->groups; g < map->groups + map->group_count; g++) {
-        for (uint32_t i = g->count; i-- > 0;) {
-            g->replicas[i].role = g->replicas[i].wish;
-            if (g->replicas[i].wish == MAP_NONE) {
-                map_forget_replica(g, &g->replicas[i]);
-            }
-        }
+        obey_group(g);
     }
 }
 

@@ -38,6 +38,9 @@ TEST(golden_and_back)
     *map_node(map, 2) = (struct map_node){profile_of(2), 0, MAP_DRAINING, MAP_DOWN, false};
     *map_node(map, 3) = (struct map_node){profile_of(3), 254, MAP_REMOVING, MAP_OUT, true};
     map_node(map, 4)->state = MAP_GONE;
+    for (uint32_t n = 2; n <= 4; n++) {
+        map_set_word(map_node(map, n)->profile.client, "");
+    }
     map->groups[0] = (struct map_group){
         3,
         {{1, 0, MAP_VOTER, MAP_VOTER},

@@ -69,3 +69,27 @@ TEST(growth_and_outages)
     check_moves(map, "copy 4: the group has too few\n", "2 copies are being made");
     map_destroy(map);
 }
+
+static void check_reason(void *ctx, const struct move *m)
+{
+    if (m->action == MOVE_COPY && m->group > 0) {
+        CHECK_TEXT(m->reason, (const char *)ctx);
+    }
+}
+
+TEST(a_move_says_whether_it_is_for_balance_or_for_safety)
+{
+    char for_balance[] = "another node has more than its share";
+    char for_safety[] = "copies share a zone or host";
+    struct map *map = founded(3, 8);
+    for (uint32_t n = 1; n <= 3; n++) {
+        map_set_word(map_node(map, n)->profile.host, "a");
+    }
+    (void)join_in(map, NULL, "a");
+    CHECK(planner_run(map) && moves_each(map, check_reason, for_balance) > 6);
+    moves_foresee(map);
+    CHECK_EQ(moves_each(map, NULL, NULL), 0);
+    (void)join_in(map, NULL, "b");
+    CHECK(planner_run(map) && moves_each(map, check_reason, for_safety) > 8);
+    map_destroy(map);
+}

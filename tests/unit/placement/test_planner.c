@@ -31,14 +31,14 @@ TEST(one_node_grows_to_five_copies)
 TEST(a_standby_votes_for_a_node_that_is_down)
 {
     struct map *map = founded(6, 1);
-    CHECK_TEXT(row_of(map, 1), "2v 3v 4v 6l 1l");
+    CHECK_TEXT(row_of(map, 1), "2v 3v 4v 1l 5l");
     map_node(map, 3)->health = MAP_DOWN;
-    check_plan(map, "2v 3v>l 4v 6l>v 1l");
+    check_plan(map, "2v 3v>l 4v 1l>v 5l");
     obey(map);
     map_node(map, 3)->health = MAP_UP;
-    check_plan(map, "2v 3l 4v 6v 1l");
+    check_plan(map, "2v 3l 4v 1v 5l");
     map_node(map, 3)->health = MAP_OUT;
-    check_plan(map, "2v 3l>n 4v 6v 1l 5n>l");
+    check_plan(map, "2v 3l>n 4v 1v 5l 6n>l");
     map_destroy(map);
 }
 
@@ -104,9 +104,10 @@ TEST(without_another_node_only_force_takes_a_copy_away)
 
 TEST(a_copy_whose_node_went_down_half_way_is_made_elsewhere)
 {
-    struct map *map = founded(5, 2);
+    struct map *map = founded(4, 2);
     map_node(map, 3)->health = MAP_OUT;
     check_plan(map, "2v 3v>l 4v 1n>v");
+    CHECK_EQ(join(map), 5);
     map_node(map, 1)->health = MAP_DOWN;
     check_plan(map, "2v 3v>l 4v 1n 5n>v");
     map_destroy(map);
@@ -127,9 +128,9 @@ TEST(copies_avoid_a_shared_zone_and_then_a_shared_host)
     struct map *map = founded(1, 2);
     map_set_word(map_node(map, 1)->profile.zone, "a");
     map_set_word(map_node(map, 1)->profile.host, "x");
-    CHECK_EQ(join_in(map, "a", "y"), 2);
-    CHECK_EQ(join_in(map, "b", "x"), 3);
-    CHECK_EQ(join_in(map, "c", "z"), 4);
+    CHECK_EQ(join_in(map, "a", "x"), 2);
+    CHECK_EQ(join_in(map, "a", "y"), 3);
+    CHECK_EQ(join_in(map, "b", "z"), 4);
     check_plan(map, "1v 4n>v 3n>v");
     map_destroy(map);
 }
@@ -146,17 +147,102 @@ TEST(votes_avoid_a_shared_zone)
     map_destroy(map);
 }
 
-TEST(new_copies_follow_the_weights)
+static uint32_t held_by(const struct map *map, uint32_t node)
 {
-    struct map *map = founded(3, 63);
-    CHECK_EQ(join(map), 4);
-    CHECK_EQ(join(map), 5);
-    map_node(map, 5)->profile.weight = 4;
-    map_node(map, 3)->health = MAP_OUT;
+    return map_count_replicas(map, node) - (map_replica(map, 0, node) != NULL ? 1 : 0);
+}
+
+TEST(copies_follow_the_weights_up_to_one_of_each_group)
+{
+    struct map *map = founded(6, 60);
+    map_node(map, 6)->profile.weight = 2;
+    map_node(map, 5)->profile.weight = 3;
     settle(map);
-    CHECK_EQ(map_count_replicas(map, 3), 0);
-    CHECK_EQ(map_count_replicas(map, 4), 13);
-    CHECK_EQ(map_count_replicas(map, 5), 52);
+    CHECK(held_by(map, 1) == 20 && held_by(map, 6) == 40 && held_by(map, 5) == 60);
+    map_node(map, 5)->profile.weight = LIMIT_WEIGHT;
+    map->epoch++;
+    CHECK(!planner_run(map));
+    map_destroy(map);
+}
+
+TEST(a_zone_holds_one_copy_of_each_group_however_few_nodes_it_has)
+{
+    static const char *const zones[] = {"a", "b", "b", "c", "c", "c"};
+    struct map *map = founded(6, 60);
+    for (uint32_t n = 1; n <= 6; n++) {
+        map_set_word(map_node(map, n)->profile.zone, zones[n - 1]);
+    }
+    settle(map);
+    CHECK(held_by(map, 1) == 60 && held_by(map, 2) == 30 && held_by(map, 6) == 20);
+    map_destroy(map);
+}
+
+/* Six founders of 16 groups hold 7, 8 or 9 of them. */
+TEST(nodes_that_are_one_copy_off_their_share_are_left_alone)
+{
+    struct map *map = founded(6, 16);
+    for (uint32_t g = 1; g <= 16; g++) {
+        struct map_group founding;
+        map_found_group(6, g, &founding);
+        CHECK(map_is_same_group(&map->groups[g], &founding));
+    }
+    CHECK_EQ(held_by(map, 1), 7);
+    map_destroy(map);
+}
+
+TEST(nothing_moves_for_balance_while_a_node_is_down_or_unknown)
+{
+    struct map *map = founded(4, 16);
+    map_node(map, 1)->health = MAP_DOWN;
+    CHECK_EQ(join(map), 5);
+    settle(map);
+    CHECK_EQ(held_by(map, 5), 0);
+    map_node(map, 1)->health = MAP_UP;
+    map_set_word(map_node(map, 2)->profile.client, "");
+    settle(map);
+    CHECK_EQ(held_by(map, 5), 0);
+    map_node(map, 2)->profile = profile_of(2);
+    settle(map);
+    CHECK_EQ(held_by(map, 5), 9);
+    map_destroy(map);
+}
+
+TEST(a_node_that_returns_keeps_the_copies_that_are_not_yet_replaced)
+{
+    struct map *map = founded(6, 60);
+    uint32_t epoch = map->epoch++;
+    map_node(map, 3)->health = MAP_OUT;
+    CHECK(planner_run(map));
+    map_node(map, 3)->health = MAP_UP;
+    map->epoch++;
+    CHECK(planner_run(map));
+    settle(map);
+    CHECK_EQ(held_by(map, 3), 30);
+    for (const struct map_group *g = map->groups + 1; g <= map->groups + 60; g++) {
+        CHECK(g->count == 3 && g->replicas[2].placed <= epoch);
+    }
+    map_destroy(map);
+}
+
+TEST(a_hot_node_exchanges_a_busy_group_for_a_quiet_one)
+{
+    uint64_t loads[13] = {0};
+    struct map *map = founded(6, 12);
+    for (uint32_t g = 1; g <= 12; g++) {
+        loads[g] = 100;
+    }
+    loads[1] = loads[7] = 140;
+    map->epoch++;
+    CHECK(!planner_cool(map, loads));
+    loads[1] = loads[7] = 1000;
+    for (unsigned rounds = 0; planner_cool(map, loads); rounds++) {
+        CHECK(rounds < 3);
+        settle(map);
+    }
+    for (uint32_t n = 1; n <= 6; n++) {
+        CHECK_EQ(held_by(map, n), 6);
+        CHECK((map_replica(map, 1, n) == NULL) != (map_replica(map, 7, n) == NULL));
+    }
     map_destroy(map);
 }
 

@@ -1,0 +1,20 @@
+/* This is the planner's first step, which decides on which nodes each group should end up. */
+#ifndef PLACEMENT_HOLDERS_H
+#define PLACEMENT_HOLDERS_H
+
+#include "placement/balance.h"
+
+struct holders {
+    struct balance balance; /* Its seats are the result. */
+    struct domains domains;
+    bool is_able[LIMIT_NODES + 1]; /* The node can take a new replica. */
+    uint32_t able_count;
+    /* All wanted nodes are up and have said where they are, so a move will not be regretted. */
+    bool is_calm;
+};
+
+/* loads are at [group], or NULL. holders_deinit frees the result. */
+void holders_plan(struct holders *h, const struct map *map, const uint64_t *loads);
+void holders_deinit(struct holders *h);
+
+#endif

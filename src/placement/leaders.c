@@ -1,0 +1,100 @@
+#include "placement/leaders.h"
+
+#include "placement/balance.h"
+
+struct election {
+    struct balance balance;
+    const bool *is_fit;
+    const uint32_t *leaders;
+};
+
+static const struct election *election_of(const struct balance *b)
+{
+    return (const struct election *)(const void *)b;
+}
+
+static bool may_lead(const struct election *e, uint32_t group, uint32_t node)
+{
+    const struct map_replica *r = map_replica(e->balance.map, group, node);
+    return r != NULL && r->role == MAP_VOTER && r->wish == MAP_VOTER && e->is_fit[node];
+}
+
+static bool may_take(const struct balance *b,
+                     uint32_t group,
+                     const struct seats *seats,
+                     uint32_t from,
+                     uint32_t to)
+{
+    (void)from;
+    return !seats_have(seats, to) && may_lead(election_of(b), group, to);
+}
+
+static int32_t worth(const struct balance *b, uint32_t group, uint32_t node)
+{
+    return election_of(b)->leaders[group] == node ? 1 : 0;
+}
+
+/* A group without a leader, or with one that must hand over anyway, is left to itself. */
+static void seat_group(struct election *e, uint32_t group)
+{
+    const struct map_group *row = &e->balance.map->groups[group];
+    struct seats voters = {0};
+    for (uint32_t i = 0; i < row->count; i++) {
+        if (may_lead(e, group, row->replicas[i].node)) {
+            seats_add(&voters, row->replicas[i].node);
+        }
+    }
+    if (seats_have(&voters, e->leaders[group])) {
+        balance_move(&e->balance, group, 0, e->leaders[group]);
+        for (uint32_t i = 0; i < voters.count; i++) {
+            e->balance.shares[voters.nodes[i]] += 1.0 / voters.count;
+        }
+    }
+}
+
+static void begin(struct election *e,
+                  const struct map *map,
+                  const bool *is_fit,
+                  const uint32_t *leaders)
+{
+    static const struct balance_rules rules = {may_take, worth};
+    balance_init(&e->balance, map, &rules);
+    e->is_fit = is_fit;
+    e->leaders = leaders;
+    for (uint32_t g = 1; g < map->group_count; g++) {
+        seat_group(e, g);
+    }
+}
+
+static bool end(struct election *e, uint32_t *leaders)
+{
+    bool has_changed = false;
+    for (uint32_t g = 1; g < e->balance.map->group_count; g++) {
+        const struct seats *seats = &e->balance.seats[g];
+        if (seats->count > 0 && seats->nodes[0] != leaders[g]) {
+            leaders[g] = seats->nodes[0];
+            has_changed = true;
+        }
+    }
+    balance_deinit(&e->balance);
+    return has_changed;
+}
+
+bool leaders_even_out(const struct map *map, const bool *is_fit, uint32_t *leaders)
+{
+    struct election e;
+    begin(&e, map, is_fit, leaders);
+    balance_even_out(&e.balance);
+    return end(&e, leaders);
+}
+
+bool leaders_cool(const struct map *map,
+                  const bool *is_fit,
+                  const uint64_t *loads,
+                  uint32_t *leaders)
+{
+    struct election e;
+    begin(&e, map, is_fit, leaders);
+    (void)balance_cool(&e.balance, loads);
+    return end(&e, leaders);
+}
