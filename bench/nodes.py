@@ -30,7 +30,7 @@ PACED_TASKS = 1000
 P99_TIMES_MAX = 2.0
 P99_MS_ALLOWED = 10.0
 READS_TIMES_MIN = 1.4
-PEAK = Load("SET, 50 clients", "set", CLIENTS, 1)
+PEAK = Load("SET, 50 clients", "single", CLIENTS, 1)
 FILL = Cell("SET", "set", CLIENTS, 16, False)
 READS = [
     Cell("GET, 60 clients", "get", 60, 1, True),
@@ -73,7 +73,7 @@ def fill(system: Dougong) -> None:
 def paced(client: Client, system: Dougong, rate: float, out: list[Figures]) -> Iterator[None]:
     """Sends SETs at this rate while the block runs, and then adds their figures to `out`."""
     counts = [system.servers[0].port, CLIENTS, PACED_TASKS, int(rate * JOIN_SECONDS_MAX)]
-    words = [str(word) for word in (client.program, *counts, write_units("set"), rate)]
+    words = [str(word) for word in (client.program, *counts, write_units(PEAK.test), rate)]
     with subprocess.Popen(words, stdout=subprocess.PIPE, preexec_fn=die_with_parent) as load:
         try:
             yield

@@ -21,6 +21,7 @@ static enum command_result groups_run(struct command_call *call);
 static enum command_result locate_run(struct command_call *call);
 static enum command_result transactions_run(struct command_call *call);
 static enum command_result moves_run(struct command_call *call);
+static enum command_result map_run(struct command_call *call);
 static enum command_result help_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
 
@@ -69,6 +70,11 @@ static const struct command dougong_subcommands[] = {
                 2,
                 "O(N) where N is the number of groups",
                 "Lists the replicas that are being copied, changed or dropped"),
+    DOUGONG_ROW("map",
+                map_run,
+                2,
+                "O(N) where N is the number of groups",
+                "Returns the table of nodes and replicas as text"),
     DOUGONG_ORDER("drain", "Moves a node's replicas and leaderships to other nodes"),
     DOUGONG_ORDER("remove", "Drains a node, and then takes it out of the cluster for good"),
     DOUGONG_ROW("help", help_run, 2, "O(1)", "Show helpful text about the subcommands"),
@@ -157,6 +163,11 @@ static enum command_result moves_run(struct command_call *call)
     return ask(call, COMMAND_CLUSTER_MOVES, (struct bytes){0});
 }
 
+static enum command_result map_run(struct command_call *call)
+{
+    return ask(call, COMMAND_CLUSTER_MAP, (struct bytes){0});
+}
+
 static enum command_result map_swap_run(struct command_call *call)
 {
     struct string stored;
@@ -190,6 +201,8 @@ static enum command_result help_run(struct command_call *call)
         "    Return the transactions over groups that are open, as far as this node knows.",
         "MOVES",
         "    Return the replicas that are being copied, changed or dropped.",
+        "MAP",
+        "    Return the table of nodes and replicas as text.",
         "DRAIN <node> [FORCE|UNDO]",
         "    Move the node's replicas and leaderships away. FORCE accepts two copies.",
         "REMOVE <node> [FORCE]",

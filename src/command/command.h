@@ -315,6 +315,7 @@ enum command_cluster {
     COMMAND_CLUSTER_LOCATE,
     COMMAND_CLUSTER_TRANSACTIONS,
     COMMAND_CLUSTER_MOVES,
+    COMMAND_CLUSTER_MAP,
 };
 
 struct command_clients; /* command/clients.h: the connections of this node */

@@ -60,6 +60,13 @@ static const struct verb verbs[] = {
         .options = options_query_table,
     },
     {
+        .names = {"ring"},
+        .usage = "ring [options]",
+        .about = "shows which node holds which groups, beside its share, or what would move if a\n"
+                 "node joined or left. It changes nothing.\n",
+        .options = options_ring_table,
+    },
+    {
         .names = {"drain"},
         .usage = "drain NODE [options]",
         .about = "moves the copies and leaderships of a node, named by its number or an address,\n"

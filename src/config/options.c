@@ -488,11 +488,15 @@ static bool is_name(const char *text)
     return text[size] == '\0' && size > 0 && size <= OPTIONS_NAME_BYTES_MAX && text[0] != '-';
 }
 
-/* Checks --zone and --host, and fills host_name. */
-static enum status check_place(struct options *o, struct error *error)
+/* Checks --zone and --host. The name of the host defaults to that in the address. */
+static enum status check_place(const char *zone,
+                               const char *host,
+                               const char *address,
+                               char out_host[ADDRESS_BYTES],
+                               struct error *error)
 {
-    bool is_zone_good = o->zone == NULL || is_name(o->zone);
-    if (!is_zone_good || (o->host != NULL && !is_name(o->host))) {
+    bool is_zone_good = zone == NULL || is_name(zone);
+    if (!is_zone_good || (host != NULL && !is_name(host))) {
         return error_set(
             error,
             STATUS_INVALID,
@@ -500,8 +504,8 @@ static enum status check_place(struct options *o, struct error *error)
             is_zone_good ? "--host" : "--zone",
             OPTIONS_NAME_BYTES_MAX);
     }
-    struct bytes host = o->host != NULL ? bytes_of_text(o->host) : host_of(o->peer_listen);
-    memcpy(o->host_name, host.data, host.size);
+    struct bytes name = host != NULL ? bytes_of_text(host) : host_of(address);
+    memcpy(out_host, name.data, name.size);
     return STATUS_OK;
 }
 
@@ -527,7 +531,7 @@ static enum status check_server(struct options *o, struct error *error)
     if (s == STATUS_OK && o->cluster != NULL) {
         s = check_cluster(o, error);
     }
-    return s == STATUS_OK ? check_place(o, error) : s;
+    return s == STATUS_OK ? check_place(o->zone, o->host, o->peer_listen, o->host_name, error) : s;
 }
 
 enum status options_parse(int arg_count,
@@ -666,6 +670,42 @@ enum status options_parse_order(int arg_count,
         s = error_set(error, STATUS_INVALID, "--undo needs no --force");
     }
     s = s == STATUS_OK ? check_connect(o.connect, error) : s;
+    if (s == STATUS_OK) {
+        *out_options = o;
+    }
+    return s;
+}
+
+static enum status check_newcomer(struct options_ring *o, struct error *error)
+{
+    if (o->add == NULL) {
+        return o->zone == NULL && o->host == NULL && o->weight == 1
+                   ? STATUS_OK
+                   : error_set(error, STATUS_INVALID, "--zone, --host and --weight need --add");
+    }
+    if (o->remove != NULL) {
+        return error_set(error, STATUS_INVALID, "give --add or --remove, not both");
+    }
+    if (!is_name(o->add) || host_of(o->add).size == 0) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--add %s: write it as HOST:PORT, IPv6 in brackets",
+                         o->add);
+    }
+    return check_place(o->zone, o->host, o->add, o->host_name, error);
+}
+
+enum status options_parse_ring(int arg_count,
+                               char **args,
+                               struct options_ring *out_options,
+                               struct error *error)
+{
+    struct options_ring o = {0};
+    struct parser p = {.table = options_ring_table, .to = &o};
+    enum status s = parse(&p, arg_count, args, error);
+    o.repeated = p.repeated;
+    s = s == STATUS_OK ? check_connect(o.connect, error) : s;
+    s = s == STATUS_OK ? check_newcomer(&o, error) : s;
     if (s == STATUS_OK) {
         *out_options = o;
     }

@@ -43,6 +43,7 @@ struct options {
     const char *host; /* --host as given, or NULL */
     uint32_t weight;
     uint32_t down_out_ms;
+    uint32_t spread_after_ms;
     uint32_t groups; /* 0 if not given */
     uint32_t request_timeout_ms;
     uint32_t election_timeout_ms;
@@ -98,6 +99,20 @@ struct options_order {
     const char *repeated;
 };
 
+/* `dougong ring` */
+struct options_ring {
+    const char *connect;
+    const char *svg;
+    const char *add;    /* address for clients of a node that might join */
+    const char *remove; /* as options_order.node */
+    const char *zone;   /* These describe the node that might join. */
+    const char *host;
+    uint32_t weight;
+    bool is_json;
+    char host_name[ADDRESS_BYTES]; /* --host, or else the host of --add */
+    const char *repeated;
+};
+
 /*
  * These parse the arguments after the verb. On INVALID, error holds a one-line reason with a hint.
  * For `locate`, `--` ends the options, so that a key may start with two dashes. If an option that
@@ -131,5 +146,9 @@ MUST_CHECK enum status options_parse_order(int arg_count,
                                            bool is_removal,
                                            struct options_order *out_options,
                                            struct error *error);
+MUST_CHECK enum status options_parse_ring(int arg_count,
+                                          char **args,
+                                          struct options_ring *out_options,
+                                          struct error *error);
 
 #endif

@@ -82,6 +82,18 @@ const struct option options_server_table[] = {
                 "m or h. Give all nodes the same",
     },
     {
+        .name = "--spread-after",
+        .value = "TIME",
+        .type = OPTION_DURATION,
+        .min = 2000,
+        .max = 720u * 3600000u,
+        .fallback = "5s",
+        .offset = offsetof(struct options, spread_after_ms),
+        .help = "how long no node may come or go before the leaders of several groups are spread.\n"
+                "Load moves leaders after 3 times as long, and copies after 120 times. Give all\n"
+                "nodes the same",
+    },
+    {
         .name = "--groups",
         .value = "G",
         .type = OPTION_NUMBER,
@@ -254,6 +266,38 @@ const struct option options_remove_table[] = {
     CONNECT_OPTION(options_order),
     FORCE_OPTION,
     NO_WAIT_OPTION,
+    {.name = NULL},
+};
+
+#define RING_TEXT(name_, value_, field, help_)                                                     \
+    {                                                                                              \
+        .name = (name_), .value = (value_), .type = OPTION_TEXT,                                   \
+        .offset = offsetof(struct options_ring, field), .help = (help_),                           \
+    }
+
+const struct option options_ring_table[] = {
+    CONNECT_OPTION(options_ring),
+    RING_TEXT("--add", "HOST:PORT", add, "list what would move if a node joined there."),
+    RING_TEXT("--zone", "NAME", zone, "the zone of that node."),
+    RING_TEXT("--host", "NAME", host, "the machine of that node. Default: the host of --add."),
+    {
+        .name = "--weight",
+        .value = "W",
+        .type = OPTION_NUMBER,
+        .min = 1,
+        .max = LIMIT_WEIGHT,
+        .fallback = "1",
+        .offset = offsetof(struct options_ring, weight),
+        .help = "the weight of that node",
+    },
+    RING_TEXT("--remove", "NODE", remove, "list what would move if this node were removed."),
+    RING_TEXT("--svg", "FILE", svg, "also draw the ring, as it is or as it would be."),
+    {
+        .name = "--json",
+        .type = OPTION_FLAG,
+        .offset = offsetof(struct options_ring, is_json),
+        .help = "one JSON array instead of a table.",
+    },
     {.name = NULL},
 };
 

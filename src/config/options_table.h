@@ -35,5 +35,6 @@ extern const struct option options_local_table[];
 extern const struct option options_query_table[];
 extern const struct option options_drain_table[];
 extern const struct option options_remove_table[];
+extern const struct option options_ring_table[];
 
 #endif

@@ -15,6 +15,7 @@
 #include "main/process.h"
 #include "main/query.h"
 #include "main/rebuild.h"
+#include "main/ring.h"
 #include "main/usage.h"
 #include "node/identity.h"
 #include "node/node.h"
@@ -112,6 +113,7 @@ static int run(const struct options *options)
         .host = options->host_name,
         .weight = options->weight,
         .down_out_ms = options->down_out_ms,
+        .spread_after_ms = options->spread_after_ms,
         .groups = options->groups,
         .election_timeout_ms = options->election_timeout_ms,
         .request_timeout_ms = options->request_timeout_ms,
@@ -189,6 +191,9 @@ int main(int argc, char **argv)
     }
     if (strcmp(verb, "local") == 0) {
         return local_run(arg_count, args);
+    }
+    if (strcmp(verb, "ring") == 0) {
+        return ring_run(arg_count, args);
     }
     if (strcmp(verb, "drain") == 0 || strcmp(verb, "remove") == 0) {
         return order_run(strcmp(verb, "remove") == 0, arg_count, args);

@@ -11,6 +11,8 @@ main_lib = static_library(
         'process.c',
         'query.c',
         'rebuild.c',
+        'ring.c',
+        'ring_svg.c',
         'show.c',
         'usage.c',
     ),

@@ -62,62 +62,7 @@ static enum status ask_rows(struct order *o, const char *what, struct bytes *out
     return s;
 }
 
-static bool take_row(struct bytes *rows, struct bytes *out_row)
-{
-    size_t size = 0;
-    if (resp_reply_size(*rows, &size) != STATUS_OK) {
-        return false;
-    }
-    *out_row = bytes_of(rows->data, size);
-    *rows = bytes_of(rows->data + size, rows->size - size);
-    return true;
-}
-
-/* Returns -1 for a field that is null or missing. */
-static int64_t number_in(struct bytes row, const char *name)
-{
-    struct resp_value v = {0};
-    return show_field(row, name, &v) == STATUS_OK && !resp_value_is_null(&v) ? v.integer : -1;
-}
-
-static struct bytes text_in(struct bytes row, const char *name)
-{
-    struct resp_value v = {0};
-    return show_field(row, name, &v) == STATUS_OK ? v.text : bytes_of_text("");
-}
-
 /* ---- giving the order ------------------------------------------------------------------------ */
-
-static bool has_address(struct bytes row, const char *address)
-{
-    return !bytes_equal_text(text_in(row, "state"), "gone") &&
-           (address_is_same(text_in(row, "peer"), bytes_of_text(address)) ||
-            address_is_same(text_in(row, "client"), bytes_of_text(address)));
-}
-
-/* A new node may have taken over the address of a dead one, and must not be removed for it. */
-static enum status find_number(struct order *o, struct bytes rows)
-{
-    const char *name = o->options.node;
-    struct bytes row;
-    unsigned count = 0;
-    if (bytes_to_i64(bytes_of_text(name), &o->number)) {
-        return STATUS_OK;
-    }
-    while (take_row(&rows, &row)) {
-        if (has_address(row, name)) {
-            o->number = number_in(row, "node");
-            count++;
-        }
-    }
-    return count == 1 ? STATUS_OK
-                      : error_set(&o->error,
-                                  STATUS_INVALID,
-                                  "%s: %s; `dougong nodes` shows the numbers",
-                                  name,
-                                  count == 0 ? "no node has this address"
-                                             : "several nodes have had this address");
-}
 
 /* A node that is removed stops before the end, so another one is watched. */
 static void choose_watched(struct order *o, struct bytes rows)
@@ -125,12 +70,12 @@ static void choose_watched(struct order *o, struct bytes rows)
     struct bytes row;
     struct bytes other = {0};
     bool is_self = false;
-    while (take_row(&rows, &row)) {
-        if (number_in(row, "node") == o->number) {
-            is_self = number_in(row, "self") == 1;
-        } else if (number_in(row, "connected") == 1 &&
-                   bytes_equal_text(text_in(row, "state"), "member")) {
-            other = text_in(row, "client");
+    while (show_take_row(&rows, &row)) {
+        if (show_number(row, "node") == o->number) {
+            is_self = show_number(row, "self") == 1;
+        } else if (show_number(row, "connected") == 1 &&
+                   bytes_equal_text(show_text(row, "state"), "member")) {
+            other = show_text(row, "client");
         }
     }
     if (o->is_removal && is_self && other.size > 0) {
@@ -142,7 +87,7 @@ static enum status give(struct order *o)
 {
     struct bytes rows;
     enum status s = ask_rows(o, "NODES", &rows);
-    s = s == STATUS_OK ? find_number(o, rows) : s;
+    s = s == STATUS_OK ? query_find_node(rows, o->options.node, &o->number, &o->error) : s;
     if (s != STATUS_OK) {
         return s;
     }
@@ -163,12 +108,12 @@ static enum status give(struct order *o)
 
 static void count_move(struct bytes row, struct sight *seen)
 {
-    seen->moving += bytes_equal_text(text_in(row, "action"), "stuck") ? 0 : 1;
-    int64_t rate = number_in(row, "bytes_per_second");
+    seen->moving += bytes_equal_text(show_text(row, "action"), "stuck") ? 0 : 1;
+    int64_t rate = show_number(row, "bytes_per_second");
     seen->bytes_per_second += rate > 0 && rate < INT32_MAX ? rate : 0;
-    if (number_in(row, "seconds_left") > seen->seconds_left) {
-        seen->seconds_left = number_in(row, "seconds_left");
-        seen->percent = number_in(row, "percent");
+    if (show_number(row, "seconds_left") > seen->seconds_left) {
+        seen->seconds_left = show_number(row, "seconds_left");
+        seen->percent = show_number(row, "percent");
     }
 }
 
@@ -178,15 +123,15 @@ static enum status look(struct order *o, struct sight *out)
     struct bytes row;
     *out = (struct sight){.percent = -1, .seconds_left = -1};
     enum status s = ask_rows(o, "NODES", &rows);
-    while (s == STATUS_OK && take_row(&rows, &row)) {
-        if (number_in(row, "node") == o->number) {
-            ask_printable(text_in(row, "state"), out->state);
-            out->replicas = number_in(row, "replicas");
-            out->leads = number_in(row, "leads");
+    while (s == STATUS_OK && show_take_row(&rows, &row)) {
+        if (show_number(row, "node") == o->number) {
+            ask_printable(show_text(row, "state"), out->state);
+            out->replicas = show_number(row, "replicas");
+            out->leads = show_number(row, "leads");
         }
     }
     s = s == STATUS_OK ? ask_rows(o, "MOVES", &rows) : s;
-    while (s == STATUS_OK && take_row(&rows, &row)) {
+    while (s == STATUS_OK && show_take_row(&rows, &row)) {
         count_move(row, out);
     }
     return s;

@@ -54,9 +54,40 @@ enum status query_ask(const char *address,
     return error_set(error, s, "%s%s", why.text, hint);
 }
 
-static enum status show(const struct options_query *options,
-                        struct bytes reply,
-                        struct error *error)
+static bool has_address(struct bytes row, const char *address)
+{
+    return !bytes_equal_text(show_text(row, "state"), "gone") &&
+           (address_is_same(show_text(row, "peer"), bytes_of_text(address)) ||
+            address_is_same(show_text(row, "client"), bytes_of_text(address)));
+}
+
+/* A new node may have taken over the address of a dead one, and must not be removed for it. */
+enum status query_find_node(struct bytes rows,
+                            const char *name,
+                            int64_t *out_number,
+                            struct error *error)
+{
+    struct bytes row;
+    unsigned count = 0;
+    if (bytes_to_i64(bytes_of_text(name), out_number)) {
+        return STATUS_OK;
+    }
+    while (show_take_row(&rows, &row)) {
+        if (has_address(row, name)) {
+            *out_number = show_number(row, "node");
+            count++;
+        }
+    }
+    return count == 1 ? STATUS_OK
+                      : error_set(error,
+                                  STATUS_INVALID,
+                                  "%s: %s; `dougong nodes` shows the numbers",
+                                  name,
+                                  count == 0 ? "no node has this address"
+                                             : "several nodes have had this address");
+}
+
+enum status query_show(const struct options_query *options, struct bytes reply, struct error *error)
 {
     struct buf out;
     buf_init(&out, SIZE_MAX / 2);
@@ -102,7 +133,7 @@ int query_run(const struct query *query, int arg_count, char **args)
     enum status s = STATUS_OK;
     do {
         s = query_ask(options.connect, words, word_count, ASK_TIMEOUT_MS, &reply, &error);
-        s = s == STATUS_OK ? show(&options, buf_bytes(&reply), &error) : s;
+        s = s == STATUS_OK ? query_show(&options, buf_bytes(&reply), &error) : s;
     } while (s == STATUS_OK && options.is_watching && sleep(WATCH_SECONDS) == 0);
     buf_deinit(&reply);
     return s == STATUS_OK ? EXIT_SUCCESS : complain(&error, EXIT_FAILURE);

@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "config/options.h"
 
 struct query {
     const char *verb;
@@ -27,5 +28,15 @@ MUST_CHECK enum status query_ask(const char *address,
                                  unsigned timeout_ms,
                                  struct buf *out_reply,
                                  struct error *error);
+/* Prints a reply as a table or as JSON. */
+MUST_CHECK enum status query_show(const struct options_query *options,
+                                  struct bytes reply,
+                                  struct error *error);
+/* Finds a node by its number or an address, in the rows of DOUGONG NODES. A number is not checked.
+ */
+MUST_CHECK enum status query_find_node(struct bytes rows,
+                                       const char *name,
+                                       int64_t *out_number,
+                                       struct error *error);
 
 #endif

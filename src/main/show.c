@@ -429,3 +429,26 @@ enum status show_field(struct bytes reply, const char *name, struct resp_value *
     }
     return STATUS_NOT_FOUND;
 }
+
+bool show_take_row(struct bytes *rows, struct bytes *out_row)
+{
+    size_t size = 0;
+    if (resp_reply_size(*rows, &size) != STATUS_OK) {
+        return false;
+    }
+    *out_row = bytes_of(rows->data, size);
+    *rows = bytes_of(rows->data + size, rows->size - size);
+    return true;
+}
+
+int64_t show_number(struct bytes row, const char *name)
+{
+    struct resp_value v = {0};
+    return show_field(row, name, &v) == STATUS_OK && !resp_value_is_null(&v) ? v.integer : -1;
+}
+
+struct bytes show_text(struct bytes row, const char *name)
+{
+    struct resp_value v = {0};
+    return show_field(row, name, &v) == STATUS_OK ? v.text : bytes_of_text("");
+}

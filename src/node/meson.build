@@ -30,6 +30,7 @@ node_lib = static_library(
         'node_peers.c',
         'node_pubsub.c',
         'node_reclaim.c',
+        'node_spread.c',
         'node_start.c',
         'node_status.c',
         'node_waits.c',

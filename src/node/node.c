@@ -310,6 +310,9 @@ struct node *node_create(struct env *env, const struct node_options *options)
     if (node->options.down_ms == 0) {
         node->options.down_ms = NODE_DOWN_MS_DEFAULT;
     }
+    if (node->options.spread_after_ms == 0) {
+        node->options.spread_after_ms = NODE_SPREAD_AFTER_MS_DEFAULT;
+    }
     if (node->options.down_out_ms == 0) {
         node->options.down_out_ms = NODE_DOWN_OUT_MS_DEFAULT;
     }

@@ -70,6 +70,7 @@ struct node_options {
     const char *zone;        /* may be NULL, like `host` */
     const char *host;
     uint32_t weight;              /* 0: the default */
+    uint32_t spread_after_ms;     /* length of a round in which leaders are spread; 0: default */
     uint32_t down_out_ms;         /* absence after which a node's copies are remade; 0: default */
     uint32_t groups;              /* data groups, at the first start; 0: the default */
     uint32_t election_timeout_ms; /* 0: the default; a follower waits 1 to 2 times this long */
@@ -83,7 +84,7 @@ struct node_options {
     bool is_expiry_off; /* Expired keys are removed only when they are accessed. */
     /* Tests imitate an older build by hiding this many of the newest levels from the node. */
     uint32_t levels_unknown;
-    uint32_t down_ms; /* Tests let a node count as down after this absence; 0: the default */
+    uint32_t down_ms;   /* Tests let a node count as down after this absence; 0: the default */
     uint32_t step_work; /* Tests make commands pause after this little work; 0: the default */
 };
 

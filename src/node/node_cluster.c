@@ -8,6 +8,7 @@
 #include "node/node_internal.h"
 #include "node/version.h"
 #include "placement/moves.h"
+#include "protocol/resp_writer.h"
 
 #define SECOND_US 1000000u
 #define MILLISECOND_US 1000u
@@ -256,6 +257,19 @@ static void write_moves(struct node *node, int resp, struct buf *reply)
     (void)moves_each(node->map, write_move, &w);
 }
 
+static void write_map(const struct node *node, struct buf *reply)
+{
+    if (node->map->epoch == 0) {
+        resp_write_error(reply, "ERR there is no map yet; " NODE_TOO_EARLY);
+        return;
+    }
+    struct buf text;
+    buf_init(&text, MAP_TEXT_BYTES_MAX);
+    map_print(node->map, &text);
+    resp_write_bulk(reply, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
 void node_write_cluster(void *owner,
                         enum command_cluster what,
                         struct bytes key,
@@ -278,6 +292,9 @@ void node_write_cluster(void *owner,
         return;
     case COMMAND_CLUSTER_MOVES:
         write_moves(node, resp, reply);
+        return;
+    case COMMAND_CLUSTER_MAP:
+        write_map(node, reply);
         return;
     case COMMAND_CLUSTER_LOCATE:
         write_place(node, key, resp, reply);

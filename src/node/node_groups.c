@@ -7,6 +7,7 @@
 #include "data/slot.h"
 #include "node/node_internal.h"
 #include "node/node_members.h"
+#include "placement/planner.h"
 
 /* ---- creating -------------------------------------------------------------------------------- */
 
@@ -193,8 +194,7 @@ void node_drop_unbegun(struct node *node)
     }
 }
 
-/* Returns true if nothing of an earlier replica is left in memory. */
-static bool free_retired(struct node *node, uint32_t number)
+static void free_retired(struct node *node, uint32_t number)
 {
     struct router_group *retired = &node->seats[number].retired;
     if (retired->shard != NULL && shard_is_idle(retired->shard) &&
@@ -202,7 +202,6 @@ static bool free_retired(struct node *node, uint32_t number)
         shard_stop(retired->shard); /* A fetch that has ended may have started a timer. */
         destroy_group(retired);
     }
-    return retired->shard == NULL;
 }
 
 /* The rows that were dropped at the start must be gone before a generation is used again. */
@@ -222,6 +221,50 @@ static void begin(struct node *node, uint32_t number, uint32_t placed)
     env_log(node->env, ENV_LEVEL_INFO, "replica created group=%" PRIu32, number);
 }
 
+/* A replica of a group without a leader cannot be filled, so it takes nobody's turn. */
+static bool is_arriving(struct node *node, uint32_t group)
+{
+    const struct map_replica *own = map_replica(node->map, group, node->identity.number);
+    return group != NODE_GROUP_METADATA && own != NULL && own->role == MAP_NONE &&
+           own->wish != MAP_NONE && router_leader_of(node->router, group) != 0;
+}
+
+/* Returns true if the group would lose its majority with one more node. */
+static bool is_needy(const struct map *map, uint32_t group)
+{
+    const struct map_group *row = &map->groups[group];
+    uint32_t sound = 0;
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        sound += r->role == MAP_VOTER && map_node(map, r->node)->health == MAP_UP ? 1 : 0;
+    }
+    return sound < PLANNER_COPIES;
+}
+
+/* Repairs go before other moves. */
+static void begin_missing(struct node *node, const struct map *durable)
+{
+    uint32_t arriving = 0;
+    for (uint32_t g = 0; g < node_groups(node); g++) {
+        arriving += node->groups[g].replica != NULL && is_arriving(node, g) ? 1 : 0;
+    }
+    for (unsigned pass = 0; pass < 2; pass++) {
+        for (uint32_t g = 0; g < node_groups(node) && !node->env->is_halted; g++) {
+            if (node->groups[g].replica != NULL || node->seats[g].retired.shard != NULL) {
+                continue;
+            }
+            const struct map_replica *own = map_replica(durable, g, node->identity.number);
+            if (own == NULL || is_needy(node->map, g) != (pass == 0)) {
+                continue;
+            }
+            if (is_arriving(node, g) && arriving++ >= NODE_ARRIVALS_MAX) {
+                reached("node: a new replica waits for its turn");
+                continue;
+            }
+            begin(node, g, own->placed);
+        }
+    }
+}
+
 /*
  * A replica goes only once a durable map lacks it, so the node never makes one with that id again
  * (MOVE-1). A new one is in a durable map before it is in the log, so replay can tell them apart.
@@ -237,10 +280,10 @@ void node_update_replicas(struct node *node)
             node->reclaim.has_retired = true;
             env_log(node->env, ENV_LEVEL_INFO, "replica dropped group=%" PRIu32, g);
         }
-        if (free_retired(node, g) && node->groups[g].replica == NULL && own != NULL &&
-            !node_is_out_of_space(node)) {
-            begin(node, g, own->placed);
-        }
+        free_retired(node, g);
+    }
+    if (durable != NULL && !node_is_out_of_space(node)) {
+        begin_missing(node, durable);
     }
 }
 

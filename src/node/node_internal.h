@@ -94,6 +94,9 @@
 /* After so long an absence a node is down, and others vote in its place. */
 #define NODE_DOWN_MS_DEFAULT 10000u
 #define NODE_DOWN_OUT_MS_DEFAULT (5u * 60u * 1000u)
+#define NODE_SPREAD_AFTER_MS_DEFAULT 5000u
+/* A node fills at most so many new replicas at a time. The others are created when it is done. */
+#define NODE_ARRIVALS_MAX 8u
 /* A removed node that is empty and has not stopped after this time is cut off. */
 #define NODE_FAREWELL_MS 30000u
 /* A node that reads this at the end of a refusal stops, because it is no member any more. */
@@ -191,6 +194,14 @@ struct keeper {
     struct map_profile applicants[PEER_GUESTS_MAX];
 };
 
+/* This is the state of node_spread.c. It is all zero unless this node leads the metadata group. */
+struct spread {
+    uint64_t began_ms; /* the current round */
+    uint32_t hot_leader_rounds;
+    uint32_t hot_holder_rounds;
+    bool is_fit[LIMIT_NODES + 1]; /* at [number]; unchanged since the round began */
+};
+
 /* This is the state of node_join.c while the node waits to join. */
 struct joining {
     struct env_timer timer;
@@ -246,6 +257,7 @@ struct node {
     uint64_t map_asked_us;
     struct map_profile profile;
     struct keeper keeper;
+    struct spread spread;
     struct node_fact facts[LIMIT_NODES]; /* status of node [number - 1] */
     struct presence presences[LIMIT_NODES];
     uint32_t level; /* highest level known to be confirmed by all nodes */
@@ -316,6 +328,7 @@ enum map_message {
     MAP_MESSAGE_WAIT = 5,
     MAP_MESSAGE_NEVER = 6,
     MAP_MESSAGE_LOAD = 7,
+    MAP_MESSAGE_LEAD = 8,
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void node_map_message_start(struct buf *out, enum map_message type);
@@ -347,6 +360,11 @@ void node_keeper_tick(struct node *node);
 void node_keeper_apply(struct node *node, const struct map_profile *profile);
 /* Returns true if this map has the node as removed, and without replicas. */
 bool node_is_dismissed(const struct map *map, uint32_t number);
+
+/* node_spread.c: leaderships and load are spread over the nodes. */
+/* The leader of the metadata group calls this periodically. Returns a draft to propose, or NULL. */
+struct map *node_spread(struct node *node);
+MUST_CHECK enum status node_spread_receive(struct node *node, struct bytes body);
 
 /* node_join.c */
 void node_join_start(struct node *node);
@@ -425,6 +443,12 @@ void node_lead_start(struct node *node);
 void node_lead_stop(struct node *node);
 /* Decides for each group whether to yield or hand over. Call it when the disk's health changes. */
 void node_lead_update(struct node *node);
+/* Returns true if that node is connected, a member, and has a disk that is as good as the others'.
+ */
+bool node_lead_is_fit(const struct node *node, uint32_t number);
+/* Hands the group over to that node, unless this one does not lead it, or the other is not ready.
+ */
+void node_lead_pass(struct node *node, uint32_t group, uint32_t number);
 /* Records the duration of the log write that has just completed. */
 void node_lead_wrote(struct node *node);
 /* Returns the average duration of a small log write, or 0 if it is unknown. */

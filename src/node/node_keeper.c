@@ -6,7 +6,7 @@
  *   who                        reports
  *   any node                   its own profile, and nodes that have asked it to join
  *   a group's leader           the roles of its replicas, and those that have left
- *   the metadata's leader      which nodes are down, and how far a removal has got
+ *   the metadata's leader      which nodes are down, how far a removal has got, and what is hot
  */
 #include <inttypes.h>
 
@@ -181,8 +181,7 @@ static void report_health(struct node *node)
     }
 }
 
-/* Every proposer runs the planner, but one step may allow the next, and a newer build plan better.
- */
+/* Every proposer runs the planner, but one step may allow the next, and a new build plan better. */
 static void replan(struct node *node)
 {
     struct keeper *k = &node->keeper;
@@ -264,6 +263,9 @@ static void run(struct node *node)
     if (leads) {
         report_health(node);
         replan(node);
+        k->draft = k->draft != NULL ? k->draft : node_spread(node);
+    } else {
+        node->spread = (struct spread){0};
     }
     if (k->draft != NULL) {
         submit(node);

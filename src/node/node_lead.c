@@ -85,6 +85,24 @@ static unsigned other_voters(const struct node *node,
     return count;
 }
 
+static void hand_over(struct node *node, uint32_t group, uint64_t heir, const char *why)
+{
+    uint64_t now_ms = env_now_us(node->env) / 1000;
+    uint64_t *since_ms = &node->seats[group].leads_since_ms;
+    if (heir == 0 || *since_ms == 0 || now_ms - *since_ms < NODE_LEAD_MS_MIN) {
+        return;
+    }
+    *since_ms = now_ms; /* A failed handover is not retried at once. */
+    if (replica_transfer(node->groups[group].replica, heir)) {
+        env_log(node->env,
+                ENV_LEVEL_INFO,
+                "leadership handed over group=%" PRIu32 " to=%" PRIu32 " disk=%s",
+                group,
+                replica_node(heir),
+                why);
+    }
+}
+
 static void check_group(struct node *node, uint32_t group, enum disk_health own)
 {
     static const char *const names[] = {"sound", "slow", "leaving", "full", "spent"};
@@ -92,25 +110,28 @@ static void check_group(struct node *node, uint32_t group, enum disk_health own)
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
     unsigned count = other_voters(node, r, others);
     replica_set_yielding(r, leadership_should_yield(own, others, count));
-    uint64_t now_ms = env_now_us(node->env) / 1000;
     uint64_t *since_ms = &node->seats[group].leads_since_ms;
     if (!replica_is_leader(r)) {
         *since_ms = 0;
         return;
     }
-    *since_ms = *since_ms > 0 ? *since_ms : now_ms;
-    uint64_t heir = leadership_heir(own, others, count, group);
-    if (heir == 0 || now_ms - *since_ms < NODE_LEAD_MS_MIN) {
+    *since_ms = *since_ms > 0 ? *since_ms : env_now_us(node->env) / 1000;
+    hand_over(node, group, leadership_heir(own, others, count, group), names[own]);
+}
+
+void node_lead_pass(struct node *node, uint32_t group, uint32_t number)
+{
+    struct replica *r = group < node_group_count(node) ? node->groups[group].replica : NULL;
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    if (r == NULL || !replica_is_leader(r) || node->state != NODE_STATE_RUNNING) {
         return;
     }
-    *since_ms = now_ms; /* A failed handover is not retried at once. */
-    if (replica_transfer(r, heir)) {
-        env_log(node->env,
-                ENV_LEVEL_INFO,
-                "leadership handed over group=%" PRIu32 " to=%" PRIu32 " disk=%s",
-                group,
-                replica_node(heir),
-                names[own]);
+    for (unsigned i = other_voters(node, r, others); i-- > 0;) {
+        const struct leadership_voter *v = &others[i];
+        if (replica_node(v->id) == number && v->is_able && v->health == DISK_HEALTH_SOUND &&
+            v->behind <= LEADERSHIP_BEHIND_MAX) {
+            hand_over(node, group, v->id, "sound");
+        }
     }
 }
 
@@ -162,6 +183,20 @@ static uint64_t pace_of_others(const struct node *node)
     }
     qsort(paces, count, sizeof paces[0], compare_paces);
     return count > 0 ? paces[count / 2] : 0;
+}
+
+/* Only a leader finds out that its disk is slow, so a pace that would lead to that counts too. */
+bool node_lead_is_fit(const struct node *node, uint32_t number)
+{
+    bool is_self = number == node->identity.number;
+    const struct node_fact *f = &node->facts[number - 1];
+    uint64_t pace_us = is_self ? node_lead_pace_us(node) : f->pace_us;
+    if (is_self ? own_health(node) != DISK_HEALTH_SOUND
+                : !is_able(f) || health_of(node, number) != DISK_HEALTH_SOUND) {
+        return false;
+    }
+    return map_node(node->map, number)->health == MAP_UP &&
+           (pace_us < DISK_PACE_SLOW_US_MIN || pace_us < DISK_PACE_SLOW * pace_of_others(node));
 }
 
 static struct disk_pace_mean pace_now(const struct node *node)

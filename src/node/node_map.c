@@ -303,6 +303,8 @@ enum status node_map_receive(struct node *node, uint32_t from, struct bytes mess
         return STATUS_OK;
     case MAP_MESSAGE_LOAD:
         return node_load_receive(node, from, body);
+    case MAP_MESSAGE_LEAD:
+        return node_spread_receive(node, body);
     default:
         return STATUS_MALFORMED;
     }
