@@ -103,7 +103,8 @@ static void hand_over(struct node *node, uint32_t group, uint64_t heir, const ch
     }
 }
 
-static void check_group(struct node *node, uint32_t group, enum disk_health own)
+/* Returns true if this node has just been found to lead the group. */
+static bool check_group(struct node *node, uint32_t group, enum disk_health own)
 {
     static const char *const names[] = {"sound", "slow", "leaving", "full", "spent"};
     struct replica *r = node->groups[group].replica;
@@ -113,10 +114,12 @@ static void check_group(struct node *node, uint32_t group, enum disk_health own)
     uint64_t *since_ms = &node->seats[group].leads_since_ms;
     if (!replica_is_leader(r)) {
         *since_ms = 0;
-        return;
+        return false;
     }
-    *since_ms = *since_ms > 0 ? *since_ms : env_now_us(node->env) / 1000;
+    bool is_new = *since_ms == 0;
+    *since_ms = is_new ? env_now_us(node->env) / 1000 : *since_ms;
     hand_over(node, group, leadership_heir(own, others, count, group), names[own]);
+    return is_new;
 }
 
 void node_lead_pass(struct node *node, uint32_t group, uint32_t number)
@@ -135,13 +138,18 @@ void node_lead_pass(struct node *node, uint32_t group, uint32_t number)
     }
 }
 
+/* A node without a replica would go on sending to a dead leader until it hears of the new one. */
 void node_lead_update(struct node *node)
 {
     enum disk_health own = own_health(node);
+    bool has_news = false;
     for (uint32_t g = 0; g < node_group_count(node) && !node->env->is_halted; g++) {
-        if (node->groups[g].replica != NULL) {
-            check_group(node, g, own);
+        if (node->groups[g].replica != NULL && check_group(node, g, own)) {
+            has_news = true;
         }
+    }
+    for (uint32_t n = 1; has_news && n <= peers_last(node->peers); n++) {
+        node_map_tell(node, n);
     }
 }
 

@@ -676,18 +676,12 @@ void router_disconnected(struct router *r, uint32_t node)
     }
 }
 
-void router_leader_changed(struct router *r, uint32_t group)
+void router_turn_to_leader(struct router *r, struct route *route)
 {
-    ensure(group <= r->options.group_count);
-    struct route *route = &r->routes[group];
-    if (route->where->replica == NULL) {
-        return; /* without a local replica, the leader is learned from refusals */
-    }
-    route->hint = 0;
     route->hints_followed = 0;
     route->backoff_ms = 0;
     route->retry_us = 0;
-    uint32_t leader = router_leader_of(r, group);
+    uint32_t leader = router_leader_of(r, route->group);
     struct list *link = r->in_flight.next;
     while (link != &r->in_flight && leader != 0) {
         struct router_batch *b = batch_of(link);

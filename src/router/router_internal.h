@@ -319,6 +319,8 @@ void router_dispatch_waiting(struct router *r);
 /* Makes the batches that a leader turned away ready for another attempt. */
 void router_take_back(struct router *r);
 void router_send_staged(struct router *r);
+/* Sends the requests of a group that are under way elsewhere to its leader, if that is known. */
+void router_turn_to_leader(struct router *r, struct route *route);
 void router_resend_overdue(struct router *r, uint64_t now_us);
 void router_receive_replies(struct router *r, uint32_t node, struct forward_reader *reader);
 

@@ -85,12 +85,27 @@ void router_note_answer(const struct router_batch *b, uint32_t self)
     }
 }
 
+void router_leader_changed(struct router *r, uint32_t group)
+{
+    ensure(group <= r->options.group_count);
+    struct route *route = &r->routes[group];
+    if (route->where->replica != NULL) {
+        route->hint = 0;
+        router_turn_to_leader(r, route);
+    }
+}
+
 void router_note_leader(struct router *r, uint32_t group, uint32_t node, bool leads)
 {
     struct route *route = &r->routes[group];
-    if (!router_hears_of_leaders(route) &&
-        (leads ? router_is_member(route, node) : route->hint == node)) {
-        route->hint = leads ? node : 0;
+    if (router_hears_of_leaders(route)) {
+        return;
+    }
+    if (!leads && route->hint == node) {
+        route->hint = 0;
+    } else if (leads && route->hint != node && router_is_member(route, node)) {
+        route->hint = node;
+        router_turn_to_leader(r, route);
     }
 }
 

@@ -60,6 +60,26 @@ TEST(a_node_is_believed_only_about_itself_and_without_a_settled_replica)
     world_stop(&w);
 }
 
+/* A leader that has lost power leaves its connections open. */
+TEST(a_request_under_way_follows_a_leader_that_announces_itself)
+{
+    struct world w;
+    struct ask a = {0};
+    world_start(&w);
+    submit(&w, &a, 0, "set d 1");
+    turn(&w);
+    CHECK_EVENTS(&w, "to 2: t1 g3 set d 1 #1/0\n");
+    router_note_leader(w.router, 3, 2, true);
+    turn(&w);
+    CHECK_EVENTS(&w, "");
+    router_note_leader(w.router, 3, 3, true);
+    turn(&w);
+    CHECK_EVENTS(&w, "to 3: t2 g3 set d 1 #1/0\n");
+    done(&w, 3, 2, 0, "+OK\r\n");
+    ask_end(&a, 1);
+    world_stop(&w);
+}
+
 TEST(a_leader_that_has_left_the_group_is_forgotten)
 {
     struct world w;
