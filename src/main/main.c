@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "adapters/uv/uv_env.h"
+#include "base/assert.h"
 #include "base/mem.h"
 #include "config/manual.h"
 #include "config/options.h"
@@ -152,6 +153,29 @@ static bool has_identity(const char *dir)
     return access(path, F_OK) == 0;
 }
 
+static void never_accepted(struct env_listener *listener, struct env_conn *conn, const char *peer)
+{
+    (void)listener;
+    (void)conn;
+    (void)peer;
+    unreachable("the loop that tries the ports never runs");
+}
+
+/* A node opens its ports for clients only once it has joined, and a failure then would strand it.
+ */
+static enum status try_listening(const struct options *options, struct error *error)
+{
+    struct uv_env *env = uv_env_create();
+    struct env_listener listeners[LIMIT_LISTEN_ADDRESSES] = {0};
+    enum status s = STATUS_OK;
+    for (uint32_t i = 0; i < options->listen.count && s == STATUS_OK; i++) {
+        listeners[i].accepted = never_accepted;
+        s = env_listen(uv_env_port(env), options->listen.text[i], &listeners[i], error);
+    }
+    uv_env_destroy(env);
+    return s;
+}
+
 static int serve(int arg_count, char **args)
 {
     memory_set_heap();
@@ -162,6 +186,11 @@ static int serve(int arg_count, char **args)
         return usage_refuse(&error);
     }
     usage_note_repeated(options.repeated);
+    if (options.join.count > 0 && !has_identity(options.data) &&
+        try_listening(&options, &error) != STATUS_OK) {
+        (void)fprintf(stderr, "dougong: %s\n", error.text);
+        return EXIT_FAILURE;
+    }
     return run(&options);
 }
 

@@ -144,7 +144,7 @@ static void say_progress(struct order *o, const struct sight *seen)
                         sizeof line,
                         "node %" PRId64 " is %s: holds %" PRId64 ", leads %" PRId64,
                         o->number,
-                        seen->state,
+                        o->is_removal ? "being removed" : seen->state,
                         seen->replicas,
                         seen->leads);
     if (seen->percent >= 0) {

@@ -240,6 +240,7 @@ def test_joins_that_are_refused() -> None:
         (["--join", "nowhere"], "HOST:PORT", 2),
         (["--down-out", "soon"], "say a number with s, m or h", 2),
         (["--store", "mem"], "--store mem", HALTED),
+        (["--listen", f"127.0.0.1:{used.port}"], "address already in use", 1),
     ]:
         guest = Member(0, words)
         guest.origin = ["--join", seed]
