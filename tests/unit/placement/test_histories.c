@@ -179,7 +179,10 @@ static void settle_near_optimum(struct history *h, struct tally *t)
     CHECK(copies <= least || !is_least_exact(h));
 }
 
-/* More than the lost copies are made only if those alone cannot leave the nodes their shares. */
+/*
+ * More than the lost copies are made only if those alone cannot leave the nodes their shares. That
+ * takes zones, hosts, weights, or very few groups.
+ */
 static void die(struct history *h)
 {
     uint32_t node = draw_node(h);
@@ -189,6 +192,8 @@ static void die(struct history *h)
     uint32_t copies = carry_out(h);
     count(&deaths, copies, lost);
     CHECK(copies >= lost && (copies <= least || !is_least_exact(h)));
+    bool is_plain = h->zones == 0 && h->hosts == 0 && !h->has_weights;
+    CHECK(copies == lost || !is_plain || h->map->group_count <= 2 * count_wanted(h->map));
     map_node(h->map, node)->state = MAP_GONE;
 }
 
