@@ -3,9 +3,12 @@
 import binascii
 import time
 
-from lib import START_SECONDS, Client, ReplyError, Server, check, free_port, wait_until
+from lib import BINARY, START_SECONDS, Client, ReplyError, Server, check, free_port, wait_until
 
 SLOTS = 16384
+# Tests find a leader and rely on it, or count elections and entries. So leaders are not spread here,
+# but only in the clusters of members.py. Released builds may not know the option.
+STEADY_LEADERS = ["--spread-after", "1h"]
 
 
 def crc16(data):
@@ -51,6 +54,7 @@ class Node(Server):
             "--groups",
             str(self.cluster.groups),
         ]
+        words += STEADY_LEADERS if self.binary == BINARY else []
         words += self.cluster.more + self.more
         return ["env", *self.environment, *words] if self.environment else words
 
