@@ -221,23 +221,33 @@ static void begin(struct node *node, uint32_t number, uint32_t placed)
     env_log(node->env, ENV_LEVEL_INFO, "replica created group=%" PRIu32, number);
 }
 
-/* A replica of a group without a leader cannot be filled, so it takes nobody's turn. */
-static bool is_arriving(struct node *node, uint32_t group)
-{
-    const struct map_replica *own = map_replica(node->map, group, node->identity.number);
-    return group != NODE_GROUP_METADATA && own != NULL && own->role == MAP_NONE &&
-           own->wish != MAP_NONE && router_leader_of(node->router, group) != 0;
-}
-
-/* Returns true if the group would lose its majority with one more node. */
-static bool is_needy(const struct map *map, uint32_t group)
+static uint32_t count_sound_voters(const struct map *map, uint32_t group)
 {
     const struct map_group *row = &map->groups[group];
     uint32_t sound = 0;
     for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
         sound += r->role == MAP_VOTER && map_node(map, r->node)->health == MAP_UP ? 1 : 0;
     }
-    return sound < PLANNER_COPIES;
+    return sound;
+}
+
+/*
+ * A replica of a group without a majority cannot be filled, so it takes nobody's turn. The map
+ * decides that, because no leader is known just after a start or during an election.
+ */
+static bool is_arriving(const struct node *node, uint32_t group)
+{
+    const struct map *map = node->map;
+    const struct map_replica *own = map_replica(map, group, node->identity.number);
+    return group != NODE_GROUP_METADATA && own != NULL && own->role == MAP_NONE &&
+           own->wish != MAP_NONE &&
+           count_sound_voters(map, group) > map_count_voters(&map->groups[group]) / 2;
+}
+
+/* Returns true if the group would lose its majority with one more node. */
+static bool is_needy(const struct map *map, uint32_t group)
+{
+    return count_sound_voters(map, group) < PLANNER_COPIES;
 }
 
 /* Repairs go before other moves. */
