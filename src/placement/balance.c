@@ -13,6 +13,8 @@
 #define UNREACHED (ANY_COST + 1)
 /* An exchange must take at least this part off the load of a hot node. */
 #define RELIEF_MIN 0.02
+/* Groups whose loads differ by a smaller factor would be exchanged again and again, by chance. */
+#define CONTRAST_MIN 1.5
 
 /* Nodes are hashed by number, so the plan for a node that has yet to join can be known. */
 static uint64_t hash_of(uint8_t kind, uint32_t number)
@@ -406,7 +408,8 @@ static void weigh_exchanges(const struct balance *b,
                             uint32_t node)
 {
     for (uint32_t g = 1; g < b->map->group_count; g++) {
-        for (uint32_t i = 0; i < b->seats[g].count && c->loads[g] < c->loads[group]; i++) {
+        bool is_quiet = (double)c->loads[g] * CONTRAST_MIN <= (double)c->loads[group];
+        for (uint32_t i = 0; i < b->seats[g].count && is_quiet; i++) {
             if (b->shares[b->seats[g].nodes[i]] > 0) {
                 weigh(b, c, (struct exchange){group, node, g, b->seats[g].nodes[i], 0});
             }

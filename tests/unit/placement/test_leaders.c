@@ -100,6 +100,22 @@ TEST(busy_groups_get_different_leaders_and_then_stay)
     map_destroy(c.map);
 }
 
+/* Whoever leads two of the four groups is hot, and measured loads are never quite equal. */
+TEST(groups_that_are_about_as_busy_are_not_passed_around)
+{
+    struct cluster c;
+    found(&c, 3, 4);
+    CHECK_EQ(c.leaders[1], c.leaders[4]);
+    c.loads[1] = 110;
+    c.loads[2] = 90;
+    c.loads[3] = 100;
+    c.loads[4] = 100;
+    CHECK(!leaders_cool(c.map, c.is_fit, c.loads, c.leaders));
+    c.loads[1] = 140;
+    CHECK(leaders_cool(c.map, c.is_fit, c.loads, c.leaders));
+    map_destroy(c.map);
+}
+
 TEST(one_busy_group_is_not_passed_around)
 {
     struct cluster c;
