@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*19\r\n"                                                                                      \
+    "*21\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -24,6 +24,8 @@
     "+    Return the transactions over groups that are open, as far as this node knows.\r\n"       \
     "+MOVES\r\n"                                                                                   \
     "+    Return the replicas that are being copied, changed or dropped.\r\n"                      \
+    "+MAP\r\n"                                                                                     \
+    "+    Return the table of nodes and replicas as text.\r\n"                                     \
     "+DRAIN <node> [FORCE|UNDO]\r\n"                                                               \
     "+    Move the node's replicas and leaderships away. FORCE accepts two copies.\r\n"            \
     "+REMOVE <node> [FORCE]\r\n"                                                                   \
@@ -106,6 +108,7 @@ TEST(each_subcommand_asks_its_question)
         {"Groups", NULL, COMMAND_CLUSTER_GROUPS, ""},
         {"Transactions", NULL, COMMAND_CLUSTER_TRANSACTIONS, ""},
         {"moves", NULL, COMMAND_CLUSTER_MOVES, ""},
+        {"map", NULL, COMMAND_CLUSTER_MAP, ""},
         {"LOCATE", "a key", COMMAND_CLUSTER_LOCATE, "a key"},
         {"LOCATE", "", COMMAND_CLUSTER_LOCATE, ""},
     };

@@ -9,6 +9,8 @@
 static struct options options;
 static struct options_local local_options;
 static struct options_query query;
+static struct options_order order;
+static struct options_ring ring;
 static struct error error;
 
 /* Cuts text, which must outlive the options, into words. */
@@ -51,6 +53,22 @@ static enum status parse_query(char *text, bool needs_key)
     return options_parse_query(count, args, needs_key, &query, &error);
 }
 
+static enum status parse_order(char *text, bool is_removal)
+{
+    char *args[ARGS_MAX];
+    int count = words_of(text, args);
+    order = (struct options_order){.connect = "untouched"};
+    return options_parse_order(count, args, is_removal, &order, &error);
+}
+
+static enum status parse_ring(char *text)
+{
+    char *args[ARGS_MAX];
+    int count = words_of(text, args);
+    ring = (struct options_ring){.connect = "untouched"};
+    return options_parse_ring(count, args, &ring, &error);
+}
+
 TEST(defaults)
 {
     char text[] = "--data d";
@@ -67,6 +85,7 @@ TEST(defaults)
     CHECK_TEXT(options.host_name, "127.0.0.1");
     CHECK_EQ(options.weight, 1u);
     CHECK_EQ(options.down_out_ms, 300000u);
+    CHECK_EQ(options.spread_after_ms, 5000u);
     CHECK_EQ(options.groups, 0u);
     CHECK_EQ(options.request_timeout_ms, 5000u);
     CHECK_EQ(options.election_timeout_ms, 300u);
@@ -346,6 +365,8 @@ TEST(refusals)
         {"--data d --down-out 1999ms", "must be from 2s to 720h"},
         {"--data d --down-out 721h", "must be from 2s to 720h"},
         {"--data d --down-out 5d", "say a number with s, m or h"},
+        {"--data d --spread-after 1999ms", "--spread-after 1999ms: must be from 2s to 720h"},
+        {"--data d --spread-after 721h", "must be from 2s to 720h"},
         {"--data d --cluster 127.0.0.1:17379,127.0.0.1:17379", "twice"},
         {"--data d --cluster a:1,127.0.0.1:17379,a:1", "a:1 stands there twice"},
         {"--data d --cluster ,127.0.0.1:17379", "'' is no address"},
@@ -390,6 +411,9 @@ TEST(options_of_a_node_that_joins)
         (void)snprintf(text, sizeof text, "--data d --down-out %s", times[i].text);
         CHECK_EQ(parse(text), STATUS_OK);
         CHECK_EQ(options.down_out_ms, times[i].ms);
+        (void)snprintf(text, sizeof text, "--data d --spread-after %s", times[i].text);
+        CHECK_EQ(parse(text), STATUS_OK);
+        CHECK_EQ(options.spread_after_ms, times[i].ms);
     }
 }
 
@@ -529,12 +553,12 @@ TEST(options_of_query)
     char none[] = "";
     CHECK_EQ(parse_query(none, false), STATUS_OK);
     CHECK_TEXT(query.connect, "127.0.0.1:7379");
-    CHECK(!query.is_json);
+    CHECK(!query.is_json && !query.is_watching);
     CHECK(query.key == NULL);
-    char all[] = "--json --connect h:1";
+    char all[] = "--json --connect h:1 --watch";
     CHECK_EQ(parse_query(all, false), STATUS_OK);
     CHECK_TEXT(query.connect, "h:1");
-    CHECK(query.is_json);
+    CHECK(query.is_json && query.is_watching);
     char key[] = "user:1 --json";
     CHECK_EQ(parse_query(key, true), STATUS_OK);
     CHECK_TEXT(query.key, "user:1");
@@ -575,6 +599,102 @@ TEST(query_refusals)
         CHECK_EQ(parse_query(text, cases[i].needs_key), STATUS_INVALID);
         CHECK(strstr(error.text, cases[i].why) != NULL);
         CHECK_TEXT(query.connect, "untouched");
+    }
+}
+
+TEST(options_of_drain_and_remove)
+{
+    char least[] = "3";
+    CHECK_EQ(parse_order(least, false), STATUS_OK);
+    CHECK_TEXT(order.node, "3");
+    CHECK_TEXT(order.connect, "127.0.0.1:7379");
+    CHECK(!order.is_forced && !order.is_undone && !order.is_detached);
+    char undo[] = "--undo a:1";
+    CHECK_EQ(parse_order(undo, false), STATUS_OK);
+    CHECK_TEXT(order.node, "a:1");
+    CHECK(order.is_undone && !order.is_forced);
+    for (int is_removal = 0; is_removal <= 1; is_removal++) {
+        char all[] = "--force 3 --no-wait --connect h:1";
+        CHECK_EQ(parse_order(all, is_removal), STATUS_OK);
+        CHECK_TEXT(order.connect, "h:1");
+        CHECK(order.is_forced && order.is_detached && !order.is_undone);
+    }
+}
+
+TEST(drain_and_remove_refusals)
+{
+    static const struct {
+        char text[64];
+        bool is_removal;
+        const char *why;
+    } cases[] = {
+        {"", false, "a NODE is required"},
+        {"--force", true, "a NODE is required"},
+        {" --force", true, "a NODE is required"},
+        {"1 2", true, "2: one node at a time"},
+        {"1 --undo --force", false, "--undo needs no --force"},
+        {"1 --undo", true, "--undo: unknown option"},
+        {"1 --connect h", false, "--connect h: write it as HOST:PORT"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char text[64];
+        memcpy(text, cases[i].text, sizeof text);
+        CHECK_EQ(parse_order(text, cases[i].is_removal), STATUS_INVALID);
+        CHECK(strstr(error.text, cases[i].why) != NULL);
+        CHECK_TEXT(order.connect, "untouched");
+    }
+}
+
+TEST(options_of_ring)
+{
+    char none[] = "";
+    CHECK_EQ(parse_ring(none), STATUS_OK);
+    CHECK_TEXT(ring.connect, "127.0.0.1:7379");
+    CHECK(ring.svg == NULL && ring.add == NULL && ring.remove == NULL && !ring.is_json);
+    char removal[] = "--remove 3 --svg f --json --connect h:1";
+    CHECK_EQ(parse_ring(removal), STATUS_OK);
+    CHECK_TEXT(ring.remove, "3");
+    CHECK_TEXT(ring.svg, "f");
+    CHECK_TEXT(ring.connect, "h:1");
+    CHECK(ring.is_json);
+    char plain[] = "--add [::1]:2";
+    CHECK_EQ(parse_ring(plain), STATUS_OK);
+    CHECK_TEXT(ring.add, "[::1]:2");
+    CHECK_TEXT(ring.host_name, "::1");
+    CHECK(ring.zone == NULL && ring.weight == 1);
+    char described[] = "--add a:1 --zone z --host h --weight 1000";
+    CHECK_EQ(parse_ring(described), STATUS_OK);
+    CHECK_TEXT(ring.zone, "z");
+    CHECK_TEXT(ring.host_name, "h");
+    CHECK_EQ(ring.weight, 1000u);
+}
+
+TEST(ring_refusals)
+{
+    static const struct {
+        char text[64];
+        const char *why;
+    } cases[] = {
+        {"3", "3: unknown option"},
+        {"--watch", "--watch: unknown option"},
+        {"--svg", "--svg needs a value: FILE"},
+        {"--connect h", "--connect h: write it as HOST:PORT"},
+        {"--add a", "--add a: write it as HOST:PORT"},
+        {"--add a\tb:1", "write it as HOST:PORT"},
+        {"--add a:1 --remove 2", "not both"},
+        {"--add a:1 --weight 0", "from 1 to 1000"},
+        {"--add a:1 --zone -z", "--zone: a name has"},
+        {"--add a:1 --host -h", "--host: a name has"},
+        {"--zone z", "need --add"},
+        {"--host h", "need --add"},
+        {"--remove 1 --weight 2", "need --add"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char text[64];
+        memcpy(text, cases[i].text, sizeof text);
+        CHECK_EQ(parse_ring(text), STATUS_INVALID);
+        CHECK(strstr(error.text, cases[i].why) != NULL);
+        CHECK_TEXT(ring.connect, "untouched");
     }
 }
 
