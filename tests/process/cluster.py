@@ -1,14 +1,21 @@
 """A cluster of real processes on this machine, for the process tests."""
 
 import binascii
+import functools
+import subprocess
 import time
 
-from lib import BINARY, START_SECONDS, Client, ReplyError, Server, check, free_port, wait_until
+from lib import START_SECONDS, Client, ReplyError, Server, check, free_port, wait_until
 
 SLOTS = 16384
-# Tests find a leader and rely on it, or count elections and entries. So leaders are not spread here,
-# but only in the clusters of members.py. Released builds may not know the option.
-STEADY_LEADERS = ["--spread-after", "1h"]
+
+
+@functools.cache
+def steady_leaders(binary):
+    """Tests find a leader and rely on it, or count elections and entries. So leaders are spread only
+    in the clusters of members.py. Older builds spread none, and do not know the option."""
+    said = subprocess.run([binary, "--help"], capture_output=True, text=True).stdout
+    return ["--spread-after", "1h"] if "--spread-after" in said else []
 
 
 def crc16(data):
@@ -54,8 +61,7 @@ class Node(Server):
             "--groups",
             str(self.cluster.groups),
         ]
-        words += STEADY_LEADERS if self.binary == BINARY else []
-        words += self.cluster.more + self.more
+        words += steady_leaders(self.binary) + self.cluster.more + self.more
         return ["env", *self.environment, *words] if self.environment else words
 
 
