@@ -53,7 +53,8 @@ static enum fate fate_of_no_space(struct workload *w, bool is_write)
 
 enum fate client_fate_of_error(struct workload *w, struct bytes text, bool may_write)
 {
-    if (w->options.is_calm || (w->options.is_gentle && !w->network->answering->is_removed)) {
+    if (w->options.is_calm ||
+        (w->options.is_gentle && (w->options.is_flawless || !w->network->answering->is_removed))) {
         return FATE_BAD;
     }
     if (starts_with(text, "MISCONF ")) {

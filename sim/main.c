@@ -464,6 +464,13 @@ static void summary_print_contents(const struct summary *s)
         [RUN_REPLACEMENTS] = " replacements",
         [RUN_HAND_OVERS] = " transfers",
         [RUN_GENTLE] = " gentle",
+        [RUN_SPREAD] = "\nruns with spreading: shares",
+        [RUN_QUEUED] = " queued",
+        [RUN_ZONES] = " zones",
+        [RUN_WEIGHTS] = " weights",
+        [RUN_REWEIGHED] = " reweighed",
+        [RUN_BURIED] = " deaths",
+        [RUN_SKEWED] = " skewed",
     };
     for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
         (void)printf("%s=%" PRIu64, labels[i], s->containing[i]);

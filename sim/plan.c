@@ -37,7 +37,7 @@ const char *plan_name(enum plan_kind kind)
     static const char *const names[PLAN_KIND_COUNT] = {
         "sole",    "calm",     "failover",  "leaders", "mixed",   "network", "pauses",
         "crashes", "wipe",     "snapshots", "garbage", "full",    "rot",     "expiry",
-        "deals",   "gateways", "waiters",   "members", "rejoins", "heirs",
+        "deals",   "gateways", "waiters",   "members", "rejoins", "heirs", "spread",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -145,6 +145,7 @@ static void pick_env(struct plan *plan, struct prng *p)
     o->job_delay_us_max = prng_between(p, 100, 5000);
     o->down_us_max = prng_between(p, 50, 1500) * MS_US;
     o->deliveries_max = (uint32_t)prng_between(p, 1, 32);
+    o->spread_after_ms = (uint32_t)(2 * o->down_us_max / MS_US); /* Some restarts take longer. */
     unsigned start_crash_per_mille = (unsigned)prng_below(p, is_sole ? 400 : 200);
     bool has_start_crashes = plan->has_faults && plan->kind != PLAN_FAILOVER;
     o->start_crash_per_mille = has_start_crashes ? start_crash_per_mille : 0;
@@ -628,6 +629,7 @@ static void pick_faults(struct plan *plan, struct prng *p)
         ADD(plan, p, at_waiters);
         break;
     case PLAN_MEMBERS:
+    case PLAN_SPREAD:
         ADD(plan, p, at_members);
         break;
     case PLAN_REJOINS:

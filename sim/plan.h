@@ -10,6 +10,7 @@
 #include "sim/workload.h"
 
 #define PLAN_FOUNDERS_MAX 5u
+#define PLAN_WEIGHT_MAX 3u
 #define PLAN_CLUSTER_BYTES (PLAN_FOUNDERS_MAX * SIM_ADDRESS_BYTES)
 
 /* These seeds all have scripts, and neither large nor heavy values, which would only cost time. */
@@ -39,10 +40,20 @@ enum plan_kind {
     PLAN_DEALS,     /* many transactions, whose participants die or are cut off */
     PLAN_GATEWAYS,  /* measures how long a dead gateway's keys stay locked */
     PLAN_WAITERS,   /* a short run for blocking pops, which no seed picks by itself */
-    PLAN_MEMBERS,   /* nodes join, leave and die; no seed picks this or the next two either */
+    PLAN_MEMBERS,   /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,   /* This and the next are the scenarios of scenarios.h. */
     PLAN_HEIRS,
+    PLAN_SPREAD, /* three nodes with many groups become six and then four */
     PLAN_KIND_COUNT,
+};
+
+/* These are the variations of PLAN_SPREAD. */
+struct plan_spread {
+    bool has_zones;
+    bool has_weights;
+    bool has_reweighing; /* A node restarts with another weight. */
+    bool has_death;      /* One of the two nodes that go is dead. */
+    bool has_skew;       /* In the end a few groups get most of the load. */
 };
 
 struct plan {
@@ -56,6 +67,8 @@ struct plan {
     struct sim_network_options network;
     struct sim_env_options env; /* shared by all nodes, except for clock skew */
     int64_t skew_ppm[SIM_NODES_MAX];
+    uint32_t weights[SIM_NODES_MAX]; /* 0: the default */
+    const char *zones[SIM_NODES_MAX];
     struct workload_options workload;
     struct deals_options deals;
     struct ghosts_options ghosts;
@@ -68,6 +81,7 @@ struct plan {
     struct faults_options faults;
     struct admin_options admin;
     enum scenario_kind scenario;
+    struct plan_spread spread;
 };
 
 static inline bool plan_has_slow_reads(const struct plan *plan)

@@ -6,6 +6,12 @@
 #define GENTLE_PER_MILLE 300
 #define LARGE_PER_MILLE 50
 #define FULL_PER_MILLE 150
+#define SPREAD_GROUPS 32u
+/* Heartbeats take most of a run's time, so these are longer than by default. */
+#define SPREAD_ELECTION_MS 1000u
+#define SPREAD_REQUEST_MS 10000u
+#define SPREAD_GENTLE_PER_MILLE 940
+#define SPREAD_SKEW_PER_MILLE 70
 
 static void pick_clients(struct plan *plan, struct prng *p)
 {
@@ -80,6 +86,14 @@ static void calm_down(struct plan *plan)
     plan->env.request_timeout_ms = 0;
 }
 
+static void be_gentle(struct plan *plan)
+{
+    calm_down(plan);
+    plan->admin.is_gentle = plan->workload.is_gentle = true;
+    plan->admin.may_force = false;
+    plan->workload.timeout_us = 0;
+}
+
 static void pick_scenario(struct plan *plan)
 {
     calm_down(plan);
@@ -93,6 +107,50 @@ static void pick_scenario(struct plan *plan)
     plan->faults_us = 0;
 }
 
+static void pick_profiles(struct plan *plan, struct prng *p)
+{
+    static const char *const zones[] = {"a", "b", "c"};
+    struct plan_spread *s = &plan->spread;
+    s->has_zones = prng_chance(p, 300) && !s->has_skew;
+    s->has_weights = prng_chance(p, 300) && !s->has_skew;
+    s->has_reweighing = prng_chance(p, 200) && !s->has_skew;
+    for (unsigned i = 0; i < plan->nodes; i++) {
+        plan->zones[i] = s->has_zones ? zones[i % (sizeof zones / sizeof zones[0])] : NULL;
+        plan->weights[i] = s->has_weights ? (uint32_t)prng_between(p, 1, PLAN_WEIGHT_MAX) : 1;
+    }
+}
+
+/* The groups have little data, so they keep few entries, or no copy would need a snapshot. */
+static void pick_spread(struct plan *plan, struct prng *p)
+{
+    struct sim_env_options *o = &plan->env;
+    plan->nodes = SIM_NODES_MAX;
+    plan_set_founders(plan, 3);
+    plan->faults_us = 0;
+    plan->faults.gap_us_max = prng_between(p, 1500, 5000) * MS_US;
+    plan->has_objects = plan->deals.has_real_lists = plan->waiters.is_on = false;
+    plan->workload.pipeliners = 0;
+    o->groups = plan->deals.groups = SPREAD_GROUPS;
+    o->trailing_bytes = prng_chance(p, 700) ? 1 : o->trailing_bytes;
+    o->store_write_back_rows += 64;
+    o->log_segment_bytes = 64 * KIB;
+    o->snapshot_rate = prng_between(p, 2, 20) * KIB;
+    o->deliveries_max += 16;
+    plan->network.tiny_chunk_per_mille = 0;
+    plan->network.short_write_per_mille /= 8;
+    o->disk_reserve = 512 * KIB;
+    if (prng_chance(p, SPREAD_GENTLE_PER_MILLE)) {
+        be_gentle(plan);
+        plan->workload.is_flawless = true;
+        plan->spread.has_death = prng_chance(p, 300);
+        plan->spread.has_skew = prng_chance(p, SPREAD_SKEW_PER_MILLE);
+    }
+    o->election_timeout_ms = SPREAD_ELECTION_MS;
+    o->request_timeout_ms = SPREAD_REQUEST_MS;
+    o->spread_after_ms = plan->spread.has_skew ? 100 : (uint32_t)prng_between(p, 200, 1000);
+    pick_profiles(plan, p);
+}
+
 void plan_pick_members(struct plan *plan, struct prng *p)
 {
     plan->faults_us = FAULTS_US;
@@ -104,6 +162,10 @@ void plan_pick_members(struct plan *plan, struct prng *p)
     plan->network.tiny_chunk_per_mille /= 8;
     pick_nodes(plan, p);
     pick_clients(plan, p);
+    if (plan->kind == PLAN_SPREAD) {
+        pick_spread(plan, p);
+        return;
+    }
     if (plan->kind != PLAN_MEMBERS) {
         pick_scenario(plan);
         return;
@@ -112,10 +174,7 @@ void plan_pick_members(struct plan *plan, struct prng *p)
     plan->admin.gap_us_max = prng_between(p, 500, 2500) * MS_US;
     plan->admin.may_force = prng_chance(p, 400);
     if (prng_chance(p, GENTLE_PER_MILLE)) {
-        calm_down(plan);
-        plan->admin.is_gentle = plan->workload.is_gentle = true;
-        plan->admin.may_force = false;
-        plan->workload.timeout_us = 0;
+        be_gentle(plan);
     } else {
         pick_extras(plan, p);
     }

@@ -8,7 +8,7 @@
 #include "placement/map.h"
 #include "sim/sim_env.h"
 
-#define ROSTER_GROUPS_MAX 40u
+#define ROSTER_GROUPS_MAX SIM_GROUPS_MAX
 /* No run admits more nodes than this. */
 #define ROSTER_NUMBERS_MAX 32u
 

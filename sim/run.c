@@ -51,7 +51,7 @@ static void run_until(struct run *r, uint64_t until_us)
     }
 }
 
-static void run_for(struct run *r, uint64_t us)
+void run_for(struct run *r, uint64_t us)
 {
     run_until(r, r->world.now_us + us);
 }
@@ -414,6 +414,11 @@ static void heal(struct run *r)
     expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
     workload_drain(&r->workload);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
+    if (r->plan.kind == PLAN_SPREAD) {
+        run_spread_judge(r);
+        run_for(r, r->plan.has_faults ? EXPIRY_PATIENCE_US : CALM_US);
+        return;
+    }
     run_for(r, WAITERS_LINGER_US);
     waiters_drain(&r->waiters);
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
@@ -619,6 +624,8 @@ void run_phases(struct run *r)
         failover_start(&r->failover);
     } else if (r->plan.kind == PLAN_GATEWAYS && is_running(r)) {
         orphans_start(&r->orphans);
+    } else if (r->plan.kind == PLAN_SPREAD && is_running(r)) {
+        run_spread(r);
     } else if (r->plan.has_faults) {
         faults_start(&r->faults);
     }

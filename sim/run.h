@@ -44,6 +44,13 @@ enum run_content {
     RUN_REPLACEMENTS,
     RUN_HAND_OVERS,
     RUN_GENTLE, /* No client was allowed an error. */
+    RUN_SPREAD, /* A gentle run of PLAN_SPREAD has changes. The rest counts only beside this. */
+    RUN_QUEUED,
+    RUN_ZONES,
+    RUN_WEIGHTS,
+    RUN_REWEIGHED,
+    RUN_BURIED,
+    RUN_SKEWED,
     RUN_CONTENT_COUNT,
 };
 

@@ -11,6 +11,7 @@
 #include "sim/objects.h"
 #include "sim/orphans.h"
 #include "sim/run.h"
+#include "sim/skew.h"
 #include "sim/slow_reads.h"
 #include "sim/writers.h"
 
@@ -37,12 +38,19 @@ struct run {
     struct admin admin;
     struct steps steps;
     struct scenario scenario;
+    struct skew skew;
+    bool has_queued; /* A node was seen to fill as many copies at a time as it may. */
     struct prng prng;
     struct buf *report;
 };
 
 /* Takes a run from its first boot to its last comparison of replicas. */
 void run_phases(struct run *r);
+void run_for(struct run *r, uint64_t us);
+/* Lets the cluster grow and shrink, and judges the shares after each change (run_spread.c). */
+void run_spread(struct run *r);
+/* Judges the shares once more, after healing. */
+void run_spread_judge(struct run *r);
 /* Returns whether the event that the plan is meant to cause has happened. */
 bool run_has_purpose(const struct run *r);
 

@@ -46,6 +46,8 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     for (unsigned i = 0; i < plan->nodes; i++) {
         struct sim_env_options options = plan->env;
         options.skew_ppm = plan->skew_ppm[i];
+        options.weight = plan->weights[i];
+        options.zone = plan->zones[i];
         sim_env_init(&r->nodes[i], &r->network, i, &options);
         if (i >= plan->founders) {
             sim_env_vacate(&r->nodes[i], SIM_CRASH_KILL);
@@ -72,6 +74,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
+    skew_init(&r->skew, &r->watch);
     steps_init(&r->steps, &r->admin);
     scenario_init(&r->scenario, plan->scenario, &r->admin, &r->faults.links);
     r->network.turned = on_turned;
@@ -81,6 +84,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
 
 static void run_deinit(struct run *r)
 {
+    skew_deinit(&r->skew);
     admin_deinit(&r->admin);
     slow_reads_deinit(&r->slow_reads);
     large_deinit(&r->large);
@@ -137,6 +141,19 @@ static void note_changes(const struct run *r, bool out_contains[RUN_CONTENT_COUN
     }
 }
 
+static void note_spreading(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    if (r->plan.kind == PLAN_SPREAD && out_contains[RUN_GENTLE]) {
+        out_contains[RUN_SPREAD] = true;
+        out_contains[RUN_QUEUED] = r->has_queued;
+        out_contains[RUN_ZONES] = r->plan.spread.has_zones;
+        out_contains[RUN_WEIGHTS] = r->plan.spread.has_weights;
+        out_contains[RUN_REWEIGHED] = r->plan.spread.has_reweighing;
+        out_contains[RUN_BURIED] = r->plan.spread.has_death;
+        out_contains[RUN_SKEWED] = r->plan.spread.has_skew;
+    }
+}
+
 static struct run_result run_result(const struct run *r)
 {
     struct run_result result = {
@@ -183,6 +200,7 @@ static struct run_result run_result(const struct run *r)
     }
     note_contents(r, result.contains);
     note_changes(r, result.contains);
+    note_spreading(r, result.contains);
     memcpy(result.step_count, r->steps.count, sizeof result.step_count);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);

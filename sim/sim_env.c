@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -422,12 +423,23 @@ static bool may_level_rise(const struct sim_env *e)
     return may_rise;
 }
 
+static void note_pass(struct sim_env *e, const char *line)
+{
+    static const char head[] = "leadership handed over group=";
+    if (strncmp(line, head, sizeof head - 1) == 0 && strstr(line, "disk=sound") != NULL) {
+        unsigned long group = strtoul(line + sizeof head - 1, NULL, 10);
+        ensure(group < SIM_GROUPS_MAX);
+        e->passed_us[group] = e->world->now_us;
+    }
+}
+
 static void log_line(struct env *env, enum env_level level, const char *line)
 {
     static const char *const names[] = {"debug", "info", "warning", "error"};
     struct sim_env *e = sim_env_of(env);
     sim_env_check_loop(e, "log");
     world_trace(e->world, "%s log %s %s", e->name, names[level], line);
+    note_pass(e, line);
     if (strstr(line, "level written") == line && !may_level_rise(e)) {
         world_fail(e->world, "%s stores a level that another node has never had", e->name);
     }

@@ -18,6 +18,7 @@
 /* A correct wall clock shows this time, plus options.wall_offset_ms, when a run begins. */
 #define SIM_WALL_START_MS 1700000000000u
 
+#define SIM_GROUPS_MAX 40u
 #define SIM_NAME_BYTES 16
 #define SIM_TEXT_BYTES 256
 
@@ -104,6 +105,9 @@ struct sim_env_options {
     uint32_t request_timeout_ms;
     uint32_t down_ms;
     uint32_t down_out_ms;
+    uint32_t spread_after_ms;
+    uint32_t weight;
+    const char *zone; /* may be NULL */
     bool may_grow; /* Even a single node listens for peers. */
 };
 
@@ -140,6 +144,7 @@ struct sim_env {
     bool is_removed;              /* the operator has asked to remove its node */
     uint32_t number;              /* of its node, even while that is down; 0 if it has none yet */
     uint64_t rebuilds;
+    uint64_t passed_us[SIM_GROUPS_MAX]; /* when it last handed a group over to spread leaders */
     const char *seeds[SIM_NODES_MAX]; /* for --join, NULL-terminated */
     char addresses[SIM_PORT_COUNT][SIM_ADDRESS_BYTES];
     /* private */

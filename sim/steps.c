@@ -5,6 +5,9 @@
 #define PURPOSE_STEPS 942u
 #define AIM_US_MAX (3 * SECOND_US)
 #define STRIKE_PER_MILLE 300 /* for each turn in a step, so that not only its first is hit */
+/* A node with more groups is looked at only in some of its turns, which saves time. */
+#define GROUPS_FEW 8u
+#define LOOK_PER_MILLE 80
 #define JOB_OPERATIONS_MAX 5u
 #define JOIN_OPERATIONS_MAX 20u
 /* A crash that waits for a disk job is called off after this time, as things have changed. */
@@ -146,9 +149,15 @@ static void strike(struct steps *s, struct sim_env *e, bool is_storing)
     s->admin->killed_us = e->world->now_us;
 }
 
+static bool has_many_groups(const struct steps *s)
+{
+    return s->admin->watch->group_count > GROUPS_FEW;
+}
+
 static void aim(struct steps *s, uint64_t now_us)
 {
-    s->aimed = 0;
+    /* Among many small groups, a snapshot is brief and the other steps are nearly always on. */
+    s->aimed = bit(STEP_SOURCE, has_many_groups(s));
     s->aimed_us = now_us + prng_below(&s->prng, AIM_US_MAX);
     for (unsigned i = 0; i < STEP_COUNT; i++) {
         s->aimed |= bit((enum step)i, prng_chance(&s->prng, table[i].per_mille));
@@ -161,7 +170,8 @@ void steps_turned(struct steps *s, struct sim_env *e)
     if (s->is_on && e->world->now_us >= s->aimed_us) {
         aim(s, e->world->now_us);
     }
-    if (!s->is_on || s->aimed == 0) {
+    if (!s->is_on || s->aimed == 0 ||
+        (has_many_groups(s) && !prng_chance(&s->prng, LOOK_PER_MILLE))) {
         return;
     }
     unsigned steps = steps_of(s, e) | bit(STEP_STORING, e->number == 0);

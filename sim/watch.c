@@ -7,6 +7,10 @@
 #include "sim/faults.h"
 
 #define LOOK_US (10 * MS_US)
+/* Samples of more groups than this are rarer, or they would take a quarter of a run. */
+#define GROUPS_MANY 20u
+#define LOOK_MANY_US (50 * MS_US)
+#define PASS_US (2 * SECOND_US) /* A hand-over has ended by then. */
 #define COMPARE_LOOKS 40u /* samples between two comparisons of a group's states */
 
 /* A replica's state changes only with its applied index or a restart, and hashing it is costly. */
@@ -119,6 +123,21 @@ static void check_indexes(struct watch *w,
     }
 }
 
+/* Each hand-over excuses one term. */
+static void excuse_term(struct watch *w, uint32_t g, uint64_t term)
+{
+    for (unsigned i = 0; i < w->network->machine_count; i++) {
+        uint64_t *passed_us = &w->network->machines[i]->passed_us[g];
+        if (*passed_us > 0 && w->world->now_us < *passed_us + PASS_US) {
+            *passed_us = 0;
+            w->groups[g].fixed_term++;
+        }
+    }
+    if (term > w->groups[g].fixed_term) {
+        world_fail(w->world, "group %" PRIu32 ": an election without a fault", g);
+    }
+}
+
 static void look_at_group(struct watch *w, struct sim_env *e, uint32_t g)
 {
     struct watch_group *group = &w->groups[g];
@@ -141,8 +160,8 @@ static void look_at_group(struct watch *w, struct sim_env *e, uint32_t g)
     if (now.is_leader) {
         note_leader(w, g, e->index, &now);
     }
-    if (w->are_terms_fixed && now.term != group->fixed_term) {
-        world_fail(w->world, "group %" PRIu32 ": an election without a fault", g);
+    if (w->are_terms_fixed && now.term > group->fixed_term) {
+        excuse_term(w, g, now.term);
     }
     if (now.commit_index > group->commit_index_max) {
         group->commit_index_max = now.commit_index;
@@ -315,7 +334,8 @@ static void fire_look(void *owner, void *item, uint64_t tag)
     (void)item;
     (void)tag;
     watch_look(w);
-    world_schedule(w->world, LOOK_US, fire_look, w, NULL, 0);
+    uint64_t gap_us = w->group_count > GROUPS_MANY ? LOOK_MANY_US : LOOK_US;
+    world_schedule(w->world, gap_us, fire_look, w, NULL, 0);
 }
 
 void watch_start(struct watch *w)
@@ -324,6 +344,11 @@ void watch_start(struct watch *w)
 }
 
 /* ---- queries --------------------------------------------------------------------------------- */
+
+const struct node_group *watch_seen(const struct watch *w, uint32_t group, unsigned node)
+{
+    return &w->groups[group].seen[node];
+}
 
 uint32_t watch_leader(const struct watch *w, uint32_t group)
 {

@@ -44,6 +44,8 @@ void watch_deinit(struct watch *w);
 void watch_start(struct watch *w);
 /* Takes one sample now. */
 void watch_look(struct watch *w);
+/* Returns a machine's view of a group at the last sample. */
+const struct node_group *watch_seen(const struct watch *w, uint32_t group, unsigned node);
 /* Returns the group's leader at the last sample if it is up, and otherwise WATCH_NOBODY. */
 uint32_t watch_leader(const struct watch *w, uint32_t group);
 /* Returns whether every group has a leader that is up. */
@@ -71,7 +73,7 @@ bool watch_is_placed(const struct watch *w);
 bool watch_is_settled(struct watch *w, uint64_t segments_max);
 /* Prints how the replicas differ, for a failure report. */
 void watch_print(const struct watch *w, struct buf *out);
-/* Makes any later election fail the run. */
+/* Makes any later election fail the run, unless a hand-over that spreads leaders causes it. */
 void watch_fix_terms(struct watch *w);
 bool watch_has_chores(const struct watch *w);
 /* Fails the run unless the pages and bands of each replica fit its objects. */

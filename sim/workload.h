@@ -24,6 +24,7 @@ struct workload_options {
     unsigned pipeliners;   /* clients of pipeline.h, all on one gateway */
     bool is_calm;          /* there are no faults, so an error reply fails the run */
     bool is_gentle;        /* only a removed node may give an error or close a connection */
+    bool is_flawless;      /* not even that node may give an error */
     bool has_tight_memory; /* connections may be evicted */
     bool has_full_disks;   /* writes may be refused for lack of space */
     bool has_scripts;      /* clients send some of their commands as scripts */
