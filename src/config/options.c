@@ -704,6 +704,12 @@ enum status options_parse_ring(int arg_count,
     struct parser p = {.table = options_ring_table, .to = &o};
     enum status s = parse(&p, arg_count, args, error);
     o.repeated = p.repeated;
+    if (s == STATUS_OK && o.svg != NULL && !is_given(o.svg)) {
+        s = error_set(error, STATUS_INVALID, "--svg needs a value: FILE");
+    }
+    if (s == STATUS_OK && o.remove != NULL && !is_given(o.remove)) {
+        s = error_set(error, STATUS_INVALID, "--remove needs a value: NODE");
+    }
     s = s == STATUS_OK ? check_connect(o.connect, error) : s;
     s = s == STATUS_OK ? check_newcomer(&o, error) : s;
     if (s == STATUS_OK) {

@@ -193,6 +193,18 @@ static void write_move(void *ctx, const struct move *m)
     write_text(out, "reason", m->reason);
 }
 
+static void note_absent(const struct map *map)
+{
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        if (map_is_wanted(map_node(map, n)) && map_node(map, n)->health == MAP_DOWN) {
+            (void)fprintf(stderr,
+                          "dougong: node %" PRIu32
+                          " is down, so more may move once it is back or out\n",
+                          n);
+        }
+    }
+}
+
 /* Moves that are under way count as done. Afterwards the map is as the change would leave it. */
 static enum status forecast(struct ring *r)
 {
@@ -201,6 +213,7 @@ static enum status forecast(struct ring *r)
     if (s != STATUS_OK) {
         return s;
     }
+    note_absent(r->map);
     r->map->epoch++;
     (void)planner_run(r->map);
     struct map *end = map_copy(r->map);

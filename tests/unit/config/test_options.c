@@ -678,6 +678,8 @@ TEST(ring_refusals)
         {"3", "3: unknown option"},
         {"--watch", "--watch: unknown option"},
         {"--svg", "--svg needs a value: FILE"},
+        {"--svg  --json", "--svg needs a value: FILE"},
+        {"--remove  --json", "--remove needs a value: NODE"},
         {"--connect h", "--connect h: write it as HOST:PORT"},
         {"--add a", "--add a: write it as HOST:PORT"},
         {"--add a\tb:1", "write it as HOST:PORT"},
