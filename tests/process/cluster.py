@@ -12,8 +12,8 @@ SLOTS = 16384
 
 @functools.cache
 def steady_leaders(binary):
-    """Tests find a leader and rely on it, or count elections and entries. So leaders are spread only
-    in the clusters of members.py. Older builds spread none, and do not know the option."""
+    """Tests find a leader and rely on it, or count elections and entries. So leaders are spread
+    only in the clusters of members.py. Older builds spread none, and do not know the option."""
     said = subprocess.run([binary, "--help"], capture_output=True, text=True).stdout
     return ["--spread-after", "1h"] if "--spread-after" in said else []
 
@@ -89,6 +89,17 @@ class Cluster:
     def wait_ready(self, nodes=None, seconds=START_SECONDS):
         for node in nodes or self.nodes:
             wait_until(lambda: self.takes_writes(node), seconds, f"node {node.number} takes writes")
+
+    def wait_planned(self):
+        """Founders that lack their share get it once all are in the map, which may be after start."""
+
+        def is_planned(node):
+            with node.client() as client:
+                text, moves = client.pipeline([("DOUGONG", "MAP"), ("DOUGONG", "MOVES")])
+            return not moves and all(f"127.0.0.1:{n.port}" in str(text) for n in self.nodes)
+
+        for node in self.nodes:
+            wait_until(lambda: is_planned(node), START_SECONDS, f"the map of node {node.number}")
 
     def has_level(self, node):
         """What the builds of all nodes can, the cluster does. The first release has no levels."""
