@@ -171,6 +171,7 @@ def test_places_survive_the_kill_of_the_leader() -> None:
 
 def test_gateways_without_a_replica() -> None:
     cluster = Cluster(5, GROUPS, PATIENT).start()
+    cluster.wait_planned()
     row = cluster.rows(cluster.nodes[0], "GROUPS")[group_of(KEY, GROUPS)]
     first, second = [node for node in cluster.nodes if node.number not in row["replicas"]]
     nodes = [first, leader_of(cluster, KEY), second, first]

@@ -3,8 +3,8 @@
 
 from typing import Any
 
-from cluster import as_dict, group_of
-from lib import check, check_eq, run, wait_until
+from cluster import as_dict, group_of, steady_leaders
+from lib import BINARY, check, check_eq, run, wait_until
 from members import SETTLE_SECONDS, Member, Members, check_says
 
 WATCHDOG_SECONDS = 120
@@ -41,7 +41,7 @@ def is_about(load: Load, counts: dict[int, tuple[int, int]]) -> bool:
 
 def test_all_nodes_show_the_load_of_a_cluster() -> None:
     """With four nodes, each of them lacks a replica of one group."""
-    cluster = Members(4, GROUPS).start()
+    cluster = Members(4, GROUPS, steady_leaders(BINARY)).start()
     first, second, *_, last = cluster.nodes
     read, written, queued, scripted = sorted(
         cluster.keys_named("hot"), key=lambda key: group_of(key, GROUPS)

@@ -63,14 +63,18 @@ def test_a_drained_node_serves_without_copies() -> None:
 
 
 def test_the_transaction_of_a_removed_node_is_ended() -> None:
-    """It stays open for as long as its second group, on nodes 3 to 5, has no majority."""
+    """It stays open for as long as its second group has no majority."""
     cluster = Members(5, groups=2, more=["--request-timeout", "60000"]).start()
-    gateway, witness, paused = cluster.join(), cluster.nodes[1], cluster.nodes[3:5]
+    cluster.wait_planned()
+    gateway = cluster.join()
     cluster.wait_healthy()
+    _, first, second = [set(row["replicas"]) for row in gateway.table("GROUPS")]
+    voters, paused = [[cluster.nodes[n - 1] for n in some] for some in (first, second - first)]
+    witness = voters[0]
     keys = cluster.keys_named("open")
 
     def gateways() -> list[str]:
-        return [row["gateway"] for n in cluster.nodes[1:3] for row in n.table("TRANSACTIONS")]
+        return [row["gateway"] for n in voters for row in n.table("TRANSACTIONS")]
 
     for node in paused:
         node.kill()
