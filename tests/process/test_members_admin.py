@@ -219,11 +219,16 @@ def test_a_node_waits_for_a_seed_that_is_dead() -> None:
 
 
 def test_a_node_that_dies_while_it_joins_harms_nobody() -> None:
-    """Its port for clients is taken, which it finds out only once it is admitted."""
+    """Its port for clients is taken while it waits, which it finds out once it is admitted."""
     cluster = Members(1, more=["--request-timeout", "2000"]).start()
     first, guest = cluster.nodes[0], cluster.guest(cluster.nodes[0].peer())
+    check_eq(first.stop(), 0, "exit status")
+    guest.spawn()
+    guest.wait_said("no node answers")
     with socket.create_server(("127.0.0.1", guest.port)):
-        guest.check_refuses(guest.address(), HALTED)
+        first.start()
+        check_eq(guest.wait(), HALTED, f"exit status ({guest.said()})")
+    check_says(guest.said().splitlines()[-1], guest.address())
     check_eq((first.call("SET", "key", 1), first.call("PUBLISH", "news", 1)), ("OK", 0), "replies")
     cluster.remove(guest)
     cluster.wait_healthy()
