@@ -252,6 +252,16 @@ enum status engine_tick(struct engine *e, uint64_t now_ms)
     return engine_tell(e, rv);
 }
 
+/* The heartbeat timeout only paces a leader's messages, so no promise depends on it. */
+enum status engine_beat(struct engine *e, uint64_t now_ms)
+{
+    unsigned heartbeat_ms = e->raft.heartbeat_timeout;
+    raft_set_heartbeat_timeout(&e->raft, 1);
+    enum status s = engine_tick(e, now_ms);
+    raft_set_heartbeat_timeout(&e->raft, heartbeat_ms);
+    return s;
+}
+
 enum status engine_persisted(struct engine *e, uint64_t now_ms, uint64_t index)
 {
     engine_begin(e, now_ms);

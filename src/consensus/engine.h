@@ -193,6 +193,8 @@ MUST_CHECK enum status engine_receive(struct engine *e,
 /* Handles timeouts. Call it when now_ms >= engine_due_ms(e). */
 MUST_CHECK enum status engine_tick(struct engine *e, uint64_t now_ms);
 uint64_t engine_due_ms(const struct engine *e);
+/* Works like engine_tick for a leader, but sends the heartbeats whether they are due or not. */
+MUST_CHECK enum status engine_beat(struct engine *e, uint64_t now_ms);
 /* Reports that the log's current content is durable up to `index`. A stale index is ignored. */
 MUST_CHECK enum status engine_persisted(struct engine *e, uint64_t now_ms, uint64_t index);
 /*

@@ -240,14 +240,43 @@ bool replica_has_one_voter(const struct replica *r)
 
 /* ---- time ------------------------------------------------------------------------------------ */
 
-/* The timer is only ever moved earlier: each append extends the deadline, but it rarely expires. */
-static void arm_timer(struct replica *r)
+/*
+ * Returns the last beat up to this time. All replicas of a node have the same beats, so those that
+ * are idle share one turn and one socket write for each.
+ */
+static uint64_t beat_before(const struct replica *r, uint64_t ms)
+{
+    return ms - ms % r->options.heartbeat_ms;
+}
+
+/* An idle leader's heartbeat is moved to the beat before it, so it is never later for that. */
+static uint64_t tick_due_ms(const struct replica *r)
 {
     uint64_t due_ms = engine_due_ms(r->engine);
+    return r->role == ENGINE_LEADER && due_ms == r->idle_due_ms ? beat_before(r, due_ms) : due_ms;
+}
+
+static enum status tick(struct replica *r, uint64_t now)
+{
+    bool is_early = now < engine_due_ms(r->engine);
+    enum status s = is_early ? engine_beat(r->engine, now) : engine_tick(r->engine, now);
+    uint64_t due_ms = engine_due_ms(r->engine);
+    r->idle_due_ms = beat_before(r, due_ms) > now ? due_ms : 0;
+    return s;
+}
+
+/*
+ * The timer is only ever moved earlier: each append extends the deadline, but it rarely expires. So
+ * it first fires on a beat, and at the deadline itself only if that has stayed.
+ */
+static void arm_timer(struct replica *r)
+{
+    uint64_t due_ms = tick_due_ms(r);
     if (r->is_stopped || (r->timer_due_ms != 0 && r->timer_due_ms <= due_ms)) {
         return;
     }
     uint64_t now = replica_now_ms(r);
+    due_ms = beat_before(r, due_ms) > now ? beat_before(r, due_ms) : due_ms;
     r->timer_due_ms = due_ms > now ? due_ms : now;
     env_timer_start(r->env, &r->timer, r->timer_due_ms - now);
 }
@@ -278,6 +307,10 @@ void replica_timer_fired(struct env_timer *timer)
 {
     struct replica *r = container_of(timer, struct replica, timer);
     r->timer_due_ms = 0;
+    if (replica_now_ms(r) < tick_due_ms(r)) {
+        replica_settle(r, STATUS_OK);
+        return;
+    }
     bool is_silent = is_stuck(r);
     if (is_silent) {
         reached("consensus: leader with a hung disk falls silent");
@@ -287,11 +320,7 @@ void replica_timer_fired(struct env_timer *timer)
         env_timer_start(r->env, &r->timer, r->options.heartbeat_ms);
         return;
     }
-    enum status s = STATUS_OK;
-    if (replica_now_ms(r) >= engine_due_ms(r->engine)) {
-        s = engine_tick(r->engine, replica_now_ms(r));
-    }
-    replica_settle(r, s);
+    replica_settle(r, tick(r, replica_now_ms(r)));
 }
 
 /* ---- after each step ------------------------------------------------------------------------- */

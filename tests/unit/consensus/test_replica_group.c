@@ -656,3 +656,32 @@ TEST(group_awaits_the_slowest_disk_of_a_leader)
     CHECK(!replica_is_writing(leader->replica));
     world_destroy(w);
 }
+
+/* ---- beats ----------------------------------------------------------------------------------- */
+
+/* Whenever its last entry was sent, an idle leader falls in with the beats, and is never late. */
+TEST(idle_replicas_wake_on_the_beats)
+{
+    struct node *leader = NULL;
+    struct world *w = world_with_leader(&leader);
+    for (unsigned phase = 1; phase <= HEARTBEAT_MS; phase++) {
+        world_advance(w, phase);
+        CHECK(propose(leader, "a") > 0);
+        world_settle(w);
+        unsigned silent_ms = 0;
+        for (unsigned ms = 1; ms <= 3 * ELECTION_MS; ms++) {
+            world_advance(w, 1);
+            silent_ms++;
+            CHECK(silent_ms <= HEARTBEAT_MS);
+            size_t sent = count_sent(w, leader->number, 0, ENGINE_APPEND);
+            silent_ms = sent > 0 ? 0 : silent_ms;
+            world_settle(w);
+            for (uint32_t i = 1; i <= 3 && ms > 2 * HEARTBEAT_MS; i++) {
+                CHECK_EQ(sent, replica_now_ms(leader->replica) % HEARTBEAT_MS == 0 ? 2u : 0u);
+                CHECK_EQ(w->nodes[i].replica->timer_due_ms % HEARTBEAT_MS, 0u);
+            }
+        }
+    }
+    CHECK_EQ(leader->leadership_calls, 1u);
+    world_destroy(w);
+}
