@@ -119,6 +119,7 @@ bench: setup-bench build
 	@bench/run pubsub
 	@bench/run blocking
 	@bench/run nodes
+	@bench/run idle
 	@bench/run ring
 
 fmt: setup-lint
