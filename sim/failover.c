@@ -210,6 +210,16 @@ static uint64_t limit_us(const struct failover *p)
     return p->harm == HARM_DEATH ? FAILOVER_LIMIT_US : FAILOVER_DISK_LIMIT_US;
 }
 
+/* A node may free enough space by itself, and is then given its share of the leaders again. */
+static bool has_got_back(const struct failover *p, uint32_t group)
+{
+    bool is_passed = false;
+    for (unsigned i = 0; i < p->network->machine_count; i++) {
+        is_passed = is_passed || p->network->machines[i]->passed_us[group] > p->harmed_us;
+    }
+    return is_passed && p->harm == HARM_FULL_DISK && !node_is_out_of_space(p->victim->node);
+}
+
 static void fire_limit(void *owner, void *item, uint64_t tag)
 {
     static const char *const befell[HARM_COUNT] = {
@@ -233,7 +243,7 @@ static void fire_limit(void *owner, void *item, uint64_t tag)
     }
     /* The metadata group is skipped: it may be idle, and then nothing waits for that disk. */
     for (uint32_t g = 1; p->harm != HARM_DEATH && g < p->watch->group_count; g++) {
-        if (watch_leader(p->watch, g) == p->victim->index) {
+        if (watch_leader(p->watch, g) == p->victim->index && !has_got_back(p, g)) {
             world_fail(p->world, "group %" PRIu32 " is still led by who %s", g, befell[p->harm]);
             return;
         }
