@@ -24,6 +24,7 @@ from lib import calibrate, die_with_parent, free_port, output_of, run_bench
 DATA_BYTES = 1 << 30
 VALUE_BYTES = 1024
 JOIN_SECONDS_MAX = 600
+IDLE_CORES = 0.1
 CLIENTS = 50
 # A connection of the paced client may have so many requests under way.
 PACED_TASKS = 1000
@@ -69,6 +70,16 @@ def fill(system: Dougong) -> None:
     converse(system, ((request("SET", k, v), b"+OK\r\n") for k, v in zip(keys, values)), 256)
 
 
+def wait_idle(system: Dougong) -> None:
+    """Compactions go on after heavy writing, and would count against what is measured next."""
+    for _ in range(JOIN_SECONDS_MAX):
+        before = sum(server.cpu_seconds() for server in system.servers)
+        time.sleep(1)
+        if sum(server.cpu_seconds() for server in system.servers) - before < IDLE_CORES:
+            return
+    raise RuntimeError("the nodes do not come to rest")
+
+
 @contextlib.contextmanager
 def paced(client: Client, system: Dougong, rate: float, out: list[Figures]) -> Iterator[None]:
     """Sends SETs at this rate while the block runs, and then adds their figures to `out`."""
@@ -96,11 +107,13 @@ def join(options: argparse.Namespace) -> Report:
     client, runs = Client(options.seconds), list[Figures]()
     with cluster(3) as system:
         fill(system)
+        wait_idle(system)
         system.find_leader()
         requests = int(client.measure(system, PEAK, 10000).rate * options.seconds)
         peak = statistics.median(
             client.measure(system, PEAK, requests).rate for _ in range(options.repeats)
         )
+        wait_idle(system)
         with paced(client, system, peak / 4, runs):
             time.sleep(options.seconds * options.repeats)
         with paced(client, system, peak / 4, runs):
