@@ -177,8 +177,8 @@ struct replica {
     struct list deferred; /* struct deferred_message, by batch */
     struct env_timer timer;
     uint64_t timer_due_ms; /* 0: not running */
-    uint64_t
-        idle_due_ms; /* While a leader has this deadline, it has sent nothing since its tick. */
+    /* While a leader has this deadline, it has sent nothing since its tick. */
+    uint64_t idle_due_ms;
     bool is_stopped;
     bool is_retired;
     bool is_settling;
