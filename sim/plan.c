@@ -579,7 +579,7 @@ static const struct weight at_members[] = {
 
 #define ADD(plan, p, weights) add_weights(plan, p, weights, sizeof(weights) / sizeof(weights)[0])
 
-static void pick_faults(struct plan *plan, struct prng *p)
+static void pick_fault_weights(struct plan *plan, struct prng *p)
 {
     switch (plan->kind) {
     case PLAN_SOLE:
@@ -640,6 +640,11 @@ static void pick_faults(struct plan *plan, struct prng *p)
     case PLAN_KIND_COUNT:
         break;
     }
+}
+
+static void pick_faults(struct plan *plan, struct prng *p)
+{
+    pick_fault_weights(plan, p);
     if (plan->kind == PLAN_EXPIRY) {
         plan->env.is_expiry_off = prng_chance(p, 500);
         plan->faults.end_per_mille = (unsigned)prng_below(p, 60);

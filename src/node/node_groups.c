@@ -68,6 +68,7 @@ uint32_t node_first_slot(uint32_t groups, uint32_t group)
 static void create_group(struct node *node, uint16_t number, uint32_t placed)
 {
     struct router_group *group = &node->groups[number];
+    ensure(node->identity.groups > 0);
     struct shard_options shard_options = {
         .group = number,
         .leader_changed = on_leader_changed,

@@ -68,8 +68,8 @@ static bool gather_loads(const struct node *node, uint64_t *out_loads)
 static void spread_leaders(struct node *node, const uint64_t *loads)
 {
     struct spread *s = &node->spread;
-    uint32_t leaders[LIMIT_GROUPS + 1];
-    uint32_t heirs[LIMIT_GROUPS + 1];
+    uint32_t leaders[LIMIT_GROUPS + 1] = {0};
+    uint32_t heirs[LIMIT_GROUPS + 1] = {0};
     for (uint32_t g = 0; g < node_groups(node); g++) {
         leaders[g] = router_leader_of(node->router, g);
         heirs[g] = leaders[g];
