@@ -26,12 +26,6 @@ static bool is_connected(const struct node *node, uint32_t number)
     return number == node->identity.number || peers_is_connected(node->peers, number);
 }
 
-static bool is_disk_full(const struct node *node, uint32_t number)
-{
-    return number == node->identity.number ? node_is_out_of_space(node)
-                                           : node->facts[number - 1].is_full;
-}
-
 static bool is_well(const struct node *node, uint32_t number)
 {
     const struct map_node *row = map_node(node->map, number);
@@ -78,7 +72,7 @@ static void write_status(struct node *node, int resp, struct buf *reply)
     }
     status.is_healthy = is_formed && status.groups_without_leader == 0 && moves_are_done(node->map);
     for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        status.disks_full += is_disk_full(node, n) ? 1 : 0;
+        status.disks_full += node_is_disk_full(node, n) ? 1 : 0;
         status.is_healthy = status.is_healthy && (!map_has_node(node->map, n) || is_well(node, n));
     }
     status.is_healthy = status.is_healthy && status.disks_full == 0 && !node_level_rises(node);
@@ -123,7 +117,7 @@ static void write_nodes(struct node *node, int resp, struct buf *reply)
             .client = (const char *)client.data,
             .is_self = n == node->identity.number,
             .is_connected = is_connected(node, n),
-            .is_disk_full = is_disk_full(node, n),
+            .is_disk_full = node_is_disk_full(node, n),
         };
         count_groups(node, &row);
         cluster_write_node(reply, resp, &row);

@@ -485,6 +485,8 @@ bool node_level_judge(struct node *node, const struct peer_hello *hello, const c
 /* Lists the nodes that keep the cluster below this build's newest level; returns their count. */
 uint32_t node_level_holders(const struct node *node, uint32_t out_nodes[LIMIT_NODES]);
 
+/* Returns true if that node is this one or connected, and accepts only deletions. */
+bool node_is_disk_full(const struct node *node, uint32_t number);
 /* This implements shard_options.space. */
 enum shard_space node_group_space(void *owner, uint32_t group);
 /* Returns true if at least half of the group's voters have full disks, so it only deletes. */

@@ -160,6 +160,20 @@ static enum map_health health_of(const struct node *node, uint32_t number)
     return health == MAP_UP && absent_ms >= node->options.down_ms ? MAP_DOWN : health;
 }
 
+/* A full disk is put in the map only if it holds up a copy, because each new map takes space. */
+static bool has_no_room(const struct node *node, uint32_t number)
+{
+    if (!node_is_disk_full(node, number)) {
+        return false;
+    }
+    bool is_held_up = map_node(node->map, number)->is_full;
+    for (uint32_t g = 0; g < node_groups(node) && !is_held_up; g++) {
+        const struct map_replica *r = map_replica(node->map, g, number);
+        is_held_up = r != NULL && r->role == MAP_NONE && r->wish != MAP_NONE;
+    }
+    return is_held_up;
+}
+
 /* A removed node answers the commands that it has accepted, so it is cut off only afterwards. */
 static void report_health(struct node *node)
 {
@@ -177,6 +191,8 @@ static void report_health(struct node *node)
             }
         } else if (row->state < MAP_CLOSING && health_of(node, n) != row->health) {
             map_node(draft(node), n)->health = health_of(node, n);
+        } else if (row->state < MAP_CLOSING && has_no_room(node, n) != row->is_full) {
+            map_node(draft(node), n)->is_full = !row->is_full;
         }
     }
 }

@@ -73,6 +73,12 @@ static void status_due(struct env_timer *timer)
 
 /* ---- disk space of a group ------------------------------------------------------------------- */
 
+bool node_is_disk_full(const struct node *node, uint32_t number)
+{
+    return number == node->identity.number ? node_is_out_of_space(node)
+                                           : node->facts[number - 1].is_full;
+}
+
 /* Returns true if at least half of the group's voters have full (or, if is_spent, spent) disks. */
 static bool are_most(const struct node *node, uint32_t group, bool is_spent)
 {

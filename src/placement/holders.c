@@ -50,7 +50,7 @@ static int32_t worth(const struct balance *b, uint32_t group, uint32_t node)
 
 /* ---- one group ------------------------------------------------------------------------------- */
 
-/* A copy that was still being made when its node went down is not waited for. */
+/* A copy that was still being made when its node went down, or filled up, is not waited for. */
 static bool is_copy(const struct holders *h, const struct map_replica *r)
 {
     return r->wish != MAP_NONE &&
@@ -128,13 +128,14 @@ static void spread(struct holders *h)
 
 static void look_at_nodes(struct holders *h, const struct map *map)
 {
-    h->able_count = 0;
+    h->up_count = 0;
     h->is_calm = true;
     for (uint32_t n = 1; n <= map->node_count; n++) {
         const struct map_node *node = map_node(map, n);
-        h->is_able[n] = map_is_wanted(node) && node->health == MAP_UP;
-        h->able_count += h->is_able[n] ? 1 : 0;
-        if (map_is_wanted(node) && (!h->is_able[n] || node->profile.client[0] == '\0')) {
+        bool is_up = map_is_wanted(node) && node->health == MAP_UP;
+        h->is_able[n] = is_up && !node->is_full;
+        h->up_count += is_up ? 1 : 0;
+        if (map_is_wanted(node) && (!is_up || node->profile.client[0] == '\0')) {
             h->is_calm = false;
         }
     }

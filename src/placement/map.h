@@ -63,6 +63,7 @@ struct map_node {
     enum map_state state;
     enum map_health health;
     bool is_forced; /* Its replicas go even if that leaves a group with two. */
+    bool is_full;   /* Its disk had no room for a new replica, and is still full. */
 };
 
 struct map_replica {

@@ -8,6 +8,11 @@
 #define NO_WORD "-"
 #define COUNT_OF(names) (sizeof(names) / sizeof((names)[0]))
 
+enum node_flag {
+    FLAG_FORCED = 1,
+    FLAG_FULL = 2,
+};
+
 static const char *const states[MAP_STATE_COUNT] = {"member",
                                                     "draining",
                                                     "removing",
@@ -79,7 +84,7 @@ static void print_node(const struct map *map, uint32_t number, struct buf *out)
                node->tenancy,
                states[node->state],
                healths[node->health],
-               node->is_forced ? 1 : 0);
+               (node->is_forced ? FLAG_FORCED : 0) | (node->is_full ? FLAG_FULL : 0));
     map_profile_print(&node->profile, out);
     buf_append_text(out, "\n");
 }
@@ -178,7 +183,9 @@ static void take_node(struct bytes *rest, struct map_node *out)
     out->tenancy = take_number(rest, 0, MAP_TENANCY_MAX);
     out->state = (enum map_state)take_name(rest, states, MAP_STATE_COUNT);
     out->health = (enum map_health)take_name(rest, healths, MAP_HEALTH_COUNT);
-    out->is_forced = take_number(rest, 0, 1) == 1;
+    uint32_t flags = take_number(rest, 0, FLAG_FORCED | FLAG_FULL);
+    out->is_forced = (flags & FLAG_FORCED) != 0;
+    out->is_full = (flags & FLAG_FULL) != 0;
     take_profile(rest, &out->profile);
 }
 

@@ -34,7 +34,7 @@ static const char *trouble_of(const struct map_node *node)
         return "is being removed";
     }
     if (node->state == MAP_GONE || node->health == MAP_UP) {
-        return NULL;
+        return node->state != MAP_GONE && node->is_full ? "has no room for more copies" : NULL;
     }
     return node->health == MAP_DOWN ? "is down" : "has been down for longer than --down-out";
 }

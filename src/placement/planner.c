@@ -20,7 +20,7 @@ uint32_t planner_copies(const struct map *map, uint32_t group)
 /* Four voters survive no more failures than three, and wait for one more disk. */
 static uint32_t voters_wanted(const struct planner *p, uint32_t group)
 {
-    bool is_wide = group == 0 && p->holders.able_count >= PLANNER_COPIES_WIDE;
+    bool is_wide = group == 0 && p->holders.up_count >= PLANNER_COPIES_WIDE;
     return is_wide ? PLANNER_COPIES_WIDE : PLANNER_COPIES;
 }
 

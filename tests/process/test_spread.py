@@ -178,6 +178,17 @@ def test_restarts_with_another_weight_and_in_zones() -> None:
 # ---- load ----------------------------------------------------------------------------------------
 
 
+def test_a_node_with_a_full_disk_holds_up_no_repair() -> None:
+    cluster = Members(4, 8).start()
+    full = Member(5, ["--disk-reserve", "1000000gb"])
+    full.origin = ["--join", cluster.nodes[0].peer()]
+    full.start()
+    cluster.remove(cluster.nodes[3])
+    for row in cluster.nodes[0].table("GROUPS")[1:]:
+        check_eq(sorted(row["voting"]), [1, 2, 3], f"the voters of group {row['group']}")
+    check_says(cluster.nodes[0].status()["healing"], "node 5 has no room")
+
+
 def test_two_busy_groups_get_different_leaders() -> None:
     cluster = Members(3, 6, QUICK).start()
     node = cluster.nodes[0]

@@ -58,7 +58,7 @@ TEST(a_number_is_used_again_with_higher_start_numbers)
         uint32_t closed = map_start_closed(map, 100);
         CHECK_EQ(closed, map_start_ceiling(map_node(map, 100)));
         *map_node(map, 100) =
-            (struct map_node){profile_of(7777), tenancy - 1, MAP_GONE, MAP_OUT, 1};
+            (struct map_node){profile_of(7777), tenancy - 1, MAP_GONE, MAP_OUT, 1, 1};
         CHECK_EQ(join(map), 100);
         const struct map_node *node = map_node(map, 100);
         CHECK(node->state == MAP_MEMBER && node->health == MAP_UP && !node->is_forced);

@@ -5,7 +5,7 @@
 static const char golden[] =
     "map 9 4 2 f00000000000000000000000000000a1\n"
     "node 1 0 member up 0 " PROFILE "\n"
-    "node 2 0 draining down 0 02000000000000000000000000000000 1 n2:1 - - -\n"
+    "node 2 0 draining down 2 02000000000000000000000000000000 1 n2:1 - - -\n"
     "node 3 254 removing out 1 03000000000000000000000000000000 1 n3:1 - - -\n"
     "node 4 0 gone up 0 04000000000000000000000000000000 1 n4:1 - - -\n"
     "group 0 3 1 0 voter voter 2 0 voter learner 3 0 learner none\n"
@@ -35,8 +35,8 @@ TEST(golden_and_back)
     map->cluster[0] = 0xf0;
     map->cluster[15] = 0xa1;
     CHECK(map_profile_parse(bytes_of_text(PROFILE), &map_node(map, 1)->profile));
-    *map_node(map, 2) = (struct map_node){profile_of(2), 0, MAP_DRAINING, MAP_DOWN, false};
-    *map_node(map, 3) = (struct map_node){profile_of(3), 254, MAP_REMOVING, MAP_OUT, true};
+    *map_node(map, 2) = (struct map_node){profile_of(2), 0, MAP_DRAINING, MAP_DOWN, false, true};
+    *map_node(map, 3) = (struct map_node){profile_of(3), 254, MAP_REMOVING, MAP_OUT, true, false};
     map_node(map, 4)->state = MAP_GONE;
     for (uint32_t n = 2; n <= 4; n++) {
         map_set_word(map_node(map, n)->profile.client, "");
@@ -79,7 +79,7 @@ TEST(texts_that_no_node_writes)
         {" 254 ", " 255 "},
         {"draining", "closing"}, /* It has replicas. */
         {"draining", "resting"},
-        {"out 1", "out 2"},
+        {"out 1", "out 4"},
         {" 7 a:1", " 0 a:1"},
         {" 7 a:1", " 1001 a:1"},
         {" z h", "  h"},
@@ -128,8 +128,12 @@ TEST(the_largest_map_fits)
     memset(word, 'w', sizeof word - 1);
     map->epoch = UINT32_MAX - 1;
     for (struct map_node *n = map->nodes; n < map->nodes + LIMIT_NODES; n++) {
-        *n =
-            (struct map_node){{.weight = LIMIT_WEIGHT}, MAP_TENANCY_MAX, MAP_REMOVING, MAP_DOWN, 0};
+        *n = (struct map_node){{.weight = LIMIT_WEIGHT},
+                               MAP_TENANCY_MAX,
+                               MAP_REMOVING,
+                               MAP_DOWN,
+                               0,
+                               0};
         map_set_word(n->profile.peer, word);
         map_set_word(n->profile.client, word);
         map_set_word(n->profile.zone, word);

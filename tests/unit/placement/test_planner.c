@@ -113,6 +113,23 @@ TEST(a_copy_whose_node_went_down_half_way_is_made_elsewhere)
     map_destroy(map);
 }
 
+TEST(a_copy_for_which_its_node_has_no_room_is_made_elsewhere)
+{
+    struct map *map = founded(4, 8);
+    CHECK_EQ(join(map), 5);
+    map_node(map, 4)->health = MAP_OUT;
+    CHECK(planner_run(map) && map_count_replicas(map, 5) > 1);
+    map_node(map, 5)->is_full = true;
+    map->epoch++;
+    CHECK(planner_run(map));
+    for (uint32_t g = 1; g <= 8; g++) {
+        for (uint32_t n = 1; n <= 3; n++) {
+            CHECK(map_replica(map, g, n) != NULL && map_replica(map, g, n)->wish == MAP_VOTER);
+        }
+    }
+    map_destroy(map);
+}
+
 TEST(a_learner_on_a_lost_node_is_not_waited_for)
 {
     struct map *map = founded(4, 1);
