@@ -126,7 +126,8 @@ void node_lead_pass(struct node *node, uint32_t group, uint32_t number)
 {
     struct replica *r = group < node_group_count(node) ? node->groups[group].replica : NULL;
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
-    if (r == NULL || !replica_is_leader(r) || node->state != NODE_STATE_RUNNING) {
+    if (r == NULL || !replica_is_leader(r) || node->state != NODE_STATE_RUNNING ||
+        (node->snapshots != NULL && snapshots_has_group(node->snapshots, (uint16_t)group))) {
         return;
     }
     for (unsigned i = other_voters(node, r, others); i-- > 0;) {

@@ -19,6 +19,17 @@ static bool may_lead(const struct election *e, uint32_t group, uint32_t node)
     return r != NULL && r->role == MAP_VOTER && r->wish == MAP_VOTER && e->is_fit[node];
 }
 
+/* A snapshot that is being sent starts again with the next leader. */
+static bool is_filling(const struct map_group *row)
+{
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        if (r->role == MAP_NONE && r->wish != MAP_NONE) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool may_take(const struct balance *b,
                      uint32_t group,
                      const struct seats *seats,
@@ -26,7 +37,7 @@ static bool may_take(const struct balance *b,
                      uint32_t to)
 {
     (void)from;
-    return !seats_have(seats, to) && may_lead(election_of(b), group, to);
+    return may_lead(election_of(b), group, to) && !seats_have(seats, to) && !is_filling(&b->map->groups[group]);
 }
 
 static int32_t worth(const struct balance *b, uint32_t group, uint32_t node)

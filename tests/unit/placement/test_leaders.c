@@ -86,6 +86,22 @@ TEST(only_a_voter_that_stays_is_made_leader)
     map_destroy(c.map);
 }
 
+TEST(a_group_that_is_being_copied_keeps_its_leader)
+{
+    struct cluster c;
+    found(&c, 3, 4);
+    uint32_t node = join(c.map);
+    for (uint32_t g = 1; g <= 4; g++) {
+        struct map_group *row = &c.map->groups[g];
+        row->replicas[row->count++] = (struct map_replica){.node = node, .wish = MAP_LEARNER};
+        c.leaders[g] = 1;
+    }
+    CHECK(!leaders_even_out(c.map, c.is_fit, c.leaders));
+    obey(c.map);
+    CHECK(leaders_even_out(c.map, c.is_fit, c.leaders));
+    map_destroy(c.map);
+}
+
 TEST(busy_groups_get_different_leaders_and_then_stay)
 {
     struct cluster c;
