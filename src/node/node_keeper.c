@@ -17,6 +17,10 @@
 #include "placement/planner.h"
 #include "protocol/resp_reply.h"
 
+/* A proposer that has lost more often in a row waits, up to twice as long each time. */
+#define LOSSES_FREE 3u
+#define LOSSES_COUNTED_MAX (LOSSES_FREE + 6u)
+
 static void run(struct node *node);
 
 void node_keeper_init(struct node *node)
@@ -210,6 +214,16 @@ static void replan(struct node *node)
 
 /* ---- proposing ------------------------------------------------------------------------------- */
 
+/* Each proposal is a whole map in the log, so many leaders must not all try again at once. */
+static void note_loss(struct node *node)
+{
+    struct keeper *k = &node->keeper;
+    k->losses += k->losses < LOSSES_COUNTED_MAX ? 1 : 0;
+    if (k->losses > LOSSES_FREE) {
+        k->pause_ticks = (uint32_t)(env_random(node->env) % (1u << (k->losses - LOSSES_FREE)));
+    }
+}
+
 static void on_done(struct router_request *request)
 {
     struct node *node = container_of(request, struct node, keeper.request);
@@ -225,8 +239,12 @@ static void on_done(struct router_request *request)
     } else if (value.type == RESP_TYPE_SIMPLE && proposed != NULL) {
         node_map_adopt(node, proposed);
         proposed = NULL;
+        k->losses = 0;
     } else {
         node_map_stored(node, value.text);
+        if (proposed != NULL) {
+            note_loss(node);
+        }
     }
     map_destroy(proposed);
     if (node->map->epoch > epoch) {
@@ -272,6 +290,9 @@ static void run(struct node *node)
     }
     const struct replica *metadata = node->groups[NODE_GROUP_METADATA].replica;
     bool leads = metadata != NULL && replica_is_settled(metadata);
+    if (k->pause_ticks > 0 && !leads) {
+        return;
+    }
     report_nodes(node);
     for (uint32_t g = 0; g < node_groups(node); g++) {
         report_group(node, g);
@@ -288,6 +309,8 @@ static void run(struct node *node)
     } else if (leads && k->applied_read != replica_applied(metadata)) {
         k->applied_read = replica_applied(metadata);
         submit(node);
+    } else {
+        k->losses = 0;
     }
 }
 
@@ -299,6 +322,7 @@ bool node_is_proposing(const struct node *node)
 void node_keeper_tick(struct node *node)
 {
     const struct map *durable = node->identity.map;
+    node->keeper.pause_ticks -= node->keeper.pause_ticks > 0 ? 1 : 0;
     count_absences(node);
     run(node);
     if (durable != NULL && node_is_dismissed(durable, node->identity.number) &&
