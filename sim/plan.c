@@ -37,7 +37,7 @@ const char *plan_name(enum plan_kind kind)
     static const char *const names[PLAN_KIND_COUNT] = {
         "sole",    "calm",     "failover",  "leaders", "mixed",   "network", "pauses",
         "crashes", "wipe",     "snapshots", "garbage", "full",    "rot",     "expiry",
-        "deals",   "gateways", "waiters",   "members", "rejoins", "heirs", "spread",
+        "deals",   "gateways", "waiters",   "members", "rejoins", "heirs",   "spread",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];

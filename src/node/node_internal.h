@@ -190,7 +190,7 @@ struct keeper {
     bool is_under_way;
     uint64_t applied_read;  /* the metadata group's entry as of which its map was last read */
     uint32_t epoch_planned; /* the last map on which this node has run the planner */
-    uint32_t losses; /* proposals in a row that came too late */
+    uint32_t losses;        /* proposals in a row that came too late */
     uint32_t pause_ticks;
     uint32_t applicant_count;
     struct map_profile applicants[PEER_GUESTS_MAX];

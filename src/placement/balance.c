@@ -11,6 +11,11 @@
 #define ROUNDING 1e-6
 #define ANY_COST (BALANCE_WORTH_MAX * (int32_t)LIMIT_NODES)
 #define UNREACHED (ANY_COST + 1)
+/*
+ * A search visits up to groups times nodes. A plan that would take more than this in all is left
+ * unfinished, so that the loop is not held up; the next one goes on from there.
+ */
+#define CHAIN_VISITS_MAX (1u << 23)
 /* An exchange must take at least this part off the load of a hot node. */
 #define RELIEF_MIN 0.02
 /* Groups whose loads differ by a smaller factor would be exchanged again and again, by chance. */
@@ -32,6 +37,7 @@ static double score_of(const struct balance *b, uint64_t group_hash, uint32_t no
 void balance_init(struct balance *b, const struct map *map, const struct balance_rules *rules)
 {
     *b = (struct balance){.map = map, .rules = rules};
+    b->chains_left = CHAIN_VISITS_MAX / (map->group_count * map->node_count);
     b->seats = mem_alloc_zero(map->group_count * sizeof b->seats[0]);
     for (uint32_t n = 1; n <= map->node_count; n++) {
         b->hashes[n] = hash_of('n', n);
@@ -336,7 +342,7 @@ static void run_pass(struct balance *b, struct pass pass)
 {
     struct search s;
     pass.cost_known = -ANY_COST;
-    while (is_any(b, pass.gives) && is_any(b, pass.takes)) {
+    while (b->chains_left > 0 && is_any(b, pass.gives) && is_any(b, pass.takes)) {
         search(b, &pass, &s);
         int32_t cost = s.links[s.taker].cost;
         if (cost > pass.cost_max) {
@@ -347,6 +353,7 @@ static void run_pass(struct balance *b, struct pass pass)
             sweep(b, &pass);
             continue;
         }
+        b->chains_left--;
         for (uint32_t n = s.taker; s.links[n].from != 0; n = s.links[n].from) {
             balance_move(b, s.links[n].group, s.links[n].from, n);
         }

@@ -35,6 +35,7 @@ struct balance {
     double shares[LIMIT_NODES + 1]; /* at [node], as are the others */
     uint32_t held[LIMIT_NODES + 1];
     uint64_t hashes[LIMIT_NODES + 1];
+    uint32_t chains_left;
 };
 
 /* All groups start without seats, and all shares at 0. */

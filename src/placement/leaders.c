@@ -37,7 +37,8 @@ static bool may_take(const struct balance *b,
                      uint32_t to)
 {
     (void)from;
-    return may_lead(election_of(b), group, to) && !seats_have(seats, to) && !is_filling(&b->map->groups[group]);
+    return may_lead(election_of(b), group, to) && !seats_have(seats, to) &&
+           !is_filling(&b->map->groups[group]);
 }
 
 static int32_t worth(const struct balance *b, uint32_t group, uint32_t node)
