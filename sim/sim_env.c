@@ -218,7 +218,7 @@ static bool run_turn(struct sim_env *e)
 /* Carries out a halt or stop after the node's code has returned. Returns true if the node lives. */
 static bool settle(struct sim_env *e)
 {
-    e->number = node_number(e->node);
+    e->number = e->node != NULL ? node_number(e->node) : e->number;
     if (e->env.is_halted && is_farewell(e, e->halt_text)) {
         reached("sim: a removed node hears of it late");
         end_for_good(e);
