@@ -108,7 +108,7 @@ struct sim_env_options {
     uint32_t spread_after_ms;
     uint32_t weight;
     const char *zone; /* may be NULL */
-    bool may_grow; /* Even a single node listens for peers. */
+    bool may_grow;    /* Even a single node listens for peers. */
 };
 
 /* One pool of a node's workers; see env_crew_size. */
@@ -145,7 +145,7 @@ struct sim_env {
     uint32_t number;              /* of its node, even while that is down; 0 if it has none yet */
     uint64_t rebuilds;
     uint64_t passed_us[SIM_GROUPS_MAX]; /* when it last handed a group over to spread leaders */
-    const char *seeds[SIM_NODES_MAX]; /* for --join, NULL-terminated */
+    const char *seeds[SIM_NODES_MAX];   /* for --join, NULL-terminated */
     char addresses[SIM_PORT_COUNT][SIM_ADDRESS_BYTES];
     /* private */
     struct prng prng;      /* for delays */

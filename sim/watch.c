@@ -11,7 +11,7 @@
 #define GROUPS_MANY 20u
 #define LOOK_MANY_US (50 * MS_US)
 #define PASS_US (2 * SECOND_US) /* A hand-over has ended by then. */
-#define COMPARE_LOOKS 40u /* samples between two comparisons of a group's states */
+#define COMPARE_LOOKS 40u       /* samples between two comparisons of a group's states */
 
 /* A replica's state changes only with its applied index or a restart, and hashing it is costly. */
 struct hashed {
