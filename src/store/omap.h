@@ -85,4 +85,30 @@ void omap_remove_range(struct omap *m, struct bytes from, struct bytes to);
 /* Moves all items of `from` into m; NULL values remove the key from m. */
 void omap_merge(struct omap *m, struct omap *from);
 
+/* These let an omap hold pointers to things that it does not own. */
+static inline void omap_put_pointer(struct omap *m, struct bytes key, const void *pointer)
+{
+    omap_put(m, key, blob_copy(bytes_of(&pointer, sizeof pointer)));
+}
+
+static inline void *omap_pointer_of(const struct omap_item *item)
+{
+    void *pointer = NULL;
+    memcpy(&pointer, item->value->data, sizeof pointer);
+    return pointer;
+}
+
+static inline void *omap_get_pointer(const struct omap *m, struct bytes key)
+{
+    struct omap_item item;
+    return omap_get(m, key, &item) ? omap_pointer_of(&item) : NULL;
+}
+
+/* Returns the pointer under the lowest key that is not below `from`, or NULL. */
+static inline void *omap_seek_pointer(const struct omap *m, struct bytes from)
+{
+    struct omap_item item;
+    return omap_seek(m, from, &item) ? omap_pointer_of(&item) : NULL;
+}
+
 #endif

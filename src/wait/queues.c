@@ -93,7 +93,7 @@ static struct wait_queue *queue_create(struct waits *w, uint16_t group, struct b
     list_init(&q->fresh);
     omap_init(&q->queued);
     list_append(&w->offices[group].queues, &q->office_link);
-    wait_map_put(&w->queues, name, q);
+    omap_put_pointer(&w->queues, name, q);
     return q;
 }
 
@@ -113,7 +113,7 @@ bool waits_has_queues(const struct waits *w)
 
 void waits_filled(struct waits *w, struct bytes name)
 {
-    struct wait_queue *q = wait_map_get(&w->queues, name);
+    struct wait_queue *q = omap_get_pointer(&w->queues, name);
     if (q != NULL) {
         q->taken = 0;
         mark_changed(w, q);
@@ -122,12 +122,12 @@ void waits_filled(struct waits *w, struct bytes name)
 
 uint32_t waits_count_queued(const struct waits *w, struct bytes name, uint32_t node)
 {
-    const struct wait_queue *q = wait_map_get(&w->queues, name);
+    const struct wait_queue *q = omap_get_pointer(&w->queues, name);
     const struct omap_node *at = NULL;
     struct omap_item item;
     uint32_t count = 0;
     while (q != NULL && omap_next(&q->queued, &at, &item)) {
-        count += node_of(wait_pointer_of(&item)) == node ? 1 : 0;
+        count += node_of(omap_pointer_of(&item)) == node ? 1 : 0;
     }
     return count;
 }
@@ -170,15 +170,15 @@ static void answer(struct waits *w, const struct registration *r, enum wait_reco
 
 static void enqueue(struct waits *w, uint32_t node, const struct wait_record *record)
 {
-    struct wait_queue *q = wait_map_get(&w->queues, record->name);
+    struct wait_queue *q = omap_get_pointer(&w->queues, record->name);
     struct registration *r = mem_alloc_zero(sizeof *r);
     bool is_fresh = record->ticket.term == 0;
     r->queue = q != NULL ? q : queue_create(w, record->group, record->name);
     r->wanted = record->wanted;
     put_u64_be(r->key + KEY_TICKET_TERM, is_fresh ? record->term : record->ticket.term);
     put_u64_be(r->key + KEY_TICKET_SERIAL, is_fresh ? ++w->serial_last : record->ticket.serial);
-    wait_map_put(&w->registrations, write_id_key(r->key, node, record->id), r);
-    wait_map_put(&r->queue->queued, ticket_key(r), r);
+    omap_put_pointer(&w->registrations, write_id_key(r->key, node, record->id), r);
+    omap_put_pointer(&r->queue->queued, ticket_key(r), r);
     list_init(&r->link);
     if (is_fresh) {
         list_append(&r->queue->fresh, &r->link);
@@ -192,7 +192,7 @@ static void enqueue(struct waits *w, uint32_t node, const struct wait_record *re
 static struct registration *registration_find(struct waits *w, uint32_t node, uint64_t id)
 {
     uint8_t key[KEY_BYTES];
-    return wait_map_get(&w->registrations, write_id_key(key, node, id));
+    return omap_get_pointer(&w->registrations, write_id_key(key, node, id));
 }
 
 void queues_leave(struct waits *w, uint32_t node, uint64_t id)
@@ -245,7 +245,7 @@ static void promise(struct waits *w, struct registration *r)
 static void promise_stock(struct waits *w, struct wait_queue *q, uint64_t count)
 {
     struct registration *r = NULL;
-    while (count > q->promised && (r = wait_map_seek(&q->queued, bytes_of_text(""))) != NULL &&
+    while (count > q->promised && (r = omap_seek_pointer(&q->queued, bytes_of_text(""))) != NULL &&
            (q->promised == 0 || q->promised + r->wanted <= count)) {
         promise(w, r);
     }
@@ -351,7 +351,7 @@ static void clear_office(struct waits *w, uint32_t group)
     }
     while (!list_is_empty(queues)) {
         struct wait_queue *q = container_of(queues->next, struct wait_queue, office_link);
-        registration_destroy(w, wait_map_seek(&q->queued, bytes_of_text("")));
+        registration_destroy(w, omap_seek_pointer(&q->queued, bytes_of_text("")));
     }
 }
 
@@ -390,7 +390,7 @@ void queues_forget_node(struct waits *w, uint32_t node)
 {
     uint8_t key[KEY_BYTES];
     while (w->links[node].load.count > 0) {
-        registration_destroy(w, wait_map_seek(&w->registrations, write_id_key(key, node, 0)));
+        registration_destroy(w, omap_seek_pointer(&w->registrations, write_id_key(key, node, 0)));
     }
     for (uint32_t g = 1; g <= w->options.group_count; g++) {
         stop_awaiting(w, &w->offices[g], node);

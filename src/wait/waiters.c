@@ -133,7 +133,7 @@ void waiters_forget_node(struct waits *w, uint32_t node)
 
 void waiters_hear_answer(struct waits *w, uint32_t node, const struct wait_record *record)
 {
-    struct interest *interest = wait_map_get(&w->interests, id_key(&record->id));
+    struct interest *interest = omap_get_pointer(&w->interests, id_key(&record->id));
     if (interest == NULL || w->routes[interest->group].leader != node ||
         w->routes[interest->group].term != record->term) {
         return;
@@ -156,7 +156,7 @@ static void set_deadline(struct waits *w, struct waiter *waiter, uint64_t timeou
     waiter->deadline_us = 0;
     if (timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX) {
         waiter->deadline_us = env_now_us(w->options.env) + timeout_ms * MS_US;
-        wait_map_put(&w->deadlines, deadline_key(waiter, &key), waiter);
+        omap_put_pointer(&w->deadlines, deadline_key(waiter, &key), waiter);
         waits_wake_at(w, waiter->deadline_us);
     }
 }
@@ -201,7 +201,7 @@ bool waits_begin(struct waits *w,
         };
         text += interest->name.size;
         list_init(&interest->link);
-        wait_map_put(&w->interests, id_key(&interest->id), interest);
+        omap_put_pointer(&w->interests, id_key(&interest->id), interest);
         register_soon(w, interest);
     }
     set_deadline(w, waiter, timeout_ms);
@@ -247,7 +247,7 @@ uint32_t waits_count_tickets(const struct waits *w, struct bytes name)
     struct omap_item item;
     uint32_t count = 0;
     while (omap_next(&w->interests, &at, &item)) {
-        const struct interest *interest = wait_pointer_of(&item);
+        const struct interest *interest = omap_pointer_of(&item);
         count += interest->ticket.term != 0 && bytes_equal(interest->name, name) ? 1 : 0;
     }
     return count;
@@ -261,7 +261,7 @@ uint64_t waits_count_timed(const struct waits *w)
 void waiters_tick(struct waits *w, uint64_t now_us)
 {
     struct waiter *waiter = NULL;
-    while ((waiter = wait_map_seek(&w->deadlines, bytes_of_text(""))) != NULL) {
+    while ((waiter = omap_seek_pointer(&w->deadlines, bytes_of_text(""))) != NULL) {
         if (waiter->deadline_us > now_us) {
             waits_wake_at(w, waiter->deadline_us);
             return;

@@ -72,32 +72,6 @@ static inline bool wait_load_fits(struct wait_load load, uint64_t count, uint64_
     return load.count + count <= LIMIT_WAIT_KEYS && load.bytes + bytes <= LIMIT_WAIT_KEYS_BYTES;
 }
 
-/* These let an omap hold pointers. */
-static inline void wait_map_put(struct omap *map, struct bytes key, const void *pointer)
-{
-    omap_put(map, key, blob_copy(bytes_of(&pointer, sizeof pointer)));
-}
-
-static inline void *wait_pointer_of(const struct omap_item *item)
-{
-    void *pointer = NULL;
-    memcpy(&pointer, item->value->data, sizeof pointer);
-    return pointer;
-}
-
-static inline void *wait_map_get(const struct omap *map, struct bytes key)
-{
-    struct omap_item item;
-    return omap_get(map, key, &item) ? wait_pointer_of(&item) : NULL;
-}
-
-/* Returns the pointer under the lowest key that is not below `from`, or NULL. */
-static inline void *wait_map_seek(const struct omap *map, struct bytes from)
-{
-    struct omap_item item;
-    return omap_seek(map, from, &item) ? wait_pointer_of(&item) : NULL;
-}
-
 /* waits.c */
 /* Adds a record to a node's outbox, if there is a link to it. */
 void waits_tell(struct waits *w, uint32_t node, const struct wait_record *record);
