@@ -25,6 +25,15 @@ static inline struct bytes bytes_of_text(const char *text)
     return bytes_of(text, strlen(text));
 }
 
+/* Copies the bytes to memory that has room for them, and returns the copy. */
+static inline struct bytes bytes_copy(void *to, struct bytes from)
+{
+    if (from.size > 0) {
+        memcpy(to, from.data, from.size);
+    }
+    return bytes_of(to, from.size);
+}
+
 bool bytes_equal(struct bytes a, struct bytes b);
 bool bytes_equal_text(struct bytes a, const char *text);
 /* Compares while ignoring ASCII case. text must be lower case. */

@@ -46,7 +46,12 @@ enum level {
     LEVEL_CHANGES = 5,
     /* The metadata group has a map of the nodes, which join and leave. Replicas move with it. */
     LEVEL_MAP = 6,
-    LEVEL_NEWEST = LEVEL_MAP,
+    /*
+     * There are named locks and fences. A group's operation counter is raised to the time, and a
+     * key that a transaction deletes and writes again gets a new created version.
+     */
+    LEVEL_LOCKS = 7,
+    LEVEL_NEWEST = LEVEL_LOCKS,
 };
 
 #endif

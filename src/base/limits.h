@@ -147,6 +147,25 @@
 /* These limit the keys that a node's clients wait for. Each counts two bytes more than it has. */
 #define LIMIT_WAIT_KEYS 131072u
 #define LIMIT_WAIT_KEYS_BYTES (16u * MIB)
+/* These limit the arguments of named locks. The name of a session counts as an owner. */
+#define LIMIT_LOCK_NAME_BYTES (4u * KIB)
+#define LIMIT_LOCK_OWNER_BYTES (1u * KIB)
+#define LIMIT_LOCK_DATA_BYTES (64u * KIB)
+#define LIMIT_LOCKS_AT_ONCE 256u
+/* Limits a TTL, a DELAY and a WAIT, to a week. */
+#define LIMIT_LEASE_MS (7u * 24u * 60u * 60u * 1000u)
+/*
+ * These limit the holders and waiters of one lock, and the locks of one session in one group,
+ * because a single command may grant or end them all.
+ */
+#define LIMIT_LOCK_CLAIMS 16384u
+#define LIMIT_SESSION_CLAIMS 16384u
+/*
+ * These limit a group's holders, waiters and sessions, and the size of their names, owners and
+ * data. Every replica keeps them in memory.
+ */
+#define LIMIT_GROUP_LEASES 262144u
+#define LIMIT_GROUP_LOCK_BYTES (32u * MIB)
 /*
  * Limits the changes of keys that wait in one place for listeners: in a transaction, in a group's
  * turn or on a node. Each counts with its key and 22 bytes. More make a gap.

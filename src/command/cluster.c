@@ -8,6 +8,7 @@
 #include "base/level.h"
 #include "command/command.h"
 #include "command/help.h"
+#include "command/locks.h"
 #include "command/string_get.h"
 #include "placement/map.h"
 #include "protocol/resp_writer.h"
@@ -75,6 +76,21 @@ static const struct command dougong_subcommands[] = {
                 2,
                 "O(N) where N is the number of groups",
                 "Returns the table of nodes and replicas as text"),
+    {
+        .name = "locks",
+        .container = "dougong",
+        .handler = locks_summary_run,
+        .level = LEVEL_LOCKS,
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_READ | COMMAND_NO_MULTI | COMMAND_NO_SCRIPT,
+        .policy = COMMAND_LOCKER,
+        .group = "cluster",
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the number of locks",
+        .summary = "Lists the named locks that are in use, each with its oldest holder",
+        .acl = "@read @slow @dangerous",
+    },
     DOUGONG_ORDER("drain", "Moves a node's replicas and leaderships to other nodes"),
     DOUGONG_ORDER("remove", "Drains a node, and then takes it out of the cluster for good"),
     DOUGONG_ROW("help", help_run, 2, "O(1)", "Show helpful text about the subcommands"),
@@ -201,6 +217,8 @@ static enum command_result help_run(struct command_call *call)
         "    Return the transactions over groups that are open, as far as this node knows.",
         "MOVES",
         "    Return the replicas that are being copied, changed or dropped.",
+        "LOCKS",
+        "    Return the named locks that are in use, each with its oldest holder.",
         "MAP",
         "    Return the table of nodes and replicas as text.",
         "DRAIN <node> [FORCE|UNDO]",

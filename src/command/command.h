@@ -210,6 +210,13 @@ enum command_id {
     COMMAND_ID_BZPOPMAX = 187,
     COMMAND_ID_BZMPOP = 188,
     COMMAND_ID_MAPSWAP = 189, /* internal: stores the next map in the metadata group */
+    /* These three internal commands carry the requests of lock/request.h. */
+    COMMAND_ID_LOCKTAKE = 190,
+    COMMAND_ID_LOCKFREE = 191,
+    COMMAND_ID_LOCKREAD = 192,
+    COMMAND_ID_FENCE = 193,
+    COMMAND_ID_FENCEMIN = 194,
+    COMMAND_ID_OBJECT_VERSION = 195,
     COMMAND_ID_COUNT
 };
 
@@ -244,6 +251,8 @@ enum command_flags {
     COMMAND_PUSHES = 1u << 23, /* changes subscriptions, and answers with a push for each */
     COMMAND_PUBLISHES = 1u << 24,
     COMMAND_LINKED = 1u << 25, /* waits until the gateway is linked to a majority of the nodes */
+    /* The command runs only in a transaction or a script, all of which its error undoes. */
+    COMMAND_GUARDS = 1u << 26,
 };
 
 /*
@@ -257,6 +266,7 @@ enum command_policy {
     COMMAND_ALL_GROUPS,     /* without keys, on every group at once */
     COMMAND_BY_CURSOR,      /* on the group of the slot in the cursor args[1] (SCAN) */
     COMMAND_CLUSTER_SCAN,   /* on the gateway, which SCANs one group after another */
+    COMMAND_LOCKER,         /* on the gateway's locker, after the handler has parsed it (locks.h) */
 };
 
 enum command_merge {
@@ -300,6 +310,8 @@ struct command_keys {
     const struct command_option_key *options;
     /* Returns true if the command reads keys that its arguments do not name. This may be NULL. */
     bool (*finds_more)(const struct bytes *args, size_t arg_count);
+    /* If not 0, the keys are in this database of the group's own, not in the selected one. */
+    uint8_t database;
 };
 
 enum command_result {
@@ -321,6 +333,7 @@ enum command_cluster {
 struct command_clients; /* command/clients.h: the connections of this node */
 struct command_admin;   /* command/admin.h: the node, its settings */
 struct script_runner;   /* command/script.h */
+struct lock_order;      /* command/locks.h */
 
 /* Gives handlers of LOCAL commands access to the server and the node. */
 struct command_server {
@@ -405,6 +418,8 @@ struct command_call {
     /* These fields are set for LOCAL commands. */
     struct client *client;
     const struct command_server *server;
+
+    struct lock_order *order; /* receives the result of a LOCKER command's handler */
 };
 
 typedef enum command_result (*command_fn)(struct command_call *call);
@@ -479,6 +494,8 @@ extern const struct command command_table_geo_search[];
 extern const struct command command_table_eval[];
 extern const struct command command_table_script_admin[];
 extern const struct command command_table_pubsub[];
+extern const struct command command_table_locks[];
+extern const struct command command_table_fence[];
 extern const struct command command_table_keys[];
 extern const struct command command_table_expire[];
 extern const struct command command_table_object[];
@@ -572,6 +589,11 @@ size_t command_key_at(const struct command *command,
                       const struct bytes *args,
                       size_t arg_count,
                       size_t i);
+/* Returns the database in which the command looks for its keys first. */
+static inline uint8_t command_database(const struct command *command, uint8_t selected)
+{
+    return command->keys.database != 0 ? command->keys.database : selected;
+}
 /* The callback returns false to stop the iteration. */
 typedef bool (*command_key_fn)(void *ctx, uint8_t database, struct bytes key, bool is_written);
 /*

@@ -96,6 +96,7 @@ struct evaluation {
     struct buf messages; /* what it has published, as records */
     uint32_t message_count;
     size_t message_bytes;
+    struct buf fenced; /* the error of the guard that has stopped it */
 };
 
 /* ---- the commands of a script ---------------------------------------------------------------- */
@@ -198,6 +199,19 @@ static bool publish(struct evaluation *e, struct command_call *call)
     return e->script.host.spend(&e->script.host, *steps - steps_before + size / 4);
 }
 
+/* A guard's error stops the script, because pcall could otherwise catch it and write on. */
+static bool run_on_keys(struct evaluation *e, struct command_call *call)
+{
+    size_t before = call->reply->size;
+    view_select(call->view, call->database);
+    enum command_result result = call->runner->run(call->runner, call);
+    if (result == COMMAND_ERROR && (call->command->flags & COMMAND_GUARDS) != 0) {
+        buf_append(&e->fenced, call->reply->data + before, call->reply->size - before);
+        return false;
+    }
+    return result != COMMAND_NOT_CACHED;
+}
+
 static bool on_call(struct sandbox_host *host,
                     const struct bytes *args,
                     size_t arg_count,
@@ -234,8 +248,7 @@ static bool on_call(struct sandbox_host *host,
         run_local(e, &call);
         return true;
     }
-    view_select(call.view, call.database);
-    return call.runner->run(call.runner, &call) != COMMAND_NOT_CACHED;
+    return run_on_keys(e, &call);
 }
 
 /* ---- the script ------------------------------------------------------------------------------ */
@@ -256,6 +269,7 @@ static enum command_result run(struct command_call *call,
     enum sandbox_result result = SANDBOX_STOPPED;
     size_t reply_at = call->reply->size;
     buf_init(&e.messages, SIZE_MAX / 2);
+    buf_init(&e.fenced, SIZE_MAX / 2);
     if (script_begin(&e.script, runner->scripts, call->view)) {
         bool is_first = runner->started_us == 0;
         runner->started_us = is_first ? e.script.started_us : runner->started_us;
@@ -269,6 +283,11 @@ static enum command_result run(struct command_call *call,
         }
     }
     runner->end = script_end(&e.script, result, call->reply);
+    if (runner->end == SCRIPT_STOPPED && e.fenced.size > 0) {
+        runner->end = SCRIPT_FENCED;
+        buf_append_bytes(call->reply, buf_bytes(&e.fenced));
+    }
+    buf_deinit(&e.fenced);
     bool stands = runner->end == SCRIPT_RETURNED && (result == SANDBOX_DONE || !runner->is_strict);
     if (stands && e.message_count > 0) {
         command_wrap_reply(call->reply, reply_at, buf_bytes(&e.messages));

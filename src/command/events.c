@@ -162,7 +162,9 @@ static enum event pop_of_move(const struct command_call *call)
 static void add(struct event_namer *n, enum event event, uint8_t database, struct bytes key)
 {
     uint64_t origin = event == EVENT_EXPIRED ? 0 : n->origin;
-    changes_add(n->out, &(struct key_change){event, database, n->index, origin, key});
+    if (database < LIMIT_DATABASES) {
+        changes_add(n->out, &(struct key_change){event, database, n->index, origin, key});
+    }
 }
 
 static void name_put(struct event_namer *n, const struct touch *t, enum way way)

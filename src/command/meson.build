@@ -26,6 +26,7 @@ command_lib = static_library(
         'events.c',
         'expire.c',
         'expiry.c',
+        'fence.c',
         'geo.c',
         'geo_area.c',
         'geo_query.c',
@@ -43,6 +44,7 @@ command_lib = static_library(
         'lcs.c',
         'list.c',
         'list_ends.c',
+        'locks.c',
         'memory_usage.c',
         'number.c',
         'object.c',
@@ -77,10 +79,10 @@ command_lib = static_library(
         'zset_range.c',
     ),
     include_directories: root_inc,
-    dependencies: [keyspace_dep, notify_dep, placement_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, lock_dep, notify_dep, placement_dep, sandbox_dep, lzf_dep, m_dep],
 )
 command_dep = declare_dependency(
     link_with: command_lib,
     include_directories: root_inc,
-    dependencies: [keyspace_dep, notify_dep, placement_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: [keyspace_dep, lock_dep, notify_dep, placement_dep, sandbox_dep, lzf_dep, m_dep],
 )

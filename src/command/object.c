@@ -1,14 +1,18 @@
 /* The OBJECT command, which imitates what Redis reports about how it stores a value. */
 #include "base/assert.h"
+#include "base/level.h"
 #include "command/command.h"
 #include "command/help.h"
 #include "keyspace/hash.h"
+#include "keyspace/write_set.h"
+#include "lock/notice.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result encoding_run(struct command_call *call);
 static enum command_result freq_run(struct command_call *call);
 static enum command_result idletime_run(struct command_call *call);
 static enum command_result refcount_run(struct command_call *call);
+static enum command_result version_run(struct command_call *call);
 static enum command_result help_run(struct command_call *call);
 
 #define OBJECT_ROW(name_, run, id_, since_, summary_)                                              \
@@ -41,6 +45,25 @@ static const struct command object_subcommands[] = {
                COMMAND_ID_OBJECT_REFCOUNT,
                "2.2.3",
                "Get the number of references to the value of the key"),
+    {
+        .name = "version",
+        .container = "object",
+        .handler = version_run,
+        .id = COMMAND_ID_OBJECT_VERSION,
+        .semantics = 1,
+        .level = LEVEL_LOCKS,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_READ,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 2, .last = 2, .step = 1, .access = "RO"},
+        .group = "generic",
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary = "Get a fencing token that rises each time the key is created",
+        .acl = "@keyspace @read @slow",
+        .tips = "nondeterministic_output",
+    },
     {
         .name = "help",
         .container = "object",
@@ -186,6 +209,22 @@ static enum command_result idletime_run(struct command_call *call)
     return command_fail(call, "ERR access times are not tracked here");
 }
 
+static enum command_result version_run(struct command_call *call)
+{
+    struct object object;
+    enum command_result result;
+    if (!look(call, &object, &result)) {
+        return result;
+    }
+    if (object.created_version == WRITE_SET_UNASSIGNED) {
+        return command_fail(call,
+                            "ERR the key gets its version only when this transaction commits; ask "
+                            "afterwards, in one transaction with GET");
+    }
+    lock_write_token(call->reply, object.created_version);
+    return COMMAND_DONE;
+}
+
 static enum command_result help_run(struct command_call *call)
 {
     static const char *const lines[] = {
@@ -201,6 +240,8 @@ static enum command_result help_run(struct command_call *call)
         "REFCOUNT <key>",
         "    Return the number of references of the value associated with the specified",
         "    <key>.",
+        "VERSION <key>",
+        "    Return a number that rises each time the <key> is created, as a fencing token.",
         NULL,
     };
     return command_help(call, lines);

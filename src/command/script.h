@@ -47,8 +47,9 @@ bool scripts_kill(struct scripts *s, bool are_functions);
 enum script_end {
     SCRIPT_RETURNED, /* It has replied, perhaps with an error, and its writes stand. */
     SCRIPT_STOPPED,  /* The view or the runner could not go on. There is no reply. */
-    /* After these two, the reply is an error, and the whole transaction must have no effect. */
+    /* After these, the reply is an error, and the whole transaction must have no effect. */
     SCRIPT_OVER_LIMIT,
+    SCRIPT_FENCED, /* A command with COMMAND_GUARDS has failed, in a script or beside one. */
     SCRIPT_KILLED, /* by KILL or for its time */
 };
 
@@ -96,6 +97,16 @@ struct script_runner {
     uint64_t started_us; /* of the first script, because all share one time limit */
     bool has_told_time;
 };
+
+/* Call this after each command of a transaction that has a runner. */
+static inline void script_runner_mind_guard(struct script_runner *r,
+                                            const struct command *command,
+                                            enum command_result result)
+{
+    if (result == COMMAND_ERROR && (command->flags & COMMAND_GUARDS) != 0) {
+        r->end = SCRIPT_FENCED;
+    }
+}
 
 /* ---- the prepared argument ------------------------------------------------------------------- */
 

@@ -55,6 +55,8 @@ static const struct command *const families[] = {
     command_table_eval,
     command_table_script_admin,
     command_table_pubsub,
+    command_table_locks,
+    command_table_fence,
 };
 
 #define FAMILY_COUNT (sizeof families / sizeof families[0])
@@ -470,7 +472,7 @@ bool command_each_key(const struct command *command,
         if (command->database_of != NULL) {
             other = command->database_of(args, arg_count, at, selected);
         }
-        if (!fn(ctx, selected, args[at], is_written) ||
+        if (!fn(ctx, command_database(command, selected), args[at], is_written) ||
             (other != selected && other < LIMIT_DATABASES &&
              !fn(ctx, other, args[at], is_written))) {
             return false;
@@ -538,7 +540,8 @@ bool command_is_of_body(const struct command *c)
 static void check_policy(const struct command *c)
 {
     bool is_keyed = c->policy == COMMAND_ONE_SHARD || c->policy == COMMAND_FAN_OUT_BY_KEY;
-    bool is_shard = c->policy != COMMAND_LOCAL && c->policy != COMMAND_CLUSTER_SCAN;
+    bool is_here = c->policy == COMMAND_LOCAL || c->policy == COMMAND_LOCKER;
+    bool is_shard = !is_here && c->policy != COMMAND_CLUSTER_SCAN;
     bool is_merged = c->policy == COMMAND_FAN_OUT_BY_KEY || c->policy == COMMAND_ALL_GROUPS;
     bool reads = (c->flags & COMMAND_READ) != 0;
     bool writes = (c->flags & COMMAND_WRITE) != 0;
@@ -548,7 +551,7 @@ static void check_policy(const struct command *c)
     /* A LOCAL command may have READ too, because Redis flags LOLWUT as a read. */
     ensure(reads || writes || c->policy == COMMAND_LOCAL);
     ensure(!is_keyed || c->keys.first != 0);
-    ensure(is_keyed || c->keys.first == 0 || c->policy == COMMAND_LOCAL);
+    ensure(is_keyed || c->keys.first == 0 || is_here);
     /* A command that reaches a shard is logged or forwarded, so it needs a number and a version. */
     ensure(is_shard == (c->id != COMMAND_ID_NONE));
     ensure(is_shard == (c->semantics > 0));
@@ -563,6 +566,9 @@ static void check_policy(const struct command *c)
     case COMMAND_ALL_GROUPS:
         ensure(c->merge == COMMAND_MERGE_SUM || c->merge == COMMAND_MERGE_OK ||
                c->merge == COMMAND_MERGE_WALK);
+        break;
+    case COMMAND_LOCKER:
+        ensure((c->flags & COMMAND_NO_MULTI) != 0 && (c->flags & COMMAND_NO_SCRIPT) != 0);
         break;
     case COMMAND_BY_CURSOR:
         ensure(reads && c->arity_min > 1); /* the cursor is args[1] */

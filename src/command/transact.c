@@ -2,7 +2,7 @@
  * Internal commands that the shard runs itself, without a handler. Most are sent by a transaction's
  * coordinator to its groups (docs/transactions.md). Each of those has one argument, encoded by
  * shard/txn_message.h. It contains the keys, so there is no key spec. A leader proposes LEVEL,
- * CHORE, BAND and SCRIPTED by itself.
+ * CHORE, BAND and SCRIPTED by itself. The last three carry the requests of lock/request.h.
  */
 #include "base/level.h"
 #include "command/command.h"
@@ -36,5 +36,16 @@ const struct command command_table_transact[] = {
     TRANSACT_SINCE(LEVEL_PAGES, "band", COMMAND_ID_BAND, COMMAND_WRITE, "Sort keys into bands"),
     TRANSACT_SINCE(LEVEL_SCRIPTS, "scriptrun", COMMAND_ID_SCRIPTRUN, COMMAND_WRITE, "Run scripts"),
     TRANSACT_SINCE(LEVEL_SCRIPTS, "scripted", COMMAND_ID_SCRIPTED, COMMAND_WRITE, "Replay writes"),
+    TRANSACT_SINCE(LEVEL_LOCKS, "locktake", COMMAND_ID_LOCKTAKE, COMMAND_WRITE, "Take named locks"),
+    TRANSACT_SINCE(LEVEL_LOCKS,
+                   "lockfree",
+                   COMMAND_ID_LOCKFREE,
+                   COMMAND_WRITE | COMMAND_FREES,
+                   "Free named locks"),
+    TRANSACT_SINCE(LEVEL_LOCKS,
+                   "lockread",
+                   COMMAND_ID_LOCKREAD,
+                   COMMAND_READ,
+                   "Renew or show them"),
     {.name = NULL},
 };

@@ -53,6 +53,13 @@ static const struct verb verbs[] = {
         .options = options_query_table,
     },
     {
+        .names = {"locks"},
+        .usage = "locks [options]",
+        .about = "lists the named locks that are in use, each with its oldest holder, that\n"
+                 "holder's token and lease, and the number of waiters.\n",
+        .options = options_query_table,
+    },
+    {
         .names = {"hotkeys"},
         .usage = "hotkeys [options]",
         .about = "lists the ten most used keys of the whole cluster, with their reads and writes\n"

@@ -26,6 +26,7 @@ enum message_kind {
     MESSAGE_WAITS = 14,   /* wait: registrations and notices (LEVEL_WAITS) */
     MESSAGE_CHANGES = 15, /* notify: changes of keys for a node without a replica (LEVEL_CHANGES) */
     MESSAGE_MAP = 16,     /* node: the map, its epoch, and requests to join (LEVEL_MAP) */
+    MESSAGE_LOCKS = 17,   /* lock: a notice for a client of the receiver (LEVEL_LOCKS) */
 };
 
 /* A message names its group and both replica ids. Any other replica drops it (MOVE-1). */

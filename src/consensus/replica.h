@@ -234,6 +234,8 @@ void replica_receive_piece(struct replica *r,
 uint64_t replica_propose(struct replica *r, struct bytes entry, struct shared *memory);
 /* Inside apply(), returns the shared memory that holds the entry, or NULL if it is not shared. */
 struct shared *replica_entry_memory(const struct replica *r, uint64_t index);
+/* Inside apply(), returns the term in which the entry was proposed. */
+uint64_t replica_entry_term(const struct replica *r, uint64_t index);
 
 /*
  * Registers a read that has just arrived, or returns false if this replica does not lead. The read

@@ -90,6 +90,11 @@ struct shared *replica_entry_memory(const struct replica *r, uint64_t index)
     return replica_entry(r, index)->memory;
 }
 
+uint64_t replica_entry_term(const struct replica *r, uint64_t index)
+{
+    return replica_entry(r, index)->term;
+}
+
 static void let_go(struct replica *r, uint64_t index)
 {
     struct kept_entry *e = slot(r, index);

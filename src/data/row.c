@@ -18,6 +18,7 @@
 #define CLIENT_SESSION_KEY_BYTES 19u
 #define TXN_KEY_BYTES (ROW_GENERATION_BYTES + 1u + 16u)
 #define DELETIONS_KEY_BYTES (ROW_GENERATION_BYTES + 1u + 4u)
+#define LEASE_KEY_BYTES (ROW_GENERATION_BYTES + 1u + 8u)
 #define PLACE_BYTES 6u /* slot, hash */
 #define EXPIRY_BYTES 8u
 /* Index rows of BAND_NONE have their expiry in place of the band, and no expiry has this bit. */
@@ -324,6 +325,23 @@ enum status row_key_decode_deletions(struct bytes row_key, uint32_t *out_block)
         return STATUS_MALFORMED;
     }
     *out_block = get_u32_be(row_key.data + 7);
+    return STATUS_OK;
+}
+
+void row_key_append_lease(struct buf *out, uint16_t group, uint32_t generation, uint64_t number)
+{
+    static_assert(ROW_KIND_LEASE < ROW_KIND_GROUP, "a head row");
+    append_kind(out, group, generation, ROW_KIND_LEASE);
+    put_u64_be(buf_reserve(out, sizeof number), number);
+    buf_extend(out, sizeof number);
+}
+
+enum status row_key_decode_lease(struct bytes row_key, uint64_t *out_number)
+{
+    if (row_key.size != LEASE_KEY_BYTES || row_key.data[ROW_GENERATION_BYTES] != ROW_KIND_LEASE) {
+        return STATUS_MALFORMED;
+    }
+    *out_number = get_u64_be(row_key.data + ROW_GENERATION_BYTES + 1);
     return STATUS_OK;
 }
 

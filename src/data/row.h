@@ -19,6 +19,7 @@
 
 enum row_kind {
     /* Head rows save the group state that a replica keeps in memory, as of the last write-back. */
+    ROW_KIND_LEASE = 'c',          /* one per holder, waiter and session of named locks */
     ROW_KIND_CLIENT_SESSION = 'd', /* one per gateway and one per executed request */
     ROW_KIND_TXN = 'e',            /* unfinished transactions, and finished watermarks */
     ROW_KIND_DELETIONS = 'f',      /* when keys were deleted, many per row */
@@ -33,6 +34,13 @@ enum row_kind {
 /* Every row key starts with group and generation. The rest is the same on all replicas. */
 #define ROW_GROUP_BYTES 2u
 #define ROW_GENERATION_BYTES 6u
+
+/* Behind the databases that clients can select and flush, a group has two of its own. */
+#define DATABASE_MARKS LIMIT_DATABASES /* the tokens that FENCEMIN has seen, by key */
+/* Here a lock's name has the tokens of its holders. The lock table supplies them; no row does. */
+#define DATABASE_HOLDERS (DATABASE_MARKS + 1u)
+#define DATABASES_STORED DATABASE_HOLDERS
+#define DATABASE_COUNT (DATABASE_HOLDERS + 1u)
 
 /* Identifies the part of the store that holds one database of one group. */
 struct keyspace {
@@ -157,6 +165,10 @@ MUST_CHECK enum status row_key_decode_txn(struct bytes row_key,
 /* These encode and decode keys of DELETIONS rows. */
 void row_key_append_deletions(struct buf *out, uint16_t group, uint32_t generation, uint32_t block);
 MUST_CHECK enum status row_key_decode_deletions(struct bytes row_key, uint32_t *out_block);
+
+/* These encode and decode keys of LEASE rows. */
+void row_key_append_lease(struct buf *out, uint16_t group, uint32_t generation, uint64_t number);
+MUST_CHECK enum status row_key_decode_lease(struct bytes row_key, uint64_t *out_number);
 
 /* These numbers are stored on disk, so only append to them. */
 enum object_type {

@@ -16,7 +16,7 @@ struct fronts *bands_fronts(struct view_local *v, uint8_t database)
 
 void bands_forget_fronts(struct view_local *v)
 {
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+    for (unsigned i = 0; i < DATABASE_COUNT; i++) {
         mem_free(v->fronts[i]);
         v->fronts[i] = NULL;
     }

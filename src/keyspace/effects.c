@@ -27,7 +27,7 @@ static void append_header(struct buf *out,
                           size_t key_bytes,
                           size_t object_bytes)
 {
-    ensure(e->database < LIMIT_DATABASES && key_bytes <= LIMIT_KEY_BYTES);
+    ensure(e->database < DATABASES_STORED && key_bytes <= LIMIT_KEY_BYTES);
     ensure(object_bytes <= UINT32_MAX);
     uint8_t *p = buf_reserve(out, EFFECT_BYTES + key_bytes + object_bytes);
     memset(p, 0, EFFECT_BYTES);
@@ -100,7 +100,8 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
     uint64_t key_bytes = get_u32_le(p + EFFECT_AT_KEY_BYTES);
     uint64_t object_bytes = get_u32_le(p + EFFECT_AT_OBJECT_BYTES);
     uint64_t rest = effects->size - EFFECT_BYTES;
-    bool is_good = e.database < LIMIT_DATABASES && is_consistent(e.kind, key_bytes, object_bytes) &&
+    bool is_good = e.database < DATABASES_STORED &&
+                   is_consistent(e.kind, key_bytes, object_bytes) &&
                    key_bytes + object_bytes <= rest;
     if (!is_good) {
         return STATUS_MALFORMED;

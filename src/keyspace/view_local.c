@@ -73,12 +73,24 @@ static void keep_row(struct view_local *v, struct blob *row)
     }
 }
 
+/* Works like local_row for the object whose row key is in v->row_key. */
+static enum status object_row_of(struct view_local *v, struct bytes key, struct blob **out_row)
+{
+    struct omap_item item;
+    if (v->space.database != DATABASE_HOLDERS) {
+        return local_row(v, buf_bytes(&v->row_key), out_row);
+    }
+    bool is_kept = v->is_keeping && omap_get(&v->kept, buf_bytes(&v->row_key), &item);
+    *out_row = is_kept ? item.value : v->holders(v->owner, key);
+    return *out_row != NULL ? STATUS_OK : STATUS_NOT_FOUND;
+}
+
 /* The row key is left in v->row_key. */
 enum status local_find(struct view_local *v, struct bytes key, struct object *out_object)
 {
     struct bytes row_key = row_key_of(v, key);
     if (!v->is_known || !bytes_equal(row_key, buf_bytes(&v->known_key))) {
-        v->known_status = local_row(v, row_key, &v->known_row);
+        v->known_status = object_row_of(v, key, &v->known_row);
         v->is_known = true;
         buf_clear(&v->known_key, SIZE_MAX);
         buf_append_bytes(&v->known_key, row_key);
@@ -393,7 +405,7 @@ static enum status local_range(struct view *view,
 static void local_select(struct view *view, uint8_t database)
 {
     struct view_local *v = local_of(view);
-    ensure(database < LIMIT_DATABASES);
+    ensure(database < DATABASE_COUNT);
     v->space.database = database;
     v->space.epoch = v->databases[database].epoch;
 }

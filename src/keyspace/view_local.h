@@ -32,6 +32,8 @@ struct view_local {
      * effects are applied.
      */
     bool (*has_lock)(const void *owner, uint8_t database, struct bytes key);
+    /* Lends the row of a key in DATABASE_HOLDERS, or returns NULL. */
+    struct blob *(*holders)(void *owner, struct bytes name);
     void *owner;
     bool is_locked;
 
@@ -44,7 +46,7 @@ struct view_local {
     uint64_t page_bytes_put;
     struct omap spared; /* ids of the extents that the command has passed to view_spare */
     struct stats *stats;
-    struct fronts *fronts[LIMIT_DATABASES]; /* NULL until bands_fronts is called */
+    struct fronts *fronts[DATABASE_COUNT]; /* NULL until bands_fronts is called */
     /* If not NULL, this memory holds the entry being applied, and new rows may share it. */
     struct shared *memory;
     /*
@@ -118,7 +120,7 @@ struct view_local {
     struct buf index_key; /* scratch */
 };
 
-/* Borrows `databases`, an array of LIMIT_DATABASES. The caller sets the slot range in v->base. */
+/* Borrows `databases`, an array of DATABASE_COUNT. The caller sets the slot range in v->base. */
 void view_local_init(struct view_local *v, struct store *store, struct database *databases);
 /* Call this before the commands of each entry, and whenever they go on in a later turn. */
 void view_local_begin_entry(struct view_local *v);

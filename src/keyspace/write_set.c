@@ -113,8 +113,12 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     }
     count_change(v, status == STATUS_OK ? &before : NULL, object);
     struct object row = *object;
-    row.version = EFFECT_VERSION;
-    row.created_version = EFFECT_VERSION;
+    row.version = WRITE_SET_UNASSIGNED;
+    row.created_version = status == STATUS_OK ? before.created_version : WRITE_SET_UNASSIGNED;
+    struct omap_item deleted;
+    if (status != STATUS_OK && v->says_created && omap_get(&v->rows, row_key(v, key), &deleted)) {
+        omap_put(&v->recreated, row_key(v, key), NULL);
+    }
     struct blob *blob = blob_create(object_size(&row));
     /* Encode before replacing the old row, because the value may borrow from it. */
     object_encode(&row, blob->data);
@@ -137,7 +141,7 @@ static enum status write_set_delete(struct view *view, struct bytes key)
 static void write_set_select(struct view *view, uint8_t database)
 {
     struct write_set *v = write_set_of(view);
-    ensure(database < LIMIT_DATABASES);
+    ensure(database < DATABASE_COUNT);
     v->database = database;
     view_select(v->below, database);
 }
@@ -331,6 +335,7 @@ void write_set_init(struct write_set *v, struct view *below)
     };
     omap_init(&v->rows);
     omap_init(&v->pages);
+    omap_init(&v->recreated);
     buf_init(&v->row_key, 1 + LIMIT_KEY_BYTES);
 }
 
@@ -338,6 +343,7 @@ void write_set_clear(struct write_set *v)
 {
     omap_deinit(&v->rows);
     omap_deinit(&v->pages);
+    omap_deinit(&v->recreated);
     v->flushed = 0;
     v->written_bytes = 0;
     memset(v->added, 0, sizeof v->added);
@@ -353,6 +359,7 @@ void write_set_deinit(struct write_set *v)
 {
     omap_deinit(&v->rows);
     omap_deinit(&v->pages);
+    omap_deinit(&v->recreated);
     buf_deinit(&v->row_key);
 }
 
@@ -372,7 +379,7 @@ static void visit_keys(const struct write_set *v, struct visit *to)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
-    for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
+    for (uint8_t database = 0; database < DATABASE_COUNT; database++) {
         if ((v->flushed & 1u << database) != 0) {
             visit(to, &(struct effect){.kind = EFFECT_FLUSH, .database = database});
         }
@@ -383,6 +390,10 @@ static void visit_keys(const struct write_set *v, struct visit *to)
             .database = item.key.data[0],
             .key = bytes_of(item.key.data + 1, item.key.size - 1),
         };
+        struct omap_item again;
+        if (item.value != NULL && omap_get(&v->recreated, item.key, &again)) {
+            visit(to, &(struct effect){EFFECT_DELETE, e.database, .key = e.key});
+        }
         if (item.value != NULL) {
             e.object = decode(item.value);
         }

@@ -10,6 +10,9 @@
 #include "keyspace/effects.h"
 #include "store/omap.h"
 
+/* This stands for a version, or a created version, that only the commit will assign. */
+#define WRITE_SET_UNASSIGNED UINT64_MAX
+
 struct write_set {
     struct view base;
     /*
@@ -22,19 +25,25 @@ struct write_set {
      * did not exist (TXN-22).
      */
     bool says_due;
+    /*
+     * If the owner sets this, a key that is deleted and put again yields both effects, so that it
+     * gets a new created version (LOCK-17).
+     */
+    bool says_created;
     uint64_t written_bytes; /* what counts towards LIMIT_TRANSACTION_ROWS_BYTES */
     uint64_t changes;       /* how often a key was put or deleted */
     /* private */
     struct view *below;
-    uint8_t database;  /* the selected database */
-    struct omap rows;  /* (database, key) → object, or NULL if deleted */
-    struct omap pages; /* (database, name) → page */
+    uint8_t database;      /* the selected database */
+    struct omap rows;      /* (database, key) → object, or NULL if deleted */
+    struct omap pages;     /* (database, name) → page */
+    struct omap recreated; /* (database, key) of those that were deleted and put again */
     struct buf row_key;
     uint32_t flushed; /* one bit per flushed database, whose keys in `below` are hidden */
     struct {
         int64_t keys; /* relative to the count in `below`, or to 0 after a flush */
         int64_t expiring;
-    } added[LIMIT_DATABASES];
+    } added[DATABASE_COUNT];
 };
 
 /*

@@ -34,6 +34,7 @@ static const struct query queries[] = {
     {.verb = "groups", .subcommand = "GROUPS"},
     {.verb = "transactions", .subcommand = "TRANSACTIONS"},
     {.verb = "moves", .subcommand = "MOVES"},
+    {.verb = "locks", .subcommand = "LOCKS"},
     {.verb = "hotkeys", .command = "HOTKEYS"},
     {.verb = "locate", .subcommand = "LOCATE", .needs_key = true},
 };

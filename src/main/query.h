@@ -1,6 +1,6 @@
 /*
- * `dougong status`, `nodes`, `groups`, `transactions`, `moves`, `hotkeys` and `locate KEY` print
- * one node's knowledge of its cluster.
+ * `dougong status`, `nodes`, `groups`, `transactions`, `moves`, `locks`, `hotkeys` and `locate KEY`
+ * print one node's knowledge of its cluster.
  */
 #ifndef MAIN_QUERY_H
 #define MAIN_QUERY_H

@@ -23,6 +23,7 @@ node_lib = static_library(
         'node_lead.c',
         'node_level.c',
         'node_load.c',
+        'node_locks.c',
         'node_map.c',
         'node_members.c',
         'node_message.c',

@@ -56,6 +56,7 @@ static void close_all(struct node *node)
     txn_stop(node->txn);
     catalog_stop(node->catalog);
     pubsub_stop(node->pubsub);
+    locker_stop(node->locker);
     waits_stop(node->waits);
     notify_stop(node->notify);
     router_stop(node->router);
@@ -107,7 +108,8 @@ static void go_on_stopping(struct node *node)
 
 static uint64_t memory_below_router(const struct node *node)
 {
-    uint64_t held = log_pending_bytes(&node->log) + peers_message_memory(node->peers);
+    uint64_t held = log_pending_bytes(&node->log) + peers_message_memory(node->peers) +
+                    locker_memory(node->locker);
     for (uint32_t g = 0; g < node_groups(node); g++) {
         if (node->groups[g].shard != NULL) {
             held += shard_memory(node->groups[g].shard);
@@ -442,6 +444,7 @@ static enum status start_server(struct node *node, struct error *error)
         .txn = node->txn,
         .catalog = node->catalog,
         .waits = node->waits,
+        .locker = node->locker,
     };
     struct command_server facts = {
         .info = write_info,
@@ -491,6 +494,7 @@ static enum status open_all(struct node *node, struct error *error)
     create_catalog(node);
     node_pubsub_create(node);
     node_waits_create(node);
+    node_locks_create(node);
     node_notify_create(node);
     s = start_server(node, error);
     return s == STATUS_OK && node->state != NODE_STATE_JOINING ? start_peers(node, error) : s;
@@ -578,6 +582,7 @@ void node_destroy(struct node *node)
     node_destroy_groups(node);
     router_destroy(node->router);
     txn_destroy(node->txn);
+    locker_destroy(node->locker);
     if (node->server.env != NULL) {
         server_deinit(&node->server);
     }

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "data/slot.h"
@@ -74,7 +75,11 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .leader_changed = on_leader_changed,
         .space = node_group_space,
         .key_filled = node_key_filled,
+        .lock_notice = node_lock_notice,
+        .leases_passed = node_leases_passed,
+        .expects_level = node_expects_locks,
         .owner = node,
+        .hash_seed = get_u64_le(node->identity.node),
         .snapshots = node->snapshots,
         .scripts = &node->scripts,
         .level_newest = node_level_newest(node),

@@ -282,6 +282,7 @@ struct node {
     struct pubsub *pubsub;
     struct waits *waits;
     struct buf filled_name; /* scratch */
+    struct locker *locker;
     struct notify *notify;
     struct server server;
     struct announcement announcement;
@@ -480,6 +481,8 @@ void node_all_facts(const struct node *node, struct node_fact out_facts[LIMIT_NO
  * Call it when a status or the map changes.
  */
 void node_level_update(struct node *node);
+/* Returns the highest level that this node and those connected to it understand. */
+uint32_t node_level_possible(const struct node *node);
 /* Returns true if all nodes understand a higher level than the cluster has, so it will rise. */
 bool node_level_rises(const struct node *node);
 /* Returns false, with a reason, if the peer's build does not understand the cluster's level. */
@@ -516,6 +519,14 @@ void node_announce(struct node *node);
 void node_announce_deinit(struct node *node);
 /* Appends a node's client address, or nothing if it is unknown. */
 void node_client_address(struct node *node, uint32_t number, struct buf *out);
+
+/* node_locks.c */
+void node_locks_create(struct node *node);
+MUST_CHECK enum status node_locks_receive(struct node *node, struct bytes message);
+/* These implement the shard's callbacks lock_notice, leases_passed and expects_level. */
+void node_lock_notice(void *owner, uint32_t group, const struct lock_notice *notice);
+void node_leases_passed(void *owner, uint32_t group, uint64_t term, struct bytes stubs);
+bool node_expects_locks(void *owner);
 
 /* node_waits.c */
 void node_waits_create(struct node *node);

@@ -149,7 +149,7 @@ bool node_level_rises(const struct node *node)
 /* ---- raising the level ----------------------------------------------------------------------- */
 
 /* Only connected nodes count, because one that is away may return with a newer build. */
-static uint32_t level_possible(const struct node *node)
+uint32_t node_level_possible(const struct node *node)
 {
     uint32_t lowest = node_level_newest(node);
     for (uint32_t n = 1; n <= node->map->node_count; n++) {
@@ -176,7 +176,7 @@ void node_level_update(struct node *node)
         node->level = confirmed;
         node_status_broadcast(node);
     }
-    server_set_level(&node->server, node->level, level_possible(node));
+    server_set_level(&node->server, node->level, node_level_possible(node));
     raise_groups(node);
     update_identity(node, levels_understood(facts, node->map->node_count));
 }

@@ -95,6 +95,8 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return notify_received(node->notify, from, message);
     case MESSAGE_MAP:
         return node_map_receive(node, from, message);
+    case MESSAGE_LOCKS:
+        return node_locks_receive(node, message);
     case MESSAGE_BOOTSTRAP:
     case MESSAGE_PUBSUB:
     case MESSAGE_WAITS:

@@ -7,6 +7,11 @@ static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name
 {
     struct node *node = owner;
     struct awaited_key awaited;
+    uint64_t claim = 0;
+    if (locker_wait_name_read(name, &claim)) {
+        return (struct wait_stock){.count =
+                                       shard_has_waited(node->groups[group].shard, claim) ? 1 : 0};
+    }
     if (!awaited_key_read(name, &awaited)) {
         return (struct wait_stock){.is_wrong = true};
     }

@@ -438,9 +438,10 @@ void router_submit(struct router *r, struct router_request *request)
         enqueue(r, request);
         return;
     case COMMAND_LOCAL:
+    case COMMAND_LOCKER:
         break;
     }
-    unreachable("LOCAL commands are never submitted");
+    unreachable("LOCAL and LOCKER commands are never submitted");
 }
 
 /* ---- done() ---------------------------------------------------------------------------------- */

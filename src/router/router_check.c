@@ -233,6 +233,22 @@ static bool is_order_good(const struct router *r,
     }
 }
 
+static bool is_lock_request_good(const struct router *r, uint32_t group, struct bytes argument)
+{
+    struct lock_request request;
+    if (lock_request_read(argument, &request) != STATUS_OK ||
+        lock_verb_is_of_leader(request.verb)) {
+        return false;
+    }
+    for (struct bytes name;
+         lock_verb_has_names(request.verb) && lock_name_take(&request.items, &name);) {
+        if (!is_key_good(r, group, name)) {
+            return false;
+        }
+    }
+    return request.verb != LOCK_OPEN || is_key_good(r, group, request.owner);
+}
+
 /* Checks that a coordinator on the peer could have sent this argument of an internal command. */
 static bool is_transact_good(struct router *r,
                              const struct router_peer *peer,
@@ -259,6 +275,10 @@ static bool is_transact_good(struct router *r,
     case COMMAND_ID_TXNCLOSE:
     case COMMAND_ID_TXNEND:
         return is_order_good(r, peer, command->id, argument);
+    case COMMAND_ID_LOCKTAKE:
+    case COMMAND_ID_LOCKFREE:
+    case COMMAND_ID_LOCKREAD:
+        return is_lock_request_good(r, group, argument);
     default:
         return false; /* EXPIREDUE is for leaders, not for gateways */
     }

@@ -11,6 +11,7 @@ server_lib = static_library(
         'session_block.c',
         'session_input.c',
         'session_level.c',
+        'session_lock.c',
         'session_monitor.c',
         'session_multi.c',
         'session_prepare.c',
@@ -21,10 +22,10 @@ server_lib = static_library(
         'watch_list.c',
     ),
     include_directories: root_inc,
-    dependencies: [txn_dep, catalog_dep, wait_dep],
+    dependencies: [txn_dep, catalog_dep, locker_dep, wait_dep],
 )
 server_dep = declare_dependency(
     link_with: server_lib,
     include_directories: root_inc,
-    dependencies: [txn_dep, catalog_dep, wait_dep],
+    dependencies: [txn_dep, catalog_dep, locker_dep, wait_dep],
 )

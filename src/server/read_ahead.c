@@ -30,7 +30,7 @@ bool session_may_read_ahead(const struct session *session)
     bool is_welcome = (is_little || session_is_waiting(session)) &&
                       server_memory(s) <= s->options.buffer_memory / 2;
     /* A blocked client is read like an idle one, or its end would go unnoticed (WAIT-6). */
-    bool is_only_blocked = session->block != NULL && session->input.size == 0;
+    bool is_only_blocked = session_is_blocked(session) && session->input.size == 0;
     return !s->is_over_budget && (session->is_stuck || is_welcome || is_only_blocked);
 }
 
@@ -59,7 +59,7 @@ static void stuck_due(struct env_timer *timer)
             if (session->is_stuck) {
                 server_mind_stuck(s); /* keep checking while the client is stuck */
             }
-        } else if (session->block != NULL && session->is_paused) {
+        } else if (session_is_blocked(session) && session->is_paused) {
             session_pause_or_resume(session); /* No event says that memory is plentiful again. */
         }
     }

@@ -104,6 +104,7 @@ void server_init(struct server *s,
     }
     list_init(&s->sessions);
     list_init(&s->dirty);
+    omap_init(&s->claimants);
     list_init(&s->free_requests);
     hot_keys_init(&s->hot_keys, 0, env_now_us(env) / 1000);
     server_monitors_init(s);
@@ -184,6 +185,7 @@ void server_deinit(struct server *s)
     while (!list_is_empty(&s->sessions)) {
         session_destroy(session_of(s->sessions.next));
     }
+    omap_deinit(&s->claimants);
     struct list *link = NULL;
     while ((link = list_take_first(&s->free_requests)) != NULL) {
         session_request_destroy(session_request_of(link));

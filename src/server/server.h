@@ -19,6 +19,8 @@
 #include "command/latency.h"
 #include "command/slowlog.h"
 #include "env/env.h"
+#include "lock/notice.h"
+#include "locker/locker.h"
 #include "router/router.h"
 #include "txn/txn.h"
 #include "wait/waits.h"
@@ -32,6 +34,7 @@ struct server_options {
     struct txn_manager *txn;        /* borrowed */
     struct catalog *catalog;        /* borrowed; needed from LEVEL_SCRIPTS on */
     struct waits *waits;            /* borrowed; needed from LEVEL_WAITS on */
+    struct locker *locker;          /* borrowed; needed from LEVEL_LOCKS on */
 };
 
 struct server_listener {
@@ -55,6 +58,7 @@ struct server {
     struct list sessions;      /* struct session */
     struct list dirty;         /* connections with input or output to handle in this turn */
     struct list monitors;      /* connections in MONITOR mode */
+    struct omap claimants;     /* by id, the RESP3 connections that have asked for a named lock */
     struct buf monitor_line;   /* scratch for the next MONITOR line */
     struct list free_requests; /* struct session_request, for reuse */
     uint64_t free_request_count;
@@ -114,6 +118,8 @@ MUST_CHECK enum status server_start(struct server *s, struct error *error);
 void server_set_level(struct server *s, unsigned level, unsigned level_possible);
 /* Returns the callbacks for the pubsub in the server's facts. */
 const struct pubsub_events *server_pubsub_events(void);
+/* Pushes the notice to its client, if that is still connected. */
+void server_push_notice(struct server *s, const struct lock_notice *notice);
 /* Reports the memory that commands use below the router (groups, log, peers). Call every turn. */
 void server_set_memory_below(struct server *s, uint64_t bytes);
 

@@ -53,7 +53,7 @@ static void kill_client(void *owner, struct client *client)
 static bool unblock_client(void *owner, struct client *client, const char *error)
 {
     struct session *session = container_of(client, struct session, client);
-    bool is_blocked = session->block != NULL;
+    bool is_blocked = session_is_blocked(session);
     (void)owner;
     session_unblock(session, error);
     return is_blocked;

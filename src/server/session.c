@@ -65,6 +65,7 @@ void session_destroy(struct session *session)
     session_multi_deinit(&session->multi);
     session_prepare_deinit(session);
     session_block_deinit(session);
+    session_lock_deinit(session);
     resp_parser_deinit(&session->parser);
     input_clear(&session->input);
     output_clear(&session->output);

@@ -13,6 +13,7 @@
  */
 struct session_request {
     struct router_request route;
+    struct locker_request lock;
     struct list link; /* in session.requests, or server.free_requests */
     struct session *session;
     const struct command *command; /* NULL if the command was refused or only queued */
@@ -64,6 +65,7 @@ struct session {
     struct session_pubsub pubsub;
     struct preparation *preparation; /* NULL until a command has needed one */
     struct session_block *block;     /* NULL unless the connection waits in a blocking pop */
+    struct session_request *locking; /* the command about named locks that later ones wait for */
     struct list requests;            /* struct session_request, in order of arrival */
     uint64_t request_count;
     uint64_t reply_bytes;   /* finished replies that wait for an earlier request */
@@ -88,6 +90,8 @@ struct session {
     bool is_evicted;   /* used too much memory; gets an error and is closed */
     bool is_closing;   /* env_conn_close was called */
     bool awaits_txn;   /* the next command must wait for a running transaction or WATCH */
+    bool awaits_lock;  /* `locking` has a WAIT */
+    bool has_claimed;  /* the connection is in server.claimants */
     bool is_postponed; /* the next command is postponed by CLIENT PAUSE */
 };
 

@@ -245,6 +245,9 @@ static void on_timed_out(struct waiter *waiter)
 void session_unblock(struct session *session, const char *error)
 {
     struct session_block *b = session->block;
+    if (session->awaits_lock) {
+        locker_interrupt(&session->locking->lock, error);
+    }
     if (b == NULL) {
         return;
     }
@@ -257,7 +260,7 @@ void session_unblock(struct session *session, const char *error)
 
 void session_block_mind_end(struct session *session)
 {
-    if (session->block != NULL && session->has_ended && !session->is_gone) {
+    if (session_is_blocked(session) && session->has_ended && !session->is_gone) {
         reached("server: a waiter has left");
         session->is_gone = true;
         session->client.must_close = true;

@@ -130,6 +130,25 @@ static bool run_local(struct session_request *r,
     return true;
 }
 
+/* Works like run_local. A wait ends with its client, which must not drop the earlier commands. */
+static bool run_locker(struct session_request *r, const struct bytes *args, size_t arg_count)
+{
+    struct session *session = r->session;
+    struct lock_order order;
+    bool is_good = session_lock_read(r, args, arg_count, &order);
+    if (is_good && order.wait_ms > 0 && session_pubsub_awaits_place(session)) {
+        session_request_release(r);
+        return false;
+    }
+    mind_client(r, session->client.is_monitor);
+    if (is_good) {
+        session_lock(r, &order);
+    } else {
+        session_finish(r, session->taken_us);
+    }
+    return true;
+}
+
 /* A large command takes its input buffer along, unless monitors still need its arguments. */
 static bool may_give(const struct session *session)
 {
@@ -271,7 +290,11 @@ static bool start(struct session_request *r,
     if (tracker_has(session->client.tracker, TRACKING_ON)) {
         session_tracking_read(r, &(struct txn_command){command, args, arg_count, 0}, 1);
     }
-    if (command->policy != COMMAND_LOCAL) {
+    if (command->policy == COMMAND_LOCKER) {
+        if (!run_locker(r, args, arg_count)) {
+            return false;
+        }
+    } else if (command->policy != COMMAND_LOCAL) {
         submit(r, command, args, arg_count);
     } else if (!run_local(r, command, args, arg_count)) {
         return false;
@@ -359,6 +382,12 @@ static bool run_command(struct session *session, const struct bytes *args, size_
         !server_level_permits(session->server, command, listens, &r->reply)) {
         return reject(r, args, arg_count);
     }
+    if ((command->flags & COMMAND_GUARDS) != 0 && !session->client.is_multi) {
+        resp_write_errorf(&r->reply,
+                          "ERR '%s' guards nothing outside MULTI or a script",
+                          command->name);
+        return reject(r, args, arg_count);
+    }
     session->client.last_command = command;
     if (must_postpone(session, command)) {
         reached("server: command held by a pause");
@@ -388,7 +417,8 @@ static void refuse_input(struct session *session)
 bool session_is_waiting(const struct session *session)
 {
     return session->is_postponed || session->sleeper != NULL || session->block != NULL ||
-           session->level_wait == LEVEL_WAIT_WAITING || session_prepare_waits(session);
+           session->locking != NULL || session->level_wait == LEVEL_WAIT_WAITING ||
+           session_prepare_waits(session);
 }
 
 static bool can_take_more(const struct session *session)
@@ -420,7 +450,7 @@ void session_pause_or_resume(struct session *session)
     bool must_pause = session_has_unrun_input(session) || !can_take_more(session);
     must_pause = must_pause && !session_may_read_ahead(session);
     if ((session->is_sending && (must_pause || session->is_evicted)) ||
-        (must_pause && session->block != NULL)) {
+        (must_pause && session_is_blocked(session))) {
         server_mind_stuck(session->server);
     }
     if (session->conn == NULL || session->is_closing || session->has_ended ||

@@ -30,12 +30,26 @@ bool session_has_unrun_input(const struct session *session);
 bool session_is_waiting(const struct session *session);
 void session_sleep_due(struct env_timer *timer);
 
+/* session_lock.c */
+/* Parses a LOCKER command. Returns false after writing the error. */
+MUST_CHECK bool session_lock_read(struct session_request *r,
+                                  const struct bytes *args,
+                                  size_t arg_count,
+                                  struct lock_order *out_order);
+void session_lock(struct session_request *r, const struct lock_order *order);
+void session_lock_deinit(struct session *session);
+
 /* session_block.c */
+/* Returns whether the connection waits in a blocking pop or for a named lock. */
+static inline bool session_is_blocked(const struct session *session)
+{
+    return session->block != NULL || session->awaits_lock;
+}
 /* Starts a blocking pop, which must follow the connection's earlier commands. */
 void session_block(struct session_request *r, const struct bytes *args, size_t arg_count);
 /*
  * Ends the connection's wait, if it has one, with this static error text or with nil. A pop that is
- * under way is finished first, and its element takes their place.
+ * under way is finished first, and its element takes their place. A named lock is given back.
  */
 void session_unblock(struct session *session, const char *error);
 /* A client that has ended its input may be dead, so nothing is popped for it any more (WAIT-6). */

@@ -248,6 +248,10 @@ static void write_failed(const struct session_exec *e)
     struct resp_value v = {0};
     enum status status = resp_value_read(&rest, &v);
     ensure(status == STATUS_OK && v.type == RESP_TYPE_ERROR);
+    if (resp_value_has_code(&v, "FENCED")) {
+        buf_append_bytes(&e->owner->reply, buf_bytes(&e->replies));
+        return;
+    }
     resp_write_errorf(&e->owner->reply,
                       "EXECABORT Transaction discarded because of: %.*s",
                       (int)v.text.size,

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
+#include "command/locks.h"
 #include "shard/shard_txn.h"
 
 /* Requests beyond these limits are refused, except that a single write may have any size. */
@@ -286,14 +287,15 @@ void lock_queue_settle(struct shard *s, struct proposal *p)
 /* ---- writes ---------------------------------------------------------------------------------- */
 
 /*
- * Only ordinary commands, EXEC, TXNRESERVE and pessimistic PREPAREs wait for locks. Other PREPAREs
- * risk a no vote, and the remaining internal commands need no free keys (TXN-16).
+ * Only ordinary commands, requests for named locks, EXEC, TXNRESERVE and pessimistic PREPAREs wait
+ * for locks. Other PREPAREs risk a no vote, and the remaining internal commands need no free keys
+ * (TXN-16).
  */
 static bool may_wait(struct shard *s, const struct command *command)
 {
     struct txn_work work;
     if (command->handler != NULL || command->id == COMMAND_ID_EXEC ||
-        command->id == COMMAND_ID_TXNRESERVE) {
+        command->id == COMMAND_ID_TXNRESERVE || command_is_lock_carrier(command)) {
         return true;
     }
     if (command->id != COMMAND_ID_TXNPREPARE) {

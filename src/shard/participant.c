@@ -35,7 +35,7 @@ struct participant {
     struct omap prepared;    /* row keys of the prepared transactions; no values */
     struct buf *lock_key;    /* scratch */
     uint64_t prepared_bytes; /* total size of the prepared records */
-    uint32_t database_locks[LIMIT_DATABASES];
+    uint32_t database_locks[DATABASE_COUNT];
     uint32_t whole_databases; /* bit mask of the databases locked as a whole */
 };
 

@@ -350,13 +350,23 @@ static void log_command(struct run *r, const struct command_call *call)
     (void)each_key(r, call, note_written);
 }
 
+/* A key that an earlier run of the batch has created has no version yet. */
+static bool is_settled(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct run *r = ctx;
+    const struct key_use *use = find_use(r->batch, database, key);
+    (void)is_written;
+    return use == NULL || use->writer == 0 || use->writer == r->number || stop(r, STOP_BUSY);
+}
+
 /* Runs a command that is no script, and logs it if it has changed something. */
 static enum command_result run_command(struct script_runner *runner, struct command_call *call)
 {
     struct run *r = container_of(runner, struct run, runner);
     struct write_set *w = &r->batch->write_set;
     uint64_t changes = w->changes;
-    if (!(can_log(r, call) || stop(r, STOP_GATEWAY)) || !each_key(r, call, admit_key)) {
+    if (!(can_log(r, call) || stop(r, STOP_GATEWAY)) || !each_key(r, call, admit_key) ||
+        (call->command->id == COMMAND_ID_OBJECT_VERSION && !each_key(r, call, is_settled))) {
         return COMMAND_NOT_CACHED;
     }
     if ((call->command->flags & COMMAND_WRITE) != 0) {
@@ -388,8 +398,11 @@ static enum command_result run_next(struct run *r, struct entry_reader *reader, 
     if (!view_spend(call.view, WORK_PAGE)) {
         return COMMAND_NOT_CACHED;
     }
-    return (command->flags & COMMAND_SCRIPT) != 0 ? command->handler(&call)
-                                                  : run_command(&r->runner, &call);
+    enum command_result result = (command->flags & COMMAND_SCRIPT) != 0
+                                     ? command->handler(&call)
+                                     : run_command(&r->runner, &call);
+    script_runner_mind_guard(&r->runner, command, result);
+    return result;
 }
 
 /* ---- the transaction ------------------------------------------------------------------------- */

@@ -18,7 +18,7 @@ struct script_solo {
 static uint64_t count_flushes(const struct shard *s)
 {
     uint64_t count = 0;
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+    for (unsigned i = 0; i < DATABASE_COUNT; i++) {
         count += s->databases[i].epoch;
     }
     return count;

@@ -36,6 +36,7 @@ void shard_view_init(struct shard *s, struct view_local *v, struct database *dat
     v->deletions = s->deletions;
     v->stats = s->stats;
     v->has_lock = shard_has_lock;
+    v->holders = shard_holders;
     v->owner = s;
 }
 
@@ -52,6 +53,8 @@ struct shard *shard_create(struct env *env,
     s->client_sessions = client_sessions_create();
     s->participant = participant_create();
     s->participant_empty_bytes = participant_memory(s->participant);
+    s->locks = shard_locks_create(s);
+    list_init(&s->leases.endings);
     omap_init(&s->prepared_since);
     s->vote_last = 1;
     lock_queue_init(s);
@@ -94,6 +97,7 @@ void shard_stop(struct shard *s)
     env_timer_stop(s->env, &s->resume_timer);
     env_timer_stop(s->env, &s->follow.timer);
     env_timer_stop(s->env, &s->chores.timer);
+    env_timer_stop(s->env, &s->leases.timer);
     env_timer_stop(s->env, &s->lock_queue.lapse_timer);
     env_timer_stop(s->env, &s->script_queue.timer);
     tasks_stop(s);
@@ -130,6 +134,8 @@ void shard_destroy(struct shard *s)
     shard_changes_deinit(s);
     client_sessions_destroy(s->client_sessions);
     participant_destroy(s->participant);
+    shard_leases_deinit(s);
+    lock_table_destroy(s->locks);
     deletions_destroy(s->deletions);
     omap_deinit(&s->prepared_since);
     write_set_deinit(&s->write_set);
@@ -244,7 +250,9 @@ void shard_gather_write(struct shard *s,
     }
     p->count++;
     s->gathered_bytes += r->bytes.size;
-    list_append(&p->writes, &r->link);
+    if (!r->is_own) {
+        list_append(&p->writes, &r->link);
+    }
     if (command->id == COMMAND_ID_TXNRESERVE) {
         lock_queue_reserve(s, command, c);
     }
@@ -254,6 +262,9 @@ void shard_gather_write(struct shard *s,
     }
     if (s->script_queue.flights != NULL) {
         script_keys_note_write(s, r->bytes, p->number);
+    }
+    if (r->is_own) {
+        r->done(r, SHARD_DONE);
     }
 }
 
@@ -454,7 +465,8 @@ void shard_submit(struct shard *s, struct shard_request *r)
         return;
     }
     /* A new leader may not have applied the entry that raised the level yet. */
-    if (!replica_is_leader(s->replica) || (has_place && s->level < LEVEL_READS)) {
+    if (!replica_is_leader(s->replica) || (has_place && s->level < LEVEL_READS) ||
+        shard_awaits_level(s)) {
         r->done(r, SHARD_REFUSED);
         return;
     }
@@ -475,6 +487,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
 
 static void on_advanced(void *owner)
 {
+    shard_watch_leases(owner);
     lock_queue_release(owner);
     shard_run_reads(owner);
     shard_follow_run(owner);
@@ -488,6 +501,7 @@ static void on_leadership(void *owner, bool is_leader)
     if (!is_leader) {
         reached("shard: leadership lost");
     }
+    shard_leases_resign(s);
     shard_watch_expiry(s);
     fail_proposals(s, &s->proposed, SHARD_LOST);
     refuse_gathered(s);
@@ -497,6 +511,9 @@ static void on_leadership(void *owner, bool is_leader)
     lock_queue_refuse(s);
     lock_queue_inherit(s);
     shard_watch_chores(s);
+    if (is_leader) {
+        shard_watch_leases(s);
+    }
 }
 
 void shard_retire(struct shard *s)

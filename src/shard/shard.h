@@ -16,6 +16,7 @@
 #include "consensus/replica.h"
 #include "env/env.h"
 #include "keyspace/view_local.h"
+#include "lock/table.h"
 #include "notify/changes.h"
 #include "shard/client_sessions.h"
 #include "shard/entry.h"
@@ -67,6 +68,7 @@ struct shard_request {
      */
     bool may_follow;
     /* private */
+    bool is_own;          /* The leader has made this write, which is DONE once it is gathered. */
     struct list link;     /* in proposal.writes or one of the shard's queues */
     struct request_id id; /* writes only */
     uint64_t index;       /* a write's entry, or a read's read index */
@@ -103,7 +105,14 @@ struct shard_options {
     enum shard_space (*space)(void *owner, uint32_t group);
     /* Says that a list or sorted set may have grown. It may be NULL, and must not call back. */
     void (*key_filled)(void *owner, uint8_t database, struct bytes key, enum object_type type);
+    /* These two report about named locks. They may be NULL, and must not call back. */
+    void (*lock_notice)(void *owner, uint32_t group, const struct lock_notice *notice);
+    /* The leader of this term has handed the group over, and its leases have these times left. */
+    void (*leases_passed)(void *owner, uint32_t group, uint64_t term, struct bytes stubs);
+    /* Returns true if the cluster is about to reach LEVEL_LOCKS. It may be NULL. */
+    bool (*expects_level)(void *owner);
     void *owner;
+    uint64_t hash_seed;
     /* Active expiry runs while this flag, read anew each time, is true. NULL disables it. */
     const bool *is_expiring;
     /* An expiry scan stops after this time, once it has found a key. 0 means no limit. */
@@ -216,6 +225,8 @@ struct shard_stock {
     bool is_fetching;      /* Nothing is known, and key_filled follows once its row is cached. */
 };
 struct shard_stock shard_stock(struct shard *s, uint8_t database, struct bytes key);
+/* Works like lock_table_has_waited, on this replica's possibly stale state. */
+bool shard_has_waited(const struct shard *s, uint64_t number);
 
 /*
  * A replica counts the commands of clients that it answers, and the bytes of those and of their

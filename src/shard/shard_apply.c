@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "command/locks.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_txn.h"
 #include "shard/task.h"
@@ -99,7 +100,12 @@ static enum status run(struct shard *s,
     uint64_t own = (uint64_t)s->progress.commands << 32;
     view_local_begin(v, &space, s->time_ms, 0);
     v->execution.extent_next.serial = own;
+    s->write_set.says_created = s->level >= LEVEL_LOCKS;
     shard_changes_begin(s, command);
+    if (command_is_lock_carrier(command)) {
+        shard_locks_apply(s, c, reply);
+        return STATUS_OK;
+    }
     if (command->id == COMMAND_ID_LEVEL) {
         shard_level_apply(s, reply);
         return STATUS_OK;
@@ -306,7 +312,7 @@ static bool is_cached(void *ctx, uint8_t database, struct bytes key, bool is_wri
 static uint32_t load_of(const struct shard *s, const struct command *command)
 {
     struct txn_work work;
-    if (command->handler != NULL) {
+    if (command->handler != NULL || command_is_lock_carrier(command)) {
         return 1;
     }
     bool has_body = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE;
@@ -481,6 +487,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
         return status;
     }
     s->progress.seed = reader.header.seed;
+    s->progress.term = replica_entry_term(s->replica, index);
     s->changes.direct.index = index;
     s->stamp_ms = reader.header.stamp_ms;
     shard_advance_time(s, s->stamp_ms);

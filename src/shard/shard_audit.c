@@ -6,8 +6,8 @@ struct audit {
     const struct shard *shard;
     struct omap owned; /* the row keys that the objects call for; objects sort before them */
     uint64_t found;    /* how many of those exist */
-    struct band bands[LIMIT_DATABASES][BAND_END];
-    uint64_t before_next[LIMIT_DATABASES][BAND_END]; /* index rows before front.next */
+    struct band bands[DATABASES_STORED][BAND_END];
+    uint64_t before_next[DATABASES_STORED][BAND_END]; /* index rows before front.next */
 };
 
 /* Returns true if `check` accepts all rows but the head rows, and no claimed row is missing. */
@@ -129,7 +129,7 @@ bool shard_audit_bands(const struct shard *s)
 {
     struct audit a = {.shard = s};
     bool is_sound = each_row(&a, check_bands);
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
         is_sound = is_sound && memcmp(a.bands[i], s->databases[i].bands, sizeof a.bands[i]) == 0;
     }
     return is_sound;

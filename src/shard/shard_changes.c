@@ -112,6 +112,16 @@ void shard_changes_prepare(struct shard *s, const struct txn_work *work)
     changes_clear(&c->pending);
 }
 
+static bool changes_keys(struct bytes effects)
+{
+    for (struct effect e; effect_take(&effects, &e) == STATUS_OK;) {
+        if (e.database < LIMIT_DATABASES) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects)
 {
     struct shard_changes *c = &s->changes;
@@ -121,7 +131,7 @@ void shard_changes_release(struct shard *s, const struct txn_id *id, struct byte
     }
     if (omap_get(&c->prepared, key_of(id), &item)) {
         report(c, blob_bytes(item.value));
-    } else if (effects.size > 0) {
+    } else if (changes_keys(effects)) {
         changes_lose(c->out); /* The vote was restored from rows, or had too many events. */
     }
 }

@@ -34,7 +34,7 @@ static void take_reply(struct exec *e, size_t before, bool is_error)
                           "large",
                           status_prefix(STATUS_OUTCOME_UNKNOWN));
     }
-    if (is_error && !e->has_failed) {
+    if (e->is_fenced || (is_error && !e->has_failed)) {
         e->has_failed = true;
         e->error_at = before;
         e->error_bytes = e->replies.size - before;
@@ -64,7 +64,7 @@ bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
     struct entry_command c;
     const struct command *command = NULL;
     entry_reader_of(work->body, &reader);
-    for (uint32_t i = 0; i < work->command_count; i++) {
+    for (uint32_t i = 0; i < work->command_count && !e->is_fenced; i++) {
         enum status status = shard_read_body(s, &reader, &c, &command);
         ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         size_t before = e->replies.size;
@@ -73,6 +73,7 @@ bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
             return false;
         }
         ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
+        e->is_fenced = result == COMMAND_ERROR && (command->flags & COMMAND_GUARDS) != 0;
         take_reply(e, before, result == COMMAND_ERROR);
         if (e->write_set != NULL && e->write_set->written_bytes > LIMIT_TRANSACTION_ROWS_BYTES) {
             reached("shard: a transaction writes too much");
@@ -201,7 +202,7 @@ static bool answer_exec(const struct exec *e,
         resp_write_error(reply, "ERR the replies of the transaction are too large");
         return true;
     }
-    if (e->has_failed && (work->flags & TXN_STRICT) != 0) {
+    if (exec_is_undone(e, work)) {
         answer.state = TXN_STATE_NO_ERROR;
         answer.reply_count = 1;
         answer.replies = exec_error(e);

@@ -29,7 +29,7 @@ bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum s
     struct keyspace space = shard_keyspace(s, database);
     buf_clear(&s->row_key, SIZE_MAX);
     row_key_append(&s->row_key, &space, key);
-    return is_lacking_row(s, buf_bytes(&s->row_key), out_damage);
+    return database < DATABASES_STORED && is_lacking_row(s, buf_bytes(&s->row_key), out_damage);
 }
 
 /* Collects row keys for one call of store_warm_cpu_cache. */
@@ -52,8 +52,10 @@ static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
     struct gathered_keys *g = ctx;
     struct keyspace space = shard_keyspace(g->shard, database);
     (void)is_written;
-    row_key_append(&g->shard->row_keys, &space, key);
-    g->ends[g->count++] = g->shard->row_keys.size;
+    if (database < DATABASES_STORED) {
+        row_key_append(&g->shard->row_keys, &space, key);
+        g->ends[g->count++] = g->shard->row_keys.size;
+    }
     return g->count < STORE_PREFETCH_MAX;
 }
 

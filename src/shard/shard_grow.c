@@ -101,7 +101,10 @@ bool shard_work_grows(struct shard *s, const struct txn_work *work)
     for (uint32_t i = 0; i < work->command_count; i++) {
         enum status status = shard_read_body(s, &reader, &c, &command);
         ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        if (is_growing(command) || command->level >= LEVEL_PAGES) {
+        /* Only without a write set can OBJECT VERSION tell of a key that its transaction creates.
+         */
+        bool is_light = command->level < LEVEL_PAGES || command->id == COMMAND_ID_OBJECT_VERSION;
+        if (is_growing(command) || !is_light) {
             return true;
         }
     }

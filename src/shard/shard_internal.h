@@ -7,6 +7,7 @@
 #include "shard/participant.h"
 #include "shard/reservations.h"
 #include "shard/shard.h"
+#include "shard/shard_locks.h"
 
 /* The leader scans for due keys at this interval. */
 #define SHARD_EXPIRY_TICK_MS 100u
@@ -179,6 +180,7 @@ struct progress {
     uint32_t commands; /* So many of its commands are complete. This is too. */
     size_t offset;     /* of the first command not begun; 0 until this process begins the entry */
     uint64_t seed;
+    uint64_t term;
     /* These describe the running command. */
     struct request_id request;
     uint32_t load; /* the commands of clients that it stands for */
@@ -244,8 +246,9 @@ struct shard {
     struct deletions *deletions;
     struct client_sessions *client_sessions;
     struct participant *participant;
+    struct lock_table *locks;
     uint64_t participant_empty_bytes; /* memory use of an empty participant table */
-    struct database databases[LIMIT_DATABASES];
+    struct database databases[DATABASE_COUNT];
 
     /* These fields track the group's rows in the store. */
     uint32_t generation;
@@ -281,6 +284,7 @@ struct shard {
 
     struct shard_load load;
     struct chores chores;
+    struct lease_watch leases;
     struct follow follow;
     struct stock_fetch stock;
     struct shard_changes changes;
@@ -603,6 +607,8 @@ const struct command *shard_command(const struct shard *s, const struct entry_co
 MUST_CHECK bool shard_level_permits(struct shard *s,
                                     struct shard_request *r,
                                     const struct command *command);
+/* Returns true if a write must be tried again, because its version would be too low (LOCK-12). */
+bool shard_awaits_level(const struct shard *s);
 /* Validates the argument of LEVEL. Returns CORRUPT if invalid, UNSUPPORTED if too high. */
 MUST_CHECK enum status shard_level_check(const struct shard *s, struct bytes argument);
 /* Replaces the shard's deletions table and takes ownership of the new one. */

@@ -175,6 +175,10 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
         return shard_chore_check(argument);
     case COMMAND_ID_BAND:
         return shard_band_check(s, argument);
+    case COMMAND_ID_LOCKTAKE:
+    case COMMAND_ID_LOCKFREE:
+    case COMMAND_ID_LOCKREAD:
+        return shard_locks_check(command, argument);
     default:
         unreachable("no other command is the shard's own");
     }
@@ -289,6 +293,9 @@ bool shard_each_key(struct shard *s,
         return each_prepared(s, argument, fn, ctx);
     case COMMAND_ID_SCRIPTED:
         return each_used(s, argument, fn, ctx);
+    case COMMAND_ID_LOCKTAKE:
+    case COMMAND_ID_LOCKFREE:
+        return shard_locks_each_key(s, fn, ctx);
     default:
         return true;
     }

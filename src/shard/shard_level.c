@@ -10,6 +10,12 @@
 #include "shard/shard_txn.h"
 
 #define LEVEL_BYTES 4u /* size of the argument of LEVEL */
+/* From LEVEL_LOCKS on, the operation counter is at least this multiple of the time in ms. */
+#define OPERATIONS_PER_MS 1024u
+/* A clock beyond the year 2109 is taken to be wrong, so that tokens stay far below 2^53. */
+#define COUNTED_MS_MAX (UINT64_C(1) << 42)
+/* A new group's leader refuses writes for at most this long while the level is being confirmed. */
+#define LEVEL_WAIT_US 1000000u
 
 /* ---- raising --------------------------------------------------------------------------------- */
 
@@ -30,6 +36,13 @@ void shard_raise_level(struct shard *s, unsigned level)
     struct bytes argument = bytes_of(bytes, sizeof bytes);
     s->level_proposed = level;
     s->level_proposal = shard_gather_own(s, COMMAND_ID_LEVEL, 0, &argument, 1);
+}
+
+bool shard_awaits_level(const struct shard *s)
+{
+    return s->operations == 0 && s->level_proposed < LEVEL_LOCKS && s->options.group != 0 &&
+           s->options.expects_level != NULL && s->options.expects_level(s->options.owner) &&
+           env_now_us(s->env) - s->led_since_us < LEVEL_WAIT_US;
 }
 
 enum status shard_level_check(const struct shard *s, struct bytes argument)
@@ -56,6 +69,14 @@ static void begin_deletions(struct shard *s)
     }
 }
 
+/* No group counts faster than this, so an earlier cluster's tokens are all lower (LOCK-12). */
+static void count_from_time(struct shard *s)
+{
+    uint64_t least =
+        (s->time_ms < COUNTED_MS_MAX ? s->time_ms : COUNTED_MS_MAX) * OPERATIONS_PER_MS;
+    s->operations = s->operations > least ? s->operations : least;
+}
+
 void shard_level_apply(struct shard *s, struct buf *reply)
 {
     unsigned level = get_u32_le(s->args.list[1].data);
@@ -67,6 +88,9 @@ void shard_level_apply(struct shard *s, struct buf *reply)
     reached("shard: the level rises");
     if (s->level < LEVEL_DELETIONS) {
         begin_deletions(s);
+    }
+    if (s->level < LEVEL_LOCKS && level >= LEVEL_LOCKS) {
+        count_from_time(s);
     }
     s->level = level;
 }

@@ -18,7 +18,7 @@ struct reader {
     struct task *task;
     struct shard_request *request; /* NULL for a rehearsal */
     struct view_local view;
-    struct database databases[LIMIT_DATABASES]; /* as they were at the start */
+    struct database databases[DATABASE_COUNT]; /* as they were at the start */
     uint64_t wall_ms;
     uint64_t work;        /* in all steps so far */
     uint64_t older_bytes; /* replies that older readers have delivered since its start */
@@ -105,7 +105,7 @@ static void start(struct reader *reader)
 /* A flush or a snapshot drops rows without handing them over. */
 static bool has_lost_rows(const struct shard *s, const struct reader *reader)
 {
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+    for (unsigned i = 0; i < DATABASE_COUNT; i++) {
         if ((reader->view.needed & 1u << i) != 0 &&
             reader->databases[i].epoch != s->databases[i].epoch) {
             return true;

@@ -41,10 +41,11 @@ void shard_reads_init(struct shard *s)
 static void refuse_due(struct shard_request *r)
 {
     reached("shard: key due while disks are full");
-    resp_write_errorf(r->reply,
-                      "%s the key is about to expire, which cannot be written down: the disks of "
-                      "this group's replicas are nearly full",
-                      status_prefix(STATUS_NO_SPACE));
+    resp_write_errorf(
+        r->reply,
+        "%s the key or lease is about to expire, which cannot be written down: the disks of "
+        "this group's replicas are nearly full",
+        status_prefix(STATUS_NO_SPACE));
 }
 
 /* Handles the reason why the handler stopped: a due key, a pause, damage, or a row that is not
@@ -88,6 +89,21 @@ static enum read_step finish(struct shard *s, struct shard_request *r, size_t re
     return READ_IS_FULL;
 }
 
+/* A keepalive waits for the END of its lease in the way that a read waits for an expiry. */
+static enum read_step read_named_locks(struct shard *s,
+                                       struct shard_request *r,
+                                       const struct entry_command *c)
+{
+    size_t reply_before = r->reply->size;
+    r->proposal = shard_locks_read(s, c, r->reply);
+    s->reply_bytes += r->reply->size - reply_before;
+    if (r->proposal != 0 && shard_is_out_of_space(s)) {
+        refuse_due(r);
+        return READ_IS_ANSWERED;
+    }
+    return r->proposal != 0 ? READ_WAITS_FOR_EXPIRY : READ_IS_ANSWERED;
+}
+
 /* Locks and values are checked at the same instant, at or after the read index (READ-4). */
 static enum read_step run_read(struct shard *s, struct shard_request *r)
 {
@@ -99,6 +115,9 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
     ensure(status == STATUS_OK); /* Our router encoded or validated it. */
     if (lock_queue_read(s, r, command, &c, false)) {
         return READ_IS_QUEUED;
+    }
+    if (command->id == COMMAND_ID_LOCKREAD) {
+        return read_named_locks(s, r, &c);
     }
     size_t reply_before = r->reply->size;
     if (shard_run_read(s, command, &c, env_wall_ms(s->env), r->reply) != COMMAND_NOT_CACHED) {

@@ -4,6 +4,7 @@
  * free space.
  */
 #include "base/assert.h"
+#include "command/locks.h"
 #include "shard/shard_txn.h"
 
 /* ---- space for writes ------------------------------------------------------------------------ */
@@ -87,7 +88,7 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r)
     if (command->id == COMMAND_ID_TXNRESERVE) {
         return false; /* The PREPARE that follows would be refused. */
     }
-    if (command->handler == NULL && !is_work) {
+    if (command->handler == NULL && !is_work && !command_is_lock_carrier(command)) {
         /*
          * Outcomes and finished watermarks free locks and rows, so they wait for space instead of
          * being refused.

@@ -88,6 +88,7 @@ static void put_group_row(struct shard *s, const struct replica_base *base)
                 .client_sessions = client_sessions_rows(s->client_sessions),
                 .txn = participant_rows(s->participant),
                 .deletions = deletions_rows(s->deletions),
+                .leases = lock_table_rows(s->locks),
             },
     };
     memcpy(state.databases, s->databases, sizeof state.databases);
@@ -144,6 +145,7 @@ struct restoring {
     struct client_sessions *client_sessions;
     struct participant *participant;
     struct deletions *deletions;
+    struct lock_table *locks;
 };
 
 static bool is_groups(struct bytes row_key)
@@ -198,6 +200,14 @@ static enum status load_deletions_row(struct restoring *to,
     return status == STATUS_OK ? deletions_load(to->deletions, block, value) : STATUS_CORRUPT;
 }
 
+static enum status load_lease_row(struct restoring *to, struct bytes row_key, struct bytes value)
+{
+    uint64_t number = 0;
+    enum status status = row_key_decode_lease(row_key, &number);
+    to->heads.leases++;
+    return status == STATUS_OK ? lock_table_load(to->locks, number, value) : STATUS_CORRUPT;
+}
+
 /* Loads any other head row. Rows must come in key order. */
 static enum status load_row(struct restoring *to, struct omap_item row)
 {
@@ -206,6 +216,8 @@ static enum status load_row(struct restoring *to, struct omap_item row)
         return STATUS_CORRUPT;
     }
     switch ((int)row.key.data[ROW_GENERATION_BYTES]) {
+    case ROW_KIND_LEASE:
+        return load_lease_row(to, row.key, value);
     case ROW_KIND_CLIENT_SESSION:
         return load_client_sessions_row(to, row.key, value);
     case ROW_KIND_TXN:
@@ -287,13 +299,10 @@ static enum status read_rows(struct restoring *to, uint32_t generation)
 /* Returns true if the head row counts match those in the group row. */
 static bool is_whole(const struct restoring *to)
 {
-    const struct head_rows *there = &to->heads;
-    const struct head_rows *said = &to->row.heads;
     if (to->row.level < LEVEL_DELETIONS) {
-        return there->deletions == 0;
+        return to->heads.deletions == 0 && to->heads.leases == 0;
     }
-    return there->client_sessions == said->client_sessions && there->txn == said->txn &&
-           there->deletions == said->deletions;
+    return head_rows_equal(&to->heads, &to->row.heads);
 }
 
 static enum status find_rows(struct restoring *to, uint32_t generation)
@@ -389,12 +398,14 @@ enum status shard_restore(void *owner,
         .client_sessions = client_sessions_create(),
         .participant = participant_create(),
         .deletions = deletions_create(0),
+        .locks = shard_locks_create(s),
     };
     enum status status = find_rows(&to, generation);
     if (status != STATUS_OK) {
         client_sessions_destroy(to.client_sessions);
         participant_destroy(to.participant);
         deletions_destroy(to.deletions);
+        lock_table_destroy(to.locks);
         return refuse_rows(s, generation, status, error);
     }
     if ((s->is_restored || to.is_install) && generation > s->generation) {
@@ -409,6 +420,8 @@ enum status shard_restore(void *owner,
     s->client_sessions = to.client_sessions;
     participant_destroy(s->participant);
     s->participant = to.participant;
+    lock_table_destroy(s->locks);
+    s->locks = to.locks;
     omap_deinit(&s->prepared_since);
     omap_init(&s->prepared_since);
     lock_queue_update(s);
@@ -520,7 +533,8 @@ uint64_t shard_hash(const struct shard *s)
     uint64_t hash = mix(mix(mix(s->level, s->time_ms), s->operations),
                         client_sessions_hash(s->client_sessions));
     hash = mix(hash, participant_hash(s->participant));
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+    hash = mix(hash, lock_table_hash(s->locks));
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
         const struct database *d = &s->databases[i];
         hash = mix(mix(mix(hash, d->epoch), d->keys), d->expiring);
         hash = s->level >= LEVEL_DELETIONS ? mix(hash, d->flushed_at) : hash;

@@ -8,6 +8,7 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "command/locks.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
@@ -255,13 +256,10 @@ enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
 /* ---- single-group transactions --------------------------------------------------------------- */
 
 /*
- * Runs the commands on the write set first, so that they can be discarded. Strict transactions need
- * this, as do those that may pause or turn out too large.
+ * Runs the commands on the write set first, so that they can be discarded. Strict and fenced
+ * transactions need this, as do those that may pause or turn out too large.
  */
-static enum status run_on_write_set(struct shard *s,
-                                    struct exec *e,
-                                    const struct txn_work *work,
-                                    bool is_strict)
+static enum status run_on_write_set(struct shard *s, struct exec *e, const struct txn_work *work)
 {
     enum status status = STATUS_OK;
     e->view = &s->write_set.base;
@@ -270,14 +268,14 @@ static enum status run_on_write_set(struct shard *s,
     s->write_set.says_due = s->level >= LEVEL_DELETIONS;
     if (!exec_run(s, e, work)) {
         status = shard_apply_stopped(s);
-    } else if (!e->writes_too_much && !(is_strict && e->has_failed)) {
+    } else if (!e->writes_too_much && !exec_is_undone(e, work)) {
         status = shard_txn_do_effects(s, NULL);
     }
     write_set_clear(&s->write_set);
     return status;
 }
 
-static void answer_exec(const struct exec *e, bool is_strict, struct buf *reply)
+static void answer_exec(const struct exec *e, const struct txn_work *work, struct buf *reply)
 {
     struct txn_answer answer = {
         .state = TXN_STATE_COMMITTED,
@@ -288,7 +286,7 @@ static void answer_exec(const struct exec *e, bool is_strict, struct buf *reply)
         refuse_size(reply);
         return;
     }
-    if (is_strict && e->has_failed) {
+    if (exec_is_undone(e, work)) {
         answer.state = TXN_STATE_NO_ERROR;
         answer.reply_count = 1;
         answer.replies = exec_error(e);
@@ -307,14 +305,14 @@ static enum status run_exec(struct shard *s,
     enum status status = STATUS_OK;
     exec_init(&e, &s->apply_view.base, s->time_ms, seed);
     if (is_strict || is_heavy || shard_work_grows(s, work)) {
-        status = run_on_write_set(s, &e, work, is_strict);
+        status = run_on_write_set(s, &e, work);
     } else {
         s->apply_view.execution.work_max = UINT64_MAX;
         status = exec_run(s, &e, work) ? STATUS_OK : shard_apply_stopped(s);
         ensure(status != STATUS_NOT_CACHED); /* Its keys are cached and have no pages. */
     }
     if (status == STATUS_OK) {
-        answer_exec(&e, is_strict, reply);
+        answer_exec(&e, work, reply);
     }
     exec_deinit(&e);
     return status;
@@ -533,7 +531,7 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
         status = shard_apply_stopped(s);
     } else if (e.writes_too_much) {
         v->is_too_large = true;
-    } else if (e.has_failed && (v->work->flags & TXN_STRICT) != 0) {
+    } else if (exec_is_undone(&e, v->work)) {
         give(s, v, TXN_STATE_NO_ERROR, exec_error(&e));
     } else {
         status = write_set_effects(&s->write_set, &v->effects) ? give_yes(s, v, &e)
@@ -769,8 +767,9 @@ static bool key_is_free(void *ctx, uint8_t database, struct bytes key, bool is_w
 
 bool shard_txn_blocks(struct shard *s, const struct command *command, const struct entry_command *c)
 {
-    if (command->id == COMMAND_ID_EXPIRE_DUE ||
-        (command->handler == NULL && command->id != COMMAND_ID_EXEC)) {
+    bool has_keys = command->handler != NULL || command->id == COMMAND_ID_EXEC ||
+                    command_is_lock_carrier(command);
+    if (!has_keys || command->id == COMMAND_ID_EXPIRE_DUE) {
         return false;
     }
     uint32_t databases = shard_any_database(shard_databases(s, command, c));

@@ -87,6 +87,7 @@ struct exec {
     uint32_t reply_count;
     bool is_too_large;    /* Some replies were replaced by errors because of their size. */
     bool writes_too_much; /* The run stopped early, and its writes must be discarded. */
+    bool is_fenced;       /* A guard has failed and ended the run. Its error counts as the first. */
     bool has_failed;      /* A handler failed; the next two fields locate the first error. */
     size_t error_at;
     size_t error_bytes;
@@ -105,6 +106,11 @@ MUST_CHECK bool exec_compare(struct shard *s,
                              const struct txn_work *work,
                              bool *out_differs,
                              bool *out_is_watched);
+/* Returns true if the transaction must have no effect, and answer with exec_error. */
+static inline bool exec_is_undone(const struct exec *e, const struct txn_work *work)
+{
+    return e->is_fenced || (e->has_failed && (work->flags & TXN_STRICT) != 0);
+}
 static inline struct bytes exec_error(const struct exec *e)
 {
     return bytes_of(e->replies.data + e->error_at, e->error_bytes);

@@ -17,10 +17,11 @@ struct named {
 static bool add_named(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct named *named = ctx;
-    (void)database;
     (void)is_written;
-    named->keys++;
-    named->bytes += key.size;
+    if (database < LIMIT_DATABASES) {
+        named->keys++;
+        named->bytes += key.size;
+    }
     return true;
 }
 

@@ -12,7 +12,7 @@
 
 static unsigned part_of(unsigned kind, unsigned database)
 {
-    return SNAPSHOT_PART_HEAD + 1 + kind * LIMIT_DATABASES + database;
+    return SNAPSHOT_PART_HEAD + 1 + kind * DATABASES_STORED + database;
 }
 
 void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row)
@@ -20,7 +20,7 @@ void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row)
     r->missing[SNAPSHOT_PART_HEAD] = 0;
     r->heads_said = row->heads;
     r->are_heads_said = row->level >= LEVEL_DELETIONS;
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
         r->epochs[i] = row->databases[i].epoch;
         for (unsigned kind = 0; kind < DATABASE_KINDS; kind++) {
             r->missing[part_of(kind, i)] = database_rows(&row->databases[i], kind);
@@ -31,6 +31,7 @@ void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row)
 static void count_head(struct head_rows *heads, uint8_t kind)
 {
     heads->client_sessions += kind == ROW_KIND_CLIENT_SESSION ? 1 : 0;
+    heads->leases += kind == ROW_KIND_LEASE ? 1 : 0;
     heads->txn += kind == ROW_KIND_TXN ? 1 : 0;
     heads->deletions += kind == ROW_KIND_DELETIONS ? 1 : 0;
 }
@@ -49,7 +50,7 @@ bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key)
         kind++;
     }
     if (kind == DATABASE_KINDS || key.size < KEY_SPACE_BYTES ||
-        key.data[KEY_DATABASE] >= LIMIT_DATABASES) {
+        key.data[KEY_DATABASE] >= DATABASES_STORED) {
         return false;
     }
     unsigned database = key.data[KEY_DATABASE];
@@ -63,9 +64,7 @@ bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key)
 
 bool snapshot_rows_has_head(const struct snapshot_rows *r)
 {
-    return !r->are_heads_said ||
-           (r->heads.client_sessions == r->heads_said.client_sessions &&
-            r->heads.txn == r->heads_said.txn && r->heads.deletions == r->heads_said.deletions);
+    return !r->are_heads_said || head_rows_equal(&r->heads, &r->heads_said);
 }
 
 uint64_t snapshot_rows_missing(const struct snapshot_rows *r)
@@ -100,8 +99,8 @@ void snapshot_rows_range(const struct snapshot_rows *r,
         row_key_append_head_end(out_to, group, generation);
         return;
     }
-    enum row_kind kind = database_kind((part - part_of(0, 0)) / LIMIT_DATABASES);
-    uint8_t database = (uint8_t)((part - part_of(0, 0)) % LIMIT_DATABASES);
+    enum row_kind kind = database_kind((part - part_of(0, 0)) / DATABASES_STORED);
+    uint8_t database = (uint8_t)((part - part_of(0, 0)) % DATABASES_STORED);
     struct keyspace space = {
         .group = group,
         .generation = generation,

@@ -10,10 +10,10 @@
 #include "shard/state_row.h"
 
 #define SNAPSHOT_PART_HEAD 0u
-#define SNAPSHOT_PARTS (1u + DATABASE_KINDS * LIMIT_DATABASES)
+#define SNAPSHOT_PARTS (1u + DATABASE_KINDS * DATABASES_STORED)
 
 struct snapshot_rows {
-    uint32_t epochs[LIMIT_DATABASES];
+    uint32_t epochs[DATABASES_STORED];
     uint64_t missing[SNAPSHOT_PARTS]; /* rows still expected in each part; 0 for the head */
     struct head_rows heads;           /* head rows counted so far */
     struct head_rows heads_said;      /* head rows expected */

@@ -14,6 +14,8 @@
 #define PROGRESS_BYTES 8u
 #define DATABASE_PAGES_BYTES 48u
 #define BAND_BYTES 16u /* follow a database for each band that has keys */
+/* LEVEL_LOCKS adds the number of lease rows. */
+#define LEASES_BYTES 8u
 
 enum state_field {
     STATE_VERSION = 0,
@@ -64,7 +66,7 @@ enum band_field {
 static size_t added_bytes(unsigned level)
 {
     return (level >= LEVEL_DELETIONS ? DELETIONS_BYTES : 0) +
-           (level >= LEVEL_PAGES ? PROGRESS_BYTES : 0);
+           (level >= LEVEL_PAGES ? PROGRESS_BYTES : 0) + (level >= LEVEL_LOCKS ? LEASES_BYTES : 0);
 }
 
 static size_t database_bytes(unsigned level)
@@ -147,7 +149,7 @@ static uint8_t append_databases(struct buf *out, const struct database *database
 {
     size_t size = database_bytes(level);
     uint8_t count = 0;
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         const struct database *d = &databases[i];
         ensure(d->expiring <= d->keys);
         if (is_untouched(d)) {
@@ -206,7 +208,7 @@ static enum status take_databases(struct bytes *rest,
             mask = get_u64_le(p + DATABASE_BANDS);
         }
         unsigned number = p[DATABASE_NUMBER];
-        if (number < next || number >= LIMIT_DATABASES || is_untouched(&d) ||
+        if (number < next || number >= DATABASES_STORED || is_untouched(&d) ||
             !take_bands(rest, mask, &d) || (d.epoch == 0 && d.flushed_at > 0) ||
             d.chore_first > d.chore_end || memcmp(p + DATABASE_ZEROS, zeros, sizeof zeros) != 0) {
             return STATUS_CORRUPT;
@@ -277,6 +279,10 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     if (row->level >= LEVEL_PAGES) {
         append_progress(out, row);
     }
+    if (row->level >= LEVEL_LOCKS) {
+        put_u64_le(buf_reserve(out, LEASES_BYTES), row->heads.leases);
+        buf_extend(out, LEASES_BYTES);
+    }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[at + STATE_DATABASES] = count;
     if (base->config.index > 0) {
@@ -312,6 +318,9 @@ static enum status decode_parts(struct bytes value, struct state_row *row)
     if (row->level >= LEVEL_PAGES &&
         !take_progress(value.data + STATE_ROW_BYTES + DELETIONS_BYTES, row)) {
         return STATUS_CORRUPT;
+    }
+    if (row->level >= LEVEL_LOCKS) {
+        row->heads.leases = get_u64_le(value.data + STATE_ROW_BYTES + added_bytes(LEVEL_PAGES));
     }
     enum status s = take_databases(&rest, count, row->level, row->databases);
     return s == STATUS_OK ? decode_config(rest, config_index, &row->base.config) : s;

@@ -17,14 +17,21 @@ struct head_rows {
     uint64_t client_sessions;
     uint64_t txn;
     uint64_t deletions;
+    uint64_t leases; /* from LEVEL_LOCKS on */
 };
+
+static inline bool head_rows_equal(const struct head_rows *a, const struct head_rows *b)
+{
+    return a->client_sessions == b->client_sessions && a->txn == b->txn &&
+           a->deletions == b->deletions && a->leases == b->leases;
+}
 
 struct state_row {
     struct replica_base base; /* without a configuration: config.index 0 and no members */
     unsigned level;           /* the group's level (base/level.h) */
     uint64_t time_ms;
     uint64_t operations;
-    struct database databases[LIMIT_DATABASES];
+    struct database databases[DATABASE_COUNT];
     /* These fields are stored from LEVEL_DELETIONS on. */
     uint64_t deletions_floor;
     struct head_rows heads; /* used to detect lost head rows */

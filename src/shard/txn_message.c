@@ -86,7 +86,7 @@ static struct txn_id get_id(const uint8_t *bytes)
 
 void txn_compare_append(struct buf *compares, const struct txn_compare *c)
 {
-    ensure(c->database < LIMIT_DATABASES && c->key.size <= LIMIT_KEY_BYTES);
+    ensure(c->database < DATABASE_COUNT && c->key.size <= LIMIT_KEY_BYTES);
     uint8_t *p = buf_reserve(compares, COMPARE_BYTES);
     memset(p, 0, COMPARE_BYTES);
     p[COMPARE_DATABASE] = c->database;
@@ -110,7 +110,7 @@ enum status txn_compare_take(struct bytes *compares, struct txn_compare *out_com
     if (get_u16_le(p + COMPARE_ZEROS) != 0) {
         return STATUS_UNSUPPORTED;
     }
-    if (p[COMPARE_DATABASE] >= LIMIT_DATABASES || p[COMPARE_IS_WATCHED] > 1 ||
+    if (p[COMPARE_DATABASE] >= DATABASE_COUNT || p[COMPARE_IS_WATCHED] > 1 ||
         key_bytes > LIMIT_KEY_BYTES || !take(&rest, key_bytes, &key)) {
         return STATUS_MALFORMED;
     }
@@ -294,7 +294,7 @@ enum wants {
 
 void txn_key_append(struct buf *out, const struct txn_key *key)
 {
-    ensure(key->database < LIMIT_DATABASES && key->key.size <= LIMIT_KEY_BYTES);
+    ensure(key->database < DATABASE_COUNT && key->key.size <= LIMIT_KEY_BYTES);
     uint8_t *p = buf_reserve(out, KEY_BYTES);
     put_u16_le(p, key->database);
     put_u16_le(p + 2, key->wants_all ? WANTS_ALL : key->pages.size > 0 ? WANTS_SOME : WANTS_NONE);
@@ -312,7 +312,7 @@ enum status txn_key_take(struct bytes *keys, struct txn_key *out_key)
     struct bytes size;
     struct txn_key key = {0};
     struct bytes rest = *keys;
-    if (!take(&rest, KEY_BYTES, &head) || get_u16_le(head.data) >= LIMIT_DATABASES ||
+    if (!take(&rest, KEY_BYTES, &head) || get_u16_le(head.data) >= DATABASE_COUNT ||
         get_u16_le(head.data + 2) > WANTS_ALL || get_u32_le(head.data + 4) > LIMIT_KEY_BYTES ||
         !take(&rest, get_u32_le(head.data + 4), &key.key)) {
         return STATUS_MALFORMED;

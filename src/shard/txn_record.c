@@ -35,7 +35,7 @@ enum lock_mode {
 
 void txn_lock_append(struct buf *locks, const struct txn_lock *lock)
 {
-    ensure(lock->database < LIMIT_DATABASES && lock->key.size <= LIMIT_KEY_BYTES);
+    ensure(lock->database < DATABASE_COUNT && lock->key.size <= LIMIT_KEY_BYTES);
     ensure(!lock->is_database || lock->key.size == 0);
     uint8_t *p = buf_reserve(locks, LOCK_BYTES + lock->key.size);
     memset(p, 0, LOCK_BYTES);
@@ -60,7 +60,7 @@ enum status txn_lock_take(struct bytes *locks, struct txn_lock *out_lock)
     }
     size_t key_bytes = get_u32_le(p + LOCK_KEY_BYTES);
     bool is_database = (p[LOCK_MODE] & LOCK_MODE_DATABASE) != 0;
-    if (p[LOCK_DATABASE] >= LIMIT_DATABASES ||
+    if (p[LOCK_DATABASE] >= DATABASE_COUNT ||
         p[LOCK_MODE] > (LOCK_MODE_EXCLUSIVE | LOCK_MODE_DATABASE) ||
         key_bytes > (is_database ? 0 : LIMIT_KEY_BYTES) || key_bytes > locks->size - LOCK_BYTES) {
         return STATUS_MALFORMED;

@@ -64,7 +64,7 @@ struct txn_command {
 enum txn_outcome {
     TXN_COMMITTED,    /* `replies` has one RESP value per command, in order */
     TXN_CHANGED,      /* a watched key has changed: EXEC answers nil */
-    TXN_FAILED,       /* a strict transaction had no effect; `replies` has the error */
+    TXN_FAILED,       /* a strict or fenced transaction had no effect; `replies` has the error */
     TXN_NOT_EXECUTED, /* will never execute; `replies` has an error such as CLUSTERDOWN */
     TXN_UNKNOWN,      /* may have executed; `replies` has an UNKNOWNRESULT error */
 };

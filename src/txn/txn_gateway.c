@@ -117,6 +117,7 @@ static bool run_one(struct txn *t,
     };
     view_select(view, c->database);
     enum command_result result = command_run_named(&call);
+    script_runner_mind_guard(&t->runner, call.command, result);
     return result == COMMAND_ERROR;
 }
 
@@ -317,6 +318,7 @@ static void run(void *ctx)
     write_set_init(&write_set, &t->recorded.base);
     write_set.now_ms = t->recorded.now_ms;
     write_set.says_due = true;
+    write_set.says_created = txn_has_level(t->m, LEVEL_LOCKS);
     changes_init(&events);
     event_namer_init(&namer, &events);
     write_set.base.observer = txn_has_level(t->m, LEVEL_CHANGES) ? &namer.observer : NULL;

@@ -68,7 +68,7 @@ static uint32_t group_of(const struct txn_manager *m, struct bytes key)
 static struct txn_key key_of(const struct txn_command *c, size_t i)
 {
     size_t at = command_key_at(c->command, c->args, c->arg_count, i);
-    uint8_t database = c->database;
+    uint8_t database = command_database(c->command, c->database);
     if (c->command->database_of != NULL) {
         database = c->command->database_of(c->args, c->arg_count, at, c->database);
     }
@@ -299,7 +299,7 @@ static void add_flat(struct txn_plan *plan, struct txn_manager *m, const struct 
         plan->command_count++;
         for (size_t k = 0; k < key_count(c); k++) {
             struct txn_key key = key_of(c, k);
-            struct txn_key here = {.database = c->database, .key = key.key};
+            struct txn_key here = {command_database(c->command, c->database), .key = key.key};
             add_once(plan, m, &seen, &key);
             add_once(plan, m, &seen, &here); /* MOVE reads the key in both databases */
         }

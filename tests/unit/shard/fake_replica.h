@@ -22,6 +22,7 @@ struct replica {
     bool is_full;                        /* no room for another entry */
     struct buf entries[ENTRIES_MAX + 1]; /* by index, from 1 on */
     uint64_t index_last;
+    uint64_t terms_passed; /* All entries count as of the current term. */
     uint64_t index_commit; /* read points of new reads */
     uint64_t index_applied;
     uint64_t barrier; /* applied: all that was inherited */
@@ -95,6 +96,22 @@ uint64_t replica_confirmed(const struct replica *r)
 uint64_t replica_applied(const struct replica *r)
 {
     return r->index_applied;
+}
+
+uint64_t replica_term(const struct replica *r)
+{
+    return r->terms_passed + 1;
+}
+
+uint64_t replica_entry_term(const struct replica *r, uint64_t index)
+{
+    (void)index;
+    return replica_term(r);
+}
+
+uint64_t replica_last_index(const struct replica *r)
+{
+    return r->index_last;
 }
 
 bool replica_is_settled(const struct replica *r)

@@ -304,7 +304,8 @@ TEST(refused_expiry_leaves_no_read_behind)
 /* ---- disks that are full --------------------------------------------------------------------- */
 
 #define CANNOT_END                                                                                 \
-    "-MISCONF the key is about to expire, which cannot be written down: the disks of this "        \
+    "-MISCONF the key or lease is about to expire, which cannot be written down: the disks of "    \
+    "this "                                                                                        \
     "group's replicas are nearly full\r\n"
 
 /* It may neither be shown nor be said to be gone; those behind it do not wait. */

@@ -1,0 +1,142 @@
+#include "command/fence.h"
+
+#include <inttypes.h>
+
+#include "base/endian.h"
+#include "base/level.h"
+#include "command/command.h"
+#include "protocol/resp_writer.h"
+
+/* The marks of a key are one object: the number of a database and a token, for each that has one.
+ */
+#define MARK_BYTES (1u + sizeof(uint64_t))
+
+static enum command_result fence_run(struct command_call *call);
+static enum command_result fence_min_run(struct command_call *call);
+
+const struct command command_table_fence[] = {
+    {
+        .name = "fence",
+        .handler = fence_run,
+        .id = COMMAND_ID_FENCE,
+        .semantics = 1,
+        .level = LEVEL_LOCKS,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_READ | COMMAND_GUARDS,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO", .database = DATABASE_HOLDERS},
+        .group = "locks",
+        .since = "7.0.0",
+        .complexity = "O(M) where M is the number of holders",
+        .summary = "Let a transaction or script take effect only if a token holds its lock",
+        .acl = "@read @slow @transaction",
+    },
+    {
+        .name = "fencemin",
+        .handler = fence_min_run,
+        .id = COMMAND_ID_FENCEMIN,
+        .semantics = 1,
+        .level = LEVEL_LOCKS,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_GUARDS,
+        .policy = COMMAND_ONE_SHARD,
+        .keys =
+            {.first = 1, .last = 1, .step = 1, .access = "RW update", .database = DATABASE_MARKS},
+        .group = "locks",
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary = "Let a transaction or script take effect only if a key has seen no higher token",
+        .acl = "@write @slow @transaction",
+    },
+    {.name = NULL},
+};
+
+bool fence_token_read(struct bytes text, uint64_t *out_token)
+{
+    int64_t number = -1;
+    bool is_good = bytes_to_i64(text, &number) && number >= 0;
+    *out_token = (uint64_t)number;
+    return is_good;
+}
+
+/* Reads the value of the command's key, which is empty if there is none. False means NOT_CACHED. */
+static bool read_value(struct command_call *call, struct bytes *out_value)
+{
+    struct object object;
+    view_select(call->view, call->command->keys.database);
+    enum status status = view_get(call->view, call->args[1], &object);
+    *out_value = status == STATUS_OK ? object.value : (struct bytes){0};
+    return status != STATUS_NOT_CACHED;
+}
+
+static enum command_result fence_run(struct command_call *call)
+{
+    uint64_t token = 0;
+    struct bytes tokens;
+    if (!fence_token_read(call->args[2], &token)) {
+        return command_fail(call, FENCE_BAD_TOKEN);
+    }
+    if (!read_value(call, &tokens) || !view_spend(call->view, tokens.size / sizeof token)) {
+        return COMMAND_NOT_CACHED;
+    }
+    for (size_t at = 0; at + sizeof token <= tokens.size; at += sizeof token) {
+        if (get_u64_le(tokens.data + at) == token) {
+            resp_write_simple(call->reply, "OK");
+            return COMMAND_DONE;
+        }
+    }
+    resp_write_errorf(call->reply,
+                      "FENCED token %" PRIu64 " does not hold the lock; nothing was executed",
+                      token);
+    return COMMAND_ERROR;
+}
+
+static enum status put_marks(struct command_call *call, const uint64_t marks[LIMIT_DATABASES])
+{
+    uint8_t value[LIMIT_DATABASES * MARK_BYTES];
+    size_t size = 0;
+    for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
+        if (marks[database] > 0) {
+            value[size] = database;
+            put_u64_le(value + size + 1, marks[database]);
+            size += MARK_BYTES;
+        }
+    }
+    struct object object = {.type = OBJECT_TYPE_STRING, .value = bytes_of(value, size)};
+    return size > 0 ? view_put(call->view, call->args[1], &object)
+                    : view_delete(call->view, call->args[1]);
+}
+
+static enum command_result fence_min_run(struct command_call *call)
+{
+    uint64_t marks[LIMIT_DATABASES] = {0};
+    uint64_t token = 0;
+    struct bytes value;
+    bool forgets = bytes_equal_nocase(call->args[2], "forget");
+    if (!forgets && !fence_token_read(call->args[2], &token)) {
+        return command_fail(call, FENCE_BAD_TOKEN);
+    }
+    if (!read_value(call, &value)) {
+        return COMMAND_NOT_CACHED;
+    }
+    for (size_t at = 0; at + MARK_BYTES <= value.size; at += MARK_BYTES) {
+        marks[value.data[at] % LIMIT_DATABASES] = get_u64_le(value.data + at + 1);
+    }
+    uint64_t highest = marks[call->database];
+    if (token < highest && !forgets) {
+        resp_write_errorf(call->reply,
+                          "FENCED token %" PRIu64 " is below %" PRIu64
+                          ", which the key has seen; nothing was executed",
+                          token,
+                          highest);
+        return COMMAND_ERROR;
+    }
+    marks[call->database] = token;
+    if (token != highest && put_marks(call, marks) == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
+    }
+    resp_write_simple(call->reply, "OK");
+    return COMMAND_DONE;
+}

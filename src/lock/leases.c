@@ -1,0 +1,232 @@
+/*
+ * This file keeps the leader's deadlines. A renewal only moves a deadline. The lease stays filed
+ * under its old time, and is filed anew when that comes, so a keepalive costs no tree operation.
+ */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "lock/table_internal.h"
+
+/* The holders are warned when this fraction of their lease is left. */
+#define DANGER_PART 3u
+
+struct lease_key {
+    uint8_t bytes[2 * sizeof(uint64_t)];
+};
+
+static struct bytes number_key(uint64_t number, struct lease_key *out_key)
+{
+    put_u64_be(out_key->bytes, number);
+    return bytes_of(out_key->bytes, sizeof number);
+}
+
+static struct bytes due_key(const struct lease *l, struct lease_key *out_key)
+{
+    put_u64_be(out_key->bytes, l->filed_us);
+    put_u64_be(out_key->bytes + sizeof(uint64_t), l->number);
+    return bytes_of(out_key->bytes, sizeof out_key->bytes);
+}
+
+static void unfile(struct lock_table *t, struct lease *l)
+{
+    struct lease_key key;
+    if (l->filed_us != 0) {
+        omap_remove(&t->due, due_key(l, &key));
+        l->filed_us = 0;
+    }
+}
+
+static void file_at(struct lock_table *t, struct lease *l, uint64_t due_us)
+{
+    struct lease_key key;
+    if (l->is_ending || (l->filed_us != 0 && l->filed_us <= due_us)) {
+        return;
+    }
+    unfile(t, l);
+    l->filed_us = due_us;
+    omap_put_pointer(&t->due, due_key(l, &key), l);
+}
+
+static void file(struct lock_table *t, struct lease *l)
+{
+    file_at(t, l, l->danger_us != 0 ? l->danger_us : l->deadline_us);
+}
+
+/* ---- one lease ------------------------------------------------------------------------------- */
+
+struct lease *lease_find(const struct lock_table *t, uint64_t number)
+{
+    struct lease_key key;
+    return omap_get_pointer(&t->leases, number_key(number, &key));
+}
+
+struct lease *lease_of_stub(const struct lock_table *t, const struct lock_stub *stub)
+{
+    struct lease *l = lease_find(t, stub->number);
+    return l != NULL && l->version == stub->version ? l : NULL;
+}
+
+void lease_add(struct lock_table *t, struct lease *l)
+{
+    struct lease_key key;
+    omap_put_pointer(&t->leases, number_key(l->number, &key), l);
+}
+
+void lease_remove(struct lock_table *t, struct lease *l)
+{
+    struct lease_key key;
+    unfile(t, l);
+    omap_remove(&t->leases, number_key(l->number, &key));
+    t->options.put_row(t->options.owner, l->number, NULL);
+}
+
+static void set_deadline(struct lock_table *t, struct lease *l, uint32_t ms)
+{
+    bool has_holders = l->kind == LEASE_SESSION || (l->kind == LEASE_HOLDER && !l->is_provisional);
+    l->deadline_us = t->clock_us + (uint64_t)ms * MS_US;
+    l->danger_us = has_holders ? l->deadline_us - (uint64_t)ms * MS_US / DANGER_PART : 0;
+    file(t, l);
+}
+
+void lease_renew(struct lock_table *t, struct lease *l, uint32_t ms)
+{
+    l->is_inherited = false;
+    if (t->term != 0 && t->clock_us + (uint64_t)ms * MS_US > l->deadline_us) {
+        set_deadline(t, l, ms);
+    }
+}
+
+void lease_clear(struct lock_table *t, struct lease *l)
+{
+    unfile(t, l);
+    l->deadline_us = 0;
+    l->danger_us = 0;
+    l->is_provisional = false;
+}
+
+uint32_t lease_left_ms(const struct lock_table *t, const struct lease *l)
+{
+    return l->deadline_us > t->clock_us ? (uint32_t)((l->deadline_us - t->clock_us) / MS_US) : 0;
+}
+
+/* ---- changes of leader ----------------------------------------------------------------------- */
+
+/* A new leader cannot know which grants were provisional, so it takes all as final. */
+static void inherit(struct lock_table *t, struct lease *l)
+{
+    *l = (struct lease){
+        .kind = l->kind,
+        .ttl_ms = l->ttl_ms,
+        .number = l->number,
+        .version = l->version,
+        .is_provisional = l->kind == LEASE_WAITER,
+        .is_inherited = true,
+    };
+    if (l->is_provisional || l->ttl_ms > 0) {
+        set_deadline(t, l, l->is_provisional ? LOCK_PLACE_MS : l->ttl_ms);
+    }
+}
+
+void lock_table_lead(struct lock_table *t, uint64_t term, uint64_t clock_us)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    omap_deinit(&t->due);
+    t->term = term;
+    t->clock_us = clock_us;
+    while (term != 0 && omap_next(&t->leases, &at, &item)) {
+        inherit(t, omap_pointer_of(&item));
+    }
+}
+
+uint64_t lock_table_term(const struct lock_table *t)
+{
+    return t->term;
+}
+
+void lock_table_times(const struct lock_table *t, uint64_t clock_us, struct buf *out_stubs)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    while (omap_next(&t->leases, &at, &item)) {
+        const struct lease *l = omap_pointer_of(&item);
+        uint64_t left_us = l->deadline_us > clock_us ? l->deadline_us - clock_us : 0;
+        struct lock_stub stub = {
+            .number = l->number,
+            .version = l->version,
+            .left_ms = (uint32_t)(left_us / MS_US + 1),
+        };
+        if (l->deadline_us != 0) {
+            lock_stub_append(out_stubs, &stub);
+        }
+    }
+}
+
+/* A leader in between may have promised more, and so may this one, so their times stay (LOCK-8). */
+void leases_take_times(struct lock_table *t, const struct lock_request *r)
+{
+    struct bytes items = r->items;
+    struct lock_stub stub;
+    while (r->number + 1 == t->term && lock_stub_take(&items, &stub)) {
+        struct lease *l = lease_of_stub(t, &stub);
+        if (l != NULL && l->is_inherited && stub.left_ms < lease_left_ms(t, l)) {
+            reached("lock: a lease keeps its time over a transfer");
+            set_deadline(t, l, stub.left_ms);
+        }
+    }
+}
+
+/* ---- leases that are due --------------------------------------------------------------------- */
+
+static struct lease *first_due(const struct lock_table *t)
+{
+    return omap_seek_pointer(&t->due, bytes_of_text(""));
+}
+
+uint64_t lock_table_next_due(const struct lock_table *t)
+{
+    const struct lease *l = first_due(t);
+    return l != NULL ? l->filed_us : UINT64_MAX;
+}
+
+static void warn(struct lock_table *t, const struct lease *l)
+{
+    if (l->kind == LEASE_HOLDER) {
+        claim_tell(t, claim_of_lease(l), LOCK_EVENT_DANGER);
+        return;
+    }
+    list_each(link, &session_of_lease(l)->claims) {
+        if (claim_of_session(link)->lease.kind == LEASE_HOLDER) {
+            claim_tell(t, claim_of_session(link), LOCK_EVENT_DANGER);
+        }
+    }
+}
+
+bool lock_table_take_due(struct lock_table *t, uint64_t clock_us, struct lock_stub *out_stub)
+{
+    struct lease *l = first_due(t);
+    ensure(l != NULL && l->filed_us <= clock_us);
+    unfile(t, l);
+    if (l->deadline_us <= clock_us) {
+        l->is_ending = true;
+        *out_stub = (struct lock_stub){.number = l->number, .version = l->version};
+        return true;
+    }
+    if (l->danger_us != 0 && l->danger_us <= clock_us) {
+        l->danger_us = 0;
+        warn(t, l);
+    }
+    file(t, l);
+    return false;
+}
+
+void lock_table_put_off(struct lock_table *t, uint64_t number, uint64_t again_us)
+{
+    struct lease *l = lease_find(t, number);
+    if (t->term == 0 || l == NULL || !l->is_ending) {
+        return;
+    }
+    l->is_ending = false;
+    if (l->deadline_us != 0) {
+        file_at(t, l, again_us);
+    }
+}

@@ -1,0 +1,108 @@
+/* This file connects src/locker to the node, and sends the notices of the lock tables on. */
+#include "node/node_internal.h"
+
+void node_locks_create(struct node *node)
+{
+    struct locker_options options = {
+        .env = node->env,
+        .router = node->router,
+        .waits = node->waits,
+        .group_count = node->identity.groups,
+    };
+    node->locker = locker_create(&options);
+}
+
+/* ---- notices --------------------------------------------------------------------------------- */
+
+/* Every node is sent every message, so a notice is published only if somebody listens. */
+static void publish(struct node *node, const struct lock_notice *notice)
+{
+    struct buf text;
+    if (pubsub_topic_count(node->pubsub, TOPIC_CHANNEL) == 0 &&
+        pubsub_topic_count(node->pubsub, TOPIC_PATTERN) == 0) {
+        return;
+    }
+    buf_init(&text, SIZE_MAX / 2);
+    buf_append_text(&text, LOCK_CHANNEL);
+    buf_append_bytes(&text, notice->name);
+    size_t channel_bytes = text.size;
+    lock_notice_text(notice, &text);
+    struct topic_name channel = {TOPIC_CHANNEL, bytes_of(text.data, channel_bytes)};
+    struct pubsub_audience audience = pubsub_audience(node->pubsub, channel);
+    if (audience.receivers > 0 && audience.steps <= LIMIT_MATCH_STEPS) {
+        struct bytes message = bytes_of(text.data + channel_bytes, text.size - channel_bytes);
+        pubsub_publish(node->pubsub, channel, message);
+    }
+    buf_deinit(&text);
+}
+
+static void push_here(struct node *node, const struct lock_notice *notice)
+{
+    if (notice->client.start_number == node->identity.start_number) {
+        server_push_notice(&node->server, notice);
+    }
+}
+
+static void push(struct node *node, const struct lock_notice *notice)
+{
+    uint32_t gateway = notice->client.node;
+    struct buf message;
+    if (gateway == node->identity.number) {
+        push_here(node, notice);
+    } else if (map_has_node(node->map, gateway)) {
+        buf_init(&message, SIZE_MAX / 2);
+        lock_notice_append(&message, notice);
+        if (!peers_send(node->peers,
+                        gateway,
+                        PEER_BULK,
+                        &(struct bytes){message.data, message.size},
+                        1)) {
+            reached("node: the notice for a holder is dropped");
+        }
+        buf_deinit(&message);
+    }
+}
+
+enum status node_locks_receive(struct node *node, struct bytes message)
+{
+    struct lock_notice notice;
+    if (!lock_notice_read(message, &notice)) {
+        return STATUS_MALFORMED;
+    }
+    push_here(node, &notice);
+    return STATUS_OK;
+}
+
+/* A client is pushed only what no reply of its own tells it at once. */
+void node_lock_notice(void *owner, uint32_t group, const struct lock_notice *notice)
+{
+    struct node *node = owner;
+    uint8_t name[LOCKER_WAIT_NAME_BYTES];
+    bool is_news = notice->event == LOCK_EVENT_DANGER || notice->event == LOCK_EVENT_LOST ||
+                   (notice->event == LOCK_EVENT_GRANTED && notice->ends_wait);
+    if (node->locker == NULL || node->state >= NODE_STATE_CLOSING) {
+        return;
+    }
+    if (notice->ends_wait) {
+        waits_filled(node->waits, locker_wait_name(name, group, notice->number));
+    }
+    if (notice->event != LOCK_EVENT_LEFT) {
+        publish(node, notice);
+    }
+    if (is_news && notice->client.id != 0) {
+        push(node, notice);
+    }
+}
+
+/* ---- leaders --------------------------------------------------------------------------------- */
+
+void node_leases_passed(void *owner, uint32_t group, uint64_t term, struct bytes stubs)
+{
+    const struct node *node = owner;
+    locker_pass_times(node->locker, group, term, stubs);
+}
+
+bool node_expects_locks(void *owner)
+{
+    return node_level_possible(owner) >= LEVEL_LOCKS;
+}

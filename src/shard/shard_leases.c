@@ -1,0 +1,191 @@
+/*
+ * This file is the leader's watch over the leases in the lock table. It proposes an END for each
+ * that has run out. Their clock stands still while this node could not have served a keepalive,
+ * so a stall of its loop or its disk ends no lease (LOCK-4).
+ */
+#include "base/mem.h"
+#include "command/locks.h"
+#include "shard/shard_internal.h"
+
+#define MS_US 1000u
+/* The timer fires at least this often while there are leases, because stalls show in its delay. */
+#define TICK_US ((uint64_t)250 * MS_US)
+/* A longer delay of the timer, or a longer time without an applied entry, is a stall. */
+#define STALL_US ((uint64_t)50 * MS_US)
+/* One tick looks at this many leases. */
+#define TICK_LEASES_MAX 512u
+/* An END that the disks or the lock queue have no room for is tried again after this time. */
+#define AGAIN_US ((uint64_t)100 * MS_US)
+
+/* An END is a request, so that it waits in the lock queue for fenced transactions (LOCK-9). */
+struct ending {
+    struct shard_request request;
+    struct list link; /* in lease_watch.endings */
+    struct shard *shard;
+    uint64_t number;
+    struct buf command;
+};
+
+/* The clock starts at 1, because 0 stands for no deadline. */
+uint64_t shard_lease_clock_us(const struct shard *s)
+{
+    return env_now_us(s->env) - s->leases.stood_us + 1;
+}
+
+void shard_lease_argument(struct buf *out,
+                          struct lock_request request,
+                          const struct lock_stub *stub)
+{
+    buf_init(out, SIZE_MAX / 2);
+    lock_request_append(out, &request);
+    lock_stub_append(out, stub); /* The items are the end of a request. */
+}
+
+/* ---- ending ---------------------------------------------------------------------------------- */
+
+static void ending_destroy(struct ending *e)
+{
+    list_remove(&e->link);
+    buf_deinit(&e->command);
+    mem_free(e);
+}
+
+static void on_gathered(struct shard_request *r, enum shard_verdict verdict)
+{
+    struct ending *e = container_of(r, struct ending, request);
+    if (verdict != SHARD_DONE) {
+        lock_table_put_off(e->shard->locks, e->number, shard_lease_clock_us(e->shard) + AGAIN_US);
+    }
+    ending_destroy(e);
+}
+
+static void end_lease(struct shard *s, const struct lock_stub *stub)
+{
+    const struct command *carrier = lock_carrier(LOCK_END);
+    struct entry_command c = {
+        .id = (uint16_t)carrier->id,
+        .semantics = carrier->semantics,
+        .resp = 2,
+        .arg_count = 1,
+    };
+    struct ending *e = mem_alloc_zero(sizeof *e);
+    struct buf argument;
+    struct lock_request end = {LOCK_END, .number = lock_table_term(s->locks)};
+    shard_lease_argument(&argument, end, stub);
+    buf_init(&e->command, SIZE_MAX / 2);
+    entry_append(&e->command, &c, &(struct bytes){argument.data, argument.size});
+    buf_deinit(&argument);
+    e->shard = s;
+    e->number = stub->number;
+    e->request.bytes = buf_bytes(&e->command);
+    e->request.done = on_gathered;
+    e->request.is_own = true;
+    list_append(&s->leases.endings, &e->link);
+    shard_submit(s, &e->request);
+}
+
+/* ---- the timer ------------------------------------------------------------------------------- */
+
+/* Returns for how much of the time since the last tick entries have waited to be applied. */
+static uint64_t apply_stall_us(struct shard *s, uint64_t now_us)
+{
+    struct lease_watch *w = &s->leases;
+    uint64_t applied = replica_applied(s->replica);
+    bool is_stuck = w->had_pending && applied == w->applied;
+    w->stuck_us = is_stuck ? w->stuck_us + (now_us - w->ticked_us) : 0;
+    w->applied = applied;
+    w->had_pending = replica_last_index(s->replica) > applied;
+    return w->stuck_us > STALL_US ? now_us - w->ticked_us : 0;
+}
+
+static void on_tick(struct env_timer *timer)
+{
+    struct shard *s = container_of(timer, struct shard, leases.timer);
+    struct lease_watch *w = &s->leases;
+    struct lock_stub stub;
+    uint64_t now_us = env_now_us(s->env);
+    uint64_t late_us = now_us > w->due_us + STALL_US ? now_us - w->due_us : 0;
+    uint64_t stuck_us = apply_stall_us(s, now_us);
+    /* After a stall the sockets get a turn first, but a loop that is always late must end leases.
+     */
+    bool waits = stuck_us > 0 || (late_us > 0 && !w->was_late);
+    w->stood_us += stuck_us > late_us ? stuck_us : late_us;
+    w->was_late = late_us > 0;
+    w->ticked_us = now_us;
+    w->due_us = 0;
+    uint64_t clock_us = shard_lease_clock_us(s);
+    if (waits) {
+        reached("shard: the clock of the leases stands still");
+    }
+    for (unsigned i = 0; !waits && i < TICK_LEASES_MAX && lock_table_next_due(s->locks) <= clock_us;
+         i++) {
+        if (lock_table_take_due(s->locks, clock_us, &stub)) {
+            end_lease(s, &stub);
+        }
+    }
+    shard_watch_leases(s);
+}
+
+static void stop_timer(struct shard *s)
+{
+    env_timer_stop(s->env, &s->leases.timer);
+    s->leases.due_us = 0;
+    s->leases.had_pending = false;
+}
+
+void shard_watch_leases(struct shard *s)
+{
+    struct lease_watch *w = &s->leases;
+    if (lock_table_term(s->locks) == 0 && replica_is_settled(s->replica)) {
+        lock_table_lead(s->locks, replica_term(s->replica), shard_lease_clock_us(s));
+    }
+    if (lock_table_term(s->locks) == 0 || lock_table_rows(s->locks) == 0 || s->is_stopped) {
+        w->had_pending = w->had_pending && w->due_us != 0;
+        return;
+    }
+    uint64_t now_us = env_now_us(s->env);
+    uint64_t clock_us = shard_lease_clock_us(s);
+    uint64_t next_us = lock_table_next_due(s->locks);
+    uint64_t least_us = w->stuck_us > STALL_US ? STALL_US : MS_US;
+    uint64_t wait_us = next_us > clock_us + least_us ? next_us - clock_us : least_us;
+    uint64_t wait_ms = ((wait_us < TICK_US ? wait_us : TICK_US) + MS_US - 1) / MS_US;
+    if (w->due_us == 0 || now_us + (wait_ms + 1) * MS_US < w->due_us) {
+        w->due_us = now_us + wait_ms * MS_US;
+        w->timer.cb = on_tick;
+        env_timer_start(s->env, &w->timer, wait_ms);
+    }
+}
+
+/* ---- changes of leader ----------------------------------------------------------------------- */
+
+/* This replica confirms no keepalive any more, so the times that remain are final (LOCK-8). */
+static void pass_times_on(struct shard *s)
+{
+    struct buf stubs;
+    buf_init(&stubs, SIZE_MAX / 2);
+    lock_table_times(s->locks, shard_lease_clock_us(s), &stubs);
+    s->options.leases_passed(s->options.owner,
+                             s->options.group,
+                             lock_table_term(s->locks),
+                             buf_bytes(&stubs));
+    buf_deinit(&stubs);
+}
+
+void shard_leases_resign(struct shard *s)
+{
+    if (lock_table_term(s->locks) == 0) {
+        return;
+    }
+    if (replica_is_transferring(s->replica) && s->options.leases_passed != NULL) {
+        pass_times_on(s);
+    }
+    lock_table_lead(s->locks, 0, 0);
+    stop_timer(s);
+}
+
+void shard_leases_deinit(struct shard *s)
+{
+    while (!list_is_empty(&s->leases.endings)) {
+        ending_destroy(container_of(s->leases.endings.next, struct ending, link));
+    }
+}

@@ -1,0 +1,151 @@
+/*
+ * This file connects the group's lock table (src/lock) to the shard: it stores the table's rows,
+ * applies the requests in entries, and answers the others as reads.
+ */
+#include "base/assert.h"
+#include "command/locks.h"
+#include "shard/shard_internal.h"
+
+/* ---- the table ------------------------------------------------------------------------------- */
+
+static void put_row(void *owner, uint64_t number, const struct bytes *value)
+{
+    struct shard *s = owner;
+    buf_clear(&s->row_key, SIZE_MAX);
+    row_key_append_lease(&s->row_key, s->options.group, s->generation, number);
+    if (value != NULL) {
+        store_put(s->store, buf_bytes(&s->row_key), blob_copy(*value));
+    } else {
+        store_delete(s->store, buf_bytes(&s->row_key));
+    }
+}
+
+/* Only the leader tells, so that a notice comes once, and not again when the log is replayed. */
+static void on_notice(void *owner, const struct lock_notice *notice)
+{
+    struct shard *s = owner;
+    if (!replica_is_leader(s->replica)) {
+        return;
+    }
+    s->stats->locks_granted += notice->event == LOCK_EVENT_GRANTED ? 1 : 0;
+    s->stats->locks_lost += notice->event == LOCK_EVENT_LOST ? 1 : 0;
+    if (s->options.lock_notice != NULL) {
+        s->options.lock_notice(s->options.owner, s->options.group, notice);
+    }
+}
+
+struct lock_table *shard_locks_create(struct shard *s)
+{
+    struct lock_table_options options = {
+        .operations = &s->operations,
+        .hash_seed = s->options.hash_seed,
+        .put_row = put_row,
+        .notice = on_notice,
+        .owner = s,
+    };
+    return lock_table_create(&options);
+}
+
+struct blob *shard_holders(void *shard, struct bytes name)
+{
+    return lock_table_holders(((struct shard *)shard)->locks, name);
+}
+
+bool shard_has_waited(const struct shard *s, uint64_t number)
+{
+    return lock_table_has_waited(s->locks, number);
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+enum status shard_locks_check(const struct command *command, struct bytes argument)
+{
+    struct lock_request request;
+    enum status status = lock_request_read(argument, &request);
+    if (status == STATUS_UNSUPPORTED) {
+        return status;
+    }
+    return status == STATUS_OK && lock_carrier(request.verb) == command ? status : STATUS_CORRUPT;
+}
+
+struct naming {
+    command_key_fn fn;
+    void *ctx;
+};
+
+static bool name_as_key(void *ctx, struct bytes name)
+{
+    const struct naming *to = ctx;
+    return to->fn(to->ctx, DATABASE_HOLDERS, name, true);
+}
+
+bool shard_locks_each_key(struct shard *s, command_key_fn fn, void *ctx)
+{
+    struct lock_request request;
+    return lock_request_read(s->args.list[1], &request) != STATUS_OK ||
+           lock_table_each_name(s->locks, &request, name_as_key, &(struct naming){fn, ctx});
+}
+
+static struct lock_request request_in(const struct shard *s)
+{
+    struct lock_request request;
+    enum status status = lock_request_read(s->args.list[1], &request);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    return request;
+}
+
+static struct lock_call call_of(const struct shard *s,
+                                const struct entry_command *c,
+                                struct buf *reply)
+{
+    return (struct lock_call){
+        .time_ms = s->time_ms,
+        .clock_us = shard_lease_clock_us(s),
+        .term = s->progress.term,
+        .node = c->request.node,
+        .start_number = c->request.start_number,
+        .slot_end = s->options.slot_end,
+        .resp = c->resp,
+        .reply = reply,
+    };
+}
+
+void shard_locks_apply(struct shard *s, const struct entry_command *c, struct buf *reply)
+{
+    struct lock_request request = request_in(s);
+    struct lock_call call = call_of(s, c, reply);
+    lock_table_apply(s->locks, &request, &call);
+}
+
+static uint64_t lengthen(struct shard *s, const struct lock_stub *stub, uint32_t ttl_ms)
+{
+    struct buf argument;
+    reached("shard: a lease gets a longer TTL");
+    shard_lease_argument(&argument, (struct lock_request){LOCK_LENGTHEN, .ttl_ms = ttl_ms}, stub);
+    struct bytes bytes = buf_bytes(&argument);
+    uint64_t proposal = shard_gather_own(s, COMMAND_ID_LOCKFREE, 0, &bytes, 1);
+    buf_deinit(&argument);
+    return proposal;
+}
+
+uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct buf *reply)
+{
+    struct lock_stub stub;
+    struct lock_request request = request_in(s);
+    shard_watch_leases(s);
+    struct lock_call call = call_of(s, c, reply);
+    uint64_t wall_ms = env_wall_ms(s->env);
+    call.time_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
+    switch (lock_table_read(s->locks, &request, &call, &stub)) {
+    case LOCK_IS_ANSWERED:
+        shard_watch_leases(s);
+        return 0;
+    case LOCK_NEEDS_LENGTH:
+        return shard_is_out_of_space(s) ? UINT64_MAX : lengthen(s, &stub, request.ttl_ms);
+    case LOCK_AWAITS_END:
+        reached("shard: a keepalive meets the END of its lease");
+        /* An END in the lock queue has no proposal yet, so the read looks again after the next. */
+        return s->proposal_last > s->proposal_applied ? s->proposal_last : s->proposal_last + 1;
+    }
+    unreachable("every reading means something");
+}

@@ -1,0 +1,51 @@
+/* The shard's code for named locks shares these definitions. Include this only within src/shard. */
+#ifndef SHARD_SHARD_LOCKS_H
+#define SHARD_SHARD_LOCKS_H
+
+#include "shard/shard.h"
+
+/* The leader times the leases of the lock table with this (shard_leases.c). */
+struct lease_watch {
+    struct env_timer timer;
+    struct list endings; /* the ENDs that wait in the lock queue */
+    uint64_t stood_us;   /* So long has the clock of the leases stood still. */
+    uint64_t due_us;     /* when the timer should fire; 0 if it is not running */
+    /* These describe the last tick. */
+    uint64_t ticked_us;
+    uint64_t applied;
+    uint64_t stuck_us; /* how long entries had waited without any being applied */
+    bool had_pending;
+    bool was_late;
+};
+
+/* ---- shard_locks.c --------------------------------------------------------------------------- */
+
+struct lock_table *shard_locks_create(struct shard *s);
+/* Implements view_local.holders. */
+struct blob *shard_holders(void *shard, struct bytes name);
+/* These work like shard_txn_check and shard_each_key for a command that carries a lock request. */
+MUST_CHECK enum status shard_locks_check(const struct command *command, struct bytes argument);
+bool shard_locks_each_key(struct shard *s, command_key_fn fn, void *ctx);
+/* Applies the validated request in s->args. */
+void shard_locks_apply(struct shard *s, const struct entry_command *c, struct buf *reply);
+/*
+ * Runs the LOCKREAD in s->args. Returns 0 if it is answered, or else the number of the proposal
+ * after which it must run again.
+ */
+uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct buf *reply);
+
+/* ---- shard_leases.c -------------------------------------------------------------------------- */
+
+uint64_t shard_lease_clock_us(const struct shard *s);
+/* Initializes `out` with a request of the leader's own that has one stub. */
+void shard_lease_argument(struct buf *out,
+                          struct lock_request request,
+                          const struct lock_stub *stub);
+/* Starts the leases' time if this node has begun to lead, and sets the timer for the next one. */
+void shard_watch_leases(struct shard *s);
+/* Forgets the deadlines, because the leadership has changed. */
+void shard_leases_resign(struct shard *s);
+/* Frees memory only. */
+void shard_leases_deinit(struct shard *s);
+
+#endif
