@@ -47,7 +47,7 @@ help:
 	@echo 'make sim SEED=n           replay one simulated run, event by event'
 	@echo 'make soak SEEDS=from-to   many simulated runs'
 	@echo 'make fuzz                 five minutes of fuzzing for each parser'
-	@echo 'make bench                figures beside redis-server and etcd'
+	@echo 'make bench                figures beside redis-server, etcd and ZooKeeper'
 	@echo 'make setup | build | clean'
 
 setup:
@@ -118,6 +118,7 @@ bench: setup-bench build
 	@bench/run scripts
 	@bench/run pubsub
 	@bench/run blocking
+	@bench/run locks
 	@bench/run nodes
 	@bench/run idle
 	@bench/run ring
