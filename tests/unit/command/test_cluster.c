@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*21\r\n"                                                                                      \
+    "*23\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -24,6 +24,8 @@
     "+    Return the transactions over groups that are open, as far as this node knows.\r\n"       \
     "+MOVES\r\n"                                                                                   \
     "+    Return the replicas that are being copied, changed or dropped.\r\n"                      \
+    "+LOCKS\r\n"                                                                                   \
+    "+    Return the named locks that are in use, each with its oldest holder.\r\n"                \
     "+MAP\r\n"                                                                                     \
     "+    Return the table of nodes and replicas as text.\r\n"                                     \
     "+DRAIN <node> [FORCE|UNDO]\r\n"                                                               \

@@ -2,13 +2,13 @@
 #include "command/events.h"
 #include "harness.h"
 
-/* Scripts and blocking commands run other commands, which have the events. */
+/* Scripts and blocking commands run other commands, which have the events. Locks are no keys. */
 static void check_events(void *ctx, const struct command *command)
 {
     (void)ctx;
     if ((command->flags & COMMAND_WRITE) != 0 && command->keys.first != 0 &&
-        (command->flags & (COMMAND_SCRIPT | COMMAND_BLOCKING)) == 0 &&
-        !command_has_events(command)) {
+        (command->flags & (COMMAND_SCRIPT | COMMAND_BLOCKING | COMMAND_GUARDS)) == 0 &&
+        command->policy != COMMAND_LOCKER && !command_has_events(command)) {
         CHECK_TEXT(command->name, "a command with a row in src/command/events.c");
     }
 }

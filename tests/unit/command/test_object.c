@@ -98,7 +98,7 @@ TEST(subcommands)
     CHECK_TEXT(run(&f, "OBJECT FREQ k k"),
                "-ERR wrong number of arguments for 'object|freq' command\r\n");
     CHECK_TEXT(run(&f, "OBJECT HELP"),
-               "*15\r\n"
+               "*17\r\n"
                "+OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"
                "+ENCODING <key>\r\n"
                "+    Return the kind of internal representation used in order to store the value"
@@ -112,6 +112,8 @@ TEST(subcommands)
                "+REFCOUNT <key>\r\n"
                "+    Return the number of references of the value associated with the specified"
                "\r\n+    <key>.\r\n"
-               "+HELP\r\n"
+               "+VERSION <key>\r\n"
+               "+    Return a number that rises each time the <key> is created, as a fencing token."
+               "\r\n+HELP\r\n"
                "+    Prints this help.\r\n");
 }

@@ -262,7 +262,7 @@ TEST(databases_that_cannot_be)
         {1, 255},                                /* more than fit */
         {ROW_BYTES, 15},                         /* the same twice */
         {ROW_BYTES + DATABASE_BYTES, 1},         /* not in order */
-        {ROW_BYTES + DATABASE_BYTES, 16},        /* no such database */
+        {ROW_BYTES + DATABASE_BYTES, 17},        /* no such database */
         {ROW_BYTES + 1, 1},                      /* no zero */
         {ROW_BYTES + DATABASE_BYTES + 3, 1},     /* no zero */
         {ROW_BYTES + DATABASE_BYTES + 23, 0x09}, /* more with an expiry than there are */

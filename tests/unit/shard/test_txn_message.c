@@ -242,7 +242,7 @@ TEST(contradictions_are_refused)
         {44, 255},
         {48, 1},  /* effects and commands */
         {56, 17}, /* participants not ascending, with the next one 0x0110 */
-        {60, 16}, /* database */
+        {60, 18}, /* database */
         {61, 2},
     };
     struct txn_work work;

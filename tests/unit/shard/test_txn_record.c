@@ -130,7 +130,7 @@ TEST(contradictions_are_refused)
         {32, 255, "more bytes than there are"},
         {36, 255, "more bytes than there are"},
         {40, 17, "equal or descending participants"},
-        {44, 16, "unknown database"},
+        {44, DATABASE_COUNT, "unknown database"},
         {45, 2, "a database that has a key"},
         {45, 4, "neither shared nor exclusive"},
         {48, 200, "key behind the end"},
