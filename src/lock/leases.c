@@ -103,9 +103,11 @@ void lease_clear(struct lock_table *t, struct lease *l)
     l->is_provisional = false;
 }
 
+/* A look or a stall can put a deadline beyond the TTL, which a new leader would not honour. */
 uint32_t lease_left_ms(const struct lock_table *t, const struct lease *l)
 {
-    return l->deadline_us > t->clock_us ? (uint32_t)((l->deadline_us - t->clock_us) / MS_US) : 0;
+    uint64_t left_ms = l->deadline_us > t->clock_us ? (l->deadline_us - t->clock_us) / MS_US : 0;
+    return left_ms < l->ttl_ms ? (uint32_t)left_ms : l->ttl_ms;
 }
 
 /* ---- changes of leader ----------------------------------------------------------------------- */
@@ -168,7 +170,8 @@ void leases_take_times(struct lock_table *t, const struct lock_request *r)
     struct lock_stub stub;
     while (r->number + 1 == t->term && lock_stub_take(&items, &stub)) {
         struct lease *l = lease_of_stub(t, &stub);
-        if (l != NULL && l->is_inherited && stub.left_ms < lease_left_ms(t, l)) {
+        uint64_t deadline_us = t->clock_us + (uint64_t)stub.left_ms * MS_US;
+        if (l != NULL && l->is_inherited && deadline_us < l->deadline_us) {
             reached("lock: a lease keeps its time over a transfer");
             set_deadline(t, l, stub.left_ms);
         }

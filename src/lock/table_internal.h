@@ -145,6 +145,7 @@ void lease_remove(struct lock_table *t, struct lease *l);
 void lease_renew(struct lock_table *t, struct lease *l, uint32_t ms);
 /* Forgets the deadline, so that the next renewal may set an earlier one. */
 void lease_clear(struct lock_table *t, struct lease *l);
+/* Returns the time that may be promised (LOCK-5). */
 uint32_t lease_left_ms(const struct lock_table *t, const struct lease *l);
 void leases_take_times(struct lock_table *t, const struct lock_request *r);
 
