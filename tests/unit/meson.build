@@ -53,6 +53,7 @@ unit_tests = {
     'peer': ['peer_frame', 'peer_guests', 'peer_strangers', 'peers', 'peers_large'],
     'placement': ['histories', 'leaders', 'map_edit', 'map_text', 'moves', 'planner'],
     'data': ['row', 'slot'],
+    'lock': ['leases', 'limits', 'notice', 'request', 'rows', 'table', 'table_random'],
     'pubsub': ['pubsub', 'pubsub_random'],
     'wait': ['waits'],
     'notify': ['feeds', 'trackers'],
