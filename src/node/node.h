@@ -14,6 +14,7 @@
 
 #define NODE_OS_BYTES 256u
 
+struct lock_notice;
 struct map;
 struct node;
 struct waits;
@@ -86,6 +87,8 @@ struct node_options {
     uint32_t levels_unknown;
     uint32_t down_ms;   /* Tests let a node count as down after this absence; 0: the default */
     uint32_t step_work; /* Tests make commands pause after this little work; 0: the default */
+    /* Tests are shown what each replica does to named locks. It must not call the node. */
+    void (*lock_seen)(struct env *env, uint32_t group, const struct lock_notice *notice);
 };
 
 /* This is a node's view of one group, for tests and tools. */
@@ -104,6 +107,7 @@ struct node_group {
     uint32_t learners;
     uint64_t prepared;    /* cross-group transactions whose outcome is unknown here */
     uint64_t txn_records; /* transaction records in any state */
+    uint64_t leases;      /* of named locks and sessions */
     uint32_t level;       /* enum level that the group's log has reached */
     bool is_inside_entry; /* The state contains a part of the entry after applied_index. */
     struct shard_page_counts pages;

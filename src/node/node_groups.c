@@ -76,6 +76,7 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .space = node_group_space,
         .key_filled = node_key_filled,
         .lock_notice = node_lock_notice,
+        .lock_seen = node->options.lock_seen,
         .leases_passed = node_leases_passed,
         .expects_level = node_expects_locks,
         .owner = node,
@@ -406,6 +407,7 @@ void node_group(const struct node *node, uint32_t number, struct node_group *out
         out_group->txn_records = counts.records;
         out_group->level = shard_level(node->groups[number].shard);
         out_group->is_inside_entry = shard_is_inside_entry(node->groups[number].shard);
+        out_group->leases = shard_lease_count(node->groups[number].shard);
         out_group->pages = shard_page_counts(node->groups[number].shard);
     }
 }

@@ -109,6 +109,8 @@ struct shard_options {
     void (*lock_notice)(void *owner, uint32_t group, const struct lock_notice *notice);
     /* The leader of this term has handed the group over, and its leases have these times left. */
     void (*leases_passed)(void *owner, uint32_t group, uint64_t term, struct bytes stubs);
+    /* Tests are shown the notices of every replica, also in a replay. It may be NULL. */
+    void (*lock_seen)(struct env *env, uint32_t group, const struct lock_notice *notice);
     /* Returns true if the cluster is about to reach LEVEL_LOCKS. It may be NULL. */
     bool (*expects_level)(void *owner);
     void *owner;
@@ -227,6 +229,8 @@ struct shard_stock {
 struct shard_stock shard_stock(struct shard *s, uint8_t database, struct bytes key);
 /* Works like lock_table_has_waited, on this replica's possibly stale state. */
 bool shard_has_waited(const struct shard *s, uint64_t number);
+/* Counts the holders, waiters, delays and sessions. */
+uint64_t shard_lease_count(const struct shard *s);
 
 /*
  * A replica counts the commands of clients that it answers, and the bytes of those and of their

@@ -24,6 +24,9 @@ static void put_row(void *owner, uint64_t number, const struct bytes *value)
 static void on_notice(void *owner, const struct lock_notice *notice)
 {
     struct shard *s = owner;
+    if (s->options.lock_seen != NULL) {
+        s->options.lock_seen(s->env, s->options.group, notice);
+    }
     if (!replica_is_leader(s->replica)) {
         return;
     }
@@ -54,6 +57,11 @@ struct blob *shard_holders(void *shard, struct bytes name)
 bool shard_has_waited(const struct shard *s, uint64_t number)
 {
     return lock_table_has_waited(s->locks, number);
+}
+
+uint64_t shard_lease_count(const struct shard *s)
+{
+    return lock_table_rows(s->locks);
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
