@@ -35,9 +35,9 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",    "calm",     "failover",  "leaders", "mixed",   "network", "pauses",
-        "crashes", "wipe",     "snapshots", "garbage", "full",    "rot",     "expiry",
-        "deals",   "gateways", "waiters",   "members", "rejoins", "heirs",   "spread",
+        "sole",    "calm",      "failover", "leaders", "mixed", "network", "pauses", "crashes",
+        "wipe",    "snapshots", "garbage",  "full",    "rot",   "expiry",  "deals",  "gateways",
+        "waiters", "locks",     "members",  "rejoins", "heirs", "spread",  "leases",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -560,6 +560,21 @@ static const struct weight at_waiters[] = {
     {SIM_FAULT_CLEAN_STOP, 1, false},
 };
 
+static const struct weight at_locks[] = {
+    {SIM_FAULT_CLOCK_JUMP, 5, true},
+    {SIM_FAULT_PAUSE, 6, true},
+    {SIM_FAULT_PARTITION, 2, true},
+    {SIM_FAULT_ISOLATE, 3, true},
+    {SIM_FAULT_KILL_ALL, 3, true},
+    {SIM_FAULT_KILL_LEADER, 2, false},
+    {SIM_FAULT_SLOW_DISK, 2, false},
+    {SIM_FAULT_LATE, 2, false},
+    {SIM_FAULT_BREAK, 1, false},
+    {SIM_FAULT_DELAY, 1, false},
+    {SIM_FAULT_CLEAN_STOP, 1, false},
+    {SIM_FAULT_INSTALL, 1, false},
+};
+
 /* Most crashes of this plan are aimed by steps.h. */
 static const struct weight at_members[] = {
     {SIM_FAULT_LATE, 6, true},
@@ -628,12 +643,16 @@ static void pick_fault_weights(struct plan *plan, struct prng *p)
     case PLAN_WAITERS:
         ADD(plan, p, at_waiters);
         break;
+    case PLAN_LOCKS:
+        ADD(plan, p, at_locks);
+        break;
     case PLAN_MEMBERS:
     case PLAN_SPREAD:
         ADD(plan, p, at_members);
         break;
     case PLAN_REJOINS:
     case PLAN_HEIRS:
+    case PLAN_LEASES:
     case PLAN_CALM:
     case PLAN_FAILOVER:
     case PLAN_GATEWAYS:
@@ -677,6 +696,10 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     pick_faults(plan, p);
     if (plan->kind == PLAN_WAITERS) {
         pick_for_waiters(plan, p);
+        return;
+    }
+    if (plan->kind == PLAN_LOCKS) {
+        plan_pick_locks(plan, p);
         return;
     }
     if (plan->kind >= PLAN_MEMBERS) {

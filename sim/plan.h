@@ -6,6 +6,7 @@
 #include "sim/faults.h"
 #include "sim/ghosts.h"
 #include "sim/scenarios.h"
+#include "sim/tenants.h"
 #include "sim/waiters.h"
 #include "sim/workload.h"
 
@@ -40,10 +41,12 @@ enum plan_kind {
     PLAN_DEALS,     /* many transactions, whose participants die or are cut off */
     PLAN_GATEWAYS,  /* measures how long a dead gateway's keys stay locked */
     PLAN_WAITERS,   /* a short run for blocking pops, which no seed picks by itself */
+    PLAN_LOCKS,     /* the same for named locks */
     PLAN_MEMBERS,   /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,   /* This and the next are the scenarios of scenarios.h. */
     PLAN_HEIRS,
     PLAN_SPREAD, /* three nodes with many groups become six and then four */
+    PLAN_LEASES, /* the stories of run_leases.c */
     PLAN_KIND_COUNT,
 };
 
@@ -73,6 +76,7 @@ struct plan {
     struct deals_options deals;
     struct ghosts_options ghosts;
     struct waiters_options waiters;
+    struct tenants_options tenants;
     bool has_writers; /* see writers.h */
     bool has_large;   /* see large.h */
     bool has_objects; /* see objects.h */
@@ -84,10 +88,15 @@ struct plan {
     struct plan_spread spread;
 };
 
+static inline bool plan_is_short(const struct plan *plan)
+{
+    return plan->kind >= PLAN_WAITERS;
+}
+
 static inline bool plan_has_slow_reads(const struct plan *plan)
 {
     return plan->nodes > 1 && plan->env.miss_per_mille > 0 && plan->env.buffer_memory == 0 &&
-           plan->kind != PLAN_WAITERS && !plan->admin.is_on;
+           !plan_is_short(plan);
 }
 
 const char *plan_name(enum plan_kind kind);
@@ -95,6 +104,10 @@ const char *plan_name(enum plan_kind kind);
 void plan_set_founders(struct plan *plan, unsigned count);
 /* Turns a plan into one whose operator changes the members (plan_members.c). */
 void plan_pick_members(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_LOCKS (plan_locks.c). */
+void plan_pick_locks(struct plan *plan, struct prng *p);
+/* Adds tenants to the plans of some seeds. It draws no number, so the other runs stay the same. */
+void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced);
 /* `forced` overrides the kind that the seed picks, unless it is PLAN_KIND_COUNT. */
 void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind forced);
 

@@ -97,7 +97,9 @@ static void be_gentle(struct plan *plan)
 static void pick_scenario(struct plan *plan)
 {
     calm_down(plan);
-    plan->scenario = plan->kind == PLAN_REJOINS ? SCENARIO_REJOINS : SCENARIO_HEIRS;
+    if (plan->kind != PLAN_LEASES) {
+        plan->scenario = plan->kind == PLAN_REJOINS ? SCENARIO_REJOINS : SCENARIO_HEIRS;
+    }
     plan->nodes = plan->kind == PLAN_REJOINS ? 3 : 4;
     plan_set_founders(plan, plan->nodes);
     plan->env.groups = plan->deals.groups = 1;

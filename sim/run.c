@@ -31,6 +31,7 @@
 #define LOG_SLACK 3u                       /* segments allowed beyond log_segments */
 #define EXPIRY_PATIENCE_US (9 * SECOND_US) /* longest TTL, two clock jumps and a margin */
 #define WAITERS_LINGER_US (4 * SECOND_US)  /* the part of that in which waiters go on */
+#define LEASES_PATIENCE_US (3 * SECOND_US) /* after that, for the last lease to end */
 #define BOOT_GAP_US_MAX (500 * MS_US)
 #define EVENTS_MAX 20000000u
 
@@ -87,12 +88,18 @@ static bool is_idle(const struct run *r)
     bool is_lost = !is_cluster(r) && r->nodes[0].has_refused;
     return is_lost || (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
                        ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) &&
-                       large_is_idle(&r->large) && objects_is_idle(&r->objects));
+                       large_is_idle(&r->large) && objects_is_idle(&r->objects) &&
+                       tenants_is_idle(&r->tenants));
 }
 
 static bool are_waiters_idle(const struct run *r)
 {
     return waiters_is_idle(&r->waiters);
+}
+
+static bool are_tenants_gone(const struct run *r)
+{
+    return tenants_are_gone(&r->tenants);
 }
 
 static bool is_all_down(const struct run *r)
@@ -219,8 +226,7 @@ static bool is_repaired(const struct run *r)
 
 static bool has_operations(const struct run *r)
 {
-    bool is_short = r->plan.kind == PLAN_WAITERS || r->plan.admin.is_on;
-    uint64_t least = is_short ? RUN_OPERATIONS_FEW : RUN_OPERATIONS_MIN;
+    uint64_t least = plan_is_short(&r->plan) ? RUN_OPERATIONS_FEW : RUN_OPERATIONS_MIN;
     return !is_cluster(r) || r->workload.operations >= least;
 }
 
@@ -333,7 +339,9 @@ static void change_members(struct run *r)
         return;
     }
     admin_start(&r->admin);
-    if (r->plan.scenario == SCENARIO_NONE) {
+    if (r->plan.kind == PLAN_LEASES) {
+        run_leases(r);
+    } else if (r->plan.scenario == SCENARIO_NONE) {
         steps_start(&r->steps);
     } else {
         scenario_start(&r->scenario);
@@ -413,6 +421,7 @@ static void heal(struct run *r)
     upgrade(r);
     expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
     workload_drain(&r->workload);
+    tenants_drain(&r->tenants);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
     if (r->plan.kind == PLAN_SPREAD) {
         run_spread_judge(r);
@@ -423,6 +432,7 @@ static void heal(struct run *r)
     waiters_drain(&r->waiters);
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
     run_for(r, EXPIRY_PATIENCE_US - WAITERS_LINGER_US);
+    expect(r, are_tenants_gone, LEASES_PATIENCE_US, "a lease outlives its client");
 }
 
 static void check_open_conns(struct run *r)
@@ -445,9 +455,10 @@ static void read_all(struct run *r, unsigned node, const char *what)
     large_read_all(&r->large, node);
     objects_read_all(&r->objects, node);
     waiters_read_all(&r->waiters, node);
+    tenants_read_all(&r->tenants, node);
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
-    run_for(r, r->plan.admin.is_on ? CLOSE_US : SECOND_US);
+    run_for(r, r->plan.kind > PLAN_WAITERS ? CLOSE_US : SECOND_US);
     check_open_conns(r);
 }
 
@@ -617,6 +628,7 @@ void run_phases(struct run *r)
     large_start(&r->large);
     objects_start(&r->objects);
     waiters_start(&r->waiters);
+    tenants_start(&r->tenants);
     if (r->plan.admin.is_on) {
         change_members(r);
     }

@@ -51,6 +51,13 @@ enum run_content {
     RUN_REWEIGHED,
     RUN_BURIED,
     RUN_SKEWED,
+    RUN_LOCKS,  /* Locks were granted, renewed and released. The rest counts only beside this. */
+    RUN_FENCED, /* Fenced writes have taken effect, and one was refused. */
+    RUN_EXPIRED,
+    RUN_CLOCK_JUMPS, /* This and the next three are those of enum tenants_trouble. */
+    RUN_PAUSES,
+    RUN_PARTITIONS,
+    RUN_RESTARTS_OF_ALL,
     RUN_CONTENT_COUNT,
 };
 
@@ -85,6 +92,8 @@ struct run_result {
     uint64_t orphans;             /* transactions left by dead gateways (PLAN_GATEWAYS) */
     uint64_t orphans_us;          /* the longest time to resolve them */
     uint64_t ghosts;              /* clients that died in the middle of their pipelines */
+    uint64_t locks;               /* grants, renewals and releases */
+    uint64_t fenced_writes;       /* those that took effect */
     uint64_t slow_reads;          /* reads answered during the slow-read check */
     uint64_t slow_reads_write_us; /* the slowest write during that check */
     uint64_t large;               /* operations on large values */

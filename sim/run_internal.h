@@ -35,6 +35,7 @@ struct run {
     struct heavy heavy;
     struct objects objects;
     struct waiters waiters;
+    struct tenants tenants;
     struct admin admin;
     struct steps steps;
     struct scenario scenario;
@@ -51,6 +52,8 @@ void run_for(struct run *r, uint64_t us);
 void run_spread(struct run *r);
 /* Judges the shares once more, after healing. */
 void run_spread_judge(struct run *r);
+/* Tells a story about named locks (run_leases.c). */
+void run_leases(struct run *r);
 /* Returns whether the event that the plan is meant to cause has happened. */
 bool run_has_purpose(const struct run *r);
 

@@ -31,10 +31,16 @@ static void on_turned(void *owner, struct sim_env *e)
     steps_turned(&((struct run *)owner)->steps, e);
 }
 
+static void on_lock_seen(void *owner, const struct lock_notice *notice)
+{
+    tenants_see(&((struct run *)owner)->tenants, notice);
+}
+
 static void run_init(struct run *r, enum plan_kind forced_plan)
 {
     r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
     plan_init(&r->plan, r->world.seed, &r->prng, forced_plan);
+    plan_add_tenants(&r->plan, r->world.seed, forced_plan != PLAN_KIND_COUNT);
     const struct plan *plan = &r->plan;
     world_trace(&r->world,
                 "plan %s nodes=%u groups=%" PRIu32 " clients=%u",
@@ -72,6 +78,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     large_init(&r->large, &r->workload, plan->has_large);
     objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
+    tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
     skew_init(&r->skew, &r->watch);
@@ -79,6 +86,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     scenario_init(&r->scenario, plan->scenario, &r->admin, &r->faults.links);
     r->network.turned = on_turned;
     r->network.crashing = on_crashing;
+    r->network.lock_seen = on_lock_seen;
     r->network.owner = r;
 }
 
@@ -90,6 +98,7 @@ static void run_deinit(struct run *r)
     large_deinit(&r->large);
     objects_deinit(&r->objects);
     waiters_deinit(&r->waiters);
+    tenants_deinit(&r->tenants);
     heavy_deinit(&r->heavy);
     failover_deinit(&r->failover);
     glut_deinit(&r->glut);
@@ -154,6 +163,17 @@ static void note_spreading(const struct run *r, bool out_contains[RUN_CONTENT_CO
     }
 }
 
+static void note_locks(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    const struct tenants *t = &r->tenants;
+    if (tally_is_contained(&t->done)) {
+        out_contains[RUN_LOCKS] = true;
+        out_contains[RUN_FENCED] = tally_is_contained(&t->written) && t->fences.fenced > 0;
+        out_contains[RUN_EXPIRED] = t->ledger.lost > 0;
+        memcpy(&out_contains[RUN_CLOCK_JUMPS], t->has_trouble, sizeof t->has_trouble);
+    }
+}
+
 static struct run_result run_result(const struct run *r)
 {
     struct run_result result = {
@@ -185,6 +205,8 @@ static struct run_result run_result(const struct run *r)
         .orphans = r->orphans.found,
         .orphans_us = r->orphans.longest_us,
         .ghosts = r->ghosts.rounds,
+        .locks = r->tenants.done.done,
+        .fenced_writes = r->tenants.written.done,
         .slow_reads = r->slow_reads.reads,
         .slow_reads_write_us = r->slow_reads.longest_us,
         .large = r->large.done,
@@ -201,6 +223,7 @@ static struct run_result run_result(const struct run *r)
     note_contents(r, result.contains);
     note_changes(r, result.contains);
     note_spreading(r, result.contains);
+    note_locks(r, result.contains);
     memcpy(result.step_count, r->steps.count, sizeof result.step_count);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);

@@ -17,6 +17,15 @@ static uint32_t pick_step_work(struct sim_env *e)
     return e->options.request_timeout_ms == 0 ? 10 * WORK_PAGE : 0;
 }
 
+static void on_lock_seen(struct env *env, uint32_t group, const struct lock_notice *notice)
+{
+    const struct sim_network *n = container_of(env, struct sim_env, env)->network;
+    (void)group;
+    if (n->lock_seen != NULL) {
+        n->lock_seen(n->owner, notice);
+    }
+}
+
 struct node_options sim_env_node_options(struct sim_env *e)
 {
     const struct sim_env_options *o = &e->options;
@@ -53,6 +62,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .is_expiry_off = o->is_expiry_off,
         .levels_unknown = e->is_older ? LEVEL_NEWEST - LEVEL_FIRST : 0,
         .step_work = o->has_small_steps ? pick_step_work(e) : 0,
+        .lock_seen = on_lock_seen,
     };
 }
 

@@ -17,6 +17,7 @@
 #define SIM_HOSTS_MAX (SIM_NODES_MAX + SIM_CLIENTS_MAX)
 #define SIM_ADDRESS_BYTES 32
 
+struct lock_notice;
 struct sim_env;
 
 enum sim_port {
@@ -52,7 +53,9 @@ struct sim_network {
     void (*crashing)(void *owner, const struct sim_env *e);
     /* If set, this is called after each turn that a node has survived. It may crash the machine. */
     void (*turned)(void *owner, struct sim_env *e);
-    void *owner;                     /* passed to crashing() and turned() */
+    /* If set, this is called whenever any replica changes a named lock. */
+    void (*lock_seen)(void *owner, const struct lock_notice *notice);
+    void *owner;                     /* passed to these three */
     const struct sim_env *answering; /* the machine whose bytes a client has last been given */
     /* Up to this time, some data is on its way for longer than the usual latency. */
     uint64_t late_until_us;
