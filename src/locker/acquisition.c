@@ -259,6 +259,10 @@ static void on_looked(struct errand *e)
 static void look(struct acquisition *a)
 {
     bool picks_up = a->count == 1 || (a->claimed == a->count && !is_waiting(a));
+    /* The answer counts all leases from the last step, so an earlier pickup is of no use. */
+    for (struct want *w = a->wants; w < a->wants + a->claimed; w++) {
+        w->stub.flags &= (uint16_t)~LOCK_STUB_IS_FINAL;
+    }
     a->is_noticed = false;
     begin_step(a, a->claimed, on_looked);
     call_claims(a, 0, &(struct lock_request){LOCK_LOOK, .flags = picks_up ? LOCK_PICKS_UP : 0});
