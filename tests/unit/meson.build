@@ -179,6 +179,7 @@ unit_tests = {
         'txn_recover',
         'txn_transcripts',
     ],
+    'locker': ['acquisition', 'acquisition_random', 'gathering'],
     'catalog': ['catalog', 'catalog_nodes', 'libraries', 'texts'],
     'server': [
         'gone',
