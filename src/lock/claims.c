@@ -94,7 +94,32 @@ static struct bytes owner_key(struct lock_table *t, const struct lock *l, struct
 
 struct claim *claim_find(struct lock_table *t, const struct lock *l, struct bytes owner)
 {
-    return l != NULL ? omap_get_pointer(&t->owners, owner_key(t, l, owner)) : NULL;
+    if (l == NULL) {
+        return NULL;
+    }
+    if (l->near != NULL && bytes_equal(l->near->owner, owner)) {
+        return l->near;
+    }
+    return omap_get_pointer(&t->owners, owner_key(t, l, owner));
+}
+
+/* Most locks have one claim, which then costs no entry in the map. */
+static void index_add(struct lock_table *t, struct claim *c)
+{
+    if (c->lock->near == NULL) {
+        c->lock->near = c;
+    } else {
+        omap_put_pointer(&t->owners, owner_key(t, c->lock, c->owner), c);
+    }
+}
+
+static void index_remove(struct lock_table *t, const struct claim *c)
+{
+    if (c->lock->near == c) {
+        c->lock->near = NULL;
+    } else {
+        omap_remove(&t->owners, owner_key(t, c->lock, c->owner));
+    }
 }
 
 struct claim *claim_of_request(struct lock_table *t, const struct lock_request *r)
@@ -151,7 +176,7 @@ struct claim *claim_create(struct lock_table *t, const struct claim *from)
     lease_add(t, &c->lease);
     t->bytes += claim_bytes(c);
     if (c->lease.kind != LEASE_DELAY) {
-        omap_put_pointer(&t->owners, owner_key(t, c->lock, c->owner), c);
+        index_add(t, c);
     }
     if (c->session != NULL) {
         list_append(&c->session->claims, &c->session_link);
@@ -244,7 +269,7 @@ void lock_settle(struct lock_table *t, struct lock *l, uint64_t time_ms)
 
 static void leave_owner(struct lock_table *t, struct claim *c)
 {
-    omap_remove(&t->owners, owner_key(t, c->lock, c->owner));
+    index_remove(t, c);
     if (c->session != NULL) {
         list_remove(&c->session_link);
         c->session->claim_count--;

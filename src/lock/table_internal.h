@@ -40,6 +40,7 @@ struct lock {
     uint32_t waiter_count;
     uint32_t delay_count;
     uint32_t permits;
+    struct claim *near;  /* local; one waiter or holder that is not in table.owners, or NULL */
     uint64_t serial;     /* local; stands for the lock in table.owners */
     uint64_t version;    /* the highest stamp of its holders */
     struct blob *tokens; /* the result of lock_table_holders, or NULL if that is to be built */
