@@ -253,6 +253,7 @@ struct shard {
     /* These fields track the group's rows in the store. */
     uint32_t generation;
     uint64_t saved_index;      /* index in the group row, or 0 without one */
+    uint64_t saved_operations; /* No lease with a higher number has been written back. */
     uint64_t write_back_index; /* applied index when the running write-back began, or 0 */
     uint64_t sync_index;       /* applied index when the running sync began, or 0 */
 

@@ -8,6 +8,7 @@
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
+/* Most leases end before the next write-back, and then leave nothing for the engine to do. */
 static void put_row(void *owner, uint64_t number, const struct bytes *value)
 {
     struct shard *s = owner;
@@ -15,6 +16,8 @@ static void put_row(void *owner, uint64_t number, const struct bytes *value)
     row_key_append_lease(&s->row_key, s->options.group, s->generation, number);
     if (value != NULL) {
         store_put(s->store, buf_bytes(&s->row_key), blob_copy(*value));
+    } else if (number > s->saved_operations) {
+        store_retract(s->store, buf_bytes(&s->row_key));
     } else {
         store_delete(s->store, buf_bytes(&s->row_key));
     }

@@ -114,6 +114,7 @@ void shard_write_back_starts(struct shard *s, bool is_sync)
         put_group_row(s, &base);
         s->saved_index = base.index;
     }
+    s->saved_operations = s->operations;
     s->write_back_index = base.index;
     if (is_sync) {
         s->sync_index = base.index;
@@ -434,6 +435,7 @@ enum status shard_restore(void *owner,
     s->generation = generation;
     s->is_restored = true;
     s->saved_index = to.row.base.index;
+    s->saved_operations = to.row.operations;
     s->write_back_index = 0; /* A running write-back or sync covers the previous generation. */
     s->sync_index = 0;
     s->missed_index = 0;

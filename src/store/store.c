@@ -134,6 +134,11 @@ void store_delete(struct store *s, struct bytes key)
     write_buffer(s, key, NULL);
 }
 
+void store_retract(struct store *s, struct bytes key)
+{
+    omap_remove(&s->active, key);
+}
+
 void store_drop(struct store *s, struct bytes from, struct bytes to)
 {
     store_drops_append(&s->drops, from, to);

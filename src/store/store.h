@@ -157,6 +157,11 @@ void store_deinit(struct store *s);
 void store_put(struct store *s, struct bytes key, struct blob *value);
 void store_delete(struct store *s, struct bytes key);
 /*
+ * Deletes a row that was first put after the latest write-back began. The engine cannot have it, so
+ * no deletion needs to get there.
+ */
+void store_retract(struct store *s, struct bytes key);
+/*
  * Returns true if enough was written in this turn or the write buffer is too large; the caller
  * should resume applying in a later turn. Short commands can write long rows, so one turn could
  * otherwise take unbounded memory and time. It is always false before store_ready, because replay

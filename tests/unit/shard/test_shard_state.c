@@ -1,6 +1,7 @@
 /* Tests the state as rows: write-backs, restarts, generations and leftovers. */
 #include "base/endian.h"
 #include "base/level.h"
+#include "command/locks.h"
 #include "shard/state_row.h"
 #include "shard_random.h"
 
@@ -201,6 +202,74 @@ TEST(restart_keeps_flushes)
     replay(&w, base.index, 3);
     world_win(&w);
     check_command(&w, "MGET gone k n", "*3\r\n$-1\r\n$1\r\nv\r\n$1\r\nv\r\n");
+    struct store_medium *medium = w.medium;
+    world_stop(&w);
+    store_medium_destroy(medium);
+}
+
+/* ACQUIRE gives the lock a holder, and BREAK ends it. */
+static void change_lock(struct shard_world *w, enum lock_verb verb)
+{
+    struct lock_request request = {verb, .ttl_ms = 60000, .count = 1, .owner = bytes_of_text("me")};
+    const struct command *carrier = lock_carrier(verb);
+    struct ask a = {.world = w, .id = {NODE, START_NUMBER, ++w->sequence}};
+    struct entry_command c = {
+        .id = (uint16_t)carrier->id,
+        .semantics = carrier->semantics,
+        .resp = 2,
+        .request = a.id,
+        .arg_count = 1,
+    };
+    struct buf argument;
+    buf_init(&argument, SIZE_MAX / 2);
+    buf_init(&a.bytes, SIZE_MAX / 2);
+    buf_init(&a.reply, SIZE_MAX / 2);
+    lock_request_append(&argument, &request);
+    lock_name_append(&argument, bytes_of_text("name"));
+    entry_append(&a.bytes, &c, &(struct bytes){argument.data, argument.size});
+    submit(&a);
+    world_settle(w);
+    CHECK_EQ(lock_table_rows(w->shard->locks), verb == LOCK_ACQUIRE ? 1u : 0u);
+    buf_deinit(&a.reply);
+    buf_deinit(&argument);
+}
+
+static void restart_as_leader(struct shard_world *w)
+{
+    struct replica_base base;
+    uint64_t hash = shard_hash(w->shard);
+    world_restart(w);
+    CHECK_EQ(restore(w, 0, &base), STATUS_OK);
+    replay(w, base.index, base.index);
+    CHECK_EQ(shard_hash(w->shard), hash);
+    world_win(w);
+}
+
+/* A lease that ends leaves a deletion only if the engine has its row. */
+TEST(restart_has_no_ended_lease)
+{
+    struct shard_world w;
+    struct replica_base base;
+    world_start_missing(&w, store_medium_create(), 0);
+    shard_raise_level(w.shard, LEVEL_LOCKS);
+    world_settle(&w);
+    uint64_t rows = w.store.active.count;
+    change_lock(&w, LOCK_ACQUIRE);
+    change_lock(&w, LOCK_BREAK);
+    CHECK_EQ(w.store.active.count, rows);
+    change_lock(&w, LOCK_ACQUIRE);
+    write_back(&w);
+    change_lock(&w, LOCK_BREAK);
+    restart_as_leader(&w);
+    change_lock(&w, LOCK_ACQUIRE);
+    restart_as_leader(&w);
+    change_lock(&w, LOCK_BREAK);
+    uint64_t applied = w.replica.index_applied;
+    crash(&w, 0);
+    CHECK_EQ(restore(&w, 0, &base), STATUS_OK);
+    CHECK_EQ(lock_table_rows(w.shard->locks), 1u);
+    replay(&w, base.index, applied); /* The lease ends before any write-back of this process. */
+    restart_as_leader(&w);
     struct store_medium *medium = w.medium;
     world_stop(&w);
     store_medium_destroy(medium);
