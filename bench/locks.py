@@ -4,8 +4,9 @@
     bench/run locks [--seconds 4] [--repeats 3] [--only TEXT]
 
 --only takes a part of a row's name or of what it is beside, such as "idle", "SET" or "zookeeper".
-Idle locks are watched for 5 x seconds x repeats, and ZooKeeper warms up for 12 x seconds. The last
-lines name what is missed. A whole run takes 5 minutes, and is saved in build/bench-results.
+Idle locks are watched for 5 x seconds x repeats, and ZooKeeper warms up for 6 to 15 runs of each
+load. The last lines name what is missed. A whole run takes 5 minutes and is saved in
+build/bench-results.
 """
 
 import argparse
@@ -79,7 +80,8 @@ class ZooKeeper(System):
 # ---- speed ---------------------------------------------------------------------------------------
 
 WAITERS = 100
-WARM_UP_RUNS = 6
+WARM_UP_RUNS_MIN = 6
+WARM_UP_RUNS_MAX = 15
 ROUNDS_PER_CLIENT_MIN = 5
 ROUNDS_MIN = 200
 
@@ -129,6 +131,7 @@ class Locking:
         self.system = system
         self.program = program
         self.name = system.name
+        self.notes: list[str] = []
 
     def can(self, _cell: Rounds) -> bool:
         return True
@@ -145,15 +148,33 @@ class Locking:
         return Figures(*map(float, text.splitlines()[-1].split()))
 
     def count(self, cell: Rounds, seconds: float) -> int:
-        """Returns the rounds of one run. Finding that out also warms the servers up."""
-        least = rounds = max(ROUNDS_MIN, ROUNDS_PER_CLIENT_MIN * cell.clients)
-        long_runs = WARM_UP_RUNS if isinstance(self.system, ZooKeeper) else 0
-        for next_seconds in [seconds / 8] + [seconds] * (long_runs + 1):
+        """Returns the rounds of one run."""
+        rounds = rounds_in(cell, self.measure(cell, rounds_in(cell, 0)).rate * seconds / 8)
+        rounds = rounds_in(cell, self.measure(cell, rounds).rate * seconds)
+        return self.warm_up(cell, rounds, seconds) if self.name == ZooKeeper.name else rounds
+
+    def warm_up(self, cell: Rounds, rounds: int, seconds: float) -> int:
+        """Runs until the JVM has compiled its code, which shows in the CPU time of a round."""
+        costs: list[float] = []
+        total = 0
+        while len(costs) < WARM_UP_RUNS_MAX and not has_settled(costs):
             figures = measured(self, cell, rounds)
-            rounds = max(least, int(figures.rate * next_seconds))
+            costs.append(figures.cpu_us)
+            total, rounds = total + rounds, rounds_in(cell, figures.rate * seconds)
             said = f"{figures.rate:.0f}/s, CPU {figures.cpu_us:.1f} µs"
-            print(f"{cell.name} | {self.name} warming up: {said}", file=sys.stderr)
+            print(f"{cell.name} | {self.name} warms up: {said}", file=sys.stderr)
+        verdict = "had settled" if has_settled(costs) else "WAS STILL FALLING"
+        self.notes.append(f"- {cell.name}: after {total:,} rounds, ZooKeeper's CPU time {verdict}")
         return rounds
+
+
+def rounds_in(cell: Rounds, wanted: float) -> int:
+    return max(ROUNDS_MIN, ROUNDS_PER_CLIENT_MIN * cell.clients, int(wanted))
+
+
+def has_settled(costs: list[float]) -> bool:
+    """Is true if none of the last three runs was 5 % cheaper than the best before them."""
+    return len(costs) >= WARM_UP_RUNS_MIN and min(costs[-3:]) > 0.95 * min(costs[:-3])
 
 
 def beside_name(goal: Goal) -> str:
@@ -177,6 +198,7 @@ def speed(options: argparse.Namespace) -> Report:
         runs = run_all(systems, goals, options)
     lines, missed = report(goals, runs)
     about.append("- clients are on the leader's node unless said otherwise; a command is a round")
+    about += [note for system in systems for note in system.notes]
     return about + lines + cpu_lines(runs), missed
 
 
