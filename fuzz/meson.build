@@ -5,6 +5,7 @@ fuzz_targets = {
     'forward': 'router',
     'libraries': 'sandbox',
     'load': 'node',
+    'locks': 'lock',
     'log': 'log',
     'map': 'placement',
     'message': 'consensus',
