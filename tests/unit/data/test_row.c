@@ -284,6 +284,22 @@ TEST(deletions_key_golden_and_back)
     buf_deinit(&key);
 }
 
+TEST(lease_key_golden_and_back)
+{
+    static const uint8_t golden[] = {1, 2, 3, 4, 5, 6, 'c', 11, 12, 13, 14, 15, 16, 17, 18};
+    struct buf key;
+    uint64_t number = 0;
+    buf_init(&key, 64);
+    row_key_append_lease(&key, 0x0102, 0x03040506, 0x0b0c0d0e0f101112);
+    CHECK_BYTES(buf_bytes(&key), bytes_of(golden, sizeof golden));
+    CHECK_EQ(row_key_decode_lease(buf_bytes(&key), &number), STATUS_OK);
+    CHECK_EQ(number, 0x0b0c0d0e0f101112u);
+    CHECK_EQ(row_key_decode_lease(bytes_of(key.data, key.size - 1), &number), STATUS_MALFORMED);
+    key.data[6] = 'd';
+    CHECK_EQ(row_key_decode_lease(buf_bytes(&key), &number), STATUS_MALFORMED);
+    buf_deinit(&key);
+}
+
 TEST(txn_key_golden_and_back)
 {
     static const uint8_t golden[] = {0x01, 0x02, 0x03, 0x04, 0x05, 0x06, 'e',  0x0a,

@@ -1,5 +1,6 @@
 /* A peer's internal command reaches a shard only if a coordinator there could have sent it. */
 #include "base/endian.h"
+#include "command/locks.h"
 #include "keyspace/effects.h"
 #include "router/router_internal.h"
 #include "router_world.h"
@@ -293,4 +294,51 @@ TEST(keys)
         buf_deinit(&argument);
     }
     CHECK(!is_taken(COMMAND_ID_EXPIRE_DUE, bytes_of_text("b"))); /* for leaders alone */
+}
+
+/* ---- named locks ----------------------------------------------------------------------------- */
+
+/* Each character of `names` is a name. Without any, the request has one stub. */
+static bool is_lock_request_taken(struct lock_request r, const char *names, size_t cut)
+{
+    struct buf argument;
+    buf_init(&argument, KIB);
+    lock_request_append(&argument, &r);
+    if (names == NULL) {
+        lock_stub_append(&argument, &(struct lock_stub){0});
+    }
+    for (; names != NULL && *names != '\0'; names++) {
+        lock_name_append(&argument, bytes_of(names, 1));
+    }
+    bool taken = is_taken(lock_carrier(r.verb)->id, bytes_of(argument.data, argument.size - cut));
+    buf_deinit(&argument);
+    return taken;
+}
+
+TEST(lock_requests)
+{
+    struct lock_request acquire = {LOCK_ACQUIRE, .ttl_ms = 1, .count = 1};
+    CHECK(is_lock_request_taken(acquire, "bf", 0));
+    CHECK(!is_lock_request_taken(acquire, "bf", 1));
+    CHECK(!is_lock_request_taken(acquire, "bc", 0)); /* a name of another group */
+    CHECK(is_lock_request_taken((struct lock_request){.verb = LOCK_EXTEND}, "b", 0));
+    CHECK(!is_lock_request_taken((struct lock_request){.verb = LOCK_EXTEND}, "c", 0));
+    CHECK(is_lock_request_taken((struct lock_request){.verb = LOCK_CANCEL}, NULL, 0));
+    CHECK(!is_lock_request_taken((struct lock_request){.verb = LOCK_END}, NULL, 0));
+    CHECK(!is_lock_request_taken((struct lock_request){.verb = LOCK_LENGTHEN}, NULL, 0));
+}
+
+TEST(a_session_opens_only_at_its_home)
+{
+    unsigned taken = 0;
+    for (uint64_t i = 0; i < 8; i++) {
+        char id[LOCK_SESSION_ID_BYTES_MAX];
+        struct lock_request r = {LOCK_OPEN, .owner = lock_session_id(id, 1000, i, 0)};
+        bool is_home = slot_of_key(r.owner) < SLOT_COUNT / 4;
+        CHECK_EQ(is_lock_request_taken(r, "", 0), is_home);
+        taken += is_home ? 1 : 0;
+        r.verb = LOCK_CLOSE;
+        CHECK(is_lock_request_taken(r, "", 0));
+    }
+    CHECK(taken > 0 && taken < 8);
 }

@@ -267,6 +267,7 @@ struct row {
     uint64_t keys;     /* and what it says of database 1 */
     uint64_t expiring;
     uint64_t client_sessions; /* client session rows that it claims; 0 for LEVEL_FIRST */
+    uint64_t leases;          /* lease rows that it claims beside those; 0 below LEVEL_LOCKS */
 };
 
 /* Keys of database 1, of an epoch without a zero byte. */
@@ -304,13 +305,14 @@ static enum status send_chunk(struct world *w,
         struct state_row row = {
             .base = base_at(index),
             .level = rows[i].client_sessions > 0 ? LEVEL_DELETIONS : LEVEL_FIRST,
-            .heads.client_sessions = rows[i].client_sessions,
+            .heads = {.client_sessions = rows[i].client_sessions, .leases = rows[i].leases},
             .time_ms = 1,
             .operations = 1,
             .databases[1] = {.epoch = EPOCH_BY_HAND,
                              .keys = rows[i].keys,
                              .expiring = rows[i].expiring},
         };
+        row.level = rows[i].leases > 0 ? LEVEL_LOCKS : row.level;
         buf_clear(&value, SIZE_MAX);
         if (rows[i].value == NULL) {
             state_row_encode(&value, &row);
@@ -436,6 +438,20 @@ TEST(a_state_without_all_its_head_rows)
     world_destroy(&w);
     start_by_hand(&w);
     CHECK_EQ(send_chunk(&w, 0, true, lacking, 1), STATUS_OK);
+    check_failed(&w);
+}
+
+TEST(a_state_without_all_its_leases)
+{
+    static const struct row rows[] = {{.key = "c1", .value = "x"}, {.key = "g", .leases = 1}};
+    struct world w;
+    start_by_hand(&w);
+    CHECK_EQ(send_chunk(&w, 0, true, rows, 2), STATUS_OK);
+    settle(&w);
+    CHECK(is_staged(&w));
+    world_destroy(&w);
+    start_by_hand(&w);
+    CHECK_EQ(send_chunk(&w, 0, true, rows + 1, 1), STATUS_OK);
     check_failed(&w);
 }
 

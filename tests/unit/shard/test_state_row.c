@@ -184,6 +184,38 @@ TEST(with_pages_and_bands)
     buf_deinit(&out);
 }
 
+/* LEVEL_LOCKS adds the number of lease rows, and the database of FENCEMIN may follow the others. */
+TEST(with_leases)
+{
+    static const uint8_t golden_locks[176] = {
+        3,
+        1,
+        7, /* version, databases, level */
+        [8] = 3,
+        [16] = 2, /* index, term */
+        [88] = 0x02,
+        0x01, /* lease rows */
+        [96] = 16,
+        [104] = 5, /* database, keys */
+    };
+    struct state_row row = {.base = {.index = 3, .term = 2}, .level = LEVEL_LOCKS};
+    struct bytes value = bytes_of(golden_locks, sizeof golden_locks);
+    struct buf out;
+    row.heads.leases = 0x0102;
+    row.databases[DATABASE_MARKS].keys = 5;
+    buf_init(&out, 256);
+    state_row_encode(&out, &row);
+    CHECK_BYTES(buf_bytes(&out), value);
+    row = (struct state_row){0};
+    CHECK_EQ(state_row_decode(value, &row), STATUS_OK);
+    CHECK_EQ(row.heads.leases, 0x0102u);
+    CHECK_EQ(row.databases[DATABASE_MARKS].keys, 5u);
+    for (size_t size = 0; size < value.size; size++) {
+        CHECK_EQ(decode(bytes_of(value.data, size)), STATUS_CORRUPT);
+    }
+    buf_deinit(&out);
+}
+
 TEST(levels_that_cannot_be)
 {
     for (size_t size = 0; size < sizeof golden_deletions; size++) {
