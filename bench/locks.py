@@ -82,6 +82,8 @@ class ZooKeeper(System):
 WAITERS = 100
 WARM_UP_RUNS_MIN = 6
 WARM_UP_RUNS_MAX = 15
+# The JVM optimizes a method fully after some 15,000 calls. Before that, only noise looks settled.
+WARM_UP_ROUNDS_MIN = 20000
 ROUNDS_PER_CLIENT_MIN = 5
 ROUNDS_MIN = 200
 
@@ -157,13 +159,13 @@ class Locking:
         """Runs until the JVM has compiled its code, which shows in the CPU time of a round."""
         costs: list[float] = []
         total = 0
-        while len(costs) < WARM_UP_RUNS_MAX and not has_settled(costs):
+        while len(costs) < WARM_UP_RUNS_MAX and not has_settled(costs, total):
             figures = measured(self, cell, rounds)
             costs.append(figures.cpu_us)
             total, rounds = total + rounds, rounds_in(cell, figures.rate * seconds)
             said = f"{figures.rate:.0f}/s, CPU {figures.cpu_us:.1f} µs"
             print(f"{cell.name} | {self.name} warms up: {said}", file=sys.stderr)
-        verdict = "had settled" if has_settled(costs) else "WAS STILL FALLING"
+        verdict = "had settled" if has_settled(costs, total) else "HAD NOT SETTLED"
         self.notes.append(f"- {cell.name}: after {total:,} rounds, ZooKeeper's CPU time {verdict}")
         return rounds
 
@@ -172,9 +174,10 @@ def rounds_in(cell: Rounds, wanted: float) -> int:
     return max(ROUNDS_MIN, ROUNDS_PER_CLIENT_MIN * cell.clients, int(wanted))
 
 
-def has_settled(costs: list[float]) -> bool:
+def has_settled(costs: list[float], rounds: int) -> bool:
     """Is true if none of the last three runs was 5 % cheaper than the best before them."""
-    return len(costs) >= WARM_UP_RUNS_MIN and min(costs[-3:]) > 0.95 * min(costs[:-3])
+    is_enough = len(costs) >= WARM_UP_RUNS_MIN and rounds >= WARM_UP_ROUNDS_MIN
+    return is_enough and min(costs[-3:]) > 0.95 * min(costs[:-3])
 
 
 def beside_name(goal: Goal) -> str:
