@@ -66,7 +66,7 @@ struct resp_value asker_take(struct bytes *replies)
 static void turn_away(struct asker *a)
 {
     asker_hang_up(a);
-    a->node = (unsigned)prng_below(&a->prng, a->workload->network->machine_count);
+    a->node = (a->node + 1) % a->workload->network->machine_count;
 }
 
 enum fate asker_fate_of_error(struct asker *a, const struct resp_value *error)

@@ -74,6 +74,12 @@ bool ledger_is_held_by(const struct ledger *l, unsigned name, const struct holdi
     return false;
 }
 
+bool ledger_was_free(const struct ledger *l, unsigned name, uint64_t since_us)
+{
+    const struct ledger_lock *lock = &l->locks[name];
+    return lock->holders == 0 && !lock->may_be_delayed && lock->freed_us < since_us;
+}
+
 static void check_promise(const struct ledger *l, const struct ledger_claim *c)
 {
     if (c->ended_us < c->promised_us && !c->is_excused) {
@@ -127,6 +133,7 @@ static void see_grant(struct ledger *l, struct ledger_claim *c)
     }
     c->granted_us = l->world->now_us;
     lock->last_granted = c;
+    lock->may_be_delayed = false;
 }
 
 /* A grant that no client has been told of may be given back by its gateway. */
@@ -136,7 +143,8 @@ static void see_end(struct ledger *l, struct ledger_claim *c, enum lock_event en
     bool is_lost = end == LOCK_EVENT_LOST;
     lock->holders--;
     l->lost += is_lost ? 1 : 0;
-    c->ended_us = l->world->now_us;
+    lock->may_be_delayed = lock->may_be_delayed || (is_lost && c->holding->delay_ms > 0);
+    c->ended_us = lock->freed_us = l->world->now_us;
     c->end = end;
     c->is_excused = is_lost ? lock->breaks > 0 : c->is_releasing || c->holding->is_closing;
     if (!is_lost && !c->is_excused && c->promised_us > 0) {

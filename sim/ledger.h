@@ -52,7 +52,9 @@ struct ledger_lock {
     const struct ledger_claim *last_granted;
     unsigned holders;
     unsigned breaks;    /* the BREAKs that may still take effect */
-    uint64_t closed_us; /* A delay lasts until then. */
+    uint64_t closed_us; /* A delay lasts at least until then. */
+    uint64_t freed_us;  /* when a holder last ended */
+    bool may_be_delayed;
 };
 
 struct ledger {
@@ -73,6 +75,8 @@ const struct ledger_claim *ledger_see(struct ledger *l, const struct lock_notice
 /* Returns the claim that was granted with this token, or NULL. */
 struct ledger_claim *ledger_find(const struct ledger *l, unsigned name, uint64_t token);
 bool ledger_is_held_by(const struct ledger *l, unsigned name, const struct holding *holding);
+/* Returns whether the lock has had neither a holder nor a delay since then. */
+bool ledger_was_free(const struct ledger *l, unsigned name, uint64_t since_us);
 /* Says that a request sent at from_us has confirmed a lease of this length (LOCK-6). */
 void ledger_promise(struct ledger *l, struct ledger_claim *c, uint64_t from_us, uint64_t ms);
 /* Call the first before a BREAK is sent, and the second once it cannot take effect any more. */

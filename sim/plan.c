@@ -565,7 +565,7 @@ static const struct weight at_locks[] = {
     {SIM_FAULT_PAUSE, 6, true},
     {SIM_FAULT_PARTITION, 2, true},
     {SIM_FAULT_ISOLATE, 3, true},
-    {SIM_FAULT_KILL_ALL, 3, true},
+    {SIM_FAULT_KILL_ALL, 4, true},
     {SIM_FAULT_KILL_LEADER, 2, false},
     {SIM_FAULT_SLOW_DISK, 2, false},
     {SIM_FAULT_LATE, 2, false},

@@ -88,6 +88,18 @@ static void take_refusal(struct tenant *c)
     }
 }
 
+static void take_nil(struct tenant *c)
+{
+    uint64_t wait_us = c->wait_ms * MS_US * (DRIFT_PART - 1) / DRIFT_PART;
+    bool were_free = true;
+    for (unsigned i = 0; i < c->name_count; i++) {
+        were_free = were_free && ledger_was_free(&c->all->ledger, c->names[i], c->main.sent_us);
+    }
+    expect(&c->main, now_us(c) >= c->main.sent_us + wait_us, "nil comes too early");
+    expect(&c->main, !were_free, "a free lock is not granted");
+    take_refusal(c);
+}
+
 static void take_acquire(struct tenant *c, enum fate fate, struct bytes replies)
 {
     struct bytes rest = replies;
@@ -97,9 +109,7 @@ static void take_acquire(struct tenant *c, enum fate fate, struct bytes replies)
     } else if (fate == FATE_REFUSED) {
         take_refusal(c);
     } else if (resp_value_is_null(&first)) {
-        uint64_t wait_us = c->wait_ms * MS_US * (DRIFT_PART - 1) / DRIFT_PART;
-        expect(&c->main, now_us(c) >= c->main.sent_us + wait_us, "nil comes too early");
-        take_refusal(c);
+        take_nil(c);
     } else {
         for (unsigned i = 0; i < c->name_count; i++) {
             take_grant(c, c->names[i], c->name_count > 1 ? &rest : &replies);
