@@ -61,8 +61,8 @@ static inline struct lock_request of_session(enum lock_verb verb)
 static inline struct lock_stub stub_of(struct ask *a)
 {
     struct bytes rest = buf_bytes(&a->reply);
-    struct resp_value value;
-    struct lock_stub stub;
+    struct resp_value value = {0};
+    struct lock_stub stub = {0};
     CHECK(a->is_done && resp_value_read(&rest, &value) == STATUS_OK);
     CHECK(value.type == RESP_TYPE_BULK && lock_stub_take(&value.text, &stub));
     buf_deinit(&a->reply);
