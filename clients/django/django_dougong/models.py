@@ -1,0 +1,12 @@
+from django.db import models
+
+
+class Fence(models.Model):
+    """The highest token under which a lock has guarded a block in this database."""
+
+    name = models.CharField(max_length=255, primary_key=True)
+    token = models.BigIntegerField()
+
+    class Meta:
+        db_table = "dougong_fence"
+        default_permissions = ()

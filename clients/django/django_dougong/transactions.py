@@ -1,0 +1,157 @@
+"""Two-phase commit over PostgreSQL databases, with one EXEC in Dougong as the decision."""
+
+import logging
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from typing import Any, Optional
+
+from django.db import DEFAULT_DB_ALIAS, Error, connections, transaction
+from redis.commands import CoreCommands
+
+from . import decisions
+from .errors import DougongError, Fenced, OutcomeUnknown, Unavailable
+from .guards import raise_token
+from .locks import dougong_lock
+from .nodes import Command, Nodes, get_nodes, has_code
+from .prepared import Part, check_can_prepare
+
+logger = logging.getLogger("django_dougong")
+
+# These would end the transaction early, or change a connection that others use afterwards.
+REFUSED = {
+    "MULTI",
+    "EXEC",
+    "DISCARD",
+    "WATCH",
+    "RESET",
+    "QUIT",
+    "SELECT",
+    "HELLO",
+    "AUTH",
+    "CLIENT",
+}
+
+
+class Writes(CoreCommands):
+    """This has the methods of a redis-py client. They return nothing, and run at the commit.
+
+    Afterwards `replies` has their raw replies, unless those were lost, and `is_complete` says
+    whether all databases show the transaction already.
+    """
+
+    def __init__(self) -> None:
+        self.commands: list[Command] = []
+        self.replies: Optional[list[Any]] = None
+        self.is_complete = False
+        self.is_open = True
+
+    def execute_command(self, *words: object, **_options: object) -> None:
+        name = words[0].decode() if isinstance(words[0], bytes) else str(words[0])
+        if name.upper().partition(" ")[0] in REFUSED:
+            raise ValueError(f"{name} cannot be part of a distributed transaction")
+        if not self.is_open:
+            raise RuntimeError("the distributed transaction has ended")
+        self.commands.append(words)
+
+
+class Coordinator:
+    def __init__(self, nodes: Nodes, aliases: Sequence[str], lock: Optional[dougong_lock]) -> None:
+        self.nodes = nodes
+        self.lock = lock
+        self.id = decisions.new_id(nodes)
+        self.parts = [Part(using, f"{self.id}:{at}") for at, using in enumerate(aliases)]
+        self.prepared: list[Part] = []  # also one whose PREPARE has failed, as it may be prepared
+        self.hooks: dict[str, list[Any]] = {}
+        self.may_commit = False
+
+    def prepare(self) -> None:
+        for part in self.parts:
+            self.prepared.append(part)
+            part.prepare()
+            # The end of the atomic block would run the on_commit hooks, before any decision.
+            connection = connections[part.using]
+            self.hooks[part.using], connection.run_on_commit = connection.run_on_commit, []
+
+    def decide(self, writes: Writes) -> None:
+        """Returns if the transaction has committed."""
+        guards = decisions.commit_commands(self.id)
+        if self.lock is not None:
+            guards.append(("FENCE", self.lock.name, self.lock.token))
+        self.may_commit = True
+        try:
+            replies = self.nodes.send([("MULTI", "STRICT"), *guards, *writes.commands, ("EXEC",)])
+        except Unavailable as error:
+            return self.find_out(error)
+        if isinstance(replies[-1], list):
+            writes.replies = replies[-1][len(guards) :]
+        elif has_code(replies[-1], "UNKNOWNRESULT"):
+            self.find_out(replies[-1])
+        else:
+            self.may_commit = False
+            refusal = next(reply for reply in replies if isinstance(reply, Exception))
+            kind = Fenced if has_code(refusal, "FENCED") else DougongError
+            raise kind(f"transaction {self.id} is rolled back: {refusal}") from refusal
+
+    def find_out(self, cause: Exception) -> None:
+        try:
+            self.may_commit = decisions.has_committed(self.nodes, self.id)
+        except DougongError as error:
+            raise OutcomeUnknown(f"transaction {self.id} is left to dougong_recover") from error
+        if not self.may_commit:
+            raise Unavailable(f"transaction {self.id} is rolled back: {cause}") from cause
+
+    def finish(self, commits: bool) -> list[Part]:
+        """Returns the parts that are finished. The outcome stands, so an error is only logged."""
+        finished = []
+        for part in self.prepared:
+            try:
+                part.finish(commits)
+                finished.append(part)
+            except Error as error:
+                logger.error(
+                    "%s in %r is left to dougong_recover: %s", part.name, part.using, error
+                )
+        return finished
+
+    def complete(self, writes: Writes) -> None:
+        finished = self.finish(commits=True)
+        writes.is_complete = finished == self.parts
+        if writes.is_complete:
+            with suppress(Unavailable):
+                decisions.forget(self.nodes, self.id)
+        for part in finished:
+            connection = connections[part.using]
+            connection.run_on_commit = self.hooks[part.using]
+            connection.run_and_clear_commit_hooks()
+
+
+@contextmanager
+def distributed_transaction(*aliases: str, lock: Optional[dougong_lock] = None) -> Iterator[Writes]:
+    """Makes what the block does in these databases, and the writes that it queues, all or nothing.
+
+    With a lock, each database is guarded as by `guarded`, and the decision is fenced. Any exception
+    but OutcomeUnknown, and those of on_commit hooks, means that nothing was committed.
+    """
+    # One order of databases keeps two holders from waiting for each other's rows of tokens.
+    ordered = sorted(set(aliases or [DEFAULT_DB_ALIAS]))
+    for using in ordered:
+        check_can_prepare(using)
+    coordinator, writes = Coordinator(get_nodes(), ordered, lock), Writes()
+    try:
+        with ExitStack() as blocks:
+            for using in ordered:
+                blocks.enter_context(transaction.atomic(using))
+                if lock is not None:
+                    raise_token(lock, using)
+            if lock is not None:
+                lock.confirm()
+            yield writes
+            coordinator.prepare()
+        coordinator.decide(writes)
+    except BaseException:
+        if not coordinator.may_commit:
+            coordinator.finish(commits=False)
+        raise
+    finally:
+        writes.is_open = False
+    coordinator.complete(writes)

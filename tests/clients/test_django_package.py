@@ -1,0 +1,377 @@
+#!/usr/bin/python3
+"""Locks, guarded blocks and distributed transactions of clients/django, and the manual's examples."""
+
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from django_site import (
+    ALIASES,
+    PACKAGE,
+    count_prepared,
+    examples,
+    raises,
+    recover,
+    run_on_site,
+    site,
+    urls_of,
+)
+from lib import check, check_eq, free_port, temp_dir, wait_until
+
+# These come from the folders that django_site has put on the path.
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management import CommandError, call_command
+from django.db import IntegrityError, connections, transaction
+from django.test import override_settings
+from django_dougong import (
+    DougongError,
+    Fenced,
+    LockLost,
+    LockNotAcquired,
+    OutcomeUnknown,
+    Unavailable,
+    distributed_transaction,
+    dougong_lock,
+    guarded,
+)
+from django_dougong.nodes import Nodes, get_nodes
+
+SECONDS = 20
+
+
+def call(*words: object) -> Any:
+    return get_nodes().insist(words)
+
+
+def names(using: str) -> list[str]:
+    return sorted(site.Account.objects.using(using).values_list("name", flat=True))
+
+
+def write_everywhere(dougong: Any) -> None:
+    for using in ALIASES:
+        site.Account.objects.using(using).create(name="new")
+    dougong.set("new", "1")
+
+
+def check_everywhere(has_committed: bool) -> None:
+    found = [names(using) == ["new"] for using in ALIASES] + [call("GET", "new") == b"1"]
+    check_eq(found, [has_committed] * 3, "whether the databases and Dougong have the write")
+    check_eq(count_prepared(), 0, "prepared transactions")
+
+
+@contextmanager
+def around_the_decision(around: Callable[[Callable[[], Any]], Any]) -> Iterator[None]:
+    send = Nodes.send
+
+    def hooked(nodes: Nodes, commands: Any, *args: Any) -> Any:
+        if commands[0] == ("MULTI", "STRICT"):
+            return around(lambda: send(nodes, commands, *args))
+        return send(nodes, commands, *args)
+
+    with mock.patch.object(Nodes, "send", hooked):
+        yield
+
+
+def node_in_use(cluster: Any) -> Any:
+    return cluster.nodes[get_nodes()._current]
+
+
+def test_a_lock_blocks_and_tries(_cluster: Any) -> None:
+    def wait_for_it() -> int:
+        with dougong_lock("one") as lock:
+            return int(lock.token)
+
+    with ThreadPoolExecutor(1) as pool:
+        with dougong_lock("one") as lock:
+            first, waiter = lock.token, pool.submit(wait_for_it)
+            check_eq(dougong_lock("one", blocking=False).acquire(), False, "a try")
+            started = time.monotonic()
+            with raises(LockNotAcquired), dougong_lock("one", timeout=0.5):
+                pass
+            check(time.monotonic() - started >= 0.5, "the wait has ended early")
+            check(not waiter.done(), "the waiter has got a lock that is held")
+        check(waiter.result(SECONDS) > first, "the next token is not higher")
+
+
+def test_a_decorated_function_runs_alone(_cluster: Any) -> None:
+    @dougong_lock("counter")
+    def count(step: int) -> None:
+        call("SET", "counter", int(call("GET", "counter") or 0) + step)
+
+    with ThreadPoolExecutor(5) as pool:
+        list(pool.map(count, [2] * 50))
+    check_eq(call("GET", "counter"), b"100", "the counter")
+
+
+def test_a_lock_outlasts_its_ttl_and_its_node(cluster: Any) -> None:
+    """A node that stands still is worse than a dead one, as its connections stay open."""
+    with dougong_lock("kept", ttl=9) as lock:
+        node = node_in_use(cluster)
+        node.process.send_signal(signal.SIGSTOP)
+        try:
+            time.sleep(10)
+            lock.check()
+            with guarded(lock):
+                pass
+        finally:
+            node.kill()
+
+
+def test_a_lost_lock_says_so(_cluster: Any) -> None:
+    told = threading.Event()
+    with raises(LockLost, "before its release"):
+        with dougong_lock("lost", ttl=3, on_lost=lambda _lock: told.set()) as lock:
+            call("LOCK.BREAK", "lost")
+            check(told.wait(SECONDS) and lock.lost, "nobody was told")
+            with raises(LockLost, "is lost"):
+                lock.check()
+    with raises(KeyError), dougong_lock("lost"):
+        call("LOCK.BREAK", "lost")
+        raise KeyError("The block's own error is the one that counts.")
+
+
+def test_a_lock_without_nodes_is_lost(cluster: Any) -> None:
+    with override_settings(DOUGONG={"LOCATION": urls_of(cluster), "TIMEOUT": 2}):
+        with raises(LockLost), dougong_lock("alone", ttl=2) as lock:
+            cluster.kill_all()
+            wait_until(lambda: lock.lost, SECONDS, "the lock counts as lost")
+        with raises(Unavailable):
+            dougong_lock("alone").acquire()
+
+
+def test_bad_input(cluster: Any) -> None:
+    for options in {"ttl": 0}, {"timeout": -1}, {"blocking": False, "timeout": 1}:
+        with raises(ValueError):
+            dougong_lock("bad", **options)
+    with raises(TypeError, "needs a name"):
+        dougong_lock(print)
+    with raises(TypeError, "generator"):
+        dougong_lock("bad")(lambda: (yield))
+    with raises(RuntimeError, "not been acquired"), guarded(dougong_lock("bad")):
+        pass
+    with dougong_lock("n" * 255) as lock, guarded(lock):
+        pass
+    with raises(ValueError, "at most 255"), dougong_lock("n" * 256) as lock, guarded(lock):
+        pass
+    mixed = [urls_of(cluster, 0)[0], urls_of(cluster, 1)[1]]
+    for options in None, {"LOCATION": "host"}, {"LOCATION": mixed}, {"LOCATION": mixed[0], "X": 1}:
+        with override_settings(DOUGONG=options), raises(ImproperlyConfigured):
+            dougong_lock("bad").acquire()
+
+
+def test_guarded_refuses_an_earlier_holder(_cluster: Any) -> None:
+    for using in "default", "lite":
+        for later_commits in True, False:
+            name = f"guard {using} {later_commits}"
+            with raises(LockLost), dougong_lock(name) as early:
+                call("LOCK.BREAK", name)
+                with suppress(KeyError), dougong_lock(name) as late, guarded(late, using):
+                    if not later_commits:
+                        raise KeyError
+                said = "has seen a later holder" if later_commits else "does not hold"
+                with raises(Fenced, said), guarded(early, using):
+                    site.Account.objects.using(using).create(name="late")
+            check_eq(names(using), [], "the accounts")
+
+
+def test_a_transaction_commits_before_its_hooks(_cluster: Any) -> None:
+    seen = []
+    with distributed_transaction(*ALIASES) as dougong:
+        write_everywhere(dougong)
+        dougong.incrby("count", 7)
+        transaction.on_commit(lambda: seen.append((count_prepared(), names("ledger"))))
+    check_everywhere(True)
+    check_eq((dougong.replies, dougong.is_complete), ([b"OK", 7], True), "the result")
+    check_eq(seen, [(0, ["new"])], "what the hook has seen")
+    with raises(RuntimeError, "has ended"):
+        dougong.set("late", "1")
+
+
+def test_a_failure_anywhere_leaves_nothing(_cluster: Any) -> None:
+    def swallow_an_error(_dougong: Any) -> None:
+        with suppress(Exception), connections["ledger"].cursor() as cursor:
+            cursor.execute("SELECT 1 / 0")
+
+    def swallow_a_duplicate(_dougong: Any) -> None:
+        with suppress(IntegrityError):
+            site.Account.objects.using("ledger").create(name="new")
+
+    def fail_in_prepare(_dougong: Any) -> None:
+        with connections["ledger"].cursor() as cursor:
+            cursor.execute("CREATE TABLE late (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)")
+            cursor.execute("INSERT INTO late VALUES (1), (1)")
+
+    failures: list[tuple[Callable[[Any], object], type[Exception]]] = [
+        (lambda _: 1 / 0, ZeroDivisionError),
+        (swallow_an_error, transaction.TransactionManagementError),
+        (swallow_a_duplicate, transaction.TransactionManagementError),
+        (
+            lambda _: transaction.set_rollback(True, "ledger"),
+            transaction.TransactionManagementError,
+        ),
+        (fail_in_prepare, IntegrityError),
+        (lambda dougong: dougong.lpush("new", "wrong type"), DougongError),
+        (lambda dougong: dougong.execute_command("NO-SUCH-COMMAND"), DougongError),
+        (lambda dougong: dougong.execute_command("EXEC"), ValueError),
+        (lambda _: call("LOCK.BREAK", "all or nothing"), Fenced),
+    ]
+    hooks: list[int] = []
+    for fail, kind in failures:
+        with raises(kind), dougong_lock("all or nothing") as lock:
+            with distributed_transaction(*ALIASES, lock=lock) as dougong:
+                write_everywhere(dougong)
+                transaction.on_commit(lambda: hooks.append(1))
+                fail(dougong)
+        check_everywhere(False)
+    check_eq(hooks, [], "hooks that have run")
+
+
+def test_a_transaction_refuses_what_cannot_work(_cluster: Any) -> None:
+    with raises(ImproperlyConfigured, "max_prepared_transactions = 0"):
+        with distributed_transaction("default", "unprepared"):
+            pass
+    with raises(ImproperlyConfigured, "only PostgreSQL"), distributed_transaction("lite"):
+        pass
+    with raises(transaction.TransactionManagementError, "cannot begin inside"):
+        with transaction.atomic(), distributed_transaction():
+            pass
+
+
+def test_a_node_dies_before_the_decision(cluster: Any) -> None:
+    def kill_first(send: Any) -> Any:
+        node_in_use(cluster).kill()
+        return send()
+
+    with around_the_decision(kill_first), raises(Unavailable, "rolled back"):
+        with distributed_transaction(*ALIASES) as dougong:
+            write_everywhere(dougong)
+    check_everywhere(False)
+
+
+def lose_the_reply(send: Any) -> None:
+    send()
+    raise Unavailable("The reply is lost.")
+
+
+def test_the_reply_to_the_decision_is_lost(_cluster: Any) -> None:
+    with around_the_decision(lose_the_reply), distributed_transaction(*ALIASES) as dougong:
+        write_everywhere(dougong)
+    check_everywhere(True)
+    check_eq(dougong.replies, None, "the replies")
+
+
+def test_all_nodes_die_after_the_decision(cluster: Any) -> None:
+    def kill_all(send: Any) -> None:
+        send()
+        cluster.kill_all()
+        raise Unavailable("The reply is lost.")
+
+    with override_settings(DOUGONG={"LOCATION": urls_of(cluster), "TIMEOUT": 3}):
+        with around_the_decision(kill_all), raises(OutcomeUnknown):
+            with distributed_transaction(*ALIASES) as dougong:
+                write_everywhere(dougong)
+        with raises(CommandError):
+            recover()
+    cluster.start()
+    check_eq(len(recover()), 2, "lines of recovery")
+    check_everywhere(True)
+
+
+def test_recovery_aborts_a_worker_without_a_lock(_cluster: Any) -> None:
+    def recover_first(send: Any) -> Any:
+        check_eq(len(recover("--database=ledger")), 1, "lines of recovery")
+        return send()
+
+    with around_the_decision(recover_first), raises(Fenced):
+        with distributed_transaction(*ALIASES) as dougong:
+            write_everywhere(dougong)
+    check_everywhere(False)
+
+
+def test_a_database_dies_after_the_decision(cluster: Any) -> None:
+    """The decision outlasts FLUSHALL, and is not looked for in another database of Dougong."""
+
+    def crash(send: Any) -> Any:
+        site.servers["ledger"].crash()
+        return send()
+
+    with around_the_decision(crash), distributed_transaction(*ALIASES) as dougong:
+        write_everywhere(dougong)
+    check_eq((dougong.is_complete, names("default")), (False, ["new"]), "the other database")
+    with raises(CommandError):
+        recover()
+    site.servers["ledger"].start()
+    connections.close_all()
+    call("FLUSHALL")
+    for location in urls_of(cluster, 1), f"redis://127.0.0.1:{free_port()}":
+        with override_settings(DOUGONG={"LOCATION": location, "TIMEOUT": 1}), raises(CommandError):
+            recover()
+    check_eq([line.rpartition(": ")[2] for line in recover()], ["committed"], "recovery")
+    check_eq((names("ledger"), recover()), (["new"], []), "the ledger, and a second recovery")
+
+
+def test_the_migration_fits_the_model(_cluster: Any) -> None:
+    call_command("makemigrations", "django_dougong", check=True, dry_run=True, verbosity=0)
+
+
+def test_it_installs_from_git_as_a_wheel(_cluster: Any) -> None:
+    folder = Path(temp_dir())
+    shutil.copytree(PACKAGE, folder / "repository/clients/django")
+    git = ["git", "-C", "repository", "-c", "user.name=test", "-c", "user.email=test@example.org"]
+    pip = [
+        sys.executable,
+        "-m",
+        "pip",
+        "install",
+        "--no-index",
+        "--no-deps",
+        "--no-build-isolation",
+    ]
+    for words in (
+        [*git, "init"],
+        [*git, "add", "."],
+        [*git, "commit", "--no-gpg-sign", "-m", "all"],
+        [*pip, "--target=site", f"git+file://{folder}/repository#subdirectory=clients/django"],
+    ):
+        done = subprocess.run(words, cwd=folder, capture_output=True, text=True)
+        check_eq(done.returncode, 0, f"{words}: {done.stderr}")
+
+    def files_in(root: Path) -> set[Path]:
+        return {path.relative_to(root) for path in root.glob("django_dougong/**/*.*[!c]")}
+
+    check_eq(files_in(folder / "site"), files_in(PACKAGE), "the installed files")
+    metadata = next(folder.glob("site/*.dist-info/METADATA")).read_text()
+    check_eq(re.findall(r"Requires-Dist: (\w+)", metadata), ["Django", "redis"], "what it needs")
+
+
+def test_the_examples_of_the_manual(cluster: Any) -> None:
+    manual = {"INSTALLED_APPS": [], "DATABASES": {"default": {}}} | vars(site)
+    exec("".join(examples()), manual)
+    with override_settings(DOUGONG=manual["DOUGONG"] | {"LOCATION": urls_of(cluster)}):
+        check_eq(manual["send_newsletter"](lambda: "sent"), "sent", "the newsletter")
+        site.Account.objects.create(name="ann", balance=100)
+        site.Account.objects.using("ledger").create(name="bob")
+        manual["pay"]("ann", "bob", 70)
+        with raises(ValueError, "not enough"):
+            manual["pay"]("ann", "bob", 70)
+        with dougong_lock("close-the-day"):
+            check_eq(manual["close_the_day"]("monday"), "another worker does it", "the second job")
+        check_eq(manual["close_the_day"]("monday"), "done", "the job")
+    bob = site.Account.objects.using("ledger").get().balance
+    check_eq(
+        (site.Report.objects.get().total, bob, call("GET", "turnover")), (30, 70, b"70"), "sums"
+    )
+
+
+TESTS = [test for name, test in list(globals().items()) if name.startswith("test_")]
+run_on_site(TESTS, unprepared=0)
