@@ -58,11 +58,12 @@ TEST(leases_of_a_group)
     world_start(&w);
     w.table->leases.count += LIMIT_GROUP_LEASES - 1;
     bool takes_two = !has_text(run_named(&w, "ab", wish("me", 0)), "-ERR a group has at most");
-    bool takes_one = take(&w, "a", "me", 0).token != 0 && take(&w, "a", "me", 0).token != 0;
+    bool takes_one = take(&w, "a", "me", 0).token != 0;
+    bool takes_it_again = take(&w, "a", "me", 0).token != 0;
     bool opens = !has_text(of_session(&w, LOCK_OPEN, 0), "-ERR a group has at most");
     bool admits = !has_text(run_named(&w, "b", wish(SESSION, 0)), "-ERR a group has at most");
     w.table->leases.count -= LIMIT_GROUP_LEASES - 1;
-    CHECK(takes_one && !takes_two && !opens && !admits);
+    CHECK(takes_one && takes_it_again && !takes_two && !opens && !admits);
     world_stop(&w);
 }
 
