@@ -66,7 +66,11 @@ TEST(a_holder_stays_until_its_prepared_fences_have_ended)
         };
         fence[6] = name[0];
         check_prepare(w, 2 * i + 1, with(fence, token), TXN_STATE_YES, OK);
-        check_prepare(w, 2 * i + 2, with(fence, token), TXN_STATE_YES, OK); /* LOCK-10 */
+        check_prepare(w,
+                      2 * i + 2,
+                      with(fence, token),
+                      TXN_STATE_YES,
+                      OK); /* They share the name. */
         CHECK_EQ(take(w, name, "you", LOCK_MAY_WAIT).token, 0);
         ask_lock(w, &a, i == 0 ? NULL : name, requests[i]);
         check_order(w, COMMAND_ID_TXNCOMMIT, 2 * i + 1, 0, COMMITTED);
