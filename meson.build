@@ -59,6 +59,7 @@ endif
 
 # Libraries. Each is used by one room only (isa-l: base, libuv: adapters/uv, libraft: consensus,
 # RocksDB: store, liblzf: command, Lua and libmd: sandbox). The ring library has libmd, too.
+# OpenSSL is used by two: tls and acl.
 isal_dep = dependency('libisal')
 uv_dep = dependency('libuv', version: '>=1.44')
 xxhash_dep = dependency('libxxhash')
@@ -85,6 +86,12 @@ lua_dep = [
     cc.find_library('lua5.1', static: true),
 ]
 md_dep = dependency('libmd')
+libssl = dependency('libssl', required: false)
+if not libssl.found() or libssl.version().version_compare('<3.0')
+    ssl_found = libssl.found() ? 'version ' + libssl.version() : 'none'
+    error('OpenSSL must be 3.0 or newer, found ' + ssl_found + '; run `make setup`')
+endif
+libcrypto = dependency('libcrypto')
 threads_dep = dependency('threads')
 if not cc.has_header('bsd/sys/tree.h')
     error('header bsd/sys/tree.h (libbsd) not found; run `make setup`')

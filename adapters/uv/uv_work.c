@@ -2,8 +2,13 @@
  * Runs jobs on separate threads for each crew. libuv's thread pool has a single queue, in which log
  * writes would wait behind reads from a slow disk.
  */
+#include <sys/resource.h>
+#include <unistd.h>
+
 #include "base/assert.h"
 #include "uv_internal.h"
+
+#define NICE_LOWEST 19
 
 /*
  * A woken thread takes the lock immediately, so the lock is always released before a thread is
@@ -28,6 +33,10 @@ static void work(void *arg)
     struct uv_crew *crew = arg;
     struct uv_workers *w = crew->workers;
     struct env_work *job = NULL;
+    if (crew->is_yielding) {
+        /* Linux keeps a priority for each thread. If this is refused, the jobs still run. */
+        (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE_LOWEST);
+    }
     uv_mutex_lock(&w->lock);
     while ((job = take_job(crew)) != NULL) {
         uv_mutex_unlock(&w->lock);
@@ -105,6 +114,7 @@ void uv_work_init(struct uv_env *env)
     w->wake.data = w;
     for (unsigned i = 0; i < ENV_CREW_COUNT; i++) {
         w->crews[i].size = env_crew_size((enum env_crew)i);
+        w->crews[i].is_yielding = i == ENV_CREW_PASSWORD;
         crew_start(w, &w->crews[i]);
     }
 }

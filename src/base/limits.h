@@ -184,6 +184,15 @@
 #define LIMIT_CLIENT_PREFIXES 256u
 #define LIMIT_PREFIXES 16384u
 #define LIMIT_CLIENT_NAME_BYTES 256u
+/* Limits a password that comes from the command line, a file or the environment. */
+#define LIMIT_PASSWORD_BYTES 512u
+/* So many clients may be in their TLS handshake at once, each for so long. */
+#define LIMIT_TLS_HANDSHAKES 1024u
+#define LIMIT_TLS_HANDSHAKE_MS 10000u
+/* Limits what the other side sends in a handshake, most of which is its chain of certificates. */
+#define LIMIT_TLS_HANDSHAKE_BYTES (128u * KIB)
+/* Limits a file of certificates or keys, and also all files in a directory of authorities. */
+#define LIMIT_TLS_FILE_BYTES (4u * MIB)
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is
  * not reading its replies (it may write everything first), or from one that is waiting (it may

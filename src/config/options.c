@@ -103,6 +103,23 @@ static enum status set_number(const struct option *o,
     return STATUS_OK;
 }
 
+static enum status set_secret(const struct option *o,
+                              const char *value,
+                              char out_field[LIMIT_PASSWORD_BYTES + 1],
+                              struct error *error)
+{
+    size_t size = strlen(value);
+    if (size == 0 || size > LIMIT_PASSWORD_BYTES) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%s: a password has 1 to %u bytes",
+                         o->name,
+                         LIMIT_PASSWORD_BYTES);
+    }
+    memcpy(out_field, value, size + 1);
+    return STATUS_OK;
+}
+
 static enum status add_address(const struct option *o,
                                struct bytes address,
                                struct address_list *list,
@@ -166,6 +183,8 @@ static enum status set(const struct option *o, const char *value, void *to, stru
     case OPTION_TEXT:
         *(const char **)field = value;
         return STATUS_OK;
+    case OPTION_SECRET:
+        return set_secret(o, value, field, error);
     case OPTION_NUMBER:
         return set_number(o, value, field, error);
     case OPTION_DURATION:
@@ -186,6 +205,31 @@ static const struct option *find(const struct option *table, const char *name)
         }
     }
     return NULL;
+}
+
+bool options_is_secret(const char *name)
+{
+    const struct option *o = find(options_server_table, name);
+    o = o != NULL ? o : find(options_query_table, name);
+    return o != NULL && o->type == OPTION_SECRET;
+}
+
+/* The word may be part of a password that lacks its quotes, or have one behind an equals sign. */
+static enum status refuse_unknown(char **args, int index, struct error *error)
+{
+    if (index >= 2 && options_is_secret(args[index - 2])) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "an unknown option follows the value of %s; quote a password with blanks",
+                         args[index - 2]);
+    }
+    size_t size = strcspn(args[index], "=");
+    return error_set(error,
+                     STATUS_INVALID,
+                     "%.*s%s: unknown option; see `dougong --help`",
+                     (int)size,
+                     args[index],
+                     args[index][size] == '=' ? "=..." : "");
 }
 
 struct parser {
@@ -241,10 +285,7 @@ static enum status parse(struct parser *p, int arg_count, char **args, struct er
         if (is_word) {
             s = take_word(p, args[i], error);
         } else if (o == NULL) {
-            s = error_set(error,
-                          STATUS_INVALID,
-                          "%s: unknown option; see `dougong --help`",
-                          args[i]);
+            s = refuse_unknown(args, i, error);
         } else if (o->type == OPTION_FLAG) {
             s = set(o, NULL, p->to, error);
         } else if (i + 1 < arg_count) {
@@ -513,6 +554,11 @@ static enum status check_server(struct options *o, struct error *error)
 {
     if (!is_given(o->data)) {
         return error_set(error, STATUS_INVALID, "--data DIR is required");
+    }
+    if (o->requirepass[0] != '\0' && o->requirepass_file != NULL) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "give --requirepass or --requirepass-file, not both");
     }
     enum status s = STATUS_OK;
     for (uint32_t i = 0; i < o->listen.count && s == STATUS_OK; i++) {

@@ -54,6 +54,9 @@ struct options {
     uint64_t disk_reserve;  /* bytes; 0 means a default based on the disk size */
     const char *store;      /* one of OPTIONS_STORE_… */
     bool insecure;
+    const char *requirepass_file; /* NULL if not given */
+    /* This is empty if there is none. The caller fills it in from requirepass_file. */
+    char requirepass[LIMIT_PASSWORD_BYTES + 1];
     /*
      * This node's peer address is given by --peer or derived from --listen. It is empty if none
      * can be derived, and neither `cluster` nor `join` needs one.
@@ -112,6 +115,9 @@ struct options_ring {
     char host_name[ADDRESS_BYTES]; /* --host, or else the host of --add */
     const char *repeated;
 };
+
+/* Returns true for the name of an option whose value must never be shown. */
+bool options_is_secret(const char *name);
 
 /*
  * These parse the arguments after the verb. On INVALID, error holds a one-line reason with a hint.

@@ -177,6 +177,21 @@ const struct option options_server_table[] = {
                 "each start rebuilds it from the log, which is never freed",
     },
     {
+        .name = "--requirepass",
+        .value = "PASSWORD",
+        .type = OPTION_SECRET,
+        .offset = offsetof(struct options, requirepass),
+        .help = "the password of the user `default`, at most 512 bytes. Other users of this\n"
+                "machine can see it while the node starts, so prefer the next option.",
+    },
+    {
+        .name = "--requirepass-file",
+        .value = "FILE",
+        .type = OPTION_TEXT,
+        .offset = offsetof(struct options, requirepass_file),
+        .help = "the same, from the first line of a file.",
+    },
+    {
         .name = "--insecure",
         .type = OPTION_FLAG,
         .offset = offsetof(struct options, insecure),

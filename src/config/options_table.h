@@ -8,6 +8,7 @@
 
 enum option_type {
     OPTION_TEXT,      /* const char * */
+    OPTION_SECRET,    /* char[LIMIT_PASSWORD_BYTES + 1]; a copy, and never shown */
     OPTION_BYTES,     /* uint64_t; a number with an optional kb, mb or gb */
     OPTION_NUMBER,    /* uint32_t from min to max */
     OPTION_DURATION,  /* uint32_t milliseconds; a number with ms, s, m or h, or else seconds */
@@ -26,7 +27,7 @@ struct option {
     const char *help;
 };
 
-#define OPTION_ROWS_MAX 32u
+#define OPTION_ROWS_MAX 48u
 
 /* Each table ends with an option whose name is NULL. */
 extern const struct option options_server_table[];

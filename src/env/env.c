@@ -14,6 +14,9 @@ unsigned env_crew_size(enum env_crew crew)
         [ENV_CREW_LOG] = 3,
         [ENV_CREW_APPLY] = ENV_CREW_SIZE_MAX,
         [ENV_CREW_READ] = ENV_CREW_SIZE_MAX, /* Disks are fastest with many parallel reads. */
+        /* A flood of wrong passwords may take no more than one core. */
+        [ENV_CREW_PASSWORD] = 1,
+        [ENV_CREW_TLS] = 3,
     };
     ensure(crew < ENV_CREW_COUNT);
     return sizes[crew];

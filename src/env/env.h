@@ -44,10 +44,12 @@ struct env_timer {
  * another crew, however many or slow they are.
  */
 enum env_crew {
-    ENV_CREW_STORE, /* write-backs of the store, and other background work */
-    ENV_CREW_LOG,   /* log I/O, which all writes and votes wait for */
-    ENV_CREW_APPLY, /* rows that committed entries need */
-    ENV_CREW_READ,  /* rows that readers need */
+    ENV_CREW_STORE,    /* write-backs of the store, and other background work */
+    ENV_CREW_LOG,      /* log I/O, which all writes and votes wait for */
+    ENV_CREW_APPLY,    /* rows that committed entries need */
+    ENV_CREW_READ,     /* rows that readers need */
+    ENV_CREW_PASSWORD, /* password hashes; one thread, which yields to all others */
+    ENV_CREW_TLS,      /* TLS handshakes, and reading certificates */
     ENV_CREW_COUNT,
 };
 

@@ -13,6 +13,7 @@
 #include "main/local.h"
 #include "main/memory.h"
 #include "main/order.h"
+#include "main/password.h"
 #include "main/process.h"
 #include "main/query.h"
 #include "main/rebuild.h"
@@ -184,6 +185,13 @@ static int serve(int arg_count, char **args)
     struct error error;
     if (options_parse(arg_count, args, &options, &error) != STATUS_OK ||
         (!has_identity(options.data) && options_check_founder(&options, &error) != STATUS_OK)) {
+        return usage_refuse(&error);
+    }
+    password_hide(arg_count, args);
+    if (options.requirepass_file != NULL && password_read("--requirepass-file",
+                                                          options.requirepass_file,
+                                                          options.requirepass,
+                                                          &error) != STATUS_OK) {
         return usage_refuse(&error);
     }
     usage_note_repeated(options.repeated);

@@ -8,6 +8,7 @@ main_lib = static_library(
         'loopback.c',
         'memory.c',
         'order.c',
+        'password.c',
         'process.c',
         'query.c',
         'rebuild.c',

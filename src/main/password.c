@@ -1,0 +1,65 @@
+#include "main/password.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "base/bytes.h"
+#include "config/options.h"
+
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define MARK_BYTES (sizeof BYTE_ORDER_MARK - 1)
+/* One more byte than a mark and the longest password tells a line that is too long. */
+#define READ_BYTES (MARK_BYTES + LIMIT_PASSWORD_BYTES + 1)
+
+/* Returns NULL, or what is wrong with the line. */
+static const char *take_line(struct bytes line, char out_password[LIMIT_PASSWORD_BYTES + 1])
+{
+    if (line.size >= MARK_BYTES && memcmp(line.data, BYTE_ORDER_MARK, MARK_BYTES) == 0) {
+        line = bytes_of(line.data + MARK_BYTES, line.size - MARK_BYTES);
+    }
+    if (line.size == 0) {
+        return "its first line is empty; put the password there";
+    }
+    if (memchr(line.data, '\0', line.size) != NULL) {
+        return "its first line has a zero byte; save it as UTF-8, not UTF-16";
+    }
+    if (line.size > LIMIT_PASSWORD_BYTES) {
+        return "its first line is longer than 512 bytes";
+    }
+    memcpy(out_password, line.data, line.size);
+    out_password[line.size] = '\0';
+    return NULL;
+}
+
+enum status password_read(const char *option,
+                          const char *path,
+                          char out_password[LIMIT_PASSWORD_BYTES + 1],
+                          struct error *error)
+{
+    FILE *file = fopen(path, "rbe");
+    if (file == NULL) {
+        return error_set(error, STATUS_INVALID, "%s %s: %s", option, path, strerror(errno));
+    }
+    uint8_t line[READ_BYTES];
+    size_t size = 0;
+    int c = 0;
+    while (size < sizeof line && (c = getc(file)) != EOF && c != '\n' && c != '\r') {
+        line[size++] = (uint8_t)c;
+    }
+    const char *problem =
+        ferror(file) != 0 ? strerror(errno) : take_line(bytes_of(line, size), out_password);
+    (void)fclose(file);
+    explicit_bzero(line, sizeof line);
+    return problem == NULL ? STATUS_OK
+                           : error_set(error, STATUS_INVALID, "%s %s: %s", option, path, problem);
+}
+
+void password_hide(int arg_count, char **args)
+{
+    for (int i = 0; i + 1 < arg_count; i++) {
+        if (options_is_secret(args[i])) {
+            i++;
+            memset(args[i], '*', strlen(args[i]));
+        }
+    }
+}
