@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/assert.h"
+#include "data/slot.h"
 
 /* A tag is the number of a write plus this, so that all have the same length. */
 #define TAG_FIRST 10000u
@@ -54,13 +54,21 @@ static bool is_marked(unsigned key)
     return key % FENCE_KEYS_OF_LOCK == FENCE_MARKED;
 }
 
+/* Returns whether two slots are in different groups, if there are several. */
+static bool are_apart(unsigned a, unsigned b)
+{
+    return (a < SLOT_COUNT / 2) != (b < SLOT_COUNT / 2) && (a > b ? a - b : b - a) > SLOT_COUNT / 3;
+}
+
 const char *fences_key_name(unsigned key, char out_name[FENCE_KEY_BYTES])
 {
     unsigned name = key / FENCE_KEYS_OF_LOCK;
-    if (key % FENCE_KEYS_OF_LOCK == FENCE_NEAR) {
-        (void)snprintf(out_name, FENCE_KEY_BYTES, "{" LEDGER_NAME "}near", name);
-    } else {
-        (void)snprintf(out_name, FENCE_KEY_BYTES, "%s:%u", is_marked(key) ? "marked" : "far", name);
+    const char *suffix = is_marked(key) ? "marked" : "near";
+    (void)snprintf(out_name, FENCE_KEY_BYTES, "{" LEDGER_NAME "}%s", name, suffix);
+    unsigned slot = slot_of_key(bytes_of_text(out_name));
+    bool is_far = key % FENCE_KEYS_OF_LOCK == FENCE_FAR;
+    for (unsigned i = 0; is_far && !are_apart(slot, slot_of_key(bytes_of_text(out_name))); i++) {
+        (void)snprintf(out_name, FENCE_KEY_BYTES, "far%u:%u", i, name);
     }
     return out_name;
 }

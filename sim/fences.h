@@ -11,7 +11,7 @@
 /* Each lock guards these keys. */
 enum fence_key {
     FENCE_NEAR,   /* It has the slot of the lock. */
-    FENCE_FAR,    /* It is likely to be in another group. */
+    FENCE_FAR,    /* It is in another group, if there are several. */
     FENCE_MARKED, /* Its writes have FENCEMIN in place of FENCE. */
     FENCE_KEYS_OF_LOCK,
 };
