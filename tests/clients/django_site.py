@@ -66,7 +66,7 @@ sys.path[:0] = [str(SOURCE), str(PACKAGE)]
 class Postgres:
     """A server of its own, which listens only on a socket in its directory."""
 
-    def __init__(self, prepared_max: int) -> None:
+    def __init__(self, prepared_max: int, model: "Postgres | None") -> None:
         programs = sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
         lib.check(programs, "PostgreSQL is not installed: tools/setup test")
         self.programs = programs[-1].parent
@@ -75,16 +75,17 @@ class Postgres:
         # PostgreSQL refuses to run as root.
         self.user = pwd.getpwnam("nobody").pw_uid if os.geteuid() == 0 else None
         os.chown(self.folder, self.user or -1, -1)
-        words = [
-            "initdb",
-            "--no-sync",
-            "--auth=trust",
-            "--username=test",
-            "--encoding=UTF8",
-            "data",
-        ]
-        lib.check_eq(self.spawn(*words, "--locale=C").wait(START_SECONDS), 0, "initdb")
-        self.start()
+        if model is None:
+            words = [
+                "--no-sync",
+                "--auth=trust",
+                "--username=test",
+                "--encoding=UTF8",
+                "--locale=C",
+            ]
+            lib.check_eq(self.spawn("initdb", *words, "data").wait(START_SECONDS), 0, "initdb")
+        else:  # Copying a server that has not started yet is much faster than initdb.
+            subprocess.run(["cp", "-a", f"{model.folder}/data", self.folder], check=True)
 
     def spawn(self, program: str, *words: str) -> "subprocess.Popen[bytes]":
         return subprocess.Popen(
@@ -122,12 +123,13 @@ class Postgres:
 
 
 @contextmanager
-def postgres(prepared_max: int) -> Iterator[Postgres]:
-    server = Postgres(prepared_max)
+def postgres(prepared_max: int, model: Postgres | None) -> Iterator[Postgres]:
+    server = Postgres(prepared_max, model)
     try:
         yield server
     finally:
-        server.crash()
+        if hasattr(server, "process"):
+            server.crash()
         shutil.rmtree(server.folder, ignore_errors=True)
 
 
@@ -207,7 +209,9 @@ def run_on_site(tests: list[Callable[[Any], None]], **prepared_max: int) -> None
 
     with ExitStack() as stack:
         for using, most in (dict.fromkeys(ALIASES, 100) | prepared_max).items():
-            site.servers[using] = stack.enter_context(postgres(most))
+            site.servers[using] = stack.enter_context(postgres(most, site.servers.get("default")))
+        for server in site.servers.values():
+            server.start()
         harness.run([on_site(test) for test in tests])
 
 

@@ -174,19 +174,6 @@ def check_all(cluster: Any, cases: list[Case]) -> None:
     print(f"    {len(cases)} steps: {committed} workers committed, the others left nothing")
 
 
-def check_has_done_both(said: list[str]) -> None:
-    verdicts = {line.rpartition(": ")[2] for line in said}
-    check_eq(verdicts, {"committed", "rolled back"}, "what recovery has done")
-
-
-def test_killed(cluster: Any) -> None:
-    cases = stop_at_each_step("killed", signal.SIGKILL)
-    with taken_over(cases) as said:
-        pass
-    check_has_done_both(said)
-    check_all(cluster, cases)
-
-
 def test_paused_past_the_lease(cluster: Any) -> None:
     cases = stop_at_each_step("paused", signal.SIGSTOP)
     with taken_over(cases):
@@ -194,13 +181,17 @@ def test_paused_past_the_lease(cluster: Any) -> None:
     check_all(cluster, cases)
 
 
-def test_paused_past_recovery(cluster: Any) -> None:
-    cases = stop_at_each_step("paused long", signal.SIGSTOP)
-    with taken_over(cases) as said:
+def test_killed_or_paused_past_recovery(cluster: Any) -> None:
+    """Both kinds share one wait for their leases and for the idle timeout."""
+    paused = stop_at_each_step("paused long", signal.SIGSTOP)
+    killed = stop_at_each_step("killed", signal.SIGKILL)
+    with taken_over(paused + killed) as said:
         pass
-    wake(cases)
-    check_has_done_both(said)
-    check_all(cluster, cases)
+    wake(paused)
+    verdicts = {line.rpartition(": ")[2] for line in said}
+    check_eq(verdicts, {"committed", "rolled back"}, "what recovery has done")
+    check_all(cluster, paused)
+    check_all(cluster, killed)
 
 
-run_on_site([test_killed, test_paused_past_the_lease, test_paused_past_recovery])
+run_on_site([test_paused_past_the_lease, test_killed_or_paused_past_recovery])

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Locks, guarded blocks and distributed transactions of clients/django, and the manual's examples."""
 
+import os
 import re
 import shutil
 import signal
@@ -10,11 +11,13 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
+from decimal import Decimal
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
+import redis
 from django_site import (
     ALIASES,
     PACKAGE,
@@ -31,7 +34,7 @@ from lib import check, check_eq, free_port, temp_dir, wait_until
 # These come from the folders that django_site has put on the path.
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
-from django.db import IntegrityError, connections, transaction
+from django.db import DatabaseError, IntegrityError, connections, transaction
 from django.test import override_settings
 from django_dougong import (
     DougongError,
@@ -45,6 +48,7 @@ from django_dougong import (
     guarded,
 )
 from django_dougong.nodes import Nodes, get_nodes
+from django_dougong.prepared import Part
 
 SECONDS = 20
 
@@ -113,18 +117,65 @@ def test_a_decorated_function_runs_alone(_cluster: Any) -> None:
     check_eq(call("GET", "counter"), b"100", "the counter")
 
 
-def test_a_lock_outlasts_its_ttl_and_its_node(cluster: Any) -> None:
+def is_awaited(name: str) -> bool:
+    info = call("LOCK.INFO", name)
+    return bool(info[info.index(b"waiters") + 1])
+
+
+def test_a_holder_and_a_waiter_outlast_their_node(cluster: Any) -> None:
     """A node that stands still is worse than a dead one, as its connections stay open."""
-    with dougong_lock("kept", ttl=9) as lock:
-        node = node_in_use(cluster)
-        node.process.send_signal(signal.SIGSTOP)
-        try:
-            time.sleep(10)
+    options = {"LOCATION": urls_of(cluster), "TIMEOUT": 3}
+    waiter = dougong_lock("kept", timeout=2 * SECONDS)
+    with override_settings(DOUGONG=options), ThreadPoolExecutor(1) as pool, ExitStack() as stopped:
+        with dougong_lock("kept", ttl=9) as lock:
+            waiting = pool.submit(waiter.acquire)
+            wait_until(lambda: is_awaited("kept"), SECONDS, "the waiter stands in the queue")
+            process = node_in_use(cluster).process
+            process.send_signal(signal.SIGSTOP)
+            stopped.callback(process.send_signal, signal.SIGCONT)
+            time.sleep(9)
             lock.check()
             with guarded(lock):
                 pass
-        finally:
-            node.kill()
+        check(waiting.result(SECONDS), "the waiter has not got the lock")
+        # The node finds that its waiter has gone, and must not end the grant for that.
+        stopped.close()
+        cluster.wait_ready()
+        waiter.release()
+
+
+@mock.patch("django_dougong.nodes.PROBE_SECONDS", 0.1)
+def test_a_waiter_outlasts_failures_that_are_far_apart(cluster: Any) -> None:
+    waiter = dougong_lock("patient", timeout=SECONDS)
+    options = {"LOCATION": urls_of(cluster)[0], "TIMEOUT": 1}
+    with override_settings(DOUGONG=options), ThreadPoolExecutor(1) as pool:
+        with dougong_lock("patient"):
+            waiting = pool.submit(waiter.acquire)
+            wait_until(lambda: is_awaited("patient"), SECONDS, "the waiter stands in the queue")
+            call("CLIENT", "KILL", "TYPE", "normal")
+            time.sleep(1.5)
+            call("CLIENT", "KILL", "TYPE", "normal")
+        check(waiting.result(SECONDS), "the waiter has not got the lock")
+        waiter.release()
+
+
+def test_a_lock_belongs_to_one_thread_and_process(_cluster: Any) -> None:
+    shared = dougong_lock("own", timeout=SECONDS)
+    with ThreadPoolExecutor(1) as pool:
+        with dougong_lock("own") as lock:
+            if (child := os.fork()) == 0:
+                try:
+                    lock.release()
+                finally:
+                    os._exit(0)
+            os.waitpid(child, 0)
+            lock.confirm()
+            waiting = pool.submit(shared.acquire)
+            wait_until(lambda: is_awaited("own"), SECONDS, "the waiter stands in the queue")
+            with raises(RuntimeError, "already"):
+                shared.acquire()
+        check(waiting.result(SECONDS), "the waiter has not got the lock")
+    shared.release()
 
 
 def test_a_lost_lock_says_so(_cluster: Any) -> None:
@@ -140,10 +191,16 @@ def test_a_lost_lock_says_so(_cluster: Any) -> None:
         raise KeyError("The block's own error is the one that counts.")
 
 
+def kill_all(cluster: Any, stack: ExitStack) -> None:
+    """Waiting for the whole TIMEOUT would show nothing more."""
+    cluster.kill_all()
+    stack.enter_context(mock.patch.object(get_nodes(), "timeout", 0.2))
+
+
 def test_a_lock_without_nodes_is_lost(cluster: Any) -> None:
-    with override_settings(DOUGONG={"LOCATION": urls_of(cluster), "TIMEOUT": 2}):
+    with ExitStack() as stack:
         with raises(LockLost), dougong_lock("alone", ttl=2) as lock:
-            cluster.kill_all()
+            kill_all(cluster, stack)
             wait_until(lambda: lock.lost, SECONDS, "the lock counts as lost")
         with raises(Unavailable):
             dougong_lock("alone").acquire()
@@ -223,6 +280,8 @@ def test_a_failure_anywhere_leaves_nothing(_cluster: Any) -> None:
         (lambda dougong: dougong.lpush("new", "wrong type"), DougongError),
         (lambda dougong: dougong.execute_command("NO-SUCH-COMMAND"), DougongError),
         (lambda dougong: dougong.execute_command("EXEC"), ValueError),
+        (lambda dougong: dougong.execute_command(" exec"), ValueError),
+        (lambda dougong: dougong.incrby("cannot be encoded", Decimal(1)), DougongError),
         (lambda _: call("LOCK.BREAK", "all or nothing"), Fenced),
     ]
     hooks: list[int] = []
@@ -245,6 +304,49 @@ def test_a_transaction_refuses_what_cannot_work(_cluster: Any) -> None:
     with raises(transaction.TransactionManagementError, "cannot begin inside"):
         with transaction.atomic(), distributed_transaction():
             pass
+    connections["twin"] = connections["default"].copy("twin")
+    with raises(ImproperlyConfigured, "one database"), dougong_lock("twins") as lock:
+        with distributed_transaction("default", "twin", lock=lock):
+            pass
+
+
+def test_a_node_without_a_majority_is_passed_over(cluster: Any) -> None:
+    execute, cut_off = redis.client.Pipeline.execute, node_in_use(cluster).port
+
+    def refuse(pipeline: Any, **options: Any) -> Any:
+        port = pipeline.connection_pool.connection_kwargs["port"]
+        if port == cut_off and pipeline.command_stack[-1][0] == ("EXEC",):
+            return [redis.ResponseError("CLUSTERDOWN group 1 has no leader")]
+        return execute(pipeline, **options)
+
+    with mock.patch.object(redis.client.Pipeline, "execute", refuse):
+        with raises(Unavailable, "rolled back"), distributed_transaction(*ALIASES) as dougong:
+            write_everywhere(dougong)
+        with distributed_transaction(*ALIASES) as dougong:
+            write_everywhere(dougong)
+    check_everywhere(True)
+
+
+def test_an_interrupted_request_leaves_no_reply_behind(_cluster: Any) -> None:
+    with mock.patch.object(redis.client.Pipeline, "parse_response", side_effect=KeyboardInterrupt):
+        with raises(KeyboardInterrupt):
+            call("BLPOP", "empty", 0.5)
+    check_eq(call("ECHO", "mine"), b"mine", "the next reply")
+
+
+def test_a_part_that_another_is_finishing_is_waited_for(_cluster: Any) -> None:
+    run, busy = Part.run, [DatabaseError("prepared transaction is busy")]
+    busy[0].__cause__ = type("Busy", (Exception,), {"pgcode": "55000"})()
+
+    def run_or_be_busy(part: Part, verb: str) -> str:
+        if verb == "COMMIT PREPARED" and busy:
+            raise busy.pop()
+        return run(part, verb)
+
+    with mock.patch.object(Part, "run", run_or_be_busy):
+        with distributed_transaction(*ALIASES) as dougong:
+            write_everywhere(dougong)
+    check_everywhere(True)
 
 
 def test_a_node_dies_before_the_decision(cluster: Any) -> None:
@@ -263,21 +365,43 @@ def lose_the_reply(send: Any) -> None:
     raise Unavailable("The reply is lost.")
 
 
+def answer_unknown(send: Any) -> Any:
+    return [*send()[:-1], redis.ResponseError("UNKNOWNRESULT the transaction's replies are lost")]
+
+
 def test_the_reply_to_the_decision_is_lost(_cluster: Any) -> None:
-    with around_the_decision(lose_the_reply), distributed_transaction(*ALIASES) as dougong:
-        write_everywhere(dougong)
-    check_everywhere(True)
-    check_eq(dougong.replies, None, "the replies")
+    for lose in lose_the_reply, answer_unknown:
+        with around_the_decision(lose), distributed_transaction(*ALIASES) as dougong:
+            write_everywhere(dougong)
+        check_everywhere(True)
+        check_eq(dougong.replies, None, "the replies")
+        call("DEL", "new")
+        for using in ALIASES:
+            site.Account.objects.using(using).delete()
+
+
+def test_the_decision_arrives_after_the_rollback(_cluster: Any) -> None:
+    delayed = []
+
+    def delay(send: Any) -> None:
+        delayed.append(send)
+        raise Unavailable("The request is still on its way.")
+
+    with around_the_decision(delay), raises(Unavailable, "rolled back"):
+        with distributed_transaction(*ALIASES) as dougong:
+            write_everywhere(dougong)
+    delayed[0]()
+    check_everywhere(False)
 
 
 def test_all_nodes_die_after_the_decision(cluster: Any) -> None:
-    def kill_all(send: Any) -> None:
+    def kill_afterwards(send: Any) -> None:
         send()
-        cluster.kill_all()
+        kill_all(cluster, stack)
         raise Unavailable("The reply is lost.")
 
-    with override_settings(DOUGONG={"LOCATION": urls_of(cluster), "TIMEOUT": 3}):
-        with around_the_decision(kill_all), raises(OutcomeUnknown):
+    with ExitStack() as stack:
+        with around_the_decision(kill_afterwards), raises(OutcomeUnknown):
             with distributed_transaction(*ALIASES) as dougong:
                 write_everywhere(dougong)
         with raises(CommandError):

@@ -43,6 +43,7 @@ class Grant:
         token, lease_ms, waited_ms = reply
         self.lock = lock
         self.owner = owner
+        self.pid = os.getpid()
         self.token = int(token)
         self.trusted_until = sent + (waited_ms + lease_ms * TRUSTED_PART) / 1000
         self.has_ended = False
@@ -120,6 +121,7 @@ class dougong_lock:
         self.on_lost = on_lost
         self.timeout = 0.0 if not blocking else math.inf if timeout is None else timeout
         self._grant: Optional[Grant] = None
+        self._in_use = threading.Lock()
 
     def _held(self) -> Grant:
         if self._grant is None:
@@ -149,46 +151,59 @@ class dougong_lock:
         if left_ms == 0:
             raise Fenced(f"token {grant.token} does not hold lock {self.name!r} any more")
 
-    def _ask(self, nodes: Nodes, owner: str, wait: float) -> Optional[Grant]:
-        words = ("LOCK.ACQUIRE", self.name, owner, "TTL", milliseconds(self.ttl))
-        sent = now()
-        reply = checked(nodes.attempt([(*words, "WAIT", milliseconds(wait))], wait=wait))
-        return None if reply is None else Grant(self, owner, reply, sent)
-
     def _wait(self, nodes: Nodes) -> Optional[Grant]:
         """Asking again under the same owner keeps the place in the queue, or finds the grant."""
         owner = f"{socket.gethostname()}:{os.getpid()}:{uuid.uuid4().hex}"
+        words = ("LOCK.ACQUIRE", self.name, owner, "TTL", milliseconds(self.ttl))
         deadline = now() + self.timeout
         wait = 0.0  # A try needs no connection of its own, so it comes first.
-        failures, failing_since = 0, 0.0
+        failures: list[float] = []  # their times, since the last answer
+
+        def probe(node: int) -> None:
+            """No grant has this token, but only the leader of the lock's group can say so."""
+            checked(nodes.attempt([("LOCK.EXTEND", self.name, owner, 1)], node=node))
+            failures.clear()
+
         while True:
+            sent = now()
             try:
-                grant = self._ask(nodes, owner, wait)
-                if grant is not None or now() >= deadline:
-                    return grant
-                failures = 0
+                if wait:
+                    reply = nodes.block((*words, "WAIT", milliseconds(wait)), wait, probe)
+                else:
+                    reply = checked(nodes.attempt([words]))
+                if reply is not None:
+                    return Grant(self, owner, reply, sent)
+                if now() >= deadline:
+                    return None
+                failures.clear()
             except Unavailable:
-                failures, failing_since = failures + 1, failing_since if failures else now()
-                if failures >= len(nodes.urls) and now() >= failing_since + nodes.timeout:
+                failures.append(now())
+                if len(failures) >= len(nodes.urls) and now() >= failures[0] + nodes.timeout:
                     raise
                 time.sleep(PAUSE_SECONDS)
             wait = min(max(deadline - now(), 0), WAIT_SECONDS_MAX)
 
     def acquire(self) -> bool:
         """Returns False if the lock was not granted in time."""
-        if self._grant is not None:
-            raise RuntimeError(f"this object holds lock {self.name!r} already")
         nodes = get_nodes()
-        self._grant = self._wait(nodes)
-        if self._grant is not None:
+        # A second thread would put its token in the place of the first one's.
+        if not self._in_use.acquire(blocking=False):
+            raise RuntimeError(f"this object holds or awaits lock {self.name!r} already")
+        try:
+            self._grant = grant = self._wait(nodes)
+        finally:
+            if self._grant is None:
+                self._in_use.release()
+        if grant is not None:
             name = f"dougong_lock {self.name}"
-            threading.Thread(target=self._grant.keep, args=[nodes], name=name, daemon=True).start()
-        return self._grant is not None
+            threading.Thread(target=grant.keep, args=[nodes], name=name, daemon=True).start()
+        return grant is not None
 
     def release(self) -> None:
-        """Raises LockLost if the lock had ended before."""
+        """Raises LockLost if the lock had ended before. A forked child leaves it to its parent."""
         grant, self._grant = self._held(), None
-        if not grant.release(get_nodes()):
+        self._in_use.release()
+        if grant.pid == os.getpid() and not grant.release(get_nodes()):
             raise LockLost(f"lock {self.name!r} with token {grant.token} ended before its release")
 
     def __enter__(self) -> "dougong_lock":

@@ -2,7 +2,8 @@
 
 import functools
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any, Optional
 
 import redis
@@ -18,6 +19,7 @@ Command = Sequence[object]
 # A node answers within its --request-timeout, which is 5 seconds by default.
 TIMEOUT_SECONDS = 10.0
 PAUSE_SECONDS = 0.05
+PROBE_SECONDS = 1.0
 # After these errors the same command may succeed. Newer redis-py has classes for the first two.
 PASSING = ("CLUSTERDOWN", "TRYAGAIN", "UNKNOWNRESULT", "ClusterDownError", "TryAgainError")
 
@@ -28,7 +30,8 @@ def has_code(reply: object, *codes: str) -> bool:
     )
 
 
-def connect(url: str, seconds: float) -> Any:
+@functools.lru_cache(maxsize=64)
+def shared_client(url: str, seconds: float) -> Any:
     client = redis.Redis.from_url(
         url,
         socket_timeout=seconds,
@@ -38,9 +41,6 @@ def connect(url: str, seconds: float) -> Any:
     )
     client.response_callbacks.clear()  # They would try to parse the QUEUED of a transaction.
     return client
-
-
-shared_client = functools.lru_cache(maxsize=64)(connect)
 
 
 class Nodes:
@@ -54,42 +54,79 @@ class Nodes:
         options = shared_client(self.urls[0], self.timeout).connection_pool.connection_kwargs
         return int(options.get("db", 0))
 
-    def send(
-        self, commands: Sequence[Command], timeout: Optional[float] = None, wait: float = 0
-    ) -> list[Any]:
-        """Sends a pipeline once, and returns its replies, of which errors are exceptions.
-
-        `wait` is how long the commands themselves may block. After Unavailable they may have run.
-        """
-        current = self._current
-        seconds = (timeout or self.timeout) + wait
-        url = self.urls[current]
-        client = connect(url, seconds) if wait else shared_client(url, seconds)
+    @contextmanager
+    def talking_to(self, node: int) -> Iterator[None]:
+        """Turns the errors of redis-py into ours, and moves on from a node that has failed."""
         try:
-            pipeline = client.pipeline(transaction=False)
-            for command in commands:
-                pipeline.execute_command(*command)
-            return list(pipeline.execute(raise_on_error=False))
+            yield
         except (redis.ConnectionError, redis.TimeoutError) as error:
-            self.pass_over(current)
-            raise Unavailable(f"node {current + 1} of DOUGONG's LOCATION: {error}") from error
-        finally:
-            if wait:
-                client.connection_pool.disconnect()
+            self.pass_over(node)
+            raise Unavailable(f"node {node + 1} of DOUGONG's LOCATION: {error}") from error
+        except (redis.RedisError, UnicodeError) as error:
+            if has_code(error, *PASSING):
+                self.pass_over(node)
+                raise Unavailable(str(error)) from error
+            raise DougongError(str(error)) from error
 
     def pass_over(self, failed: int) -> None:
         self._current = (failed + 1) % len(self.urls)
 
+    def send(
+        self,
+        commands: Sequence[Command],
+        timeout: Optional[float] = None,
+        node: Optional[int] = None,
+    ) -> list[Any]:
+        """Sends a pipeline once, and returns its replies, of which errors are exceptions.
+
+        If this raises an exception, the commands may have run.
+        """
+        node = self._current if node is None else node
+        client = shared_client(self.urls[node], timeout or self.timeout)
+        pipeline = client.pipeline(transaction=False)
+        for command in commands:
+            pipeline.execute_command(*command)
+        with self.talking_to(node):
+            try:
+                replies = list(pipeline.execute(raise_on_error=False))
+            except BaseException:
+                # After a signal, the next request would read the replies that are still to come.
+                client.connection_pool.disconnect(inuse_connections=False)
+                raise
+        if has_code(replies[-1], *PASSING):
+            self.pass_over(node)
+        return replies
+
     def attempt(
-        self, commands: Sequence[Command], timeout: Optional[float] = None, wait: float = 0
+        self,
+        commands: Sequence[Command],
+        timeout: Optional[float] = None,
+        node: Optional[int] = None,
     ) -> Any:
         """Works like send, but returns the last reply, and raises Unavailable for a passing error."""
-        current = self._current
-        reply = self.send(commands, timeout, wait)[-1]
+        reply = self.send(commands, timeout, node)[-1]
         if has_code(reply, *PASSING):
-            self.pass_over(current)
             raise Unavailable(str(reply))
         return reply
+
+    def block(self, command: Command, seconds: float, probe: Callable[[int], None]) -> Any:
+        """Runs a command that may wait so long, on a connection of its own.
+
+        A node that stands still is as silent as one that waits, so `probe` asks it in between.
+        """
+        node, deadline = self._current, time.monotonic() + seconds + self.timeout
+        pool = shared_client(self.urls[node], self.timeout).connection_pool
+        connection = pool.connection_class(**pool.connection_kwargs)
+        try:
+            with self.talking_to(node):
+                connection.send_command(*command)
+                while not connection.can_read(timeout=PROBE_SECONDS):
+                    if time.monotonic() >= deadline:
+                        raise redis.TimeoutError("the wait has not ended in time")
+                    probe(node)
+                return connection.read_response()
+        finally:
+            connection.disconnect()
 
     def insist(self, *commands: Command) -> Any:
         """Repeats commands that may run twice, until each node has had its turn and time is up."""

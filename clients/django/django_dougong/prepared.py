@@ -1,6 +1,7 @@
 """PostgreSQL's prepared transactions. Each is named by the id of its whole and its position."""
 
 import re
+import time
 from typing import NamedTuple
 
 from django.core.exceptions import ImproperlyConfigured
@@ -8,9 +9,13 @@ from django.db import DatabaseError, connections
 from django.db.transaction import TransactionManagementError
 
 from .decisions import PREFIX
+from .nodes import PAUSE_SECONDS
 
 NAME = re.compile(rf"({PREFIX}:[0-9a-f]+:\d+:[0-9a-f]+):\d+")
 UNDEFINED_OBJECT = "42704"
+# Another session is just finishing the prepared transaction.
+BUSY = "55000"
+BUSY_TRIES = 40
 
 
 class Part(NamedTuple):
@@ -37,7 +42,7 @@ class Part(NamedTuple):
                 "outside an atomic block of its own"
             )
 
-    def finish(self, commits: bool) -> bool:
+    def finish(self, commits: bool, tries: int = BUSY_TRIES) -> bool:
         """Returns False if it is not prepared, as when another has finished it."""
         connection = connections[self.using]
         if connection.errors_occurred:
@@ -47,6 +52,9 @@ class Part(NamedTuple):
         except DatabaseError as error:
             # The two versions of psycopg have different names for the code.
             codes = [getattr(error.__cause__, name, None) for name in ("pgcode", "sqlstate")]
+            if BUSY in codes and tries > 1:
+                time.sleep(PAUSE_SECONDS)
+                return self.finish(commits, tries - 1)
             if UNDEFINED_OBJECT not in codes:
                 raise
             return False
@@ -57,7 +65,8 @@ def is_postgresql(using: str) -> bool:
     return bool(connections[using].vendor == "postgresql")
 
 
-def check_can_prepare(using: str) -> None:
+def check_can_prepare(using: str) -> tuple[object, ...]:
+    """Returns what tells whether two aliases lead to the same tables."""
     connection = connections[using]
     if not is_postgresql(using):
         raise ImproperlyConfigured(
@@ -70,12 +79,17 @@ def check_can_prepare(using: str) -> None:
             "with ATOMIC_REQUESTS, give the view @transaction.non_atomic_requests"
         )
     with connection.cursor() as cursor:
-        cursor.execute("SHOW max_prepared_transactions")
-        if int(cursor.fetchone()[0]) == 0:
-            raise ImproperlyConfigured(
-                f"database {using!r} has max_prepared_transactions = 0; set it to max_connections "
-                "in postgresql.conf, and restart PostgreSQL"
-            )
+        cursor.execute(
+            "SELECT current_setting('max_prepared_transactions'), "
+            "pg_postmaster_start_time(), current_database(), current_schema()"
+        )
+        most, *place = cursor.fetchone()
+    if int(most) == 0:
+        raise ImproperlyConfigured(
+            f"database {using!r} has max_prepared_transactions = 0; set it to max_connections "
+            "in postgresql.conf, and restart PostgreSQL"
+        )
+    return tuple(place)
 
 
 def find_parts(using: str) -> list[Part]:

@@ -3,8 +3,9 @@
 import logging
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from typing import Any, Optional
+from typing import Any, NoReturn, Optional
 
+from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, Error, connections, transaction
 from redis.commands import CoreCommands
 
@@ -12,7 +13,7 @@ from . import decisions
 from .errors import DougongError, Fenced, OutcomeUnknown, Unavailable
 from .guards import raise_token
 from .locks import dougong_lock
-from .nodes import Command, Nodes, get_nodes, has_code
+from .nodes import PASSING, Command, Nodes, get_nodes, has_code
 from .prepared import Part, check_can_prepare
 
 logger = logging.getLogger("django_dougong")
@@ -47,7 +48,7 @@ class Writes(CoreCommands):
 
     def execute_command(self, *words: object, **_options: object) -> None:
         name = words[0].decode() if isinstance(words[0], bytes) else str(words[0])
-        if name.upper().partition(" ")[0] in REFUSED:
+        if REFUSED.intersection(name.upper().split()[:1]):
             raise ValueError(f"{name} cannot be part of a distributed transaction")
         if not self.is_open:
             raise RuntimeError("the distributed transaction has ended")
@@ -80,7 +81,7 @@ class Coordinator:
         self.may_commit = True
         try:
             replies = self.nodes.send([("MULTI", "STRICT"), *guards, *writes.commands, ("EXEC",)])
-        except Unavailable as error:
+        except DougongError as error:
             return self.find_out(error)
         if isinstance(replies[-1], list):
             writes.replies = replies[-1][len(guards) :]
@@ -88,9 +89,12 @@ class Coordinator:
             self.find_out(replies[-1])
         else:
             self.may_commit = False
-            refusal = next(reply for reply in replies if isinstance(reply, Exception))
-            kind = Fenced if has_code(refusal, "FENCED") else DougongError
-            raise kind(f"transaction {self.id} is rolled back: {refusal}") from refusal
+            self.refuse(next(reply for reply in replies if isinstance(reply, Exception)))
+
+    def refuse(self, cause: Exception) -> NoReturn:
+        passes = isinstance(cause, Unavailable) or has_code(cause, *PASSING)
+        kind = Unavailable if passes else Fenced if has_code(cause, "FENCED") else DougongError
+        raise kind(f"transaction {self.id} is rolled back: {cause}") from cause
 
     def find_out(self, cause: Exception) -> None:
         try:
@@ -98,7 +102,7 @@ class Coordinator:
         except DougongError as error:
             raise OutcomeUnknown(f"transaction {self.id} is left to dougong_recover") from error
         if not self.may_commit:
-            raise Unavailable(f"transaction {self.id} is rolled back: {cause}") from cause
+            self.refuse(cause)
 
     def finish(self, commits: bool) -> list[Part]:
         """Returns the parts that are finished. The outcome stands, so an error is only logged."""
@@ -117,7 +121,7 @@ class Coordinator:
         finished = self.finish(commits=True)
         writes.is_complete = finished == self.parts
         if writes.is_complete:
-            with suppress(Unavailable):
+            with suppress(DougongError):
                 decisions.forget(self.nodes, self.id)
         for part in finished:
             connection = connections[part.using]
@@ -130,12 +134,15 @@ def distributed_transaction(*aliases: str, lock: Optional[dougong_lock] = None) 
     """Makes what the block does in these databases, and the writes that it queues, all or nothing.
 
     With a lock, each database is guarded as by `guarded`, and the decision is fenced. Any exception
-    but OutcomeUnknown, and those of on_commit hooks, means that nothing was committed.
+    but OutcomeUnknown, and those of on_commit hooks and signals, means that nothing was committed.
     """
     # One order of databases keeps two holders from waiting for each other's rows of tokens.
     ordered = sorted(set(aliases or [DEFAULT_DB_ALIAS]))
-    for using in ordered:
-        check_can_prepare(using)
+    places = {check_can_prepare(using) for using in ordered}
+    if lock is not None and len(places) < len(ordered):
+        raise ImproperlyConfigured(
+            f"two of {ordered} are one database, and would wait for each other's row of the token"
+        )
     coordinator, writes = Coordinator(get_nodes(), ordered, lock), Writes()
     try:
         with ExitStack() as blocks:
