@@ -51,7 +51,9 @@ enum level {
      * key that a transaction deletes and writes again gets a new created version.
      */
     LEVEL_LOCKS = 7,
-    LEVEL_NEWEST = LEVEL_LOCKS,
+    /* The metadata group may have users. A script carries the rights of its user with it. */
+    LEVEL_USERS = 8,
+    LEVEL_NEWEST = LEVEL_USERS,
 };
 
 #endif

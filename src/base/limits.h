@@ -186,6 +186,19 @@
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /* Limits a password that comes from the command line, a file or the environment. */
 #define LIMIT_PASSWORD_BYTES 512u
+/* These limit all users of a cluster, as they are stored, and each of them. */
+#define LIMIT_USERS 4096u
+#define LIMIT_USERS_BYTES (2u * MIB)
+#define LIMIT_USER_NAME_BYTES 256u
+#define LIMIT_USER_PASSWORDS 16u
+#define LIMIT_RIGHTS_BYTES (16u * KIB)
+/* Limits the rules of one ACL SETUSER, and with that the password that AUTH takes. */
+#define LIMIT_RULES_BYTES (32u * KIB)
+/* Limits the work of matching one command with a user's patterns. A step takes about 2 ns. */
+#define LIMIT_RIGHTS_STEPS 32000000u
+/* Limits a command of a client that has yet to log in. */
+#define LIMIT_STRANGER_BYTES (64u * KIB)
+#define LIMIT_DENIALS 16384u
 /* So many clients may be in their TLS handshake at once, each for so long. */
 #define LIMIT_TLS_HANDSHAKES 1024u
 #define LIMIT_TLS_HANDSHAKE_MS 10000u

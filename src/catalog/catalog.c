@@ -38,6 +38,9 @@ static const struct preparation {
     {"function", "stats", catalog_function_stats, false},
     {"dougong", "drain", catalog_drain, true},
     {"dougong", "remove", catalog_remove, true},
+    {"acl", "deluser", catalog_remove_users, true},
+    {"acl", "setuser", catalog_set_user, true},
+    {"config", "set", catalog_set_password, true},
 };
 
 static const struct preparation *preparation_of(const struct command *command)
@@ -261,10 +264,10 @@ bool job_has_flush_mode(const struct catalog_job *job)
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-static void run(void *ctx)
+static void run_job(void *ctx)
 {
     struct catalog_job *job = ctx;
-    preparation_of(job->command)->run(job);
+    job->run(job);
 }
 
 /* An argument beyond every limit is cut behind it, because it is only going to be refused. */
@@ -284,18 +287,22 @@ static void copy_args(struct catalog_job *job, const struct bytes *args, size_t 
     }
 }
 
-static struct catalog_job *job_create(struct catalog *c, struct catalog_request *r)
+void job_renew(struct catalog_job *job)
+{
+    const struct catalog_options *o = &job->catalog->options;
+    job->deadline_us = env_now_us(o->env) + (uint64_t)router_request_timeout_ms(o->router) * MS_US;
+}
+
+struct catalog_job *job_create(struct catalog *c, void (*run)(struct catalog_job *job))
 {
     struct catalog_job *job = mem_alloc_zero(sizeof *job);
-    uint64_t timeout_ms = router_request_timeout_ms(c->options.router);
     job->catalog = c;
-    job->request = r;
-    job->resp = r->resp;
-    job->deadline_us = env_now_us(c->options.env) + timeout_ms * MS_US;
+    job->run = run;
+    job_renew(job);
     job->execution = (struct execution){.work_max = WORK_STEP, .pause = on_pause, .owner = job};
     job->view.execution = &job->execution;
     job->timer.cb = on_timer;
-    job->fiber = fiber_create_deep(run, job);
+    job->fiber = fiber_create_deep(run_job, job);
     buf_init(&job->out, SIZE_MAX / 2);
     buf_init(&job->answer, SIZE_MAX / 2);
     buf_init(&job->arg_bytes, SIZE_MAX / 2);
@@ -327,7 +334,9 @@ bool catalog_prepare(struct catalog *c,
                          "TRYAGAIN too many commands wait for scripts; nothing was changed");
         return true;
     }
-    r->job = job_create(c, r);
+    r->job = job_create(c, preparation_of(command)->run);
+    r->job->request = r;
+    r->job->resp = r->resp;
     r->job->command = command;
     r->job->arg_count = arg_count;
     copy_args(r->job, args, is_script ? SCRIPT_ARGS : arg_count);

@@ -1,11 +1,13 @@
 /*
  * The catalog knows the cluster's scripts and libraries. Each node has one. It *prepares* the
  * commands with COMMAND_PREPARED: for EVAL and its kind it finds the program, and the subcommands
- * of SCRIPT and FUNCTION it carries out. So it does with DOUGONG DRAIN and REMOVE.
+ * of SCRIPT and FUNCTION it carries out. So it does with DOUGONG DRAIN and REMOVE, and with changes
+ * of the users, of which it also keeps the node's copy current.
  */
 #ifndef CATALOG_CATALOG_H
 #define CATALOG_CATALOG_H
 
+#include "acl/acl.h"
 #include "command/script.h"
 #include "router/router.h"
 
@@ -17,12 +19,16 @@ struct catalog_options {
     struct router *router;
     struct peers *peers;
     struct scripts *scripts;
+    struct acl *acl;       /* not used before catalog_start */
+    const uint32_t *level; /* that all nodes have confirmed */
     /* Reports the text of a map that is stored in the metadata group. It may be NULL. */
     void (*map_stored)(void *owner, struct bytes text);
     void *owner;
 };
 
 struct catalog *catalog_create(const struct catalog_options *options);
+/* Begins to keep the users current. */
+void catalog_start(struct catalog *c);
 /* Stops all timers, for a clean shutdown. */
 void catalog_stop(struct catalog *c);
 /* Frees memory and does nothing else. The router must be gone. Accepts NULL. */
@@ -54,7 +60,7 @@ bool catalog_has_effect(const struct command *command);
 
 /* Handles a MESSAGE_SCRIPTS. */
 MUST_CHECK enum status catalog_received(struct catalog *c, uint32_t node, struct bytes message);
-void catalog_connected(struct catalog *c);
+void catalog_connected(struct catalog *c, uint32_t node);
 
 /* These are shown by INFO. */
 struct catalog_counts {

@@ -9,6 +9,13 @@
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
+/* This says whether a connected node has been told that the cluster has users. */
+enum notice_debt {
+    NOTICE_OWED,
+    NOTICE_LATE, /* It has not, and it was away when this node learned it. */
+    NOTICE_PAID,
+};
+
 struct catalog {
     struct catalog_options options;
     struct list jobs;
@@ -19,6 +26,9 @@ struct catalog {
     struct omap fetching; /* names of what jobs are fetching, see job_claim */
     struct libraries libraries;
     int64_t libraries_version;
+    struct catalog_job *renewer; /* NULL while the users need no lease */
+    bool is_renewer_asleep;
+    enum notice_debt debts[LIMIT_NODES];
     bool is_stopped; /* No job may use the env or the router any more. */
 };
 
@@ -28,6 +38,7 @@ enum catalog_question {
     CATALOG_FORGET = 2,
     CATALOG_KILL_SCRIPTS = 3,
     CATALOG_KILL_FUNCTIONS = 4,
+    CATALOG_USERS = 5, /* There are users, of at least this version. */
 };
 
 /*
@@ -47,7 +58,9 @@ struct catalog_job {
     uint64_t deadline_us;
     struct view view;  /* only takes the job's work */
     struct buf answer; /* of the metadata group, or the first yes of a peer */
+    struct hashing hashing;
     /* private */
+    void (*run)(struct catalog_job *job);
     struct buf arg_bytes;
     struct execution execution;
     struct fiber *fiber;
@@ -60,6 +73,10 @@ struct catalog_job {
 };
 
 /* catalog.c */
+/* Creates a job without a request, which begins at its first job_wake. */
+struct catalog_job *job_create(struct catalog *c, void (*run)(struct catalog_job *job));
+/* Gives the job the whole request timeout from now on. */
+void job_renew(struct catalog_job *job);
 /* Writes an error reply and returns false. */
 bool job_fail(struct catalog_job *job, const char *text);
 /* Returns false, with an error reply, once the request timeout has passed. */
@@ -88,7 +105,46 @@ MUST_CHECK bool job_text_fits(struct catalog_job *job, struct bytes text);
 /* Returns true if the arguments from the third on are those that FLUSH takes. */
 bool job_has_flush_mode(const struct catalog_job *job);
 
+/* catalog_series.c */
+struct series {
+    const char *key;
+    /* Returns the version that this node has. */
+    int64_t (*known)(const struct catalog *c);
+    /* Installs a version, unless the node has a newer one by now. False is an error. */
+    bool (*take)(struct catalog_job *job, struct bytes stored, int64_t version);
+};
+/* Brings this node to the newest version that was stored before the call. */
+MUST_CHECK bool job_read_series(struct catalog_job *job, const struct series *series);
+/* Returns true if the value has become this version. If another has, the job has no reply. */
+MUST_CHECK bool job_extend_series(struct catalog_job *job,
+                                  const struct series *series,
+                                  int64_t version,
+                                  struct bytes value);
+/* Empties the version before this one. */
+void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version);
+
+/* catalog_users.c */
+extern const struct series catalog_users;
+void catalog_set_user(struct catalog_job *job);
+void catalog_remove_users(struct catalog_job *job);
+void catalog_set_password(struct catalog_job *job);
+/* Reads the users, and gives the default one the password of --requirepass if that is new. */
+MUST_CHECK bool job_store_seed(struct catalog_job *job);
+
+/* catalog_lease.c */
+/* A notice is a version in eight bytes, and one that is 1 if its receiver has been away. */
+#define USERS_NOTICE_BYTES 9u
+bool catalog_take_notice(struct catalog *c, struct bytes notice);
+/* Notes that users are stored, or are about to be. */
+void catalog_guard(struct catalog *c, int64_t version, bool is_late);
+void catalog_users_connected(struct catalog *c, uint32_t node);
+
 /* catalog_peers.c */
+/* Sends a question whose answer does not matter. Returns false if there is no room for it. */
+bool catalog_tell(struct catalog *c,
+                  uint32_t node,
+                  enum catalog_question question,
+                  struct bytes about);
 /*
  * Asks this node and all connected ones. Afterwards job->has_yes says if one has said yes. FIND
  * ends with the first yes, whose text is then in job->answer.

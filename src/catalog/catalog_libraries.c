@@ -1,34 +1,15 @@
-/*
- * This file reads and changes the libraries in the metadata group. They are in one hash, whose
- * field n has all libraries after the n-th change. So HLEN tells the newest version, and HSETNX of
- * the next field succeeds only if nobody else has changed that. Older fields are emptied.
- */
-#include <inttypes.h>
-#include <stdio.h>
-
+/* This file reads and changes the libraries, which are a series in the metadata group. */
 #include "catalog/catalog_internal.h"
 #include "command/rdb_string.h"
 
-#define LIBRARIES_KEY "libraries"
-#define FORMAT 1u /* the first byte of a field */
-#define NUMBER_BYTES 24u
+#define FORMAT 1u                      /* the first byte of a field */
 #define RDB_LIBRARY_OF_CANDIDATES 246u /* written by release candidates of Redis 7.0 */
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static bool ask_version(struct catalog_job *job,
-                        enum command_id id,
-                        int64_t version,
-                        struct bytes value,
-                        struct resp_value *out_value)
+static int64_t known(const struct catalog *c)
 {
-    char field[NUMBER_BYTES];
-    (void)snprintf(field, sizeof field, "%" PRId64, version);
-    return job_ask_metadata(job,
-                            id,
-                            LIBRARIES_KEY,
-                            (struct bytes[2]){bytes_of_text(field), value},
-                            out_value);
+    return c->libraries_version;
 }
 
 static void install(struct catalog *c, struct libraries *set, int64_t version)
@@ -58,31 +39,11 @@ static bool decode(struct catalog_job *job, struct bytes stored, int64_t version
     return is_good || job_fail(job, "ERR the stored libraries make no sense");
 }
 
-/* Returns false only after an error. A version that has been emptied meanwhile is skipped. */
-static bool fetch(struct catalog_job *job, int64_t version)
-{
-    struct resp_value stored;
-    if (!job_claim(job, bytes_of_text(LIBRARIES_KEY))) {
-        return true;
-    }
-    bool is_good = ask_version(job, COMMAND_ID_HGET, version, (struct bytes){0}, &stored) &&
-                   (stored.text.size == 0 || decode(job, stored.text, version));
-    job_release(job, bytes_of_text(LIBRARIES_KEY));
-    return is_good;
-}
+static const struct series series = {.key = "libraries", .known = known, .take = decode};
 
 bool job_read_libraries(struct catalog_job *job)
 {
-    const struct catalog *c = job->catalog;
-    struct resp_value newest;
-    do {
-        if (!job_has_time(job) ||
-            !ask_version(job, COMMAND_ID_HLEN, 0, (struct bytes){0}, &newest) ||
-            (newest.integer > c->libraries_version && !fetch(job, newest.integer))) {
-            return false;
-        }
-    } while (newest.integer > c->libraries_version);
-    return true;
+    return job_read_series(job, &series);
 }
 
 /* ---- changing -------------------------------------------------------------------------------- */
@@ -144,21 +105,15 @@ static bool store(struct catalog_job *job, struct libraries *set)
 {
     static const uint8_t format = FORMAT;
     int64_t version = job->catalog->libraries_version + 1;
-    struct resp_value is_new;
     struct buf value;
     buf_init(&value, SIZE_MAX / 2);
     buf_append(&value, &format, 1);
     buf_append_bytes(&value, buf_bytes(&set->bytes));
-    bool is_stored = ask_version(job, COMMAND_ID_HSETNX, version, buf_bytes(&value), &is_new) &&
-                     is_new.integer == 1;
+    bool is_stored = job_extend_series(job, &series, version, buf_bytes(&value));
     buf_deinit(&value);
     if (is_stored) {
         install(job->catalog, set, version);
-    }
-    /* If this fails, the old version only wastes its space. */
-    if (is_stored && version > 1 &&
-        !ask_version(job, COMMAND_ID_HSET, version - 1, bytes_of_text(""), &is_new)) {
-        buf_clear(&job->out, 0);
+        job_trim_series(job, &series, version);
     }
     return is_stored;
 }

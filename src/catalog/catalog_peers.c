@@ -27,9 +27,10 @@ static void forget(struct catalog *c, struct texts *texts)
 }
 
 /* A node that was away may have missed a SCRIPT FLUSH, and can read its copies again. */
-void catalog_connected(struct catalog *c)
+void catalog_connected(struct catalog *c, uint32_t node)
 {
     forget(c, &c->loaded);
+    catalog_users_connected(c, node);
 }
 
 static bool answer(struct catalog *c,
@@ -52,6 +53,8 @@ static bool answer(struct catalog *c,
     case CATALOG_KILL_SCRIPTS:
     case CATALOG_KILL_FUNCTIONS:
         return scripts_kill(c->options.scripts, question == CATALOG_KILL_FUNCTIONS);
+    case CATALOG_USERS:
+        return catalog_take_notice(c, about);
     }
     return false; /* The question is of a newer build. */
 }
@@ -102,6 +105,15 @@ enum status catalog_received(struct catalog *c, uint32_t node, struct bytes mess
 }
 
 /* ---- asking ---------------------------------------------------------------------------------- */
+
+bool catalog_tell(struct catalog *c,
+                  uint32_t node,
+                  enum catalog_question question,
+                  struct bytes about)
+{
+    uint8_t header[HEADER_BYTES] = {[AT_KIND] = MESSAGE_SCRIPTS, [AT_QUESTION] = (uint8_t)question};
+    return send_to(c, node, header, about);
+}
 
 bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, struct bytes about)
 {

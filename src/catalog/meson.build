@@ -3,10 +3,13 @@ catalog_lib = static_library(
     files(
         'catalog.c',
         'catalog_functions.c',
+        'catalog_lease.c',
         'catalog_libraries.c',
         'catalog_nodes.c',
         'catalog_peers.c',
         'catalog_scripts.c',
+        'catalog_series.c',
+        'catalog_users.c',
         'libraries.c',
         'texts.c',
     ),

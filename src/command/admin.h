@@ -4,8 +4,11 @@
 
 #include "command/settings.h"
 
+struct acl; /* acl/acl.h */
+
 struct command_admin {
     struct settings *settings;
+    const struct acl *acl;
     const char *listen;             /* "host:port" for clients */
     const char *const *listen_also; /* further addresses, NULL-terminated; may be NULL */
     const char *data_dir;           /* this node's data directory */

@@ -3,13 +3,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "acl/users.h"
 #include "command/command.h"
 
 #define SECOND_US 1000000u
 
 void client_init(struct client *c, uint64_t id, const char *peer, const char *local)
 {
-    *c = (struct client){.id = id, .resp = 2, .user = "default", .local = local};
+    *c = (struct client){.id = id, .resp = 2, .local = local};
     (void)snprintf(c->peer, sizeof c->peer, "%s", peer);
     buf_init(&c->name, LIMIT_CLIENT_NAME_BYTES);
 }
@@ -44,12 +45,9 @@ static void append_flags(const struct client *c, struct buf *out)
     buf_append_text(out, out->size == before ? "N" : "");
 }
 
-static void append_command(const struct command *c, struct buf *out)
+struct bytes client_user_name(const struct client *c)
 {
-    if (c != NULL && c->container != NULL) {
-        buf_printf(out, "%s|", c->container);
-    }
-    buf_append_text(out, c != NULL ? c->name : "NULL");
+    return buf_bytes(&c->user->name);
 }
 
 void client_describe(const struct client *c, struct buf *out)
@@ -77,7 +75,11 @@ void client_describe(const struct client *c, struct buf *out)
     buf_printf(out, " oll=0 omem=%" PRIu64, c->waiting_bytes);
     buf_printf(out, " tot-mem=%" PRIu64 " events=%s", c->memory_bytes, c->is_sending ? "rw" : "r");
     buf_append_text(out, " cmd=");
-    append_command(c->last_command, out);
-    buf_printf(out, " user=%s redir=%" PRId64, c->user, client_redirect(c));
+    if (c->last_command != NULL) {
+        command_append_name(c->last_command, out);
+    }
+    buf_append_text(out, c->last_command != NULL ? " user=" : "NULL user=");
+    buf_append_bytes(out, client_user_name(c));
+    buf_printf(out, " redir=%" PRId64, client_redirect(c));
     buf_printf(out, " resp=%u\n", (unsigned)c->resp);
 }

@@ -12,6 +12,14 @@
 #define CLIENT_ADDRESS_BYTES 64u
 
 struct command;
+struct user; /* acl/users.h */
+
+enum client_login {
+    CLIENT_LOGIN_UNDECIDED, /* No command has come yet while the node knew the users. */
+    CLIENT_LOGIN_NONE,
+    CLIENT_LOGIN_IMPLIED, /* The default user needed no password at the first command. */
+    CLIENT_LOGIN_PROVED,
+};
 
 /* A transaction command's handler asks the server to take one of these actions. */
 enum client_wish {
@@ -31,7 +39,8 @@ struct published {
 
 struct client {
     uint64_t id;
-    const char *user;  /* static text; always "default" until users exist */
+    const struct user *user; /* The server replaces this when the users change. */
+    enum client_login login;
     const char *local; /* this node's address; borrowed */
     char peer[CLIENT_ADDRESS_BYTES];
     struct buf name;
@@ -95,6 +104,7 @@ static inline int64_t client_redirect(const struct client *c)
 /* `local` is borrowed and must outlive c. */
 void client_init(struct client *c, uint64_t id, const char *peer, const char *local);
 void client_deinit(struct client *c);
+struct bytes client_user_name(const struct client *c);
 /* Appends the connection's line for CLIENT INFO and CLIENT LIST, including the newline. */
 void client_describe(const struct client *c, struct buf *out);
 

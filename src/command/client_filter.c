@@ -1,5 +1,6 @@
 #include "command/client_filter.h"
 
+#include "acl/acl.h"
 #include "command/client_name.h"
 #include "protocol/resp_writer.h"
 
@@ -81,8 +82,9 @@ static bool read_option(struct command_call *call,
         f->has_local_address = true;
         return true;
     }
-    if (bytes_equal_nocase(option, "user")) { /* every connection is the user "default" */
-        return bytes_equal_text(word, "default") || fail_shown(call, "No such user", word);
+    if (bytes_equal_nocase(option, "user")) {
+        f->user = users_find(&call->server->acl->users, word);
+        return f->user != NULL || fail_shown(call, "No such user", word);
     }
     if (bytes_equal_nocase(option, "skipme")) {
         return read_skipme(call, word, f);
@@ -119,5 +121,5 @@ bool client_filter_fits(const struct client_filter *f,
     return client_has_type(client, f->type) && (f->id == 0 || client->id == (uint64_t)f->id) &&
            (!f->has_address || bytes_equal_text(f->address, client->peer)) &&
            (!f->has_local_address || bytes_equal_text(f->local_address, client->local)) &&
-           !(f->skips_me && client == me);
+           (f->user == NULL || f->user == client->user) && !(f->skips_me && client == me);
 }

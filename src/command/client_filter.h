@@ -15,6 +15,7 @@ struct client_filter {
     int64_t id; /* 0 matches any id */
     struct bytes address, local_address;
     bool has_address, has_local_address;
+    const struct user *user; /* NULL matches any user */
     enum client_type type;
     bool skips_me;
 };

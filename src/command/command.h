@@ -330,6 +330,7 @@ enum command_cluster {
     COMMAND_CLUSTER_MAP,
 };
 
+struct acl;             /* acl/acl.h */
 struct command_clients; /* command/clients.h: the connections of this node */
 struct command_admin;   /* command/admin.h: the node, its settings */
 struct script_runner;   /* command/script.h */
@@ -358,6 +359,7 @@ struct command_server {
     const struct command_admin *admin;
     struct pubsub *pubsub;
     struct notify *notify;
+    struct acl *acl;
 };
 
 /* Counts key lookups as Redis does for INFO's keyspace_hits and keyspace_misses. */
@@ -504,6 +506,7 @@ extern const struct command command_table_dump[];
 extern const struct command command_table_scan[];
 extern const struct command command_table_connection[];
 extern const struct command command_table_client[];
+extern const struct command command_table_acl[];
 extern const struct command command_table_server[];
 extern const struct command command_table_introspect[];
 extern const struct command command_table_config[];
@@ -533,6 +536,15 @@ const struct command *command_resolve(const struct bytes *args,
                                       size_t arg_count,
                                       struct buf *reply);
 
+/* The catalog prepares this in place of a CONFIG SET for which command_sets_password holds. */
+extern const struct command command_set_password;
+bool command_sets_password(const struct command *command,
+                           const struct bytes *args,
+                           size_t arg_count,
+                           const struct acl *acl);
+
+/* Appends "command", or "command|subcommand". */
+void command_append_name(const struct command *command, struct buf *out);
 /* Writes the error for a wrong number of arguments, and returns COMMAND_ERROR. */
 enum command_result command_refuse_arity(const struct command *command, struct buf *reply);
 /* Writes the error for a command that needs a higher level than the current one (base/level.h). */

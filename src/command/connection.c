@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "command/client_name.h"
 #include "command/command.h"
+#include "command/login.h"
 #include "command/version.h"
 #include "protocol/resp_writer.h"
 
@@ -160,7 +161,7 @@ static enum command_result quit_run(struct command_call *call)
     return ok(call);
 }
 
-/* Undoes HELLO, SELECT, CLIENT REPLY, SETNAME and TRACKING, MONITOR, MULTI, WATCH and SUBSCRIBE. */
+/* Undoes all that a client can have set, including AUTH, MULTI, WATCH and its subscriptions. */
 static enum command_result reset_run(struct command_call *call)
 {
     struct client *c = call->client;
@@ -169,6 +170,7 @@ static enum command_result reset_run(struct command_call *call)
         c->has_subscribed = true;
     }
     tracker_stop(c->tracker);
+    client_log_out(c, call->server->acl);
     c->resp = 2;
     c->database = 0;
     c->is_silent = false;
@@ -182,28 +184,20 @@ static enum command_result reset_run(struct command_call *call)
 
 /* ---- AUTH and HELLO -------------------------------------------------------------------------- */
 
-/* The only user is "default". It has no password, so any password is accepted. */
-static bool auth_check(struct command_call *call, struct bytes user)
-{
-    if (!bytes_equal_text(user, "default")) {
-        resp_write_error(call->reply,
-                         "WRONGPASS invalid username-password pair or user is disabled.");
-        return false;
-    }
-    return true;
-}
-
 static enum command_result auth_run(struct command_call *call)
 {
-    if (call->arg_count > 3) {
+    struct credentials credentials;
+    if (call->arg_count > 3 ||
+        !command_credentials(call->command, call->args, call->arg_count, &credentials)) {
         return command_fail(call, "ERR syntax error");
     }
-    if (call->arg_count == 2) {
+    if (call->arg_count == 2 &&
+        (users_default(&call->server->acl->users)->flags & USER_NOPASS) != 0) {
         return command_fail(call,
                             "ERR AUTH <password> called without any password configured for the "
                             "default user. Are you sure your configuration is correct?");
     }
-    return auth_check(call, call->args[1]) ? ok(call) : COMMAND_ERROR;
+    return client_log_in(call, &credentials) ? ok(call) : COMMAND_ERROR;
 }
 
 static void hello_reply(struct command_call *call)
@@ -236,7 +230,7 @@ static bool hello_options(struct command_call *call)
     for (size_t i = 2; i < call->arg_count; i++) {
         size_t left = call->arg_count - i - 1;
         if (bytes_equal_nocase(call->args[i], "auth") && left >= 2) {
-            if (!auth_check(call, call->args[i + 1])) {
+            if (!client_log_in(call, &(struct credentials){call->args[i + 1], call->args[i + 2]})) {
                 return false;
             }
             i += 2;
@@ -267,6 +261,13 @@ static enum command_result hello_run(struct command_call *call)
     }
     if (!hello_options(call)) {
         return COMMAND_ERROR;
+    }
+    if (client_must_log_in(call->client)) {
+        return command_fail(call,
+                            "NOAUTH HELLO must be called with the client already authenticated, "
+                            "otherwise the HELLO AUTH <user> <pass> option can be used to "
+                            "authenticate the client and select the RESP protocol version at the "
+                            "same time");
     }
     /* Messages in the new protocol must not overtake this reply. */
     call->client->has_subscribed = subscriber_is_active(&call->client->subscriber);

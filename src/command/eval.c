@@ -5,12 +5,15 @@
 #include "base/level.h"
 #include "base/prng.h"
 #include "command/admin.h"
+#include "command/may.h"
 #include "command/pubsub.h"
 #include "command/script.h"
 #include "protocol/resp_writer.h"
 
 #define KEYS_AT 3u
 #define MS_US 1000u
+/* A script's further refusals do not reach ACL LOG. */
+#define DENIALS_BYTES_MAX (4u * KIB)
 
 static enum command_result eval_run(struct command_call *call);
 
@@ -93,6 +96,8 @@ struct evaluation {
     uint8_t database; /* SELECT changes it until the script ends. */
     bool is_read_only;
     uint64_t seed;
+    struct bytes rights;
+    struct buf denials;
     struct buf messages; /* what it has published, as records */
     uint32_t message_count;
     size_t message_bytes;
@@ -212,6 +217,31 @@ static bool run_on_keys(struct evaluation *e, struct command_call *call)
     return result != COMMAND_NOT_CACHED;
 }
 
+static enum sandbox_permission on_may(struct sandbox_host *host,
+                                      const struct bytes *args,
+                                      size_t arg_count)
+{
+    struct evaluation *e = container_of(host, struct evaluation, script.host);
+    const struct command *command = command_find(args, arg_count);
+    if (command == NULL || (command->subcommands != NULL && arg_count > 1)) {
+        return SANDBOX_NO_SUCH_COMMAND;
+    }
+    struct verdict v = command_may(e->rights, command, args, arg_count);
+    e->call->view->execution->work += v.steps;
+    return v.reason == DENIAL_NONE ? SANDBOX_ALLOWED : SANDBOX_FORBIDDEN;
+}
+
+static bool is_allowed(struct evaluation *e, const struct verdict *v, struct buf *reply)
+{
+    if (v->reason != DENIAL_NONE) {
+        verdict_write(v, VERDICT_IN_SCRIPT, reply);
+    }
+    if (v->reason != DENIAL_NONE && e->denials.size < (size_t)DENIALS_BYTES_MAX) {
+        verdict_append(v, &e->denials);
+    }
+    return v->reason == DENIAL_NONE;
+}
+
 static bool on_call(struct sandbox_host *host,
                     const struct bytes *args,
                     size_t arg_count,
@@ -222,14 +252,19 @@ static bool on_call(struct sandbox_host *host,
     struct command_call call = *e->call;
     const struct command *command = command_find(args, arg_count);
     const char *problem = problem_of(e, command, arg_count);
-    if (!host->spend(host, WORK_PAGE)) {
+    struct verdict verdict = {0};
+    if (problem == NULL) {
+        verdict = command_may(e->rights, command, args, arg_count);
+    }
+    if (!host->spend(host, WORK_PAGE + verdict.steps)) {
         return false;
     }
     if (problem != NULL) {
         resp_write_error(reply, problem);
         return true;
     }
-    if (!sizes_fit(args, arg_count, reply) || !command_keys_fit(command, args, arg_count, reply) ||
+    if (!is_allowed(e, &verdict, reply) || !sizes_fit(args, arg_count, reply) ||
+        !command_keys_fit(command, args, arg_count, reply) ||
         !command_level_permits(command, call.level, reply)) {
         return true;
     }
@@ -255,7 +290,8 @@ static bool on_call(struct sandbox_host *host,
 
 static enum command_result run(struct command_call *call,
                                const struct sandbox_input *input,
-                               unsigned flags)
+                               unsigned flags,
+                               struct bytes rights)
 {
     struct evaluation e = {
         .call = call,
@@ -263,6 +299,7 @@ static enum command_result run(struct command_call *call,
         .is_read_only =
             (call->command->flags & COMMAND_READ) != 0 || (flags & SANDBOX_NO_WRITES) != 0,
         .seed = prng_mix(call->seed),
+        .rights = rights,
     };
     struct script_runner *runner = call->runner;
     struct sandbox_host *host = &e.script.host;
@@ -270,6 +307,7 @@ static enum command_result run(struct command_call *call,
     size_t reply_at = call->reply->size;
     buf_init(&e.messages, SIZE_MAX / 2);
     buf_init(&e.fenced, SIZE_MAX / 2);
+    buf_init(&e.denials, SIZE_MAX / 2);
     if (script_begin(&e.script, runner->scripts, call->view)) {
         bool is_first = runner->started_us == 0;
         runner->started_us = is_first ? e.script.started_us : runner->started_us;
@@ -278,6 +316,7 @@ static enum command_result run(struct command_call *call,
         e.script.args = call->args;
         e.script.arg_count = call->arg_count - 1;
         host->call = on_call;
+        host->may = on_may;
         if (is_first || host->spend(host, 0)) {
             result = sandbox_run(runner->scripts->sandbox, host, input, call->reply);
         }
@@ -289,9 +328,11 @@ static enum command_result run(struct command_call *call,
     }
     buf_deinit(&e.fenced);
     bool stands = runner->end == SCRIPT_RETURNED && (result == SANDBOX_DONE || !runner->is_strict);
-    if (stands && e.message_count > 0) {
-        command_wrap_reply(call->reply, reply_at, buf_bytes(&e.messages));
+    buf_take(&e.denials, &e.messages);
+    if (stands && e.denials.size > 0) {
+        command_wrap_reply(call->reply, reply_at, buf_bytes(&e.denials));
     }
+    buf_deinit(&e.denials);
     buf_deinit(&e.messages);
     if (runner->end == SCRIPT_STOPPED) {
         return COMMAND_NOT_CACHED;
@@ -303,12 +344,14 @@ static enum command_result eval_run(struct command_call *call)
 {
     struct bytes prepared = call->args[call->arg_count - 1];
     struct sandbox_input input = {.resp = call->resp, .seed = call->seed};
+    struct bytes rights;
     unsigned flags = 0;
     if (script_is_refusal(prepared)) {
         buf_append_bytes(call->reply, prepared);
         return COMMAND_ERROR;
     }
-    if (call->arg_count <= KEYS_AT || !script_program_read(prepared, &input.program, &flags)) {
+    if (call->arg_count <= KEYS_AT ||
+        !script_program_read(prepared, &input.program, &flags, &rights)) {
         return command_fail(call, "ERR malformed script");
     }
     if (script_brings_text(call->command)) {
@@ -318,5 +361,5 @@ static enum command_result eval_run(struct command_call *call)
     input.key_count = command_key_count(call->command, call->args, call->arg_count - 1);
     input.args = input.keys + input.key_count;
     input.arg_count = call->arg_count - 1 - KEYS_AT - input.key_count;
-    return run(call, &input, flags);
+    return run(call, &input, flags, rights);
 }

@@ -66,6 +66,16 @@ static const char *access_of(const struct command *c, const struct bytes *args, 
     return c->id == COMMAND_ID_BITFIELD ? bitfield_access(args, arg_count) : c->keys.access;
 }
 
+void getkeys_access_of(const struct command *c,
+                       const struct bytes *args,
+                       size_t arg_count,
+                       struct bytes *out_first,
+                       struct bytes *out_rest)
+{
+    (void)getkeys_access(access_of(c, args, arg_count), out_first, out_rest);
+    *out_rest = c->keys.stored_at != NULL ? bytes_of_text("OW update") : *out_rest;
+}
+
 /* ---- the commands ---------------------------------------------------------------------------- */
 
 static const char *problem_of(const struct command *c, const struct bytes *args, size_t arg_count)
@@ -99,8 +109,7 @@ enum command_result getkeys_run(struct command_call *call)
     bool with_flags = strcmp(call->command->name, "getkeysandflags") == 0;
     struct bytes first;
     struct bytes rest;
-    (void)getkeys_access(access_of(c, args, arg_count), &first, &rest);
-    rest = c->keys.stored_at != NULL ? bytes_of_text("OW update") : rest;
+    getkeys_access_of(c, args, arg_count, &first, &rest);
     size_t count = command_key_count(c, args, arg_count);
     resp_write_array(call->reply, count);
     for (size_t i = 0; i < count; i++) {

@@ -9,6 +9,12 @@
  * flags covers all keys.
  */
 bool getkeys_access(const char *access, struct bytes *out_first, struct bytes *out_rest);
+/* Works like getkeys_access for one call of a command with keys, whose options may matter. */
+void getkeys_access_of(const struct command *c,
+                       const struct bytes *args,
+                       size_t arg_count,
+                       struct bytes *out_first,
+                       struct bytes *out_rest);
 
 /* Writes space-separated words as a set of simple strings. */
 void getkeys_write_words(struct command_call *call, struct bytes words);

@@ -1,6 +1,17 @@
+command_needs = [
+    acl_dep,
+    keyspace_dep,
+    lock_dep,
+    notify_dep,
+    placement_dep,
+    sandbox_dep,
+    lzf_dep,
+    m_dep,
+]
 command_lib = static_library(
     'room_command',
     files(
+        'acl.c',
         'bitfield.c',
         'bitmap.c',
         'bits.c',
@@ -45,6 +56,8 @@ command_lib = static_library(
         'list.c',
         'list_ends.c',
         'locks.c',
+        'login.c',
+        'may.c',
         'memory_usage.c',
         'number.c',
         'object.c',
@@ -79,10 +92,10 @@ command_lib = static_library(
         'zset_range.c',
     ),
     include_directories: root_inc,
-    dependencies: [keyspace_dep, lock_dep, notify_dep, placement_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: command_needs,
 )
 command_dep = declare_dependency(
     link_with: command_lib,
     include_directories: root_inc,
-    dependencies: [keyspace_dep, lock_dep, notify_dep, placement_dep, sandbox_dep, lzf_dep, m_dep],
+    dependencies: command_needs,
 )

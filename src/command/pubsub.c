@@ -148,13 +148,21 @@ const struct command command_table_pubsub[] = {
     {.name = NULL},
 };
 
-static enum topic_kind kind_of(const struct command *command)
+enum topic_kind command_topic_kind(const struct command *command)
 {
     if (command->keys.first != 0 || strncmp(command->name, "shard", strlen("shard")) == 0) {
         return TOPIC_SHARD_CHANNEL;
     }
     bool has_patterns = (command->flags & COMMAND_PUSHES) != 0 && command->name[0] == 'p';
     return has_patterns ? TOPIC_PATTERN : TOPIC_CHANNEL;
+}
+
+size_t command_channel_count(const struct command *command, size_t arg_count)
+{
+    if (command->handler == subscribe_run) {
+        return arg_count - 1;
+    }
+    return command->handler == publish_run && arg_count > 1 ? 1 : 0;
 }
 
 static bool name_fits(struct command_call *call, struct topic_name topic)
@@ -213,7 +221,7 @@ static void write_count(struct command_call *call, enum topic_kind kind)
 static enum command_result subscribe_run(struct command_call *call)
 {
     struct pubsub *pubsub = call->server->pubsub;
-    enum topic_kind kind = kind_of(call->command);
+    enum topic_kind kind = command_topic_kind(call->command);
     size_t name_bytes = 0;
     if (call->arg_count - 1 > LIMIT_SUBSCRIBE_NAMES) {
         resp_write_errorf(call->reply,
@@ -254,7 +262,7 @@ static void unsubscribe(struct command_call *call, struct topic_name topic)
 static enum command_result unsubscribe_run(struct command_call *call)
 {
     const struct subscriber *s = &call->client->subscriber;
-    enum topic_kind kind = kind_of(call->command);
+    enum topic_kind kind = command_topic_kind(call->command);
     if (call->arg_count == 1 && subscriber_count(s, kind) == 0) {
         confirm(call, NULL);
         write_count(call, kind);
@@ -277,7 +285,7 @@ bool command_check_message(struct command_call *call,
 {
     *out_message = (struct pubsub_record){
         .type = PUBSUB_MESSAGE,
-        .topic = {kind_of(call->command), call->args[1]},
+        .topic = {command_topic_kind(call->command), call->args[1]},
         .text = call->args[2],
     };
     if (!name_fits(call, out_message->topic)) {
@@ -362,7 +370,7 @@ static void list_name(void *ctx, struct bytes name)
 
 static enum command_result channels_run(struct command_call *call)
 {
-    enum topic_kind kind = kind_of(call->command);
+    enum topic_kind kind = command_topic_kind(call->command);
     const struct bytes *pattern = call->arg_count > 2 ? &call->args[2] : NULL;
     if (call->arg_count > 3) {
         resp_write_errorf(call->reply,
@@ -393,7 +401,7 @@ static enum command_result numsub_run(struct command_call *call)
 {
     resp_write_array(call->reply, 2 * (call->arg_count - 2));
     for (size_t i = 2; i < call->arg_count; i++) {
-        struct topic_name topic = {kind_of(call->command), call->args[i]};
+        struct topic_name topic = {command_topic_kind(call->command), call->args[i]};
         resp_write_bulk(call->reply, topic.name);
         resp_write_integer(call->reply,
                            (int64_t)pubsub_subscribers_of(call->server->pubsub, topic));

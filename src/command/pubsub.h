@@ -4,6 +4,11 @@
 
 #include "command/command.h"
 
+enum topic_kind command_topic_kind(const struct command *command);
+/* Returns how many arguments, from args[1] on, are topics that the command subscribes or sends to.
+ */
+size_t command_channel_count(const struct command *command, size_t arg_count);
+
 /*
  * Writes the reply of PUBLISH or SPUBLISH, but leaves sending *out_message to the caller. Returns
  * false after an error. *steps has those of the transaction's earlier messages, and grows by

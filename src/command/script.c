@@ -1,5 +1,6 @@
 #include "command/script.h"
 
+#include "acl/rights.h"
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/fiber.h"
@@ -19,6 +20,8 @@
 #define LOG_WORK (100u * US_WORK)
 
 #define PROGRAM_VERSION 1u
+/* This version ends with the rights of the script's user, and their size in four bytes. */
+#define PROGRAM_VERSION_RESTRICTED 2u
 enum program_field {
     PROGRAM_AT_VERSION = 0,
     PROGRAM_AT_FLAGS = 1,
@@ -154,16 +157,10 @@ static void on_log(struct sandbox_host *host, unsigned level, struct bytes text)
     script->view->execution->work += (uint64_t)LOG_WORK;
 }
 
-static bool on_has_command(struct sandbox_host *host, struct bytes name)
-{
-    (void)host;
-    return command_find(&name, 1) != NULL;
-}
-
 bool script_begin(struct script *script, struct scripts *scripts, struct view *view)
 {
     *script = (struct script){
-        .host = {.spend = on_spend, .log = on_log, .has_command = on_has_command},
+        .host = {.spend = on_spend, .log = on_log},
         .scripts = scripts,
         .view = view,
     };
@@ -218,12 +215,41 @@ void script_program_append(struct buf *out, const struct sandbox_program *progra
     buf_append_bytes(out, program->text);
 }
 
+void script_program_restrict(struct buf *program, struct bytes rights)
+{
+    uint8_t size[sizeof(uint32_t)];
+    if (!script_is_refusal(buf_bytes(program)) && !bytes_equal_text(rights, RIGHTS_ALL)) {
+        program->data[PROGRAM_AT_VERSION] = PROGRAM_VERSION_RESTRICTED;
+        put_u32_le(size, (uint32_t)rights.size);
+        buf_append_bytes(program, rights);
+        buf_append(program, size, sizeof size);
+    }
+}
+
+static bool take_rights(struct bytes *prepared, struct bytes *out_rights)
+{
+    *out_rights = bytes_of_text(RIGHTS_ALL);
+    if (prepared->size < sizeof(uint32_t) ||
+        prepared->data[PROGRAM_AT_VERSION] != PROGRAM_VERSION_RESTRICTED) {
+        return prepared->size > 0 && prepared->data[PROGRAM_AT_VERSION] == PROGRAM_VERSION;
+    }
+    prepared->size -= sizeof(uint32_t);
+    size_t size = get_u32_le(prepared->data + prepared->size);
+    if (size > prepared->size) {
+        return false;
+    }
+    prepared->size -= size;
+    *out_rights = bytes_of(prepared->data + prepared->size, size);
+    return true;
+}
+
 bool script_program_read(struct bytes prepared,
                          struct sandbox_program *out_program,
-                         unsigned *out_flags)
+                         unsigned *out_flags,
+                         struct bytes *out_rights)
 {
     const uint8_t *p = prepared.data;
-    if (prepared.size < PROGRAM_HEADER_BYTES || p[PROGRAM_AT_VERSION] != PROGRAM_VERSION) {
+    if (!take_rights(&prepared, out_rights) || prepared.size < PROGRAM_HEADER_BYTES) {
         return false;
     }
     size_t rest = prepared.size - PROGRAM_HEADER_BYTES;

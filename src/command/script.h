@@ -54,7 +54,7 @@ enum script_end {
 };
 
 struct script {
-    struct sandbox_host host; /* script_begin sets all callbacks but `call`. */
+    struct sandbox_host host; /* script_begin sets the callbacks that name no command. */
     struct scripts *scripts;
     uint64_t started_us; /* The owner may set this back, to share a time limit. */
     /* For FUNCTION STATS, the owner may borrow the function's name and the command to these. */
@@ -123,9 +123,12 @@ static inline bool script_is_refusal(struct bytes prepared)
 }
 
 void script_program_append(struct buf *out, const struct sandbox_program *program, unsigned flags);
-/* The program borrows from the argument. Returns false if that is malformed. */
+/* Adds the rights of the script's user, so that the node that runs it need not know the users. */
+void script_program_restrict(struct buf *program, struct bytes rights);
+/* The results borrow from the argument. Returns false if that is malformed. */
 MUST_CHECK bool script_program_read(struct bytes prepared,
                                     struct sandbox_program *out_program,
-                                    unsigned *out_flags);
+                                    unsigned *out_flags,
+                                    struct bytes *out_rights);
 
 #endif

@@ -34,7 +34,8 @@ bool command_arg_is_secret(const struct command *command,
     if (command->container != NULL) {
         bool is_config_set =
             strcmp(command->container, "config") == 0 && strcmp(command->name, "set") == 0;
-        return is_config_set && arg >= 3 && arg % 2 == 1 && is_secret_setting(args[arg - 1]);
+        return is_config_set ? arg >= 3 && arg % 2 == 1 && is_secret_setting(args[arg - 1])
+                             : arg >= 2 && strcmp(command->name, "setuser") == 0;
     }
     if (strcmp(command->name, "auth") == 0) {
         return arg >= 1;

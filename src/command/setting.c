@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "acl/acl.h"
 #include "base/assert.h"
 #include "notify/event.h"
 
@@ -23,13 +24,13 @@ static void show_query_limit(const struct command_admin *admin, struct buf *out)
 static void show_output_limit(const struct command_admin *admin, struct buf *out);
 static void show_databases(const struct command_admin *admin, struct buf *out);
 static void show_silence(const struct command_admin *admin, struct buf *out);
+static void show_password(const struct command_admin *admin, struct buf *out);
 
 #define HINT_ADDRESS "addresses are given at the start, see --listen"
 #define HINT_LIMIT "limits are part of the program"
 #define HINT_EVICTION "nothing is ever evicted: data is kept on disk, see --cache-memory"
 #define HINT_LOG "every acknowledged write is logged and synced, always"
 #define HINT_SAVE "every acknowledged write is on disk already, there is nothing to schedule"
-#define HINT_USERS "passwords and users do not exist yet"
 #define HINT_REPLICAS "a write is acknowledged by a majority of its group's replicas, always"
 #define HINT_EVENTS "key misses (m) are not announced, because reads are not logged"
 #define HINT_WORK "this server works without it"
@@ -152,9 +153,15 @@ const struct setting setting_table[] = {
     FIXED_NUMBER("min-replicas-to-write", "0", 0, INT_MAX_32, HINT_REPLICAS),
     FIXED_NUMBER("min-replicas-max-lag", "10", 0, INT_MAX_32, HINT_REPLICAS),
 
+    /* Users. */
+    {.name = "requirepass", .show = show_password, .hint = "set it by itself, and outside MULTI"},
+    LIVE("acllog-max-len", acllog_max_len, 0, INT64_MAX, LIMIT_DENIALS, HINT_LIMIT),
+    FIXED_CHOICE("acl-pubsub-default", "resetchannels", "allchannels, resetchannels",
+                 "give each user the rule allchannels"),
+    IMMUTABLE("aclfile", ""),
+
     /* Features that are not implemented. */
-    FIXED_TEXT("masterauth", "", HINT_USERS),
-    FIXED_TEXT("requirepass", "", HINT_USERS),
+    FIXED_TEXT("masterauth", "", "nodes know each other by their certificates"),
     FIXED_YES_NO("protected-mode", "no", "see --insecure"),
     {.name = NULL},
 };
@@ -217,6 +224,11 @@ static void show_output_limit(const struct command_admin *admin, struct buf *out
     (void)admin;
     buf_printf(out, "normal %u 0 0 slave 0 0 0 pubsub ", LIMIT_OUTPUT_BYTES);
     buf_printf(out, "%u 0 0", LIMIT_SUBSCRIBER_BYTES);
+}
+
+static void show_password(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, acl_shown_password(admin->acl));
 }
 
 static void show_databases(const struct command_admin *admin, struct buf *out)

@@ -27,6 +27,7 @@ struct settings_thresholds {
 struct settings {
     int64_t slowlog_slower_than_us; /* negative logs nothing, 0 logs everything */
     uint64_t slowlog_max_len;
+    uint64_t acllog_max_len;
     uint64_t latency_threshold_ms; /* 0 turns latency monitoring off */
     uint64_t client_timeout_s;     /* idle time before a connection is closed; 0 for never */
     uint64_t max_clients;          /* at most LIMIT_CONNECTIONS */
@@ -38,7 +39,7 @@ struct settings {
 #define SETTINGS_DEFAULT                                                                           \
     {                                                                                              \
         .slowlog_slower_than_us = 10000, .slowlog_max_len = 128, .max_clients = LIMIT_CONNECTIONS, \
-        .is_expiring = true,                                                                       \
+        .acllog_max_len = 128, .is_expiring = true,                                                \
         .thresholds = {.hash_entries = 512,                                                        \
                        .hash_value = 64,                                                           \
                        .list_size = -2,                                                            \

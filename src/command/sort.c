@@ -166,6 +166,17 @@ static size_t stored_at(const struct bytes *args, size_t arg_count)
     return at;
 }
 
+size_t sort_first_pattern_option(const struct bytes *args, size_t arg_count)
+{
+    for (size_t i = 2; i + 1 < arg_count; i += 1 + operands_of(args[i])) {
+        if ((bytes_equal_nocase(args[i], "by") || bytes_equal_nocase(args[i], "get")) &&
+            sort_pattern_names_keys(args[i + 1])) {
+            return i;
+        }
+    }
+    return 0;
+}
+
 static bool has_patterns(const struct bytes *args, size_t arg_count)
 {
     struct options o;

@@ -22,6 +22,8 @@ struct sort_patterns {
 };
 
 bool sort_pattern_names_keys(struct bytes pattern);
+/* Returns the position of SORT's first BY or GET whose pattern does, or 0. */
+size_t sort_first_pattern_option(const struct bytes *args, size_t arg_count);
 
 /* Each look-up counts towards the limits of the table, and failures stick in its tree. */
 void sort_patterns_init(struct sort_patterns *p,

@@ -57,6 +57,7 @@ static const struct command *const families[] = {
     command_table_pubsub,
     command_table_locks,
     command_table_fence,
+    command_table_acl,
 };
 
 #define FAMILY_COUNT (sizeof families / sizeof families[0])
@@ -273,6 +274,14 @@ bool command_keys_fit(const struct command *c,
         return false;
     }
     unreachable("every verdict on keys is handled");
+}
+
+void command_append_name(const struct command *command, struct buf *out)
+{
+    if (command->container != NULL) {
+        buf_printf(out, "%s|", command->container);
+    }
+    buf_append_text(out, command->name);
 }
 
 enum command_result command_refuse_arity(const struct command *command, struct buf *reply)

@@ -225,15 +225,23 @@ enum status lock_request_read(struct bytes bytes, struct lock_request *out)
 struct bytes lock_session_id(char out_id[LOCK_SESSION_ID_BYTES_MAX],
                              uint32_t ttl_ms,
                              uint64_t random,
-                             uint32_t more_random)
+                             uint32_t user_mark)
 {
     (void)snprintf(out_id,
                    LOCK_SESSION_ID_BYTES_MAX,
                    ID_PREFIX "%" PRIu32 ":%016" PRIx64 "%08" PRIx32,
                    ttl_ms,
                    random,
-                   more_random);
+                   user_mark);
     return bytes_of_text(out_id);
+}
+
+bool lock_session_is_of(struct bytes id, uint32_t user_mark)
+{
+    char digits[2 * sizeof user_mark + 1];
+    size_t count = sizeof digits - 1;
+    (void)snprintf(digits, sizeof digits, "%08" PRIx32, user_mark);
+    return id.size >= count && memcmp(id.data + id.size - count, digits, count) == 0;
 }
 
 uint32_t lock_session_ttl(struct bytes owner)

@@ -116,7 +116,9 @@ bool lock_stub_take(struct bytes *items, struct lock_stub *out_stub);
 struct bytes lock_session_id(char out_id[LOCK_SESSION_ID_BYTES_MAX],
                              uint32_t ttl_ms,
                              uint64_t random,
-                             uint32_t more_random);
+                             uint32_t user_mark);
+/* The last eight digits of an id tell which user has opened the session. */
+bool lock_session_is_of(struct bytes id, uint32_t user_mark);
 /* Returns the TTL in the id of a session, or 0 for any other owner. */
 uint32_t lock_session_ttl(struct bytes owner);
 

@@ -218,9 +218,7 @@ static void call_once(struct locker *l,
 static void open_session(struct locker *l, struct locker_request *r, struct lock_request request)
 {
     char id[LOCK_SESSION_ID_BYTES_MAX];
-    uint64_t random = env_random(l->options.env);
-    request.owner =
-        lock_session_id(id, request.ttl_ms, random, (uint32_t)env_random(l->options.env));
+    request.owner = lock_session_id(id, request.ttl_ms, env_random(l->options.env), r->user_mark);
     call_once(l, r, locker_group_of(l, request.owner), &request);
 }
 

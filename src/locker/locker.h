@@ -34,6 +34,7 @@ uint64_t locker_memory(const struct locker *l);
 struct locker_request {
     /* Set by the caller: */
     uint8_t resp;
+    uint32_t user_mark;           /* goes into the id of a new session */
     uint64_t client;              /* the id of the connection, if it can take pushes */
     struct router_stream *stream; /* The first step takes its place there. */
     struct buf *reply;            /* It stays empty if the stream was dropped before that. */

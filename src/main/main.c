@@ -120,6 +120,7 @@ static int run(const struct options *options)
         .groups = options->groups,
         .election_timeout_ms = options->election_timeout_ms,
         .request_timeout_ms = options->request_timeout_ms,
+        .requirepass = options->requirepass,
         .describe_process = process_describe,
         .stop_wanted = on_stop_wanted,
     };

@@ -81,7 +81,7 @@ static void begin_last_sync(struct node *node)
 static bool is_disk_at_rest(const struct node *node)
 {
     return !store_is_busy(&node->store) && !node_disk_is_busy(node) &&
-           !node->identity_write.is_under_way &&
+           !node->identity_write.is_under_way && !node->users_mark.is_under_way &&
            (node->snapshots == NULL || !snapshots_is_busy(node->snapshots));
 }
 
@@ -181,6 +181,7 @@ static void turn(void *owner)
     scripts_end_turn(&node->scripts);
     node_note_rates(node);
     node_admin_flush(node);
+    node_users_flush(node);
     if (node->state != NODE_STATE_RUNNING) {
         go_on_stopping(node);
     }
@@ -428,6 +429,8 @@ static void create_catalog(struct node *node)
         .router = node->router,
         .peers = node->peers,
         .scripts = &node->scripts,
+        .acl = &node->server.acl,
+        .level = &node->level,
         .map_stored = node_map_stored,
         .owner = node,
     };
@@ -445,6 +448,7 @@ static enum status start_server(struct node *node, struct error *error)
         .catalog = node->catalog,
         .waits = node->waits,
         .locker = node->locker,
+        .acl = node_users_options(node),
     };
     struct command_server facts = {
         .info = write_info,
@@ -513,6 +517,7 @@ enum status node_open_member(struct node *node, struct error *error)
     node->env->turn_owner = node;
     move(node, NODE_STATE_RUNNING);
     node_disk_start(node);
+    catalog_start(node->catalog);
     if (bootstrap_is_formed(&node->bootstrap)) {
         start_groups(node);
     } else {

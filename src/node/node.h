@@ -76,6 +76,8 @@ struct node_options {
     uint32_t groups;              /* data groups, at the first start; 0: the default */
     uint32_t election_timeout_ms; /* 0: the default; a follower waits 1 to 2 times this long */
     uint32_t request_timeout_ms;  /* 0: the default */
+    const char *requirepass;      /* may be NULL or empty */
+    uint8_t password_cost;        /* acl/password.h; 0: the default */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and

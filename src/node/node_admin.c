@@ -69,6 +69,7 @@ void node_admin_init(struct node *node)
 {
     node->admin = (struct command_admin){
         .settings = &node->settings,
+        .acl = &node->server.acl,
         .listen = node->options.listen,
         .listen_also = node->options.listen_also,
         .data_dir = node->options.data_dir,

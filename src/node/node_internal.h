@@ -164,6 +164,17 @@ struct identity_write {
     bool is_under_way;
 };
 
+/* This job creates DIR/users. A worker owns it while is_under_way is set. */
+struct users_mark {
+    struct env_work work;
+    struct env *env;
+    const char *dir;
+    enum status status;
+    uint64_t retry_us;
+    bool is_under_way;
+    bool is_written;
+};
+
 /* A node keeps this for each group, besides its struct router_group. */
 struct seat {
     uint64_t leads_since_ms; /* when it began to lead or last tried to hand over; 0 if it follows */
@@ -264,6 +275,7 @@ struct node {
     struct presence presences[LIMIT_NODES];
     uint32_t level; /* highest level known to be confirmed by all nodes */
     struct identity_write identity_write;
+    struct users_mark users_mark;
     char level_reason[NODE_REASON_BYTES];
     struct env_timer status_timer;
     struct env_timer members_timer;
@@ -541,6 +553,10 @@ void node_waits_flush(struct node *node);
 void node_pubsub_create(struct node *node);
 void node_pubsub_connected(struct node *node, const struct peer_hello *hello);
 bool node_pubsub_has_room(void *owner, uint32_t number, bool is_late);
+
+/* node_users.c */
+struct acl_options node_users_options(struct node *node);
+void node_users_flush(struct node *node);
 
 /* node_notify.c */
 void node_notify_create(struct node *node);

@@ -181,7 +181,7 @@ static void on_connected(void *owner, const struct peer_hello *hello)
     bootstrap_connected(&node->bootstrap, hello->number);
     read_rounds_connected(node->rounds, hello->number);
     router_connected(node->router, hello->number);
-    catalog_connected(node->catalog);
+    catalog_connected(node->catalog, hello->number);
     node_pubsub_connected(node, hello);
     node_waits_connected(node, hello);
     node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);

@@ -74,6 +74,10 @@ static inline bool subscriber_is_active(const struct subscriber *s)
     return s->all != NULL;
 }
 size_t subscriber_count(const struct subscriber *s, enum topic_kind kind);
+/* Returns whether fn, which must change nothing, says yes to each of the subscriber's topics. */
+bool subscriber_all(const struct subscriber *s,
+                    bool (*fn)(void *ctx, struct topic_name topic),
+                    void *ctx);
 /* The subscriber must have a topic of this kind. The name is borrowed until it unsubscribes. */
 struct topic_name subscriber_oldest(const struct subscriber *s, enum topic_kind kind);
 

@@ -117,6 +117,20 @@ size_t subscriber_count(const struct subscriber *s, enum topic_kind kind)
     return s->all != NULL ? s->all->counts[kind] : 0;
 }
 
+bool subscriber_all(const struct subscriber *s,
+                    bool (*fn)(void *ctx, struct topic_name topic),
+                    void *ctx)
+{
+    for (size_t kind = 0; s->all != NULL && kind < TOPIC_KIND_COUNT; kind++) {
+        list_each(link, &s->all->by_kind[kind]) {
+            if (!fn(ctx, container_of(link, struct subscription, owner_link)->pair.topic->id)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 struct topic_name subscriber_oldest(const struct subscriber *s, enum topic_kind kind)
 {
     ensure(subscriber_count(s, kind) > 0);

@@ -71,6 +71,17 @@ static const char *prepare_command(lua_State *L)
     return NULL;
 }
 
+static const struct bytes *list_args(lua_State *L)
+{
+    int count = lua_gettop(L);
+    struct buf *room = &running->interpreter->call_args;
+    struct bytes *args = (void *)buf_reserve(room, (size_t)count * sizeof *args);
+    for (int i = 0; i < count; i++) {
+        args[i] = values_bytes(L, i + 1);
+    }
+    return args;
+}
+
 /* Pushes the command's reply, and returns false if that is an error. */
 static bool run_command(lua_State *L)
 {
@@ -80,13 +91,8 @@ static bool run_command(lua_State *L)
         return false;
     }
     struct interpreter *in = running->interpreter;
-    int count = lua_gettop(L);
-    struct bytes *args = (void *)buf_reserve(&in->call_args, (size_t)count * sizeof *args);
-    for (int i = 0; i < count; i++) {
-        args[i] = values_bytes(L, i + 1);
-    }
     buf_clear(&in->call_reply, REPLY_BUFFER_BYTES_MAX);
-    run_call(args, (size_t)count, &in->call_reply);
+    run_call(list_args(L), (size_t)lua_gettop(L), &in->call_reply);
     lua_settop(L, 0);
     values_push_reply(L, buf_bytes(&in->call_reply));
     bool is_error = in->call_reply.data[0] == '-' || in->call_reply.data[0] == '!';
@@ -105,17 +111,17 @@ static int protected_call(lua_State *L)
     return 1;
 }
 
-/* There are no users, so every command that exists is allowed. */
 static int check_acl(lua_State *L)
 {
     const char *error = prepare_command(L);
     if (error != NULL) {
         return redis_api_raise(L, error);
     }
-    if (!run_has_command(values_bytes(L, 1))) {
+    enum sandbox_permission permission = run_may(list_args(L), (size_t)lua_gettop(L));
+    if (permission == SANDBOX_NO_SUCH_COMMAND) {
         return redis_api_raise(L, "Invalid command passed to redis.acl_check_cmd()");
     }
-    lua_pushboolean(L, true);
+    lua_pushboolean(L, permission == SANDBOX_ALLOWED);
     return 1;
 }
 

@@ -67,12 +67,13 @@ void run_log(unsigned level, struct bytes text)
     run_spend(LOG_WORK);
 }
 
-bool run_has_command(struct bytes name)
+enum sandbox_permission run_may(const struct bytes *args, size_t arg_count)
 {
     struct run *r = running;
-    bool has_it = r->host->has_command == NULL || r->host->has_command(r->host, name);
+    enum sandbox_permission permission =
+        r->host->may != NULL ? r->host->may(r->host, args, arg_count) : SANDBOX_ALLOWED;
     running = r;
-    return has_it;
+    return permission;
 }
 
 void run_exceed(const char *format, ...)

@@ -59,7 +59,7 @@ void run_copy(void *to, const void *from, size_t size);
 /* Has the host run a command, and leaves the run if it was stopped. */
 void run_call(const struct bytes *args, size_t arg_count, struct buf *reply);
 void run_log(unsigned level, struct bytes text);
-bool run_has_command(struct bytes name);
+enum sandbox_permission run_may(const struct bytes *args, size_t arg_count);
 /* Leaves the run as SANDBOX_OVER_LIMIT, with an error that is formatted as by printf. */
 _Noreturn void run_exceed(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

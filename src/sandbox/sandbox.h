@@ -24,6 +24,12 @@ enum sandbox_flags {
     SANDBOX_ALLOW_CROSS_SLOT_KEYS = 1u << 4,
 };
 
+enum sandbox_permission {
+    SANDBOX_ALLOWED,
+    SANDBOX_FORBIDDEN,
+    SANDBOX_NO_SUCH_COMMAND,
+};
+
 /*
  * Each callback may pause the fiber that it is called on, and other runs may start meanwhile. Once
  * one has returned false, none is called again and the run ends with SANDBOX_STOPPED.
@@ -42,8 +48,10 @@ struct sandbox_host {
                  struct buf *reply);
     /* Takes a line of redis.log, with a level from 0 (debug) to 3 (warning). */
     void (*log)(struct sandbox_host *host, unsigned level, struct bytes text);
-    /* Answers redis.acl_check_cmd. If it is NULL, every name counts as a command. */
-    bool (*has_command)(struct sandbox_host *host, struct bytes name);
+    /* Answers redis.acl_check_cmd. If it is NULL, everything is allowed. */
+    enum sandbox_permission (*may)(struct sandbox_host *host,
+                                   const struct bytes *args,
+                                   size_t arg_count);
 };
 
 enum sandbox_result {

@@ -8,6 +8,8 @@ server_lib = static_library(
         'server.c',
         'server_clients.c',
         'session.c',
+        'session_acl.c',
+        'session_audit.c',
         'session_block.c',
         'session_input.c',
         'session_level.c',

@@ -108,6 +108,7 @@ void server_init(struct server *s,
     list_init(&s->free_requests);
     hot_keys_init(&s->hot_keys, 0, env_now_us(env) / 1000);
     server_monitors_init(s);
+    server_acl_init(s);
     server_clients_init(s);
     server_read_ahead_init(s);
     s->again.cb = again_due;
@@ -168,6 +169,7 @@ void server_close_all(struct server *s)
     list_each(link, &s->sessions) {
         session_abandon(session_of(link));
     }
+    hasher_stop(&s->acl.hasher);
 }
 
 bool server_is_closed(const struct server *s)
@@ -177,7 +179,7 @@ bool server_is_closed(const struct server *s)
             return false;
         }
     }
-    return true;
+    return !s->acl.hasher.is_busy;
 }
 
 void server_deinit(struct server *s)
@@ -191,6 +193,7 @@ void server_deinit(struct server *s)
         session_request_destroy(session_request_of(link));
     }
     buf_deinit(&s->monitor_line);
+    acl_deinit(&s->acl);
     slowlog_deinit(&s->slowlog);
     command_stats_deinit(&s->command_stats);
 }

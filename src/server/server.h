@@ -35,6 +35,7 @@ struct server_options {
     struct catalog *catalog;        /* borrowed; needed from LEVEL_SCRIPTS on */
     struct waits *waits;            /* borrowed; needed from LEVEL_WAITS on */
     struct locker *locker;          /* borrowed; needed from LEVEL_LOCKS on */
+    struct acl_options acl;
 };
 
 struct server_listener {
@@ -68,8 +69,9 @@ struct server {
     uint64_t memory_below; /* see server_set_memory_below */
     unsigned level;        /* see server_set_level */
     unsigned level_possible;
-    bool awaits_links;      /* A command has waited for a majority of the nodes. */
-    bool awaits_changes;    /* A command has waited until the changes of all groups arrive. */
+    bool awaits_links;   /* A command has waited for a majority of the nodes. */
+    bool awaits_changes; /* A command has waited until the changes of all groups arrive. */
+    bool awaits_users;   /* A command has waited until the node's copy of the users is current. */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct env_timer over_budget_timer;
     struct env_timer stop_timer;
@@ -88,6 +90,7 @@ struct server {
     bool is_stopping;
     struct env_timer again;   /* forces a turn when there is work that no event will announce */
     struct hot_keys hot_keys; /* The node ticks and reads this. */
+    struct acl acl;           /* The catalog keeps this current. */
 };
 
 /* INFO shows these counts of connections. */

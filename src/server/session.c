@@ -1,6 +1,7 @@
 /* This file handles a connection's lifecycle and its socket events. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/login.h"
 #include "server/session_internal.h"
 
 /* These bound the size of a socket write, which env may have to copy, and the writes per turn. */
@@ -31,6 +32,7 @@ void session_accept(struct server *s, struct env_conn *conn, const char *peer, c
     conn->events = &session_events;
     conn->owner = session;
     client_init(&session->client, ++s->client_id_last, peer, local);
+    client_log_out(&session->client, &s->acl);
     session->client.created_us = env_now_us(s->env);
     session->client.active_us = session->client.created_us;
     resp_parser_init(&session->parser);
@@ -64,6 +66,7 @@ void session_destroy(struct session *session)
     client_deinit(&session->client);
     session_multi_deinit(&session->multi);
     session_prepare_deinit(session);
+    session_forget_password(session);
     session_block_deinit(session);
     session_lock_deinit(session);
     resp_parser_deinit(&session->parser);
@@ -137,6 +140,7 @@ void session_close(struct session *session)
         tracker_destroy(session->client.tracker);
         session->client.tracker = NULL;
         session_multi_forget(session);
+        session_forget_password(session);
         session_wake(session);
         session_count_memory(session);
         session_mind_stream(session);

@@ -34,9 +34,15 @@ struct session_request {
 
 enum level_wait {
     LEVEL_WAIT_NONE,
-    LEVEL_WAIT_WAITING, /* The next command needs a level, or a majority, that it lacks. */
+    LEVEL_WAIT_WAITING, /* The next command lacks a level, a majority or current users. */
     LEVEL_WAIT_WOKEN,   /* The levels have changed, so the command is tried again. */
     LEVEL_WAIT_EXPIRED, /* The commands that have arrived by now do not wait any more. */
+};
+
+enum password_check {
+    PASSWORD_CHECK_NONE,
+    PASSWORD_CHECK_WAITING,
+    PASSWORD_CHECK_DONE, /* The hashing has the result for the next command. */
 };
 
 struct session_pubsub {
@@ -66,7 +72,11 @@ struct session {
     struct preparation *preparation; /* NULL until a command has needed one */
     struct session_block *block;     /* NULL unless the connection waits in a blocking pop */
     struct session_request *locking; /* the command about named locks that later ones wait for */
-    struct list requests;            /* struct session_request, in order of arrival */
+    struct bytes *lock_args;         /* a copy of its arguments, if awaits_lock */
+    size_t lock_arg_count;
+    struct hashing hashing;
+    enum password_check password_check;
+    struct list requests; /* struct session_request, in order of arrival */
     uint64_t request_count;
     uint64_t reply_bytes;   /* finished replies that wait for an earlier request */
     uint64_t multi_bytes;   /* bytes of MULTI and QUEUED replies at the end of the output */
@@ -93,6 +103,7 @@ struct session {
     bool awaits_lock;  /* `locking` has a WAIT */
     bool has_claimed;  /* the connection is in server.claimants */
     bool is_postponed; /* the next command is postponed by CLIENT PAUSE */
+    bool is_dismissed; /* its user is gone, so it ends after the command that is being prepared */
 };
 
 void session_accept(struct server *s, struct env_conn *conn, const char *peer, const char *local);

@@ -28,11 +28,12 @@ struct session_block {
     struct txn_request txn; /* replaces request->route for keys in several groups */
     struct blocking_pop pop;
     enum block_state state;
+    bool is_held;      /* It has a notice, but its user may have lost the rights (ACL-4). */
     bool is_over;      /* No further pop starts. */
     const char *error; /* It is answered then, if not NULL, in the place of nil. */
     size_t size;
     size_t arg_count;
-    struct bytes args[]; /* followed by their bytes */
+    struct bytes *args;
 };
 
 static struct waits *waits_of(const struct session *session)
@@ -40,31 +41,54 @@ static struct waits *waits_of(const struct session *session)
     return session->server->options.waits;
 }
 
+struct bytes *session_copy_args(const struct bytes *args, size_t arg_count, size_t *out_size)
+{
+    *out_size = arg_count * sizeof args[0];
+    for (size_t i = 0; i < arg_count; i++) {
+        *out_size += args[i].size;
+    }
+    struct bytes *copy = mem_alloc(*out_size);
+    uint8_t *at = (uint8_t *)(copy + arg_count);
+    for (size_t i = 0; i < arg_count; at += args[i++].size) {
+        copy[i] = bytes_copy(at, args[i]);
+    }
+    return copy;
+}
+
 static struct session_block *block_create(const struct bytes *args, size_t arg_count)
 {
-    size_t size = sizeof(struct session_block) + arg_count * sizeof args[0];
-    for (size_t i = 0; i < arg_count; i++) {
-        size += args[i].size;
-    }
-    struct session_block *b = mem_alloc_zero(size);
-    uint8_t *at = (uint8_t *)(b->args + arg_count);
-    b->size = size;
+    struct session_block *b = mem_alloc_zero(sizeof *b);
+    b->args = session_copy_args(args, arg_count, &b->size);
+    b->size += sizeof *b;
     b->arg_count = arg_count;
-    for (size_t i = 0; i < arg_count; i++) {
-        b->args[i] = bytes_of(at, args[i].size);
-        if (args[i].size > 0) {
-            memcpy(at, args[i].data, args[i].size);
-        }
-        at += args[i].size;
-    }
     return b;
+}
+
+static void block_destroy(struct session_block *b)
+{
+    mem_free(b->args);
+    mem_free(b);
+}
+
+bool session_awaited_command(const struct session *session, struct txn_command *out)
+{
+    const struct session_block *b = session->block;
+    if (b != NULL) {
+        *out = (struct txn_command){b->request->command, b->args, b->arg_count, 0};
+    } else if (session->awaits_lock) {
+        *out = (struct txn_command){session->locking->command,
+                                    session->lock_args,
+                                    session->lock_arg_count,
+                                    0};
+    }
+    return session_is_blocked(session);
 }
 
 void session_block_deinit(struct session *session)
 {
     if (session->block != NULL) {
         waits_end(waits_of(session), &session->block->waiter);
-        mem_free(session->block);
+        block_destroy(session->block);
         session->block = NULL;
     }
 }
@@ -165,10 +189,14 @@ static void look(struct session_block *b)
 
 static void after_look(struct session_block *b, const struct resp_value *reply)
 {
+    const struct server *s = b->request->session->server;
     bool is_cancelled = b->error != NULL || b->request->session->is_gone;
     if (reply->type != RESP_TYPE_INTEGER && !is_cancelled) {
         finish(b);
     } else if (reply->integer == 0 || is_cancelled) {
+        finish_empty(b);
+    } else if (!acl_is_current(&s->acl, env_now_us(s->env))) {
+        b->error = SESSION_USERS_UNKNOWN;
         finish_empty(b);
     } else {
         reached("server: a waiter finds a key when its time is up");
@@ -228,8 +256,18 @@ static void on_transacted(struct txn_request *request, enum txn_outcome outcome)
 static void on_noticed(struct waiter *waiter)
 {
     struct session_block *b = container_of(waiter, struct session_block, waiter);
-    if (b->state == BLOCK_ASLEEP) {
+    struct server *s = b->request->session->server;
+    b->is_held = b->state == BLOCK_ASLEEP && !acl_is_current(&s->acl, env_now_us(s->env));
+    s->awaits_users = s->awaits_users || b->is_held;
+    if (b->state == BLOCK_ASLEEP && !b->is_held) {
         pop(b);
+    }
+}
+
+void session_block_mind_users(struct session *session)
+{
+    if (session->block != NULL && session->block->is_held) {
+        on_noticed(&session->block->waiter);
     }
 }
 
@@ -316,6 +354,6 @@ void session_block(struct session_request *r, const struct bytes *args, size_t a
                           LIMIT_WAIT_KEYS,
                           LIMIT_WAIT_KEYS_BYTES);
     }
-    mem_free(b);
+    block_destroy(b);
     session_finish(r, session->taken_us);
 }

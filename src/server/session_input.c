@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "command/admin.h"
 #include "command/client_tracking.h"
+#include "command/login.h"
 #include "command/pubsub.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
@@ -142,7 +143,7 @@ static bool run_locker(struct session_request *r, const struct bytes *args, size
     }
     mind_client(r, session->client.is_monitor);
     if (is_good) {
-        session_lock(r, &order);
+        session_lock(r, &order, args, arg_count);
     } else {
         session_finish(r, session->taken_us);
     }
@@ -317,6 +318,18 @@ static bool aborts_multi(struct bytes prepared)
            !resp_value_has_code(&v, "ERR") && !resp_value_has_code(&v, "NOSCRIPT");
 }
 
+static void answer_prepared(struct session_request *r,
+                            const struct command *command,
+                            struct bytes reply)
+{
+    struct session *session = r->session;
+    r->command = command;
+    r->started_us = session->taken_us;
+    buf_append_bytes(&r->reply, reply);
+    mind_client(r, session->client.is_monitor);
+    session_finish(r, env_now_us(session->server->env));
+}
+
 /* Works like start. What MULTI refuses must not be prepared, because that would carry it out. */
 static bool prepare_and_start(struct session_request *r,
                               const struct command *command,
@@ -337,14 +350,28 @@ static bool prepare_and_start(struct session_request *r,
         buf_append_bytes(&r->reply, prepared[arg_count]);
         (void)reject(r, args, arg_count);
     } else if (script_is_refusal(prepared[arg_count]) && !is_queued(session, command)) {
-        r->command = command;
-        r->started_us = session->taken_us;
-        buf_append_bytes(&r->reply, prepared[arg_count]);
-        mind_client(r, session->client.is_monitor);
-        session_finish(r, env_now_us(session->server->env));
+        answer_prepared(r, command, prepared[arg_count]);
     } else {
         (void)start(r, command, prepared, arg_count + 1);
     }
+    session_prepare_end(session);
+    return true;
+}
+
+/* Works like start. The password is the cluster's, unlike the other settings of CONFIG SET. */
+static bool set_password(struct session_request *r,
+                         const struct command *command,
+                         const struct bytes *args,
+                         size_t arg_count)
+{
+    const struct bytes *prepared =
+        session_prepare(r->session, &command_set_password, args, arg_count);
+    if (prepared == NULL) {
+        session_request_release(r);
+        return false;
+    }
+    struct session *session = r->session;
+    answer_prepared(r, command, prepared[arg_count]);
     session_prepare_end(session);
     return true;
 }
@@ -355,11 +382,51 @@ static bool prepare_and_start(struct session_request *r,
  */
 static bool needs_place(const struct session *session, const struct command *command)
 {
-    if (command == NULL || is_queued(session, command)) {
+    if (is_queued(session, command)) {
         return false;
     }
     return (command->flags & (COMMAND_PUBSUB | COMMAND_BLOCKING)) != 0 ||
            (command->policy == COMMAND_LOCAL && subscriber_is_active(&session->client.subscriber));
+}
+
+/* Decides whether a command may start now. `level_of` is the command whose level it needs. */
+static enum admission admit(struct session_request *r,
+                            const struct command *command,
+                            const struct command *level_of,
+                            const struct bytes *args,
+                            size_t arg_count)
+{
+    struct session *session = r->session;
+    enum admission admission = session_admit(session, command, args, arg_count, &r->reply);
+    if (admission != ADMISSION_GRANTED) {
+        return admission;
+    }
+    bool listens = command_listens(command, args, arg_count);
+    if ((needs_place(session, command) && session_pubsub_awaits_place(session)) ||
+        session_level_awaits(session, level_of, listens)) {
+        return ADMISSION_WAITS;
+    }
+    if (!command_fits_subscriber(command, &session->client, &r->reply) ||
+        !server_level_permits(session->server, level_of, listens, &r->reply)) {
+        return ADMISSION_REFUSED;
+    }
+    if ((command->flags & COMMAND_GUARDS) != 0 && !session->client.is_multi) {
+        resp_write_errorf(&r->reply,
+                          "ERR '%s' guards nothing outside MULTI or a script",
+                          command->name);
+        return ADMISSION_REFUSED;
+    }
+    session->client.last_command = command;
+    if (must_postpone(session, command)) {
+        reached("server: command held by a pause");
+        session->is_postponed = true;
+        return ADMISSION_WAITS;
+    }
+    if (session_awaits_password(session, command, args, arg_count)) {
+        return ADMISSION_WAITS;
+    }
+    session_audit(session, command, args, arg_count);
+    return ADMISSION_GRANTED;
 }
 
 /* Returns false if the command has to wait and must be run again. */
@@ -371,41 +438,39 @@ static bool run_command(struct session *session, const struct bytes *args, size_
     }
     struct session_request *r = session_request_create(session);
     const struct command *command = command_resolve(args, arg_count, &r->reply);
-    bool listens = command != NULL && command_listens(command, args, arg_count);
     session->pubsub.awaits_place = false;
-    if ((needs_place(session, command) && session_pubsub_awaits_place(session)) ||
-        (command != NULL && session_level_awaits(session, command, listens))) {
-        session_request_release(r);
-        return false;
-    }
-    if (command == NULL || !command_fits_subscriber(command, &session->client, &r->reply) ||
-        !server_level_permits(session->server, command, listens, &r->reply)) {
+    if (command == NULL) {
         return reject(r, args, arg_count);
     }
-    if ((command->flags & COMMAND_GUARDS) != 0 && !session->client.is_multi) {
-        resp_write_errorf(&r->reply,
-                          "ERR '%s' guards nothing outside MULTI or a script",
-                          command->name);
-        return reject(r, args, arg_count);
+    bool is_prepared = (command->flags & COMMAND_PREPARED) != 0;
+    /* What the catalog has begun has been admitted, and may have had its effect. */
+    if (!session_prepare_has_begun(session)) {
+        bool sets_password = !is_queued(session, command) &&
+                             command_sets_password(command, args, arg_count, &session->server->acl);
+        switch (
+            admit(r, command, sets_password ? &command_set_password : command, args, arg_count)) {
+        case ADMISSION_WAITS:
+            session_request_release(r);
+            return false;
+        case ADMISSION_REFUSED:
+            session_forget_password(session);
+            return reject(r, args, arg_count);
+        case ADMISSION_GRANTED:
+            break;
+        }
+        if (!is_prepared && !sets_password) {
+            return start(r, command, args, arg_count);
+        }
     }
-    session->client.last_command = command;
-    if (must_postpone(session, command)) {
-        reached("server: command held by a pause");
-        session_request_release(r);
-        session->is_postponed = true;
-        return false;
-    }
-    if ((command->flags & COMMAND_PREPARED) != 0) {
-        return prepare_and_start(r, command, args, arg_count);
-    }
-    return start(r, command, args, arg_count);
+    return is_prepared ? prepare_and_start(r, command, args, arg_count)
+                       : set_password(r, command, args, arg_count);
 }
 
 /* Reports a protocol error, which is the connection's last reply. */
-static void refuse_input(struct session *session)
+static void refuse_input(struct session *session, const char *why)
 {
     struct session_request *r = session_request_create(session);
-    resp_write_errorf(&r->reply, "ERR %s", resp_parser_error(&session->parser));
+    resp_write_errorf(&r->reply, "ERR %s", why);
     r->is_silent = session->client.is_silent || session->client.is_skipping;
     session->client.must_close = true;
     session->server->stats->protocol_errors++;
@@ -418,7 +483,7 @@ bool session_is_waiting(const struct session *session)
 {
     return session->is_postponed || session->sleeper != NULL || session->block != NULL ||
            session->locking != NULL || session->level_wait == LEVEL_WAIT_WAITING ||
-           session_prepare_waits(session);
+           session_prepare_waits(session) || session->password_check == PASSWORD_CHECK_WAITING;
 }
 
 static bool can_take_more(const struct session *session)
@@ -475,10 +540,13 @@ static bool take_next(struct session *session)
     size_t used = 0;
     switch (resp_parser_next(&session->parser, input_front(in), &used, &args, &arg_count)) {
     case RESP_PARSE_MORE:
+        if (input_front(in).size > LIMIT_STRANGER_BYTES && client_must_log_in(&session->client)) {
+            refuse_input(session, "Protocol error: unauthenticated bulk length");
+        }
         (void)input_refill(in); /* one block per turn, to be fair to other connections */
         return false;
     case RESP_PARSE_ERROR:
-        refuse_input(session);
+        refuse_input(session, resp_parser_error(&session->parser));
         return false;
     case RESP_PARSE_COMMAND:
         session->command_bytes = used;

@@ -3,6 +3,7 @@
 #define SERVER_SESSION_INTERNAL_H
 
 #include "command/latency.h"
+#include "command/may.h"
 #include "command/slowlog.h"
 #include "server/session.h"
 
@@ -30,13 +31,52 @@ bool session_has_unrun_input(const struct session *session);
 bool session_is_waiting(const struct session *session);
 void session_sleep_due(struct env_timer *timer);
 
+/* session_acl.c */
+#define SESSION_USERS_UNKNOWN                                                                      \
+    "CLUSTERDOWN this node does not reach a majority of group 0, so it cannot tell who may do "    \
+    "what; the command was not executed"
+void server_acl_init(struct server *s);
+enum admission {
+    ADMISSION_GRANTED,
+    ADMISSION_REFUSED, /* The reply has the error. */
+    ADMISSION_WAITS,   /* The command must be run again. */
+};
+enum admission session_admit(struct session *session,
+                             const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count,
+                             struct buf *reply);
+/* These two return false after writing the error. */
+MUST_CHECK bool session_may_exec(struct session *session, struct buf *reply);
+MUST_CHECK bool session_may_use_owner(const struct session *session,
+                                      struct bytes owner,
+                                      struct buf *reply);
+/* Returns what stands for the connection's user in the ids of its sessions of locks. */
+uint32_t session_user_mark(const struct session *session);
+void session_log_denial(struct session *session, const struct verdict *v, const char *context);
+/* Returns true if the command has to wait for scrypt, and must be run again. */
+bool session_awaits_password(struct session *session,
+                             const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count);
+void session_forget_password(struct session *session);
+
+/* session_audit.c */
+void session_audit(const struct session *session,
+                   const struct command *command,
+                   const struct bytes *args,
+                   size_t arg_count);
+
 /* session_lock.c */
 /* Parses a LOCKER command. Returns false after writing the error. */
 MUST_CHECK bool session_lock_read(struct session_request *r,
                                   const struct bytes *args,
                                   size_t arg_count,
                                   struct lock_order *out_order);
-void session_lock(struct session_request *r, const struct lock_order *order);
+void session_lock(struct session_request *r,
+                  const struct lock_order *order,
+                  const struct bytes *args,
+                  size_t arg_count);
 void session_lock_deinit(struct session *session);
 
 /* session_block.c */
@@ -45,6 +85,12 @@ static inline bool session_is_blocked(const struct session *session)
 {
     return session->block != NULL || session->awaits_lock;
 }
+/* Returns false if it does not. The arguments are borrowed. */
+bool session_awaited_command(const struct session *session, struct txn_command *out);
+/* Returns the arguments, followed by their bytes, in memory that the caller frees. */
+struct bytes *session_copy_args(const struct bytes *args, size_t arg_count, size_t *out_size);
+/* Lets a pop go on that has had its notice while the users were not current. */
+void session_block_mind_users(struct session *session);
 /* Starts a blocking pop, which must follow the connection's earlier commands. */
 void session_block(struct session_request *r, const struct bytes *args, size_t arg_count);
 /*
@@ -60,8 +106,11 @@ void session_block_deinit(struct session *session);
 /* session_level.c */
 /* Returns true if the command has to wait for its level, and must be run again. */
 bool session_level_awaits(struct session *session, const struct command *command, bool listens);
+/* Lets the next command wait for at most the request timeout. Returns false once that is over. */
+bool session_level_wait(struct session *session);
 void session_level_end_wait(struct session *session);
-/* Lets the waiting commands try again if the node has just got its majority, or its changes. */
+/* Lets the waiting commands try again if the node has just got its majority, its changes or its
+ * users. */
 void server_mind_links(struct server *s);
 /* If the command lacks what it may wait for, writes the error reply and returns false. */
 bool server_level_permits(const struct server *s,
@@ -83,12 +132,14 @@ void session_prepare_end(struct session *session);
 /* Returns whether the catalog is at work on the next command, and whether it has begun to be. */
 bool session_prepare_waits(const struct session *session);
 bool session_prepare_has_begun(const struct session *session);
+bool session_prepare_has_effect(const struct session *session);
 
 /* session_pubsub.c */
 /* Returns true if the newest request has to wait for earlier ones, and must be run again. */
 bool session_pubsub_awaits_place(struct session *session);
 bool session_pubsub_waits(const struct session *session);
-/* Publishes the messages that have come with a script's reply, and returns the reply alone. */
+/* Passes on the refusals and messages that have come with a script's reply, and returns the reply
+ * alone. */
 struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply);
 /* Notes in the request what its handlers have published or subscribed to. */
 void session_pubsub_note(struct session_request *r);
@@ -134,6 +185,8 @@ bool session_may_read_ahead(const struct session *session);
 void server_mind_stuck(struct server *s);
 
 /* session_monitor.c */
+/* Appends `before`, and then at most `size_max` bytes of the text, escaped and in quotes. */
+void session_append_quoted(const char *before, struct bytes text, size_t size_max, struct buf *out);
 void session_monitor_start(struct session *session);
 void session_monitor_stop(struct session *session);
 /* Shows a command of `from` to the monitors. May close any monitor, including `from`. */

@@ -3,7 +3,8 @@
  * may see a command of a higher level. Such a command waits in its connection's input, for at most
  * the request timeout. It is refused at once only if an older build holds the level back. In the
  * same way, publishing and subscribing wait until the node is linked to a majority (PUBSUB-2), and
- * a command that listens to changes until those of all groups arrive (NOTIFY-2).
+ * a command that listens to changes until those of all groups arrive (NOTIFY-2). Any command may
+ * have to wait until the node's copy of the users is current (ACL-2).
  */
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
@@ -43,6 +44,13 @@ void server_mind_links(struct server *s)
         s->awaits_changes = false;
         try_all_again(s);
     }
+    if (s->awaits_users && acl_is_current(&s->acl, env_now_us(s->env))) {
+        s->awaits_users = false;
+        try_all_again(s);
+        list_each(link, &s->sessions) {
+            session_block_mind_users(container_of(link, struct session, link));
+        }
+    }
 }
 
 static bool lacks_links(const struct server *s, const struct command *command)
@@ -63,22 +71,31 @@ static void level_due(struct env_timer *timer)
     session_mark_dirty(session);
 }
 
+bool session_level_wait(struct session *session)
+{
+    struct server *s = session->server;
+    if (session->level_wait == LEVEL_WAIT_EXPIRED) {
+        return false;
+    }
+    if (session->level_wait == LEVEL_WAIT_NONE) {
+        session->level_timer.cb = level_due;
+        env_timer_start(s->env, &session->level_timer, router_request_timeout_ms(s->router));
+    }
+    session->level_wait = LEVEL_WAIT_WAITING;
+    return true;
+}
+
 bool session_level_awaits(struct session *session, const struct command *command, bool listens)
 {
     struct server *s = session->server;
     bool lacks_level = command->level > s->level && command->level <= s->level_possible;
     bool is_unlinked = lacks_links(s, command);
     bool is_deaf = lacks_changes(s, command, listens);
-    if (!(lacks_level || is_unlinked || is_deaf) || session->level_wait == LEVEL_WAIT_EXPIRED) {
+    if (!(lacks_level || is_unlinked || is_deaf) || !session_level_wait(session)) {
         return false;
     }
     s->awaits_links = s->awaits_links || is_unlinked;
     s->awaits_changes = s->awaits_changes || is_deaf;
-    if (session->level_wait == LEVEL_WAIT_NONE) {
-        session->level_timer.cb = level_due;
-        env_timer_start(s->env, &session->level_timer, router_request_timeout_ms(s->router));
-    }
-    session->level_wait = LEVEL_WAIT_WAITING;
     return true;
 }
 

@@ -1,4 +1,5 @@
 /* This file hands a connection's commands about named locks to the locker, and pushes notices. */
+#include "base/mem.h"
 #include "server/session_internal.h"
 
 static struct bytes id_key(const uint64_t *id)
@@ -18,7 +19,8 @@ bool session_lock_read(struct session_request *r,
         .reply = &r->reply,
         .order = out_order,
     };
-    return r->command->handler(&call) == COMMAND_DONE;
+    return r->command->handler(&call) == COMMAND_DONE &&
+           session_may_use_owner(r->session, out_order->request.owner, &r->reply);
 }
 
 /* The time of waiting counts neither for SLOWLOG nor towards an idle connection. */
@@ -31,6 +33,8 @@ static void on_done(struct locker_request *request)
     if (session->locking == r) {
         session->locking = NULL;
         session->awaits_lock = false;
+        mem_free(session->lock_args);
+        session->lock_args = NULL;
     }
     if (r->reply.size == 0) {
         session_forget(r);
@@ -44,13 +48,17 @@ static void on_done(struct locker_request *request)
     session_destroy_if_unused(session);
 }
 
-void session_lock(struct session_request *r, const struct lock_order *order)
+void session_lock(struct session_request *r,
+                  const struct lock_order *order,
+                  const struct bytes *args,
+                  size_t arg_count)
 {
     struct session *session = r->session;
     struct server *s = session->server;
     r->lock = (struct locker_request){
         .resp = session->client.resp,
         .client = session->client.resp == 3 ? session->client.id : 0,
+        .user_mark = order->request.verb == LOCK_OPEN ? session_user_mark(session) : 0,
         .stream = &session->stream,
         .reply = &r->reply,
         .done = on_done,
@@ -59,9 +67,6 @@ void session_lock(struct session_request *r, const struct lock_order *order)
         session->has_claimed = true;
         omap_put_pointer(&s->claimants, id_key(&session->client.id), session);
     }
-    if (order->request.verb == LOCK_BREAK) {
-        env_log(s->env, ENV_LEVEL_WARNING, "lock break asked client=%s", session->client.peer);
-    }
     switch (locker_submit(s->options.locker, &r->lock, order)) {
     case LOCKER_REFUSED:
         session_finish(r, session->taken_us);
@@ -69,6 +74,9 @@ void session_lock(struct session_request *r, const struct lock_order *order)
     case LOCKER_IN_STEPS:
         session->locking = r;
         session->awaits_lock = order->wait_ms > 0;
+        session->lock_args =
+            session->awaits_lock ? session_copy_args(args, arg_count, &(size_t){0}) : NULL;
+        session->lock_arg_count = arg_count;
         session_block_mind_end(session);
         break;
     case LOCKER_IN_ORDER:
@@ -78,6 +86,7 @@ void session_lock(struct session_request *r, const struct lock_order *order)
 
 void session_lock_deinit(struct session *session)
 {
+    mem_free(session->lock_args);
     if (session->has_claimed) {
         omap_remove(&session->server->claimants, id_key(&session->client.id));
     }

@@ -53,14 +53,13 @@ static void append_escaped(struct bytes text, struct buf *out)
     }
 }
 
-static void append_arg(struct bytes arg, struct buf *out)
+void session_append_quoted(const char *before, struct bytes text, size_t size_max, struct buf *out)
 {
-    bool is_long = arg.size > LIMIT_MONITOR_ARGUMENT_BYTES;
-    size_t shown = is_long ? LIMIT_MONITOR_ARGUMENT_BYTES : arg.size;
-    buf_append_text(out, " \"");
-    append_escaped(bytes_of(arg.data, shown), out);
-    if (is_long) {
-        buf_printf(out, "... (%zu more bytes)", arg.size - shown);
+    size_t shown = text.size < size_max ? text.size : size_max;
+    buf_printf(out, "%s\"", before);
+    append_escaped(bytes_of(text.data, shown), out);
+    if (shown < text.size) {
+        buf_printf(out, "... (%zu more bytes)", text.size - shown);
     }
     buf_append_text(out, "\"");
 }
@@ -80,7 +79,8 @@ static void write_line(const struct session *from,
             break;
         }
         bool is_secret = command_arg_is_secret(command, args, arg_count, i);
-        append_arg(is_secret ? bytes_of_text(COMMAND_SECRET_SHOWN) : args[i], out);
+        struct bytes arg = is_secret ? bytes_of_text(COMMAND_SECRET_SHOWN) : args[i];
+        session_append_quoted(" ", arg, LIMIT_MONITOR_ARGUMENT_BYTES, out);
     }
     buf_append_text(out, "\r\n");
 }

@@ -46,6 +46,7 @@ void session_multi_forget(struct session *session)
     c->is_multi = false;
     c->is_strict = false;
     c->is_aborted = false;
+    session->multi.has_other_rights = false;
     multi_queue_clear(&session->multi.queue);
     unwatch(session);
 }
@@ -64,9 +65,9 @@ void session_multi_rejected(struct session *session,
                             size_t arg_count,
                             struct buf *reply)
 {
-    static const size_t prefix = sizeof "-ERR " - 1;
     if (bytes_equal_nocase(args[0], "exec")) {
-        char text[128];
+        char text[256];
+        size_t prefix = reply->data[1] == 'E' ? sizeof "-ERR " - 1 : 1;
         ensure(reply->size > prefix + 2);
         size_t size = reply->size - prefix - 2;
         size = size < sizeof text ? size : sizeof text;
@@ -184,6 +185,10 @@ static enum session_multi_next exec(struct session_request *r)
         resp_write_error(&r->reply,
                          "EXECABORT Transaction discarded because of: a WATCH before it failed");
         session_multi_forget(session);
+        return SESSION_MULTI_ANSWERED;
+    }
+    if (!session_may_exec(session, &r->reply)) {
+        session_multi_rejected(session, (struct bytes[]){bytes_of_text("exec")}, 1, &r->reply);
         return SESSION_MULTI_ANSWERED;
     }
     return session_exec_start(r);

@@ -15,6 +15,7 @@ struct session_multi {
     struct watch_list watches;
     uint8_t database;         /* database of the next queued command */
     bool is_watch_failed;     /* a WATCH failed, so EXEC must not run unguarded */
+    bool has_other_rights;    /* those of its user have changed since MULTI */
     uint32_t watches_pending; /* WATCHes that are not answered */
     size_t keys_pending;      /* keys of those WATCHes */
     size_t bytes_pending;

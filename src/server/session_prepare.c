@@ -17,6 +17,7 @@ enum preparation_state {
 struct preparation {
     struct session *session;
     enum preparation_state state;
+    bool has_effect;
     struct catalog_request request;
     struct bytes *args; /* those of the command, and the prepared one */
     size_t capacity;
@@ -61,6 +62,11 @@ bool session_prepare_has_begun(const struct session *session)
     return session->preparation != NULL && session->preparation->state != PREPARATION_NONE;
 }
 
+bool session_prepare_has_effect(const struct session *session)
+{
+    return session_prepare_has_begun(session) && session->preparation->has_effect;
+}
+
 const struct bytes *session_prepare(struct session *session,
                                     const struct command *command,
                                     const struct bytes *args,
@@ -69,6 +75,7 @@ const struct bytes *session_prepare(struct session *session,
     struct preparation *p = preparation_of(session);
     if (p->state == PREPARATION_NONE) {
         p->request.resp = session->client.resp;
+        p->has_effect = (command->flags & COMMAND_SCRIPT) == 0 && catalog_has_effect(command);
         bool is_done = catalog_prepare(session->server->options.catalog,
                                        &p->request,
                                        command,
@@ -78,6 +85,9 @@ const struct bytes *session_prepare(struct session *session,
     }
     if (p->state != PREPARATION_DONE) {
         return NULL;
+    }
+    if ((command->flags & COMMAND_SCRIPT) != 0) {
+        script_program_restrict(&p->request.prepared, buf_bytes(&session->client.user->rights));
     }
     if (arg_count >= p->capacity) {
         p->capacity = arg_count + 1;
@@ -92,6 +102,7 @@ void session_prepare_end(struct session *session)
 {
     struct preparation *p = session->preparation;
     p->state = PREPARATION_NONE;
+    session->client.must_close = session->client.must_close || session->is_dismissed;
     buf_clear(&p->request.prepared, PREPARED_BYTES_KEPT);
     if (p->capacity > ARGS_KEPT) {
         mem_free(p->args);

@@ -47,6 +47,9 @@ struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply)
     struct bytes records = command_unwrap_reply(&reply);
     struct pubsub_record r;
     struct pubsub *pubsub = session->server->facts.pubsub;
+    for (struct verdict v; verdict_take(&records, &v);) {
+        session_log_denial(session, &v, "lua");
+    }
     session->client.published.bytes += records.size;
     while (pubsub_record_take(&records, &r) && r.type == PUBSUB_MESSAGE) {
         session->client.published.steps += pubsub_steps_for(pubsub_audience(pubsub, r.topic));

@@ -7,6 +7,8 @@
 #include "base/assert.h"
 #include "command/admin.h"
 #include "command/command.h"
+#include "command/login.h"
+#include "fake_env.h"
 #include "harness.h"
 
 #define FAKE_WORDS_MAX 32u
@@ -14,6 +16,8 @@
 #define FAKE_NAMES_BYTES 256u
 
 struct fake_server {
+    struct fake_env env;
+    struct acl acl;
     struct settings settings;
     struct command_admin admin;
     struct command_server facts;
@@ -78,7 +82,10 @@ static inline void fake_info(void *owner,
 static inline void fake_server_init(struct fake_server *f)
 {
     *f = (struct fake_server){.settings = SETTINGS_DEFAULT, .resp = 2};
+    fake_env_init(&f->env);
+    acl_init(&f->acl, &f->env.base, &(struct acl_options){.cost = 1});
     f->admin = (struct command_admin){
+        .acl = &f->acl,
         .settings = &f->settings,
         .listen = "127.0.0.1:7379",
         .data_dir = "/data/1",
@@ -89,8 +96,14 @@ static inline void fake_server_init(struct fake_server *f)
         .stop = fake_stop,
         .owner = f,
     };
-    f->facts = (struct command_server){.info = fake_info, .owner = f, .admin = &f->admin};
+    f->facts = (struct command_server){
+        .info = fake_info,
+        .owner = f,
+        .admin = &f->admin,
+        .acl = &f->acl,
+    };
     client_init(&f->client, 1, "127.0.0.1:40000", "127.0.0.1:7379");
+    client_log_out(&f->client, &f->acl);
     buf_init(&f->reply, FAKE_REPLY_BYTES);
 }
 
@@ -98,6 +111,8 @@ static inline void fake_server_deinit(struct fake_server *f)
 {
     client_deinit(&f->client);
     buf_deinit(&f->reply);
+    acl_deinit(&f->acl);
+    fake_env_deinit(&f->env);
 }
 
 static inline const char *ask_args(struct fake_server *f, const struct bytes *args, size_t count)

@@ -151,7 +151,7 @@ TEST(set_what_is_fixed)
         {"CONFIG SET appendonly no",
          FAILED("appendonly") "every acknowledged write is logged and synced, always\r\n"},
         {"CONFIG SET requirepass secret",
-         FAILED("requirepass") "passwords and users do not exist yet\r\n"},
+         FAILED("requirepass") "set it by itself, and outside MULTI\r\n"},
         {"CONFIG SET databases 16", FAILED("databases") "can't set immutable config\r\n"},
         {"CONFIG SET port 7379 bind 127.0.0.1 tls-port 0 tcp-keepalive 300", "+OK\r\n"},
         {"CONFIG SET PORT 1", FAILED("port") "addresses are given at the start, see --listen\r\n"},

@@ -4,6 +4,8 @@
 #include "base/assert.h"
 #include "command/clients.h"
 #include "command/command.h"
+#include "command/login.h"
+#include "fake_env.h"
 #include "harness.h"
 #include "protocol/resp_writer.h"
 
@@ -11,6 +13,8 @@
 #define DISABLED "-ERR This instance has cluster support disabled\r\n"
 
 struct talk {
+    struct fake_env env;
+    struct acl acl;
     struct client client;
     struct command_clients clients;
     struct command_server server;
@@ -33,7 +37,11 @@ static void talk_start(struct talk *t)
 {
     *t = (struct talk){.clients = {.each = each_client, .pause = note_pause, .owner = t}};
     t->server.clients = &t->clients;
+    t->server.acl = &t->acl;
+    fake_env_init(&t->env);
+    acl_init(&t->acl, &t->env.base, &(struct acl_options){.cost = 1});
     client_init(&t->client, 7, "1.2.3.4:5", "6.7.8.9:10");
+    client_log_out(&t->client, &t->acl);
     buf_init(&t->reply, 64 * KIB);
 }
 
@@ -41,6 +49,8 @@ static void talk_end(struct talk *t)
 {
     client_deinit(&t->client);
     buf_deinit(&t->reply);
+    acl_deinit(&t->acl);
+    fake_env_deinit(&t->env);
 }
 
 /* Words between blanks; "''" is the empty one. */

@@ -106,16 +106,21 @@ static inline void fake_log(struct sandbox_host *host, unsigned level, struct by
     buf_printf(&h->log, "%u %.*s\n", level, (int)text.size, (const char *)text.data);
 }
 
-static inline bool fake_has_command(struct sandbox_host *host, struct bytes name)
+static inline enum sandbox_permission fake_may(struct sandbox_host *host,
+                                               const struct bytes *args,
+                                               size_t arg_count)
 {
     (void)host;
-    return bytes_equal_nocase(name, "get");
+    if (!bytes_equal_nocase(args[0], "get")) {
+        return SANDBOX_NO_SUCH_COMMAND;
+    }
+    return bytes_equal_text(args[arg_count - 1], "secret") ? SANDBOX_FORBIDDEN : SANDBOX_ALLOWED;
 }
 
 static inline void fake_host_init(struct fake_host *h, struct sandbox *sandbox)
 {
     *h = (struct fake_host){
-        .host = {fake_spend, fake_call, fake_log, fake_has_command},
+        .host = {fake_spend, fake_call, fake_log, fake_may},
         .sandbox = sandbox,
         .input = {.resp = 2},
         .work_max = UINT64_MAX,

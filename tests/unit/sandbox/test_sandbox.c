@@ -88,6 +88,7 @@ TEST(the_small_functions_of_redis_work)
                     "return {redis.replicate_commands(), redis.breakpoint(),"
                     "        redis.acl_check_cmd('get'), redis.REDIS_VERSION_NUM}"),
                "*4\r\n:1\r\n$-1\r\n:1\r\n:458767\r\n");
+    CHECK_TEXT(eval("return tostring(redis.acl_check_cmd('get', 'secret'))"), "$5\r\nfalse\r\n");
     struct fake_host *h = shared_host();
     h->log.size = 0;
     eval("redis.log(redis.LOG_WARNING, 'a', {}, 2)");

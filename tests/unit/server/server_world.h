@@ -116,6 +116,7 @@ static inline void scene_start(struct scene *s)
     s->below.env.base.turn = scene_turn;
     s->below.env.base.turn_owner = s;
     s->admin.settings = &s->settings;
+    s->admin.acl = &s->server.acl;
     fake_txn_start(&s->txn);
     struct server_options options = {.listen = SCENE_ADDRESS, .txn = &s->txn};
     struct command_server facts = {.admin = &s->admin};

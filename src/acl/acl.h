@@ -1,0 +1,83 @@
+/*
+ * This is what a node knows of the cluster's users, and for how long it may rely on that. The
+ * catalog keeps it up to date, and the server goes by it.
+ */
+#ifndef ACL_ACL_H
+#define ACL_ACL_H
+
+#include "acl/denials.h"
+#include "acl/hasher.h"
+#include "acl/users.h"
+
+/* A change holds everywhere within 2 s (ACL-2). The rest allows for clocks of different rates. */
+#define ACL_LEASE_MS 1900u
+#define ACL_RENEW_MS 400u
+
+enum acl_state {
+    ACL_OPEN,    /* No users are stored, and other nodes would tell if that were to change. */
+    ACL_UNSURE,  /* The same was true before the node started, so it has to ask once. */
+    ACL_GUARDED, /* Users may be stored, so the node needs a lease. It never leaves this state. */
+};
+
+struct acl_options {
+    enum acl_state state;
+    const char *requirepass; /* NULL or empty if there is none */
+    uint8_t cost;            /* of new users' passwords; 0 selects PASSWORD_COST_DEFAULT */
+};
+
+struct acl {
+    struct env *env;
+    enum acl_state state;
+    struct users users;
+    int64_t version;       /* of those users; at 0 they are only the default user */
+    int64_t version_heard; /* Another node has said that this one is stored. */
+    uint64_t lease_until_us;
+    bool has_missed_them; /* The first users were stored while this node was away. */
+    bool has_seed;        /* --requirepass has yet to be brought into the stored users. */
+    struct digest seed;
+    uint8_t cost;
+    struct hasher hasher;
+    struct denials denials;
+    /* This may be NULL. The old users are freed after the call. */
+    void (*changed)(void *owner);
+    void *owner;
+    /* private */
+    struct digest secret;
+};
+
+/* With requirepass this runs scrypt once, so call it before clients are served. */
+void acl_init(struct acl *acl, struct env *env, const struct acl_options *options);
+/* Frees memory and does nothing else. */
+void acl_deinit(struct acl *acl);
+
+/* Returns whether no change can have been acknowledged without this node for over 2 s. */
+static inline bool acl_is_current(const struct acl *acl, uint64_t now_us)
+{
+    return acl->state == ACL_OPEN ||
+           (now_us < acl->lease_until_us && acl->version >= acl->version_heard && !acl->has_seed);
+}
+
+/* Returns what CONFIG GET shows as requirepass. */
+static inline const char *acl_shown_password(const struct acl *acl)
+{
+    return (users_default(&acl->users)->flags & USER_NOPASS) != 0 ? "" : PASSWORD_SHOWN;
+}
+
+/* Takes the users over if their version is newer. They are cleared in any case. */
+void acl_install(struct acl *acl, struct users *users, int64_t version);
+
+/*
+ * Returns true if the password is right as far as that is known without scrypt. `out_is_sure` says
+ * whether false is final, too.
+ */
+bool acl_knows_password(const struct acl *acl,
+                        const struct user *user,
+                        const struct digest *digest,
+                        bool *out_is_sure);
+/* If the hash is that of one of the user's passwords, that one is known from now on. */
+void acl_remember(const struct acl *acl,
+                  struct user *user,
+                  const struct digest *digest,
+                  const struct digest *hash);
+
+#endif

@@ -1,0 +1,20 @@
+acl_lib = static_library(
+    'room_acl',
+    files(
+        'acl.c',
+        'denials.c',
+        'hasher.c',
+        'password.c',
+        'rights.c',
+        'rules.c',
+        'user_text.c',
+        'users.c',
+    ),
+    include_directories: root_inc,
+    dependencies: [env_dep, protocol_dep, libcrypto],
+)
+acl_dep = declare_dependency(
+    link_with: acl_lib,
+    include_directories: root_inc,
+    dependencies: [env_dep, protocol_dep, libcrypto],
+)

@@ -1,0 +1,78 @@
+/* The users of a cluster, and their stored form (docs/disk-format.md). */
+#ifndef ACL_USERS_H
+#define ACL_USERS_H
+
+#include "acl/password.h"
+#include "base/limits.h"
+
+#define USER_DEFAULT "default"
+/* So many values of --requirepass are known not to be new. */
+#define USERS_SEEDS_MAX 16u
+
+/* These numbers are stored, so only append to them. */
+enum user_flags {
+    USER_ON = 1u << 0,
+    USER_NOPASS = 1u << 1,
+    /* These two are only shown, because RESTORE checks every payload. */
+    USER_SKIPS_SANITIZING = 1u << 2,
+    USER_SANITIZES = 1u << 3,
+};
+
+struct password {
+    struct digest hash;
+    struct digest tag; /* only in this process, and only if is_remembered */
+    bool is_remembered;
+};
+
+struct user {
+    struct buf name;
+    uint64_t born; /* the version that created it, which tells it from a namesake; 0 for default */
+    uint8_t flags;
+    struct salt salt;
+    size_t password_count;
+    struct password passwords[LIMIT_USER_PASSWORDS];
+    struct buf rights; /* acl/rights.h */
+};
+
+struct users {
+    struct user **all; /* sorted by name */
+    size_t count;
+    /* These are hashes, with the salt of the default user, of what --requirepass has set. */
+    size_t seed_count;
+    struct digest seeds[USERS_SEEDS_MAX];
+};
+
+/* Frees the users and leaves none. A struct that is all zeros has none. */
+void users_clear(struct users *u);
+struct user *users_find(const struct users *u, struct bytes name);
+static inline struct user *users_default(const struct users *u)
+{
+    return users_find(u, bytes_of_text(USER_DEFAULT));
+}
+/* Adds a user who is off and may do nothing. The name must be new. */
+struct user *users_add(struct users *u, struct bytes name, uint64_t born, struct salt salt);
+/* Returns false if there is no such user. */
+bool users_remove(struct users *u, struct bytes name);
+/* Returns false if the hash is among the seeds already. */
+bool users_add_seed(struct users *u, const struct digest *hash);
+
+void users_encode(const struct users *u, struct buf *out);
+/* Fills an empty struct. After false it must be cleared. */
+MUST_CHECK bool users_decode(struct users *u, struct bytes stored);
+
+struct password *user_find_password(struct user *user, const struct digest *hash);
+/* Anybody may be this user. */
+static inline bool user_is_open(const struct user *user)
+{
+    return (user->flags & (USER_ON | USER_NOPASS)) == (USER_ON | USER_NOPASS);
+}
+
+/* user_text.c */
+/* Appends the user's line of ACL LIST, which leaves the passwords out. */
+void user_describe(const struct user *user, struct buf *out);
+/* Writes the reply to ACL GETUSER. */
+void user_write_reply(const struct user *user, uint8_t resp, struct buf *reply);
+/* This stands for a password wherever Redis would show it or its hash. */
+#define PASSWORD_SHOWN "(hidden)"
+
+#endif

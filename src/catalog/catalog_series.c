@@ -1,0 +1,68 @@
+/*
+ * A series is a hash in the metadata group whose field n has a whole value after its n-th change.
+ * So HLEN tells the newest version, and HSETNX of the next field succeeds only if nobody else has
+ * changed that. Older fields are emptied.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "catalog/catalog_internal.h"
+
+#define NUMBER_BYTES 24u
+
+static bool ask(struct catalog_job *job,
+                const struct series *series,
+                enum command_id id,
+                int64_t version,
+                struct bytes value,
+                struct resp_value *out_value)
+{
+    char field[NUMBER_BYTES];
+    (void)snprintf(field, sizeof field, "%" PRId64, version);
+    struct bytes args[2] = {bytes_of_text(field), value};
+    return job_ask_metadata(job, id, series->key, args, out_value);
+}
+
+/* Returns false only after an error. A version that has been emptied meanwhile is skipped. */
+static bool fetch(struct catalog_job *job, const struct series *series, int64_t version)
+{
+    struct resp_value stored;
+    if (!job_claim(job, bytes_of_text(series->key))) {
+        return true;
+    }
+    bool is_good = ask(job, series, COMMAND_ID_HGET, version, (struct bytes){0}, &stored) &&
+                   (stored.text.size == 0 || series->take(job, stored.text, version));
+    job_release(job, bytes_of_text(series->key));
+    return is_good;
+}
+
+bool job_read_series(struct catalog_job *job, const struct series *series)
+{
+    struct resp_value newest;
+    do {
+        if (!job_has_time(job) ||
+            !ask(job, series, COMMAND_ID_HLEN, 0, (struct bytes){0}, &newest) ||
+            (newest.integer > series->known(job->catalog) && !fetch(job, series, newest.integer))) {
+            return false;
+        }
+    } while (newest.integer > series->known(job->catalog));
+    return true;
+}
+
+bool job_extend_series(struct catalog_job *job,
+                       const struct series *series,
+                       int64_t version,
+                       struct bytes value)
+{
+    struct resp_value is_new;
+    return ask(job, series, COMMAND_ID_HSETNX, version, value, &is_new) && is_new.integer == 1;
+}
+
+void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version)
+{
+    struct resp_value ignored;
+    if (version > 1 &&
+        !ask(job, series, COMMAND_ID_HSET, version - 1, bytes_of_text(""), &ignored)) {
+        buf_clear(&job->out, 0); /* The old version only wastes its space. */
+    }
+}
