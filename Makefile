@@ -119,6 +119,7 @@ bench: setup-bench build
 	@bench/run pubsub
 	@bench/run blocking
 	@bench/run locks
+	@bench/run users
 	@bench/run nodes
 	@bench/run idle
 	@bench/run ring
