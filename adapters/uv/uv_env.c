@@ -227,25 +227,34 @@ static void on_signal(uv_signal_t *handle, int signal_number)
     }
 }
 
+static void catch_signal(struct uv_env *env, int number)
+{
+    ensure(env->signal_count < UV_SIGNALS_MAX);
+    uv_signal_t *handle = &env->signals[env->signal_count++];
+    int failed = uv_signal_init(&env->loop, handle);
+    ensure(failed == 0);
+    handle->data = env;
+    failed = uv_signal_start(handle, on_signal, number);
+    ensure(failed == 0);
+}
+
 void uv_env_on_signal(struct uv_env *env,
                       void (*signalled)(void *owner, int signal_number),
                       void *owner)
 {
-    static const int numbers[2] = {SIGINT, SIGTERM};
     ensure(signalled != NULL);
     env->signalled = signalled;
     env->signal_owner = owner;
-    if (env->has_signals) {
-        return;
+    if (env->signal_count == 0) {
+        catch_signal(env, SIGINT);
+        catch_signal(env, SIGTERM);
     }
-    env->has_signals = true;
-    for (int i = 0; i < 2; i++) {
-        int failed = uv_signal_init(&env->loop, &env->signals[i]);
-        ensure(failed == 0);
-        env->signals[i].data = env;
-        failed = uv_signal_start(&env->signals[i], on_signal, numbers[i]);
-        ensure(failed == 0);
-    }
+}
+
+void uv_env_catch_hangup(struct uv_env *env)
+{
+    ensure(env->signalled != NULL);
+    catch_signal(env, SIGHUP);
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
@@ -381,7 +390,7 @@ void uv_env_destroy(struct uv_env *env)
     uv_close((uv_handle_t *)&env->before_poll, NULL);
     uv_close((uv_handle_t *)&env->after_poll, NULL);
     uv_hangup_close(env);
-    for (int i = 0; env->has_signals && i < 2; i++) {
+    for (unsigned i = 0; i < env->signal_count; i++) {
         uv_close((uv_handle_t *)&env->signals[i], NULL);
     }
     while (uv_run(&env->loop, UV_RUN_DEFAULT) != 0) {

@@ -10,6 +10,7 @@
 #define UV_READ_BUFFER_BYTES (64u * 1024u)
 /* getrandom(2) always fills a request of up to 256 bytes completely. */
 #define UV_RANDOM_COUNT 32u
+#define UV_SIGNALS_MAX 3u /* SIGINT, SIGTERM, SIGHUP */
 
 /* The worker threads of one crew, which share a job queue. */
 struct uv_crew {
@@ -45,8 +46,8 @@ struct uv_env {
 
     struct uv_workers workers;
 
-    uv_signal_t signals[2]; /* SIGINT, SIGTERM */
-    bool has_signals;
+    uv_signal_t signals[UV_SIGNALS_MAX];
+    unsigned signal_count;
     void (*signalled)(void *owner, int signal_number);
     void *signal_owner;
 

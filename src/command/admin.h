@@ -2,9 +2,11 @@
 #ifndef COMMAND_ADMIN_H
 #define COMMAND_ADMIN_H
 
+#include "base/status.h"
 #include "command/settings.h"
 
 struct acl; /* acl/acl.h */
+struct tls_settings;
 
 struct command_admin {
     struct settings *settings;
@@ -12,6 +14,14 @@ struct command_admin {
     const char *listen;             /* "host:port" for clients */
     const char *const *listen_also; /* further addresses, NULL-terminated; may be NULL */
     const char *data_dir;           /* this node's data directory */
+    const char *listen_tls;         /* the first address with TLS, or NULL */
+    bool is_plain_closed;           /* `listen` is an address with TLS too. */
+    const struct tls_settings *tls; /* those in force; may be NULL, and change_tls is then too */
+    /* Starts to load new settings. Unless this fails, the client is woken with the outcome. */
+    enum status (*change_tls)(void *owner,
+                              const struct tls_settings *settings,
+                              uint64_t client_id,
+                              struct error *error);
     /* Returns microseconds since 1970 by this node's clock, whose resolution may be coarser. */
     uint64_t (*wall_us)(void *owner);
     /*

@@ -239,6 +239,56 @@ static bool read_values(struct command_call *call, struct pair *pairs, size_t co
     return true;
 }
 
+static bool has_tls(const struct pair *pairs, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (pairs[i].setting->change == SETTING_TLS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *read_tls_value(const struct command_call *call,
+                                  const struct setting *s,
+                                  struct bytes text,
+                                  struct tls_settings *settings)
+{
+    if (s->change != SETTING_TLS) {
+        return "set it apart from the settings of TLS";
+    }
+    if (admin_of(call)->change_tls == NULL) {
+        return "this node has no TLS";
+    }
+    if (call->client->is_executing) {
+        return "it cannot be set inside MULTI";
+    }
+    return tls_settings_set(settings, s->tls, text);
+}
+
+/* A worker reads the files. The connection sleeps until the outcome replaces this reply. */
+static bool set_tls(struct command_call *call, const struct pair *pairs, size_t count)
+{
+    const struct command_admin *admin = admin_of(call);
+    struct tls_settings settings = admin->tls != NULL ? *admin->tls : (struct tls_settings){0};
+    for (size_t i = 0; i < count; i++) {
+        const struct setting *s = pairs[i].setting;
+        const char *problem = read_tls_value(call, s, call->args[3 + 2 * i], &settings);
+        if (problem != NULL) {
+            return set_fail(call, bytes_of_text(s->name), problem);
+        }
+    }
+    struct error error;
+    if (admin->change_tls(admin->owner, &settings, call->client->id, &error) != STATUS_OK) {
+        return set_fail(call, bytes_of_text(pairs[0].setting->name), error.text);
+    }
+    call->client->sleep_us = (uint64_t)LIMIT_SLEEP_MS * 1000u;
+    resp_write_errorf(call->reply,
+                      "%s the files of TLS are still being read",
+                      status_prefix(STATUS_OUTCOME_UNKNOWN));
+    return true;
+}
+
 /* CONFIG SET is all or nothing: every value is checked before the first is set. */
 static enum command_result set_run(struct command_call *call)
 {
@@ -250,7 +300,13 @@ static enum command_result set_run(struct command_call *call)
     if (count > PAIRS_MAX) {
         return command_fail(call, "ERR more parameters than there are");
     }
-    if (!find_settings(call, pairs, count) || !read_values(call, pairs, count)) {
+    if (!find_settings(call, pairs, count)) {
+        return COMMAND_ERROR;
+    }
+    if (has_tls(pairs, count)) {
+        return set_tls(call, pairs, count) ? COMMAND_DONE : COMMAND_ERROR;
+    }
+    if (!read_values(call, pairs, count)) {
         return COMMAND_ERROR;
     }
     for (size_t i = 0; i < count; i++) {

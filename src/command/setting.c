@@ -18,6 +18,7 @@
 
 static void show_hosts(const struct command_admin *admin, struct buf *out);
 static void show_port(const struct command_admin *admin, struct buf *out);
+static void show_tls_port(const struct command_admin *admin, struct buf *out);
 static void show_dir(const struct command_admin *admin, struct buf *out);
 static void show_value_limit(const struct command_admin *admin, struct buf *out);
 static void show_query_limit(const struct command_admin *admin, struct buf *out);
@@ -57,6 +58,7 @@ static void show_password(const struct command_admin *admin, struct buf *out);
     {.name = (name_), .type = SETTING_NUMBER, .change = SETTING_LIVE, .min = (min_),               \
      .max = (max_), .offset = offsetof(struct settings, member), .limit = (limit_),                \
      .hint = (hint_)}
+#define TLS(name_, which) {.name = (name_), .change = SETTING_TLS, .tls = (which)}
 #define THRESHOLD(name_, member, type_, min_, max_)                                                \
     {.name = (name_), .type = (type_), .change = SETTING_LIVE, .min = (min_), .max = (max_),       \
      .offset = offsetof(struct settings, thresholds.member)}
@@ -93,9 +95,26 @@ const struct setting setting_table[] = {
      .hint = HINT_ADDRESS},
     SHOWN("dir", SETTING_PROTECTED, show_dir),
     SHOWN("databases", SETTING_IMMUTABLE, show_databases),
-    FIXED_NUMBER("tls-port", "0", 0, UINT16_MAX, "TLS does not exist yet"),
+    {.name = "tls-port", .type = SETTING_NUMBER, .show = show_tls_port, .max = UINT16_MAX,
+     .hint = "addresses are given at the start, see --tls-port"},
     IMMUTABLE("unixsocket", ""),
     IMMUTABLE("unixsocketperm", "0"),
+
+    /* TLS. */
+    TLS("tls-auth-clients", TLS_AUTH_CLIENTS),
+    TLS("tls-ca-cert-dir", TLS_CA_CERT_DIR),
+    TLS("tls-ca-cert-file", TLS_CA_CERT_FILE),
+    TLS("tls-cert-file", TLS_CERT_FILE),
+    TLS("tls-ciphers", TLS_CIPHERS),
+    TLS("tls-ciphersuites", TLS_CIPHERSUITES),
+    TLS("tls-client-cert-file", TLS_CLIENT_CERT_FILE),
+    TLS("tls-client-key-file", TLS_CLIENT_KEY_FILE),
+    TLS("tls-client-key-file-pass", TLS_CLIENT_KEY_FILE_PASS),
+    TLS("tls-cluster", TLS_CLUSTER),
+    TLS("tls-key-file", TLS_KEY_FILE),
+    TLS("tls-key-file-pass", TLS_KEY_FILE_PASS),
+    TLS("tls-protocols", TLS_PROTOCOLS),
+    FIXED_YES_NO("tls-session-caching", "no", "a resumed session would skip the certificates"),
 
     /* How the process runs. */
     IMMUTABLE("always-show-logo", "no"),
@@ -199,7 +218,12 @@ static void show_hosts(const struct command_admin *admin, struct buf *out)
 
 static void show_port(const struct command_admin *admin, struct buf *out)
 {
-    buf_append_text(out, port_of(admin->listen));
+    buf_append_text(out, admin->is_plain_closed ? "0" : port_of(admin->listen));
+}
+
+static void show_tls_port(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, admin->listen_tls != NULL ? port_of(admin->listen_tls) : "0");
 }
 
 static void show_dir(const struct command_admin *admin, struct buf *out)
@@ -268,6 +292,8 @@ void setting_show(const struct setting *s, const struct command_admin *admin, st
         event_flags_append(out, (unsigned)live_value(s, admin));
     } else if (s->change == SETTING_LIVE) {
         buf_printf(out, "%" PRId64, live_value(s, admin));
+    } else if (s->change == SETTING_TLS) {
+        buf_append_text(out, tls_settings_show(admin->tls, s->tls));
     } else if (s->show != NULL) {
         s->show(admin, out);
     } else {

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "command/admin.h"
+#include "config/tls_settings.h"
 
 #define SETTING_PROBLEM_BYTES 192u
 
@@ -24,14 +25,16 @@ enum setting_change {
     SETTING_IMMUTABLE, /* set at startup; CONFIG SET always fails */
     SETTING_PROTECTED, /* like IMMUTABLE, but with Redis' "protected" error */
     SETTING_LIVE,      /* changeable; stored in struct settings */
+    SETTING_TLS,       /* changeable by admin->change_tls; stored in struct tls_settings */
 };
 
 struct setting {
     const char *name;
     enum setting_type type;
     enum setting_change change;
-    const char *value;   /* the constant value; NULL if LIVE or if show() supplies it */
-    const char *choices; /* separated by ", " */
+    const char *value;    /* the constant value; NULL if LIVE or if show() supplies it */
+    const char *choices;  /* separated by ", " */
+    enum tls_setting tls; /* for TLS */
     int64_t min;
     int64_t max;
     size_t offset;    /* for LIVE: offset of an 8-byte field in struct settings */

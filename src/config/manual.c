@@ -88,6 +88,14 @@ static const struct verb verbs[] = {
         .options = options_remove_table,
     },
     {
+        .names = {"cert"},
+        .usage = "cert --dir DIR [options]",
+        .about =
+            "makes certificates for TLS, signed by the authority in DIR/ca.crt and DIR/ca.key,\n"
+            "which is made first if it is missing. It overwrites no file.\n",
+        .options = options_cert_table,
+    },
+    {
         .names = {"rebuild"},
         .usage = "rebuild --data DIR",
         .about = "for a node that refuses to start because its log or data is damaged: moves both\n"

@@ -5,300 +5,8 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "config/options_table.h"
-
-/* ---- parsing --------------------------------------------------------------------------------- */
-
-/* A list of units ends with a NULL name. */
-struct unit {
-    const char *name;
-    uint64_t factor;
-};
-
-static const struct unit sizes[] = {{"", 1},
-                                    {"kb", KIB},
-                                    {"mb", MIB},
-                                    {"gb", (uint64_t)1024 * MIB},
-                                    {NULL, 0}};
-static const struct unit durations[] =
-    {{"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {NULL, 0}};
-
-static bool parse_amount(const char *text, const struct unit *units, uint64_t *out_value)
-{
-    size_t digits = strspn(text, "0123456789");
-    int64_t number = 0;
-    if (!bytes_to_i64(bytes_of(text, digits), &number)) {
-        return false;
-    }
-    for (const struct unit *unit = units; unit->name != NULL; unit++) {
-        if (bytes_equal_nocase(bytes_of_text(text + digits), unit->name)) {
-            *out_value = (uint64_t)number * unit->factor;
-            return number > 0 && (uint64_t)number <= INT64_MAX / unit->factor;
-        }
-    }
-    return false;
-}
-
-static enum status set_duration(const struct option *o,
-                                const char *value,
-                                uint32_t *out_field,
-                                struct error *error)
-{
-    uint64_t ms = 0;
-    if (!parse_amount(value, durations, &ms) || ms < o->min || ms > o->max) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: must be from %" PRIu32 "s to %" PRIu32
-                         "h; say a number with s, m or h",
-                         o->name,
-                         value,
-                         o->min / 1000,
-                         o->max / 3600000);
-    }
-    *out_field = (uint32_t)ms;
-    return STATUS_OK;
-}
-
-static enum status set_bytes(const struct option *o,
-                             const char *value,
-                             uint64_t *out_field,
-                             struct error *error)
-{
-    uint64_t bytes = 0;
-    if (!parse_amount(value, sizes, &bytes)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: not a size; say a number with kb, mb or gb",
-                         o->name,
-                         value);
-    }
-    if (bytes < o->min) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: must be %" PRIu32 " bytes or more; say a number with kb, mb or gb",
-                         o->name,
-                         value,
-                         o->min);
-    }
-    *out_field = bytes;
-    return STATUS_OK;
-}
-
-static enum status set_number(const struct option *o,
-                              const char *value,
-                              uint32_t *out_field,
-                              struct error *error)
-{
-    int64_t number = 0;
-    if (!bytes_to_i64(bytes_of_text(value), &number) || number < o->min || number > o->max) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: must be a number from %" PRIu32 " to %" PRIu32,
-                         o->name,
-                         value,
-                         o->min,
-                         o->max);
-    }
-    *out_field = (uint32_t)number;
-    return STATUS_OK;
-}
-
-static enum status set_secret(const struct option *o,
-                              const char *value,
-                              char out_field[LIMIT_PASSWORD_BYTES + 1],
-                              struct error *error)
-{
-    size_t size = strlen(value);
-    if (size == 0 || size > LIMIT_PASSWORD_BYTES) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s: a password has 1 to %u bytes",
-                         o->name,
-                         LIMIT_PASSWORD_BYTES);
-    }
-    memcpy(out_field, value, size + 1);
-    return STATUS_OK;
-}
-
-static enum status add_address(const struct option *o,
-                               struct bytes address,
-                               struct address_list *list,
-                               struct error *error)
-{
-    int size = address.size < ADDRESS_BYTES ? (int)address.size : (int)ADDRESS_BYTES;
-    const char *text = (const char *)address.data;
-    struct bytes host = {0};
-    uint16_t port = 0;
-    if (!address_split(address, &host, &port)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %.*s: write it as HOST:PORT, IPv6 in brackets",
-                         o->name,
-                         size,
-                         text);
-    }
-    for (uint32_t i = 0; i < list->count; i++) {
-        if (address_is_same(address, bytes_of_text(list->text[i]))) {
-            /* Duplicates are ignored: a script may append an address that is already listed. */
-            return STATUS_OK;
-        }
-    }
-    if (list->count == LIMIT_LISTEN_ADDRESSES) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %.*s: more than %u addresses",
-                         o->name,
-                         size,
-                         text,
-                         LIMIT_LISTEN_ADDRESSES);
-    }
-    char *added = list->text[list->count++];
-    memcpy(added, address.data, address.size);
-    added[address.size] = '\0';
-    return STATUS_OK;
-}
-
-static enum status add_addresses(const struct option *o,
-                                 const char *value,
-                                 struct address_list *list,
-                                 struct error *error)
-{
-    for (const char *at = value;; at++) {
-        size_t size = strcspn(at, ",");
-        enum status s = add_address(o, bytes_of(at, size), list, error);
-        at += size;
-        if (s != STATUS_OK || *at == '\0') {
-            return s;
-        }
-    }
-}
-
-static enum status set(const struct option *o, const char *value, void *to, struct error *error)
-{
-    void *field = (char *)to + o->offset;
-    switch (o->type) {
-    case OPTION_FLAG:
-        *(bool *)field = true;
-        return STATUS_OK;
-    case OPTION_TEXT:
-        *(const char **)field = value;
-        return STATUS_OK;
-    case OPTION_SECRET:
-        return set_secret(o, value, field, error);
-    case OPTION_NUMBER:
-        return set_number(o, value, field, error);
-    case OPTION_DURATION:
-        return set_duration(o, value, field, error);
-    case OPTION_ADDRESSES:
-        return add_addresses(o, value, field, error);
-    case OPTION_BYTES:
-        return set_bytes(o, value, field, error);
-    }
-    unreachable("every option type is handled");
-}
-
-static const struct option *find(const struct option *table, const char *name)
-{
-    for (const struct option *o = table; o->name != NULL; o++) {
-        if (strcmp(o->name, name) == 0) {
-            return o;
-        }
-    }
-    return NULL;
-}
-
-bool options_is_secret(const char *name)
-{
-    const struct option *o = find(options_server_table, name);
-    o = o != NULL ? o : find(options_query_table, name);
-    return o != NULL && o->type == OPTION_SECRET;
-}
-
-/* The word may be part of a password that lacks its quotes, or have one behind an equals sign. */
-static enum status refuse_unknown(char **args, int index, struct error *error)
-{
-    if (index >= 2 && options_is_secret(args[index - 2])) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "an unknown option follows the value of %s; quote a password with blanks",
-                         args[index - 2]);
-    }
-    size_t size = strcspn(args[index], "=");
-    return error_set(error,
-                     STATUS_INVALID,
-                     "%.*s%s: unknown option; see `dougong --help`",
-                     (int)size,
-                     args[index],
-                     args[index][size] == '=' ? "=..." : "");
-}
-
-struct parser {
-    const struct option *table;
-    void *to;              /* the options struct to fill in */
-    const char **out_word; /* the single positional argument; NULL if the verb takes none */
-    const char *one_only;  /* what to say of a second one */
-    const char *given[OPTION_ROWS_MAX]; /* the last value given for each option */
-    const char *repeated;               /* see options_parse */
-};
-
-static enum status take_word(const struct parser *p, const char *word, struct error *error)
-{
-    if (*p->out_word != NULL) {
-        return error_set(error, STATUS_INVALID, "%s: %s", word, p->one_only);
-    }
-    *p->out_word = word;
-    return STATUS_OK;
-}
-
-static enum status take_value(struct parser *p,
-                              const struct option *o,
-                              const char *value,
-                              struct error *error)
-{
-    const char **given = &p->given[o - p->table];
-    if (o->type == OPTION_ADDRESSES && *given == NULL) {
-        *(struct address_list *)(void *)((char *)p->to + o->offset) = (struct address_list){0};
-    } else if (o->type != OPTION_ADDRESSES && *given != NULL && strcmp(*given, value) != 0) {
-        p->repeated = o->name;
-    }
-    *given = value;
-    return set(o, value, p->to, error);
-}
-
-static enum status parse(struct parser *p, int arg_count, char **args, struct error *error)
-{
-    const char **out_word = p->out_word;
-    for (const struct option *o = p->table; o->name != NULL; o++) {
-        ensure(o - p->table < (ptrdiff_t)OPTION_ROWS_MAX);
-        enum status s = o->fallback != NULL ? set(o, o->fallback, p->to, NULL) : STATUS_OK;
-        ensure(s == STATUS_OK);
-    }
-    bool has_ended = false; /* "--" was seen */
-    for (int i = 0; i < arg_count; i++) {
-        bool is_word = has_ended || (out_word != NULL && strncmp(args[i], "--", 2) != 0);
-        if (!is_word && out_word != NULL && strcmp(args[i], "--") == 0) {
-            has_ended = true;
-            continue;
-        }
-        const struct option *o = is_word ? NULL : find(p->table, args[i]);
-        enum status s = STATUS_OK;
-        if (is_word) {
-            s = take_word(p, args[i], error);
-        } else if (o == NULL) {
-            s = refuse_unknown(args, i, error);
-        } else if (o->type == OPTION_FLAG) {
-            s = set(o, NULL, p->to, error);
-        } else if (i + 1 < arg_count) {
-            s = take_value(p, o, args[++i], error);
-        } else {
-            s = error_set(error, STATUS_INVALID, "%s needs a value: %s", o->name, o->value);
-        }
-        if (s != STATUS_OK) {
-            return s;
-        }
-    }
-    return STATUS_OK;
-}
+#include "config/options_ports.h"
+#include "config/parser.h"
 
 /* An empty name counts as missing, because it usually comes from an unset shell variable. */
 static bool is_given(const char *dir)
@@ -437,11 +145,7 @@ enum status options_check_founder(const struct options *o, struct error *error)
                      o->peer_listen);
 }
 
-/* Checks the syntax of an address, and that it is a loopback address unless --insecure is given. */
-static enum status check_listen(const char *name,
-                                const char *address,
-                                const struct options *o,
-                                struct error *error)
+static enum status check_address(const char *name, const char *address, struct error *error)
 {
     struct bytes host = {0};
     uint16_t port = 0;
@@ -452,15 +156,7 @@ static enum status check_listen(const char *name,
                          name,
                          address);
     }
-    if (o->insecure || address_host_is_loopback(host)) {
-        return STATUS_OK;
-    }
-    return error_set(error,
-                     STATUS_INVALID,
-                     "%s %s: without passwords and TLS only loopback is allowed; add "
-                     "--insecure to listen there all the same",
-                     name,
-                     address);
+    return STATUS_OK;
 }
 
 static enum status check_store(const struct options *o, struct error *error)
@@ -505,7 +201,7 @@ static enum status check_peer(struct options *o, struct error *error)
     bool is_needed = o->cluster != NULL || o->join.count > 0 || o->peer != NULL;
     enum status s = find_peer(o, error);
     if (s == STATUS_OK) {
-        s = check_listen("--peer", o->peer_listen, o, error);
+        s = check_address("--peer", o->peer_listen, error);
     }
     if (s == STATUS_OK && o->cluster == NULL && address_host_is_any(host_of(o->peer_listen))) {
         s = error_set(error,
@@ -560,10 +256,7 @@ static enum status check_server(struct options *o, struct error *error)
                          STATUS_INVALID,
                          "give --requirepass or --requirepass-file, not both");
     }
-    enum status s = STATUS_OK;
-    for (uint32_t i = 0; i < o->listen.count && s == STATUS_OK; i++) {
-        s = check_listen("--listen", o->listen.text[i], o, error);
-    }
+    enum status s = options_settle_ports(o, error);
     if (s == STATUS_OK) {
         s = check_store(o, error);
     }
@@ -574,6 +267,7 @@ static enum status check_server(struct options *o, struct error *error)
         return s;
     }
     s = check_peer(o, error);
+    s = s == STATUS_OK ? options_check_exposure(o, error) : s;
     if (s == STATUS_OK && o->cluster != NULL) {
         s = check_cluster(o, error);
     }
@@ -585,9 +279,9 @@ enum status options_parse(int arg_count,
                           struct options *out_options,
                           struct error *error)
 {
-    struct options o = {0};
+    struct options o = {.port = OPTIONS_PORT_NOT_GIVEN};
     struct parser p = {.table = options_server_table, .to = &o};
-    enum status s = parse(&p, arg_count, args, error);
+    enum status s = parser_run(&p, arg_count, args, error);
     o.repeated = p.repeated;
     if (s == STATUS_OK) {
         s = check_server(&o, error);
@@ -607,7 +301,7 @@ enum status options_parse_rebuild(int arg_count,
 {
     struct options_rebuild o = {0};
     struct parser p = {.table = options_rebuild_table, .to = &o};
-    enum status s = parse(&p, arg_count, args, error);
+    enum status s = parser_run(&p, arg_count, args, error);
     o.repeated = p.repeated;
     if (s == STATUS_OK && !is_given(o.data)) {
         s = error_set(error, STATUS_INVALID, "--data DIR is required");
@@ -625,7 +319,7 @@ enum status options_parse_local(int arg_count,
 {
     struct options_local o = {0};
     struct parser p = {.table = options_local_table, .to = &o};
-    enum status s = parse(&p, arg_count, args, error);
+    enum status s = parser_run(&p, arg_count, args, error);
     o.repeated = p.repeated;
     if (s != STATUS_OK) {
         return s;
@@ -647,18 +341,40 @@ enum status options_parse_local(int arg_count,
     return STATUS_OK;
 }
 
-static enum status check_connect(const char *connect, struct error *error)
+enum status options_parse_cert(int arg_count,
+                               char **args,
+                               struct options_cert *out_options,
+                               struct error *error)
 {
-    struct bytes host = {0};
-    uint16_t port = 0;
-    ensure(connect != NULL); /* It has a default. */
-    if (!address_split(bytes_of_text(connect), &host, &port)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--connect %s: write it as HOST:PORT, IPv6 in brackets",
-                         connect);
+    struct options_cert o = {0};
+    struct parser p = {.table = options_cert_table, .to = &o};
+    enum status s = parser_run(&p, arg_count, args, error);
+    o.repeated = p.repeated;
+    if (s == STATUS_OK && !is_given(o.dir)) {
+        s = error_set(error, STATUS_INVALID, "--dir DIR is required");
     }
-    return STATUS_OK;
+    if (s == STATUS_OK && o.nodes.count + o.clients.count == 0) {
+        s = error_set(error, STATUS_INVALID, "say for whom: --node HOST or --client NAME");
+    }
+    if (s == STATUS_OK) {
+        *out_options = o;
+    }
+    return s;
+}
+
+static enum status check_connect(const char *connect,
+                                 const struct options_access *access,
+                                 struct error *error)
+{
+    ensure(connect != NULL); /* It has a default. */
+    bool has_certificate = tls_settings_have(&access->tls, TLS_CLIENT_CERT_FILE);
+    if (has_certificate != tls_settings_have(&access->tls, TLS_CLIENT_KEY_FILE)) {
+        return error_set(error, STATUS_INVALID, "--cert and --key need each other");
+    }
+    if (!access->is_tls && (has_certificate || tls_settings_have(&access->tls, TLS_CA_CERT_FILE))) {
+        return error_set(error, STATUS_INVALID, "--cacert, --cert and --key need --tls");
+    }
+    return check_address("--connect", connect, error);
 }
 
 enum status options_parse_query(int arg_count,
@@ -675,7 +391,7 @@ enum status options_parse_query(int arg_count,
         .out_word = needs_key ? &key : NULL,
         .one_only = "one key only; quote it if it has blanks",
     };
-    enum status s = parse(&p, arg_count, args, error);
+    enum status s = parser_run(&p, arg_count, args, error);
     o.repeated = p.repeated;
     if (s != STATUS_OK) {
         return s;
@@ -683,7 +399,7 @@ enum status options_parse_query(int arg_count,
     if (needs_key && key == NULL) {
         return error_set(error, STATUS_INVALID, "a KEY is required: `dougong locate KEY`");
     }
-    s = check_connect(o.connect, error);
+    s = check_connect(o.connect, &o.access, error);
     if (s == STATUS_OK) {
         o.key = key;
         *out_options = o;
@@ -704,7 +420,7 @@ enum status options_parse_order(int arg_count,
         .out_word = &o.node,
         .one_only = "one node at a time",
     };
-    enum status s = parse(&p, arg_count, args, error);
+    enum status s = parser_run(&p, arg_count, args, error);
     o.repeated = p.repeated;
     if (s == STATUS_OK && !is_given(o.node)) {
         s = error_set(
@@ -715,7 +431,7 @@ enum status options_parse_order(int arg_count,
     if (s == STATUS_OK && o.is_forced && o.is_undone) {
         s = error_set(error, STATUS_INVALID, "--undo needs no --force");
     }
-    s = s == STATUS_OK ? check_connect(o.connect, error) : s;
+    s = s == STATUS_OK ? check_connect(o.connect, &o.access, error) : s;
     if (s == STATUS_OK) {
         *out_options = o;
     }
@@ -748,7 +464,7 @@ enum status options_parse_ring(int arg_count,
 {
     struct options_ring o = {0};
     struct parser p = {.table = options_ring_table, .to = &o};
-    enum status s = parse(&p, arg_count, args, error);
+    enum status s = parser_run(&p, arg_count, args, error);
     o.repeated = p.repeated;
     if (s == STATUS_OK && o.svg != NULL && !is_given(o.svg)) {
         s = error_set(error, STATUS_INVALID, "--svg needs a value: FILE");
@@ -756,7 +472,7 @@ enum status options_parse_ring(int arg_count,
     if (s == STATUS_OK && o.remove != NULL && !is_given(o.remove)) {
         s = error_set(error, STATUS_INVALID, "--remove needs a value: NODE");
     }
-    s = s == STATUS_OK ? check_connect(o.connect, error) : s;
+    s = s == STATUS_OK ? check_connect(o.connect, &o.access, error) : s;
     s = s == STATUS_OK ? check_newcomer(&o, error) : s;
     if (s == STATUS_OK) {
         *out_options = o;

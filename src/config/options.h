@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "config/address.h"
+#include "config/tls_settings.h"
 
 #define OPTIONS_INITIAL_MEMBERS_MAX 16u
 /* By default, the peer port is the client port plus this number. */
@@ -31,6 +32,10 @@
 #define OPTIONS_LOG_SEGMENT_BYTES_MAX (32u * 1024u * 1024u)
 #define OPTIONS_LOG_SIZE_MIN (2u * OPTIONS_LOG_SEGMENT_BYTES_MIN)
 #define OPTIONS_LOG_SIZE_MAX ((uint64_t)1024u * 1024u * 1024u * 1024u)
+
+#define OPTIONS_PORT_NOT_GIVEN UINT32_MAX
+/* The authority of `dougong cert` lasts this long. */
+#define OPTIONS_CERT_DAYS_MAX 3650u
 
 /* `dougong server` */
 struct options {
@@ -53,6 +58,11 @@ struct options {
     uint64_t snapshot_rate; /* bytes per second */
     uint64_t disk_reserve;  /* bytes; 0 means a default based on the disk size */
     const char *store;      /* one of OPTIONS_STORE_… */
+    uint32_t port;     /* --port as given, or OPTIONS_PORT_NOT_GIVEN; it is applied to `listen` */
+    uint32_t tls_port; /* 0 for none */
+    struct address_list listen_tls; /* the hosts of `listen` with tls_port */
+    bool is_plain_closed;           /* Nothing listens at `listen` itself. */
+    struct tls_settings tls;
     bool insecure;
     const char *requirepass_file; /* NULL if not given */
     /* This is empty if there is none. The caller fills it in from requirepass_file. */
@@ -83,9 +93,33 @@ struct options_local {
     const char *repeated;
 };
 
+/* These are the values of an option that may be repeated. */
+struct options_texts {
+    uint32_t count;
+    const char *text[LIMIT_LISTEN_ADDRESSES];
+};
+
+/* `dougong cert` */
+struct options_cert {
+    const char *dir;
+    struct options_texts nodes;
+    struct options_texts clients;
+    uint32_t days;
+    const char *repeated;
+};
+
+/* All verbs that talk to a node have these options. */
+struct options_access {
+    bool is_tls;
+    struct tls_settings tls;             /* the authority, and a client's certificate and key */
+    const char *user;                    /* NULL if not given */
+    char pass[LIMIT_PASSWORD_BYTES + 1]; /* empty if not given */
+};
+
 /* `dougong status`, `nodes`, `groups`, `transactions`, `moves`, `locate KEY` */
 struct options_query {
     const char *connect;
+    struct options_access access;
     const char *key; /* only for locate */
     bool is_json;
     bool is_watching;
@@ -95,6 +129,7 @@ struct options_query {
 /* `dougong drain NODE`, `dougong remove NODE` */
 struct options_order {
     const char *connect;
+    struct options_access access;
     const char *node; /* its number, or one of its addresses */
     bool is_forced;
     bool is_undone; /* only for drain */
@@ -105,6 +140,7 @@ struct options_order {
 /* `dougong ring` */
 struct options_ring {
     const char *connect;
+    struct options_access access;
     const char *svg;
     const char *add;    /* address for clients of a node that might join */
     const char *remove; /* as options_order.node */
@@ -142,6 +178,10 @@ MUST_CHECK enum status options_parse_local(int arg_count,
                                            char **args,
                                            struct options_local *out_options,
                                            struct error *error);
+MUST_CHECK enum status options_parse_cert(int arg_count,
+                                          char **args,
+                                          struct options_cert *out_options,
+                                          struct error *error);
 MUST_CHECK enum status options_parse_query(int arg_count,
                                            char **args,
                                            bool needs_key,

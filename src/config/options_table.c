@@ -3,6 +3,12 @@
 
 #include "base/limits.h"
 
+#define TLS_OPTION(name_, value_, setting_, help_)                                                 \
+    {                                                                                              \
+        .name = (name_), .value = (value_), .type = OPTION_TLS, .setting = (setting_),             \
+        .offset = offsetof(struct options, tls), .help = (help_),                                  \
+    }
+
 const struct option options_server_table[] = {
     {
         .name = "--data",
@@ -192,11 +198,78 @@ const struct option options_server_table[] = {
         .help = "the same, from the first line of a file.",
     },
     {
+        .name = "--port",
+        .value = "PORT",
+        .type = OPTION_NUMBER,
+        .max = UINT16_MAX,
+        .offset = offsetof(struct options, port),
+        .help = "replaces the port of each --listen address. 0 closes the plain port, and leaves\n"
+                "the default of --peer as it is",
+    },
+    {
+        .name = "--tls-port",
+        .value = "PORT",
+        .type = OPTION_NUMBER,
+        .max = UINT16_MAX,
+        .fallback = "0",
+        .offset = offsetof(struct options, tls_port),
+        .help = "port for clients with TLS, on each host of --listen; 0 for none",
+    },
+    TLS_OPTION("--tls-cluster",
+               "WHEN",
+               TLS_CLUSTER,
+               "yes: other nodes must use TLS, with certificates for their hosts. optional: TLS\n"
+               "is used with those that have it, while a cluster switches. Default: no."),
+    TLS_OPTION("--tls-cert-file",
+               "FILE",
+               TLS_CERT_FILE,
+               "this node's certificate, followed by any intermediate ones. Like the other\n"
+               "files it is in PEM format, and is read again when it changes."),
+    TLS_OPTION("--tls-key-file", "FILE", TLS_KEY_FILE, "the key of that certificate."),
+    TLS_OPTION("--tls-key-file-pass",
+               "PASSWORD",
+               TLS_KEY_FILE_PASS,
+               "the password of that key, if it is encrypted."),
+    TLS_OPTION("--tls-ca-cert-file",
+               "FILE",
+               TLS_CA_CERT_FILE,
+               "the authorities whose certificates clients and other nodes may have."),
+    TLS_OPTION("--tls-ca-cert-dir",
+               "DIR",
+               TLS_CA_CERT_DIR,
+               "more authorities, under the names that `openssl rehash` gives them."),
+    TLS_OPTION("--tls-auth-clients",
+               "WHEN",
+               TLS_AUTH_CLIENTS,
+               "yes: clients need a certificate. optional: one that they send must be valid. no:\n"
+               "none is asked for. Default: yes."),
+    TLS_OPTION("--tls-client-cert-file",
+               "FILE",
+               TLS_CLIENT_CERT_FILE,
+               "the certificate with which this node calls others. Default: --tls-cert-file."),
+    TLS_OPTION("--tls-client-key-file",
+               "FILE",
+               TLS_CLIENT_KEY_FILE,
+               "the key of that certificate."),
+    TLS_OPTION("--tls-client-key-file-pass",
+               "PASSWORD",
+               TLS_CLIENT_KEY_FILE_PASS,
+               "the password of that key, if it is encrypted."),
+    TLS_OPTION("--tls-protocols", "LIST", TLS_PROTOCOLS, "TLSv1.2 or TLSv1.3. Default: both."),
+    TLS_OPTION("--tls-ciphers",
+               "LIST",
+               TLS_CIPHERS,
+               "ciphers for TLS 1.2, in OpenSSL's syntax. Default: ECDHE+AESGCM:ECDHE+CHACHA20."),
+    TLS_OPTION("--tls-ciphersuites",
+               "LIST",
+               TLS_CIPHERSUITES,
+               "ciphers for TLS 1.3, separated by colons. Default: those of OpenSSL."),
+    {
         .name = "--insecure",
         .type = OPTION_FLAG,
         .offset = offsetof(struct options, insecure),
-        .help = "allow --listen and --peer on other addresses than loopback, although there are\n"
-                "no passwords and no TLS yet.",
+        .help = "allow --listen and --peer beyond loopback without all of these: a password, no\n"
+                "plain port for clients there, and --tls-cluster yes.",
     },
     {.name = NULL},
 };
@@ -253,12 +326,62 @@ const struct option options_local_table[] = {
     {.name = NULL},
 };
 
-#define CONNECT_OPTION(options)                                                                    \
-    {                                                                                              \
-        .name = "--connect", .value = "HOST:PORT", .type = OPTION_TEXT,                            \
-        .fallback = "127.0.0.1:7379", .offset = offsetof(struct options, connect),                 \
-        .help = "the node to ask, by its address for clients",                                     \
-    }
+const struct option options_cert_table[] = {
+    {
+        .name = "--dir",
+        .value = "DIR",
+        .type = OPTION_TEXT,
+        .offset = offsetof(struct options_cert, dir),
+        .help = "where the files go; created if missing. Required.",
+    },
+    {
+        .name = "--node",
+        .value = "HOST,HOST",
+        .type = OPTION_TEXTS,
+        .offset = offsetof(struct options_cert, nodes),
+        .help = "makes HOST.crt and HOST.key for a node with these names and IP addresses. Repeat\n"
+                "it for up to 16 nodes.",
+    },
+    {
+        .name = "--client",
+        .value = "NAME",
+        .type = OPTION_TEXTS,
+        .offset = offsetof(struct options_cert, clients),
+        .help = "makes NAME.crt and NAME.key for a client. Repeat it for up to 16 clients.",
+    },
+    {
+        .name = "--days",
+        .value = "N",
+        .type = OPTION_NUMBER,
+        .min = 1,
+        .max = OPTIONS_CERT_DAYS_MAX,
+        .fallback = "365",
+        .offset = offsetof(struct options_cert, days),
+        .help = "how long those certificates are valid",
+    },
+    {.name = NULL},
+};
+
+/* clang-format off */
+#define CONNECT_OPTIONS(options)                                                                   \
+    {.name = "--connect", .value = "HOST:PORT", .type = OPTION_TEXT, .fallback = "127.0.0.1:7379", \
+     .offset = offsetof(struct options, connect),                                                  \
+     .help = "the node to ask, by its address for clients"},                                       \
+    {.name = "--tls", .type = OPTION_FLAG, .offset = offsetof(struct options, access.is_tls),      \
+     .help = "use TLS. The node's certificate must be for the host of --connect."},                \
+    {.name = "--cacert", .value = "FILE", .type = OPTION_TLS, .setting = TLS_CA_CERT_FILE,         \
+     .offset = offsetof(struct options, access.tls),                                               \
+     .help = "the authority of that certificate. Default: those of the system."},                  \
+    {.name = "--cert", .value = "FILE", .type = OPTION_TLS, .setting = TLS_CLIENT_CERT_FILE,       \
+     .offset = offsetof(struct options, access.tls), .help = "a client's certificate."},           \
+    {.name = "--key", .value = "FILE", .type = OPTION_TLS, .setting = TLS_CLIENT_KEY_FILE,         \
+     .offset = offsetof(struct options, access.tls), .help = "its key."},                          \
+    {.name = "--user", .value = "NAME", .type = OPTION_TEXT,                                       \
+     .offset = offsetof(struct options, access.user), .help = "the user, if not `default`."},      \
+    {.name = "--pass", .value = "PASSWORD", .type = OPTION_SECRET,                                 \
+     .offset = offsetof(struct options, access.pass),                                              \
+     .help = "the password. Default: the environment variable DOUGONG_AUTH."}
+/* clang-format on */
 #define ORDER_FLAG(name_, field, help_)                                                            \
     {                                                                                              \
         .name = (name_), .type = OPTION_FLAG, .offset = offsetof(struct options_order, field),     \
@@ -270,7 +393,7 @@ const struct option options_local_table[] = {
     ORDER_FLAG("--no-wait", is_detached, "return as soon as the cluster has taken the order.")
 
 const struct option options_drain_table[] = {
-    CONNECT_OPTION(options_order),
+    CONNECT_OPTIONS(options_order),
     FORCE_OPTION,
     ORDER_FLAG("--undo", is_undone, "let the node hold copies and lead again."),
     NO_WAIT_OPTION,
@@ -278,7 +401,7 @@ const struct option options_drain_table[] = {
 };
 
 const struct option options_remove_table[] = {
-    CONNECT_OPTION(options_order),
+    CONNECT_OPTIONS(options_order),
     FORCE_OPTION,
     NO_WAIT_OPTION,
     {.name = NULL},
@@ -291,7 +414,7 @@ const struct option options_remove_table[] = {
     }
 
 const struct option options_ring_table[] = {
-    CONNECT_OPTION(options_ring),
+    CONNECT_OPTIONS(options_ring),
     RING_TEXT("--add", "HOST:PORT", add, "list what would move if a node joined there."),
     RING_TEXT("--zone", "NAME", zone, "the zone of that node."),
     RING_TEXT("--host", "NAME", host, "the machine of that node. Default: the host of --add."),
@@ -317,7 +440,7 @@ const struct option options_ring_table[] = {
 };
 
 const struct option options_query_table[] = {
-    CONNECT_OPTION(options_query),
+    CONNECT_OPTIONS(options_query),
     {
         .name = "--json",
         .type = OPTION_FLAG,

@@ -14,15 +14,18 @@ enum option_type {
     OPTION_DURATION,  /* uint32_t milliseconds; a number with ms, s, m or h, or else seconds */
     OPTION_FLAG,      /* bool; takes no value */
     OPTION_ADDRESSES, /* struct address_list; comma-separated, or given several times */
+    OPTION_TEXTS,     /* struct options_texts; may be given several times */
+    OPTION_TLS,       /* one setting of a struct tls_settings */
 };
 
 struct option {
     const char *name;
     const char *value; /* the value's placeholder in --help */
     enum option_type type;
-    uint32_t min;         /* for NUMBER, BYTES and DURATION */
-    uint32_t max;         /* for NUMBER and DURATION */
-    const char *fallback; /* the default as typed; NULL if none, or if `help` describes it */
+    uint32_t min;             /* for NUMBER, BYTES and DURATION */
+    uint32_t max;             /* for NUMBER and DURATION */
+    enum tls_setting setting; /* for TLS */
+    const char *fallback;     /* the default as typed; NULL if none, or if `help` describes it */
     size_t offset;
     const char *help;
 };
@@ -33,6 +36,7 @@ struct option {
 extern const struct option options_server_table[];
 extern const struct option options_rebuild_table[];
 extern const struct option options_local_table[];
+extern const struct option options_cert_table[];
 extern const struct option options_query_table[];
 extern const struct option options_drain_table[];
 extern const struct option options_remove_table[];

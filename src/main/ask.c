@@ -3,8 +3,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -12,16 +14,23 @@
 
 #include "base/assert.h"
 #include "config/address.h"
+#include "main/password.h"
+#include "main/tls_files.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
+#include "tls/stream.h"
 
 #define READ_BYTES 65536u
 #define REQUEST_BYTES_MAX ((size_t)1024 * 1024)
+#define PASSWORD_VARIABLE "DOUGONG_AUTH"
 
 struct call {
     const char *address;
     int fd;
     uint64_t end_ms;
+    struct tls_stream *tls; /* NULL for plain text */
+    struct buf sealed;      /* what TLS wants to send */
+    struct buf *input;      /* replies that have arrived */
 };
 
 void ask_printable(struct bytes text, char out_text[ASK_PRINTABLE_BYTES])
@@ -73,6 +82,8 @@ static int connect_to(struct call *c, const struct addrinfo *where)
     if (c->fd < 0) {
         return errno;
     }
+    int on = 1;
+    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* It only saves time. */
     int problem = 0;
     if (connect(c->fd, where->ai_addr, where->ai_addrlen) != 0) {
         problem = errno;
@@ -131,111 +142,261 @@ static enum status send_all(const struct call *c, struct bytes bytes, struct err
     return STATUS_OK;
 }
 
-/*
- * Checks that the reply to HELLO is a map, and points *out_reply at the next reply in input.
- * Returns INCOMPLETE if more input is needed.
- */
-static enum status take_replies(const struct call *c,
-                                struct bytes input,
-                                struct bytes *out_reply,
-                                struct error *error)
-{
-    size_t hello_size = 0;
-    size_t size = 0;
-    struct resp_value hello = {0};
-    struct bytes first = input;
-    enum status s = resp_reply_size(input, &hello_size);
-    if (s == STATUS_OK && resp_value_read(&first, &hello) == STATUS_OK &&
-        hello.type != RESP_TYPE_MAP) {
-        char text[ASK_PRINTABLE_BYTES];
-        ask_printable(hello.text, text);
-        return error_set(error,
-                         STATUS_MALFORMED,
-                         "%s: it does not speak RESP3 (%s); is it a dougong node?",
-                         c->address,
-                         text);
-    }
-    struct bytes rest = bytes_of(input.data + hello_size, input.size - hello_size);
-    if (s == STATUS_OK) {
-        s = resp_reply_size(rest, &size);
-    }
-    if (s == STATUS_MALFORMED) {
-        return error_set(error,
-                         STATUS_MALFORMED,
-                         "%s: what it says is no Redis protocol; is that the port for clients?",
-                         c->address);
-    }
-    if (s == STATUS_OK) {
-        *out_reply = bytes_of(rest.data, size);
-    }
-    return s;
-}
-
-static enum status receive(const struct call *c, struct buf *input, struct error *error)
+/* Gives the next bytes that arrive, in `room`. */
+static enum status receive(const struct call *c,
+                           uint8_t room[READ_BYTES],
+                           struct bytes *out_bytes,
+                           struct error *error)
 {
     for (;;) {
-        if (buf_room(input) < READ_BYTES) {
-            return error_set(error, STATUS_MALFORMED, "%s: the reply has no end", c->address);
+        ssize_t size = recv(c->fd, room, READ_BYTES, 0);
+        if (size > 0) {
+            *out_bytes = bytes_of(room, (size_t)size);
+            return STATUS_OK;
         }
-        ssize_t size = recv(c->fd, buf_reserve(input, READ_BYTES), READ_BYTES, 0);
         if (size == 0) {
             return fail(c, "it closed the connection", error);
         }
-        if (size < 0 && errno != EAGAIN && errno != EINTR) {
+        if (errno != EAGAIN && errno != EINTR) {
             return fail(c, strerror(errno), error);
         }
-        if (size < 0) {
-            if (!wait_for(c, POLLIN)) {
-                return fail(c, "no answer in time", error);
-            }
-            continue;
+        if (!wait_for(c, POLLIN)) {
+            return fail(c, "no answer in time", error);
         }
-        buf_extend(input, (size_t)size);
-        struct bytes reply = {0};
-        enum status s = take_replies(c, buf_bytes(input), &reply, error);
-        if (s == STATUS_OK) {
-            size_t before = (size_t)(reply.data - input->data);
-            buf_drop_front(input, before);
-            input->size = reply.size;
+    }
+}
+
+/* ---- TLS ------------------------------------------------------------------------------------- */
+
+/* Sends what TLS has produced, also the alert of a failure. */
+static enum status end_step(struct call *c, enum tls_step step, struct error *error)
+{
+    enum status s = send_all(c, buf_bytes(&c->sealed), error);
+    buf_clear(&c->sealed, 0);
+    if (step != TLS_STEP_FAILED && step != TLS_STEP_FOREIGN) {
+        return s;
+    }
+    const char *hint = step == TLS_STEP_FOREIGN ? "leave out --tls, or name its TLS port"
+                                                : "see --connect, --cacert, --cert and --key";
+    return error_set(error,
+                     STATUS_INVALID,
+                     "%s: %s; %s",
+                     c->address,
+                     tls_stream_reason(c->tls),
+                     hint);
+}
+
+static enum status take_in(struct call *c, struct bytes bytes, struct error *error)
+{
+    if (buf_room(c->input) < 2 * READ_BYTES) {
+        return error_set(error, STATUS_MALFORMED, "%s: the reply has no end", c->address);
+    }
+    if (c->tls == NULL) {
+        buf_append_bytes(c->input, bytes);
+        return STATUS_OK;
+    }
+    return end_step(c, tls_stream_read(c->tls, bytes, c->input, &c->sealed), error);
+}
+
+static enum status shake_hands(struct call *c, struct error *error)
+{
+    uint8_t room[READ_BYTES];
+    struct bytes bytes = {0};
+    for (;;) {
+        enum tls_step step = tls_stream_shake(c->tls, &bytes, &c->sealed);
+        enum status s = end_step(c, step, error);
+        if (s != STATUS_OK || step == TLS_STEP_SHAKEN) {
+            return s == STATUS_OK ? take_in(c, bytes, error) : s;
         }
-        if (s != STATUS_INCOMPLETE) {
+        s = receive(c, room, &bytes, error);
+        if (s != STATUS_OK) {
             return s;
         }
     }
 }
 
-static void write_request(struct buf *out, const struct bytes *words, size_t word_count)
+/* ---- commands -------------------------------------------------------------------------------- */
+
+static enum status send_command(struct call *c,
+                                const struct bytes *words,
+                                size_t word_count,
+                                struct error *error)
 {
-    resp_write_array(out, 2);
-    resp_write_bulk_text(out, "HELLO");
-    resp_write_bulk_text(out, "3");
-    resp_write_array(out, word_count);
+    struct buf request;
+    buf_init(&request, REQUEST_BYTES_MAX);
+    resp_write_array(&request, word_count);
     for (size_t i = 0; i < word_count; i++) {
-        resp_write_bulk(out, words[i]);
+        resp_write_bulk(&request, words[i]);
+    }
+    if (c->tls != NULL) {
+        tls_stream_write(c->tls, buf_bytes(&request), &c->sealed);
+    }
+    enum status s = c->tls != NULL ? end_step(c, TLS_STEP_WAITS, error)
+                                   : send_all(c, buf_bytes(&request), error);
+    buf_deinit(&request);
+    return s;
+}
+
+/* Reads until the input begins with a whole reply, and gives its size. */
+static enum status await_reply(struct call *c, size_t *out_size, struct error *error)
+{
+    uint8_t room[READ_BYTES];
+    for (;;) {
+        enum status s =
+            c->input->size > 0 ? resp_reply_size(buf_bytes(c->input), out_size) : STATUS_INCOMPLETE;
+        if (s == STATUS_OK) {
+            return s;
+        }
+        if (s != STATUS_INCOMPLETE) {
+            return error_set(error,
+                             STATUS_MALFORMED,
+                             "%s: what it says is no Redis protocol; is that the port for clients?",
+                             c->address);
+        }
+        struct bytes bytes = {0};
+        s = receive(c, room, &bytes, error);
+        s = s == STATUS_OK ? take_in(c, bytes, error) : s;
+        if (s != STATUS_OK) {
+            return s;
+        }
     }
 }
 
+const char *ask_hint(const char *text)
+{
+    static const struct {
+        const char *start;
+        const char *hint;
+    } hints[] = {
+        {"NOAUTH", "; give the password in " PASSWORD_VARIABLE " or with --pass"},
+        {"WRONGPASS", "; check --user, and --pass or " PASSWORD_VARIABLE},
+        {"NOPERM", "; give a --user who may run this command"},
+        {"ERR AUTH", "; leave out --pass and " PASSWORD_VARIABLE},
+        {"ERR this port requires TLS", "; give --tls and --cacert FILE"},
+    };
+    for (size_t i = 0; i < sizeof hints / sizeof hints[0]; i++) {
+        if (strncmp(text, hints[i].start, strlen(hints[i].start)) == 0) {
+            return hints[i].hint;
+        }
+    }
+    return NULL;
+}
+
+/* Takes the reply to AUTH or HELLO, which must have this type. */
+static enum status expect(struct call *c, enum resp_type type, struct error *error)
+{
+    size_t size = 0;
+    enum status s = await_reply(c, &size, error);
+    struct bytes reply = buf_bytes(c->input);
+    struct resp_value v = {0};
+    if (s != STATUS_OK || (resp_value_read(&reply, &v) == STATUS_OK && v.type == type)) {
+        buf_drop_front(c->input, s == STATUS_OK ? size : 0);
+        return s;
+    }
+    char text[ASK_PRINTABLE_BYTES];
+    ask_printable(v.text, text);
+    const char *hint = ask_hint(text);
+    if (hint != NULL || type != RESP_TYPE_MAP) {
+        const char *shown =
+            strncmp(text, "NOAUTH", 6) == 0 ? "NOAUTH it requires a password" : text;
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%s: %s%s",
+                         c->address,
+                         shown,
+                         hint != NULL ? hint : "");
+    }
+    return error_set(error,
+                     STATUS_MALFORMED,
+                     "%s: it does not speak RESP3 (%s); is it a dougong node?",
+                     c->address,
+                     text);
+}
+
+/* The reply is awaited, so that no order is carried out as another user than the wanted one. */
+static enum status log_in(struct call *c, const struct ask_access *access, struct error *error)
+{
+    struct bytes words[3] = {bytes_of_text("AUTH")};
+    size_t count = 1;
+    if (access->user != NULL) {
+        words[count++] = bytes_of_text(access->user);
+    }
+    words[count++] = bytes_of_text(access->password);
+    enum status s = send_command(c, words, count, error);
+    return s == STATUS_OK ? expect(c, RESP_TYPE_SIMPLE, error) : s;
+}
+
+static enum status converse(struct call *c,
+                            const struct ask_access *access,
+                            const struct bytes *words,
+                            size_t word_count,
+                            struct error *error)
+{
+    const struct bytes hello[] = {bytes_of_text("HELLO"), bytes_of_text("3")};
+    size_t size = 0;
+    enum status s = c->tls != NULL ? shake_hands(c, error) : STATUS_OK;
+    s = s == STATUS_OK && access->password != NULL ? log_in(c, access, error) : s;
+    s = s == STATUS_OK ? send_command(c, hello, 2, error) : s;
+    s = s == STATUS_OK ? send_command(c, words, word_count, error) : s;
+    s = s == STATUS_OK ? expect(c, RESP_TYPE_MAP, error) : s;
+    s = s == STATUS_OK ? await_reply(c, &size, error) : s;
+    c->input->size = size;
+    return s;
+}
+
 enum status ask_node(const char *address,
+                     const struct ask_access *access,
                      const struct bytes *words,
                      size_t word_count,
                      unsigned timeout_ms,
                      struct buf *out_reply,
                      struct error *error)
 {
-    struct call c = {.address = address, .fd = -1, .end_ms = ask_now_ms() + timeout_ms};
+    struct call c = {.address = address,
+                     .fd = -1,
+                     .end_ms = ask_now_ms() + timeout_ms,
+                     .input = out_reply};
     enum status s = open_call(&c, error);
     if (s != STATUS_OK) {
         return s;
     }
-    struct buf request;
-    buf_init(&request, REQUEST_BYTES_MAX);
-    write_request(&request, words, word_count);
     out_reply->size = 0;
-    s = send_all(&c, buf_bytes(&request), error);
-    if (s == STATUS_OK) {
-        s = receive(&c, out_reply, error);
+    buf_init(&c.sealed, 2 * REQUEST_BYTES_MAX);
+    if (access->tls != NULL) {
+        c.tls = tls_stream_create(access->tls, TLS_ROLE_DIAL, address, tls_files_wall_ms());
     }
-    buf_deinit(&request);
+    s = converse(&c, access, words, word_count, error);
+    tls_stream_destroy(c.tls);
+    buf_deinit(&c.sealed);
     (void)close(c.fd);
     return s;
+}
+
+/* ---- access ---------------------------------------------------------------------------------- */
+
+enum status ask_access_init(struct ask_access *access,
+                            const struct options_access *options,
+                            int arg_count,
+                            char **args,
+                            struct error *error)
+{
+    password_hide(arg_count, args);
+    const char *password = options->pass[0] != '\0' ? options->pass : getenv(PASSWORD_VARIABLE);
+    *access =
+        (struct ask_access){.user = options->user,
+                            .password = password != NULL && password[0] != '\0' ? password : NULL};
+    if (access->user != NULL && access->password == NULL) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--user needs a password, in " PASSWORD_VARIABLE " or with --pass");
+    }
+    struct tls_recipe recipe = {.settings = &options->tls,
+                                .reader = {.read = tls_files_read},
+                                .wall_ms = tls_files_wall_ms()};
+    return options->is_tls ? tls_context_create(&recipe, &access->tls, error) : STATUS_OK;
+}
+
+void ask_access_deinit(struct ask_access *access)
+{
+    tls_context_destroy(access->tls);
 }

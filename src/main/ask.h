@@ -9,23 +9,46 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "config/options.h"
 
 #define ASK_TIMEOUT_MS 5000u
 #define ASK_PRINTABLE_BYTES 160u
 #define ASK_REPLY_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
+/* This is how to get into a node. All zeros mean plain text and no password. */
+struct ask_access {
+    struct tls_context *tls;
+    const char *user;
+    const char *password; /* NULL if no AUTH is sent */
+};
+
+/*
+ * Loads the files and finds the password, in the options, which it borrows, or in DOUGONG_AUTH. It
+ * also hides the password in the arguments from `ps`. Returns INVALID if something is unusable.
+ */
+MUST_CHECK enum status ask_access_init(struct ask_access *access,
+                                       const struct options_access *options,
+                                       int arg_count,
+                                       char **args,
+                                       struct error *error);
+void ask_access_deinit(struct ask_access *access);
+
 /*
  * Sends the command and replaces the contents of out_reply with the complete reply, which may be an
  * error reply. out_reply must allow ASK_REPLY_BYTES_MAX bytes. Returns IO if the connection fails
  * or timeout_ms passes (name resolution cannot be interrupted), and MALFORMED if the other side
- * does not answer like a node. error has the details.
+ * does not answer like a node. INVALID means that TLS or AUTH has failed. error has the details.
  */
 MUST_CHECK enum status ask_node(const char *address,
+                                const struct ask_access *access,
                                 const struct bytes *words,
                                 size_t word_count,
                                 unsigned timeout_ms,
                                 struct buf *out_reply,
                                 struct error *error);
+
+/* Returns advice, beginning with "; ", for an error reply about access. Otherwise returns NULL. */
+const char *ask_hint(const char *text);
 
 /* Copies the start of a text that the other side sent, without control characters (MAIN-3). */
 void ask_printable(struct bytes text, char out_text[ASK_PRINTABLE_BYTES]);

@@ -375,7 +375,13 @@ static bool is_cluster_ready(struct local *l, struct error *out_why)
         if (n->pid == 0) {
             continue;
         }
-        if (ask_node(n->client, words, 2, PROBE_TIMEOUT_MS, &l->reply, out_why) != STATUS_OK) {
+        if (ask_node(n->client,
+                     &(struct ask_access){0},
+                     words,
+                     2,
+                     PROBE_TIMEOUT_MS,
+                     &l->reply,
+                     out_why) != STATUS_OK) {
             return false;
         }
         struct resp_value formed = {0};

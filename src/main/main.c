@@ -1,5 +1,6 @@
 /* The entry point. It dispatches the verbs, and for `server` runs one node on the real env. */
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -9,6 +10,7 @@
 #include "base/mem.h"
 #include "config/manual.h"
 #include "config/options.h"
+#include "main/cert.h"
 #include "main/exit.h"
 #include "main/local.h"
 #include "main/memory.h"
@@ -18,6 +20,7 @@
 #include "main/query.h"
 #include "main/rebuild.h"
 #include "main/ring.h"
+#include "main/tls_files.h"
 #include "main/usage.h"
 #include "node/identity.h"
 #include "node/node.h"
@@ -61,9 +64,12 @@ static void on_stopped(void *owner)
 
 static void on_signal(void *owner, int signal_number)
 {
-    (void)signal_number;
     struct program *program = owner;
-    node_stop(program->node, on_stopped, program);
+    if (signal_number == SIGHUP) {
+        node_reload(program->node);
+    } else {
+        node_stop(program->node, on_stopped, program);
+    }
 }
 
 static void on_stop_wanted(void *owner)
@@ -85,21 +91,36 @@ static enum status open_mem(void *ctx,
     return STATUS_OK;
 }
 
-static int run(const struct options *options)
+/* These are NULL-terminated lists. */
+struct addresses {
+    const char *listen[LIMIT_LISTEN_ADDRESSES + 1];
+    const char *listen_tls[LIMIT_LISTEN_ADDRESSES + 1];
+    const char *join[LIMIT_LISTEN_ADDRESSES + 1];
+};
+
+static void point_at(const struct address_list *list, const char **out_texts)
 {
-    const char *listen_also[LIMIT_LISTEN_ADDRESSES] = {NULL}; /* all but the first, then NULL */
-    for (uint32_t i = 1; i < options->listen.count; i++) {
-        listen_also[i - 1] = options->listen.text[i];
+    for (uint32_t i = 0; i < list->count; i++) {
+        out_texts[i] = list->text[i];
     }
-    const char *join[LIMIT_LISTEN_ADDRESSES + 1] = {NULL};
-    for (uint32_t i = 0; i < options->join.count; i++) {
-        join[i] = options->join.text[i];
-    }
+    out_texts[list->count] = NULL;
+}
+
+static struct node_options node_options_of(const struct options *options, struct addresses *lists)
+{
+    static const struct tls_reader tls_reader = {.read = tls_files_read};
+    point_at(options->is_plain_closed ? &options->listen_tls : &options->listen, lists->listen);
+    point_at(&options->listen_tls, lists->listen_tls);
+    point_at(&options->join, lists->join);
     bool is_mem = strcmp(options->store, OPTIONS_STORE_MEM) == 0;
-    struct node_options node_options = {
+    return (struct node_options){
         .data_dir = options->data,
-        .listen = options->listen.text[0],
-        .listen_also = listen_also,
+        .listen = lists->listen[0],
+        .listen_also = &lists->listen[1],
+        .listen_tls = options->listen_tls.count > 0 ? lists->listen_tls : NULL,
+        .is_plain_closed = options->is_plain_closed,
+        .tls = &options->tls,
+        .tls_reader = &tls_reader,
         .buffer_memory = options->buffer_memory > 0 ? options->buffer_memory : memory_of_buffers(),
         .cache_memory = options->cache_memory > 0 ? memory_of_wanted_cache(options->cache_memory)
                                                   : memory_of_cache(1),
@@ -110,7 +131,7 @@ static int run(const struct options *options)
         .open_engine = is_mem ? open_mem : NULL,
         .is_store_volatile = is_mem,
         .cluster = options->cluster,
-        .join = options->join.count > 0 ? join : NULL,
+        .join = options->join.count > 0 ? lists->join : NULL,
         .peer_listen = options->peer_listen[0] != '\0' ? options->peer_listen : NULL,
         .zone = options->zone,
         .host = options->host_name,
@@ -124,6 +145,12 @@ static int run(const struct options *options)
         .describe_process = process_describe,
         .stop_wanted = on_stop_wanted,
     };
+}
+
+static int run(const struct options *options)
+{
+    struct addresses lists;
+    struct node_options node_options = node_options_of(options, &lists);
     struct program program = {.env = uv_env_create()};
     node_options.store_files = uv_env_keep_files(program.env, STORE_FILES_MIN, STORE_FILES_MAX);
     if (node_options.store_files == 0) {
@@ -139,6 +166,9 @@ static int run(const struct options *options)
     int exit_status = EXIT_SUCCESS;
     if (node_start(program.node, &error) == STATUS_OK) {
         uv_env_on_signal(program.env, on_signal, &program);
+        if (tls_settings_are_used(&options->tls, options->tls_port != 0)) {
+            uv_env_catch_hangup(program.env);
+        }
         uv_env_run(program.env);
     } else {
         (void)fprintf(stderr, "dougong: %s\n", error.text);
@@ -169,11 +199,14 @@ static void never_accepted(struct env_listener *listener, struct env_conn *conn,
 static enum status try_listening(const struct options *options, struct error *error)
 {
     struct uv_env *env = uv_env_create();
-    struct env_listener listeners[LIMIT_LISTEN_ADDRESSES] = {0};
+    struct env_listener listener = {.accepted = never_accepted};
     enum status s = STATUS_OK;
-    for (uint32_t i = 0; i < options->listen.count && s == STATUS_OK; i++) {
-        listeners[i].accepted = never_accepted;
-        s = env_listen(uv_env_port(env), options->listen.text[i], &listeners[i], error);
+    for (uint32_t i = 0; i < options->listen.count && s == STATUS_OK && !options->is_plain_closed;
+         i++) {
+        s = env_listen(uv_env_port(env), options->listen.text[i], &listener, error);
+    }
+    for (uint32_t i = 0; i < options->listen_tls.count && s == STATUS_OK; i++) {
+        s = env_listen(uv_env_port(env), options->listen_tls.text[i], &listener, error);
     }
     uv_env_destroy(env);
     return s;
@@ -227,6 +260,9 @@ int main(int argc, char **argv)
     }
     if (strcmp(verb, "rebuild") == 0) {
         return rebuild_run(arg_count, args);
+    }
+    if (strcmp(verb, "cert") == 0) {
+        return cert_run(arg_count, args);
     }
     if (strcmp(verb, "local") == 0) {
         return local_run(arg_count, args);

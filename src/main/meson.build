@@ -3,6 +3,7 @@ main_lib = static_library(
     'room_main',
     files(
         'ask.c',
+        'cert.c',
         'large_blocks.c',
         'local.c',
         'loopback.c',
@@ -15,6 +16,7 @@ main_lib = static_library(
         'ring.c',
         'ring_svg.c',
         'show.c',
+        'tls_files.c',
         'usage.c',
     ),
     include_directories: root_inc,

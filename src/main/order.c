@@ -21,6 +21,7 @@
 
 struct order {
     struct options_order options;
+    struct ask_access access;
     bool is_removal;
     int64_t number;
     char watched[ADDRESS_BYTES]; /* the node that is asked how it goes */
@@ -50,7 +51,8 @@ static enum status ask_rows(struct order *o, const char *what, struct bytes *out
 {
     struct bytes words[] = {bytes_of_text("DOUGONG"), bytes_of_text(what)};
     struct resp_value head = {0};
-    enum status s = query_ask(o->watched, words, 2, ASK_TIMEOUT_MS, &o->reply, &o->error);
+    enum status s =
+        query_ask(o->watched, &o->access, words, 2, ASK_TIMEOUT_MS, &o->reply, &o->error);
     *out_rows = buf_bytes(&o->reply);
     if (s == STATUS_OK &&
         (resp_value_read(out_rows, &head) != STATUS_OK || head.type != RESP_TYPE_ARRAY)) {
@@ -92,6 +94,15 @@ static enum status give(struct order *o)
         return s;
     }
     choose_watched(o, rows);
+    /* A node that has a plain port announces that one, which --tls cannot use. */
+    if (o->access.tls != NULL && !o->options.is_detached &&
+        strcmp(o->watched, o->options.connect) != 0 && ask_rows(o, "NODES", &rows) != STATUS_OK) {
+        return error_set(&o->error,
+                         STATUS_INVALID,
+                         "the removal could not be watched at %s; --connect to a node that stays, "
+                         "or give --no-wait",
+                         o->watched);
+    }
     char number[sizeof "-9223372036854775808"];
     (void)snprintf(number, sizeof number, "%" PRId64, o->number);
     struct bytes words[] = {
@@ -101,7 +112,13 @@ static enum status give(struct order *o)
         bytes_of_text(o->options.is_undone ? "UNDO" : "FORCE"),
     };
     size_t count = o->options.is_undone || o->options.is_forced ? 4 : 3;
-    return query_ask(o->options.connect, words, count, ORDER_TIMEOUT_MS, &o->reply, &o->error);
+    return query_ask(o->options.connect,
+                     &o->access,
+                     words,
+                     count,
+                     ORDER_TIMEOUT_MS,
+                     &o->reply,
+                     &o->error);
 }
 
 /* ---- watching -------------------------------------------------------------------------------- */
@@ -227,7 +244,8 @@ static enum status watch(struct order *o)
 int order_run(bool is_removal, int arg_count, char **args)
 {
     struct order o = {.is_removal = is_removal};
-    if (options_parse_order(arg_count, args, is_removal, &o.options, &o.error) != STATUS_OK) {
+    if (options_parse_order(arg_count, args, is_removal, &o.options, &o.error) != STATUS_OK ||
+        ask_access_init(&o.access, &o.options.access, arg_count, args, &o.error) != STATUS_OK) {
         return usage_refuse(&o.error);
     }
     usage_note_repeated(o.options.repeated);
@@ -244,6 +262,7 @@ int order_run(bool is_removal, int arg_count, char **args)
         s = watch(&o);
     }
     buf_deinit(&o.reply);
+    ask_access_deinit(&o.access);
     if (s != STATUS_OK) {
         (void)fprintf(stderr, "dougong: %s\n", o.error.text);
     }

@@ -31,12 +31,14 @@ static enum status check_reply(const char *address, struct bytes reply, struct e
     }
     char text[ASK_PRINTABLE_BYTES];
     ask_printable(v.text, text);
-    const char *hint =
-        strstr(text, "unknown command") != NULL ? "; is it a dougong node of this version?" : "";
-    return error_set(error, STATUS_INVALID, "%s: %s%s", address, text, hint);
+    const char *hint = strstr(text, "unknown command") != NULL
+                           ? "; is it a dougong node of this version?"
+                           : ask_hint(text);
+    return error_set(error, STATUS_INVALID, "%s: %s%s", address, text, hint != NULL ? hint : "");
 }
 
 enum status query_ask(const char *address,
+                      const struct ask_access *access,
                       const struct bytes *words,
                       size_t word_count,
                       unsigned timeout_ms,
@@ -44,7 +46,7 @@ enum status query_ask(const char *address,
                       struct error *error)
 {
     struct error why;
-    enum status s = ask_node(address, words, word_count, timeout_ms, out_reply, &why);
+    enum status s = ask_node(address, access, words, word_count, timeout_ms, out_reply, &why);
     if (s == STATUS_OK) {
         return check_reply(address, buf_bytes(out_reply), error);
     }
@@ -128,13 +130,18 @@ int query_run(const struct query *query, int arg_count, char **args)
             return complain(&error, EXIT_USAGE);
         }
     }
+    struct ask_access access;
+    if (ask_access_init(&access, &options.access, arg_count, args, &error) != STATUS_OK) {
+        return usage_refuse(&error);
+    }
     struct buf reply;
     buf_init(&reply, ASK_REPLY_BYTES_MAX);
     enum status s = STATUS_OK;
     do {
-        s = query_ask(options.connect, words, word_count, ASK_TIMEOUT_MS, &reply, &error);
+        s = query_ask(options.connect, &access, words, word_count, ASK_TIMEOUT_MS, &reply, &error);
         s = s == STATUS_OK ? query_show(&options, buf_bytes(&reply), &error) : s;
     } while (s == STATUS_OK && options.is_watching && sleep(WATCH_SECONDS) == 0);
     buf_deinit(&reply);
+    ask_access_deinit(&access);
     return s == STATUS_OK ? EXIT_SUCCESS : complain(&error, EXIT_FAILURE);
 }

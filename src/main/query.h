@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "config/options.h"
+#include "main/ask.h"
 
 struct query {
     const char *verb;
@@ -23,6 +24,7 @@ int query_run(const struct query *query, int arg_count, char **args);
 
 /* Works like ask_node, but an error reply is an error too, and errors come with advice. */
 MUST_CHECK enum status query_ask(const char *address,
+                                 const struct ask_access *access,
                                  const struct bytes *words,
                                  size_t word_count,
                                  unsigned timeout_ms,

@@ -21,6 +21,7 @@
 
 struct ring {
     struct options_ring options;
+    struct ask_access access;
     struct map *map;
     struct ring_view view;
     struct buf reply;
@@ -37,7 +38,8 @@ static enum status ask(struct ring *r,
                        struct bytes *out_rest)
 {
     struct bytes words[] = {bytes_of_text("DOUGONG"), bytes_of_text(what)};
-    enum status s = query_ask(r->options.connect, words, 2, ASK_TIMEOUT_MS, &r->reply, &r->error);
+    enum status s =
+        query_ask(r->options.connect, &r->access, words, 2, ASK_TIMEOUT_MS, &r->reply, &r->error);
     *out_rest = buf_bytes(&r->reply);
     return s == STATUS_OK ? resp_value_read(out_rest, out_head) : s;
 }
@@ -274,7 +276,8 @@ static enum status run(struct ring *r)
 int ring_run(int arg_count, char **args)
 {
     struct ring r = {0};
-    if (options_parse_ring(arg_count, args, &r.options, &r.error) != STATUS_OK) {
+    if (options_parse_ring(arg_count, args, &r.options, &r.error) != STATUS_OK ||
+        ask_access_init(&r.access, &r.options.access, arg_count, args, &r.error) != STATUS_OK) {
         return usage_refuse(&r.error);
     }
     usage_note_repeated(r.options.repeated);
@@ -283,6 +286,7 @@ int ring_run(int arg_count, char **args)
     enum status s = run(&r);
     buf_deinit(&r.reply);
     buf_deinit(&r.rows);
+    ask_access_deinit(&r.access);
     map_destroy(r.map);
     if (s != STATUS_OK) {
         (void)fprintf(stderr, "dougong: %s\n", r.error.text);

@@ -34,6 +34,7 @@ node_lib = static_library(
         'node_spread.c',
         'node_start.c',
         'node_status.c',
+        'node_tls.c',
         'node_users.c',
         'node_waits.c',
         'rates.c',

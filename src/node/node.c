@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "node/info.h"
 #include "node/node_internal.h"
+#include "tls/tls.h"
 
 /* ---- moving between states ------------------------------------------------------------------- */
 
@@ -335,6 +336,7 @@ static void create_peers(struct node *node)
         .self = node->identity.number,
         .count = identity_initial_member_count(&node->identity),
         .seeds = o->join,
+        .tls = node->tls,
         /* The start number is raised only later. */
         .start_number = node->identity.start_number + 1,
         .level_newest = node_level_newest(node),
@@ -443,6 +445,9 @@ static enum status start_server(struct node *node, struct error *error)
     struct server_options options = {
         .listen = node->options.listen,
         .listen_also = node->options.listen_also,
+        .listen_tls = node->options.listen_tls,
+        .is_plain_closed = node->options.is_plain_closed,
+        .tls = node->tls,
         .buffer_memory = node->options.buffer_memory,
         .txn = node->txn,
         .catalog = node->catalog,
@@ -541,7 +546,8 @@ enum status node_open_member(struct node *node, struct error *error)
 enum status node_start(struct node *node, struct error *error)
 {
     ensure(node->state == NODE_STATE_CREATED);
-    enum status s = node_open_dir(node, error);
+    enum status s = node_tls_start(node, error);
+    s = s == STATUS_OK ? node_open_dir(node, error) : s;
     if (s != STATUS_OK) {
         return s;
     }
@@ -601,6 +607,7 @@ void node_destroy(struct node *node)
     /* This must precede store_deinit, as it holds resources of the store. */
     snapshots_destroy(node->snapshots);
     peers_destroy(node->peers);
+    tls_destroy(node->tls);
     node_announce_deinit(node);
     message_entries_deinit(&node->entries);
     if (node->is_store_open) {

@@ -19,6 +19,8 @@ struct map;
 struct node;
 struct waits;
 struct store_engine;
+struct tls_reader;
+struct tls_settings;
 
 /* INFO shows these facts about the process that runs the node. */
 struct node_process {
@@ -78,6 +80,11 @@ struct node_options {
     uint32_t request_timeout_ms;  /* 0: the default */
     const char *requirepass;      /* may be NULL or empty */
     uint8_t password_cost;        /* acl/password.h; 0: the default */
+    /* Without these settings the node has no TLS, and CONFIG SET cannot give it any. */
+    const struct tls_settings *tls;
+    const struct tls_reader *tls_reader;
+    const char *const *listen_tls; /* addresses with TLS, NULL-terminated; NULL if there are none */
+    bool is_plain_closed;          /* `listen` and `listen_also` repeat those addresses. */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and
@@ -152,6 +159,9 @@ MUST_CHECK enum status node_start(struct node *node, struct error *error);
  * then get none.
  */
 void node_stop(struct node *node, void (*stopped)(void *owner), void *owner);
+
+/* Looks for changed certificates at once, which a started node otherwise does every 2 s. */
+void node_reload(struct node *node);
 
 /* Returns the number of groups including the metadata group, or 0 until the cluster is formed. */
 uint32_t node_group_count(const struct node *node);

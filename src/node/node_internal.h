@@ -283,6 +283,8 @@ struct node {
     struct seat *seats; /* [0 … identity.groups] */
     struct load *load;  /* private to node_load.c */
     struct peers *peers;
+    struct tls *tls;      /* NULL without options.tls */
+    uint64_t tls_changer; /* id of the client whose CONFIG SET is under way */
     struct read_rounds *rounds;
     struct read_index *read_index;
     struct router_group *groups;    /* [0 … identity.groups] */
@@ -515,6 +517,9 @@ void node_write_cluster(void *owner,
                         struct bytes key,
                         uint8_t resp,
                         struct buf *reply);
+
+/* node_tls.c */
+MUST_CHECK enum status node_tls_start(struct node *node, struct error *error);
 
 /* node_admin.c: command_server.admin */
 void node_admin_init(struct node *node);

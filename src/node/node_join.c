@@ -167,7 +167,9 @@ void node_join_answer(void *owner,
         return;
     }
     uint32_t number = map_find_id(node->map, profile.id);
-    if (map_has_node(node->map, number)) {
+    if (!peers_guest_fits(node->peers, profile.peer)) {
+        refuse(out_answer, MAP_MESSAGE_NEVER, "its certificate is not for the host of its --peer");
+    } else if (map_has_node(node->map, number)) {
         node_map_message_start(out_answer, MAP_MESSAGE_MAP);
         map_print(node->map, out_answer);
     } else if (number != 0) {

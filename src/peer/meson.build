@@ -8,10 +8,10 @@ peer_lib = static_library(
         'peers_connect.c',
     ),
     include_directories: root_inc,
-    dependencies: [config_dep, env_dep],
+    dependencies: [config_dep, env_dep, tls_dep],
 )
 peer_dep = declare_dependency(
     link_with: peer_lib,
     include_directories: root_inc,
-    dependencies: [config_dep, env_dep],
+    dependencies: [config_dep, env_dep, tls_dep],
 )

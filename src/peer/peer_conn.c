@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "tls/stream.h"
 
 /* A reassembly buffer of up to this size is kept for the next message. */
 #define PARTIAL_KEEP_BYTES (64u * 1024u)
@@ -209,13 +210,21 @@ static void take_refusal(struct peer_conn *c)
     }
 }
 
+static void fail_stranger(struct peer_conn *c)
+{
+    bool is_tls = c->in.data[0] == TLS_FIRST_BYTE;
+    fail(c,
+         PEER_FAILURE_STRANGE,
+         is_tls ? "it speaks TLS, but tls-cluster is off here" : "no greeting of a node");
+}
+
 /* Parses a greeting, of which c->in holds at least the header. */
 static void step_greeting(struct peer_conn *c)
 {
     size_t size = 0;
     enum peer_greeting kind = PEER_GREETING_HELLO;
     if (peer_greeting_decode(buf_bytes(&c->in), &size, &kind) != STATUS_OK) {
-        fail(c, PEER_FAILURE_STRANGE, "no greeting of a node");
+        fail_stranger(c);
     } else if (c->in.size < size) {
         c->wanted = size;
     } else if (kind == PEER_GREETING_REFUSED) {
@@ -363,7 +372,7 @@ static void on_read(struct env_conn *port, struct bytes bytes)
             continue;
         }
         if (is_stranger(c)) {
-            fail(c, PEER_FAILURE_STRANGE, "no greeting of a node");
+            fail_stranger(c);
         }
         return;
     }
@@ -371,6 +380,16 @@ static void on_read(struct env_conn *port, struct bytes bytes)
 
 static void on_ended(struct env_conn *port)
 {
+    switch (tls_conn_answer(port)) {
+    case TLS_ANSWER_MUTE:
+        fail(port->owner, PEER_FAILURE_MUTE, "no answer to TLS");
+        return;
+    case TLS_ANSWER_FOREIGN:
+        fail(port->owner, PEER_FAILURE_STRANGE, "no greeting of a node");
+        return;
+    case TLS_ANSWER_OTHER:
+        break;
+    }
     fail(port->owner, PEER_FAILURE_ENDED, "ended");
 }
 
@@ -393,6 +412,10 @@ static void on_tick(struct env_timer *timer)
     c->has_heard = false;
     if (c->silent_ticks >= SILENT_TICKS_MAX) {
         fail(c, PEER_FAILURE_SILENT, "silence");
+        return;
+    }
+    if (tls_cluster(c->tls) == TLS_YES && !tls_conn_is_encrypted(c->port)) {
+        fail(c, PEER_FAILURE_REFUSED, PEER_NEEDS_TLS); /* CONFIG SET has changed tls-cluster. */
         return;
     }
     if (!c->has_written && !c->is_blocked) {
@@ -438,9 +461,11 @@ static void make_nonce(struct env *env, uint8_t out_nonce[PEER_NONCE_BYTES])
 }
 
 struct peer_conn *peer_conn_create(struct env *env,
+                                   struct tls *tls,
                                    const struct peer_intro *ours,
                                    struct env_conn *port,
                                    const char *address,
+                                   bool is_plain,
                                    const struct peer_conn_events *events,
                                    void *owner)
 {
@@ -452,6 +477,7 @@ struct peer_conn *peer_conn_create(struct env *env,
     c->ours = *ours;
     make_nonce(env, c->ours.nonce);
     c->env = env;
+    c->tls = tls;
     c->events = events;
     c->timer.cb = on_impatient;
     c->wanted = PEER_GREETING_HEADER_BYTES;
@@ -461,7 +487,9 @@ struct peer_conn *peer_conn_create(struct env *env,
     for (unsigned class = 0; class < PEER_CLASS_COUNT; class ++) {
         buf_init(&c->partial[class], PEER_MESSAGE_BYTES_MAX);
     }
-    if (c->is_dialled) {
+    if (c->is_dialled && tls_cluster(tls) > (is_plain ? TLS_OPTIONAL : TLS_NO)) {
+        c->port = tls_connect(tls, address, &port_events, c);
+    } else if (c->is_dialled) {
         c->port = env_connect(env, address, &port_events, c);
     } else {
         c->port = port; /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): ensured above */

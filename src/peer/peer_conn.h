@@ -7,6 +7,9 @@
 
 #include "peer/peer_frame.h"
 #include "peer/peer_queue.h"
+#include "tls/tls.h"
+
+#define PEER_NEEDS_TLS "TLS is required between nodes; give --tls-cluster"
 
 enum peer_conn_state {
     PEER_CONN_DIALLING, /* env_connect is in progress. */
@@ -21,6 +24,7 @@ enum peer_failure {
     PEER_FAILURE_ENDED,   /* The peer or the network ended the connection. */
     PEER_FAILURE_SILENT,  /* Nothing arrived for too long. */
     PEER_FAILURE_STRANGE, /* The input violated the protocol. */
+    PEER_FAILURE_MUTE,    /* It was dialled with TLS and closed without a byte. */
     PEER_FAILURE_REFUSED, /* This node refused the peer. */
 };
 
@@ -55,9 +59,10 @@ struct peer_conn {
     enum peer_conn_state state;
     struct peer_intro ours;
     struct peer_intro theirs;
+    struct env_conn *port;
     /* private */
     struct env *env;
-    struct env_conn *port;
+    struct tls *tls;
     const struct peer_conn_events *events;
     struct env_timer timer; /* handshake deadline at first, then the keepalive tick */
     uint64_t key;
@@ -78,11 +83,14 @@ struct peer_conn {
 /*
  * Creates a connection. `ours` is the hello to send, except for the nonce, which is generated here.
  * Pass either an accepted `port`, whose events this function sets, or an `address` to dial.
+ * With `tls`, which may be NULL, that is dialled as tls-cluster says, or in plain text if is_plain.
  */
 struct peer_conn *peer_conn_create(struct env *env,
+                                   struct tls *tls,
                                    const struct peer_intro *ours,
                                    struct env_conn *port,
                                    const char *address,
+                                   bool is_plain,
                                    const struct peer_conn_events *events,
                                    void *owner);
 /* Frees memory without calling the env. */

@@ -272,12 +272,30 @@ void peers_destroy(struct peers *p)
     mem_free(p);
 }
 
+static enum status listen_at(struct peers *p, const char *address, struct error *error)
+{
+    if (p->options.tls == NULL) {
+        return env_listen(p->env, address, &p->listener, error);
+    }
+    struct buf refusal;
+    buf_init(&refusal, PEER_GREETING_BYTES_MAX);
+    peer_refused_encode(PEER_NEEDS_TLS, &refusal);
+    enum status s = tls_listen(p->options.tls,
+                               TLS_PORT_PEERS,
+                               address,
+                               &p->listener,
+                               buf_bytes(&refusal),
+                               error);
+    buf_deinit(&refusal);
+    return s;
+}
+
 enum status peers_start(struct peers *p, struct error *error)
 {
     ensure(!p->is_started);
     p->is_started = true;
     const char *address = p->options.listen;
-    enum status s = address != NULL ? env_listen(p->env, address, &p->listener, error) : STATUS_OK;
+    enum status s = address != NULL ? listen_at(p, address, error) : STATUS_OK;
     if (s != STATUS_OK) {
         return error_wrap(error, s, "other nodes");
     }

@@ -64,6 +64,8 @@ enum peer_class {
 #define PEER_GUEST_MS 10000u
 #define PEER_SEEDS_MAX 16u
 
+struct tls;
+
 struct peer_options {
     const char *listen;             /* NULL: nothing listens */
     uint32_t self;                  /* node number; 0 for a node that wants to join */
@@ -73,6 +75,7 @@ struct peer_options {
     uint8_t node_id[PEER_ID_BYTES]; /* this node's id */
     uint32_t start_number;          /* start number of this process */
     uint32_t level_newest;          /* highest level that this build understands */
+    struct tls *tls;                /* borrowed; NULL: all is plain text */
 };
 
 /* These are the fields of a peer's hello. */
@@ -166,6 +169,8 @@ bool peers_send_shared(struct peers *p,
  * false if the message came in a single frame and so has no buffer of its own.
  */
 bool peers_keep_received(struct peers *p, struct buf *out_message);
+/* Inside guest(), returns false if the guest has a certificate that does not fit the address. */
+bool peers_guest_fits(const struct peers *p, const char *address);
 /* Makes one write per peer. Call it at the end of each turn. Leftovers trigger another turn. */
 void peers_flush(struct peers *p);
 

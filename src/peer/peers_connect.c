@@ -76,7 +76,9 @@ static struct peer_conn *add_conn(struct peers *p, struct env_conn *port, struct
     memcpy(ours.about.node_id, p->options.node_id, PEER_ID_BYTES);
     memcpy(ours.about.cluster_id, p->cluster_id, PEER_ID_BYTES);
     const char *address = dialled != NULL ? dialled->address : NULL;
-    struct peer_conn *c = peer_conn_create(p->env, &ours, port, address, &conn_events, p);
+    bool is_plain = dialled != NULL && dialled->is_mute;
+    struct peer_conn *c =
+        peer_conn_create(p->env, p->options.tls, &ours, port, address, is_plain, &conn_events, p);
     c->number = ours.target;
     c->slot = dialled;
     list_append(&p->conns, &c->link);
@@ -138,6 +140,7 @@ void peer_timer_due(struct env_timer *timer)
         dial_later(peer);
     } else if (may_dial(peer)) {
         peer->dial = add_conn(peer->p, NULL, peer);
+        peer->is_mute = false;
     }
 }
 
@@ -187,6 +190,17 @@ static const char *contradiction(const struct peers *p, const struct peer_conn *
     return NULL;
 }
 
+/* The handshake has checked the host of a dialled node. A caller says only now who it is. */
+static const char *objection(const struct peers *p, const struct peer_conn *c)
+{
+    if (tls_cluster(p->options.tls) == TLS_YES && !tls_conn_is_encrypted(c->port)) {
+        return PEER_NEEDS_TLS;
+    }
+    const struct peer *known = p->nodes[c->number];
+    return c->is_dialled ? NULL
+                         : tls_conn_objection(c->port, known != NULL ? known->address : NULL);
+}
+
 static const char *on_greeted(struct peer_conn *c)
 {
     struct peers *p = c->owner;
@@ -196,6 +210,10 @@ static const char *on_greeted(struct peer_conn *c)
         return reason;
     }
     c->number = c->theirs.about.number;
+    reason = objection(p, c);
+    if (reason != NULL) {
+        return reason;
+    }
     if (dialled != NULL && dialled->kind == PEER_SEED && peers_is_connected(p, c->number)) {
         peer_conn_close(c);
         dialled->dial = NULL;
@@ -300,13 +318,20 @@ static void serve_guest(struct peers *p, struct peer *guest, struct bytes messag
     struct buf answer;
     buf_init(&answer, PEER_MESSAGE_BYTES_MAX);
     if (peer_queue_is_empty(&guest->queue)) {
+        p->guest = guest->conn;
         p->events->guest(p->owner, &guest->conn->theirs.about, message, &answer);
+        p->guest = NULL;
     }
     struct bytes part = buf_bytes(&answer);
     if (part.size > 0 && guest->conn != NULL) {
         (void)peer_queue_add(&guest->queue, PEER_URGENT, &part, 1);
     }
     buf_deinit(&answer);
+}
+
+bool peers_guest_fits(const struct peers *p, const char *address)
+{
+    return p->guest == NULL || tls_conn_fits(p->guest->port, address);
 }
 
 static void on_received(struct peer_conn *c,
@@ -365,6 +390,7 @@ static void on_failed(struct peer_conn *c, enum peer_failure failure, const char
     }
     if (peer != NULL && peer->dial == c) {
         peer->dial = NULL;
+        peer->is_mute = failure == PEER_FAILURE_MUTE;
         dial_later(peer);
     } else if (peer != NULL && peer->conn == c) {
         lose(peer);

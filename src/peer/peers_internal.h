@@ -28,6 +28,7 @@ struct peer {
     uint64_t retry_ms;      /* the next redial delay */
     uint64_t opened_us;
     bool is_shifted; /* A seed's address has turned out to be that for clients. */
+    bool is_mute;    /* It has not answered TLS, so the next dial is plain if that is allowed. */
     struct complaint refused_by_us;
     struct complaint refused_us;
 };
@@ -44,7 +45,8 @@ struct peers {
     struct env_timer more; /* triggers another turn while more can be written */
     struct list conns;     /* all struct peer_conn */
     struct buf scratch;
-    struct buf *received; /* inside received(), the buffer that may be kept, or NULL */
+    struct buf *received;          /* inside received(), the buffer that may be kept, or NULL */
+    const struct peer_conn *guest; /* inside guest(), the connection of that guest */
     bool is_started;
     bool has_logged_strangers;
     uint64_t strangers_logged_us;

@@ -5,7 +5,9 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/admin.h"
+#include "protocol/resp_writer.h"
 #include "server/session_internal.h"
+#include "tls/tls.h"
 
 /* Reading resumes once memory has fallen to this many eighths of the budget. */
 #define RESUME_EIGHTHS 7u
@@ -128,9 +130,8 @@ static enum status listen_at(struct server *s,
     return env_listen(s->env, address, &listener->port, error);
 }
 
-enum status server_start(struct server *s, struct error *error)
+static enum status listen_plain(struct server *s, struct error *error)
 {
-    s->started_us = env_now_us(s->env);
     enum status status = listen_at(s, s->options.listen, &s->listeners[0], error);
     const char *const *also = s->options.listen_also;
     for (size_t i = 1; status == STATUS_OK && also != NULL && *also != NULL; i++, also++) {
@@ -141,6 +142,50 @@ enum status server_start(struct server *s, struct error *error)
         }
     }
     return status;
+}
+
+static enum status listen_tls(struct server *s, struct error *error)
+{
+    struct bytes answer = bytes_of_text("-ERR this port requires TLS\r\n");
+    const char *const *addresses = s->options.listen_tls;
+    enum status status = STATUS_OK;
+    for (size_t i = 0; status == STATUS_OK && addresses != NULL && addresses[i] != NULL; i++) {
+        ensure(i < LIMIT_LISTEN_ADDRESSES);
+        struct server_listener *l = &s->tls_listeners[i];
+        *l = (struct server_listener){.port = {.accepted = on_accepted, .owner = s},
+                                      .address = addresses[i]};
+        status = tls_listen(s->options.tls, TLS_PORT_CLIENTS, l->address, &l->port, answer, error);
+        if (status == STATUS_OK) {
+            env_log(s->env, ENV_LEVEL_INFO, "listening with TLS at=%s", l->address);
+        }
+    }
+    return status;
+}
+
+enum status server_start(struct server *s, struct error *error)
+{
+    s->started_us = env_now_us(s->env);
+    enum status status = s->options.is_plain_closed ? STATUS_OK : listen_plain(s, error);
+    return status == STATUS_OK ? listen_tls(s, error) : status;
+}
+
+void server_answer_tls_change(struct server *s, uint64_t client_id, const struct error *error)
+{
+    list_each(link, &s->sessions) {
+        struct session *session = session_of(link);
+        if (session->client.id != client_id || session->sleeper == NULL) {
+            continue;
+        }
+        struct buf *reply = &session->sleeper->reply;
+        buf_clear(reply, REPLY_BYTES_KEPT);
+        if (error == NULL) {
+            resp_write_simple(reply, "OK");
+        } else {
+            resp_write_errorf(reply, "ERR CONFIG SET failed - %s", error->text);
+        }
+        session_wake(session);
+        return;
+    }
 }
 
 void server_stop(struct server *s)

@@ -27,9 +27,14 @@
 
 #define SERVER_STOP_LIMIT_MS 5000u
 
+struct tls;
+
 struct server_options {
     const char *listen;             /* "host:port"; borrowed */
     const char *const *listen_also; /* NULL-terminated further addresses, or NULL; borrowed */
+    const char *const *listen_tls;  /* the same for addresses with TLS */
+    bool is_plain_closed;           /* Only listen_tls is used. */
+    struct tls *tls;                /* borrowed; needed for listen_tls */
     uint64_t buffer_memory;         /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
     struct txn_manager *txn;        /* borrowed */
     struct catalog *catalog;        /* borrowed; needed from LEVEL_SCRIPTS on */
@@ -51,6 +56,7 @@ struct server {
     struct error_counts errors; /* replies that were errors */
     struct server_options options;
     struct server_listener listeners[LIMIT_LISTEN_ADDRESSES];
+    struct server_listener tls_listeners[LIMIT_LISTEN_ADDRESSES];
     struct command_server facts;    /* the interface through which commands query the server */
     struct command_clients clients; /* the target of facts.clients */
     struct slowlog slowlog;
@@ -123,6 +129,8 @@ void server_set_level(struct server *s, unsigned level, unsigned level_possible)
 const struct pubsub_events *server_pubsub_events(void);
 /* Pushes the notice to its client, if that is still connected. */
 void server_push_notice(struct server *s, const struct lock_notice *notice);
+/* Answers the CONFIG SET of a client, if that still waits. `error` is NULL after a success. */
+void server_answer_tls_change(struct server *s, uint64_t client_id, const struct error *error);
 /* Reports the memory that commands use below the router (groups, log, peers). Call every turn. */
 void server_set_memory_below(struct server *s, uint64_t bytes);
 

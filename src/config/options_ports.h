@@ -1,0 +1,12 @@
+/* Decides where a node listens for clients, and whether it may. This is private to src/config. */
+#ifndef CONFIG_OPTIONS_PORTS_H
+#define CONFIG_OPTIONS_PORTS_H
+
+#include "config/options.h"
+
+/* Applies --port to `listen`, and derives `listen_tls`. */
+MUST_CHECK enum status options_settle_ports(struct options *o, struct error *error);
+/* Once peer_listen is known, refuses a node that would be open to others (TLS-1). */
+MUST_CHECK enum status options_check_exposure(const struct options *o, struct error *error);
+
+#endif

@@ -1,0 +1,153 @@
+#include "config/tls_settings.h"
+
+#include "base/assert.h"
+
+static const char *const demands[] =
+    {[TLS_NO] = "no", [TLS_OPTIONAL] = "optional", [TLS_YES] = "yes"};
+
+const char *tls_setting_name(enum tls_setting which)
+{
+    static const char *const names[TLS_SETTING_COUNT] = {
+        [TLS_CERT_FILE] = "tls-cert-file",
+        [TLS_KEY_FILE] = "tls-key-file",
+        [TLS_CLIENT_CERT_FILE] = "tls-client-cert-file",
+        [TLS_CLIENT_KEY_FILE] = "tls-client-key-file",
+        [TLS_CA_CERT_FILE] = "tls-ca-cert-file",
+        [TLS_CA_CERT_DIR] = "tls-ca-cert-dir",
+        [TLS_KEY_FILE_PASS] = "tls-key-file-pass",
+        [TLS_CLIENT_KEY_FILE_PASS] = "tls-client-key-file-pass",
+        [TLS_PROTOCOLS] = "tls-protocols",
+        [TLS_CIPHERS] = "tls-ciphers",
+        [TLS_CIPHERSUITES] = "tls-ciphersuites",
+        [TLS_AUTH_CLIENTS] = "tls-auth-clients",
+        [TLS_CLUSTER] = "tls-cluster",
+    };
+    ensure(which < TLS_SETTING_COUNT);
+    return names[which];
+}
+
+static enum tls_demand demand_of(struct bytes text, enum tls_demand fallback)
+{
+    for (unsigned d = TLS_NO; d <= TLS_YES; d++) {
+        if (bytes_equal_nocase(text, demands[d])) {
+            return (enum tls_demand)d;
+        }
+    }
+    return fallback;
+}
+
+enum tls_demand tls_settings_auth_clients(const struct tls_settings *s)
+{
+    return demand_of(bytes_of_text(s->text[TLS_AUTH_CLIENTS]), TLS_YES);
+}
+
+enum tls_demand tls_settings_cluster(const struct tls_settings *s)
+{
+    return demand_of(bytes_of_text(s->text[TLS_CLUSTER]), TLS_NO);
+}
+
+/* Returns 0 if a word names no allowed version. */
+static unsigned versions_of(struct bytes text)
+{
+    unsigned versions = 0;
+    for (size_t at = 0; at < text.size; at++) {
+        size_t start = at;
+        while (at < text.size && text.data[at] != ' ' && text.data[at] != ',') {
+            at++;
+        }
+        struct bytes word = bytes_of(text.data + start, at - start);
+        if (bytes_equal_nocase(word, "tlsv1.2")) {
+            versions |= TLS_VERSION_1_2;
+        } else if (bytes_equal_nocase(word, "tlsv1.3")) {
+            versions |= TLS_VERSION_1_3;
+        } else if (word.size > 0) {
+            return 0;
+        }
+    }
+    return text.size > 0 ? versions : TLS_VERSION_1_2 | TLS_VERSION_1_3;
+}
+
+unsigned tls_settings_versions(const struct tls_settings *s)
+{
+    return versions_of(bytes_of_text(s->text[TLS_PROTOCOLS]));
+}
+
+const char *tls_settings_show(const struct tls_settings *s, enum tls_setting which)
+{
+    if (which == TLS_AUTH_CLIENTS) {
+        return demands[s != NULL ? tls_settings_auth_clients(s) : TLS_YES];
+    }
+    if (which == TLS_CLUSTER) {
+        return demands[s != NULL ? tls_settings_cluster(s) : TLS_NO];
+    }
+    return s != NULL && !tls_setting_is_secret(which) ? s->text[which] : "";
+}
+
+const char *tls_settings_set(struct tls_settings *s, enum tls_setting which, struct bytes value)
+{
+    if (value.size >= TLS_SETTING_BYTES) {
+        return "argument must be shorter than 1024 bytes";
+    }
+    if (value.size > 0 && memchr(value.data, '\0', value.size) != NULL) {
+        return "argument must not contain a zero byte";
+    }
+    bool is_demand = which == TLS_AUTH_CLIENTS || which == TLS_CLUSTER;
+    if (is_demand && demand_of(value, TLS_NO) != demand_of(value, TLS_YES)) {
+        return "argument(s) must be one of the following: no, yes, optional";
+    }
+    if (which == TLS_PROTOCOLS && versions_of(value) == 0) {
+        return "argument must be TLSv1.2, TLSv1.3 or both; older versions are not safe";
+    }
+    explicit_bzero(s->text[which], TLS_SETTING_BYTES);
+    (void)bytes_copy(s->text[which], value);
+    return NULL;
+}
+
+bool tls_settings_are_used(const struct tls_settings *s, bool has_port)
+{
+    return has_port || tls_settings_cluster(s) != TLS_NO;
+}
+
+enum status tls_settings_check(const struct tls_settings *s,
+                               bool has_port,
+                               const char *dashes,
+                               struct error *error)
+{
+    if (!tls_settings_are_used(s, has_port)) {
+        return STATUS_OK;
+    }
+    if (!tls_settings_have(s, TLS_CERT_FILE) || !tls_settings_have(s, TLS_KEY_FILE)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "TLS needs %stls-cert-file and %stls-key-file; `dougong cert` makes some",
+                         dashes,
+                         dashes);
+    }
+    if (tls_settings_have(s, TLS_CLIENT_CERT_FILE) != tls_settings_have(s, TLS_CLIENT_KEY_FILE)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%stls-client-cert-file and %stls-client-key-file need each other",
+                         dashes,
+                         dashes);
+    }
+    if (tls_settings_have(s, TLS_CA_CERT_FILE) || tls_settings_have(s, TLS_CA_CERT_DIR)) {
+        return STATUS_OK;
+    }
+    if (tls_settings_cluster(s) != TLS_NO) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "the certificates of other nodes cannot be checked without "
+                         "%stls-ca-cert-file or %stls-ca-cert-dir",
+                         dashes,
+                         dashes);
+    }
+    if (tls_settings_auth_clients(s) != TLS_NO) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "the certificates of clients cannot be checked without "
+                         "%stls-ca-cert-file; give it, or %stls-auth-clients no",
+                         dashes,
+                         dashes);
+    }
+    return STATUS_OK;
+}

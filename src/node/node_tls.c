@@ -1,0 +1,47 @@
+/* This file gives the node its TLS, and lets CONFIG SET change the settings. */
+#include "node/node_internal.h"
+#include "tls/tls.h"
+
+static void on_changed(void *owner, const struct error *error)
+{
+    struct node *node = owner;
+    server_answer_tls_change(&node->server, node->tls_changer, error);
+}
+
+static enum status change(void *owner,
+                          const struct tls_settings *settings,
+                          uint64_t client_id,
+                          struct error *error)
+{
+    struct node *node = owner;
+    enum status s = tls_change(node->tls, settings, on_changed, node, error);
+    node->tls_changer = s == STATUS_OK ? client_id : node->tls_changer;
+    return s;
+}
+
+enum status node_tls_start(struct node *node, struct error *error)
+{
+    const struct node_options *o = &node->options;
+    if (o->tls == NULL) {
+        return STATUS_OK;
+    }
+    struct tls_options options = {
+        .settings = o->tls,
+        .reader = *o->tls_reader,
+        .has_port = o->listen_tls != NULL,
+        .peer_address = o->peer_listen,
+    };
+    node->tls = tls_create(node->env, &options);
+    node->admin.tls = tls_settings(node->tls);
+    node->admin.change_tls = change;
+    node->admin.listen_tls = o->listen_tls != NULL ? o->listen_tls[0] : NULL;
+    node->admin.is_plain_closed = o->is_plain_closed;
+    return tls_start(node->tls, error);
+}
+
+void node_reload(struct node *node)
+{
+    if (node->tls != NULL) {
+        tls_look(node->tls);
+    }
+}

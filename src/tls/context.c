@@ -1,0 +1,323 @@
+#include "tls/context.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "config/address.h"
+#include "tls/pem.h"
+
+/* For TLS 1.2 these have forward secrecy and authenticated encryption, as all of TLS 1.3 have. */
+#define CIPHERS_DEFAULT "ECDHE+AESGCM:ECDHE+CHACHA20"
+#define DAY_S 86400
+
+struct making {
+    const struct tls_recipe *recipe;
+    const struct tls_settings *settings;
+    struct buf files[TLS_PATH_COUNT];
+    X509_STORE *authorities;
+    struct tls_context *context;
+    struct error *error;
+};
+
+static enum status blame(const struct making *m, enum tls_setting which, struct error *error)
+{
+    const char *name = tls_setting_name(which);
+    return error_wrap(error, STATUS_INVALID, "%s %s", name, m->settings->text[which]);
+}
+
+static enum status refuse(const struct making *m, enum tls_setting which, const char *why)
+{
+    (void)error_set(m->error, STATUS_INVALID, "%s", why);
+    return blame(m, which, m->error);
+}
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+static enum status read_files(struct making *m)
+{
+    const struct tls_reader *reader = &m->recipe->reader;
+    for (unsigned i = 0; i < TLS_PATH_COUNT; i++) {
+        const char *path = m->settings->text[i];
+        if (path[0] != '\0' &&
+            reader->read(reader->owner, path, i == TLS_CA_CERT_DIR, &m->files[i], m->error) !=
+                STATUS_OK) {
+            return blame(m, (enum tls_setting)i, m->error);
+        }
+    }
+    return STATUS_OK;
+}
+
+static void digest_files(const struct making *m, uint8_t out_digest[TLS_DIGEST_BYTES])
+{
+    uint8_t each[TLS_PATH_COUNT][TLS_DIGEST_BYTES];
+    int is_done = 1;
+    for (unsigned i = 0; i < TLS_PATH_COUNT; i++) {
+        is_done &=
+            EVP_Digest(m->files[i].data, m->files[i].size, each[i], NULL, EVP_sha256(), NULL);
+    }
+    is_done &= EVP_Digest(each, sizeof each, out_digest, NULL, EVP_sha256(), NULL);
+    ensure(is_done == 1);
+}
+
+static enum status add_authorities(struct making *m, enum tls_setting which)
+{
+    if (!tls_settings_have(m->settings, which)) {
+        return STATUS_OK;
+    }
+    STACK_OF(X509) *all = pem_certificates(buf_bytes(&m->files[which]), m->error);
+    if (all == NULL) {
+        return blame(m, which, m->error);
+    }
+    bool is_added = true;
+    for (int i = 0; i < sk_X509_num(all) && is_added; i++) {
+        is_added = X509_STORE_add_cert(m->authorities, sk_X509_value(all, i)) == 1;
+    }
+    sk_X509_pop_free(all, X509_free);
+    return is_added ? STATUS_OK : refuse(m, which, pem_take_reason());
+}
+
+/* ---- own certificates ------------------------------------------------------------------------ */
+
+bool tls_certificate_fits(X509 *certificate, const char *address)
+{
+    struct bytes host = {0};
+    uint16_t port = 0;
+    char text[ADDRESS_BYTES] = "";
+    if (!address_split(bytes_of_text(address), &host, &port)) {
+        return false;
+    }
+    (void)bytes_copy(text, host);
+    int fits = X509_check_ip_asc(certificate, text, 0);
+    if (fits == -2) { /* The host is no numeric address. */
+        unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+        fits = X509_check_host(certificate, text, host.size, flags, NULL);
+    }
+    ERR_clear_error();
+    return fits == 1;
+}
+
+static uint64_t ms_of(const ASN1_TIME *moment)
+{
+    int days = 0;
+    int seconds = 0;
+    ASN1_TIME *epoch = ASN1_TIME_set(NULL, 0);
+    ensure(epoch != NULL);
+    bool is_later =
+        ASN1_TIME_diff(&days, &seconds, epoch, moment) == 1 && days >= 0 && seconds >= 0;
+    ASN1_TIME_free(epoch);
+    return is_later ? ((uint64_t)days * DAY_S + (uint64_t)seconds) * 1000u : 0;
+}
+
+/* Returns NULL if a node with the same authorities would accept the chain. */
+static const char *why_untrusted(const struct making *m, STACK_OF(X509) * chain, int purpose)
+{
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    ensure(check != NULL);
+    int is_ready = X509_STORE_CTX_init(check, m->authorities, sk_X509_value(chain, 0), chain);
+    ensure(is_ready == 1);
+    (void)X509_STORE_CTX_set_purpose(check, purpose);
+    X509_STORE_CTX_set_time(check, 0, (time_t)(m->recipe->wall_ms / 1000u));
+    bool is_trusted = X509_verify_cert(check) == 1;
+    int code = X509_STORE_CTX_get_error(check);
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return is_trusted ? NULL : X509_verify_cert_error_string(code);
+}
+
+static void look_for_flaws(struct making *m,
+                           enum tls_setting which,
+                           STACK_OF(X509) * chain,
+                           int purpose)
+{
+    struct tls_context *context = m->context;
+    struct error *flaw = &context->flaw;
+    X509 *own = sk_X509_value(chain, 0);
+    uint64_t expires_ms = ms_of(X509_get0_notAfter(own));
+    context->expires_ms = expires_ms < context->expires_ms ? expires_ms : context->expires_ms;
+    if (flaw->code != STATUS_OK) {
+        return;
+    }
+    const char *address = m->recipe->peer_address;
+    bool is_for_peers = address != NULL && tls_settings_cluster(m->settings) != TLS_NO;
+    const char *why = is_for_peers ? why_untrusted(m, chain, purpose) : NULL;
+    if (expires_ms <= m->recipe->wall_ms) {
+        (void)error_set(flaw, STATUS_INVALID, "it has expired");
+    } else if (ms_of(X509_get0_notBefore(own)) > m->recipe->wall_ms) {
+        (void)error_set(flaw, STATUS_INVALID, "it is not valid yet");
+    } else if (is_for_peers && !tls_certificate_fits(own, address)) {
+        (void)error_set(flaw, STATUS_INVALID, "it is not for the host of %s", address);
+    } else if (why != NULL) {
+        (void)error_set(flaw, STATUS_INVALID, "this node's own authorities refuse it: %s", why);
+    } else {
+        return;
+    }
+    (void)blame(m, which, flaw);
+}
+
+/* These name the settings of one certificate. */
+struct identity_settings {
+    enum tls_setting certificate;
+    enum tls_setting key;
+    enum tls_setting password;
+};
+
+static enum status use_chain(struct making *m,
+                             SSL_CTX *ctx,
+                             struct identity_settings of,
+                             STACK_OF(X509) * chain)
+{
+    bool is_used = SSL_CTX_use_certificate(ctx, sk_X509_value(chain, 0)) == 1;
+    for (int i = 1; i < sk_X509_num(chain) && is_used; i++) {
+        is_used = SSL_CTX_add1_chain_cert(ctx, sk_X509_value(chain, i)) == 1;
+    }
+    if (!is_used) {
+        return refuse(m, of.certificate, pem_take_reason());
+    }
+    EVP_PKEY *key = pem_key(buf_bytes(&m->files[of.key]), m->settings->text[of.password], m->error);
+    if (key == NULL) {
+        return blame(m, of.key, m->error);
+    }
+    is_used = X509_check_private_key(sk_X509_value(chain, 0), key) == 1 &&
+              SSL_CTX_use_PrivateKey(ctx, key) == 1;
+    EVP_PKEY_free(key);
+    if (is_used && sk_X509_num(chain) == 1) {
+        /* Intermediates may stand among the authorities. They are found once, not per handshake. */
+        long flags = SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR;
+        (void)SSL_CTX_build_cert_chain(ctx, flags);
+    }
+    ERR_clear_error();
+    return is_used ? STATUS_OK : refuse(m, of.key, "it is not the key of the certificate");
+}
+
+static enum status use_identity(struct making *m, SSL_CTX *ctx, bool is_dialling)
+{
+    struct identity_settings of = {TLS_CERT_FILE, TLS_KEY_FILE, TLS_KEY_FILE_PASS};
+    if (is_dialling && m->context->has_client_certificate) {
+        of = (struct identity_settings){TLS_CLIENT_CERT_FILE,
+                                        TLS_CLIENT_KEY_FILE,
+                                        TLS_CLIENT_KEY_FILE_PASS};
+    }
+    if (!tls_settings_have(m->settings, of.certificate)) {
+        return STATUS_OK;
+    }
+    STACK_OF(X509) *chain = pem_certificates(buf_bytes(&m->files[of.certificate]), m->error);
+    if (chain == NULL) {
+        return blame(m, of.certificate, m->error);
+    }
+    enum status s = use_chain(m, ctx, of, chain);
+    if (s == STATUS_OK) {
+        look_for_flaws(m,
+                       of.certificate,
+                       chain,
+                       is_dialling ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER);
+    }
+    sk_X509_pop_free(chain, X509_free);
+    return s;
+}
+
+/* ---- contexts -------------------------------------------------------------------------------- */
+
+static enum status set_policy(const struct making *m, SSL_CTX *ctx)
+{
+    const struct tls_settings *s = m->settings;
+    unsigned versions = tls_settings_versions(s);
+    int oldest = (versions & TLS_VERSION_1_2) != 0 ? TLS1_2_VERSION : TLS1_3_VERSION;
+    int newest = (versions & TLS_VERSION_1_3) != 0 ? TLS1_3_VERSION : TLS1_2_VERSION;
+    /* A resumed session would skip the check of certificates, and is timed by the real clock. */
+    (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+    (void)SSL_CTX_set_options(ctx,
+                              SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
+    (void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+    bool is_set = SSL_CTX_set_num_tickets(ctx, 0) == 1 &&
+                  SSL_CTX_set_min_proto_version(ctx, oldest) == 1 &&
+                  SSL_CTX_set_max_proto_version(ctx, newest) == 1;
+    ensure(is_set);
+    SSL_CTX_set1_cert_store(ctx, m->authorities);
+    const char *ciphers =
+        tls_settings_have(s, TLS_CIPHERS) ? s->text[TLS_CIPHERS] : CIPHERS_DEFAULT;
+    if (SSL_CTX_set_cipher_list(ctx, ciphers) != 1) {
+        return refuse(m, TLS_CIPHERS, pem_take_reason());
+    }
+    if (tls_settings_have(s, TLS_CIPHERSUITES) &&
+        SSL_CTX_set_ciphersuites(ctx, s->text[TLS_CIPHERSUITES]) != 1) {
+        return refuse(m, TLS_CIPHERSUITES, pem_take_reason());
+    }
+    return STATUS_OK;
+}
+
+static enum status make_side(struct making *m, bool is_dialling, SSL_CTX **out_ctx)
+{
+    *out_ctx = SSL_CTX_new(is_dialling ? TLS_client_method() : TLS_server_method());
+    if (*out_ctx == NULL) {
+        return error_set(m->error, STATUS_INVALID, "OpenSSL: %s", pem_take_reason());
+    }
+    enum status s = set_policy(m, *out_ctx);
+    return s == STATUS_OK ? use_identity(m, *out_ctx, is_dialling) : s;
+}
+
+static enum status make(struct making *m)
+{
+    const struct tls_settings *settings = m->settings;
+    struct tls_context *context = m->context;
+    context->expires_ms = UINT64_MAX;
+    context->auth_clients = tls_settings_auth_clients(settings);
+    context->has_client_certificate = tls_settings_have(settings, TLS_CLIENT_CERT_FILE);
+    m->authorities = X509_STORE_new();
+    ensure(m->authorities != NULL);
+    bool is_accepting = tls_settings_have(settings, TLS_CERT_FILE);
+    if (!is_accepting && !tls_settings_have(settings, TLS_CA_CERT_FILE) &&
+        !tls_settings_have(settings, TLS_CA_CERT_DIR)) {
+        (void)X509_STORE_set_default_paths(m->authorities);
+    }
+    enum status s = add_authorities(m, TLS_CA_CERT_FILE);
+    s = s == STATUS_OK ? add_authorities(m, TLS_CA_CERT_DIR) : s;
+    s = s == STATUS_OK && is_accepting ? make_side(m, false, &context->accepting) : s;
+    s = s == STATUS_OK ? make_side(m, true, &context->dialling) : s;
+    X509_STORE_free(m->authorities);
+    return s;
+}
+
+enum status tls_context_create(const struct tls_recipe *recipe,
+                               struct tls_context **out_context,
+                               struct error *error)
+{
+    struct making m = {
+        .recipe = recipe,
+        .settings = recipe->settings,
+        .context = mem_alloc_zero(sizeof *m.context),
+        .error = error,
+    };
+    for (unsigned i = 0; i < TLS_PATH_COUNT; i++) {
+        buf_init(&m.files[i], LIMIT_TLS_FILE_BYTES);
+    }
+    ERR_clear_error();
+    enum status s = read_files(&m);
+    if (s == STATUS_OK) {
+        digest_files(&m, m.context->digest);
+        bool is_known = recipe->known_digest != NULL &&
+                        memcmp(recipe->known_digest, m.context->digest, TLS_DIGEST_BYTES) == 0;
+        s = is_known ? STATUS_EXISTS : make(&m);
+    }
+    for (unsigned i = 0; i < TLS_PATH_COUNT; i++) {
+        pem_wipe(&m.files[i]);
+    }
+    if (s == STATUS_OK) {
+        *out_context = m.context;
+    } else {
+        tls_context_destroy(m.context);
+    }
+    return s;
+}
+
+void tls_context_destroy(struct tls_context *context)
+{
+    if (context != NULL) {
+        SSL_CTX_free(context->accepting);
+        SSL_CTX_free(context->dialling);
+        mem_free(context);
+    }
+}

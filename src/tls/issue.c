@@ -1,0 +1,209 @@
+#include "tls/issue.h"
+
+#include <inttypes.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "tls/pem.h"
+
+#define HOST_BYTES_MAX 253u
+#define SUBJECT_BYTES_MAX 64u
+#define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+
+struct issuing {
+    const struct tls_order *order;
+    X509 *certificate;
+    EVP_PKEY *key;
+    X509 *signer;
+    EVP_PKEY *signer_key;
+    struct buf hosts; /* in the syntax of OpenSSL's configuration */
+};
+
+void tls_pair_init(struct tls_pair *pair)
+{
+    buf_init(&pair->certificate, LIMIT_TLS_FILE_BYTES);
+    buf_init(&pair->key, LIMIT_TLS_FILE_BYTES);
+}
+
+void tls_pair_deinit(struct tls_pair *pair)
+{
+    buf_deinit(&pair->certificate);
+    pem_wipe(&pair->key);
+}
+
+static bool is_word(const char *text)
+{
+    return text[0] != '\0' && text[0] != '.' && text[0] != '-' &&
+           text[strspn(text, WORD_CHARACTERS)] == '\0';
+}
+
+static bool add_host(struct issuing *i, const char *host)
+{
+    ASN1_OCTET_STRING *numeric = a2i_IPADDRESS(host);
+    bool is_numeric = numeric != NULL;
+    ASN1_OCTET_STRING_free(numeric);
+    buf_printf(&i->hosts, "%s%s:%s", i->hosts.size > 0 ? "," : "", is_numeric ? "IP" : "DNS", host);
+    return is_numeric ? host[strspn(host, "0123456789abcdefABCDEF.:")] == '\0' : is_word(host);
+}
+
+static enum status check_names(struct issuing *i, struct error *error)
+{
+    const char *names = i->order->names;
+    if (i->order->holder != TLS_HOLDER_NODE) {
+        return is_word(names) ? STATUS_OK
+                              : error_set(error,
+                                          STATUS_INVALID,
+                                          "'%s': a name has only letters, digits, dots, - and _",
+                                          names);
+    }
+    for (const char *at = names;; at++) {
+        char host[HOST_BYTES_MAX + 1] = "";
+        size_t size = strcspn(at, ",");
+        (void)bytes_copy(host, bytes_of(at, size <= HOST_BYTES_MAX ? size : 0));
+        if (!add_host(i, host)) {
+            return error_set(
+                error,
+                STATUS_INVALID,
+                "'%.*s' is no host; give a name or an IP address, without a port or brackets",
+                (int)size,
+                at);
+        }
+        at += size;
+        if (*at == '\0') {
+            buf_append(&i->hosts, "", 1);
+            return STATUS_OK;
+        }
+    }
+}
+
+static enum status open_authority(struct issuing *i, struct error *error)
+{
+    const struct tls_pair *authority = i->order->authority;
+    STACK_OF(X509) *all = pem_certificates(buf_bytes(&authority->certificate), error);
+    if (all == NULL) {
+        return error_wrap(error, STATUS_INVALID, "the authority's certificate");
+    }
+    i->signer = sk_X509_shift(all);
+    sk_X509_pop_free(all, X509_free);
+    i->signer_key = pem_key(buf_bytes(&authority->key), "", error);
+    if (i->signer_key == NULL) {
+        return error_wrap(error, STATUS_INVALID, "the authority's key");
+    }
+    if (X509_check_private_key(i->signer, i->signer_key) != 1 || X509_check_ca(i->signer) == 0) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "the certificate and the key are not those of one authority");
+    }
+    return STATUS_OK;
+}
+
+static bool extend(struct issuing *i, int what, const char *value)
+{
+    X509V3_CTX ctx = {0};
+    X509V3_set_ctx(&ctx,
+                   i->signer != NULL ? i->signer : i->certificate,
+                   i->certificate,
+                   NULL,
+                   NULL,
+                   0);
+    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, &ctx, what, value);
+    bool is_added = extension != NULL && X509_add_ext(i->certificate, extension, -1) == 1;
+    X509_EXTENSION_free(extension);
+    return is_added;
+}
+
+static bool add_extensions(struct issuing *i)
+{
+    if (!extend(i, NID_subject_key_identifier, "hash")) {
+        return false;
+    }
+    if (i->order->holder == TLS_HOLDER_AUTHORITY) {
+        return extend(i, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
+               extend(i, NID_key_usage, "critical,keyCertSign,cRLSign");
+    }
+    bool is_node = i->order->holder == TLS_HOLDER_NODE;
+    return extend(i, NID_authority_key_identifier, "keyid,issuer") &&
+           extend(i, NID_basic_constraints, "critical,CA:FALSE") &&
+           extend(i, NID_key_usage, "critical,digitalSignature") &&
+           extend(i, NID_ext_key_usage, is_node ? "serverAuth,clientAuth" : "clientAuth") &&
+           (!is_node || extend(i, NID_subject_alt_name, (const char *)i->hosts.data));
+}
+
+/* An authority's subject has its serial number, so that two of them are never confused. */
+static bool set_names(struct issuing *i, uint64_t serial)
+{
+    const char *names = i->order->names;
+    char subject[SUBJECT_BYTES_MAX + 1];
+    if (i->signer == NULL) {
+        (void)snprintf(subject, sizeof subject, "%.40s %016" PRIx64, names, serial);
+    } else {
+        (void)snprintf(subject, sizeof subject, "%.*s", (int)strcspn(names, ","), names);
+    }
+    X509_NAME *name = X509_get_subject_name(i->certificate);
+    const unsigned char *text = (const unsigned char *)subject;
+    return X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, text, -1, -1, 0) == 1 &&
+           X509_set_issuer_name(i->certificate,
+                                i->signer != NULL ? X509_get_subject_name(i->signer) : name) == 1;
+}
+
+static bool sign(struct issuing *i)
+{
+    uint64_t serial = 0;
+    X509 *x = i->certificate = X509_new();
+    i->key = EVP_EC_gen("P-256");
+    return x != NULL && i->key != NULL &&
+           RAND_bytes((unsigned char *)&serial, sizeof serial) == 1 &&
+           X509_set_version(x, X509_VERSION_3) == 1 &&
+           ASN1_INTEGER_set_uint64(X509_get_serialNumber(x), serial | 1u) == 1 &&
+           ASN1_TIME_set(X509_getm_notBefore(x), (time_t)(i->order->from_ms / 1000u)) != NULL &&
+           ASN1_TIME_set(X509_getm_notAfter(x), (time_t)(i->order->until_ms / 1000u)) != NULL &&
+           X509_set_pubkey(x, i->key) == 1 && set_names(i, serial | 1u) && add_extensions(i) &&
+           X509_sign(x, i->signer != NULL ? i->signer_key : i->key, EVP_sha256()) > 0;
+}
+
+static void take_text(BIO *bio, struct buf *out)
+{
+    char *text = NULL;
+    long size = BIO_get_mem_data(bio, &text);
+    buf_append(out, text, (size_t)size);
+    (void)BIO_reset(bio);
+}
+
+static void print(const struct issuing *i, struct tls_pair *out_pair)
+{
+    BIO *bio = BIO_new(BIO_s_secmem());
+    bool is_written = bio != NULL && PEM_write_bio_X509(bio, i->certificate) == 1;
+    ensure(is_written);
+    take_text(bio, &out_pair->certificate);
+    is_written = PEM_write_bio_PrivateKey(bio, i->key, NULL, NULL, 0, NULL, NULL) == 1;
+    ensure(is_written);
+    take_text(bio, &out_pair->key);
+    BIO_free(bio);
+}
+
+enum status tls_issue(const struct tls_order *order, struct tls_pair *out_pair, struct error *error)
+{
+    ensure((order->authority == NULL) == (order->holder == TLS_HOLDER_AUTHORITY));
+    struct issuing i = {.order = order};
+    buf_init(&i.hosts, LIMIT_TLS_FILE_BYTES);
+    enum status s = check_names(&i, error);
+    s = s == STATUS_OK && order->authority != NULL ? open_authority(&i, error) : s;
+    if (s == STATUS_OK && !sign(&i)) {
+        s = error_set(error, STATUS_INVALID, "OpenSSL: %s", pem_take_reason());
+    }
+    if (s == STATUS_OK) {
+        print(&i, out_pair);
+    }
+    ERR_clear_error();
+    X509_free(i.certificate);
+    X509_free(i.signer);
+    EVP_PKEY_free(i.key);
+    EVP_PKEY_free(i.signer_key);
+    buf_deinit(&i.hosts);
+    return s;
+}

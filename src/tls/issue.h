@@ -1,0 +1,36 @@
+/* Makes keys and certificates, for `dougong cert`, the simulator and tests. */
+#ifndef TLS_ISSUE_H
+#define TLS_ISSUE_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+enum tls_holder {
+    TLS_HOLDER_AUTHORITY,
+    TLS_HOLDER_NODE,   /* may serve and dial, under each of its names */
+    TLS_HOLDER_CLIENT, /* may only dial, and names no host */
+};
+
+/* These are PEM texts. */
+struct tls_pair {
+    struct buf certificate;
+    struct buf key;
+};
+
+struct tls_order {
+    enum tls_holder holder;
+    const char *names; /* For a node, hosts separated by commas. Otherwise one word. */
+    uint64_t from_ms;  /* It is valid between these wall times. */
+    uint64_t until_ms;
+    const struct tls_pair *authority; /* NULL for an authority */
+};
+
+void tls_pair_init(struct tls_pair *pair);
+void tls_pair_deinit(struct tls_pair *pair);
+
+/* Fills an empty pair. Returns INVALID for a bad name or an unusable authority. */
+MUST_CHECK enum status tls_issue(const struct tls_order *order,
+                                 struct tls_pair *out_pair,
+                                 struct error *error);
+
+#endif

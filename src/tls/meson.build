@@ -1,0 +1,20 @@
+tls_lib = static_library(
+    'room_tls',
+    files(
+        'conn.c',
+        'context.c',
+        'handshake.c',
+        'issue.c',
+        'pem.c',
+        'seeded.c',
+        'stream.c',
+        'tls.c',
+    ),
+    include_directories: root_inc,
+    dependencies: [config_dep, env_dep, libssl, libcrypto],
+)
+tls_dep = declare_dependency(
+    link_with: tls_lib,
+    include_directories: root_inc,
+    dependencies: [config_dep, env_dep, libssl, libcrypto],
+)

@@ -1,0 +1,61 @@
+/*
+ * One end of a TLS connection, without any I/O: the caller passes in what has arrived and sends
+ * what is appended to `output`. Any one thread at a time may use a stream.
+ */
+#ifndef TLS_STREAM_H
+#define TLS_STREAM_H
+
+#include "tls/context.h"
+
+#define TLS_REASON_BYTES 200u
+/* A handshake begins with this byte, which no command and no greeting of a node does. */
+#define TLS_FIRST_BYTE 0x16u
+
+enum tls_role {
+    TLS_ROLE_DIAL,
+    TLS_ROLE_SERVE_CLIENT,
+    TLS_ROLE_SERVE_PEER,
+};
+
+enum tls_step {
+    TLS_STEP_WAITS,   /* All input is used up. */
+    TLS_STEP_SHAKEN,  /* The handshake is complete. What is left of the input is for reading. */
+    TLS_STEP_ENDED,   /* The other side will send nothing more, but may still read. */
+    TLS_STEP_FAILED,  /* The stream is of no further use. The output may have an alert. */
+    TLS_STEP_FOREIGN, /* Like FAILED, but the other side speaks some other protocol. */
+};
+
+struct tls_stream;
+
+/*
+ * Certificates will be checked as of wall_ms. For TLS_ROLE_DIAL, that of the other side must fit
+ * the host of `address`. The other roles ignore it.
+ */
+struct tls_stream *tls_stream_create(const struct tls_context *context,
+                                     enum tls_role role,
+                                     const char *address,
+                                     uint64_t wall_ms);
+/* Accepts NULL. */
+void tls_stream_destroy(struct tls_stream *s);
+
+/* Advances the handshake and *input. A dialler begins without input. This takes milliseconds. */
+enum tls_step tls_stream_shake(struct tls_stream *s, struct bytes *input, struct buf *output);
+/* Appends what the complete records say to `plain`, and keeps an incomplete one. */
+enum tls_step tls_stream_read(struct tls_stream *s,
+                              struct bytes input,
+                              struct buf *plain,
+                              struct buf *output);
+/* A stream that has failed discards the bytes. */
+void tls_stream_write(struct tls_stream *s, struct bytes plain, struct buf *output);
+/* Says that nothing more will be written. */
+void tls_stream_end(struct tls_stream *s, struct buf *output);
+
+bool tls_stream_has_failed(const struct tls_stream *s);
+/* Says why the stream has failed, calling the other side "it". */
+const char *tls_stream_reason(const struct tls_stream *s);
+/* After the handshake, returns whether the other side's certificate names the host of `address`. */
+bool tls_stream_fits(const struct tls_stream *s, const char *address);
+/* After the handshake, returns why that certificate is not one of a node (TLS-2), or NULL. */
+const char *tls_stream_why_no_node(const struct tls_stream *s);
+
+#endif

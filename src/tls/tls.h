@@ -1,0 +1,96 @@
+/*
+ * TLS for a node. It listens and connects like the env, and gives out connections that keep the
+ * contract of env.h while they encrypt. It also keeps the certificates current.
+ */
+#ifndef TLS_TLS_H
+#define TLS_TLS_H
+
+#include "env/env.h"
+#include "tls/context.h"
+
+/* The files are compared with the loaded ones at this interval. */
+#define TLS_LOOK_MS 2000u
+/* Each reason for a refusal is logged at most once in this time, for each kind of port. */
+#define TLS_LOG_INTERVAL_MS 10000u
+/* So many accepted connections of nodes may be in their handshake. More are closed at once. */
+#define TLS_PEER_HANDSHAKES_MAX 64u
+
+struct tls_options {
+    const struct tls_settings *settings; /* copied */
+    struct tls_reader reader;
+    bool has_port;            /* The node has a TLS port for clients. */
+    const char *peer_address; /* this node's; borrowed; may be NULL */
+};
+
+enum tls_port {
+    TLS_PORT_CLIENTS,
+    TLS_PORT_PEERS,
+    TLS_PORT_COUNT,
+};
+
+/* This says what answered a connection that ended before connected(). */
+enum tls_answer {
+    TLS_ANSWER_OTHER,   /* nothing, or TLS */
+    TLS_ANSWER_MUTE,    /* It closed without a byte, as a node without TLS does. */
+    TLS_ANSWER_FOREIGN, /* It spoke another protocol, as a plain port for clients does. */
+};
+
+struct tls;
+
+/* Only allocates, and makes no env call. */
+struct tls *tls_create(struct env *env, const struct tls_options *options);
+/* Loads the files if the settings use them. This blocks. */
+MUST_CHECK enum status tls_start(struct tls *t, struct error *error);
+/* Frees memory, also that of connections, after the env's last callback. Accepts NULL. */
+void tls_destroy(struct tls *t);
+
+/* Returns the settings in force. The address stays the same. */
+const struct tls_settings *tls_settings(const struct tls *t);
+/* Returns tls-cluster. t may be NULL. */
+enum tls_demand tls_cluster(const struct tls *t);
+/* Looks for changed files now rather than at the next interval. */
+void tls_look(struct tls *t);
+/*
+ * Has a worker load the files of new settings, and puts them in force if that succeeds. Then done()
+ * runs, with an error or NULL. Returns an error at once, and never calls done(), if the settings
+ * lack a file, weaken tls-cluster, or have to wait for another change.
+ */
+MUST_CHECK enum status tls_change(struct tls *t,
+                                  const struct tls_settings *settings,
+                                  void (*done)(void *owner, const struct error *error),
+                                  void *owner,
+                                  struct error *error);
+
+/*
+ * Works like env_listen, but accepted() comes only after the handshake. A caller that speaks plain
+ * text is sent `plain_answer`, which is copied, and closed. For peers, tls-cluster may let it in.
+ * Connections of clients must get a broken() callback, and those of peers must not.
+ */
+MUST_CHECK enum status tls_listen(struct tls *t,
+                                  enum tls_port port,
+                                  const char *address,
+                                  struct env_listener *listener,
+                                  struct bytes plain_answer,
+                                  struct error *error);
+/*
+ * Works like env_connect, but connected() comes only after the handshake, in which the other side's
+ * certificate must fit the host. events->broken must be NULL, and tls-cluster must not be `no`.
+ */
+struct env_conn *tls_connect(struct tls *t,
+                             const char *address,
+                             const struct env_conn_events *events,
+                             void *owner);
+
+/* The functions below accept any connection, also one of the env itself. */
+
+bool tls_conn_is_encrypted(const struct env_conn *conn);
+enum tls_answer tls_conn_answer(const struct env_conn *conn);
+/* Returns false only if the other side has a certificate that does not fit the address's host. */
+bool tls_conn_fits(const struct env_conn *conn, const char *address);
+/*
+ * Returns why the certificate of an accepted connection is not that of the node at `address`, or
+ * NULL. `address` is NULL for a node that is not known yet. Plain connections pass (TLS-2).
+ */
+const char *tls_conn_objection(const struct env_conn *conn, const char *address);
+
+#endif
