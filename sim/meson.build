@@ -67,6 +67,7 @@ sim_lib = static_library(
         'sim_net.c',
         'sim_network.c',
         'sim_pipe.c',
+        'sim_tls.c',
         'skew.c',
         'slow_reads.c',
         'steps.c',

@@ -50,7 +50,9 @@ struct sim_end {
     /* These fields are for a client's end. */
     const struct sim_client_events *events; /* NULL once closed */
     void *owner;
-    bool is_client_paused; /* the client is paused; input collects in `received` */
+    bool is_client_paused;     /* the client is paused; input collects in `received` */
+    struct tls_stream *stream; /* NULL without TLS */
+    bool is_shaken;
     /* These fields are for a node's end. */
     struct sim_env *env;       /* NULL for a client, or until accepted */
     struct sim_socket *socket; /* exists from connect or accept to closed() */
@@ -77,6 +79,7 @@ struct sim_conn {
     uint64_t id;
     struct sim_env *target; /* NULL if no machine has the address */
     enum sim_port port;
+    bool is_tls;           /* A client uses TLS on it. */
     bool is_established;   /* the target answered */
     struct sim_end end[2]; /* the connecting end, then the accepting end */
 };

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "sim/sim_internal.h"
+#include "sim/sim_tls.h"
 
 #define MILLION 1000000
 #define DISK_HEADROOM_BYTES 16384u /* disk space that a node needs beyond one log segment */
@@ -284,9 +285,10 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-static uint64_t job_delay_us(struct sim_env *e)
+/* A slow disk does not delay a handshake. */
+static uint64_t job_delay_us(struct sim_env *e, const struct env_work *work)
 {
-    if (e->row_read_us > 0) {
+    if (e->row_read_us > 0 || work->crew == ENV_CREW_TLS) {
         return prng_between(&e->prng, 10, FAST_JOB_US_MAX);
     }
     if (e->world->now_us < e->slow_disk_until_us) {
@@ -344,7 +346,7 @@ static void fire_work_run(void *owner, void *item, uint64_t tag);
 static void begin_work(struct sim_env *e, struct env_work *work)
 {
     e->crews[work->crew].busy++;
-    world_schedule(e->world, job_delay_us(e), fire_work_run, e, work, e->boot);
+    world_schedule(e->world, job_delay_us(e, work), fire_work_run, e, work, e->boot);
 }
 
 /* Frees a worker of the crew `item` and starts the crew's next job. */
@@ -368,7 +370,12 @@ static void fire_work_run(void *owner, void *item, uint64_t tag)
         return;
     }
     if (e->pauses_jobs && e->world->now_us < e->paused_until_us) {
-        world_schedule(e->world, pause_left_us(e) + job_delay_us(e), fire_work_run, e, item, tag);
+        world_schedule(e->world,
+                       pause_left_us(e) + job_delay_us(e, item),
+                       fire_work_run,
+                       e,
+                       item,
+                       tag);
         return;
     }
     struct env_work *work = item;
@@ -387,7 +394,7 @@ static void fire_work_run(void *owner, void *item, uint64_t tag)
     if (e->disk.has_failed && !had_failed) {
         expect_end(e, "went on after an I/O error");
     }
-    uint64_t done_us = e->job_read_us + job_delay_us(e);
+    uint64_t done_us = e->job_read_us + job_delay_us(e, work);
     world_schedule(e->world, done_us, fire_work_done, e, work, e->boot);
     if (e->job_read_us > 0) {
         world_schedule(e->world, e->job_read_us, fire_next_work, e, crew, e->boot);
@@ -698,6 +705,9 @@ void sim_env_boot(struct sim_env *e)
     e->is_older = o->older_build_per_mille > 0 && prng_chance(&e->prng, o->older_build_per_mille);
     e->has_run_newest = e->has_run_newest || !e->is_older;
     struct node_options options = sim_env_node_options(e);
+    if (e->network->tls != NULL) {
+        sim_tls_equip(e->network->tls, e, &options);
+    }
     e->node = node_create(&e->env, &options);
     plan_start_crash(e);
     struct error error = {.text = ""};

@@ -10,6 +10,7 @@
 #include "base/crc.h"
 #include "base/mem.h"
 #include "sim/sim_conn.h"
+#include "sim/sim_tls.h"
 
 #define SILENT_PER_MILLE 700
 #define CLIENT_KEEPALIVE_US_MAX (8 * SECOND_US)
@@ -127,7 +128,8 @@ void sim_net_receive(struct sim_end *end, const struct sim_chunk *chunk)
 static void fire_accept(struct sim_end *end)
 {
     struct sim_env *e = end->env;
-    struct env_listener *listener = e->listeners[end->conn->port];
+    struct env_listener *listener =
+        end->conn->is_tls ? e->tls_listener : e->listeners[end->conn->port];
     const struct sim_env *peer_env = sim_end_other(end)->env;
     char peer[SIM_ADDRESS_BYTES];
     (void)snprintf(peer,
@@ -270,6 +272,10 @@ enum status sim_net_listen(struct env *env,
 {
     struct sim_env *e = sim_env_of(env);
     sim_env_check_loop(e, "listen");
+    if (strcmp(address, SIM_TLS_ADDRESS) == 0) {
+        e->tls_listener = listener;
+        return STATUS_OK;
+    }
     for (unsigned port = 0; port < SIM_PORT_COUNT; port++) {
         if (strcmp(address, e->addresses[port]) == 0) {
             if (e->listeners[port] != NULL) {

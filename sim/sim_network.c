@@ -7,6 +7,8 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "sim/sim_conn.h"
+#include "sim/sim_tls.h"
+#include "tls/stream.h"
 
 #define RECEIVE_BYTES_MAX (256u * MIB)
 #define CUT_BREAKS_PER_MILLE 300
@@ -23,6 +25,7 @@ void sim_network_init(struct sim_network *n,
     *n = (struct sim_network){.world = world, .options = *options};
     n->prng = world_prng(world, PURPOSE_NETWORK);
     list_init(&n->conns);
+    n->tls = sim_tls_create(n);
 }
 
 static void end_init(struct sim_conn *conn, struct sim_end *end, unsigned host)
@@ -39,6 +42,7 @@ static void end_deinit(struct sim_end *end)
     sim_pipe_drop(end, 0);
     buf_deinit(&end->received);
     mem_free(end->socket);
+    tls_stream_destroy(end->stream);
 }
 
 void sim_network_deinit(struct sim_network *n)
@@ -49,6 +53,7 @@ void sim_network_deinit(struct sim_network *n)
         end_deinit(&conn->end[1]);
         mem_free(conn);
     }
+    sim_tls_destroy(n->tls);
     *n = (struct sim_network){0};
 }
 
@@ -127,6 +132,15 @@ static void arrive_knock(struct sim_end *asked)
 
 /* ---- arrivals -------------------------------------------------------------------------------- */
 
+static void client_reads(struct sim_end *end, struct bytes bytes)
+{
+    if (end->stream != NULL) {
+        sim_tls_receive(end, bytes);
+    } else {
+        end->events->read(end->owner, bytes);
+    }
+}
+
 static void client_receives(struct sim_end *end, const struct sim_chunk *chunk)
 {
     if (end->events == NULL) {
@@ -138,11 +152,15 @@ static void client_receives(struct sim_end *end, const struct sim_chunk *chunk)
     switch (chunk->kind) {
     case SIM_CHUNK_CONNECTED:
         end->is_connected = true;
-        end->events->connected(end->owner);
+        if (end->conn->is_tls) {
+            sim_tls_begin(end);
+        } else {
+            end->events->connected(end->owner);
+        }
         return;
     case SIM_CHUNK_BYTES:
         end->conn->network->answering = end->conn->target;
-        end->events->read(end->owner, bytes_of(chunk->data, chunk->size));
+        client_reads(end, bytes_of(chunk->data, chunk->size));
         return;
     case SIM_CHUNK_END:
     case SIM_CHUNK_RESET:
@@ -201,6 +219,7 @@ struct sim_conn *sim_connect(struct sim_network *n,
     struct sim_conn *conn = sim_conn_create(n, host, address);
     conn->end[0].events = events;
     conn->end[0].owner = owner;
+    conn->is_tls = n->tls != NULL && sim_tls_picks_client(n->tls);
     return conn;
 }
 
@@ -208,7 +227,11 @@ void sim_conn_send(struct sim_conn *conn, struct bytes bytes)
 {
     ensure(conn->end[0].events != NULL);
     ensure(conn->end[0].is_connected);
-    sim_pipe_send(&conn->end[0], bytes);
+    if (conn->end[0].stream != NULL) {
+        sim_tls_send(&conn->end[0], bytes);
+    } else {
+        sim_pipe_send(&conn->end[0], bytes);
+    }
 }
 
 void sim_conn_pause(struct sim_conn *conn)
@@ -225,7 +248,7 @@ void sim_conn_resume(struct sim_conn *conn)
     buf_init(&end->received, RECEIVE_BYTES_MAX);
     sim_pipe_consumed(&conn->end[1], came.size);
     if (came.size > 0) {
-        end->events->read(end->owner, buf_bytes(&came));
+        client_reads(end, buf_bytes(&came));
     }
     buf_deinit(&came);
 }

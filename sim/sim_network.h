@@ -19,6 +19,7 @@
 
 struct lock_notice;
 struct sim_env;
+struct sim_tls;
 
 enum sim_port {
     SIM_PORT_CLIENT, /* "n1:7379" */
@@ -49,6 +50,7 @@ struct sim_network {
     struct sim_network_options options;
     struct sim_env *machines[SIM_NODES_MAX];
     unsigned machine_count;
+    struct sim_tls *tls; /* NULL if the run has no TLS */
     /* If set, this is called just before a machine crashes, while it is still up. */
     void (*crashing)(void *owner, const struct sim_env *e);
     /* If set, this is called after each turn that a node has survived. It may crash the machine. */
