@@ -15,6 +15,7 @@ fuzz_targets = {
     'resp': 'protocol',
     'script': 'sandbox',
     'snapshot': 'shard',
+    'tls': 'tls',
     'tree': 'keyspace',
     'waits': 'wait',
 }

@@ -5,7 +5,7 @@ unit_tests = {
     'base': ['bytes', 'crc', 'fiber', 'glob', 'list', 'prng', 'shared', 'status'],
     'env': ['timers'],
     'adapters': ['uv_connect', 'uv_env', 'uv_net'],
-    'config': ['options'],
+    'config': ['options', 'options_ports'],
     'protocol': ['resp_parser', 'resp_reply', 'resp_writer'],
     'store': [
         'blob',
@@ -21,6 +21,7 @@ unit_tests = {
         'store_sync',
         'store_walks',
     ],
+    'tls': ['conn', 'handshake', 'tls'],
     'consensus': [
         'engine',
         'engine_guards',
