@@ -227,6 +227,10 @@ def shares(cell, servers):
 
 
 class RespSystem(System):
+    def access(self, server):
+        """The options with which redis-benchmark reaches the server."""
+        return ["-p", str(server.port)]
+
     def measure(self, cell, requests):
         loads = shares(cell, self.servers)
         each = max(1, requests // len(loads))
@@ -236,8 +240,7 @@ class RespSystem(System):
                 "redis-benchmark",
                 "-h",
                 "127.0.0.1",
-                "-p",
-                str(server.port),
+                *self.access(server),
                 "-c",
                 str(clients),
                 "-P",
@@ -269,12 +272,16 @@ class Dougong(RespSystem):
     before: tuple = ()  # words before the program's
     more: tuple = ()  # options
 
+    def options_of(self, port):
+        """Those of the node with this port for clients."""
+        return self.more
+
     def start(self):
         ports = [(free_port(), free_port()) for _ in range(self.count)]
         peers = ",".join(f"127.0.0.1:{peer}" for _, peer in ports)
         for i, (port, peer) in enumerate(ports):
             argv = [*self.before, BINARY, "server", "--data", str(self.folder / str(i))]
-            argv += ["--listen", f"127.0.0.1:{port}", *self.more]
+            argv += ["--listen", f"127.0.0.1:{port}", *self.options_of(port)]
             if self.count > 1:
                 argv += ["--peer", f"127.0.0.1:{peer}", "--cluster", peers]
             self.servers.append(Server(f"{self.name}-{i}", port, argv))
