@@ -53,7 +53,6 @@ static bool renew(struct catalog_job *job, uint64_t started_us)
     if (!(acl->has_seed && may_seed ? job_store_seed(job) : job_read_series(job, &catalog_users))) {
         return false;
     }
-    acl->has_seed = acl->has_seed && !may_seed;
     acl->lease_until_us =
         acl->state == ACL_GUARDED ? started_us + (uint64_t)ACL_LEASE_MS * MS_US : 0;
     return true;

@@ -162,9 +162,16 @@ static int64_t change_users(struct catalog_job *job, edit_fn edit)
     return is_done ? change.removed : -1;
 }
 
+/* A client's change comes after --requirepass, which would otherwise undo it (ACL-5). */
+static int64_t change_for_client(struct catalog_job *job, edit_fn edit)
+{
+    bool is_seeded = !job->catalog->options.acl->has_seed || job_store_seed(job);
+    return is_seeded ? change_users(job, edit) : -1;
+}
+
 static void change_and_confirm(struct catalog_job *job, edit_fn edit)
 {
-    if (change_users(job, edit) >= 0) {
+    if (change_for_client(job, edit) >= 0) {
         resp_write_simple(&job->out, "OK");
     }
 }
@@ -209,7 +216,7 @@ static bool remove_users(struct change *change)
 
 void catalog_remove_users(struct catalog_job *job)
 {
-    int64_t removed = change_users(job, remove_users);
+    int64_t removed = change_for_client(job, remove_users);
     if (removed >= 0) {
         resp_write_integer(&job->out, removed);
     }
@@ -256,6 +263,9 @@ static bool bring_seed(struct change *change)
     struct acl *acl = change->job->catalog->options.acl;
     struct user *user = users_default(&change->users);
     struct digest stored;
+    if (!acl->has_seed) {
+        return true; /* Another job has had its turn first. */
+    }
     if (!hash(&change->host, &user->salt, &acl->seed, &stored)) {
         return job_fail(change->job, "ERR the node stops");
     }
@@ -273,5 +283,9 @@ static bool bring_seed(struct change *change)
 
 bool job_store_seed(struct catalog_job *job)
 {
-    return change_users(job, bring_seed) >= 0;
+    if (change_users(job, bring_seed) < 0) {
+        return false;
+    }
+    job->catalog->options.acl->has_seed = false;
+    return true;
 }

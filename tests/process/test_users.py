@@ -383,6 +383,13 @@ def test_founders_with_a_password() -> None:
     check_password(cluster.nodes, "first")
 
 
+def test_the_option_does_not_undo_an_early_change() -> None:
+    node = Server(node_options=["--requirepass", "first"])
+    launch(node)
+    ok(log_in(node, "first"), "CONFIG SET requirepass second")
+    check_password([node], "second", "first")
+
+
 def test_the_option_of_one_node_protects_all() -> None:
     cluster = Cluster(3, 1).start()
     restart(cluster.nodes[1], "--requirepass", "secret")
