@@ -53,8 +53,9 @@ static bool answer(struct catalog *c,
     case CATALOG_KILL_SCRIPTS:
     case CATALOG_KILL_FUNCTIONS:
         return scripts_kill(c->options.scripts, question == CATALOG_KILL_FUNCTIONS);
-    case CATALOG_USERS:
-        return catalog_take_notice(c, about);
+    case CATALOG_USERS: /* Yes means that this node has yet to read the change. */
+        return catalog_take_notice(c, about) &&
+               c->options.acl->version < c->options.acl->version_heard;
     }
     return false; /* The question is of a newer build. */
 }

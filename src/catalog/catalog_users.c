@@ -5,6 +5,7 @@
 
 /* Changes of one node take turns under this name, so that they do not undo each other's work. */
 #define CHANGE_CLAIM "change of users"
+#define READ_AWAITED_US 500000u
 
 static int64_t known(const struct catalog *c)
 {
@@ -94,6 +95,22 @@ static bool tell_nodes(struct catalog_job *job, int64_t version)
     return job_ask_nodes(job, CATALOG_USERS, bytes_of(notice, sizeof notice));
 }
 
+/* Subscribers lose their rights only when their node has read the change, so this waits for it. */
+static bool await_nodes(struct catalog_job *job, int64_t version)
+{
+    struct env *env = job->catalog->options.env;
+    uint64_t until_us = env_now_us(env) + READ_AWAITED_US;
+    for (uint64_t pause_ms = 1; tell_nodes(job, version); pause_ms *= 2) {
+        if (!job->has_yes || env_now_us(env) >= until_us) {
+            return true;
+        }
+        if (!job_sleep(job, pause_ms)) {
+            break;
+        }
+    }
+    return false;
+}
+
 /*
  * Returns true if the value has become the next version. If another has, the job has no reply. The
  * nodes take leases before the first is stored, because this one may die right afterwards (ACL-3).
@@ -113,7 +130,7 @@ static bool store(struct change *change, struct bytes value)
         return false;
     }
     acl_install(job->catalog->options.acl, &change->users, change->version);
-    if (tell_nodes(job, change->version)) {
+    if (await_nodes(job, change->version)) {
         job_trim_series(job, &catalog_users, change->version);
     }
     return true;

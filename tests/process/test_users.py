@@ -28,6 +28,7 @@ from logins import (
 )
 from members import Members
 from released import binary_of
+from test_leader import SlowCluster
 
 BEFORE_USERS = "6"  # the last released level without users
 REVOKED_SECONDS = 2.0
@@ -150,6 +151,19 @@ def test_listeners_that_lose_their_right_are_disconnected() -> None:
     check_eq(
         [say(admin, "PUBLISH kept news"), hear(keeper)[2]], [1, b"news"], "who keeps its right"
     )
+
+
+def test_no_message_follows_a_revocation() -> None:
+    """A node with a slow disk reads the change long after it is stored."""
+    cluster = SlowCluster().start()
+    leader, _, slow = by_role(cluster)
+    admin = leader.client()
+    ok(admin, f"ACL SETUSER app on nopass {EVERYTHING}")
+    subscriber = log_in(slow, "app any")
+    say(subscriber, "SUBSCRIBE channel")
+    cluster.switch(slow).touch()
+    ok(admin, "ACL SETUSER app resetchannels")
+    check_eq([say(admin, "PUBLISH channel late"), hear(subscriber)], [0, CLOSED], "the message")
 
 
 def test_waits_that_lose_their_right_end() -> None:
