@@ -99,9 +99,22 @@ bool rules_allow_word(struct bytes word)
     return true;
 }
 
+/* A selector takes no password, but one may have been put there by mistake. */
+static bool has_password(struct bytes rule)
+{
+    struct bytes word;
+    struct bytes rest = behind(rule, begins_with_any(rule, "(") ? 1 : 0);
+    while (rights_split(&rest, ' ', &word)) {
+        if (begins_with_any(word, "><#!")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool rule_is_public(struct bytes rule)
 {
-    return begins_with_any(rule, "+-~%&(") || keyword_of(rule) != NULL ||
+    return (begins_with_any(rule, "+-~%&(") && !has_password(rule)) || keyword_of(rule) != NULL ||
            bytes_equal_nocase(rule, "reset") || bytes_equal_nocase(rule, "clearselectors");
 }
 
@@ -350,8 +363,10 @@ static const char *apply(struct edit *e, struct bytes rule)
     return NULL;
 }
 
+/* Unlike Redis, this repeats no password, because applications log the errors that they get. */
 static bool fail(struct buf *reply, const char *before, struct bytes rule, const char *after)
 {
+    rule = has_password(rule) ? bytes_of_text(PASSWORD_SHOWN) : rule;
     int size = (int)(rule.size < SHOWN_BYTES ? rule.size : SHOWN_BYTES);
     resp_write_errorf(reply, "ERR %s '%.*s'%s", before, size, (const char *)rule.data, after);
     return false;

@@ -40,6 +40,42 @@ def disguises(password: str) -> list[bytes]:
     return [form for p in plain for form in (p, p.hex().encode(), base64.b64encode(p)[:16])]
 
 
+def test_no_password_is_stored_or_shown() -> None:
+    names = "option config rule hashed wrong hello absent typo selector spread queued".split()
+    p = {name: f"{name}-Zq7pXw2LmK" for name in names}
+    node = Server(node_options=["--requirepass", p["option"]])
+    launch(node)
+    check_eq(settled(node, f"AUTH {p['option']}"), "OK", "AUTH")
+    admin, monitor = log_in(node, p["option"]), log_in(node, p["option"])
+    ok(admin, "CONFIG SET slowlog-log-slower-than 0")
+    ok(monitor, "MONITOR")
+    lines = f"""CONFIG SET requirepass {p['config']}
+        ACL SETUSER app on >{p['rule']} #{digest_of(p['hashed'])} {EVERYTHING}
+        AUTH app {p['hashed']}; AUTH app {p['wrong']}; AUTH {p['wrong']}; AUTH a b {p['wrong']}
+        HELLO 2 AUTH app {p['rule']}; HELLO 2 SETNAME name AUTH app {p['hello']}
+        HELLO 9 AUTH app {p['hello']}; ACL SETUSER app <{p['absent']}
+        ACL SETUSER app !{digest_of(p['absent'])}; ACL SETUSER app #{p['typo']}
+        ACL SETUSER app (>{p['selector']}); ACL SETUSER app (+get >{p['spread']} ~key)
+        CONFIG SET requirepass {p['typo']} timeout 0; CONFIG SET timeout 0 requirepass {p['typo']}
+        MULTI; AUTH app {p['rule']}; CONFIG SET requirepass {p['queued']}; EXEC
+        MULTI; ACL SETUSER app >{p['queued']}; EXEC
+        ACL LIST; ACL GETUSER app; ACL GETUSER default; ACL LOG; CONFIG GET *; CLIENT LIST
+        INFO everything; SET marker stored-as-it-is; SLOWLOG GET 128; ECHO end"""
+    seen = {line: repr(say(admin, line)).encode() for line in re.split(r"[;\n]\s*", lines)}
+    seen["MONITOR"] = " ".join(
+        iter(lambda: hear(monitor).rpartition('"ECHO" ')[2], '"end"')
+    ).encode()
+    seen["command line"] = Path(f"/proc/{node.process.pid}/cmdline").read_bytes()
+    check_eq(node.stop(), 0, "exit status")
+    seen["log"] = whole_log(node).encode()
+    seen["directory"] = b"".join(f.read_bytes() for f in Path(node.data).rglob("*") if f.is_file())
+    for place in ("directory", "MONITOR", "SLOWLOG GET 128"):
+        check(b"stored-as-it-is" in seen[place], f"the search cannot find anything in {place}")
+    forms = [(name, form) for name in names for form in disguises(p[name])]
+    found = {(name, place) for place in seen for name, form in forms if form in seen[place]}
+    check_eq(found, set(), "passwords that can be found")
+
+
 def test_refusals_are_logged_where_the_client_is() -> None:
     nodes = Cluster(3, 2).start().nodes
     ok(nodes[0].client(), "ACL SETUSER app on nopass ~own:* +@all")
