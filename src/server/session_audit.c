@@ -8,7 +8,7 @@
 #define ARGUMENT_BYTES 64u
 
 /* Monitoring calls these all the time, and they change nothing. */
-static bool only_looks(const struct command *command)
+static bool only_looks(const struct command *command, const struct bytes *args, size_t arg_count)
 {
     static const char *const names[] = {
         "doctor",
@@ -29,13 +29,15 @@ static bool only_looks(const struct command *command)
             return true;
         }
     }
-    return false;
+    return strcmp(command->name, "log") == 0 && !bytes_equal_nocase(args[arg_count - 1], "reset");
 }
 
-static bool is_administrative(const struct command *command)
+static bool is_administrative(const struct command *command,
+                              const struct bytes *args,
+                              size_t arg_count)
 {
     if ((command->flags & COMMAND_ADMIN) != 0) {
-        return !only_looks(command);
+        return !only_looks(command, args, arg_count);
     }
     if ((command->flags & (COMMAND_PREPARED | COMMAND_SCRIPT)) == COMMAND_PREPARED) {
         return catalog_has_effect(command);
@@ -63,7 +65,7 @@ void session_audit(const struct session *session,
 {
     struct buf line;
     size_t i = 0;
-    if (!is_administrative(command)) {
+    if (!is_administrative(command, args, arg_count)) {
         return;
     }
     buf_init(&line, SIZE_MAX / 2);

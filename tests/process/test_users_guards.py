@@ -76,6 +76,35 @@ def test_no_password_is_stored_or_shown() -> None:
     check_eq(found, set(), "passwords that can be found")
 
 
+def test_administration_is_logged() -> None:
+    node = Server().start()
+    ok(node.client(), f"ACL SETUSER boss on nopass {EVERYTHING}")
+    client = log_in(node, "boss any")
+    logged = ["ACL DELUSER x", "CONFIG SET timeout 0", "FLUSHALL", "FLUSHDB", "FUNCTION FLUSH"]
+    logged += [
+        "ACL LOG RESET",
+        "LOCK.BREAK name",
+        "CLIENT KILL ID 999",
+        "DOUGONG DRAIN 9",
+        "ACL SETUSER boss -flushdb",
+    ]
+    quiet = ["FLUSHDB", "SET key 1", "ACL LIST", "CONFIG GET dir", "CLIENT LIST", "SLOWLOG GET"]
+    for line in [*logged, *quiet, "ACL LOG", "ACL SETUSER x >secret ~key", "MULTI", "FLUSHALL"]:
+        say(client, line)
+    client.pipeline(
+        [["DISCARD"], ["ACL", "DELUSER", 'a"\ninfo forged'], ["ACL", "DELUSER", *"x" * 999]]
+    )
+    wanted = ["command=" + " ".join(f'"{word}"' for word in line.split()) for line in logged]
+    wanted += ['command="ACL" "SETUSER" "x" "(redacted)" "~key"', 'queued="FLUSHALL"']
+    wanted += [r'command="ACL" "DELUSER" "a\"\ninfo forged"']
+    wait_until(lambda: "more arguments)" in whole_log(node), WAIT_SECONDS, "the last line")
+    start = f'admin client=127.0.0.1:{client.socket.getsockname()[1]} user="boss" '
+    lines = re.findall(re.escape(start) + "(.*)", whole_log(node))
+    for got, line in zip(lines, wanted):
+        check_eq(got, line, "a line")
+    check_eq(len(lines), len(wanted) + 1, "lines")
+
+
 def test_refusals_are_logged_where_the_client_is() -> None:
     nodes = Cluster(3, 2).start().nodes
     ok(nodes[0].client(), "ACL SETUSER app on nopass ~own:* +@all")
