@@ -447,7 +447,8 @@ static size_t stored_at(const struct command *command, const struct bytes *args,
 
 size_t command_key_count(const struct command *command, const struct bytes *args, size_t arg_count)
 {
-    bool has_another = command->keys.has_destination || stored_at(command, args, arg_count) > 0;
+    bool has_another =
+        (command->keys.has_destination && arg_count > 1) || stored_at(command, args, arg_count) > 0;
     return ranged_key_count(command, args, arg_count) + (has_another ? 1 : 0);
 }
 

@@ -266,6 +266,14 @@ def test_by_key_lock_and_channel() -> None:
     t.report()
 
 
+def test_a_script_asks_about_commands_without_arguments() -> None:
+    t = Table(["rw"])
+    t.give(BY_PREFIX)
+    for form in t.forms:
+        script = "return redis.acl_check_cmd(unpack(ARGV))"
+        check_eq(t.clients[0].call("EVAL", script, 0, *form.name.split("|")), 1, form.name)
+
+
 def test_by_session() -> None:
     t = Table(["rw"])
     forms = [form for form in t.forms if {"O", "S"} & set(form.words)]
