@@ -171,7 +171,7 @@ static const struct command *find_full(struct bytes name)
 static const struct {
     const char *name;
     unsigned flag;
-    unsigned unless; /* Redis does not show the name for a command with this flag. */
+    unsigned unless; /* Redis does not show the name with this flag, except for @admin. */
 } flag_names[] = {
     {"write", COMMAND_WRITE, COMMAND_SCRIPT},
     {"readonly", COMMAND_READ, 0},
@@ -203,7 +203,8 @@ static const char *const categories[] = {
 
 static bool shows_flag(unsigned flags, size_t i)
 {
-    return (flags & flag_names[i].flag) != 0 && (flags & flag_names[i].unless) == 0;
+    unsigned unless = (flags & COMMAND_ADMIN) != 0 ? 0 : flag_names[i].unless;
+    return (flags & flag_names[i].flag) != 0 && (flags & unless) == 0;
 }
 
 static void write_flags(struct command_call *call, const struct command *c)
