@@ -170,6 +170,10 @@ class Execution:
         found += self.compare(at, [b"inline", step.raw], *seen)
         return found
 
+    def one_by_one(self, at, step):
+        """Redis disconnects a client that has not logged in and lets replies pile up."""
+        return [d for c in step.commands for d in self.compare(at, c, *self.both(step, c))]
+
     def random_key(self, at, step):
         """Nil, or a key that is there."""
         found = self.compare(at, step.commands[0], *self.both(step, step.commands[0]))
@@ -268,6 +272,7 @@ class Execution:
 WAYS = {
     "settles": Execution.settles,
     "closes": Execution.closes,
+    "one by one": Execution.one_by_one,
     "random key": Execution.random_key,
     "to the end": Execution.to_the_end,
     "crosswise": Execution.crosswise,

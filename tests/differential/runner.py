@@ -17,10 +17,15 @@ from generator import DATABASES_PER_LANE, Generator
 from grammar_blocking import Blocking
 from grammar_catalog import Catalog
 from grammar_scripts import Scripted, count_called, count_calls
+from grammar_users import Users
 from shrink import shrink
 from suites import GENERAL, ON_COLLECTIONS, ON_OBJECTS, count_on_collections
 
 SUITES = {**ON_OBJECTS, "scripts": Scripted, "catalog": Catalog, "blocking": Blocking}
+SUITES[
+    "users"
+] = Users  # It comes last, because a cluster that has had users takes leases for ever.
+IN_ONE_LANE = ("catalog", "users")
 LANES = 8
 ALONE_EVERY = 20  # one sequence of so many runs by itself, with commands that touch everything
 TRIES = 5  # of a sequence while the cluster changes leaders
@@ -89,7 +94,7 @@ class Run:
                 self.passed += 1
                 if self.suite in ON_COLLECTIONS:
                     self.on_collections += count_on_collections(sequence)
-                elif self.suite != GENERAL:
+                elif self.suite not in (GENERAL, "users"):
                     self.script_calls += count_calls(sequence)
                     self.in_scripts += count_called(sequence)
 
@@ -103,7 +108,7 @@ class Run:
         alone = []
         for seed in seeds:
             is_alone = self.suite == GENERAL and seed % ALONE_EVERY == 0
-            (alone if is_alone or self.suite == "catalog" else lanes[seed % LANES]).append(seed)
+            (alone if is_alone or self.suite in IN_ONE_LANE else lanes[seed % LANES]).append(seed)
         with concurrent.futures.ThreadPoolExecutor(LANES) as pool:
             list(pool.map(self.lane, lanes))
         self.lane(alone)
