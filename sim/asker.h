@@ -14,6 +14,7 @@ struct asker {
     bool is_patient;  /* It does not give up any more. */
     unsigned node;    /* It stays the same as long as replies come. */
     uint64_t sent_us; /* when the last batch left */
+    uint64_t boot;    /* that of the machine, at that time */
     /* private */
     struct prng prng;
     struct sim_conn *conn;
@@ -34,6 +35,11 @@ void asker_deinit(struct asker *a);
 void asker_add(struct asker *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Sends the batch, and closes or resets the connection if it is not answered in time. */
 void asker_send(struct asker *a, uint64_t patience_us);
+/* Returns whether the next batch would use the connection of the last one. */
+static inline bool asker_is_connected(const struct asker *a)
+{
+    return a->conn != NULL;
+}
 /* Closes the connection of an asker that is not busy. */
 void asker_hang_up(struct asker *a);
 /* Takes the next value off the replies. */

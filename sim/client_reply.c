@@ -286,7 +286,7 @@ static enum fate take_order_get(struct workload_client *c,
 
 static enum fate take_echo(struct workload *w, const struct pending *p, const struct resp_value *v)
 {
-    if (client_is_eviction(w, v)) {
+    if (client_is_eviction(w, v) || (w->options.has_users && v->type == RESP_TYPE_ERROR)) {
         return client_fate_of_error(w, v->text, false);
     }
     struct linear_value echoed = {0};

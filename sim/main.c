@@ -480,6 +480,8 @@ static void summary_print_contents(const struct summary *s)
         [RUN_PAUSES] = " pauses",
         [RUN_PARTITIONS] = " partitions",
         [RUN_RESTARTS_OF_ALL] = " restarts_of_all",
+        [RUN_USERS] = "\nruns with users: users",
+        [RUN_DENIED] = " denied",
     };
     for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
         (void)printf("%s=%" PRIu64, labels[i], s->containing[i]);

@@ -35,9 +35,9 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",    "calm",      "failover", "leaders", "mixed", "network", "pauses", "crashes",
-        "wipe",    "snapshots", "garbage",  "full",    "rot",   "expiry",  "deals",  "gateways",
-        "waiters", "locks",     "members",  "rejoins", "heirs", "spread",  "leases",
+        "sole",    "calm",      "failover", "leaders", "mixed",   "network", "pauses", "crashes",
+        "wipe",    "snapshots", "garbage",  "full",    "rot",     "expiry",  "deals",  "gateways",
+        "waiters", "locks",     "users",    "members", "rejoins", "heirs",   "spread", "leases",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -575,6 +575,22 @@ static const struct weight at_locks[] = {
     {SIM_FAULT_INSTALL, 1, false},
 };
 
+static const struct weight at_users[] = {
+    {SIM_FAULT_PARTITION, 5, true},
+    {SIM_FAULT_ISOLATE, 3, true},
+    {SIM_FAULT_PAUSE, 4, true},
+    {SIM_FAULT_KILL_ALL, 2, true},
+    {SIM_FAULT_POWER_LOSS, 3, true},
+    {SIM_FAULT_KILL_LEADER, 2, false},
+    {SIM_FAULT_CLEAN_STOP, 2, false},
+    {SIM_FAULT_CUT, 2, false},
+    {SIM_FAULT_LATE, 2, false},
+    {SIM_FAULT_SLOW_DISK, 1, false},
+    {SIM_FAULT_BREAK, 1, false},
+    {SIM_FAULT_DELAY, 1, false},
+    {SIM_FAULT_CLOCK_JUMP, 1, false},
+};
+
 /* Most crashes of this plan are aimed by steps.h. */
 static const struct weight at_members[] = {
     {SIM_FAULT_LATE, 6, true},
@@ -646,6 +662,9 @@ static void pick_fault_weights(struct plan *plan, struct prng *p)
     case PLAN_LOCKS:
         ADD(plan, p, at_locks);
         break;
+    case PLAN_USERS:
+        ADD(plan, p, at_users);
+        break;
     case PLAN_MEMBERS:
     case PLAN_SPREAD:
         ADD(plan, p, at_members);
@@ -700,6 +719,10 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     }
     if (plan->kind == PLAN_LOCKS) {
         plan_pick_locks(plan, p);
+        return;
+    }
+    if (plan->kind == PLAN_USERS) {
+        plan_pick_users(plan, p);
         return;
     }
     if (plan->kind >= PLAN_MEMBERS) {

@@ -2,6 +2,7 @@
 #ifndef SIM_PLAN_H
 #define SIM_PLAN_H
 
+#include "sim/bearers.h"
 #include "sim/deals.h"
 #include "sim/faults.h"
 #include "sim/ghosts.h"
@@ -42,6 +43,7 @@ enum plan_kind {
     PLAN_GATEWAYS,  /* measures how long a dead gateway's keys stay locked */
     PLAN_WAITERS,   /* a short run for blocking pops, which no seed picks by itself */
     PLAN_LOCKS,     /* the same for named locks */
+    PLAN_USERS,     /* the same for users and passwords */
     PLAN_MEMBERS,   /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,   /* This and the next are the scenarios of scenarios.h. */
     PLAN_HEIRS,
@@ -77,6 +79,7 @@ struct plan {
     struct ghosts_options ghosts;
     struct waiters_options waiters;
     struct tenants_options tenants;
+    struct bearers_options bearers;
     bool has_writers; /* see writers.h */
     bool has_large;   /* see large.h */
     bool has_objects; /* see objects.h */
@@ -106,6 +109,8 @@ void plan_set_founders(struct plan *plan, unsigned count);
 void plan_pick_members(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_LOCKS (plan_locks.c). */
 void plan_pick_locks(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_USERS (plan_users.c). */
+void plan_pick_users(struct plan *plan, struct prng *p);
 /* Adds tenants to the plans of some seeds. It draws no number, so the other runs stay the same. */
 void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced);
 /* `forced` overrides the kind that the seed picks, unless it is PLAN_KIND_COUNT. */

@@ -89,7 +89,7 @@ static bool is_idle(const struct run *r)
     return is_lost || (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
                        ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) &&
                        large_is_idle(&r->large) && objects_is_idle(&r->objects) &&
-                       tenants_is_idle(&r->tenants));
+                       tenants_is_idle(&r->tenants) && bearers_are_idle(&r->bearers));
 }
 
 static bool are_waiters_idle(const struct run *r)
@@ -422,6 +422,7 @@ static void heal(struct run *r)
     expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
     workload_drain(&r->workload);
     tenants_drain(&r->tenants);
+    bearers_drain(&r->bearers);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
     if (r->plan.kind == PLAN_SPREAD) {
         run_spread_judge(r);
@@ -456,6 +457,7 @@ static void read_all(struct run *r, unsigned node, const char *what)
     objects_read_all(&r->objects, node);
     waiters_read_all(&r->waiters, node);
     tenants_read_all(&r->tenants, node);
+    bearers_read_all(&r->bearers, node);
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
     run_for(r, r->plan.kind > PLAN_WAITERS ? CLOSE_US : SECOND_US);
@@ -629,6 +631,7 @@ void run_phases(struct run *r)
     objects_start(&r->objects);
     waiters_start(&r->waiters);
     tenants_start(&r->tenants);
+    bearers_start(&r->bearers);
     if (r->plan.admin.is_on) {
         change_members(r);
     }

@@ -58,6 +58,8 @@ enum run_content {
     RUN_PAUSES,
     RUN_PARTITIONS,
     RUN_RESTARTS_OF_ALL,
+    RUN_USERS,  /* Commands of users have succeeded. */
+    RUN_DENIED, /* Beside that, others were refused. */
     RUN_CONTENT_COUNT,
 };
 

@@ -36,6 +36,7 @@ struct run {
     struct objects objects;
     struct waiters waiters;
     struct tenants tenants;
+    struct bearers bearers;
     struct admin admin;
     struct steps steps;
     struct scenario scenario;

@@ -79,6 +79,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
     tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
+    bearers_init(&r->bearers, &r->workload, &plan->bearers);
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
     skew_init(&r->skew, &r->watch);
@@ -99,6 +100,7 @@ static void run_deinit(struct run *r)
     objects_deinit(&r->objects);
     waiters_deinit(&r->waiters);
     tenants_deinit(&r->tenants);
+    bearers_deinit(&r->bearers);
     heavy_deinit(&r->heavy);
     failover_deinit(&r->failover);
     glut_deinit(&r->glut);
@@ -174,6 +176,14 @@ static void note_locks(const struct run *r, bool out_contains[RUN_CONTENT_COUNT]
     }
 }
 
+static void note_users(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    if (tally_is_contained(&r->bearers.done)) {
+        out_contains[RUN_USERS] = true;
+        out_contains[RUN_DENIED] = tally_is_contained(&r->bearers.refused);
+    }
+}
+
 static struct run_result run_result(const struct run *r)
 {
     struct run_result result = {
@@ -224,6 +234,7 @@ static struct run_result run_result(const struct run *r)
     note_changes(r, result.contains);
     note_spreading(r, result.contains);
     note_locks(r, result.contains);
+    note_users(r, result.contains);
     memcpy(result.step_count, r->steps.count, sizeof result.step_count);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);

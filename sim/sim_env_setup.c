@@ -57,6 +57,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .spread_after_ms = o->spread_after_ms,
         .weight = o->weight,
         .zone = o->zone,
+        .password_cost = 1,
         .stop_wanted = sim_env_stop_wanted,
         .stop_wanted_owner = e,
         .is_expiry_off = o->is_expiry_off,
