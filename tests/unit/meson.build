@@ -7,6 +7,7 @@ unit_tests = {
     'adapters': ['uv_connect', 'uv_env', 'uv_net'],
     'config': ['options', 'options_ports'],
     'protocol': ['resp_parser', 'resp_reply', 'resp_writer'],
+    'acl': ['denials', 'hasher', 'rights', 'rules', 'users'],
     'store': [
         'blob',
         'damaged_tables',
@@ -98,6 +99,8 @@ unit_tests = {
         'introspect',
         'keys',
         'lcs',
+        'login',
+        'may',
         'memory_usage',
         'number',
         'object',
@@ -184,8 +187,9 @@ unit_tests = {
         'txn_transcripts',
     ],
     'locker': ['acquisition', 'acquisition_random', 'gathering'],
-    'catalog': ['catalog', 'catalog_nodes', 'libraries', 'texts'],
+    'catalog': ['catalog', 'catalog_nodes', 'catalog_users', 'libraries', 'texts'],
     'server': [
+        'acl',
         'gone',
         'pause',
         'input',

@@ -223,6 +223,9 @@ TEST(only_an_exact_id_is_a_session)
     };
     char id[LOCK_SESSION_ID_BYTES_MAX];
     CHECK_BYTES(lock_session_id(id, 6000, 0x0123456789abcdef, 0x01234567), bytes_of_text(SESSION));
+    CHECK(lock_session_is_of(bytes_of_text(SESSION), 0x01234567));
+    CHECK(!lock_session_is_of(bytes_of_text(SESSION), 0x11234567));
+    CHECK(!lock_session_is_of(bytes_of_text("1234567"), 0x01234567));
     CHECK_EQ(lock_session_ttl(lock_session_id(id, 1, 0, 0)), 1);
     CHECK_EQ(lock_session_ttl(lock_session_id(id, LIMIT_LEASE_MS, UINT64_MAX, 1)), LIMIT_LEASE_MS);
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
