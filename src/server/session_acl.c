@@ -4,6 +4,7 @@
  */
 #include "base/crc.h"
 #include "base/mem.h"
+#include "command/client_tracking.h"
 #include "command/login.h"
 #include "command/may.h"
 #include "protocol/resp_writer.h"
@@ -29,13 +30,18 @@ static bool only_sets_context(const struct command *command)
 }
 
 /* A node that has never heard of users lets operators look at it, even without a majority. */
-static bool stays_on_node(const struct command *command, const struct bytes *args, size_t arg_count)
+static bool stays_on_node(const struct acl *acl,
+                          const struct command *command,
+                          const struct bytes *args,
+                          size_t arg_count)
 {
     struct credentials credentials;
     return command->policy == COMMAND_LOCAL &&
            (command->flags & (COMMAND_PUBSUB | COMMAND_PREPARED)) == 0 &&
            (command->container == NULL || strcmp(command->container, "acl") != 0) &&
-           !command_credentials(command, args, arg_count, &credentials);
+           !command_credentials(command, args, arg_count, &credentials) &&
+           !command_sets_password(command, args, arg_count, acl) &&
+           !command_listens(command, args, arg_count);
 }
 
 static bool needs_current_users(const struct acl *acl,
@@ -44,7 +50,7 @@ static bool needs_current_users(const struct acl *acl,
                                 size_t arg_count)
 {
     if (acl->state == ACL_UNSURE) {
-        return !stays_on_node(command, args, arg_count);
+        return !stays_on_node(acl, command, args, arg_count);
     }
     return !only_sets_context(command);
 }

@@ -196,6 +196,26 @@ TEST(commands_wait_for_a_lease_and_are_then_refused)
     stop();
 }
 
+TEST(an_unsure_node_lets_strangers_only_look_at_it)
+{
+    static const char *const lines[] = {
+        "GET a\r\n",
+        "ACL LIST\r\n",
+        "CONFIG SET requirepass mine\r\n",
+        "CLIENT TRACKING ON BCAST\r\n",
+    };
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        start();
+        s.server.acl.state = ACL_UNSURE;
+        CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n");
+        CHECK_SAYS(&a, lines[i], "");
+        CHECK(preparing == NULL);
+        install(CLOSED, 0, NULL);
+        CHECK_TEXT(heard(&a), NOAUTH);
+        stop();
+    }
+}
+
 /* ---- changes --------------------------------------------------------------------------------- */
 
 TEST(a_first_password_closes_only_connections_that_came_too_late)
