@@ -47,9 +47,6 @@ static bool renew(struct catalog_job *job, uint64_t started_us)
     struct catalog *c = job->catalog;
     struct acl *acl = c->options.acl;
     bool may_seed = *c->options.level >= LEVEL_USERS;
-    if (acl->state == ACL_OPEN && !may_seed) {
-        return true;
-    }
     if (!(acl->has_seed && may_seed ? job_store_seed(job) : job_read_series(job, &catalog_users))) {
         return false;
     }
@@ -70,16 +67,20 @@ static void run_renewer(struct catalog_job *job)
 {
     struct catalog *c = job->catalog;
     struct acl *acl = c->options.acl;
-    while (!c->is_stopped && (acl->state != ACL_OPEN || acl->has_seed)) {
+    /* The other nodes may be silent only because they have lost their DIR/users, too. */
+    bool owes_read = acl->state == ACL_UNSURE;
+    while (!c->is_stopped && (acl->state != ACL_OPEN || acl->has_seed || owes_read)) {
         uint64_t started_us = env_now_us(acl->env);
         buf_clear(&job->out, 0);
         job_renew(job);
         (void)pay_notices(c);
-        bool is_renewed = renew(job, started_us);
+        bool awaits_level = acl->state == ACL_OPEN && !owes_read && *c->options.level < LEVEL_USERS;
+        bool is_renewed = awaits_level || renew(job, started_us);
+        owes_read = owes_read && !is_renewed;
         if (c->is_stopped) {
             break;
         }
-        /* If the metadata group is down, the silence of the other nodes has to do. */
+        /* If the metadata group is down, the silence of the other nodes has to do meanwhile. */
         if (acl->state == ACL_UNSURE && (is_renewed || pay_notices(c))) {
             acl->state = ACL_OPEN;
         }

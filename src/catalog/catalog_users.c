@@ -16,7 +16,7 @@ static bool take(struct catalog_job *job, struct bytes stored, int64_t version)
 {
     struct users users = {0};
     bool is_good = users_decode(&users, stored);
-    catalog_guard(job->catalog, version, job->catalog->options.acl->state == ACL_UNSURE);
+    catalog_guard(job->catalog, version, true);
     acl_install(job->catalog->options.acl, &users, is_good ? version : 0);
     return is_good || job_fail(job, "ERR the stored users make no sense");
 }

@@ -255,6 +255,24 @@ TEST(a_lease_counts_from_the_start_of_its_read)
     stop();
 }
 
+/* All nodes may have lost power before any had written DIR/users. */
+TEST(a_node_that_has_relied_on_silence_still_reads_the_users)
+{
+    start(ACL_UNSURE, NULL);
+    store_default("on >a");
+    w.level = LEVEL_FIRST;
+    w.is_down = true;
+    pass(500);
+    CHECK(!is_current());
+    w.has_peer = true;
+    pass(500);
+    CHECK(is_current() && w.acl.version == 0);
+    w.is_down = false;
+    pass(100);
+    CHECK(w.acl.state == ACL_GUARDED && has_password("a"));
+    stop();
+}
+
 TEST(a_notice_ends_the_lease_until_its_version_is_read)
 {
     uint8_t notice[USERS_NOTICE_BYTES] = {1};
