@@ -27,6 +27,7 @@ struct session_block {
     struct waiter waiter;
     struct txn_request txn; /* replaces request->route for keys in several groups */
     struct blocking_pop pop;
+    struct env_timer hold_timer; /* limits how long it is held once its time is up */
     enum block_state state;
     bool is_held;      /* It has a notice, but its user may have lost the rights (ACL-4). */
     bool is_over;      /* No further pop starts. */
@@ -107,6 +108,7 @@ static void finish(struct session_block *b)
     struct session *session = r->session;
     session->client.active_us = env_now_us(session->server->env);
     r->started_us = b->state == BLOCK_ASLEEP ? session->client.active_us : r->started_us;
+    env_timer_stop(session->server->env, &b->hold_timer);
     session_block_deinit(session);
     session_finish(r, session->client.active_us);
 }
@@ -187,17 +189,25 @@ static void look(struct session_block *b)
     submit(b, &exists);
 }
 
+static void on_held_too_long(struct env_timer *timer)
+{
+    session_unblock(container_of(timer, struct session_block, hold_timer)->request->session,
+                    SESSION_USERS_UNKNOWN);
+}
+
 static void after_look(struct session_block *b, const struct resp_value *reply)
 {
-    const struct server *s = b->request->session->server;
+    struct server *s = b->request->session->server;
     bool is_cancelled = b->error != NULL || b->request->session->is_gone;
     if (reply->type != RESP_TYPE_INTEGER && !is_cancelled) {
         finish(b);
     } else if (reply->integer == 0 || is_cancelled) {
         finish_empty(b);
     } else if (!acl_is_current(&s->acl, env_now_us(s->env))) {
-        b->error = SESSION_USERS_UNKNOWN;
-        finish_empty(b);
+        b->state = BLOCK_ASLEEP;
+        b->is_held = s->awaits_users = true;
+        b->hold_timer.cb = on_held_too_long;
+        env_timer_start(s->env, &b->hold_timer, router_request_timeout_ms(s->router));
     } else {
         reached("server: a waiter finds a key when its time is up");
         pop(b);

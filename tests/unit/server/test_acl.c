@@ -317,3 +317,25 @@ TEST(a_notice_waits_for_a_lease)
     CHECK_TEXT(heard(&a), "+popped\r\n");
     stop();
 }
+
+/* After each change, a node is behind for a moment. That is no reason for an error. */
+TEST(a_last_look_waits_for_the_users_like_any_command)
+{
+    for (int do_come = 0; do_come < 2; do_come++) {
+        start_waiting();
+        s.server.acl.version_heard = s.server.acl.version + 1;
+        waiter->timed_out(waiter);
+        answer(":1\r\n");
+        pass(&s, TIMEOUT_MS - 1);
+        CHECK_TEXT(heard(&a), "");
+        if (do_come) {
+            install(CLOSED, 1, "on nopass ~* +@all");
+        }
+        pass(&s, 1);
+        if (do_come) {
+            answer("+popped\r\n");
+        }
+        CHECK_TEXT(heard(&a), do_come ? "+popped\r\n" : UNKNOWN);
+        stop();
+    }
+}
