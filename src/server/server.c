@@ -500,6 +500,10 @@ void server_flush(struct server *s)
     }
     mind_memory(s);
     server_mind_idle(s);
+    /* The users may have become current since server_resume. */
+    if (s->awaits_users && acl_is_current(&s->acl, env_now_us(s->env))) {
+        env_timer_start(s->env, &s->again, 0);
+    }
     /* Which connections may continue is known only after memory has been checked. */
     while ((link = list_take_first(&flushed)) != NULL) {
         struct session *session = dirty_of(link);

@@ -196,6 +196,18 @@ TEST(commands_wait_for_a_lease_and_are_then_refused)
     stop();
 }
 
+/* The router delivers the version after the server has had its share of the turn. */
+TEST(a_lease_that_comes_late_in_a_turn_causes_another)
+{
+    start_as_ann("on nopass +@all");
+    pass(&s, ACL_LEASE_MS);
+    CHECK_SAYS(&a, "PING\r\n", "");
+    renew();
+    server_flush(&s.server);
+    CHECK(timers_next_due_us(&s.below.env.timers) <= s.below.env.now_us);
+    stop();
+}
+
 TEST(an_unsure_node_lets_strangers_only_look_at_it)
 {
     static const char *const lines[] = {
