@@ -230,7 +230,7 @@ static bool may_go_on_listening(struct session *session)
 static void mind_other_rights(struct session *session)
 {
     struct txn_command awaited;
-    session->multi.has_other_rights = session->client.is_multi;
+    session->multi.has_other_rights = session->multi.queue.count > 0;
     if (!may_go_on_listening(session)) {
         reached("server: a listener has lost its rights");
         session_close(session);

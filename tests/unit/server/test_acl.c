@@ -290,6 +290,23 @@ TEST(exec_checks_its_queue_again)
     stop();
 }
 
+TEST(only_a_script_that_was_queued_before_a_change_aborts)
+{
+    start_as_ann("on nopass ~* +@all");
+    CHECK_SAYS(&a, "MULTI\r\nEVAL x 1 a\r\n", OK);
+    finish_preparing("\1program");
+    install(CLOSED, 1, "on nopass ~a +@all");
+    say(&a, "EXEC\r\n");
+    CHECK_BEGINS(heard(&a), QUEUED "-EXECABORT");
+    CHECK_SAYS(&a, "MULTI\r\nEVAL x 1 a\r\n", OK);
+    install(CLOSED, 1, "on nopass ~a ~b +@all");
+    finish_preparing("\1program");
+    say(&a, "EXEC\r\n");
+    CHECK_BEGINS(fake_txn_told(&s.txn), "txn 0 EVAL x 1 a \2program3a 3b\t\t+@all");
+    fake_txn_end(&s.txn, TXN_COMMITTED, OK);
+    stop();
+}
+
 /* ---- blocking pops --------------------------------------------------------------------------- */
 
 static void start_waiting(void)
