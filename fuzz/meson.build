@@ -1,5 +1,6 @@
 # fuzz/fuzz_<name>.c is one libFuzzer target over a room; its first inputs are in fuzz/corpus/<name>.
 fuzz_targets = {
+    'acl': 'command',
     'dump': 'command',
     'entry': 'shard',
     'forward': 'router',
