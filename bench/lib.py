@@ -227,10 +227,6 @@ def shares(cell, servers):
 
 
 class RespSystem(System):
-    def access(self, server):
-        """The options with which redis-benchmark reaches the server."""
-        return ["-p", str(server.port)]
-
     def measure(self, cell, requests):
         loads = shares(cell, self.servers)
         each = max(1, requests // len(loads))
@@ -240,7 +236,8 @@ class RespSystem(System):
                 "redis-benchmark",
                 "-h",
                 "127.0.0.1",
-                *self.access(server),
+                "-p",
+                str(server.port),
                 "-c",
                 str(clients),
                 "-P",

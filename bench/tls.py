@@ -3,22 +3,31 @@
 
     bench/run tls [--seconds 4] [--repeats 3] [--only TEXT]
 
-The runs alternate, and each takes a quarter of --seconds. With TLS, the nodes use it between them
-too. The last lines name what is missed. A whole run is saved in build/bench-results.
+The runs alternate. Each is measured for a quarter of --seconds, once all its clients are connected,
+so handshakes do not count. With TLS, the nodes use it between them too.
+The last lines name what is missed. A whole run is saved in build/bench-results.
 """
 
 import argparse
+import re
+import statistics
 import subprocess
+import sys
+import time
+from contextlib import ExitStack
 
 from lib import (
     BINARY,
     FOLDER,
+    KEYS,
+    START_SECONDS,
+    VALUE_BYTES,
     Cell,
     Dougong,
     Server,
+    die_with_parent,
     free_port,
     run_bench,
-    run_systems,
 )
 
 ALLOWED = 1.5
@@ -32,13 +41,53 @@ CELLS = [
 
 
 class Plain(Dougong):
-    def wait_ready(self) -> None:
-        super().wait_ready()
+    def access(self, server: Server) -> list[str]:
+        return ["-p", str(server.port)]
+
+    def figure(self, section: str, name: str) -> int:
+        said = self.servers[0].ask(f"INFO {section}\r\n".encode()).decode()
+        if not (found := re.search(rf"{name}:(\d+)", said)):
+            raise RuntimeError(f"{self.name}: INFO has no {name}: {said[:200]}")
+        return int(found[1])
+
+    def await_clients(self, count: int) -> None:
+        end = time.monotonic() + START_SECONDS
+        while self.figure("clients", "connected_clients") != count + 1:
+            if time.monotonic() > end:
+                raise RuntimeError(f"{self.name} does not get {count} clients")
+            time.sleep(0.02)
+
+    def sample(self) -> tuple[float, int, float]:
+        commands = self.figure("stats", "total_commands_processed")
+        return time.monotonic(), commands, self.cpu_seconds()
+
+    def run(self, cell: Cell, seconds: float) -> tuple[float, float]:
+        """Returns the commands per second, and the microseconds of CPU time for each."""
         self.find_leader()
+        self.await_clients(0)
+        words = ["-t", cell.test, "-c", cell.clients, "-P", cell.pipeline, "-d", VALUE_BYTES]
+        words += ["-r", KEYS, "-n", 10**9, "-q", *self.access(self.servers[0])]
+        argv = ["redis-benchmark", *map(str, words)]
+        with subprocess.Popen(argv, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent) as load:
+            try:
+                self.await_clients(cell.clients)
+                before = self.sample()
+                time.sleep(seconds)
+                took, commands, cpu = (b - a for a, b in zip(before, self.sample()))
+                if load.poll() is not None:
+                    raise RuntimeError(f"redis-benchmark of {self.name} has ended")
+            finally:
+                load.terminate()
+        rate, cpu_us = commands / took, cpu * 1e6 / commands
+        print(
+            f"{cell.name} | {self.name} x{self.count}: {rate:.0f}/s, {cpu_us:.2f} µs",
+            file=sys.stderr,
+        )
+        return rate, cpu_us
 
 
 class Encrypted(Plain):
-    """Its plain port only serves to see that it is ready."""
+    """Its plain port only serves to watch it."""
 
     name = "tls"
 
@@ -57,25 +106,40 @@ class Encrypted(Plain):
         return [*words, "--cert", f"{FILES}/bench.crt", "--key", f"{FILES}/bench.key"]
 
 
+def compare(count: int, options: argparse.Namespace, missed: list[str]) -> list[str]:
+    lines = []
+    with ExitStack() as stack:
+        systems = [Plain(count), Encrypted(count)]
+        for system in systems:
+            stack.callback(system.stop)
+            system.start()
+            system.wait_ready()
+        for cell in (cell for cell in CELLS if options.only in cell.name):
+            runs = [
+                [s.run(cell, options.seconds / 4) for s in systems] for _ in range(options.repeats)
+            ]
+            (plain_rate, plain_us), (rate, us) = (
+                map(statistics.median, zip(*own)) for own in zip(*runs)
+            )
+            lines.append(
+                f"| {cell.name} | {count} | {plain_rate:,.0f} | {rate:,.0f} | "
+                f"{plain_us:.2f} | {us:.2f} | {us / plain_us:.2f} |"
+            )
+            if us > ALLOWED * plain_us:
+                missed.append(
+                    f"- {cell.name}, {count} nodes: {us / plain_us:.2f}, at most {ALLOWED}"
+                )
+    return lines
+
+
 def measure(options: argparse.Namespace) -> list[str]:
     words = ["cert", "--dir", str(FILES), "--node", HOST, "--client", "bench"]
     subprocess.run([BINARY, *words], check=True, stdout=subprocess.DEVNULL)
-    options.seconds /= 4
-    cells = [cell for cell in CELLS if options.only in cell.name]
     lines = ["", "| | nodes | plain /s | TLS /s | plain CPU µs | TLS CPU µs | TLS : plain |"]
     lines.append("|---|" + "---:|" * 6)
-    missed = []
+    missed: list[str] = []
     for count in (1, 3):
-        results = run_systems([Plain, Encrypted], count, cells, options)
-        for cell in cells:
-            plain, tls = (results[(cell.name, kind.name)] for kind in (Plain, Encrypted))
-            ratio = tls.cpu_us / plain.cpu_us
-            lines.append(
-                f"| {cell.name} | {count} | {plain.rate:,.0f} | {tls.rate:,.0f} | "
-                f"{plain.cpu_us:.2f} | {tls.cpu_us:.2f} | {ratio:.2f} |"
-            )
-            if ratio > ALLOWED:
-                missed.append(f"- {cell.name}, {count} nodes: {ratio:.2f}, at most {ALLOWED}")
+        lines += compare(count, options, missed)
     return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
 
 
