@@ -1,5 +1,6 @@
 #include "main/password.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 
@@ -25,6 +26,9 @@ static const char *take_line(struct bytes line, char out_password[LIMIT_PASSWORD
     }
     if (line.size > LIMIT_PASSWORD_BYTES) {
         return "its first line is longer than 512 bytes";
+    }
+    if (isblank(line.data[0]) || isblank(line.data[line.size - 1])) {
+        return "its first line begins or ends with a blank, which nobody would see; remove it";
     }
     memcpy(out_password, line.data, line.size);
     out_password[line.size] = '\0';

@@ -275,6 +275,15 @@ def test_the_verbs_speak_tls() -> None:
 
 def test_the_verbs_log_in() -> None:
     file = Path(temp_dir()) / "password"
+    for text, complaint in [
+        (b"\nsecret", "is empty"),
+        (b"secret \n", "a blank"),
+        ("secret".encode("utf-16"), "UTF-16"),
+        (b"secret" + b"x" * 507, "longer than 512 bytes"),
+    ]:
+        file.write_bytes(text)
+        _, line = refusal("--requirepass-file", str(file))
+        check(complaint in line and "secret" not in line, line)
     file.write_bytes("\ufeffopen sesame\r\nmore\r\n".encode())
     node = TlsNode(more=["--requirepass-file", str(file)]).start_closed()
     with TlsClient(node.tls_port) as client:
