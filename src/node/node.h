@@ -80,11 +80,11 @@ struct node_options {
     uint32_t request_timeout_ms;  /* 0: the default */
     const char *requirepass;      /* may be NULL or empty */
     uint8_t password_cost;        /* acl/password.h; 0: the default */
+    bool is_plain_closed;         /* `listen` and `listen_also` repeat listen_tls. */
     /* Without these settings the node has no TLS, and CONFIG SET cannot give it any. */
     const struct tls_settings *tls;
     const struct tls_reader *tls_reader;
     const char *const *listen_tls; /* addresses with TLS, NULL-terminated; NULL if there are none */
-    bool is_plain_closed;          /* `listen` and `listen_also` repeat those addresses. */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and

@@ -115,9 +115,9 @@ def test_bash_completes():
     script = install(folder) / "share/bash-completion/completions/dougong"
     Path(folder, "some data").mkdir()
     cases = [
-        (["dougong", "lo"], ["local", "locate"]),
+        (["dougong", "lo"], ["local", "locate", "locks"]),
         (["dougong", "server", "--disk"], ["--disk-reserve"]),
-        (["dougong", "groups", "--"], ["--connect", "--json", "--watch"]),
+        (["dougong", "groups", "--c"], ["--connect", "--cacert", "--cert"]),
         (["dougong", "local", "--data", "so"], ["some data"]),
         (["dougong", "nosuch", "--"], []),
     ]
