@@ -1,4 +1,5 @@
 /* This file parses a connection's input and starts its commands, unless they have to wait. */
+#include "acl/rights.h"
 #include "base/assert.h"
 #include "command/admin.h"
 #include "command/client_tracking.h"
@@ -378,7 +379,8 @@ static bool set_password(struct session_request *r,
 
 /*
  * HELLO, RESET and QUIT change what a subscriber gets, so they wait like commands of pub/sub. So
- * does a blocking pop, whose keys the earlier commands may change.
+ * does a blocking pop, whose keys the earlier commands may change. A restricted user stays logged
+ * in until its scripts are answered, because only then do their refusals reach ACL LOG.
  */
 static bool needs_place(const struct session *session, const struct command *command)
 {
@@ -386,7 +388,10 @@ static bool needs_place(const struct session *session, const struct command *com
         return false;
     }
     return (command->flags & (COMMAND_PUBSUB | COMMAND_BLOCKING)) != 0 ||
-           (command->policy == COMMAND_LOCAL && subscriber_is_active(&session->client.subscriber));
+           (command->policy == COMMAND_LOCAL &&
+            subscriber_is_active(&session->client.subscriber)) ||
+           ((command->flags & COMMAND_NO_AUTH) != 0 &&
+            !bytes_equal_text(buf_bytes(&session->client.user->rights), RIGHTS_ALL));
 }
 
 /* Decides whether a command may start now. `level_of` is the command whose level it needs. */

@@ -111,9 +111,8 @@ def test_refusals_are_logged_where_the_client_is() -> None:
     for node in nodes:
         check_eq(ask(node, "ACL LOG"), [], "the log before")
         script = "redis.call('SET', 'own:a', 1) return redis.call('GET', 'other')"
-        check_error(
-            log_in(node, "app any").call("EVAL", script, 1, "own:a"), "ERR The user", "EVAL"
-        )
+        reply, _ = log_in(node, "app any").pipeline([["EVAL", script, 1, "own:a"], ["RESET"]])
+        check_error(reply, "ERR The user", "EVAL")
         (entry,) = map(as_dict, ask(node, "ACL LOG"))
         facts = [entry[name] for name in ("count", "context", "object", "username")]
         check_eq(facts, [1, b"lua", b"other", b"app"], "the entry")
