@@ -350,9 +350,14 @@ def test_a_cluster_without_users_takes_no_leases() -> None:
 # ---- --requirepass -------------------------------------------------------------------------------
 
 
+def wait_for(node: Server, line: str, reply: str) -> None:
+    """A node that has just started may not be connected to all, so a change can take a moment."""
+    wait_until(lambda: ask(node, line) == reply, WAIT_SECONDS, f"{line} gives {reply}")
+
+
 def check_password(nodes: Any, right: str, *wrong: str) -> None:
     for node in nodes:
-        check_eq(settled(node, f"AUTH {right}"), "OK", f"AUTH {right}")
+        wait_for(node, f"AUTH {right}", "OK")
         check_error(settled(node, "PING"), "NOAUTH", "a stranger")
         for password in wrong:
             check_error(settled(node, f"AUTH {password}"), "WRONGPASS", f"AUTH {password}")
@@ -389,10 +394,11 @@ def test_founders_with_a_password() -> None:
     check_password(cluster.nodes, "third", "second")
     file.write_text("first\n")
     restart(third)
-    check_password([first], "third", "first")
+    check_password([third], "third", "first")
 
     check_eq(log_in(first, "third").call("CONFIG", "SET", "requirepass", ""), "OK", "no password")
-    check_eq([ask(node, "PING") for node in cluster.nodes], ["PONG"] * 3, "PING")
+    for node in cluster.nodes:
+        wait_for(node, "PING", "PONG")
     restart(second)
     check_password(cluster.nodes, "first")
 
@@ -440,8 +446,6 @@ def test_an_upgrade() -> None:
     restart(second)
     check_eq([settled(node, "GET key") for node in (second, third)], [b"value"] * 2, "other nodes")
     restart(third)
-    for node in cluster.nodes:
-        wait_until(lambda: "NOAUTH" in ask(node, "PING"), WAIT_SECONDS, "the password holds")
     check_password(cluster.nodes, "secret")
     protect(admin)
     check_guards(third)
