@@ -46,7 +46,8 @@ static bool apply(struct user *user, struct bytes text, char separator)
     while (rights_split(&text, separator, &rules[count])) {
         (void)rule_is_public(rules[count++]);
     }
-    bool is_good = rules_apply(user, rules, count, &(struct rules_host){kind_of, hash}, &reply);
+    bool is_good =
+        rules_apply(user, rules, count, &(struct rules_host){kind_of, hash, NULL}, &reply);
     ensure(is_good == (reply.size == 0));
     buf_deinit(&reply);
     mem_free(rules);

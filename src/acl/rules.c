@@ -20,6 +20,7 @@
     "The password hash must be exactly 64 characters and contain only lowercase hexadecimal "      \
     "characters"
 #define NO_SUCH_PASSWORD "The password you are trying to remove from the user does not exist"
+#define STOPS "The node stops"
 #define TOO_MANY_PASSWORDS "A user may have at most 16 passwords"
 _Static_assert(LIMIT_USER_PASSWORDS == 16, "the text above names the limit");
 
@@ -237,9 +238,13 @@ static void add_command_rule(struct buf *commands, struct bytes rule)
     buf_deinit(&subject);
 }
 
-static const char *apply_to_draft(struct draft *d, struct bytes rule, const struct rules_host *host)
+static const char *apply_to_draft(struct draft *d, struct bytes rule, struct rules_host *host)
 {
     const struct keyword *keyword = keyword_of(rule);
+    size_t bytes = d->lists[KEYS].size + d->lists[CHANNELS].size + d->lists[COMMANDS].size;
+    if (host->spend != NULL && !host->spend(host, bytes)) {
+        return STOPS;
+    }
     if (keyword != NULL && keyword->list != NO_LIST) {
         d->lists[keyword->list].size = 0;
         buf_append_text(&d->lists[keyword->list], keyword->text);
@@ -308,7 +313,7 @@ static const char *change_password(struct edit *e, struct bytes rule)
         return BAD_HASH;
     }
     if (!e->host->hash(e->host, &user->salt, &digest, &hash)) {
-        return "The node stops";
+        return STOPS;
     }
     struct password *known = user_find_password(user, &hash);
     if (begins_with_any(rule, "<!")) {

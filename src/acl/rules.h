@@ -19,6 +19,8 @@ struct rules_host {
                  const struct salt *salt,
                  const struct digest *digest,
                  struct digest *out_hash);
+    /* Is told how many bytes a rule goes through, and may wait likewise. It may be NULL. */
+    bool (*spend)(struct rules_host *host, size_t bytes);
 };
 
 /* Returns false after writing an error reply. The user is then changed in part. */

@@ -5,6 +5,9 @@
 
 /* Changes of one node take turns under this name, so that they do not undo each other's work. */
 #define CHANGE_CLAIM "change of users"
+/* Rules that go through so many bytes take about 3 ms. */
+#define STEP_BYTES (256u * KIB)
+#define STEP_PAUSE_MS 1u
 #define READ_AWAITED_US 500000u
 
 static int64_t known(const struct catalog *c)
@@ -32,6 +35,7 @@ struct change {
     int64_t version;    /* that it will have */
     struct salt salt;   /* for a new user */
     struct buf hashed;  /* struct hashing, which a further attempt need not repeat */
+    uint64_t spent;     /* bytes since the last pause */
     int64_t removed;
 };
 
@@ -86,6 +90,17 @@ static bool hash(struct rules_host *host,
     buf_append(&change->hashed, h, sizeof *h);
     *out_hash = h->hash;
     return true;
+}
+
+static bool spend(struct rules_host *host, size_t bytes)
+{
+    struct change *change = container_of(host, struct change, host);
+    change->spent += bytes;
+    if (change->spent < (uint64_t)STEP_BYTES) {
+        return true;
+    }
+    change->spent = 0;
+    return job_sleep(change->job, STEP_PAUSE_MS);
 }
 
 static bool tell_nodes(struct catalog_job *job, int64_t version)
@@ -162,7 +177,7 @@ static bool attempt(struct change *change, edit_fn edit)
 static int64_t change_users(struct catalog_job *job, edit_fn edit)
 {
     struct acl *acl = job->catalog->options.acl;
-    struct change change = {.host = {.kind_of = kind_of, .hash = hash}, .job = job};
+    struct change change = {.host = {.kind_of = kind_of, .hash = hash, .spend = spend}, .job = job};
     bool is_done = false;
     while (!job_claim(job, bytes_of_text(CHANGE_CLAIM))) {
         if (!job_has_time(job)) {

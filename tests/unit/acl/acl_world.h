@@ -46,7 +46,7 @@ static inline const char *text_of(struct buf *b)
 /* Returns the error, or an empty text. */
 static inline const char *apply_rules(struct user *user, const struct bytes *rules, size_t count)
 {
-    struct rules_host host = {fake_kind_of, hash_at_once};
+    struct rules_host host = {.kind_of = fake_kind_of, .hash = hash_at_once};
     struct buf reply;
     buf_init(&reply, SIZE_MAX / 2);
     bool is_good = rules_apply(user, rules, count, &host, &reply);

@@ -350,6 +350,25 @@ TEST(a_node_may_die_at_each_step_of_a_change)
     }
 }
 
+/* Each rule is compared with all earlier ones, which in one turn could cause an election. */
+TEST(many_rules_are_applied_in_steps)
+{
+    struct catalog_request r;
+    struct buf line;
+    buf_init(&line, SIZE_MAX / 2);
+    buf_append_text(&line, "ACL SETUSER ann");
+    for (int i = 0; i < 60; i++) {
+        buf_printf(&line, " ~%0250d", i);
+    }
+    start(ACL_OPEN, NULL);
+    begin(&r, text_of(&line));
+    while (step()) {
+    }
+    CHECK_EQ(w.newest, 0);
+    CHECK_TEXT(finish(&r), "+OK\r\n");
+    stop();
+}
+
 static const char *ask_long(const char *before, int size)
 {
     char line[KIB];
