@@ -39,10 +39,10 @@ struct node_options {
     const char *const *listen_also; /* further addresses, NULL-terminated; may be NULL */
     uint64_t log_segment_bytes;     /* 0: the default */
     uint32_t log_segments; /* closed segments kept before a sync frees them; 0: the default */
+    uint32_t store_files;  /* limit of open table files; 0: the default */
     uint64_t store_write_back_rows;  /* rows that trigger a write-back; 0: the default */
     uint64_t store_write_back_bytes; /* bytes that trigger a write-back; 0: the default */
     uint64_t cache_memory;           /* for rows and blocks of the store; 0: the default */
-    uint32_t store_files;            /* limit of open table files; 0: the default */
     uint64_t buffer_memory;          /* for input, replies and proposals; 0: the default */
     uint64_t trailing_bytes;         /* entries kept per group for slow followers; 0: the default */
     /* This caps a group's applied entries in memory. 0 derives it from buffer_memory and groups. */
