@@ -120,6 +120,7 @@ bench: setup-bench build
 	@bench/run blocking
 	@bench/run locks
 	@bench/run users
+	@bench/run tls
 	@bench/run nodes
 	@bench/run idle
 	@bench/run ring
