@@ -11,6 +11,8 @@
 #define AT_IS_LATE 8u
 /* The seed is stored this soon after the cluster has reached its level. */
 #define SEED_PAUSE_MS 50u
+/* A connected node would have told by then that the level is confirmed. */
+#define LEVEL_AWAITED_MS 1000u
 
 /* ---- telling other nodes --------------------------------------------------------------------- */
 
@@ -42,10 +44,24 @@ void catalog_users_connected(struct catalog *c, uint32_t node)
 
 /* ---- the renewer ----------------------------------------------------------------------------- */
 
+/* No group may see a command above the confirmed level, and the users are in a hash. */
+static bool await_hashes(struct catalog_job *job)
+{
+    for (uint32_t ms = 0; *job->catalog->options.level < LEVEL_PAGES; ms += SEED_PAUSE_MS) {
+        if (ms >= LEVEL_AWAITED_MS || !job_sleep(job, SEED_PAUSE_MS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool renew(struct catalog_job *job, uint64_t started_us)
 {
     struct catalog *c = job->catalog;
     struct acl *acl = c->options.acl;
+    if (!await_hashes(job)) {
+        return false;
+    }
     bool may_seed = *c->options.level >= LEVEL_USERS;
     if (!(acl->has_seed && may_seed ? job_store_seed(job) : job_read_series(job, &catalog_users))) {
         return false;
