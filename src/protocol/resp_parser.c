@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-#define ARGS_FIRST 16u
+#define ARGS_FIRST 4u
 /* A connection keeps at most this much memory between commands. */
 #define ARGS_KEPT_MAX 64u
 #define SCRATCH_KEPT_MAX ((size_t)KIB)

@@ -39,10 +39,11 @@ enum level_wait {
     LEVEL_WAIT_EXPIRED, /* The commands that have arrived by now do not wait any more. */
 };
 
-enum password_check {
-    PASSWORD_CHECK_NONE,
-    PASSWORD_CHECK_WAITING,
-    PASSWORD_CHECK_DONE, /* The hashing has the result for the next command. */
+/* A connection has this while its next command needs scrypt. */
+struct password_check {
+    struct hashing hashing;
+    struct session *session;
+    bool is_done;
 };
 
 struct session_pubsub {
@@ -74,9 +75,8 @@ struct session {
     struct session_request *locking; /* the command about named locks that later ones wait for */
     struct bytes *lock_args;         /* a copy of its arguments, if awaits_lock */
     size_t lock_arg_count;
-    struct hashing hashing;
-    enum password_check password_check;
-    struct list requests; /* struct session_request, in order of arrival */
+    struct password_check *password_check; /* may be NULL */
+    struct list requests;                  /* struct session_request, in order of arrival */
     uint64_t request_count;
     uint64_t reply_bytes;   /* finished replies that wait for an earlier request */
     uint64_t multi_bytes;   /* bytes of MULTI and QUEUED replies at the end of the output */

@@ -153,9 +153,9 @@ bool session_may_use_owner(const struct session *session, struct bytes owner, st
 
 static void on_hashed(struct hashing *h)
 {
-    struct session *session = container_of(h, struct session, hashing);
-    session->password_check = PASSWORD_CHECK_DONE;
-    session_mark_dirty(session);
+    struct password_check *check = container_of(h, struct password_check, hashing);
+    check->is_done = true;
+    session_mark_dirty(check->session);
 }
 
 /* Each host has its turn with each user. */
@@ -172,7 +172,7 @@ bool session_awaits_password(struct session *session,
                              size_t arg_count)
 {
     struct acl *acl = &session->server->acl;
-    struct hashing *h = &session->hashing;
+    struct password_check *check = session->password_check;
     struct credentials credentials;
     struct digest digest;
     bool is_sure = true;
@@ -181,8 +181,8 @@ bool session_awaits_password(struct session *session,
     }
     struct user *user = users_find(&acl->users, credentials.user);
     if (user != NULL && credentials_digest(&credentials, &digest)) {
-        if (session->password_check == PASSWORD_CHECK_DONE && salt_equal(&h->salt, &user->salt)) {
-            acl_remember(acl, user, &h->digest, &h->hash);
+        if (check != NULL && check->is_done && salt_equal(&check->hashing.salt, &user->salt)) {
+            acl_remember(acl, user, &check->hashing.digest, &check->hashing.hash);
         } else {
             (void)acl_knows_password(acl, user, &digest, &is_sure);
         }
@@ -190,25 +190,26 @@ bool session_awaits_password(struct session *session,
     session_forget_password(session);
     if (!is_sure) {
         reached("server: a password goes to the worker");
-        *h = (struct hashing){
+        check = session->password_check = mem_alloc_zero(sizeof *check);
+        check->session = session;
+        check->hashing = (struct hashing){
             .salt = user->salt,
             .digest = digest,
             .source = source_of(&session->client, credentials.user),
             .done = on_hashed,
         };
-        session->password_check = PASSWORD_CHECK_WAITING;
-        hasher_submit(&acl->hasher, h);
+        hasher_submit(&acl->hasher, &check->hashing);
     }
     return !is_sure;
 }
 
 void session_forget_password(struct session *session)
 {
-    if (session->password_check == PASSWORD_CHECK_WAITING) {
-        hasher_cancel(&session->hashing);
+    if (session->password_check != NULL) {
+        hasher_cancel(&session->password_check->hashing);
+        mem_free(session->password_check);
+        session->password_check = NULL;
     }
-    session->password_check = PASSWORD_CHECK_NONE;
-    session->hashing.digest = (struct digest){0};
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */

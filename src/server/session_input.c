@@ -488,7 +488,8 @@ bool session_is_waiting(const struct session *session)
 {
     return session->is_postponed || session->sleeper != NULL || session->block != NULL ||
            session->locking != NULL || session->level_wait == LEVEL_WAIT_WAITING ||
-           session_prepare_waits(session) || session->password_check == PASSWORD_CHECK_WAITING;
+           session_prepare_waits(session) ||
+           (session->password_check != NULL && !session->password_check->is_done);
 }
 
 static bool can_take_more(const struct session *session)
