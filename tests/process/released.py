@@ -84,12 +84,14 @@ def crc32c(data: bytes) -> int:
 
 
 def rename_founders(data: str, founders: str) -> None:
-    """DIR/node names the ports of the nodes for ever; a test has to take those that are free."""
+    """DIR/node names the ports of the nodes, also in its map; a test has to take free ones."""
     path = Path(data, "node")
     text = path.read_text()
     body = text.partition("checksum ")[0]
     check_eq(text, f"{body}checksum {crc32c(body.encode()):08x}\n", f"{path}: checksum")
-    body = re.sub(r"(?m)^founders .*$", f"founders {founders}", body)
+    before = re.search(r"(?m)^founders (.*)$", body)[1]
+    renamed = dict(zip(before.split(","), founders.split(",")))
+    body = re.sub(r"[\d.]+:\d+", lambda found: renamed.get(found[0], found[0]), body)
     path.write_text(f"{body}checksum {crc32c(body.encode()):08x}\n")
 
 
