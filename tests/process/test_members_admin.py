@@ -2,7 +2,6 @@
 """What an operator types and reads while nodes join and leave, and what is refused."""
 
 import re
-import signal
 import socket
 import subprocess
 import tempfile
@@ -140,7 +139,7 @@ def test_moves_show_the_progress_of_a_copy() -> None:
         words = first.verb_words("moves", "--watch")
         watcher = subprocess.Popen(words, stdout=output, stderr=output, preexec_fn=die_with_parent)
         wait_for(is_copied, "the copy is done")
-        watcher.send_signal(signal.SIGINT)
+        watcher.terminate()
         watcher.wait(SETTLE_SECONDS)
         output.seek(0)
         watched = output.read()
