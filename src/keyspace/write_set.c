@@ -379,7 +379,7 @@ static void visit_keys(const struct write_set *v, struct visit *to)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
-    for (uint8_t database = 0; database < DATABASE_COUNT; database++) {
+    for (uint8_t database = 0; database < (uint8_t)DATABASE_COUNT; database++) {
         if ((v->flushed & 1u << database) != 0) {
             visit(to, &(struct effect){.kind = EFFECT_FLUSH, .database = database});
         }

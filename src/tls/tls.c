@@ -100,7 +100,7 @@ static void start_load(struct tls *t)
     t->is_changing = t->changed != NULL;
     env_timer_stop(t->env, &t->look_timer);
     prepare_load(t, t->is_changing ? &t->wanted : &t->settings);
-    if (!t->is_changing) {
+    if (!t->is_changing && t->context != NULL) {
         t->load.recipe.known_digest = memcpy(t->load.digest, t->context->digest, TLS_DIGEST_BYTES);
     }
     env_work_submit(t->env, &t->load.work);
