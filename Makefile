@@ -39,7 +39,7 @@ help:
 	@echo 'make deb                  a package for this Debian release, in build/'
 	@echo 'make package-test         build, install and run it in a bare Debian (DEBIAN=trixie)'
 	@echo 'make quick                before every commit: at most a minute'
-	@echo 'make test                 all tests: at most 12 minutes on two cores'
+	@echo 'make test                 all tests: about 20 minutes on two cores'
 	@echo 'make mutants              plant all defects that some test must catch'
 	@echo 'make lint                 formatters, linters, types of all that is written here'
 	@echo 'make fmt                  format it'
