@@ -260,7 +260,7 @@ TEST(a_node_that_has_relied_on_silence_still_reads_the_users)
 {
     start(ACL_UNSURE, NULL);
     store_default("on >a");
-    w.level = LEVEL_FIRST;
+    w.level = LEVEL_MAP;
     w.is_down = true;
     pass(500);
     CHECK(!is_current());
@@ -268,6 +268,19 @@ TEST(a_node_that_has_relied_on_silence_still_reads_the_users)
     pass(500);
     CHECK(is_current() && w.acl.version == 0);
     w.is_down = false;
+    pass(100);
+    CHECK(w.acl.state == ACL_GUARDED && has_password("a"));
+    stop();
+}
+
+TEST(the_users_are_not_read_before_a_level_with_hashes_is_confirmed)
+{
+    start(ACL_UNSURE, NULL);
+    store_default("on >a");
+    w.level = LEVEL_FIRST;
+    pass(3000);
+    CHECK(w.reads == 0 && !is_current());
+    w.level = LEVEL_PAGES;
     pass(100);
     CHECK(w.acl.state == ACL_GUARDED && has_password("a"));
     stop();
