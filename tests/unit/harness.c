@@ -137,7 +137,8 @@ int main(int argc, char **argv)
             continue;
         }
         bool is_ok = run(test);
-        if (is_ok && has_leak()) {
+        /* What a failed test has left behind would be blamed on each later one. */
+        if (is_ok && failed == 0 && has_leak()) {
             (void)printf("%s: leaked memory\n", test->name);
             is_ok = false;
         }
