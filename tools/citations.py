@@ -76,6 +76,7 @@ class Tree:
             for verb in section.partition("\n")[0].split(", ")
         }
         self.options = COMMON_OPTIONS.union(*self.verbs.values())
+        self.mentions = {n: OPTION.findall(t) for n, t in texts.items() if not n.endswith(".md")}
         rows = re.findall(r"(?m)^\| `([A-Z _-]+)` \| ([^|]*) \|", texts["docs/commands.md"])
         self.commands = {name for name, _ in rows}
         self.containers = {name.split()[0] for name in self.commands if " " in name}
@@ -91,8 +92,8 @@ class Tree:
 
     def options_below(self, folder: str) -> set[str]:
         """The options that the programs of a folder mention."""
-        names = [n for n in self.texts if n.startswith(folder + "/") and not n.endswith(".md")]
-        return {option for name in names for option in OPTION.findall(self.texts[name])}
+        names = [n for n in self.mentions if n.startswith(folder + "/")]
+        return {option for name in names for option in self.mentions[name]}
 
     def check_options(self, text: str, known: set[str]) -> Iterator[str]:
         return (f"no option {option}" for option in OPTION.findall(text) if option not in known)
