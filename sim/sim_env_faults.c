@@ -262,7 +262,9 @@ void sim_env_heal(struct sim_env *e)
     e->deliveries_until_crash = 0;
     e->disk.ops_until_death = 0;
     e->disk.ops_until_error = 0;
-    e->paused_until_us = 0;
+    if (e->paused_until_us > e->world->now_us) {
+        e->paused_until_us = e->world->now_us; /* Checks still ask when the last pause has ended. */
+    }
     e->slow_disk_until_us = 0;
     e->clogged_until_us = 0;
     give_back(e);
