@@ -3,7 +3,7 @@
  * and it reports terms, entries, messages and commits through engine_events during the same call.
  * It uses no clock, random source, I/O or threads.
  *
- * It wraps the raft_step core of libraft 0.22.1 (cowsql/raft). Guards G1 to G13 (engine_guards.h)
+ * It wraps the raft_step core of libraft 0.22.1 (cowsql/raft). Guards G1 to G14 (engine_guards.h)
  * work around the defects of that version. Only the engine*.c files use libraft, so the library can
  * be replaced.
  *

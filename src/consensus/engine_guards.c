@@ -242,3 +242,22 @@ void guard_g13_stand_again(struct raft *r)
         r->candidate_state.in_pre_vote = r->pre_vote;
     }
 }
+
+/*
+ * G14: in libraft a learner never campaigns, but it refuses candidates whose log is behind its own.
+ * If it alone has the entry that demotes it, or the first entry of a term, the others may need its
+ * vote by their configuration, and no leader is ever elected. So a learner gets only committed
+ * entries until the leader has committed its configuration and an entry of its term. From then on
+ * a majority of the voters knows that it is a learner.
+ */
+void guard_g14_append(const struct raft *r, struct engine_message *m)
+{
+    bool is_settled = r->configuration_uncommitted_index <= r->commit_index &&
+                      guard_term_of(r, r->commit_index) == m->term;
+    if (is_settled || guard_role_of(r, m->peer) == RAFT_VOTER) {
+        return;
+    }
+    uint64_t prev = m->append.prev_index;
+    uint64_t committed = r->commit_index > prev ? r->commit_index - prev : 0;
+    m->append.count = committed < m->append.count ? (uint32_t)committed : m->append.count;
+}

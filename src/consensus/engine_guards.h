@@ -1,7 +1,7 @@
 /*
  * libraft 0.22.1 is not safe to use as it is. Each guard works around one of its defects, which is
  * described in engine_guards.c and docs/rules.md. tests/mutants/engine_g*.mutant remove the guards
- * one by one, and tests/unit/consensus/test_engine_guards.c must then fail.
+ * one by one, and a test in tests/unit/consensus must then fail.
  *
  * The guards depend only on struct raft and messages, not on struct engine. They read fields that
  * have no getter, which is one reason why engine.c demands an exact version.
@@ -54,5 +54,7 @@ bool guard_g11_may_change(const struct raft *r);
 uint64_t guard_g12_contact_since(const struct raft *r, uint64_t leads_since_ms, uint64_t now_ms);
 /* Sends a candidate back to an ordinary pre-vote. Call it before a TIMEOUT that is due. */
 void guard_g13_stand_again(struct raft *r);
+/* Strips from the outgoing append `m` the entries that a learner must not have yet. */
+void guard_g14_append(const struct raft *r, struct engine_message *m);
 
 #endif

@@ -1,5 +1,6 @@
 /* This file runs one libraft step and reports its effects to the owner in causal order. */
 #include "base/assert.h"
+#include "consensus/engine_guards.h"
 #include "consensus/engine_internal.h"
 
 bool engine_has(const struct engine *e, unsigned flag)
@@ -79,6 +80,9 @@ static void tell_messages(struct engine *e)
         }
         struct engine_message m;
         engine_message_from_raft(from, &m);
+        if (m.type == ENGINE_APPEND) {
+            guard_g14_append(&e->raft, &m);
+        }
         e->events.send(e->owner, &m);
     }
 }

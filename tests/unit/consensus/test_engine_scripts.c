@@ -235,6 +235,7 @@ TEST(e_sole_voter_begins_a_new_term)
     struct group g;
     group_init(&g, &options, 2, 2, 1);
     CHECK_EQ(group_leader(&g), 1u);
+    propose(&g, 1, 1); /* Until this is committed, a learner gets nothing that can be lost (G14). */
     group_settle(&g);
     group_timeout(&g, 1);
     group_settle(&g);
@@ -413,5 +414,73 @@ TEST(i_snapshot_is_sent_again_beside_newer_ones)
     }
     CHECK_EQ(installs, 6u);
     CHECK_TEXT(g.failure, "");
+    finish(&g);
+}
+
+/* J (G14): the leader is lost when its appends with a demotion have reached only the demoted. */
+TEST(j_demoted_member_does_not_block_the_election)
+{
+    struct group g;
+    group_init(&g, &options, 4, 4, 4);
+    elect(&g, 1);
+    propose(&g, 1, 1);
+    group_settle(&g);
+    CHECK_EQ(group_change(&g, 1, 4, GROUP_STANDBY), STATUS_OK);
+    group_deliver_link(&g, 1, 4);
+    group_sync(&g, 4);
+    group_crash(&g, 1, 0);
+    group_drop_link(&g, 0, 0);
+    CHECK(finds_leader(&g, 30));
+    finish(&g);
+}
+
+/*
+ * K (G14): a deposed leader alone has the promotion of 4, and so needs its vote. Its successor is
+ * lost when the appends with its first entry have reached only 4.
+ */
+TEST(k_learner_does_not_block_the_election)
+{
+    struct group g;
+    group_init(&g, &options, 4, 4, 3);
+    elect(&g, 1);
+    propose(&g, 1, 1);
+    group_settle(&g);
+    group_timeout(&g, 1);
+    group_settle(&g);
+    group_isolate(&g, 1, true);
+    CHECK_EQ(group_change(&g, 1, 4, GROUP_VOTER), STATUS_OK);
+    group_settle(&g);
+    group_timeout(&g, 3);
+    group_settle(&g);
+    elect(&g, 2);
+    group_isolate(&g, 3, true);
+    propose(&g, 2, 1);
+    group_settle(&g);
+    group_timeout(&g, 2);
+    group_settle(&g);
+    group_crash(&g, 2, 0);
+    group_isolate(&g, 1, false);
+    group_isolate(&g, 3, false);
+    CHECK(finds_leader(&g, 30));
+    finish(&g);
+}
+
+/* L (G14): what was withheld follows within a heartbeat, and later entries do not wait. */
+TEST(l_demoted_member_catches_up_after_the_commit)
+{
+    struct group g;
+    group_init(&g, &options, 4, 4, 4);
+    elect(&g, 1);
+    propose(&g, 1, 1);
+    group_settle(&g);
+    CHECK_EQ(group_change(&g, 1, 4, GROUP_STANDBY), STATUS_OK);
+    group_settle(&g);
+    group_timeout(&g, 1);
+    group_settle(&g);
+    uint64_t last = engine_last_index(engine_of(&g, 1));
+    CHECK_EQ(engine_last_index(engine_of(&g, 4)), last);
+    propose(&g, 1, 1);
+    group_deliver_link(&g, 1, 4);
+    CHECK_EQ(engine_last_index(engine_of(&g, 4)), last + 1);
     finish(&g);
 }
