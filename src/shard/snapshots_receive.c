@@ -113,6 +113,7 @@ static void drop(struct receiving *t)
         row_key_append_generation(&from, t->group, t->generation);
         row_key_append_generation(&to, t->group, t->generation + 1);
         store_drop(t->snapshots->store, buf_bytes(&from), buf_bytes(&to));
+        store_write_back_soon(t->snapshots->store); /* A drained node gets no further write. */
         buf_deinit(&from);
         buf_deinit(&to);
     }

@@ -58,6 +58,19 @@ TEST(either_replica_leaves_at_any_step)
     }
 }
 
+TEST(the_rows_of_a_receiver_that_leaves_go_without_a_further_write)
+{
+    struct world w;
+    start_transfer(&w);
+    for (unsigned i = 0; leftovers(&w, 2) == 0; i++) {
+        CHECK(i < 200);
+        creep(&w);
+    }
+    remove_and_add(&w, 2);
+    CHECK_EQ(leftovers(&w, 2), 0);
+    world_destroy(&w);
+}
+
 TEST(progress_rises_to_the_total)
 {
     struct world w;
