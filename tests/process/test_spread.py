@@ -3,6 +3,7 @@
 
 import json
 import math
+import re
 import time
 from collections import Counter
 from pathlib import Path
@@ -22,6 +23,7 @@ QUICK = ["--spread-after", f"{ROUND_SECONDS}s"]
 HOT_ROUNDS = 3  # HOT_LEADER_ROUNDS
 ODD_ZONE = 'a<&"b'
 SVG = "{http://www.w3.org/2000/svg}"
+REPLICA_LINE = re.compile(r"replica (created|dropped) group=([1-9]\d*)")
 
 Copy = tuple[int, int]  # group and node
 
@@ -36,9 +38,17 @@ def copies_at(node: Member) -> set[Copy]:
 
 
 def copies_made(cluster: Members) -> int:
-    """Counts the replicas of data groups that were ever begun, also those that were given up."""
-    logs = "".join(Path(node.output).read_text() for node in cluster.nodes)
-    return logs.count("replica created group=") - logs.count("replica created group=0")
+    """Counts the replicas of data groups that were ever begun, also those that were given up.
+
+    A node that is killed before a new replica is in its log creates that same replica again.
+    """
+    made = 0
+    for node in cluster.nodes:
+        held: set[str] = set()
+        for event, group in REPLICA_LINE.findall(Path(node.output).read_text()):
+            made += event == "created" and group not in held
+            held = held | {group} if event == "created" else held - {group}
+    return made
 
 
 def wait_moved(cluster: Members) -> None:
