@@ -222,6 +222,18 @@ TEST(an_end_of_an_earlier_term_is_void)
     world_stop(&w);
 }
 
+TEST(a_leader_that_is_elected_again_gives_the_full_time)
+{
+    struct lock_world w;
+    world_start(&w);
+    (void)take(&w, "a", "me", 0);
+    pass(&w, TTL_MS - 1000);
+    lock_table_lead(w.table, 0, 0);
+    world_lead(&w);
+    check_lasts(&w, "a", TTL_MS);
+    world_stop(&w);
+}
+
 /* The holder of "a" has 1000 ms left when the times are taken. */
 static void start_transfer(struct lock_world *w, struct buf *out_times, uint64_t *out_token)
 {

@@ -417,6 +417,8 @@ TEST(a_state_staged_in_vain_is_sent_anew)
     w.is_install_held = false; /* the first ones are of a state that is gone */
     CHECK(world_run(&w, 1000));
     world_settle(&w);
+    /* The drop of the first state may come late, and must not hit the second. */
+    CHECK(machine_of(&w, 2)->replica.generation > 1);
     store_write_back_soon(&machine_of(&w, 2)->store);
     world_settle(&w);
     CHECK_EQ(leftovers(&w, 2), 0u);
