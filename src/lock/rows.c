@@ -130,8 +130,9 @@ static bool is_claim_good(struct lock_table *t, const struct claim *c, uint32_t 
     enum lease_kind kind = c->lease.kind;
     bool needs_session = kind != LEASE_DELAY && lock_session_ttl(c->owner) > 0;
     return permits > 0 && (c->lock == NULL || c->lock->permits == permits) &&
-           (c->token == 0) == (kind == LEASE_WAITER) && (c->session != NULL) == needs_session &&
-           (c->lease.ttl_ms == 0) == needs_session && c->delay_ms <= LIMIT_LEASE_MS &&
+           (c->token == 0) == (kind == LEASE_WAITER) && c->stamp >= c->token &&
+           (c->session != NULL) == needs_session && (c->lease.ttl_ms == 0) == needs_session &&
+           c->delay_ms <= LIMIT_LEASE_MS &&
            (kind == LEASE_DELAY || claim_find(t, c->lock, c->owner) == NULL);
 }
 
@@ -187,7 +188,8 @@ enum status lock_table_load(struct lock_table *t, uint64_t number, struct bytes 
         .number = number,
         .version = get_u64_le(p + AT_VERSION),
     };
-    if (data_at > value.size || lease.ttl_ms > LIMIT_LEASE_MS) {
+    if (data_at > value.size || lease.ttl_ms > LIMIT_LEASE_MS ||
+        owner_bytes > LIMIT_LOCK_OWNER_BYTES || value.size - data_at > LIMIT_LOCK_DATA_BYTES) {
         return STATUS_CORRUPT;
     }
     struct texts texts = {

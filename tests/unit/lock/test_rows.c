@@ -114,6 +114,36 @@ TEST(rows_that_cannot_be)
     CHECK_EQ(load(row, 1, 16), STATUS_UNSUPPORTED);
 }
 
+/* The stamp becomes the version that FENCE compares, and a grant sets it to the token. */
+TEST(a_stamp_is_never_below_its_token)
+{
+    struct bytes row = bytes_of(golden_holder, sizeof golden_holder);
+    CHECK_EQ(load(row, 52, 0), STATUS_CORRUPT);
+    CHECK_EQ(load(row, 52, 102), STATUS_CORRUPT);
+    CHECK_EQ(load(row, 52, 104), STATUS_OK);
+}
+
+static enum status load_with_texts(size_t name_bytes, size_t owner_bytes, size_t data_bytes)
+{
+    struct blob *row = blob_create(HEADER_BYTES + name_bytes + owner_bytes + data_bytes);
+    memset(row->data, 'x', row->size);
+    memcpy(row->data, golden_holder, HEADER_BYTES);
+    put_u16_le(row->data + 2, (uint16_t)owner_bytes);
+    put_u32_le(row->data + 4, (uint32_t)name_bytes);
+    enum status status = load(blob_bytes(row), SIZE_MAX, 0);
+    blob_unref(row);
+    return status;
+}
+
+TEST(a_row_has_the_limits_of_a_request)
+{
+    CHECK_EQ(load_with_texts(LIMIT_LOCK_NAME_BYTES, LIMIT_LOCK_OWNER_BYTES, LIMIT_LOCK_DATA_BYTES),
+             STATUS_OK);
+    CHECK_EQ(load_with_texts(LIMIT_LOCK_NAME_BYTES + 1, 1, 1), STATUS_CORRUPT);
+    CHECK_EQ(load_with_texts(1, LIMIT_LOCK_OWNER_BYTES + 1, 1), STATUS_CORRUPT);
+    CHECK_EQ(load_with_texts(1, 1, LIMIT_LOCK_DATA_BYTES + 1), STATUS_CORRUPT);
+}
+
 TEST(rows_that_contradict_each_other)
 {
     struct lock_world w;
