@@ -55,6 +55,8 @@ endif
 if programs == ['fuzz']
     # Coverage marks in every room, without libFuzzer's main(). They would slow other programs.
     add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
+    # The measured depth varies with the stack's random address, so a seed would not replay a run.
+    add_project_arguments('-fno-sanitize-coverage=stack-depth', language: 'c')
 endif
 
 # Libraries. Each is used by one room only (isa-l: base, libuv: adapters/uv, libraft: consensus,
