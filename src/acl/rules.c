@@ -212,13 +212,22 @@ static bool may_overlap(struct bytes older, struct bytes newer)
     return begins_with_any(older, "@") || begins_with_any(newer, "@") || covers(older, newer);
 }
 
-/* Rules that the new one overrides are dropped, and so is the new one if it changes nothing. */
+static bool has_opposite(struct bytes earlier, struct bytes rule)
+{
+    for (struct bytes word; rights_split(&earlier, ' ', &word);) {
+        if (word.data[0] != rule.data[0] && may_overlap(behind(word, 1), behind(rule, 1))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Rules that the new one overrides are dropped. */
 static void add_command_rule(struct buf *commands, struct bytes rule)
 {
     struct buf kept;
     struct buf subject;
     struct bytes word;
-    bool has_opposite = false;
     buf_init(&kept, SIZE_MAX / 2);
     buf_init(&subject, SIZE_MAX / 2);
     for (size_t i = 1; i < rule.size; i++) {
@@ -227,22 +236,45 @@ static void add_command_rule(struct buf *commands, struct bytes rule)
     for (struct bytes rest = buf_bytes(commands); rights_split(&rest, ' ', &word);) {
         if (word.size > 0 && !covers(buf_bytes(&subject), behind(word, 1))) {
             append_word(&kept, word.data[0], behind(word, 1));
-            has_opposite = has_opposite || (word.data[0] != rule.data[0] &&
-                                            may_overlap(behind(word, 1), buf_bytes(&subject)));
         }
     }
-    if (has_opposite) {
-        append_word(&kept, rule.data[0], buf_bytes(&subject));
-    }
+    append_word(&kept, rule.data[0], buf_bytes(&subject));
     buf_move(commands, &kept);
     buf_deinit(&subject);
+}
+
+static bool may_spend(struct rules_host *host, size_t bytes)
+{
+    return host->spend == NULL || host->spend(host, bytes);
+}
+
+/*
+ * Drops the rules that change nothing, and returns false if all work must end. This comes last,
+ * because a rule can become idle when an earlier one is overridden.
+ */
+static bool drop_idle_rules(struct buf *commands, struct rules_host *host)
+{
+    struct buf kept;
+    struct bytes word;
+    buf_init(&kept, SIZE_MAX / 2);
+    for (struct bytes rest = buf_bytes(commands); rights_split(&rest, ' ', &word);) {
+        if (!may_spend(host, kept.size)) {
+            buf_deinit(&kept);
+            return false;
+        }
+        if (word.size > 0 && (kept.size == 0 || has_opposite(buf_bytes(&kept), word))) {
+            append_word(&kept, word.data[0], behind(word, 1));
+        }
+    }
+    buf_move(commands, &kept);
+    return true;
 }
 
 static const char *apply_to_draft(struct draft *d, struct bytes rule, struct rules_host *host)
 {
     const struct keyword *keyword = keyword_of(rule);
     size_t bytes = d->lists[KEYS].size + d->lists[CHANNELS].size + d->lists[COMMANDS].size;
-    if (host->spend != NULL && !host->spend(host, bytes)) {
+    if (!may_spend(host, bytes)) {
         return STOPS;
     }
     if (keyword != NULL && keyword->list != NO_LIST) {
@@ -277,6 +309,9 @@ static const char *add_selector(struct edit *e, struct bytes rule)
     draft_init(&d, &(struct selector){.commands = bytes_of_text("-@all")});
     while (problem == NULL && rights_split(&rest, ' ', &word)) {
         problem = word.size > 0 ? apply_to_draft(&d, word, e->host) : NULL;
+    }
+    if (problem == NULL && !drop_idle_rules(&d.lists[COMMANDS], e->host)) {
+        problem = STOPS;
     }
     buf_append_text(&e->others, e->others.size > 0 ? "\n" : "");
     draft_finish(&d, &e->others);
@@ -443,6 +478,10 @@ bool rules_apply(struct user *user,
     for (size_t i = 0, span = 0; is_good && i < count; i += span) {
         span = span_of(rules + i, count - i);
         is_good = apply_joined(&e, rules + i, span, reply);
+    }
+    if (is_good && !drop_idle_rules(&e.root.lists[COMMANDS], host)) {
+        resp_write_error(reply, "ERR " STOPS);
+        is_good = false;
     }
     user->rights.size = 0;
     draft_finish(&e.root, &user->rights);

@@ -29,6 +29,10 @@ TEST(rules_change_what_they_name)
         {"+get -@read", "off resetchannels -@all +get -@read"},
         {"+@all +get -config +config|GET", "off resetchannels +@all -config +config|get"},
         {"+config|get +select|0 -config -select", "off resetchannels -@all"},
+        {"+@read -get +@read", "off resetchannels -@all +@read"},
+        {"+get -@read -get", "off resetchannels -@all"},
+        {"(+@read -config +config|get +@read)",
+         "off resetchannels -@all (resetchannels -@all +config|get +@read)"},
         {"+get nocommands", "off resetchannels -@all"},
         {">a nopass", "off nopass resetchannels -@all"},
         {"nopass >a", "off resetchannels -@all"},
@@ -122,6 +126,33 @@ TEST(rules_and_rights_are_limited)
     CHECK_TEXT(apply_long('~', LIMIT_RIGHTS_BYTES - strlen(RIGHTS_NONE)), "");
     CHECK_TEXT(apply_long('~', LIMIT_RIGHTS_BYTES - strlen(RIGHTS_NONE) + 1),
                "-ERR a user may have at most 16384 bytes of rules\r\n");
+}
+
+static unsigned steps_left;
+
+static bool spend_a_step(struct rules_host *host, size_t bytes)
+{
+    (void)host;
+    (void)bytes;
+    CHECK(steps_left > 0); /* A host that has said stop is not asked again. */
+    return --steps_left > 0;
+}
+
+TEST(a_stop_at_any_step_is_an_error)
+{
+    struct bytes rules[] = {bytes_of_text("(+get -set)"), bytes_of_text("+set")};
+    struct rules_host host = {.kind_of = fake_kind_of, .spend = spend_a_step};
+    bool is_good = false;
+    for (unsigned steps = 1; !is_good; steps++) {
+        struct users users = {0};
+        struct buf reply;
+        buf_init(&reply, KIB);
+        steps_left = steps;
+        is_good = rules_apply(add_user(&users, "u", ""), rules, 2, &host, &reply);
+        CHECK_EQ(is_good, steps_left > 0);
+        CHECK_EQ(is_good, strstr(text_of(&reply), "The node stops") == NULL);
+        users_clear(&users);
+    }
 }
 
 TEST(what_may_hold_a_password_is_not_public)
