@@ -53,7 +53,14 @@ enum level {
     LEVEL_LOCKS = 7,
     /* The metadata group may have users. A script carries the rights of its user with it. */
     LEVEL_USERS = 8,
-    LEVEL_NEWEST = LEVEL_USERS,
+    /*
+     * DIR/node lists the node's recent starts, and the log says how far each node is known to have
+     * come. So a directory that has gone back in time is recognised.
+     */
+    LEVEL_LINEAGE = 9,
+    LEVEL_FAREWELL = 9,   /* Nodes tell each other when they begin and cease to publish. */
+    LEVEL_TERM_FLOOR = 9, /* Each new leader raises its group's operation counter to the time. */
+    LEVEL_NEWEST = LEVEL_LINEAGE,
 };
 
 #endif
