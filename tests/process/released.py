@@ -1,6 +1,6 @@
 """What released builds left: directories of theirs, what is in them, and the builds themselves.
 
-tests/released says what there is, and how the next one is added.
+docs/disk-format.md says what there is, and how the next one is added.
 """
 
 import collections
@@ -25,8 +25,11 @@ from lib import (
     temp_dir,
     wait_until,
 )
+from released_state import State
 
 FOLDER = ROOT / "tests/released"
+FIRST = 0  # the level of the first released build
+FIRST_WITH_STATE = 8  # From this level on, directories hold all types and released_state.py's.
 BUILD_SECONDS = 600
 SKIP_STATUS = 77  # of tools/build-released
 DATABASES = 16
@@ -40,18 +43,27 @@ RECORD_HEADER_BYTES = 40
 RELOCATED_ENTRY = 8
 
 Row = list[Any]  # database, key, type, value, when it ends (milliseconds since 1970) or None
+# For each type, the command that reads all of a key, and the words that follow the key.
+READS = {
+    "string": ["GET"],
+    "list": ["LRANGE", "0", "-1"],
+    "hash": ["HGETALL"],
+    "set": ["SMEMBERS"],
+    "zset": ["ZRANGE", "0", "-1", "WITHSCORES"],
+}
 
 
-def levels() -> list[str]:
-    found = sorted(path.parent.name for path in FOLDER.glob("*/commit"))
+def levels() -> list[int]:
+    found = sorted(int(path.parent.name) for path in FOLDER.glob("*/commit"))
     check(found, f"nothing in {FOLDER}")
     return found
 
 
-def binary_of(level: str) -> str:
-    """The released node of that level, built from history where that has it."""
+def binary_of(level: int) -> str:
+    """The released node of that level, built from history where that has it. Each build takes
+    minutes, so tests run only the first and the last one."""
     done = subprocess.run(
-        [ROOT / "tools/build-released", level],
+        [ROOT / "tools/build-released", str(level)],
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
@@ -66,10 +78,10 @@ def binary_of(level: str) -> str:
 # ---- directories ---------------------------------------------------------------------------------
 
 
-def unpack(level: str, name: str) -> Path:
+def unpack(level: int, name: str) -> Path:
     """A fresh copy of what was packed: a directory for each node, 1 and up."""
     folder = Path(temp_dir())
-    with tarfile.open(FOLDER / level / f"{name}.tar.xz") as packed:
+    with tarfile.open(FOLDER / f"{level}/{name}.tar.xz") as packed:
         packed.extractall(folder)
     return folder
 
@@ -170,6 +182,16 @@ def counts(client: Client, database: int) -> tuple[int, int, int]:
     return client.call("DBSIZE"), int(keys), int(expiring)
 
 
+def as_json(kind: str, reply: Any) -> Any:
+    """The value of a key. Hashes and sets have no order, so they are sorted."""
+    if kind == "string":
+        return reply.decode("latin-1")
+    words = [word.decode("latin-1") for word in reply]
+    if kind == "hash":
+        return sorted(map(list, zip(words[::2], words[1::2])))
+    return sorted(words) if kind == "set" else words
+
+
 def read_rows(client: Client) -> list[Row]:
     """Everything a node shows, in an order of its own; its counts must come to the same: keys that
     have just ended are counted until they are deleted, and a node may be a moment behind."""
@@ -177,13 +199,12 @@ def read_rows(client: Client) -> list[Row]:
     for database in range(DATABASES):
         check_eq(client.call("SELECT", database), "OK", "SELECT")
         keys = sorted(scan(client))
-        facts = [
-            client.pipeline([(w, key) for key in keys]) for w in ("TYPE", "GET", "PEXPIRETIME")
-        ]
-        for key, kind, value, end in zip(keys, *facts):
-            check(not isinstance(value, ReplyError), f"GET {key!r}: {value}")
-            row = [database, key, kind, value, None if end == -1 else end]
-            rows.append([w.decode("latin-1") if isinstance(w, bytes) else w for w in row])
+        kinds, ends = [client.pipeline([(w, key) for key in keys]) for w in ("TYPE", "PEXPIRETIME")]
+        values = client.pipeline([(READS[t][0], key, *READS[t][1:]) for key, t in zip(keys, kinds)])
+        for key, kind, value, end in zip(keys, kinds, values, ends):
+            check(not isinstance(value, ReplyError), f"{kind} {key!r}: {value}")
+            name = key.decode("latin-1")
+            rows.append([database, name, kind, as_json(kind, value), None if end == -1 else end])
         expiring = sum(row[0] == database and row[4] is not None for row in rows)
         wanted = (len(keys), len(keys), expiring)
         wait_until(
@@ -195,9 +216,16 @@ def read_rows(client: Client) -> list[Row]:
     return rows
 
 
-def wanted_rows(level: str, name: str) -> list[Row]:
-    lines = (FOLDER / level / f"{name}.txt").read_text().splitlines()
+def wanted_rows(level: int, name: str) -> list[Row]:
+    lines = (FOLDER / f"{level}/{name}.txt").read_text().splitlines()
     return [json.loads(line) for line in lines]
+
+
+def wanted_states(level: int, name: str) -> list[State]:
+    if level < FIRST_WITH_STATE:
+        return []
+    states: list[State] = json.loads((FOLDER / f"{level}/{name}.json").read_text())
+    return states
 
 
 def check_rows(got: list[Row], wanted: list[Row], what: str) -> None:
@@ -217,7 +245,7 @@ def wait_leaders(cluster: Cluster, seconds: float = LEADER_SECONDS) -> None:
         check(node.is_running(), f"node ended: {node.said()}")
         try:
             return len(cluster.leaders(node)) == cluster.groups + 1
-        except (OSError, EOFError):
+        except (OSError, EOFError, AssertionError):  # With users, it first needs a majority.
             return False
 
     for node in cluster.nodes:

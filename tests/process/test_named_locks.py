@@ -25,13 +25,12 @@ from lib import (
     wait_until,
 )
 from load import info
-from released import binary_of
+from released import FIRST, binary_of
 
 WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 60
 LONG = 600_000  # No lease or wait of so many milliseconds ends during a test.
 GROUPS = 4
-BEFORE_LOCKS = "6"
 PATIENT = ["--request-timeout", str(WAIT_SECONDS * 1000)]
 NAMES = list(keys_of_all_groups(GROUPS, "lock").values())
 NAME, FAR = NAMES[:2]
@@ -531,7 +530,7 @@ def test_an_upgrade() -> None:
     """The counter rises with the level. L23: a later exchange of each node keeps the lock."""
     cluster = Cluster(groups=GROUPS, more=PATIENT)
     for node in cluster.nodes:
-        node.binary = binary_of(BEFORE_LOCKS)
+        node.binary = binary_of(FIRST)
     first = cluster.start().nodes[0]
 
     def exchange(node: Node) -> None:

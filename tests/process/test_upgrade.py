@@ -10,6 +10,8 @@ from lib import BINARY, Server, check, check_eq, run, wait_until
 from load import info, is_whole
 from members import Member, Members, Stock, check_says
 from released import (
+    FIRST,
+    FIRST_WITH_STATE,
     RELOCATED_ENTRY,
     Row,
     binary_of,
@@ -24,7 +26,9 @@ from released import (
     unpack,
     wait_leaders,
     wanted_rows,
+    wanted_states,
 )
+from released_state import check_state, write_state
 from visitors import Visitors
 
 BEHIND_BYTES = 60_000
@@ -34,9 +38,8 @@ HEALTHY_SECONDS = 20
 LEVEL_SECONDS = 10
 OUTCOME_SECONDS = 10
 WATCHDOG_SECONDS = 280
-FIRST = 0  # the level of the first released build
 PAGES = 3  # the level of lists, hashes and pages
-BEFORE_MAP = 5  # the last level at which no node can join
+MAP = 6  # the level from which nodes can join
 PAGED_BYTES = 300_000
 OLD_REFUSAL = "ERR DUMP payload version or checksum are wrong"
 DUMP_OF_REDIS_7_2 = bytes.fromhex(
@@ -46,9 +49,11 @@ DUMP_OF_REDIS_7_2 = bytes.fromhex(
 
 def check_strings_change(node: Server, rows: list[Row]) -> None:
     """Appends to all old strings, and to the longest ones so much that they get pages."""
-    longest = sorted(rows, key=lambda row: len(row[3]))[-3:]
+    strings = [row for row in rows if row[2] == "string"]
+    others = [row for row in rows if row[2] != "string"]
+    longest = sorted(strings, key=lambda row: len(row[3]))[-3:]
     changed, commands = [], []
-    for row in rows:
+    for row in strings:
         database, key, kind, value, end = row
         more = "+" * (PAGED_BYTES if row in longest else 1)
         commands += [("SELECT", database), ("APPEND", key.encode("latin-1"), more)]
@@ -57,22 +62,28 @@ def check_strings_change(node: Server, rows: list[Row]) -> None:
         check_eq(client.call("LPOP", "no list"), None, "a command that waits for the level")
         wait_until(lambda: status(node)["level"] >= PAGES, LEVEL_SECONDS, "all groups have it")
         check_eq(client.pipeline(commands)[1::2], [len(row[3]) for row in changed], "APPEND")
-        check_rows(read_rows(client), changed, "after APPEND")
+        check_rows(read_rows(client), changed + others, "after APPEND")
     wait_until(lambda: info(node)["pages"] > 0, CAUGHT_UP_SECONDS, "there are pages")
     wait_until(lambda: info(node)["chores"] == 0, CAUGHT_UP_SECONDS, "all keys are in their bands")
     with node.client() as client:
-        check_rows(read_rows(client), changed, "in bands")
+        check_rows(read_rows(client), changed + others, "in bands")
+
+
+def check_holds(node: Server, level: int, name: str, what: str) -> None:
+    """The node shows all that the released build has left in the archive of that name."""
+    with node.client() as client:
+        check_rows(read_rows(client), wanted_rows(level, name), f"level {level}, {what}")
+    for state in wanted_states(level, name):
+        check_state(node, state)
 
 
 def test_directory_of_one_node() -> None:
     for level in levels():
         node = Server(data=str(unpack(level, "one") / "1")).start()
-        with node.client() as client:
-            check_rows(read_rows(client), wanted_rows(level, "one"), f"level {level}")
+        check_holds(node, level, "one", "at the first start")
         check_eq(node.stop(), 0, "exit status")
         node.start()
-        with node.client() as client:
-            check_rows(read_rows(client), wanted_rows(level, "one"), f"level {level}, again")
+        check_holds(node, level, "one", "at the second start")
         check_strings_change(node, wanted_rows(level, "one"))
 
 
@@ -91,8 +102,8 @@ def test_directories_of_three_nodes() -> None:
         # One of them has no outcome yet, wherever one looks.
         wait_until(lambda: recovered(cluster) > 0, OUTCOME_SECONDS, "a transaction is recovered")
         for node in cluster.nodes:
+            check_holds(node, level, "three", f"node {node.number}")
             with node.client() as client:
-                check_rows(read_rows(client), wanted_rows(level, "three"), f"node {node.number}")
                 check_eq(client.call("DOUGONG", "TRANSACTIONS"), [], "open transactions")
         check_strings_change(cluster.nodes[0], wanted_rows(level, "three"))
         check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
@@ -227,8 +238,8 @@ def change_long_string(cluster: Cluster, node: Server, value: bytearray) -> None
 def test_exchange_under_load() -> None:
     """Node by node from the first released build to the newest one and to today's, all three at
     once in between; at each level there is a way back while one node is old."""
-    newest, today = int(levels()[-1]), todays_level()
-    binaries = {level: binary_of(str(level)) for level in (FIRST, newest)} | {today: BINARY}
+    newest, today = levels()[-1], todays_level()
+    binaries = {level: binary_of(level) for level in (FIRST, newest)} | {today: BINARY}
     cluster = Cluster()
     builds = {node.number: FIRST for node in cluster.nodes}
     for node in cluster.nodes:
@@ -252,6 +263,45 @@ def test_exchange_under_load() -> None:
     check_watch_sees_what_came_and_went(cluster.nodes[0])
     check_old_refuses(cluster.nodes[1], binaries[FIRST])
     check_replicas(cluster)
+
+
+def upgrade_with_a_way_back(level: int, groups: int) -> None:
+    """Two nodes are upgraded and go back, and then all three are upgraded. What either build writes
+    in between, the other one reads."""
+    old, today = binary_of(level), todays_level()
+    cluster = Cluster(groups=groups)
+    first = cluster.nodes[0]
+    for node in cluster.nodes:
+        node.binary = old
+    cluster.start()
+    visitors = Visitors(cluster.nodes)
+    states = []
+    steps = [(1, BINARY), (2, BINARY), (1, old), (2, old), (3, BINARY), (2, BINARY), (1, BINARY)]
+    for step, (number, binary) in enumerate(steps):
+        check_eq(status(first).get("level", FIRST), level, "the level while one node is old")
+        if level >= FIRST_WITH_STATE and step in (0, 2):  # Node 1 is old, and then new.
+            with first.client() as client:
+                states.append(write_state(client, f"step{step}"))
+        visitors.check()
+        exchange(cluster, number, binary)
+        if states:
+            check_state(cluster.nodes[number - 1], states[-1])
+    for node in cluster.nodes:
+        wait_until(lambda: status(node)["level"] == today, LEVEL_SECONDS, f"level {today}")
+    visitors.check()
+    print(f"    {visitors.finish()}")
+    visitors.verify(first)
+    for state in states:
+        check_state(first, state)
+    check_old_refuses(first, old)
+
+
+def test_upgrade_of_the_first_release() -> None:
+    upgrade_with_a_way_back(FIRST, groups=2)
+
+
+def test_upgrade_of_the_last_release() -> None:
+    upgrade_with_a_way_back(levels()[-1], groups=4)
 
 
 def test_nobody_is_awaited_at_the_newest_level() -> None:
@@ -300,7 +350,7 @@ def rebuild(cluster: Cluster, node: Server) -> None:
 def test_state_of_the_other_build() -> None:
     """Snapshots go from old to new nodes and back, to one that was away and to a rebuilt one; first
     at the level of the first released build, then at that of the newest one."""
-    old, newest, new = binary_of(str(FIRST)), binary_of(levels()[-1]), BINARY
+    old, newest, new = binary_of(FIRST), binary_of(levels()[-1]), BINARY
     cluster = Cluster(groups=1, more=["--log-size", "2mb", "--buffer-memory", "16mb"])
     first, second, third = cluster.nodes
     for node, binary in zip(cluster.nodes, (old, newest, new)):
@@ -321,24 +371,25 @@ def test_an_upgraded_cluster_is_joined() -> None:
     cluster = Members(3, groups=2)
     founders = list(cluster.nodes)
     for node in founders:
-        node.binary = binary_of(str(BEFORE_MAP))
+        node.binary = binary_of(FIRST)
     cluster.start()
-    stock, history = Stock(founders[0], 200, 1000), History(cluster)
+    stock, visitors = Stock(founders[0], 200, 1000), Visitors(founders)
     guest = Member(4)
     guest.origin = ["--join", founders[0].peer()]
     guest.spawn()
     guest.wait_said("cannot join yet: all nodes must be up and upgraded first")
     for node in founders:
         check("joined" not in guest.said(), f"it has joined too early: {guest.said()}")
-        history.excuse(node)
         exchange(cluster, node.number, BINARY)
-        history.add(node)
-        history.go_on()
+        visitors.check()
         if node is founders[0]:
             guest.wait_said("reason=all nodes must be up and upgraded first")
-            check_says(node.verb("drain", 1, status=1), f"needs level {BEFORE_MAP + 1}")
+            check_says(node.verb("drain", 1, status=1), f"needs level {MAP}")
     guest.wait_said("ready listen=")
-    cluster.nodes.append(history.add(guest))
+    visitors.finish()
+    visitors.verify(guest)
+    cluster.nodes.append(guest)
+    history = History(cluster)
     cluster.remove(history.excuse(founders[0]))
     cluster.wait_voters(cluster.living())
     history.excuse(founders[1]).kill()
@@ -355,8 +406,7 @@ def test_the_directory_of_one_node_is_joined() -> None:
             cluster.join()
         cluster.wait_voters(cluster.nodes)
         cluster.nodes[0].kill()
-        with cluster.nodes[2].client() as client:
-            check_rows(read_rows(client), wanted_rows(level, "one"), f"level {level}")
+        check_holds(cluster.nodes[2], level, "one", "a node that has joined")
         cluster.kill_all()
 
 
@@ -367,6 +417,8 @@ if __name__ == "__main__":
             test_directories_of_three_nodes,
             test_damage_in_an_old_directory,
             test_exchange_under_load,
+            test_upgrade_of_the_first_release,
+            test_upgrade_of_the_last_release,
             test_nobody_is_awaited_at_the_newest_level,
             test_state_of_the_other_build,
             test_an_upgraded_cluster_is_joined,

@@ -27,10 +27,9 @@ from logins import (
     whole_log,
 )
 from members import Members
-from released import binary_of
+from released import FIRST, binary_of
 from test_leader import SlowCluster
 
-BEFORE_USERS = "6"  # the last released level without users
 REVOKED_SECONDS = 2.0
 TIMEOUT_SECONDS = 1.0
 IMPATIENT = ["--request-timeout", "1000"]
@@ -434,7 +433,7 @@ def test_config_set_requirepass() -> None:
 def test_an_upgrade() -> None:
     cluster = Cluster(3, 2)
     for node in cluster.nodes:
-        node.binary = binary_of(BEFORE_USERS)
+        node.binary = binary_of(FIRST)
     first, second, third = cluster.start().nodes
     for node in cluster.nodes:
         node.binary = BINARY
