@@ -179,18 +179,45 @@ void guard_g8_result(const struct raft *r, struct raft_request_vote_result *resu
 }
 
 /*
- * G9: a late rejection of entries that have since been acknowledged lowers the next index to the
- * match index or below. The count of entries in flight underflows, and the follower gets no more.
+ * libraft calls this when the configuration changes. It keeps the progress of the members that are
+ * in both configurations, and starts that of the others as a new leader does. It is not in raft.h,
+ * but the library is linked statically and its version is fixed.
  */
-void guard_g9_result(const struct raft *r, struct engine_message *m)
+int progressRebuildArray(struct raft *r, const struct raft_configuration *configuration);
+
+/* The struct of a member's progress is private, so libraft is told that a stranger replaces it. */
+static void forget_progress(struct raft *r, uint64_t id)
+{
+    struct raft_server servers[ENGINE_MEMBERS_MAX];
+    struct raft_configuration without = {.servers = servers, .n = r->configuration.n};
+    ensure(without.n <= ENGINE_MEMBERS_MAX);
+    for (unsigned i = 0; i < without.n; i++) {
+        servers[i] = r->configuration.servers[i];
+        servers[i].id = servers[i].id == id ? 0 : servers[i].id;
+    }
+    int rv = progressRebuildArray(r, &without);
+    ensure(rv == 0);
+}
+
+/*
+ * G9: libraft never lowers a match index. A rejection that contradicts it can lower the next index
+ * to the match index or below. The count of entries in flight then underflows, and the follower
+ * gets no more. Such a rejection is late, or the follower's disk has gone back to a copy. The
+ * leader cannot tell which, so it forgets the follower's acknowledgements and probes as a new
+ * leader does.
+ *
+ * No append begins below the match index, so the rejection of a lower index is certainly late.
+ * libraft ignores that one.
+ */
+void guard_g9_result(struct raft *r, const struct engine_message *m)
 {
     raft_index match = 0;
-    if (r->state != RAFT_LEADER || raft_match_index(r, m->peer, &match) != 0) {
+    if (r->state != RAFT_LEADER || raft_match_index(r, m->peer, &match) != 0 || match == 0) {
         return;
     }
-    if (m->append_result.rejected > 0 && m->append_result.rejected <= match) {
-        m->append_result.rejected = 0;
-        m->append_result.last_index = 0;
+    uint64_t rejected = m->append_result.rejected;
+    if (rejected == match || (rejected > match && m->append_result.last_index < match)) {
+        forget_progress(r, m->peer);
     }
 }
 

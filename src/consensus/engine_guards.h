@@ -45,8 +45,8 @@ bool guard_g7_forgets_leader(const struct raft *r, uint64_t now_ms);
  */
 bool guard_g7_grants(const struct raft *r, const struct engine_message *m, bool had_leader);
 void guard_g8_result(const struct raft *r, struct raft_request_vote_result *result);
-/* Neutralizes a stale rejection in an APPEND_RESULT before the leader sees it. */
-void guard_g9_result(const struct raft *r, struct engine_message *m);
+/* Makes a leader forget a follower's acknowledgements if the APPEND_RESULT `m` contradicts them. */
+void guard_g9_result(struct raft *r, const struct engine_message *m);
 bool guard_g10_wants_votes(const struct raft *r);
 /* Returns true if the leader may propose a configuration. */
 bool guard_g11_may_change(const struct raft *r);

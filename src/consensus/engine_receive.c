@@ -190,14 +190,13 @@ static enum status receive_install(struct engine *e, const struct engine_message
 
 static enum status receive_other(struct engine *e, const struct engine_message *m)
 {
-    struct engine_message fixed = *m;
     if (m->type == ENGINE_APPEND_RESULT && m->term == e->raft.current_term) {
-        guard_g9_result(&e->raft, &fixed);
+        guard_g9_result(&e->raft, m);
     }
     char address[ENGINE_ADDRESS_BYTES];
     engine_address(m->peer, address);
     struct raft_message message;
-    engine_message_to_raft(&fixed, address, &message);
+    engine_message_to_raft(m, address, &message);
     return engine_tell(e, step_receive(e, m, &message));
 }
 

@@ -99,7 +99,8 @@ static void check_match(struct group_member *leader)
         const struct group_member *peer = &g->members[i];
         uint64_t match = engine_match(leader->engine, peer->id);
         uint64_t peer_term = peer->engine != NULL ? engine_term(peer->engine) : peer->disk.term;
-        if (match == 0 || peer_term > engine_term(leader->engine)) {
+        if (match == 0 || peer_term > engine_term(leader->engine) ||
+            peer->restored_term >= engine_term(leader->engine)) {
             continue;
         }
         uint64_t here = group_term_of(&leader->memory, match);
@@ -427,6 +428,16 @@ void group_crash(struct group *g, uint64_t id, size_t kept)
     m->sync_count = 0;
     engine_destroy(m->engine);
     m->engine = NULL;
+}
+
+void group_restore(struct group *g, uint64_t id, const struct group_image *copy)
+{
+    struct group_member *m = group_at(g, id);
+    group_crash(g, id, 0);
+    group_drop_link(g, id, 0); /* What it has sent ends with its connections. */
+    m->restored_term = m->disk.term > m->restored_term ? m->disk.term : m->restored_term;
+    image_copy(&m->disk, copy);
+    group_start(g, id);
 }
 
 void group_init(struct group *g,

@@ -76,6 +76,7 @@ struct group_member {
     uint64_t install_due_ms; /* when its state is fetched; GROUP_NEVER: the record is written */
     struct group_snapshot install;
     uint64_t leader_barrier;
+    uint64_t restored_term; /* A leader of this term may believe what the member has lost. */
 };
 
 struct group_packet {
@@ -136,6 +137,8 @@ struct group_member *group_at(struct group *g, uint64_t id);
 void group_start(struct group *g, uint64_t id);
 /* Ends a member; the first `kept` records that were not synced reached the disk, the rest not. */
 void group_crash(struct group *g, uint64_t id, size_t kept);
+/* Replaces the disk of a member with an earlier copy, and starts it again. */
+void group_restore(struct group *g, uint64_t id, const struct group_image *copy);
 
 /* Makes all that the member has written durable and tells it; messages that waited leave. */
 void group_sync(struct group *g, uint64_t id);

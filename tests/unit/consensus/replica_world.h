@@ -410,6 +410,45 @@ static inline void node_restart(struct node *n)
     node_start(n);
 }
 
+/* Gives `to` the files and the states that `from` would find after a crash. */
+static inline void node_copy_disk(struct node *to, const struct node *from)
+{
+    fake_env_copy_files(&to->env, &from->env);
+    state_copy(&to->written_back, &from->written_back);
+    state_copy(&to->synced, &from->synced);
+    state_copy(&to->staged, &from->staged);
+}
+
+/* Returns a copy of its disk. */
+static inline struct node *node_back_up(const struct node *n)
+{
+    struct node *backup = mem_alloc_zero(sizeof *backup);
+    fake_env_init(&backup->env);
+    node_states_init(backup);
+    node_copy_disk(backup, n);
+    backup->life = n->life;
+    return backup;
+}
+
+/* It comes back with what it had at the backup, unless it has become another replica since. */
+static inline void node_restore(struct node *n, const struct node *backup)
+{
+    if (backup->life == n->life) {
+        node_kill(n);
+        node_revive(n);
+        node_copy_disk(n, backup);
+        node_open(n);
+        node_start(n);
+    }
+}
+
+static inline void backup_destroy(struct node *backup)
+{
+    fake_env_deinit(&backup->env);
+    node_states_deinit(backup);
+    mem_free(backup);
+}
+
 /* The end of its loop turn. */
 static inline void node_turn(struct node *n)
 {

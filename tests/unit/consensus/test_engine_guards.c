@@ -366,13 +366,99 @@ TEST(g09_a_late_rejection_does_not_stop_replication)
         for (size_t k = 0; k < g.packet_count; k++) {
             const struct group_packet *p = &g.packets[k];
             if (p->to == 2) {
-                CHECK(p->message.append.prev_index >= match);
+                CHECK(p->message.append.prev_index >= engine_match(leader, 2));
             }
         }
         group_settle(&g);
     }
     CHECK_EQ(engine_match(leader, 2), match + 1);
+    /* A rejection below the acknowledged index is certainly late, and changes nothing. */
+    inject(&g, 1, late);
+    CHECK_EQ(engine_match(leader, 2), match + 1);
+    CHECK_EQ(g.packet_count, 0u);
     finish(&g);
+}
+
+static void propose_settled(struct group *g, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        CHECK_EQ(group_propose(g, 1, i), STATUS_OK);
+        group_settle(g);
+    }
+}
+
+/* The copy is of an earlier term. The leader is idle or busy, and has its entries or not. */
+TEST(g09_a_follower_that_has_gone_back_catches_up)
+{
+    for (unsigned variant = 0; variant < 4; variant++) {
+        bool is_busy = (variant & 1) != 0;
+        bool is_compacted = (variant & 2) != 0;
+        struct group g;
+        struct group_image copy = {0};
+        group_init(&g, &options, 3, 3, 3);
+        image_copy(&copy, &group_at(&g, 2)->disk);
+        elect(&g, 1);
+        propose_settled(&g, 50);
+        if (is_compacted) {
+            group_snapshot(&g, 1);
+            group_settle(&g);
+        }
+        struct engine *leader = engine_of(&g, 1);
+        uint64_t term = engine_term(leader);
+        group_restore(&g, 2, &copy);
+        for (unsigned i = 0; i < 5; i++) {
+            propose_settled(&g, is_busy ? 1 : 0);
+            group_timeout(&g, 1);
+            group_settle(&g);
+        }
+        CHECK_EQ(group_at(&g, 2)->applied, engine_last_index(leader));
+        CHECK_EQ(g.install_count, is_compacted ? 1u : 0u);
+        CHECK_EQ(engine_term(leader), term);
+        /* It makes a majority again. */
+        group_isolate(&g, 3, true);
+        propose_settled(&g, 1);
+        CHECK_EQ(engine_commit_index(leader), engine_last_index(leader));
+        mem_free(copy.entries);
+        finish(&g);
+    }
+}
+
+/* Of five voters, only 1 and 3 have the entry after 2 has lost it. */
+TEST(g09_a_lost_acknowledgement_makes_no_majority)
+{
+    for (unsigned is_busy = 0; is_busy < 2; is_busy++) {
+        struct group g;
+        struct group_image copy = {0};
+        group_init(&g, &options, 5, 5, 5);
+        elect(&g, 1);
+        propose_settled(&g, 1);
+        struct engine *leader = engine_of(&g, 1);
+        uint64_t commit = engine_commit_index(leader);
+        image_copy(&copy, &group_at(&g, 2)->disk);
+        CHECK_EQ(group_propose(&g, 1, 1), STATUS_OK);
+        group_sync(&g, 1);
+        for (uint64_t id = 2; id <= 3; id++) {
+            group_deliver_link(&g, 1, id);
+            group_sync(&g, id);
+        }
+        group_deliver_link(&g, 2, 1);
+        CHECK_EQ(engine_match(leader, 2), commit + 1);
+        group_restore(&g, 2, &copy);
+        if (is_busy) {
+            /* The first append that 2 rejects is then one beyond what it has acknowledged. */
+            CHECK_EQ(group_propose(&g, 1, 2), STATUS_OK);
+            group_drop_link(&g, 1, 2);
+        }
+        group_timeout(&g, 1);
+        group_deliver_link(&g, 1, 2);
+        group_deliver_link(&g, 2, 1);
+        group_deliver_link(&g, 3, 1);
+        CHECK_EQ(engine_match(leader, 3), commit + 1);
+        CHECK(engine_match(leader, 2) <= commit);
+        CHECK_EQ(engine_commit_index(leader), commit);
+        mem_free(copy.entries);
+        finish(&g);
+    }
 }
 
 TEST(g10_a_late_vote_result_does_not_depose_a_leader)

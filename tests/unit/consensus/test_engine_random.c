@@ -1,8 +1,8 @@
 /*
  * Groups under random faults, each run a function of its seed: loss, delay, duplicates, reordering,
- * cuts, crashes that lose what was not synced, restarts, slow disks, snapshots, installs, transfers
- * and membership changes. group.c looks at Raft's promises after every step; at the end everything
- * heals and the group must come together and go on.
+ * cuts, crashes that lose what was not synced, restarts, disks that go back to a copy, slow disks,
+ * snapshots, installs, transfers and membership changes. group.c looks at Raft's promises after
+ * every step; at the end everything heals and the group must come together and go on.
  *
  * ENGINE_RANDOM_SEEDS=from-to runs other seeds than the few of the unit run, and prints each.
  */
@@ -32,6 +32,7 @@ struct world {
     unsigned slow_disk_per_mille;
     uint64_t link_due_ms[GROUP_MEMBERS_MAX + 1][GROUP_MEMBERS_MAX + 1];
     uint64_t restart_ms[GROUP_MEMBERS_MAX + 1];
+    struct group_image copies[GROUP_MEMBERS_MAX + 1]; /* of the disks, at some earlier time */
     uint64_t action_ms;
     uint64_t command;
     uint64_t change_count;
@@ -48,6 +49,7 @@ static struct {
     uint64_t overwritten;
     uint64_t changes;
     uint64_t transfers;
+    uint64_t restores;
 } total;
 
 static uint64_t delay_ms(struct group *g, const struct group_packet *p)
@@ -113,6 +115,34 @@ static void act_crash(struct world *w, uint64_t id)
     w->applied_count += m->applied;
     group_crash(&w->group, id, prng_below(&w->prng, m->record_count + 1));
     w->restart_ms[id] = w->group.now_ms + prng_between(&w->prng, 1, 800);
+}
+
+/* Returns true if all other members have on their disks what this one has on its own. */
+static bool is_dispensable(struct group *g, uint64_t id)
+{
+    const struct group_image *own = &group_at(g, id)->disk;
+    uint64_t last = group_last(own);
+    for (uint64_t other = 1; other <= g->count; other++) {
+        if (group_term_of(&group_at(g, other)->disk, last) != group_term_of(own, last)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Raft is safe only if no vote is lost, and no entry that another member lacks. */
+static void act_restore(struct world *w, uint64_t id)
+{
+    struct group *g = &w->group;
+    const struct group_member *m = group_at(g, id);
+    struct group_image *copy = &w->copies[id];
+    if (w->has_changes || m->engine == NULL || !is_dispensable(g, id)) {
+        return;
+    }
+    copy->term = m->disk.term;
+    copy->vote = m->disk.vote;
+    total.restores += group_last(copy) < group_last(&m->disk);
+    group_restore(g, id, copy);
 }
 
 static void act_cut(struct world *w)
@@ -205,6 +235,10 @@ static void act(struct world *w)
     } else if (dice < 94) {
         w->loss_per_mille = prng_chance(&w->prng, 500) ? 0 : (unsigned)prng_below(&w->prng, 200);
         w->slow_disk_per_mille = prng_chance(&w->prng, 700) ? 5 : 200;
+    } else if (dice < 95) {
+        image_copy(&w->copies[id], &group_at(g, id)->disk);
+    } else if (dice < 97 && id != group_leader(g)) {
+        act_restore(w, id);
     }
 }
 
@@ -398,6 +432,9 @@ static void world_init(struct world *w, uint64_t seed)
     w->group.context = w;
     w->group.delay = delay_ms;
     w->group.installs_newest = prng_chance(&w->prng, 500);
+    for (unsigned id = 1; id <= count; id++) {
+        image_copy(&w->copies[id], &group_at(&w->group, id)->disk);
+    }
 }
 
 static bool run_seed(uint64_t seed)
@@ -411,6 +448,9 @@ static bool run_seed(uint64_t seed)
     }
     heal(&w);
     run_until_together(&w);
+    /* No new leader, which knows nothing of its followers, comes to the aid of this one. */
+    act_restore(&w, group_leader(g) % g->count + 1);
+    run_until_together(&w);
     bool is_ok = g->failure[0] == 0;
     if (!is_ok) {
         (void)printf("seed %u at %u ms: %s\n", (unsigned)seed, (unsigned)g->now_ms, g->failure);
@@ -422,6 +462,9 @@ static bool run_seed(uint64_t seed)
     total.overwritten += g->overwritten_count;
     total.changes += w.change_count;
     total.transfers += w.transfer_count;
+    for (unsigned id = 1; id <= g->count; id++) {
+        mem_free(w.copies[id].entries);
+    }
     group_deinit(g);
     return is_ok;
 }
@@ -464,4 +507,5 @@ TEST(raft_keeps_its_promises_under_faults)
     CHECK(total.overwritten > SEED_COUNT / 2);
     CHECK(total.changes > SEED_COUNT);
     CHECK(total.transfers > SEED_COUNT);
+    CHECK(total.restores > SEED_COUNT / 2);
 }

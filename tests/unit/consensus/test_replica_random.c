@@ -4,7 +4,10 @@
  *
  * In the runs with states, these are also written back and synced at random, segments are released,
  * lagging followers get snapshots, apply waits for rows, disks fill up, and nodes are rebuilt.
+ *
+ * At the end of each run, the followers go back to a backup, one after the other, and catch up.
  */
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -474,11 +477,25 @@ static void run_seed(uint64_t seed, bool has_states)
         c.world->nodes[i].miss_per_mille = 20;
         c.world->nodes[i].trailing_bytes = 1;
     }
+    struct node *backups[NODES_MAX + 1] = {NULL};
     for (unsigned step = 0; step < STEPS; step++) {
         random_step(&c);
+        if (step % (STEPS / 3) == STEPS / 4) {
+            uint32_t number = 1 + step / (STEPS / 3);
+            backups[number] = node_back_up(&c.world->nodes[number]);
+        }
     }
     heal(&c);
     uint64_t last = come_together(&c);
+    for (uint32_t i = 1; i <= 3; i++) {
+        struct node *n = &c.world->nodes[i];
+        if (!replica_is_leader(n->replica)) {
+            node_restore(n, backups[i]);
+            n->leadership_calls = UINT_MAX / 2; /* Its reads of before are refused. */
+            last = come_together(&c);
+        }
+        backup_destroy(backups[i]);
+    }
     check_everybody(&c);
     CHECK_EQ(c.applied_most, last);
     check_reads(&c);

@@ -427,6 +427,37 @@ TEST(one_snapshot_is_enough)
     world_destroy(w);
 }
 
+/* G9: the leader has counted acknowledgements of which the follower's backup knows nothing. */
+TEST(restored_follower_catches_up)
+{
+    for (unsigned is_compacted = 0; is_compacted < 2; is_compacted++) {
+        struct node *leader = NULL;
+        struct world *w = world_with_leader(&leader);
+        struct node *follower = other_of(w, leader, NULL);
+        struct node *backup = node_back_up(follower);
+        leader->replica->options.trailing_bytes = 1;
+        propose_many(w, leader, MANY);
+        if (is_compacted) {
+            write_back_all(leader);
+        }
+        node_restore(follower, backup);
+        world_calm(w);
+        CHECK_EQ(leader->wanted_calls > 0, is_compacted);
+        if (is_compacted) {
+            CHECK_EQ(replica_match(leader->replica, replica_id(follower->replica)), 0u);
+            stage(follower, leader);
+            send_staged(leader, follower);
+        }
+        check_equal(w, follower, leader);
+        w->is_cut[other_of(w, leader, follower)->number] = true;
+        propose_many(w, leader, 5);
+        CHECK_EQ(replica_applied(leader->replica), replica_last_index(leader->replica));
+        CHECK_EQ(leader->leadership_calls, 1u);
+        backup_destroy(backup);
+        world_destroy(w);
+    }
+}
+
 /* Entries stay for their terms (G3), large payloads do not; who lacks one gets a snapshot. */
 TEST(payloads_leave_before_their_entries)
 {
