@@ -79,6 +79,7 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .lock_seen = node->options.lock_seen,
         .leases_passed = node_leases_passed,
         .expects_level = node_expects_locks,
+        .awaits_floor = node_awaits_floor,
         .owner = node,
         .hash_seed = get_u64_le(node->identity.node),
         .snapshots = node->snapshots,

@@ -184,6 +184,7 @@ static void on_connected(void *owner, const struct peer_hello *hello)
     catalog_connected(node->catalog, hello->number);
     node_pubsub_connected(node, hello);
     node_waits_connected(node, hello);
+    node_locks_connected(node, hello);
     node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
     if (node->has_started_groups) {
         node_status_send(node, hello->number);

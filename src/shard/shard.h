@@ -113,6 +113,8 @@ struct shard_options {
     void (*lock_seen)(struct env *env, uint32_t group, const struct lock_notice *notice);
     /* Returns true if the cluster is about to reach LEVEL_LOCKS. It may be NULL. */
     bool (*expects_level)(void *owner);
+    /* Returns true if a write must wait for LEVEL_TERM_FLOOR (LOCK-18). It may be NULL. */
+    bool (*awaits_floor)(void *owner);
     void *owner;
     uint64_t hash_seed;
     /* Active expiry runs while this flag, read anew each time, is true. NULL disables it. */

@@ -491,6 +491,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     s->changes.direct.index = index;
     s->stamp_ms = reader.header.stamp_ms;
     shard_advance_time(s, s->stamp_ms);
+    shard_count_from_stamp(s);
     struct proposal *p = find_proposal(s, index);
     view_local_begin_entry(&s->apply_view);
     s->apply_view.execution.extent_next.origin =

@@ -610,6 +610,8 @@ MUST_CHECK bool shard_level_permits(struct shard *s,
                                     const struct command *command);
 /* Returns true if a write must be tried again, because its version would be too low (LOCK-12). */
 bool shard_awaits_level(const struct shard *s);
+/* Raises the operation counter to the time of the entry that is being applied (LOCK-18). */
+void shard_count_from_stamp(struct shard *s);
 /* Validates the argument of LEVEL. Returns CORRUPT if invalid, UNSUPPORTED if too high. */
 MUST_CHECK enum status shard_level_check(const struct shard *s, struct bytes argument);
 /* Replaces the shard's deletions table and takes ownership of the new one. */

@@ -10,7 +10,7 @@
 #include "shard/shard_txn.h"
 
 #define LEVEL_BYTES 4u /* size of the argument of LEVEL */
-/* From LEVEL_LOCKS on, the operation counter is at least this multiple of the time in ms. */
+/* The operation counter is raised to this multiple of the time in ms (LOCK-12, LOCK-18). */
 #define OPERATIONS_PER_MS 1024u
 /* A clock beyond the year 2109 is taken to be wrong, so that tokens stay far below 2^53. */
 #define COUNTED_MS_MAX (UINT64_C(1) << 42)
@@ -24,11 +24,17 @@ unsigned shard_level(const struct shard *s)
     return s->level;
 }
 
+/* Returns the level at which a command that this leader gathers now will at least be applied. */
+static unsigned level_ahead(const struct shard *s)
+{
+    bool is_rising = s->level_proposal > s->proposal_applied && s->level_proposed > s->level;
+    return is_rising ? s->level_proposed : s->level;
+}
+
 void shard_raise_level(struct shard *s, unsigned level)
 {
     ensure(level <= s->options.level_newest);
-    if (!replica_is_leader(s->replica) || level <= s->level ||
-        (s->level_proposal > s->proposal_applied && level <= s->level_proposed)) {
+    if (!replica_is_leader(s->replica) || level <= level_ahead(s)) {
         return;
     }
     uint8_t bytes[LEVEL_BYTES];
@@ -40,9 +46,16 @@ void shard_raise_level(struct shard *s, unsigned level)
 
 bool shard_awaits_level(const struct shard *s)
 {
-    return s->operations == 0 && s->level_proposed < LEVEL_LOCKS && s->options.group != 0 &&
-           s->options.expects_level != NULL && s->options.expects_level(s->options.owner) &&
-           env_now_us(s->env) - s->led_since_us < LEVEL_WAIT_US;
+    const struct shard_options *o = &s->options;
+    if (level_ahead(s) >= LEVEL_TERM_FLOOR || o->group == 0) {
+        return false;
+    }
+    if (o->awaits_floor != NULL && o->awaits_floor(o->owner)) {
+        reached("shard: a write waits for the level that raises the counter");
+        return true;
+    }
+    return s->operations == 0 && s->level_proposed < LEVEL_LOCKS && o->expects_level != NULL &&
+           o->expects_level(o->owner) && env_now_us(s->env) - s->led_since_us < LEVEL_WAIT_US;
 }
 
 enum status shard_level_check(const struct shard *s, struct bytes argument)
@@ -69,12 +82,23 @@ static void begin_deletions(struct shard *s)
     }
 }
 
-/* No group counts faster than this, so an earlier cluster's tokens are all lower (LOCK-12). */
-static void count_from_time(struct shard *s)
+/* No group counts faster for long, so whatever was counted at an earlier time is lower. */
+static void count_from(struct shard *s, uint64_t time_ms)
 {
-    uint64_t least =
-        (s->time_ms < COUNTED_MS_MAX ? s->time_ms : COUNTED_MS_MAX) * OPERATIONS_PER_MS;
+    uint64_t least = (time_ms < COUNTED_MS_MAX ? time_ms : COUNTED_MS_MAX) * OPERATIONS_PER_MS;
     s->operations = s->operations > least ? s->operations : least;
+}
+
+/*
+ * Every entry does this, and not only the first of a term, because a leader whose machine is
+ * resumed from a snapshot goes on in its term. Group time is not used, as gateways can push it
+ * ahead.
+ */
+void shard_count_from_stamp(struct shard *s)
+{
+    if (s->level >= LEVEL_TERM_FLOOR) {
+        count_from(s, s->stamp_ms);
+    }
 }
 
 void shard_level_apply(struct shard *s, struct buf *reply)
@@ -90,9 +114,11 @@ void shard_level_apply(struct shard *s, struct buf *reply)
         begin_deletions(s);
     }
     if (s->level < LEVEL_LOCKS && level >= LEVEL_LOCKS) {
-        count_from_time(s);
+        count_from(s, s->time_ms);
     }
     s->level = level;
+    shard_count_from_stamp(
+        s); /* A replica that resumes the entry after this command does so too. */
 }
 
 /* ---- commands that need a level -------------------------------------------------------------- */

@@ -82,6 +82,141 @@ TEST(a_second_entry_changes_nothing)
     world_stop(&w);
 }
 
+/* ---- the operation counter and the time (LOCK-18) -------------------------------------------- */
+
+#define NOW_MS UINT64_C(1700000000000)
+#define PER_MS 1024u
+
+static void start_at_level(struct shard_world *w, unsigned level)
+{
+    world_start(w);
+    w->env.wall_ms = NOW_MS;
+    raise_level(w, level);
+    check_command(w, "SET k 1", OK);
+}
+
+/* The two worlds are a cluster and its backup. No election tells the backup that time has passed.
+ */
+TEST(the_counter_rises_over_a_restore)
+{
+    static struct shard_world original;
+    static struct shard_world backup;
+    start_at_level(&original, LEVEL_TERM_FLOOR);
+    start_at_level(&backup, LEVEL_TERM_FLOOR);
+    for (unsigned i = 0; i < 10; i++) {
+        fake_env_advance(&original.env, 100);
+        check_command(&original, "SET k 2", OK);
+    }
+    uint64_t entries = backup.replica.index_last;
+    fake_env_advance(&backup.env, 1001);
+    world_settle(&backup);
+    CHECK_EQ(backup.replica.index_last, entries); /* An idle group writes nothing. */
+    check_command(&backup, "SET k 3", OK);
+    CHECK(version_at(&backup, "k") > version_at(&original, "k"));
+    CHECK_EQ(version_at(&backup, "k"), (NOW_MS + 1001) * PER_MS + 1);
+    world_stop(&original);
+    world_stop(&backup);
+}
+
+/* Replicas of 0.1.0 only count, so all do until the level rises. */
+TEST(the_counter_ignores_the_time_at_the_level_before)
+{
+    struct shard_world w;
+    start_at_level(&w, LEVEL_TERM_FLOOR - 1);
+    fake_env_advance(&w.env, 1000);
+    check_command(&w, "SET k 2", OK);
+    CHECK_EQ(version_at(&w, "k"), NOW_MS * PER_MS + 2);
+    shard_raise_level(w.shard, LEVEL_TERM_FLOOR);
+    check_command(&w, "SET k 3", OK); /* It shares the entry that raises the level. */
+    CHECK_EQ(version_at(&w, "k"), (NOW_MS + 1000) * PER_MS + 1);
+    world_stop(&w);
+}
+
+TEST(the_counter_never_goes_back)
+{
+    struct shard_world w;
+    start_at_level(&w, LEVEL_TERM_FLOOR);
+    w.shard->operations += 5 * PER_MS; /* That many changes came within a millisecond. */
+    uint64_t counted = w.shard->operations;
+    fake_env_advance(&w.env, 1);
+    check_command(&w, "SET k 2", OK);
+    CHECK_EQ(version_at(&w, "k"), counted + 1);
+    w.env.wall_ms = NOW_MS / 2; /* The next leader has a slow clock. */
+    check_command(&w, "SET k 3", OK);
+    CHECK_EQ(version_at(&w, "k"), counted + 2);
+    w.env.wall_ms = UINT64_C(1) << 50;
+    check_command(&w, "SET k 4", OK);
+    CHECK(version_at(&w, "k") < UINT64_C(1) << 53);
+    world_stop(&w);
+}
+
+TEST(a_replica_counts_by_the_entry_and_not_by_its_own_clock)
+{
+    static struct shard_world leader;
+    static struct shard_world follower;
+    start_at_level(&leader, LEVEL_TERM_FLOOR);
+    fake_env_advance(&leader.env, 7);
+    check_command(&leader, "SET other 1", OK);
+    world_start(&follower);
+    world_lose(&follower);
+    follower.env.wall_ms = 2 * NOW_MS;
+    for (uint64_t i = 1; i <= leader.replica.index_last; i++) {
+        struct bytes entry = buf_bytes(&leader.replica.entries[i]);
+        CHECK_EQ(shard_replica_events()->apply(follower.shard, i, entry), STATUS_OK);
+    }
+    CHECK_EQ(shard_hash(follower.shard), shard_hash(leader.shard));
+    world_stop(&leader);
+    world_stop(&follower);
+}
+
+/* A day is more than the offsets of the deletions table can hold. */
+TEST(a_jump_of_the_counter_changes_no_watched_version)
+{
+    struct shard_world w;
+    start_at_level(&w, LEVEL_TERM_FLOOR);
+    uint64_t present = version_at(&w, "k");
+    uint64_t absent = version_at(&w, "absent");
+    fake_env_advance(&w.env, 24 * 3600 * 1000);
+    check_command(&w, "SET other 1", OK);
+    check_command(&w, "DEL other", ":1\r\n");
+    CHECK_EQ(version_at(&w, "k"), present);
+    CHECK_EQ(version_at(&w, "absent"), absent);
+    check_command(&w, "SET absent 1", OK);
+    check_command(&w, "DEL absent", ":1\r\n");
+    CHECK(version_at(&w, "absent") != absent);
+    world_stop(&w);
+}
+
+static bool always(void *owner)
+{
+    (void)owner;
+    return true;
+}
+
+/* The state may be a backup of the earlier level, which cannot raise its counter. */
+TEST(writes_wait_for_the_level_that_raises_the_counter)
+{
+    struct shard_world w;
+    struct ask a;
+    start_at_level(&w, LEVEL_TERM_FLOOR - 1);
+    w.shard->options.awaits_floor = always;
+    fake_env_advance(&w.env, 1000);
+    for (unsigned i = 0; i < 2; i++) {
+        ask(&w, &a, "SET k 2");
+        check_verdict(&a, SHARD_REFUSED);
+        check_command(&w, "GET k", "$1\r\n1\r\n");
+        /* A proposal of the level that is lost with the leadership does not count. */
+        shard_raise_level(w.shard, LEVEL_TERM_FLOOR);
+        world_lose(&w);
+        world_win(&w);
+    }
+    shard_raise_level(w.shard, LEVEL_TERM_FLOOR);
+    check_command(&w, "SET k 2", OK);
+    CHECK_EQ(version_at(&w, "k"), (NOW_MS + 1000) * PER_MS + 1);
+    check_command(&w, "SET k 3", OK);
+    world_stop(&w);
+}
+
 /* ---- state ----------------------------------------------------------------------------------- */
 
 TEST(survives_a_restart)

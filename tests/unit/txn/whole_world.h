@@ -521,7 +521,8 @@ static inline void group_open(struct group *g)
     g->replica.shard = g->shard;
     shard_attach(g->shard, &g->replica);
     CHECK_EQ(shard_replica_events()->restore(g->shard, 0, &base, &error), STATUS_OK);
-    g->shard->level = LEVEL_NEWEST; /* as if its log had begun with that */
+    /* This is as if its log had begun with the last level at which versions count from 1. */
+    g->shard->level = LEVEL_TERM_FLOOR - 1;
     g->replica.index_applied = base.index;
     g->replica.apply_to = g->replica.index_commit;
     g->replica.pending_bytes = 0;
