@@ -59,7 +59,8 @@ enum level {
      */
     LEVEL_LINEAGE = 9,
     LEVEL_FAREWELL = 9,   /* Nodes tell each other when they begin and cease to publish. */
-    LEVEL_TERM_FLOOR = 9, /* Each new leader raises its group's operation counter to the time. */
+    LEVEL_TERM_FLOOR = 9, /* Each entry raises its group's operation counter to its time. */
+    LEVEL_STALLS = 9,     /* Nodes tell each other which voters make no progress. */
     LEVEL_NEWEST = LEVEL_LINEAGE,
 };
 

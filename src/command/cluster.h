@@ -34,7 +34,8 @@ struct cluster_status {
     uint32_t disks_full; /* connected nodes whose disk is full */
     /*
      * A healthy cluster is formed, has a leader for every group, has all nodes connected and with
-     * free disk space, runs at the highest level that all of them understand, and moves nothing.
+     * free disk space, runs at the highest level that all of them understand, moves nothing, and
+     * has no stalled voter.
      */
     bool is_healthy;
     const char *version;

@@ -191,6 +191,19 @@ bool replica_settled_config(const struct replica *r, struct engine_config *out_c
 /* Returns how a member looks to this leader. */
 enum member_condition replica_condition(const struct replica *r, uint64_t id);
 
+struct replica_lag {
+    uint64_t id;
+    uint64_t index;      /* how far its log is durable, or it has applied */
+    uint64_t next_bytes; /* size of the entry after that, or 0 if it has left the memory */
+};
+/*
+ * Lists the voters whose disks lack entries of this replica's log, and returns their count. A
+ * leader knows that of all voters, and any other replica only of itself. This replica also lags
+ * while an entry waits to be applied.
+ */
+unsigned replica_lagging_voters(const struct replica *r,
+                                struct replica_lag out[ENGINE_MEMBERS_MAX]);
+
 /* ---- leadership ------------------------------------------------------------------------------ */
 
 /*

@@ -23,6 +23,29 @@ enum member_condition replica_condition(const struct replica *r, uint64_t id)
     return match + CAUGHT_UP_ENTRIES >= r->entry_last ? MEMBER_CURRENT : MEMBER_BEHIND;
 }
 
+unsigned replica_lagging_voters(const struct replica *r, struct replica_lag out[ENGINE_MEMBERS_MAX])
+{
+    struct engine_config config;
+    unsigned count = 0;
+    uint64_t own_index = r->is_waiting ? r->index_applied : r->index_durable;
+    replica_config(r, &config);
+    for (unsigned i = 0; i < config.count; i++) {
+        uint64_t id = config.members[i].id;
+        bool is_self = id == r->options.id;
+        uint64_t index = is_self ? own_index : replica_match(r, id);
+        if (config.members[i].is_voter && (is_self || replica_is_leader(r)) &&
+            index < r->entry_last) {
+            bool is_kept = replica_has_entry(r, index + 1);
+            out[count++] = (struct replica_lag){
+                .id = id,
+                .index = index,
+                .next_bytes = is_kept ? replica_entry(r, index + 1)->size : 0,
+            };
+        }
+    }
+    return count;
+}
+
 static enum member_condition condition_of(void *ctx, uint64_t id)
 {
     return replica_condition(ctx, id);

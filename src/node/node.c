@@ -386,6 +386,7 @@ static void create_members(struct node *node)
     }
     node_create_groups(node);
     node_load_create(node);
+    node->stalls = stalls_create(node_groups(node));
 }
 
 static uint32_t start_closed(void *owner, uint32_t number)
@@ -617,6 +618,7 @@ void node_destroy(struct node *node)
     buf_deinit(&node->reclaim.drops);
     node_keeper_deinit(node);
     node_load_destroy(node);
+    stalls_destroy(node->stalls);
     map_destroy(node->map);
     identity_deinit(&node->identity);
     identity_deinit(&node->identity_write.identity);

@@ -30,17 +30,33 @@ static bool is_well(const struct node *node, uint32_t number)
 {
     const struct map_node *row = map_node(node->map, number);
     bool is_announced = node->level < LEVEL_MAP || row->profile.client[0] != '\0';
-    return is_connected(node, number) && row->health == MAP_UP && is_announced;
+    return is_connected(node, number) && row->health == MAP_UP && is_announced &&
+           stalls_count(node->stalls, number) == 0;
 }
 
 /* The map marks a node as down only after some seconds, and only if a majority is left. */
+static void describe_node(const struct node *node, uint32_t number, struct buf *out)
+{
+    const char *gap = out->size > 0 ? "; " : "";
+    uint32_t stalled = stalls_count(node->stalls, number);
+    if (!is_connected(node, number)) {
+        buf_printf(out, "%snode %" PRIu32 " is not connected", gap, number);
+    } else if (stalled > 0) {
+        buf_printf(out,
+                   "%snode %" PRIu32 " makes no progress in %" PRIu32 " %s",
+                   gap,
+                   number,
+                   stalled,
+                   stalled == 1 ? "group" : "groups");
+    }
+}
+
 static void describe(const struct node *node, struct buf *out)
 {
     moves_describe(node->map, out);
     for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        if (map_has_node(node->map, n) && !is_connected(node, n) &&
-            map_node(node->map, n)->health == MAP_UP) {
-            buf_printf(out, "%snode %" PRIu32 " is not connected", out->size > 0 ? "; " : "", n);
+        if (map_has_node(node->map, n) && map_node(node->map, n)->health == MAP_UP) {
+            describe_node(node, n, out);
         }
     }
     buf_append(out, "", 1);

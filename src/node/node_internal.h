@@ -17,6 +17,7 @@
 #include "node/node.h"
 #include "node/node_message.h"
 #include "node/rates.h"
+#include "node/stalls.h"
 #include "peer/peer_frame.h"
 #include "peer/peers.h"
 #include "placement/map.h"
@@ -282,6 +283,7 @@ struct node {
     struct env_timer lead_timer;
     struct seat *seats; /* [0 … identity.groups] */
     struct load *load;  /* private to node_load.c */
+    struct stalls *stalls;
     struct peers *peers;
     struct tls *tls;      /* NULL without options.tls */
     uint64_t tls_changer; /* id of the client whose CONFIG SET is under way */
@@ -348,6 +350,7 @@ enum map_message {
     MAP_MESSAGE_NEVER = 6,
     MAP_MESSAGE_LOAD = 7,
     MAP_MESSAGE_LEAD = 8,
+    MAP_MESSAGE_STALLS = 9,
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void node_map_message_start(struct buf *out, enum map_message type);
@@ -484,6 +487,10 @@ void node_load_forget(struct node *node, uint32_t number);
 struct group_load node_group_load(const struct node *node, uint32_t group);
 /* This implements command_server.hot_keys. */
 void node_write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *reply);
+
+/* node_stalls.c */
+/* Looks for voters that make no progress, and tells the others. Call it with node_load_tick. */
+void node_stalls_tick(struct node *node);
 
 /* node_level.c */
 static inline uint32_t node_level_newest(const struct node *node)

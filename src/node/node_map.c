@@ -305,6 +305,8 @@ enum status node_map_receive(struct node *node, uint32_t from, struct bytes mess
         return node_load_receive(node, from, body);
     case MAP_MESSAGE_LEAD:
         return node_spread_receive(node, body);
+    case MAP_MESSAGE_STALLS:
+        return stalls_receive(node->stalls, from, body);
     default:
         return STATUS_MALFORMED;
     }

@@ -69,6 +69,7 @@ static void status_due(struct env_timer *timer)
     env_timer_start(node->env, timer, NODE_MESSAGE_EVERY_MS);
     node_status_broadcast(node);
     node_load_tick(node);
+    node_stalls_tick(node);
 }
 
 /* ---- disk space of a group ------------------------------------------------------------------- */

@@ -299,6 +299,8 @@ bool shard_audit_pages(const struct shard *s);
 bool shard_audit_bands(const struct shard *s);
 /* Returns true if the state contains a part of the entry after the applied index (STEP-2). */
 bool shard_is_inside_entry(const struct shard *s);
+/* Returns a count that rises whenever applying makes progress, also within a long command. */
+uint64_t shard_apply_steps(const struct shard *s);
 /* Counts the pages of objects, the pages that wait for removal, and the chores of a replica. */
 struct shard_page_counts {
     uint64_t pages;

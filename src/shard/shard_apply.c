@@ -449,6 +449,7 @@ static enum status apply_commands(struct shard *s, struct entry_reader *reader, 
     while (s->progress.commands < reader->header.count && status == STATUS_OK) {
         status = may_pause(s) ? wait_for_room(s) : STATUS_OK;
         if (status == STATUS_OK) {
+            s->apply_steps++;
             status = s->progress.task != NULL ? step_task(s, p)
                                               : apply_command(s, reader, p, is_prefetched);
         }
@@ -514,4 +515,9 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
 bool shard_is_inside_entry(const struct shard *s)
 {
     return s->progress.is_inside;
+}
+
+uint64_t shard_apply_steps(const struct shard *s)
+{
+    return s->apply_steps;
 }

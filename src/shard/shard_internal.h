@@ -280,6 +280,7 @@ struct shard {
     uint32_t rehearsal_count;
     uint32_t holding_count; /* readers that apply waits for */
     uint64_t apply_work;    /* in this turn */
+    uint64_t apply_steps;   /* commands and steps of tasks that this process has applied */
     uint64_t read_work;
     uint64_t read_seed;
 

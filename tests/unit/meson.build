@@ -218,6 +218,7 @@ unit_tests = {
         'node_message',
         'rates',
         'rebuild',
+        'stalls',
     ],
     'main': ['large_blocks', 'show'],
     'sim': ['append', 'chains', 'linear', 'order', 'pipeline', 'sim_disk', 'sim_net'],

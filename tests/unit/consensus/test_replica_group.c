@@ -72,6 +72,36 @@ TEST(leader_alone_commits_nothing)
     world_destroy(w);
 }
 
+/* NODE-22: a leader knows of all voters what they lack, and a follower of itself. */
+TEST(voters_lag_until_they_have_synced)
+{
+    struct node *leader = NULL;
+    struct world *w = world_with_leader(&leader);
+    struct node *follower = other_of(w, leader, NULL);
+    struct replica_lag lags[ENGINE_MEMBERS_MAX];
+    CHECK_EQ(replica_lagging_voters(leader->replica, lags), 0u);
+    uint64_t index = propose(leader, "abc");
+    CHECK_EQ(replica_lagging_voters(leader->replica, lags), 3u);
+    CHECK_EQ(replica_lagging_voters(follower->replica, lags), 0u);
+    deliver_to(w, follower->number);
+    CHECK_EQ(replica_lagging_voters(follower->replica, lags), 1u);
+    CHECK_EQ(lags[0].id, replica_id(follower->replica));
+    CHECK_EQ(lags[0].index, index - 1);
+    CHECK_EQ(lags[0].next_bytes, 3u);
+    world_settle(w);
+    CHECK_EQ(replica_lagging_voters(leader->replica, lags), 0u);
+    CHECK_EQ(replica_lagging_voters(follower->replica, lags), 0u);
+    /* The entry is committed, but its rows do not come. */
+    follower->miss_per_mille = 1000;
+    world_calm(w);
+    CHECK_EQ(replica_lagging_voters(follower->replica, lags), 1u);
+    CHECK_EQ(lags[0].index, index - 1);
+    follower->miss_per_mille = 0;
+    node_feed(follower);
+    CHECK_EQ(replica_lagging_voters(follower->replica, lags), 0u);
+    world_destroy(w);
+}
+
 /* LOG-3: committed by the others, and still not applied before the own sync. */
 TEST(committed_is_not_applied_before_the_own_sync)
 {

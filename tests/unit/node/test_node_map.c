@@ -216,7 +216,7 @@ TEST(wrong_messages_of_a_member_change_nothing)
     struct world *w = world_with_member();
     uint32_t epoch = node_map(w->node)->epoch;
     (void)SAY(w, "\x10");
-    (void)SAY(w, "\x10\x09");
+    (void)SAY(w, "\x10\xff");
     (void)SAY(w, "\x10\x01\x01\x00\x00\x00\x00");
     (void)SAY(w, "\x10\x01\x01\x00\x00\x00\x01\x00");
     (void)SAY(w, JOIN);
@@ -321,5 +321,22 @@ TEST(the_load_of_a_node_counts_until_its_next_report_or_its_end)
     peers_drop(w->node->peers, 2);
     run(w, 20);
     CHECK_EQ(node_group_load(w->node, 1).reads, 0);
+    world_stop(w);
+}
+
+TEST(a_stalled_voter_counts_while_a_member_reports_it)
+{
+    struct world *w = world_with_member();
+    (void)SAY(w, "\x10\x09\x01\x00\x02\x00");
+    (void)SAY(w, "\x10\x09\x02\x00\x02\x00"); /* There is no group 2. */
+    CHECK_EQ(w->node->stats.messages_malformed, 1);
+    CHECK_EQ(stalls_count(w->node->stalls, 2), 1);
+    (void)SAY(w, "\x10\x09");
+    CHECK_EQ(stalls_count(w->node->stalls, 2), 0);
+    (void)SAY(w, "\x10\x09\x01\x00\x02\x00");
+    for (unsigned i = 0; i <= STALL_REPORT_TICKS; i++) {
+        run(w, NODE_MESSAGE_EVERY_MS);
+    }
+    CHECK_EQ(stalls_count(w->node->stalls, 2), 0);
     world_stop(w);
 }
