@@ -11,7 +11,6 @@ from load import info, is_whole
 from members import Member, Members, Stock, check_says
 from released import (
     FIRST,
-    FIRST_WITH_STATE,
     RELOCATED_ENTRY,
     Row,
     binary_of,
@@ -28,7 +27,7 @@ from released import (
     wanted_rows,
     wanted_states,
 )
-from released_state import check_state, write_state
+from released_state import check_state
 from visitors import Visitors
 
 BEHIND_BYTES = 60_000
@@ -265,45 +264,6 @@ def test_exchange_under_load() -> None:
     check_replicas(cluster)
 
 
-def upgrade_with_a_way_back(level: int, groups: int) -> None:
-    """Two nodes are upgraded and go back, and then all three are upgraded. What either build writes
-    in between, the other one reads."""
-    old, today = binary_of(level), todays_level()
-    cluster = Cluster(groups=groups)
-    first = cluster.nodes[0]
-    for node in cluster.nodes:
-        node.binary = old
-    cluster.start()
-    visitors = Visitors(cluster.nodes)
-    states = []
-    steps = [(1, BINARY), (2, BINARY), (1, old), (2, old), (3, BINARY), (2, BINARY), (1, BINARY)]
-    for step, (number, binary) in enumerate(steps):
-        check_eq(status(first).get("level", FIRST), level, "the level while one node is old")
-        if level >= FIRST_WITH_STATE and step in (0, 2):  # Node 1 is old, and then new.
-            with first.client() as client:
-                states.append(write_state(client, f"step{step}"))
-        visitors.check()
-        exchange(cluster, number, binary)
-        if states:
-            check_state(cluster.nodes[number - 1], states[-1])
-    for node in cluster.nodes:
-        wait_until(lambda: status(node)["level"] == today, LEVEL_SECONDS, f"level {today}")
-    visitors.check()
-    print(f"    {visitors.finish()}")
-    visitors.verify(first)
-    for state in states:
-        check_state(first, state)
-    check_old_refuses(first, old)
-
-
-def test_upgrade_of_the_first_release() -> None:
-    upgrade_with_a_way_back(FIRST, groups=2)
-
-
-def test_upgrade_of_the_last_release() -> None:
-    upgrade_with_a_way_back(levels()[-1], groups=4)
-
-
 def test_nobody_is_awaited_at_the_newest_level() -> None:
     """Also by a node that has not heard another one since its start."""
     cluster = Cluster(groups=1).start()
@@ -417,8 +377,6 @@ if __name__ == "__main__":
             test_directories_of_three_nodes,
             test_damage_in_an_old_directory,
             test_exchange_under_load,
-            test_upgrade_of_the_first_release,
-            test_upgrade_of_the_last_release,
             test_nobody_is_awaited_at_the_newest_level,
             test_state_of_the_other_build,
             test_an_upgraded_cluster_is_joined,

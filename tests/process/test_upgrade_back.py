@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+"""Clusters of released builds are upgraded while they serve, and go back while one node is old."""
+
+from cluster import Cluster
+from lib import BINARY, check_eq, run, wait_until
+from released import FIRST, FIRST_WITH_STATE, binary_of, levels
+from released_state import check_state, write_state
+from test_upgrade import LEVEL_SECONDS, check_old_refuses, exchange, status, todays_level
+from visitors import Visitors
+
+WATCHDOG_SECONDS = 280
+
+
+def upgrade_with_a_way_back(level: int, groups: int) -> None:
+    """Two nodes are upgraded and go back, and then all three are upgraded. What either build writes
+    in between, the other one reads."""
+    old, today = binary_of(level), todays_level()
+    cluster = Cluster(groups=groups)
+    first = cluster.nodes[0]
+    for node in cluster.nodes:
+        node.binary = old
+    cluster.start()
+    visitors = Visitors(cluster.nodes)
+    states = []
+    steps = [(1, BINARY), (2, BINARY), (1, old), (2, old), (3, BINARY), (2, BINARY), (1, BINARY)]
+    for step, (number, binary) in enumerate(steps):
+        check_eq(status(first).get("level", FIRST), level, "the level while one node is old")
+        if level >= FIRST_WITH_STATE and step in (0, 2):  # Node 1 is old, and then new.
+            with first.client() as client:
+                states.append(write_state(client, f"step{step}"))
+        visitors.check()
+        exchange(cluster, number, binary)
+        if states:
+            check_state(cluster.nodes[number - 1], states[-1])
+    for node in cluster.nodes:
+        wait_until(lambda: status(node)["level"] == today, LEVEL_SECONDS, f"level {today}")
+    visitors.check()
+    print(f"    {visitors.finish()}")
+    visitors.verify(first)
+    for state in states:
+        check_state(first, state)
+    check_old_refuses(first, old)
+
+
+def test_upgrade_of_the_first_release() -> None:
+    upgrade_with_a_way_back(FIRST, groups=2)
+
+
+def test_upgrade_of_the_last_release() -> None:
+    upgrade_with_a_way_back(levels()[-1], groups=4)
+
+
+if __name__ == "__main__":
+    run([test_upgrade_of_the_first_release, test_upgrade_of_the_last_release], WATCHDOG_SECONDS)
