@@ -439,6 +439,9 @@ static void end_crash(struct sim_end *end, enum sim_crash kind)
     discard_received(end);
     end->is_gone = true;
     note_over(end);
+    if (end->is_closed && end->env->is_stopped) {
+        return; /* A real connection reports closed() only when its output has left. */
+    }
     end->is_silent =
         kind == SIM_CRASH_POWER_LOSS && prng_chance(&end->conn->network->prng, SILENT_PER_MILLE);
     sim_pipe_lose(end);

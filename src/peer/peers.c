@@ -31,7 +31,13 @@ struct peer *peers_node(struct peers *p, uint32_t number)
 static struct peer *connected(const struct peers *p, uint32_t number)
 {
     struct peer *peer = number <= p->last ? p->nodes[number] : NULL;
-    return peer != NULL && peer->conn != NULL ? peer : NULL;
+    return peer != NULL && peer->conn != NULL && !peers_are_closing(p) ? peer : NULL;
+}
+
+static bool is_established(const struct peer_conn *c)
+{
+    const struct peer *peer = c->slot;
+    return peer != NULL && peer->conn == c;
 }
 
 static void each_of(struct peer *const *peers, size_t count, void (*fn)(struct peer *peer))
@@ -117,8 +123,7 @@ bool peers_send(struct peers *p,
                 size_t part_count)
 {
     struct peer *peer = connected(p, number);
-    return peer != NULL && !peers_are_closing(p) &&
-           peer_queue_add(&peer->queue, class, parts, part_count);
+    return peer != NULL && peer_queue_add(&peer->queue, class, parts, part_count);
 }
 
 bool peers_send_shared(struct peers *p,
@@ -129,19 +134,20 @@ bool peers_send_shared(struct peers *p,
                        struct shared *memory)
 {
     struct peer *peer = connected(p, number);
-    return peer != NULL && !peers_are_closing(p) &&
-           peer_queue_add_shared(&peer->queue, class, head, body, memory);
+    return peer != NULL && peer_queue_add_shared(&peer->queue, class, head, body, memory);
 }
 
 void peers_flush(struct peers *p)
 {
     bool has_more = false;
-    for (struct list *item = p->conns.next; item != &p->conns && !peers_are_closing(p);
-         item = item->next) {
+    list_each(item, &p->conns) {
         struct peer_conn *c = container_of(item, struct peer_conn, link);
-        struct peer *peer = c->slot;
-        if (peer != NULL && peer->conn == c) {
+        if (is_established(c)) {
+            struct peer *peer = c->slot;
             has_more |= peer_conn_write(c, &peer->queue, &p->scratch);
+            if (peers_are_closing(p) && peer_queue_is_empty(&peer->queue)) {
+                peer_disconnect(peer); /* The env still sends what the socket has not taken. */
+            }
         }
     }
     if (has_more) {
@@ -208,7 +214,7 @@ static uint64_t memory_of(const struct peers *p, uint64_t (*of_conn)(const struc
         const struct peer_conn *c = container_of(item, struct peer_conn, link);
         const struct peer *peer = c->slot;
         memory += of_conn(c);
-        memory += peer != NULL && peer->conn == c ? peer_queue_memory(&peer->queue) : 0;
+        memory += is_established(c) ? peer_queue_memory(&peer->queue) : 0;
     }
     return memory;
 }
@@ -303,16 +309,51 @@ enum status peers_start(struct peers *p, struct error *error)
     return STATUS_OK;
 }
 
+/* ---- closing --------------------------------------------------------------------------------- */
+
+static void on_drain_limit(struct env_timer *timer)
+{
+    end_all(container_of(timer, struct peers, drain.limit));
+}
+
+static void on_all_closed(void *owner)
+{
+    struct peers *p = owner;
+    env_timer_stop(p->env, &p->more);
+    env_timer_stop(p->env, &p->drain.limit);
+    p->drain.done(p->drain.owner);
+}
+
+static void end_unless_draining(struct peer *peer)
+{
+    if (peer_queue_is_empty(&peer->queue)) {
+        end_peer(peer);
+    } else {
+        env_timer_stop(peer->p->env, &peer->timer);
+        peer->dial = NULL;
+    }
+}
+
 void peers_close(struct peers *p, void (*closed)(void *owner), void *owner)
 {
     ensure(!peers_are_closing(p));
     ensure(closed != NULL);
-    p->closed = closed;
-    p->closed_owner = owner;
-    env_timer_stop(p->env, &p->more);
-    bool is_done = list_is_empty(&p->conns);
-    end_all(p);
-    if (is_done) {
-        closed(owner);
+    p->closed = on_all_closed;
+    p->closed_owner = p;
+    p->drain.done = closed;
+    p->drain.owner = owner;
+    list_each(item, &p->conns) {
+        struct peer_conn *c = container_of(item, struct peer_conn, link);
+        if (!is_established(c)) {
+            peer_conn_close(c);
+        }
     }
+    each_peer(p, end_unless_draining);
+    if (list_is_empty(&p->conns)) {
+        on_all_closed(p);
+        return;
+    }
+    p->drain.limit.cb = on_drain_limit;
+    env_timer_start(p->env, &p->drain.limit, PEER_DRAIN_MS);
+    peers_flush(p);
 }

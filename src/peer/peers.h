@@ -50,6 +50,8 @@ enum peer_class {
 /* An idle connection sends keepalives, and a connection without input is closed. */
 #define PEER_KEEPALIVE_MS 1000u
 #define PEER_SILENCE_MS 5000u
+/* peers_close sends what is still queued for at most this long. */
+#define PEER_DRAIN_MS 1000u
 /* At most this many accepted connections may be in the handshake. More are closed at once. */
 #define PEER_STRANGERS_MAX 64u
 /* The redial delay doubles each time. Random jitter shortens it by up to half. */
@@ -187,8 +189,9 @@ uint64_t peers_memory(const struct peers *p);
 uint64_t peers_message_memory(const struct peers *p);
 
 /*
- * Stops accepting and dialling, and closes all connections. closed(owner) is then called on the
- * loop, possibly before this function returns.
+ * Stops accepting, dialling and queueing. Each connection is closed once its queue is written, or
+ * after PEER_DRAIN_MS, so go on calling peers_flush. No node counts as connected meanwhile, but
+ * received() may still come. closed(owner) is called on the loop, possibly before this returns.
  */
 void peers_close(struct peers *p, void (*closed)(void *owner), void *owner);
 

@@ -51,8 +51,13 @@ struct peers {
     bool has_logged_strangers;
     uint64_t strangers_logged_us;
     uint64_t strangers_count;    /* incidents since the last log line */
-    void (*closed)(void *owner); /* not NULL: closing */
+    void (*closed)(void *owner); /* not NULL: closing; called when the last connection is gone */
     void *closed_owner;
+    struct {
+        struct env_timer limit;
+        void (*done)(void *owner); /* the callback that peers_close was given */
+        void *owner;
+    } drain;
     struct peer *nodes[PEER_NODES_MAX + 1]; /* at [number]; NULL until it is first needed */
     struct peer *seeds[PEER_SEEDS_MAX];
     struct peer *guests[PEER_GUESTS_MAX];

@@ -560,21 +560,53 @@ static void check_closes(struct world *w, uint32_t number, const char *expected)
     world_destroy(w);
 }
 
+/* Node 1 closes with more for node 2 than one write takes. */
+static void close_with_backlog(struct world *w)
+{
+    uint8_t *big = big_message(BIG_BYTES);
+    struct bytes part = bytes_of(big, BIG_BYTES);
+    CHECK(peers_send(node_of(w, 1)->peers, 2, PEER_BULK, &part, 1));
+    mem_free(big);
+    CHECK(node_send(node_of(w, 1), 2, PEER_BULK, "last"));
+    node_close(node_of(w, 1));
+}
+
 /* No timer is left that would find memory of the past. */
-TEST(close_while_more_is_to_be_written)
+TEST(close_sends_what_is_queued)
 {
     struct world w;
     world_create(&w, 2);
-    w.net.socket_bytes = SIZE_MAX;
     world_start(&w);
-    uint8_t *big = big_message(BIG_BYTES);
-    struct bytes part = bytes_of(big, BIG_BYTES);
-    CHECK(peers_send(node_of(&w, 1)->peers, 2, PEER_LOG, &part, 1));
-    mem_free(big);
-    peers_flush(node_of(&w, 1)->peers);
-    CHECK(timers_next_due_us(&node_of(&w, 1)->env.timers) != UINT64_MAX);
-    node_close(node_of(&w, 1));
-    CHECK_EQ(timers_next_due_us(&node_of(&w, 1)->env.timers), UINT64_MAX);
+    close_with_backlog(&w);
+    CHECK(!peers_is_connected(node_of(&w, 1)->peers, 2));
+    world_run(&w, 100);
+    check_events(node_of(&w, 2), "+1\n1 bulk (5242880)\n1 bulk last\n-1\n");
+    check_closes(&w, 1, "+2\n-2\n");
+}
+
+TEST(close_waits_only_so_long_for_a_node_that_does_not_read)
+{
+    struct world w;
+    world_create(&w, 3);
+    world_start(&w);
+    node_of(&w, 2)->env.is_isolated = true;
+    fake_env_forget(&node_of(&w, 1)->env);
+    fake_env_forget(&node_of(&w, 3)->env);
+    CHECK(node_send(node_of(&w, 1), 3, PEER_BULK, "last"));
+    close_with_backlog(&w);
+    world_run(&w, PEER_DRAIN_MS - 10);
+    CHECK(strstr(fake_env_events(&node_of(&w, 3)->env), "1 bulk last\n-1\n") != NULL);
+    CHECK_EQ(node_of(&w, 1)->closed_count, 0u);
+    check_closes(&w, 1, "-3\n-2\n");
+}
+
+TEST(close_ends_when_the_connection_breaks)
+{
+    struct world w;
+    world_create(&w, 2);
+    world_start(&w);
+    close_with_backlog(&w);
+    fake_net_cut(&w.net, &node_of(&w, 1)->env, &node_of(&w, 2)->env);
     check_closes(&w, 1, "+2\n-2\n");
 }
 
