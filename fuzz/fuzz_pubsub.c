@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "protocol/resp_reply.h"
 #include "pubsub/pubsub.h"
@@ -25,19 +26,70 @@ static void on_drop(struct subscriber *s)
     (void)s;
 }
 
+static void start_timer(struct env *env, struct env_timer *timer, uint64_t delay_ms)
+{
+    (void)env;
+    (void)timer;
+    (void)delay_ms;
+}
+
+static uint64_t now_us(struct env *env)
+{
+    (void)env;
+    return 1;
+}
+
+static bool has_room(void *owner, uint32_t node, bool is_late)
+{
+    (void)owner;
+    (void)node;
+    (void)is_late;
+    return true;
+}
+
+/* Whatever this node has been told, it says only what another can read. */
+static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+{
+    struct pubsub_record record;
+    (void)owner;
+    (void)node;
+    (void)head;
+    while (pubsub_record_take(&body, &record)) {
+    }
+    ensure(body.size == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
-    struct pubsub *p =
-        pubsub_create(&(struct pubsub_options){.events = &events, .node = 1, .node_count = 3});
+    static const struct env_ops ops = {.timer_start = start_timer, .now_us = now_us};
+    static const uint32_t level = LEVEL_NEWEST;
+    const struct topic_name all = {TOPIC_PATTERN, bytes_of_text("*")};
+    struct env env = {.ops = &ops};
+    struct pubsub *p = pubsub_create(&(struct pubsub_options){
+        .env = &env,
+        .events = &events,
+        .node = 1,
+        .node_count = 2,
+        .start_number = 1,
+        .nonce = 1,
+        .level = &level,
+        .has_room = has_room,
+        .send = send_to,
+    });
     struct subscriber s = {0};
-    pubsub_subscribe(p, &s, (struct topic_name){TOPIC_PATTERN, bytes_of_text("*")});
+    pubsub_connected(p, 2, level);
+    pubsub_publish(p, (struct topic_name){TOPIC_CHANNEL, all.name}, all.name);
     for (size_t at = 0; at < size && data[at] < size - at; at += 1 + (size_t)data[at]) {
+        /* A gap drops the subscriber, so it is renewed for each message. */
+        pubsub_leave(p, &s);
+        pubsub_subscribe(p, &s, all);
         /* The allocation has the exact size, so that AddressSanitizer catches any overread. */
         uint8_t *copy = memcpy(mem_alloc(data[at] > 0 ? data[at] : 1), data + at + 1, data[at]);
         enum status status = pubsub_received(p, 2, bytes_of(copy, data[at]));
         ensure(status == STATUS_OK || status == STATUS_MALFORMED);
         mem_free(copy);
+        pubsub_flush(p);
     }
     pubsub_disconnected(p, 2);
     pubsub_leave(p, &s);

@@ -93,7 +93,9 @@ static bool is_counted(const struct map *map, uint32_t number)
 void node_map_count_nodes(struct node *node)
 {
     for (uint32_t n = 1; n <= node->map->node_count; n++) {
+        const struct map_replica *r = map_replica(node->map, NODE_GROUP_METADATA, n);
         pubsub_count_node(node->pubsub, n, is_counted(node->map, n));
+        pubsub_set_voter(node->pubsub, n, r != NULL && r->role == MAP_VOTER);
     }
 }
 

@@ -33,6 +33,8 @@ void node_pubsub_create(struct node *node)
         .node = node->identity.number,
         .node_count = node->map->node_count,
         .start_number = node->identity.start_number,
+        .nonce = env_random(node->env) | 1,
+        .level = &node->level,
         .timeout_ms = router_request_timeout_ms(node->router),
         .hash_seed = get_u64_le(node->identity.node),
         .event_flags = &node->settings.event_flags,
@@ -47,7 +49,9 @@ void node_pubsub_create(struct node *node)
 
 void node_pubsub_connected(struct node *node, const struct peer_hello *hello)
 {
-    if (hello->level_newest >= LEVEL_PUBSUB && node_level_newest(node) >= LEVEL_PUBSUB) {
-        pubsub_connected(node->pubsub, hello->number);
+    uint32_t own = node_level_newest(node);
+    uint32_t level = hello->level_newest < own ? hello->level_newest : own;
+    if (level >= LEVEL_PUBSUB) {
+        pubsub_connected(node->pubsub, hello->number, level);
     }
 }

@@ -1,6 +1,5 @@
 /*
- * This is the protocol between nodes: what they tell each other, and how a node learns that it may
- * have missed a message (PUBSUB-3).
+ * This is the protocol between nodes: what they tell each other, and what the end of a link means.
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -25,10 +24,16 @@ struct link *links_of(struct pubsub *p, uint32_t node)
 
 void links_tell(struct pubsub *p, const struct pubsub_record *record)
 {
+    size_t at = p->outbox.size;
     p->position++;
-    links_of(p, p->options.node)->tally.count += record->type == PUBSUB_MESSAGE ? 1 : 0;
-    if (p->link_count > 1) {
-        pubsub_record_append(&p->outbox, record);
+    p->own.published += record->type == PUBSUB_MESSAGE ? 1 : 0;
+    if (p->link_count == 1) {
+        return;
+    }
+    pubsub_record_append(&p->outbox, record);
+    if (record->type == PUBSUB_MESSAGE) {
+        struct bytes added = bytes_of(p->outbox.data + at, p->outbox.size - at);
+        recent_add(&p->recent, added, env_now_us(p->options.env));
     }
 }
 
@@ -44,27 +49,6 @@ void links_take_setting(struct pubsub *p, const struct pubsub_record *r)
     }
 }
 
-static void append_tally(struct pubsub *p, uint32_t node, struct buf *out)
-{
-    struct pubsub_record record = {
-        .type = PUBSUB_TALLY,
-        .node = node,
-        .start_number = links_of(p, node)->tally.start_number,
-        .count = links_of(p, node)->tally.count,
-    };
-    pubsub_record_append(out, &record);
-}
-
-void links_tell_news(struct pubsub *p)
-{
-    for (uint32_t node = 1; node <= p->link_count; node++) {
-        if (links_of(p, node)->has_news) {
-            links_of(p, node)->has_news = false;
-            append_tally(p, node, &p->outbox);
-        }
-    }
-}
-
 static void send_to(struct pubsub *p, uint32_t node, struct bytes records)
 {
     struct link *l = links_of(p, node);
@@ -76,14 +60,34 @@ static void send_to(struct pubsub *p, uint32_t node, struct bytes records)
     l->must_ack = false;
 }
 
+/* The own tally leaves out the messages that follow it. */
+static void append_own(struct pubsub *p, bool has_level, struct buf *out)
+{
+    struct buf messages;
+    struct pubsub_record own = tally_record(&p->own, p->options.node, has_level);
+    buf_init(&messages, SIZE_MAX / 2);
+    if (has_level) {
+        own.count -= recent_append(&p->recent, env_now_us(p->options.env), &messages);
+    }
+    pubsub_record_append(out, &own);
+    buf_append_bytes(out, buf_bytes(&messages));
+    buf_deinit(&messages);
+}
+
 /* A greeting has all tallies and all of this node's interest, so it stands for the outbox too. */
 static void greet(struct pubsub *p, uint32_t node)
 {
+    bool has_level = links_of(p, node)->level >= LEVEL_FAREWELL;
     struct buf records;
     buf_init(&records, SIZE_MAX / 2);
     for (uint32_t other = 1; other <= p->link_count; other++) {
-        append_tally(p, other, &records);
+        const struct tally *newest = tallies_newest(links_of(p, other));
+        struct pubsub_record record = tally_record(newest, other, has_level);
+        if (newest->start_number != 0) {
+            pubsub_record_append(&records, &record);
+        }
     }
+    append_own(p, has_level, &records);
     if (p->setting.count > 0) {
         pubsub_record_append(&records, &p->setting);
     }
@@ -101,6 +105,7 @@ static void greet(struct pubsub *p, uint32_t node)
     }
     send_to(p, node, buf_bytes(&records));
     buf_deinit(&records);
+    witnesses_forget_polls(p); /* That node will acknowledge them without having seen them. */
 }
 
 void links_send(struct pubsub *p)
@@ -111,7 +116,7 @@ void links_send(struct pubsub *p)
             continue;
         }
         if (!p->options.has_room(p->options.owner, node, l->acked < l->late_until)) {
-            /* A second greeting will tell that node that it has missed something. */
+            /* A second greeting will repeat what that node has missed, or tell it so. */
             l->must_greet = l->must_greet || p->outbox.size > 0;
         } else if (l->must_greet) {
             greet(p, node);
@@ -125,7 +130,8 @@ void links_send(struct pubsub *p)
 bool links_have_work(const struct pubsub *p)
 {
     for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
-        if (l->has_news || (l->is_connected && (l->must_greet || l->must_ack))) {
+        if (tallies_have_work(l) || witnesses_need_poll(p, l) ||
+            (l->is_connected && (l->must_greet || l->must_ack))) {
             return true;
         }
     }
@@ -134,34 +140,20 @@ bool links_have_work(const struct pubsub *p)
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
+/* From LEVEL_FAREWELL on, the tallies show whether a message is lost with the link. */
 void links_lose(struct pubsub *p, uint32_t node)
 {
-    if (links_of(p, node)->is_greeted) {
-        links_of(p, node)->is_greeted = false;
-        topics_forget_node(p, node);
+    struct link *l = links_of(p, node);
+    if (l->linked == NULL) {
+        return;
+    }
+    witnesses_admit(p); /* Its answers count only while it is a witness itself. */
+    l->linked = NULL;
+    l->is_witness = false;
+    l->poll = 0;
+    topics_forget_node(p, node);
+    if (!pubsub_has_level(p)) {
         subscribers_drop_all(p);
-    }
-}
-
-/* Handles a tally that has come from `sender`, which may be the node that it is about. */
-static void take_tally(struct pubsub *p, uint32_t sender, const struct pubsub_record *r)
-{
-    struct link *l = links_of(p, r->node);
-    bool is_earlier = r->start_number < l->tally.start_number;
-    bool is_same = r->start_number == l->tally.start_number;
-    if (r->node == p->options.node || (l->is_greeted && !is_earlier)) {
-        return; /* These messages will arrive, or the link will be lost. */
-    }
-    bool has_missed = r->count > (is_same ? l->tally.count : 0);
-    if (has_missed) {
-        subscribers_drop_all(p);
-    }
-    if (r->node == sender || (has_missed && !is_earlier)) {
-        if (!is_same) {
-            links_tell_news(p); /* The tally of the earlier process is about to be forgotten. */
-        }
-        l->tally = (struct tally){r->start_number, r->count};
-        l->has_news = l->has_news || (r->node == sender && r->count > 0);
     }
 }
 
@@ -178,9 +170,9 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
     struct topic *t = NULL;
     switch (r->type) {
     case PUBSUB_MESSAGE:
-        links_of(p, sender)->tally.count++;
-        links_of(p, sender)->has_news = true;
-        subscribers_deliver(p, r->topic, r->text);
+        if (tallies_count_message(links_of(p, sender))) {
+            subscribers_deliver(p, r->topic, r->text);
+        }
         return;
     case PUBSUB_INTEREST:
         t = has_room_for_topics(p) ? topic_find_or_add(p, r->topic) : topic_find(p, r->topic);
@@ -189,7 +181,16 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
         }
         return;
     case PUBSUB_TALLY:
-        take_tally(p, sender, r);
+    case PUBSUB_NONCE_TALLY:
+        if (r->node == sender && links_of(p, sender)->linked == NULL) {
+            tallies_link(p, r);
+        } else {
+            tallies_hear(p, r);
+        }
+        return;
+    case PUBSUB_POLL:
+        tallies_hear(p, r);
+        tallies_tell_news(p);
         return;
     case PUBSUB_SETTING:
         links_take_setting(p, r);
@@ -197,16 +198,24 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
     }
 }
 
-static bool are_valid(struct bytes records)
+/* A greeting must have the tally of its sender, before any message. */
+static bool are_valid(struct bytes records, uint32_t sender, bool is_greeting)
 {
+    bool is_linked = !is_greeting;
     struct pubsub_record r;
     while (records.size > 0) {
-        if (!pubsub_record_take(&records, &r) ||
-            (r.type == PUBSUB_TALLY && (r.node == 0 || r.node > LIMIT_NODES))) {
+        if (!pubsub_record_take(&records, &r) || (r.type == PUBSUB_MESSAGE && !is_linked)) {
             return false;
         }
+        if (pubsub_record_is_tally(&r)) {
+            bool is_own = r.node == sender && r.type != PUBSUB_POLL;
+            if (r.node == 0 || r.node > LIMIT_NODES || (is_own && r.start_number == 0)) {
+                return false;
+            }
+            is_linked = is_linked || is_own;
+        }
     }
-    return true;
+    return is_linked;
 }
 
 enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
@@ -219,7 +228,8 @@ enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
     uint64_t position = get_u64_le(message.data + AT_POSITION);
     uint64_t acked = get_u64_le(message.data + AT_ACKED);
     bool is_greeting = message.data[AT_IS_GREETING] != 0;
-    if (!(is_greeting || l->is_greeted) || acked > p->position || !are_valid(records)) {
+    if (!(is_greeting || l->linked != NULL) || acked > p->position ||
+        !are_valid(records, node, is_greeting)) {
         return STATUS_MALFORMED;
     }
     if (is_greeting) {
@@ -229,7 +239,7 @@ enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
     while (pubsub_record_take(&records, &record)) {
         take_record(p, node, &record);
     }
-    l->is_greeted = true;
+    ensure(l->linked != NULL);
     l->must_ack = l->must_ack || position != l->received;
     l->received = position;
     l->acked = acked > l->acked ? acked : l->acked;

@@ -1,7 +1,16 @@
 pubsub_needs = [consensus_dep, store_dep]
 pubsub_lib = static_library(
     'room_pubsub',
-    files('links.c', 'pubsub.c', 'record.c', 'subscribers.c', 'topics.c'),
+    files(
+        'links.c',
+        'pubsub.c',
+        'recent.c',
+        'record.c',
+        'subscribers.c',
+        'tallies.c',
+        'topics.c',
+        'witnesses.c',
+    ),
     include_directories: root_inc,
     dependencies: pubsub_needs,
 )

@@ -7,9 +7,34 @@
 /* The outbox is sent before the turn ends if it has grown this large. */
 #define OUTBOX_BYTES_MAX (256u * KIB)
 
-static bool is_majority(const struct pubsub *p, uint32_t others)
+/* These are the other nodes that are linked, or that have acknowledged something. */
+struct quorum {
+    uint32_t counted;
+    uint32_t voters;
+};
+
+static void quorum_add(struct quorum *q, const struct link *l)
 {
-    return others + 1 > (p->counted + 1) / 2;
+    q->counted += l->is_counted ? 1 : 0;
+    q->voters += l->is_voter ? 1 : 0;
+}
+
+/*
+ * Two sides of a partition may count different nodes, but only one has most of the voters. Older
+ * builds look only at the nodes that count.
+ */
+static bool is_majority(const struct pubsub *p, struct quorum others)
+{
+    uint32_t voters = others.voters + (pubsub_votes(p) ? 1 : 0);
+    return others.counted + 1 > (p->counted + 1) / 2 && voters > p->voters / 2;
+}
+
+void pubsub_set_voter(struct pubsub *p, uint32_t node, bool is_voter)
+{
+    struct link *l = links_of(p, node);
+    p->voters -= l->is_voter ? 1 : 0;
+    l->is_voter = is_voter;
+    p->voters += l->is_voter ? 1 : 0;
 }
 
 void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted)
@@ -22,9 +47,11 @@ void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted)
 
 bool pubsub_has_majority(const struct pubsub *p)
 {
-    uint32_t linked = 0;
+    struct quorum linked = {0};
     for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
-        linked += l->is_greeted && l->is_counted ? 1 : 0;
+        if (l->linked != NULL) {
+            quorum_add(&linked, l);
+        }
     }
     return is_majority(p, linked);
 }
@@ -60,12 +87,14 @@ static bool is_awaited(const struct link *l, uint64_t position)
 
 static bool is_settled(const struct pubsub *p, const struct pubsub_waiter *w)
 {
-    uint32_t have_it = 0;
+    struct quorum have_it = {0};
     for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
         if (is_awaited(l, w->position)) {
             return false;
         }
-        have_it += l->acked >= w->position && l->is_counted ? 1 : 0;
+        if (l->acked >= w->position) {
+            quorum_add(&have_it, l);
+        }
     }
     return !w->needs_majority || is_majority(p, have_it);
 }
@@ -85,6 +114,19 @@ bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w)
     }
     list_append(&p->waiters, &w->link);
     return true;
+}
+
+void pubsub_renew_waiters(struct pubsub *p)
+{
+    if (p->own.published == 0) {
+        return;
+    }
+    /* Any record would do that gives the other nodes a new position to acknowledge. */
+    struct pubsub_record own = tally_record(&p->own, p->options.node, false);
+    links_tell(p, &own);
+    list_each(link, &p->waiters) {
+        container_of(link, struct pubsub_waiter, link)->position = p->position;
+    }
 }
 
 static void mark_late(struct pubsub *p, uint64_t position)
@@ -117,7 +159,8 @@ static void tick_due(struct env_timer *timer)
 {
     struct pubsub *p = container_of(timer, struct pubsub, tick);
     p->is_ticking = false;
-    links_tell_news(p);
+    tallies_tell_news(p);
+    tallies_settle(p, true);
     finish_waiters(p);
 }
 
@@ -125,6 +168,10 @@ static void tick_due(struct env_timer *timer)
 
 void pubsub_flush(struct pubsub *p)
 {
+    if (!list_is_empty(&p->subscribers)) {
+        tallies_settle(p, false);
+        witnesses_check(p);
+    }
     links_send(p);
     if (!p->is_ticking && !p->is_stopped && (first_waiter(p) != NULL || links_have_work(p))) {
         p->is_ticking = true;
@@ -132,9 +179,10 @@ void pubsub_flush(struct pubsub *p)
     }
 }
 
-void pubsub_connected(struct pubsub *p, uint32_t node)
+void pubsub_connected(struct pubsub *p, uint32_t node, uint32_t level)
 {
     struct link *l = links_of(p, node);
+    l->level = level;
     l->is_connected = true;
     l->must_greet = true;
     l->received = 0;
@@ -153,6 +201,7 @@ enum status pubsub_received(struct pubsub *p, uint32_t node, struct bytes messag
     enum status status = links_receive(p, node, message);
     if (status != STATUS_OK) {
         links_lose(p, node);
+        subscribers_drop_all(p);
     }
     finish_waiters(p);
     return status;
@@ -166,8 +215,10 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
     p->options = *options;
     for (uint32_t node = 1; node <= options->node_count; node++) {
         pubsub_count_node(p, node, true);
+        pubsub_set_voter(p, node, true);
     }
-    p->links[options->node - 1].tally.start_number = options->start_number;
+    p->own = (struct tally){.start_number = options->start_number, .nonce = options->nonce};
+    recent_init(&p->recent);
     omap_init(&p->topics);
     omap_init(&p->subscriptions);
     p->topics.seed = options->hash_seed;
@@ -185,6 +236,8 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
 
 void pubsub_stop(struct pubsub *p)
 {
+    tallies_tell_news(p);
+    links_send(p);
     p->is_stopped = true;
     env_timer_stop(p->options.env, &p->tick);
 }
@@ -194,6 +247,7 @@ void pubsub_destroy(struct pubsub *p)
     if (p != NULL) {
         ensure(p->subscriptions.count == 0);
         topics_deinit(p);
+        recent_deinit(&p->recent);
         omap_deinit(&p->subscriptions);
         buf_deinit(&p->key);
         buf_deinit(&p->frame);

@@ -1,7 +1,7 @@
 /*
  * Pub/sub over all nodes. Each node has one struct pubsub, which sends every message straight to
- * all others. Nothing is logged or sent twice. Instead, a node that may have missed a message drops
- * its subscribers, so that no gap is silent. The README has the proof.
+ * all others. Nothing is logged, and only the latest messages are sent again. A node that may have
+ * missed a message drops its subscribers, so that no gap is silent. The README has the proof.
  */
 #ifndef PUBSUB_PUBSUB_H
 #define PUBSUB_PUBSUB_H
@@ -14,6 +14,10 @@
 #define PUBSUB_TICK_MS 20u
 /* A node that has not acknowledged in this time is not waited for until it has caught up. */
 #define PUBSUB_LATE_MS 60u
+/* A node that lacks messages waits this long for a link to their publisher, which repeats them. */
+#define PUBSUB_GRACE_MS 2000u
+/* The messages that can be repeated take between once and twice this many bytes. */
+#define PUBSUB_RECENT_BYTES (1024u * 1024u)
 /* One delivery takes about as long as this many steps of matching. */
 #define PUBSUB_DELIVERY_STEPS 16u
 
@@ -39,9 +43,11 @@ struct pubsub_options {
     struct env *env;
     const struct pubsub_events *events;
     uint32_t node;
-    uint32_t node_count; /* The nodes up to this number count at first (pubsub_count_node). */
+    uint32_t node_count; /* The nodes up to this number count and vote at first. */
     uint32_t start_number;
-    uint32_t timeout_ms; /* for the acknowledgements of a majority */
+    uint64_t nonce;        /* random and not 0; tells this process from one with its start number */
+    const uint32_t *level; /* the cluster's, read anew each time */
+    uint32_t timeout_ms;   /* for the acknowledgements of a majority */
     uint64_t hash_seed;
     uint64_t *event_flags; /* `notify-keyspace-events`, which other nodes may set; may be NULL */
     /* Messages to one node arrive in order, and are lost only if the connection ends. */
@@ -51,7 +57,7 @@ struct pubsub_options {
 };
 
 struct pubsub *pubsub_create(const struct pubsub_options *options);
-/* Stops the timer and all sending, for a clean shutdown. */
+/* Queues what is still unsent, and then stops the timer and all sending, for a clean shutdown. */
 void pubsub_stop(struct pubsub *p);
 /* Frees memory and does nothing else. All subscribers must have left. Accepts NULL. */
 void pubsub_destroy(struct pubsub *p);
@@ -141,7 +147,10 @@ MUST_CHECK bool pubsub_each_topic(const struct pubsub *p,
 
 /* Says whether a node counts for majorities. Linked nodes get all messages in any case. */
 void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted);
-void pubsub_connected(struct pubsub *p, uint32_t node);
+/* Says whether a node votes in the metadata group. Each majority needs most of those (PUBSUB-2). */
+void pubsub_set_voter(struct pubsub *p, uint32_t node, bool is_voter);
+/* `level` is the highest that both builds understand. */
+void pubsub_connected(struct pubsub *p, uint32_t node, uint32_t level);
 void pubsub_disconnected(struct pubsub *p, uint32_t node);
 /* Handles a MESSAGE_PUBSUB. On MALFORMED no part of it is used, and subscribers are dropped. */
 MUST_CHECK enum status pubsub_received(struct pubsub *p, uint32_t node, struct bytes message);

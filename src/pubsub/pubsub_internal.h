@@ -2,12 +2,15 @@
 #ifndef PUBSUB_PUBSUB_INTERNAL_H
 #define PUBSUB_PUBSUB_INTERNAL_H
 
+#include "base/level.h"
 #include "base/limits.h"
 #include "pubsub/pubsub.h"
 #include "store/omap.h"
 
 /* Buffers that have grown larger than this are freed after use. */
 #define PUBSUB_BYTES_KEPT (64u * KIB)
+/* The tallies of so many processes are kept for each node, because word of them may come late. */
+#define PUBSUB_TALLIES 3u
 
 /* A topic exists while it has a subscriber on any node. It is the value of a row in `topics`. */
 struct topic {
@@ -21,22 +24,43 @@ struct topic {
 
 /* This says how many messages one process of a node is known to have published. */
 struct tally {
-    uint32_t start_number;
-    uint64_t count;
+    uint32_t start_number; /* 0 if the tally is unused */
+    uint32_t grace_ticks;  /* for so long its messages have been missing */
+    uint64_t nonce;        /* 0 if it is not known */
+    uint64_t published;
+    uint64_t settled; /* No subscriber here lacks any of these. It never exceeds `published`. */
+    bool has_news;    /* The other nodes have not been told of this tally yet. */
+    bool is_polled;   /* A poll has named this process, and the other nodes were told of it. */
 };
 
-/* This is what a node knows of another one. Of its own link it uses only the tally. */
+/* This is what a node knows of another one. Of its own link it uses only is_voter. */
 struct link {
-    struct tally tally;
+    struct tally tallies[PUBSUB_TALLIES];
+    /* This is the process whose greeting has come, so that its later messages arrive, or NULL. */
+    struct tally *linked;
+    uint64_t messages;   /* of that process, up to the last one that has arrived over this link */
     uint64_t received;   /* the other node's position, as far as it has arrived here */
     uint64_t acked;      /* our position, as far as it has arrived there */
     uint64_t late_until; /* It is not waited for until it has acknowledged this position. */
+    uint64_t poll;       /* our position after the poll that will make it a witness, or 0 */
+    uint32_t level;      /* the highest that both builds understand */
     bool is_counted;     /* It is another node, and counts for majorities. */
+    bool is_voter;
+    bool is_witness; /* It is linked, and tells of all that it has acknowledged for subscribers. */
     bool is_connected;
-    bool is_greeted; /* Its greeting has come, so all that it publishes from then on arrives. */
     bool must_greet; /* It needs our greeting, and gets nothing else before. */
     bool must_ack;
-    bool has_news; /* The other nodes have not been told of this tally yet. */
+};
+
+struct recent_batch {
+    struct buf records;
+    uint64_t count;
+    uint64_t begun_us;
+};
+
+struct recent {
+    struct recent_batch older;
+    struct recent_batch newer;
 };
 
 struct pubsub {
@@ -53,14 +77,32 @@ struct pubsub {
     struct buf frame;             /* scratch for a push */
     struct buf outbox;            /* records for all nodes that are not sent yet */
     uint64_t position;            /* counts the messages and changes of interest of this process */
+    struct tally own;
+    struct recent recent;
     struct list waiters;
     struct env_timer tick;
     bool is_ticking;
     bool is_stopped;
     uint32_t counted;               /* links with is_counted */
+    uint32_t voters;                /* links with is_voter */
     uint32_t link_count;            /* the highest node number so far */
     struct link links[LIMIT_NODES]; /* at [number - 1] */
 };
+
+/* Below this level, other nodes neither answer polls nor wait for the voters. */
+static inline bool pubsub_has_level(const struct pubsub *p)
+{
+    return *p->options.level >= LEVEL_FAREWELL;
+}
+
+static inline bool pubsub_votes(const struct pubsub *p)
+{
+    return p->links[p->options.node - 1].is_voter;
+}
+
+/* pubsub.c */
+/* Makes the messages that wait for a majority need new acknowledgements (PUBSUB-8). */
+void pubsub_renew_waiters(struct pubsub *p);
 
 /* topics.c */
 struct topic *topic_find(struct pubsub *p, struct topic_name id);
@@ -88,17 +130,47 @@ void subscribers_drop_all(struct pubsub *p);
 
 /* links.c */
 struct link *links_of(struct pubsub *p, uint32_t node);
-/* Adds a message or a change of interest to the outbox. */
+/* Adds a record to the outbox, and counts it in the position. */
 void links_tell(struct pubsub *p, const struct pubsub_record *record);
 /* Adopts a setting and passes it on, unless a later one is known. */
 void links_take_setting(struct pubsub *p, const struct pubsub_record *setting);
 /* Sends the outbox, and the greetings and acknowledgements that are due. */
 void links_send(struct pubsub *p);
-/* Adds the tallies that have changed to the outbox. */
-void links_tell_news(struct pubsub *p);
 /* Returns whether there is something to send that no event would bring up again. */
 bool links_have_work(const struct pubsub *p);
 void links_lose(struct pubsub *p, uint32_t node);
 MUST_CHECK enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message);
+
+/* recent.c */
+void recent_init(struct recent *r);
+void recent_deinit(struct recent *r);
+void recent_add(struct recent *r, struct bytes record, uint64_t now_us);
+/* Appends the records of the latest messages, and returns their number. */
+uint64_t recent_append(const struct recent *r, uint64_t now_us, struct buf *out);
+
+/* tallies.c */
+struct pubsub_record tally_record(const struct tally *t, uint32_t node, bool has_nonce);
+const struct tally *tallies_newest(const struct link *l);
+/* Takes the tally by which a greeting says where the messages of its sender begin. */
+void tallies_link(struct pubsub *p, const struct pubsub_record *r);
+/* Takes any other tally. */
+void tallies_hear(struct pubsub *p, const struct pubsub_record *r);
+/* Counts a message that has come over the link. Returns false if it must not be delivered again. */
+bool tallies_count_message(struct link *l);
+/* Adds the tallies that have changed to the outbox. */
+void tallies_tell_news(struct pubsub *p);
+/* Drops the subscribers if messages are missing that will not come any more. */
+void tallies_settle(struct pubsub *p, bool is_tick);
+bool tallies_have_work(const struct link *l);
+
+/* witnesses.c */
+/* Makes all linked nodes witnesses, which is right only while there is no subscriber. */
+void witnesses_begin(struct pubsub *p);
+/* Makes witnesses of the nodes whose polls are answered. */
+void witnesses_admit(struct pubsub *p);
+void witnesses_forget_polls(struct pubsub *p);
+bool witnesses_need_poll(const struct pubsub *p, const struct link *l);
+/* Drops the subscribers if there are too few witnesses, and polls for new ones. */
+void witnesses_check(struct pubsub *p);
 
 #endif

@@ -34,14 +34,23 @@ bool topic_is_of_keys(struct topic_name topic)
            (may_begin_with(topic, PUBSUB_KEYSPACE) || may_begin_with(topic, PUBSUB_KEYEVENT));
 }
 
+/* Returns how many bytes follow the header of a tally or a setting. */
+static size_t numbers_bytes(const struct pubsub_record *r)
+{
+    bool has_nonce = r->type == PUBSUB_NONCE_TALLY || r->type == PUBSUB_POLL;
+    return sizeof r->count + (has_nonce ? sizeof r->nonce : 0);
+}
+
 void pubsub_record_append(struct buf *out, const struct pubsub_record *r)
 {
-    uint8_t head[HEADER_BYTES + sizeof r->count] = {(uint8_t)r->type, (uint8_t)r->topic.kind};
-    if (r->type == PUBSUB_TALLY || r->type == PUBSUB_SETTING) {
+    uint8_t head[HEADER_BYTES + sizeof r->count + sizeof r->nonce] = {(uint8_t)r->type,
+                                                                      (uint8_t)r->topic.kind};
+    if (pubsub_record_is_tally(r) || r->type == PUBSUB_SETTING) {
         put_u32_le(head + AT_FIRST, r->node);
-        put_u32_le(head + AT_SECOND, r->type == PUBSUB_TALLY ? r->start_number : r->flags);
+        put_u32_le(head + AT_SECOND, r->type == PUBSUB_SETTING ? r->flags : r->start_number);
         put_u64_le(head + HEADER_BYTES, r->count);
-        buf_append(out, head, sizeof head);
+        put_u64_le(head + HEADER_BYTES + sizeof r->count, r->nonce);
+        buf_append(out, head, HEADER_BYTES + numbers_bytes(r));
         return;
     }
     put_u32_le(head + AT_FIRST, (uint32_t)r->topic.name.size);
@@ -82,13 +91,16 @@ bool pubsub_record_take(struct bytes *rest, struct pubsub_record *r)
         r->count = second;
         return second <= LIMIT_CONNECTIONS && take(rest, first, name_max, &r->topic.name);
     case PUBSUB_TALLY:
+    case PUBSUB_NONCE_TALLY:
+    case PUBSUB_POLL:
     case PUBSUB_SETTING:
-        if (!take(rest, sizeof r->count, sizeof r->count, &head)) {
+        if (!take(rest, numbers_bytes(r), numbers_bytes(r), &head)) {
             return false;
         }
         r->node = first;
-        *(r->type == PUBSUB_TALLY ? &r->start_number : &r->flags) = second;
+        *(r->type == PUBSUB_SETTING ? &r->flags : &r->start_number) = second;
         r->count = get_u64_le(head.data);
+        r->nonce = head.size > sizeof r->count ? get_u64_le(head.data + sizeof r->count) : 0;
         return true;
     }
     return false;

@@ -21,6 +21,9 @@ enum pubsub_record_type {
     PUBSUB_INTEREST = 2, /* The sender now has `count` subscribers of the topic. */
     PUBSUB_TALLY = 3,    /* The process `start_number` of `node` has published `count` messages. */
     PUBSUB_SETTING = 4,  /* `notify-keyspace-events` has been set to `flags` at the time `count`. */
+    /* These two need LEVEL_FAREWELL. */
+    PUBSUB_NONCE_TALLY = 5, /* This is a tally with the `nonce` of its process. */
+    PUBSUB_POLL = 6,        /* The same, and the receiver must pass on its news at once. */
 };
 
 /* A topic is what a client subscribes to. */
@@ -37,7 +40,13 @@ struct pubsub_record {
     uint32_t start_number;
     uint32_t flags;
     uint64_t count;
+    uint64_t nonce; /* 0 if it is not known */
 };
+
+static inline bool pubsub_record_is_tally(const struct pubsub_record *r)
+{
+    return r->type == PUBSUB_TALLY || r->type == PUBSUB_NONCE_TALLY || r->type == PUBSUB_POLL;
+}
 
 /* Returns the longest name that a topic of this kind may have. */
 size_t topic_name_bytes_max(enum topic_kind kind);

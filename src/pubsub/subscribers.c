@@ -45,6 +45,11 @@ static void change_interest(struct pubsub *p, struct topic *t, bool is_more)
 static struct subscriptions *subscriptions_of(struct pubsub *p, struct subscriber *s)
 {
     if (s->all == NULL) {
+        if (list_is_empty(&p->subscribers)) {
+            /* Nobody here is owed what was published up to now. */
+            tallies_settle(p, false);
+            witnesses_begin(p);
+        }
         s->all = mem_alloc_zero(sizeof *s->all);
         s->all->subscriber = s;
         list_append(&p->subscribers, &s->all->link);

@@ -126,16 +126,13 @@ def test_asyncio(cluster) -> None:
     asyncio.run(converse())
 
 
-def test_subscribing_again_after_a_killed_node(cluster) -> None:
-    """The loss of any node closes all subscribers, and the library renews its subscriptions."""
+def test_subscribing_again_after_a_disconnection(cluster) -> None:
+    """A subscriber that may have missed a message is closed. The library subscribes again."""
     client = connect(cluster, 0)
     with client.pubsub() as pubsub:
         pubsub.subscribe("alarms")
         check_next(pubsub, "subscribe", b"alarms", 1)
-        if len(cluster.nodes) > 1:
-            cluster.nodes[-1].kill()
-        else:
-            client.client_kill_filter(_type="pubsub")
+        client.client_kill_filter(_type="pubsub")
         try:
             pubsub.get_message(timeout=ANSWER_SECONDS)
             check(False, "no ConnectionError")

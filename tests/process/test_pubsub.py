@@ -5,6 +5,8 @@ import os
 import re
 import signal
 import socket
+import threading
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
@@ -12,6 +14,7 @@ from pathlib import Path
 
 from cluster import Cluster, Node
 from lib import Client, ReplyError, check, check_eq, run, shorten, wait_until
+from members import Members
 
 WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 60
@@ -137,7 +140,7 @@ def check_all_hear_all(nodes: Sequence[Node], channel: str) -> None:
 
 
 def started(timeout_ms: int = WAIT_SECONDS * 1000) -> Cluster:
-    """A link that comes up after the first message would drop subscribers, so all are awaited."""
+    """A link that comes up long after a message would drop subscribers, so all are awaited."""
     cluster = Cluster(groups=GROUPS, more=["--request-timeout", str(timeout_ms)]).start()
     with listening(cluster.nodes, "linked"):
         return cluster
@@ -362,24 +365,82 @@ def stopped(nodes: Sequence[Node]) -> Iterator[None]:
         node.process.send_signal(signal.SIGCONT)
 
 
-def test_a_lost_node_disconnects_subscribers() -> None:
-    cluster = started()
-    for victim, end in zip(cluster.nodes, (Node.kill, Node.stop, Node.kill)):
-        others = [node for node in cluster.nodes if node is not victim]
-        bystanders = [node.client(WAIT_SECONDS) for node in others]
-        with listening(cluster.nodes, f"before {victim.number}") as listeners:
-            end(victim)
-            for listener in listeners:
-                check_eq(listener.bytes_until_closed(), 0, f"what {listener.what} got")
-        for client in bystanders:
-            check_eq(client.call("PING"), "PONG", "a client without subscriptions")
-        wait_for_count(others, f"before {victim.number}", 0)
-        check_all_hear_all(others, f"without {victim.number}")
-        with listening(others, f"awaiting {victim.number}"):
-            victim.start()
-            # The node drops its subscribers until both others have told it what it has missed.
-            wait_for_count([victim], f"awaiting {victim.number}", len(others))
-        check_all_hear_all(cluster.nodes, f"after {victim.number}")
+class Publisher(threading.Thread):
+    """Publishes rising numbers through one node whenever that runs, until it is told to end."""
+
+    def __init__(self, node: Node) -> None:
+        super().__init__(daemon=True)
+        self.node = node
+        self.acknowledged: list[int] = []
+        self.is_over = threading.Event()
+        self.start()
+
+    def run(self) -> None:
+        number = 0
+        while not self.is_over.wait(0.005):
+            with suppress(OSError, EOFError), self.node.client(WAIT_SECONDS) as client:
+                while not self.is_over.wait(0.001):
+                    number += 1
+                    if isinstance(
+                        client.call("PUBLISH", "news", f"{self.node.number} {number}"), int
+                    ):
+                        self.acknowledged.append(number)
+
+    def end(self) -> None:
+        self.is_over.set()
+        self.join(WAIT_SECONDS)
+
+    def wait_for_more(self) -> None:
+        wanted = len(self.acknowledged) + ROUNDS
+        what = f"node {self.node.number} publishes"
+        wait_until(lambda: len(self.acknowledged) >= wanted, WAIT_SECONDS, what)
+
+
+def check_nothing_is_missing(listener: Listener, publishers: list[Publisher], got: dict) -> None:
+    """`got` has the numbers that have been read so far from each node."""
+    for publisher in publishers:
+        numbers = got[publisher.node.number]
+        while numbers[-1] < publisher.acknowledged[-1]:
+            node, number = map(int, listener.texts(1)[0].split())
+            check(number > got[node][-1], f"{listener.what} got {number} after {got[node][-1]}")
+            got[node].append(number)
+        check_eq(set(publisher.acknowledged) - set(numbers), set(), f"what {listener.what} lacks")
+
+
+def test_subscribers_stay_while_other_nodes_restart_die_join_and_leave() -> None:
+    cluster = Members(3, more=["--request-timeout", str(WAIT_SECONDS * 1000)]).start()
+    here, second, third = cluster.nodes
+
+    def wait_linked(node: Node) -> None:
+        """Whoever acknowledges the later messages of the first node has answered its poll."""
+        with listening(cluster.living(), f"linked {node.process.pid}"):
+            pass
+        wait_for_count(cluster.living(), f"linked {node.process.pid}", 0)
+        publishers[0].wait_for_more()
+
+    listener = Listener(here).subscribe("SUBSCRIBE", "news")
+    publishers = [Publisher(node) for node in cluster.nodes]
+    for node in (second, third):
+        wait_linked(node)
+        publishers[node.number - 1].wait_for_more()
+        check_eq(node.stop(), 0, "exit status")
+        node.start()
+    wait_linked(third)
+    publishers[1].end()
+    got: dict[int, list[int]] = defaultdict(lambda: [0])
+    check_nothing_is_missing(listener, publishers[1:2], got)
+    second.kill()
+    second.start()
+    wait_linked(second)
+    publishers.append(Publisher(cluster.join()))
+    wait_linked(cluster.nodes[-1])
+    publishers[-1].wait_for_more()
+    cluster.remove(third)
+    publishers[0].wait_for_more()
+    for publisher in publishers:
+        publisher.end()
+    check_nothing_is_missing(listener, publishers, got)
+    check_eq(listener.call("PING"), [b"pong", b""], "PING of the subscriber")
 
 
 def test_a_stopped_node_is_not_waited_for() -> None:

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "fake_env.h"
 #include "harness.h"
@@ -51,6 +52,8 @@ struct publication {
 
 struct world {
     uint32_t count;
+    uint32_t level; /* of all builds, and of the cluster */
+    uint32_t starts;
     uint32_t connections;
     uint32_t published;
     struct member members[NODES_MAX + 1];
@@ -98,6 +101,8 @@ static inline void start_node(struct world *w, uint32_t node)
         .node = node,
         .node_count = w->count,
         .start_number = ++m->start_number,
+        .nonce = ++w->starts,
+        .level = &w->level,
         .timeout_ms = TIMEOUT_MS,
         .event_flags = &m->event_flags,
         .has_room = on_has_room,
@@ -110,7 +115,7 @@ static inline void start_node(struct world *w, uint32_t node)
 }
 
 /* Its listeners must have left. What it has sent may still arrive. */
-static inline void kill_node(struct world *w, uint32_t node)
+static inline void stop_node(struct world *w, uint32_t node)
 {
     struct member *m = &w->members[node];
     pubsub_stop(m->pubsub);
@@ -119,6 +124,18 @@ static inline void kill_node(struct world *w, uint32_t node)
     fake_env_deinit(&m->env);
     for (uint32_t other = 1; other <= w->count; other++) {
         m->ends[other].connection = 0;
+    }
+}
+
+static inline void kill_node(struct world *w, uint32_t node)
+{
+    struct end *ends = w->members[node].ends;
+    for (uint32_t other = 1; other <= w->count; other++) {
+        ends[other].is_full = true; /* It says no last word. */
+    }
+    stop_node(w, node);
+    for (uint32_t other = 1; other <= w->count; other++) {
+        ends[other].is_full = false;
     }
 }
 
@@ -137,7 +154,7 @@ static inline void open_end(struct world *w, uint32_t node, uint32_t other, uint
     if (m->pubsub != NULL && connection > m->ends[other].newest) {
         close_end(w, node, other);
         m->ends[other].connection = m->ends[other].newest = connection;
-        pubsub_connected(m->pubsub, other);
+        pubsub_connected(m->pubsub, other, w->level);
     }
 }
 
@@ -190,6 +207,27 @@ static inline void carry_all(struct world *w, uint32_t deaf)
     }
 }
 
+/* Returns when all that is missing has been given up. */
+static inline void pass_grace(struct world *w)
+{
+    for (unsigned ms = 0; ms <= PUBSUB_GRACE_MS; ms += PUBSUB_TICK_MS) {
+        pass_time(w, PUBSUB_TICK_MS);
+    }
+}
+
+static inline void cut(struct world *w, uint32_t a, uint32_t b)
+{
+    close_end(w, a, b);
+    close_end(w, b, a);
+}
+
+static inline void rest(struct world *w)
+{
+    carry_all(w, 0);
+    pass_time(w, PUBSUB_TICK_MS);
+    carry_all(w, 0);
+}
+
 static inline void connect_all(struct world *w)
 {
     for (uint32_t node = 1; node <= w->count; node++) {
@@ -200,10 +238,11 @@ static inline void connect_all(struct world *w)
     carry_all(w, 0);
 }
 
-static inline struct world *world_start(uint32_t count)
+static inline struct world *world_start_at(uint32_t count, uint32_t level)
 {
     struct world *w = mem_alloc_zero(sizeof *w);
     w->count = count;
+    w->level = level;
     for (uint32_t node = 1; node <= count; node++) {
         for (uint32_t other = 1; other <= count; other++) {
             buf_init(&w->members[node].ends[other].sent, SIZE_MAX / 2);
@@ -212,6 +251,11 @@ static inline struct world *world_start(uint32_t count)
     }
     connect_all(w);
     return w;
+}
+
+static inline struct world *world_start(uint32_t count)
+{
+    return world_start_at(count, LEVEL_NEWEST);
 }
 
 static inline void world_stop(struct world *w)

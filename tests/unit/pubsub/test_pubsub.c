@@ -1,19 +1,6 @@
 #include "base/limits.h"
 #include "pubsub/pubsub_world.h"
 
-static void cut(struct world *w, uint32_t a, uint32_t b)
-{
-    close_end(w, a, b);
-    close_end(w, b, a);
-}
-
-static void rest(struct world *w)
-{
-    carry_all(w, 0);
-    pass_time(w, PUBSUB_TICK_MS);
-    carry_all(w, 0);
-}
-
 TEST(without_faults_nobody_is_dropped)
 {
     struct world *w = world_start(3);
@@ -133,6 +120,7 @@ TEST(a_third_node_tells_of_a_message_across_a_partition)
     CHECK(!l.is_dropped);
     (void)publish(w, 1);
     rest(w);
+    pass_grace(w);
     CHECK(l.is_dropped);
     leave(w, &l);
     world_stop(w);
@@ -192,7 +180,7 @@ TEST(the_bytes_on_the_wire_stay_as_they_are)
                                  "\2\0\4\0\0\0\1\0\0\0news"
                                  "\1\0\4\0\0\0\1\0\0\0news\0";
     static const char tally[] = "\3\0\1\0\0\0\1\0\0\0\1\0\0\0\0\0\0\0";
-    struct world *w = world_start(3);
+    struct world *w = world_start_at(3, LEVEL_FAREWELL - 1);
     struct listener l;
     subscribe(w, &l, 1);
     (void)publish(w, 1);

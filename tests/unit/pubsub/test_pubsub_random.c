@@ -38,10 +38,14 @@ static void break_something(struct run *r, uint32_t node, uint32_t other)
         }
     } else if (way < 7) {
         dial(r->w, node, other);
-    } else if (way < 9) {
+    } else if (way < 8) {
         m->ends[other].is_full = !m->ends[other].is_full;
     } else {
         kill_with_listeners(r, node);
+        /* A power loss takes what the node has sent with it. */
+        for (uint32_t to = 1; way == 8 && to <= r->w->count; to++) {
+            buf_clear(&m->ends[to].sent, SIZE_MAX);
+        }
     }
 }
 
@@ -88,6 +92,7 @@ static void come_to_rest(struct world *w)
         pass_time(w, PUBSUB_TICK_MS);
     }
     carry_all(w, 0);
+    pass_grace(w);
 }
 
 static bool is_in_order(const struct world *w, const struct listener *l)
@@ -140,7 +145,8 @@ static bool are_counts_right(struct run *r)
 
 static bool run_seed(uint64_t seed, uint64_t *inout_owed)
 {
-    struct run r = {.w = world_start(seed % 3 == 0 ? 5 : 3)};
+    uint32_t level = seed % 5 == 0 ? LEVEL_FAREWELL - 1 : LEVEL_NEWEST;
+    struct run r = {.w = world_start_at(seed % 3 == 0 ? 5 : 3, level)};
     bool is_right = true;
     prng_init(&r.prng, seed);
     for (unsigned i = 0; i < STEPS; i++) {

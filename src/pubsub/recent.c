@@ -1,0 +1,58 @@
+/*
+ * This file keeps the latest messages of this process, which its greetings repeat. They lie in two
+ * batches, so that the older ones can be forgotten without moving the others.
+ */
+#include "pubsub/pubsub_internal.h"
+
+#define BATCH_US ((uint64_t)PUBSUB_GRACE_MS * 1000u)
+
+void recent_init(struct recent *r)
+{
+    *r = (struct recent){0};
+    buf_init(&r->older.records, SIZE_MAX / 2);
+    buf_init(&r->newer.records, SIZE_MAX / 2);
+}
+
+void recent_deinit(struct recent *r)
+{
+    buf_deinit(&r->older.records);
+    buf_deinit(&r->newer.records);
+}
+
+static void begin_batch(struct recent *r, uint64_t now_us)
+{
+    struct buf spare = r->older.records;
+    bool is_busy = r->newer.records.size > PUBSUB_BYTES_KEPT;
+    buf_clear(&spare, is_busy ? 2 * PUBSUB_RECENT_BYTES : PUBSUB_BYTES_KEPT);
+    r->older = r->newer;
+    r->newer = (struct recent_batch){.records = spare, .begun_us = now_us};
+}
+
+void recent_add(struct recent *r, struct bytes record, uint64_t now_us)
+{
+    if (record.size > PUBSUB_RECENT_BYTES) {
+        /* What a greeting repeats must reach up to the last message without a gap. */
+        recent_deinit(r);
+        recent_init(r);
+        return;
+    }
+    if (r->newer.count == 0 || now_us - r->newer.begun_us >= BATCH_US ||
+        r->newer.records.size + record.size > PUBSUB_RECENT_BYTES) {
+        begin_batch(r, now_us);
+    }
+    buf_append_bytes(&r->newer.records, record);
+    r->newer.count++;
+}
+
+uint64_t recent_append(const struct recent *r, uint64_t now_us, struct buf *out)
+{
+    const struct recent_batch *batches[] = {&r->older, &r->newer};
+    uint64_t count = 0;
+    for (size_t i = 0; i < sizeof batches / sizeof batches[0]; i++) {
+        if (now_us - batches[i]->begun_us < 2 * BATCH_US) {
+            buf_append_bytes(out, buf_bytes(&batches[i]->records));
+            count += batches[i]->count;
+        }
+    }
+    return count;
+}
