@@ -39,6 +39,16 @@ static uint32_t source(void *owner, uint32_t group, uint32_t attempt)
     return 2;
 }
 
+/* The size of the input decides which of the two protocols the source is asked in. */
+static bool is_source_new;
+
+static bool has_level(void *owner, uint32_t node)
+{
+    (void)owner;
+    (void)node;
+    return is_source_new;
+}
+
 static bool send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
 {
     (void)owner;
@@ -87,6 +97,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct env env = {.ops = &ops};
     struct changes *watched = NULL;
     struct subscriber client = {0};
+    is_source_new = size % 2 != 0;
     struct pubsub *p =
         pubsub_create(&(struct pubsub_options){.events = &events, .node = 1, .node_count = 1});
     struct notify *n = notify_create(&(struct notify_options){
@@ -98,6 +109,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .look = look,
         .watch = watch,
         .source = source,
+        .has_level = has_level,
         .send = send_to,
         .owner = (void *)&watched,
     });

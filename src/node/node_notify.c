@@ -18,6 +18,7 @@ static struct notify_replica look(void *owner, uint32_t group)
         .has_leader = is_following || replica_is_leader(r),
         .has_backlog = replica_commit_index(r) > replica_applied(r) ||
                        replica_told_index(r) > replica_applied(r),
+        .is_inside = shard_is_inside_entry(node->groups[group].shard),
         .awaits_commit = is_following && replica_last_index(r) > replica_commit_index(r),
         .applied = replica_applied(r),
     };
@@ -45,6 +46,13 @@ static uint32_t source(void *owner, uint32_t group, uint32_t attempt)
     return turn == 0 ? router_leader_of(node->router, group) : node->groups[group].nodes[turn - 1];
 }
 
+static bool has_level(void *owner, uint32_t number)
+{
+    const struct node *node = owner;
+    return node_level_newest(node) >= LEVEL_FAREWELL &&
+           peers_level(node->peers, number) >= LEVEL_FAREWELL;
+}
+
 /* No write waits for a listener, so it gets only the room of a late node. */
 static bool send_to(void *owner, uint32_t number, struct bytes head, struct bytes body)
 {
@@ -68,6 +76,7 @@ void node_notify_create(struct node *node)
         .watch = watch,
         .hasten = hasten,
         .source = source,
+        .has_level = has_level,
         .send = send_to,
         .owner = node,
     };

@@ -1,6 +1,6 @@
 /*
- * This file gets the changes of each group: from the replica here, or from one on another node,
- * the source. It also is the source for other nodes, and finds the gaps of both (NOTIFY-3).
+ * This file gets the changes of each group: from the replica here, or from those on other nodes,
+ * the sources. It also is a source for other nodes, and finds the gaps of both (NOTIFY-3).
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -17,6 +17,10 @@ enum message_field {
     AT_GROUP = 2,
     AT_TOKEN = 4,
     HEADER_BYTES = 12,
+    /* Only FEED_PROGRESS has these. */
+    AT_FROM = 12,
+    AT_APPLIED = 20,
+    PROGRESS_BYTES = 28,
 };
 
 /* These numbers are on the wire, so only append to them. */
@@ -27,11 +31,17 @@ enum feed_message {
     FEED_CHANGES = 3, /* The first one is the answer to LISTEN. */
     FEED_GAP = 4,
     FEED_END = 5, /* The source cannot follow the group. */
+    /* These two need LEVEL_FAREWELL. */
+    FEED_FOLLOW = 6, /* This is a LISTEN that asks for PROGRESS instead of CHANGES and GAP. */
+    FEED_PROGRESS = 7,
 };
 
 struct listener {
     uint64_t token;         /* 0 if the node does not listen */
     enum feed_message owed; /* must be sent even without changes */
+    bool wants_progress;
+    uint64_t from;    /* It gets all changes of the entries after this one. */
+    uint64_t applied; /* as it was last told */
 };
 
 static uint32_t group_of(const struct notify *n, const struct feed *f)
@@ -44,18 +54,39 @@ static struct feed *feeds_end(struct notify *n)
     return n->feeds + n->options.group_count;
 }
 
+static void write_header(const struct notify *n,
+                         const struct feed *f,
+                         enum feed_message type,
+                         uint64_t token,
+                         uint8_t out_head[HEADER_BYTES])
+{
+    out_head[AT_KIND] = MESSAGE_CHANGES;
+    out_head[AT_TYPE] = (uint8_t)type;
+    put_u16_le(out_head + AT_GROUP, (uint16_t)group_of(n, f));
+    put_u64_le(out_head + AT_TOKEN, token);
+}
+
 static bool send_to(struct notify *n,
                     const struct feed *f,
                     uint32_t node,
                     enum feed_message type,
                     uint64_t token)
 {
-    uint8_t head[HEADER_BYTES] = {[AT_KIND] = MESSAGE_CHANGES, [AT_TYPE] = (uint8_t)type};
+    uint8_t head[HEADER_BYTES];
     struct bytes body = type == FEED_CHANGES ? buf_bytes(&f->changes.records) : (struct bytes){0};
-    put_u16_le(head + AT_GROUP, (uint16_t)group_of(n, f));
-    put_u64_le(head + AT_TOKEN, token);
+    write_header(n, f, type, token, head);
     return !n->is_stopped &&
            n->options.send(n->options.owner, node, bytes_of(head, sizeof head), body);
+}
+
+/* If LEAVE finds no room, it is sent again for the source's next message. */
+static void forget_source(struct notify *n, const struct feed *f, struct source *s)
+{
+    if (s->node != 0) {
+        (void)send_to(n, f, s->node, FEED_LEAVE, s->token);
+    }
+    changes_clear(&s->held);
+    *s = (struct source){.held = s->held};
 }
 
 /* ---- groups with a replica here -------------------------------------------------------------- */
@@ -85,9 +116,43 @@ static void set_listener(struct notify *n, struct feed *f, uint32_t node, uint64
     *l = (struct listener){.token = token, .owed = FEED_CHANGES};
 }
 
+/* Returns the entry after which a replica that is watched from now on reports all changes. */
+static uint64_t watched_from(struct notify_replica r)
+{
+    return r.applied + (r.is_inside || r.has_backlog ? 1 : 0);
+}
+
+/* A gap is told by a higher `from`. */
+static void serve_progress(struct notify *n, struct feed *f, uint32_t node)
+{
+    struct listener *l = &f->listeners[node - 1];
+    struct notify_replica r = n->options.look(n->options.owner, group_of(n, f));
+    bool is_anew = l->owed != FEED_NONE || f->changes.has_gap;
+    struct bytes records = is_anew ? (struct bytes){0} : buf_bytes(&f->changes.records);
+    if (is_anew) {
+        l->from = watched_from(r);
+    } else if (records.size == 0 && r.applied == l->applied) {
+        return;
+    }
+    uint8_t head[PROGRESS_BYTES];
+    write_header(n, f, FEED_PROGRESS, l->token, head);
+    put_u64_le(head + AT_FROM, l->from);
+    put_u64_le(head + AT_APPLIED, r.applied);
+    if (n->options.send(n->options.owner, node, bytes_of(head, sizeof head), records)) {
+        l->owed = FEED_NONE;
+        l->applied = r.applied;
+    } else if (is_anew || records.size > 0) {
+        l->owed = FEED_GAP;
+    }
+}
+
 static void serve(struct notify *n, struct feed *f, uint32_t node)
 {
     struct listener *l = &f->listeners[node - 1];
+    if (l->wants_progress && l->owed != FEED_END) {
+        serve_progress(n, f, node);
+        return;
+    }
     enum feed_message now = f->changes.records.size > 0 ? FEED_CHANGES : FEED_NONE;
     now = f->changes.has_gap ? FEED_GAP : now;
     now = l->owed > now ? l->owed : now;
@@ -103,6 +168,39 @@ static void serve(struct notify *n, struct feed *f, uint32_t node)
     }
 }
 
+/* The sources go without a gap, so the caller must report one unless the replica has taken over. */
+static void end_arrival(struct notify *n, struct feed *f)
+{
+    for (struct source *s = f->sources; s < f->sources + FEED_SOURCES; s++) {
+        forget_source(n, f, s);
+    }
+    f->is_arriving = false;
+    f->is_started = false;
+}
+
+/* The other sources stay until the new replica continues the feed, even if it lags behind. */
+static void collect_arriving(struct notify *n, struct feed *f)
+{
+    struct notify_replica r = n->options.look(n->options.owner, group_of(n, f));
+    struct source *own = &f->sources[FEED_SOURCE_HERE];
+    uint64_t from = own->is_started ? own->from : watched_from(r);
+    if (f->changes.has_gap || !merge_add(own, from, r.applied, buf_bytes(&f->changes.records))) {
+        end_arrival(n, f);
+        changes_lose(&n->queue);
+        return;
+    }
+    merge_sources(f, &n->queue);
+    if (from > f->complete) {
+        return;
+    }
+    for (struct source *s = f->sources; s < own; s++) {
+        forget_source(n, f, s);
+    }
+    if (f->complete <= r.applied && f->last.index <= r.applied) {
+        end_arrival(n, f);
+    }
+}
+
 void feeds_collect(struct notify *n)
 {
     bool has_audience = notify_has_audience(n);
@@ -110,7 +208,9 @@ void feeds_collect(struct notify *n)
         for (uint32_t node = 1; f->listener_count > 0 && node <= n->node_last; node++) {
             serve(n, f, node);
         }
-        if (has_audience && f->changes.has_gap) {
+        if (f->is_arriving) {
+            collect_arriving(n, f);
+        } else if (has_audience && f->changes.has_gap) {
             changes_lose(&n->queue);
         } else if (has_audience) {
             changes_add_records(&n->queue, buf_bytes(&f->changes.records));
@@ -156,49 +256,112 @@ bool feeds_await_commit(struct notify *n, bool must_ask)
 
 /* ---- other groups ---------------------------------------------------------------------------- */
 
-static void ask_source(struct notify *n, struct feed *f)
+static struct source *source_at(struct feed *f, uint32_t node)
 {
-    for (unsigned i = 0; i < NOTIFY_SOURCES && f->source == 0; i++) {
+    for (struct source *s = f->sources; s < f->sources + FEED_SOURCES; s++) {
+        if (s->node == node) {
+            return s;
+        }
+    }
+    return NULL;
+}
+
+/*
+ * Two sources can be merged only if both say how far they have come. Once no replica has been
+ * willing to be the second, they are left alone until the next tick.
+ */
+static void ask_source(struct notify *n,
+                       struct feed *f,
+                       struct source *s,
+                       const struct source *other)
+{
+    bool is_second = other->node != 0;
+    if (s->node != 0 || (is_second && (f->failures >= NOTIFY_SOURCES || !other->has_progress))) {
+        return;
+    }
+    for (unsigned i = 0; i < NOTIFY_SOURCES && s->node == 0; i++) {
         uint32_t node = n->options.source(n->options.owner, group_of(n, f), f->attempt++);
-        f->token = ++n->token_last;
-        f->source = node != 0 && send_to(n, f, node, FEED_LISTEN, f->token) ? node : 0;
+        if (node == 0 || node == other->node) {
+            continue;
+        }
+        s->has_progress = n->options.has_level(n->options.owner, node);
+        s->token = ++n->token_last;
+        if ((s->has_progress || !is_second) &&
+            send_to(n, f, node, s->has_progress ? FEED_FOLLOW : FEED_LISTEN, s->token)) {
+            s->node = node;
+        }
+    }
+    if (is_second && s->node == 0) {
+        f->failures = NOTIFY_SOURCES;
     }
 }
 
-/* If LEAVE finds no room, it is sent again for the source's next message. */
-static void leave_source(struct notify *n, struct feed *f)
+static void ask_sources(struct notify *n, struct feed *f)
 {
-    if (f->source != 0) {
-        (void)send_to(n, f, f->source, FEED_LEAVE, f->token);
+    ask_source(n, f, &f->sources[0], &f->sources[1]);
+    ask_source(n, f, &f->sources[1], &f->sources[0]);
+}
+
+static void leave_source(struct notify *n, struct feed *f, struct source *s)
+{
+    if (s->node == 0) {
+        return;
     }
-    if (f->is_started) {
-        changes_lose(&n->queue);
+    forget_source(n, f, s);
+    merge_sources(f, &n->queue);
+    n->is_ready = n->is_ready && f->is_started;
+}
+
+static void leave_sources(struct notify *n, struct feed *f)
+{
+    for (struct source *s = f->sources; s < f->sources + FEED_SOURCES; s++) {
+        leave_source(n, f, s);
     }
-    f->source = 0;
-    f->is_started = false;
     n->is_ready = false;
 }
 
 static void tick_elsewhere(struct notify *n, struct feed *f)
 {
-    f->stalled_ticks = f->is_started ? 0 : f->stalled_ticks + 1;
-    if (!f->is_started && f->stalled_ticks % ANSWER_TICKS == 0) {
-        leave_source(n, f);
+    f->failures = 0;
+    for (struct source *s = f->sources; s < f->sources + FEED_SOURCES; s++) {
+        if (s->node != 0 && !s->is_started && ++s->unanswered_ticks >= ANSWER_TICKS) {
+            leave_source(n, f, s);
+        }
     }
+    f->stalled_ticks = f->is_started ? 0 : f->stalled_ticks + 1;
     if (f->stalled_ticks >= NOTIFY_STALL_TICKS) {
         f->stalled_ticks = 0;
         changes_lose(&n->queue);
     }
 }
 
-/* Whoever listens before the source's first message has missed the changes up to then. */
-static void take_changes(struct notify *n, struct feed *f, bool has_gap, struct bytes records)
+static struct bytes records_of(struct bytes message)
 {
-    if (has_gap || !f->is_started) {
-        changes_lose(&n->queue);
+    size_t at = message.data[AT_TYPE] == FEED_PROGRESS ? PROGRESS_BYTES : HEADER_BYTES;
+    return bytes_of(message.data + at, message.size - at);
+}
+
+static void take_answer(struct notify *n, struct feed *f, struct source *s, struct bytes message)
+{
+    uint8_t type = message.data[AT_TYPE];
+    if (type == FEED_END || s->has_progress != (type == FEED_PROGRESS)) {
+        leave_source(n, f, s);
+        f->failures++;
+    } else if (type == FEED_PROGRESS) {
+        uint64_t from = get_u64_le(message.data + AT_FROM);
+        if (merge_add(s, from, get_u64_le(message.data + AT_APPLIED), records_of(message))) {
+            merge_sources(f, &n->queue);
+        } else {
+            leave_source(n, f, s);
+        }
+    } else {
+        /* Whoever listens before the source's first message has missed the changes up to then. */
+        if (type == FEED_GAP || !f->is_started) {
+            changes_lose(&n->queue);
+        }
+        f->is_started = s->is_started = true;
+        changes_add_records(&n->queue, records_of(message));
     }
-    f->is_started = true;
-    changes_add_records(&n->queue, records);
 }
 
 bool feeds_are_started(const struct notify *n)
@@ -218,10 +381,13 @@ void feeds_update(struct notify *n)
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
         if (f->is_here) {
             mind_watch(n, f);
+            if (f->is_arriving && !f->is_watched) {
+                end_arrival(n, f);
+            }
         } else if (n->is_wanted) {
-            ask_source(n, f);
+            ask_sources(n, f);
         } else {
-            leave_source(n, f);
+            leave_sources(n, f);
             f->attempt = 0;
             f->stalled_ticks = 0;
         }
@@ -239,10 +405,21 @@ void feeds_tick(struct notify *n)
     }
 }
 
-/* Those who listen here lose their source, and whoever listens to this node meets a gap. */
+static bool can_be_taken_over(const struct feed *f)
+{
+    for (const struct source *s = f->sources; s < f->sources + FEED_SOURCES; s++) {
+        if (s->has_progress && merge_continues(f, s)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* If the replica here leaves, other nodes lose a source and the clients here meet a gap. */
 void notify_group_changed(struct notify *n, uint32_t group)
 {
     struct feed *f = &n->feeds[group - 1];
+    f->failures = 0; /* The group may have a new replica elsewhere. */
     if (n->options.look(n->options.owner, group).is_here == f->is_here) {
         return;
     }
@@ -257,7 +434,14 @@ void notify_group_changed(struct notify *n, uint32_t group)
         changes_clear(&f->changes);
         changes_lose(&n->queue);
     }
-    leave_source(n, f);
+    if (f->is_here) {
+        end_arrival(n, f);
+        n->is_ready = false;
+    } else if (can_be_taken_over(f)) {
+        f->is_arriving = true;
+    } else {
+        leave_sources(n, f);
+    }
     f->is_watched = false;
     f->is_here = !f->is_here;
     f->stalled_ticks = 0;
@@ -268,8 +452,10 @@ void notify_group_changed(struct notify *n, uint32_t group)
 static void lose_source(struct notify *n, uint32_t node)
 {
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
-        if (f->source == node) {
-            leave_source(n, f);
+        struct source *s = source_at(f, node);
+        if (s != NULL) {
+            leave_source(n, f, s);
+            f->failures = 0;
         }
     }
 }
@@ -288,16 +474,17 @@ void notify_disconnected(struct notify *n, uint32_t node)
 
 static bool is_valid(const struct notify *n, struct bytes message)
 {
-    if (message.size < HEADER_BYTES) {
+    if (message.size < HEADER_BYTES ||
+        (message.data[AT_TYPE] == FEED_PROGRESS && message.size < PROGRESS_BYTES)) {
         return false;
     }
     uint8_t type = message.data[AT_TYPE];
     uint32_t group = get_u16_le(message.data + AT_GROUP);
-    struct bytes records = bytes_of(message.data + HEADER_BYTES, message.size - HEADER_BYTES);
+    struct bytes records = records_of(message);
     struct key_change change;
-    while (type == FEED_CHANGES && change_take(&records, &change)) {
+    while ((type == FEED_CHANGES || type == FEED_PROGRESS) && change_take(&records, &change)) {
     }
-    return records.size == 0 && type >= FEED_LISTEN && type <= FEED_END && group >= 1 &&
+    return records.size == 0 && type >= FEED_LISTEN && type <= FEED_PROGRESS && group >= 1 &&
            group <= n->options.group_count && get_u64_le(message.data + AT_TOKEN) != 0;
 }
 
@@ -310,21 +497,21 @@ enum status notify_received(struct notify *n, uint32_t node, struct bytes messag
     uint8_t type = message.data[AT_TYPE];
     uint64_t token = get_u64_le(message.data + AT_TOKEN);
     struct feed *f = &n->feeds[get_u16_le(message.data + AT_GROUP) - 1];
-    if (type == FEED_LISTEN && !f->is_here) {
+    struct source *s = source_at(f, node);
+    bool is_request = type == FEED_LISTEN || type == FEED_FOLLOW;
+    if (is_request && !f->is_here) {
         (void)send_to(n, f, node, FEED_END, token);
-    } else if (type == FEED_LISTEN) {
+    } else if (is_request) {
         set_listener(n, f, node, token);
+        f->listeners[node - 1].wants_progress = type == FEED_FOLLOW;
     } else if (type == FEED_LEAVE) {
         if (f->listeners != NULL && f->listeners[node - 1].token == token) {
             set_listener(n, f, node, 0);
         }
-    } else if (f->source != node || f->token != token) {
+    } else if (s == NULL || s->token != token) {
         (void)send_to(n, f, node, FEED_LEAVE, token);
-    } else if (type == FEED_END) {
-        leave_source(n, f);
     } else {
-        struct bytes records = bytes_of(message.data + HEADER_BYTES, message.size - HEADER_BYTES);
-        take_changes(n, f, type == FEED_GAP, records);
+        take_answer(n, f, s, message);
     }
     return STATUS_OK;
 }

@@ -1,6 +1,15 @@
 notify_lib = static_library(
     'room_notify',
-    files('changes.c', 'event.c', 'feeds.c', 'marks.c', 'notify.c', 'prefixes.c', 'trackers.c'),
+    files(
+        'changes.c',
+        'event.c',
+        'feeds.c',
+        'marks.c',
+        'merge.c',
+        'notify.c',
+        'prefixes.c',
+        'trackers.c',
+    ),
     include_directories: root_inc,
     dependencies: pubsub_dep,
 )

@@ -199,6 +199,9 @@ struct notify *notify_create(const struct notify_options *options)
     for (uint32_t group = 1; group <= options->group_count; group++) {
         n->feeds[group - 1].is_here = options->look(options->owner, group).is_here;
         changes_init(&n->feeds[group - 1].changes);
+        for (size_t i = 0; i < FEED_SOURCES; i++) {
+            changes_init(&n->feeds[group - 1].sources[i].held);
+        }
     }
     n->tick.cb = tick_due;
     n->haste.cb = haste_due;
@@ -221,6 +224,9 @@ void notify_destroy(struct notify *n)
     }
     for (struct feed *f = n->feeds; f < n->feeds + n->options.group_count; f++) {
         changes_deinit(&f->changes);
+        for (size_t i = 0; i < FEED_SOURCES; i++) {
+            changes_deinit(&f->sources[i].held);
+        }
         mem_free(f->listeners);
     }
     tracking_deinit(&n->tracking);

@@ -25,6 +25,7 @@ struct notify_replica {
     bool is_here;       /* It exists, has caught up once, and is not leaving. */
     bool has_leader;    /* It leads, or takes the entries of a leader. */
     bool has_backlog;   /* Some committed entry is not applied, or is known to be missing. */
+    bool is_inside;     /* It has applied a part of the next entry. */
     bool awaits_commit; /* It follows, and has entries that it does not know to be committed. */
     uint64_t applied;
 };
@@ -43,6 +44,8 @@ struct notify_options {
     void (*hasten)(void *owner, uint32_t group);
     /* Names another node with a replica of the group, or returns 0. */
     uint32_t (*source)(void *owner, uint32_t group, uint32_t attempt);
+    /* Returns whether both this build and that of the node understand LEVEL_FAREWELL. */
+    bool (*has_level)(void *owner, uint32_t node);
     /* Returns false if it has no room. What it takes arrives in order, or the connection ends. */
     bool (*send)(void *owner, uint32_t node, struct bytes head, struct bytes body);
     void *owner;

@@ -19,8 +19,32 @@
  */
 #define NOTIFY_WARM_ROUNDS 10u
 
+/* Two sources are on other nodes, so that a feed outlasts the loss of one (NOTIFY-6). */
+#define FEED_SOURCES 3u
+/* This one is a new replica here, while it takes over from those. */
+#define FEED_SOURCE_HERE 2u
+
 struct listener;
 struct writer;
+
+/* This names a change by its entry and its number in that, which are the same on all replicas. */
+struct change_place {
+    uint64_t index;
+    uint64_t number;
+};
+
+/* A source is a replica that has been asked for its changes. */
+struct source {
+    uint32_t node;  /* 0 if nobody has been asked */
+    uint64_t token; /* names that request */
+    uint32_t unanswered_ticks;
+    bool is_started;   /* It has answered. */
+    bool has_progress; /* It says how far it has come. Otherwise it is the only source. */
+    uint64_t from;     /* It sends all changes of the entries after this one. */
+    uint64_t applied;  /* It has sent those of the entries up to this one. */
+    struct change_place last;
+    struct changes held; /* These wait until the feed is complete up to `from`. */
+};
 
 /* A feed brings the changes of one group to this node. */
 struct feed {
@@ -32,11 +56,14 @@ struct feed {
     uint64_t applied;           /* at the last tick */
     struct listener *listeners; /* other nodes, at [number - 1]; NULL until the first */
     uint32_t listener_count;
+    bool is_arriving; /* It is new, and has not taken over from the sources yet. */
     /* These serve any other group. */
-    uint32_t source; /* the node that has been asked, or 0 */
+    struct source sources[FEED_SOURCES];
     uint32_t attempt;
-    uint64_t token;  /* names that request */
-    bool is_started; /* The source has answered. */
+    uint32_t failures;        /* attempts to find a second source since the last tick */
+    bool is_started;          /* The changes of some source are passed on. */
+    uint64_t complete;        /* The changes of the entries up to this one have been passed on. */
+    struct change_place last; /* the last change that has been passed on */
 };
 
 struct tracking {
@@ -89,6 +116,14 @@ void feeds_tick(struct notify *n);
 bool feeds_are_started(const struct notify *n);
 /* Returns whether a watched replica awaits a commit. With must_ask, each such replica asks. */
 bool feeds_await_commit(struct notify *n, bool must_ask);
+
+/* merge.c */
+/* Notes what a source with progress has sent. Returns false if too much of it is held. */
+MUST_CHECK bool merge_add(struct source *s, uint64_t from, uint64_t applied, struct bytes records);
+/* Returns whether the source has all the changes that the feed has not passed on yet. */
+bool merge_continues(const struct feed *f, const struct source *s);
+/* Moves the new changes of all sources into the queue, or a gap if no source continues the feed. */
+void merge_sources(struct feed *f, struct changes *queue);
 
 /* notify.c */
 /* Returns whether this node's clients have a use for changes. */

@@ -403,15 +403,41 @@ def test_tracking() -> None:
 # ---- gaps
 
 
-def test_a_gap_is_told_and_the_setting_outlasts_a_restart() -> None:
+def check_restarts_are_no_gap(cluster: Cluster) -> None:
+    node, writer = cluster.nodes[0], Connection(cluster.nodes[0].port)
+    cache, listener = Cache(node), subscriber(node)
+
+    def check_writes_are_heard(name: str) -> None:
+        keys, fences = keys_of(cluster, name), keys_of(cluster, f"after {name}")
+        cache.fetch(keys)
+        pipeline(writer, writes(keys + fences, 1)[0])
+        events = events_by_key(listener, fences)
+        for key in keys:
+            check_eq(events[f"__keyevent@0__ {key.decode()}"], ["set"], f"the events of {key!r}")
+        cache.listen_until(lambda: not cache.values)
+
+    for other in cluster.nodes[1:]:
+        check_eq(other.stop(), 0, "exit status")
+        check_writes_are_heard(f"without {other.number}")
+        other.start()
+        for each in cluster.nodes:
+            wait_until(lambda: is_linked(cluster, each), WAIT_SECONDS, "all links")
+        check_writes_are_heard(f"with {other.number}")
+    check(EVERYTHING not in cache.invalidated, "a restart has invalidated everything")
+
+
+def test_only_a_gap_is_told_and_the_setting_outlasts_a_restart() -> None:
     cluster = started()
+    cluster.wait_planned()
     node = cluster.nodes[0]
     Connection(node.port).call("CONFIG", "SET", "notify-keyspace-events", "KEA")
     wait_for_setting(cluster, b"AKE")
+    check_restarts_are_no_gap(cluster)
     cache, listener = Cache(node), subscriber(node)
-    # Node 1 has no replica of group 1, so one of these is its source.
+    # Node 1 lacks a replica of some group, so two of these are its sources.
     for other in cluster.nodes[1:]:
         other.kill()
+    for other in cluster.nodes[1:]:
         other.start()
     cache.listen_until(lambda: EVERYTHING in cache.invalidated)
     check_eq(listener.read(), CLOSED, "the subscriber")

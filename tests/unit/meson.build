@@ -58,7 +58,7 @@ unit_tests = {
     'lock': ['leases', 'limits', 'notice', 'request', 'rows', 'table', 'table_random'],
     'pubsub': ['links', 'pubsub', 'pubsub_random'],
     'wait': ['waits'],
-    'notify': ['feeds', 'trackers'],
+    'notify': ['feeds', 'merge', 'trackers'],
     'sandbox': [
         'bounds',
         'functions',

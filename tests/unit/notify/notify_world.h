@@ -21,6 +21,7 @@ struct member {
     struct changes *watch;
     unsigned questions; /* for the commit index */
     bool is_full;
+    bool has_level;
     struct buf sent; /* size and bytes of each message on its way */
 };
 
@@ -76,6 +77,12 @@ static inline uint32_t on_source(void *owner, uint32_t group, uint32_t attempt)
     return attempt % NOTIFY_SOURCES == 0 ? 0 : 1;
 }
 
+static inline bool on_has_level(void *owner, uint32_t node)
+{
+    (void)node;
+    return ((struct member *)owner)->has_level;
+}
+
 static inline bool on_send(void *owner, uint32_t node, struct bytes head, struct bytes body)
 {
     struct member *m = owner;
@@ -108,6 +115,7 @@ static inline void member_start(struct member *m)
         .watch = on_watch,
         .hasten = on_hasten,
         .source = on_source,
+        .has_level = on_has_level,
         .send = on_send,
         .owner = m,
     });
@@ -126,6 +134,7 @@ static inline struct world *world_start(void)
 {
     struct world *w = mem_alloc_zero(sizeof *w);
     w->near.replica = (struct notify_replica){.is_here = true, .has_leader = true};
+    w->far.has_level = true;
     member_start(&w->near);
     member_start(&w->far);
     return w;

@@ -31,6 +31,7 @@ TEST(a_gap_of_the_replica_reaches_both_nodes)
     track(w, &users[1], &w->far, 0);
     subscribe(w, &users[2], &w->far, SETS);
     subscribe(w, &users[3], &w->far, "news");
+    w->near.replica.applied++;
     changes_lose(w->near.watch);
     rest(w);
     check_got(&users[0], EVERYTHING);
@@ -44,18 +45,21 @@ TEST(a_gap_of_the_replica_reaches_both_nodes)
 
 TEST(changes_without_room_are_a_gap)
 {
-    struct world *w = world_start();
-    struct user u;
-    track(w, &u, &w->far, TRACKING_BCAST);
-    w->near.is_full = true;
-    set(w, "a");
-    w->near.is_full = false;
-    rest(w);
-    check_got(&u, EVERYTHING);
-    set(w, "b");
-    check_got(&u, INVALIDATE("b"));
-    leave(&u);
-    world_stop(w);
+    for (unsigned has_level = 0; has_level < 2; has_level++) {
+        struct world *w = world_start();
+        struct user u;
+        w->far.has_level = has_level != 0;
+        track(w, &u, &w->far, TRACKING_BCAST);
+        w->near.is_full = true;
+        set(w, "a");
+        w->near.is_full = false;
+        rest(w);
+        check_got(&u, EVERYTHING);
+        set(w, "b");
+        check_got(&u, INVALIDATE("b"));
+        leave(&u);
+        world_stop(w);
+    }
 }
 
 /* A read may succeed between the two gaps. */
@@ -126,11 +130,46 @@ TEST(a_replica_that_leaves_is_a_gap_for_all_who_listen_to_it)
     world_stop(w);
 }
 
+static void set_far(struct world *w, const char *key)
+{
+    uint64_t index = ++w->far.replica.applied;
+    changes_add(w->far.watch, &(struct key_change){EVENT_SET, 0, index, 1, bytes_of_text(key)});
+    rest(w);
+}
+
+TEST(a_replica_that_arrives_takes_over_without_a_gap)
+{
+    for (unsigned is_ahead = 0; is_ahead < 2; is_ahead++) {
+        struct world *w = world_start();
+        struct user u;
+        subscribe(w, &u, &w->far, SETS);
+        set(w, "a");
+        w->far.replica = w->near.replica;
+        w->far.replica.applied = is_ahead != 0 ? 2 : 0;
+        notify_group_changed(w->far.notify, 1);
+        rest(w);
+        if (is_ahead != 0) {
+            set_far(w, "c");
+            set(w, "b");
+        } else {
+            set_far(w, "a");
+            set_far(w, "b");
+            set_far(w, "c");
+        }
+        set_far(w, "d");
+        check_got(&u, MESSAGE("a") MESSAGE("b") MESSAGE("c") MESSAGE("d"));
+        CHECK(!u.is_dropped && w->near.watch == NULL);
+        leave(&u);
+        world_stop(w);
+    }
+}
+
 /* The new replica may be ahead of the source that it replaces. */
-TEST(a_replica_that_arrives_is_a_gap_and_then_the_source)
+TEST(a_replica_that_replaces_an_older_build_is_a_gap_and_then_the_source)
 {
     struct world *w = world_start();
     struct user u;
+    w->far.has_level = false;
     track(w, &u, &w->far, TRACKING_BCAST);
     w->far.replica = w->near.replica;
     notify_group_changed(w->far.notify, 1);
@@ -183,7 +222,7 @@ TEST(many_changes_take_turns_and_too_many_are_a_gap)
 TEST(messages_have_these_bytes_and_no_others)
 {
     static const uint8_t golden[] = {
-        15, 3, 1, 0, 2, 0, 0, 0, 0, 0, 0, 0, 13, 0, 1, 0, 0,   0,
+        15, 3, 1, 0, 1, 0, 0, 0, 0, 0, 0, 0, 13, 0, 1, 0, 0,   0,
         1,  0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0,  0, 0, 0, 'a',
     };
     static const uint8_t damages[][2] = {
@@ -191,6 +230,8 @@ TEST(messages_have_these_bytes_and_no_others)
         {1, 1},
         {1, 4},
         {1, 6},
+        {1, 7},
+        {1, 8},
         {2, 0},
         {2, 2},
         {4, 0},
@@ -201,6 +242,7 @@ TEST(messages_have_these_bytes_and_no_others)
     };
     struct world *w = world_start();
     struct user u;
+    w->far.has_level = false;
     track(w, &u, &w->far, TRACKING_BCAST);
     set_by(w, bytes_of_text("a"), 9);
     notify_flush(w->near.notify);
