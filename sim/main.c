@@ -482,6 +482,9 @@ static void summary_print_contents(const struct summary *s)
         [RUN_RESTARTS_OF_ALL] = " restarts_of_all",
         [RUN_USERS] = "\nruns with users: users",
         [RUN_DENIED] = " denied",
+        [RUN_SUBSCRIBERS] = "\nruns with subscribers: subscribers",
+        [RUN_DROPPED] = " dropped",
+        [RUN_SPARED] = " spared",
     };
     for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
         (void)printf("%s=%" PRIu64, labels[i], s->containing[i]);

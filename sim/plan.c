@@ -35,9 +35,10 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",    "calm",      "failover", "leaders", "mixed",   "network", "pauses", "crashes",
-        "wipe",    "snapshots", "garbage",  "full",    "rot",     "expiry",  "deals",  "gateways",
-        "waiters", "locks",     "users",    "members", "rejoins", "heirs",   "spread", "leases",
+        "sole",    "calm",     "failover",  "leaders", "mixed", "network",     "pauses",
+        "crashes", "wipe",     "snapshots", "garbage", "full",  "rot",         "expiry",
+        "deals",   "gateways", "waiters",   "locks",   "users", "subscribers", "members",
+        "rejoins", "heirs",    "spread",    "leases",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -591,6 +592,19 @@ static const struct weight at_users[] = {
     {SIM_FAULT_CLOCK_JUMP, 1, false},
 };
 
+static const struct weight at_subscribers[] = {
+    {SIM_FAULT_KILL, 4, true},
+    {SIM_FAULT_POWER_LOSS, 3, true},
+    {SIM_FAULT_CLEAN_STOP, 3, true},
+    {SIM_FAULT_CUT, 4, true},
+    {SIM_FAULT_PARTITION, 3, false},
+    {SIM_FAULT_BRIDGE, 2, false},
+    {SIM_FAULT_PAUSE, 2, false},
+    {SIM_FAULT_BREAK, 3, false},
+    {SIM_FAULT_LATE, 2, false},
+    {SIM_FAULT_DELAY, 1, false},
+};
+
 /* Most crashes of this plan are aimed by steps.h. */
 static const struct weight at_members[] = {
     {SIM_FAULT_LATE, 6, true},
@@ -665,6 +679,9 @@ static void pick_fault_weights(struct plan *plan, struct prng *p)
     case PLAN_USERS:
         ADD(plan, p, at_users);
         break;
+    case PLAN_SUBSCRIBERS:
+        ADD(plan, p, at_subscribers);
+        break;
     case PLAN_MEMBERS:
     case PLAN_SPREAD:
         ADD(plan, p, at_members);
@@ -723,6 +740,10 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     }
     if (plan->kind == PLAN_USERS) {
         plan_pick_users(plan, p);
+        return;
+    }
+    if (plan->kind == PLAN_SUBSCRIBERS) {
+        plan_pick_subscribers(plan, p);
         return;
     }
     if (plan->kind >= PLAN_MEMBERS) {

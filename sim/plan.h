@@ -7,6 +7,7 @@
 #include "sim/faults.h"
 #include "sim/ghosts.h"
 #include "sim/scenarios.h"
+#include "sim/subscribers.h"
 #include "sim/tenants.h"
 #include "sim/waiters.h"
 #include "sim/workload.h"
@@ -32,20 +33,21 @@ enum plan_kind {
     PLAN_MIXED,
     PLAN_NETWORK,
     PLAN_PAUSES,
-    PLAN_CRASHES,   /* one machine or all of them crash */
-    PLAN_WIPE,      /* one machine loses its disk */
-    PLAN_SNAPSHOTS, /* replicas need snapshots, and machines die during transfers */
-    PLAN_GARBAGE,   /* crashes during the log's garbage collection */
-    PLAN_FULL,      /* disks fill up */
-    PLAN_ROT,       /* bits flip, and an operator rebuilds the node */
-    PLAN_EXPIRY,    /* many keys with a time to live, clocks that jump, leaders that die */
-    PLAN_DEALS,     /* many transactions, whose participants die or are cut off */
-    PLAN_GATEWAYS,  /* measures how long a dead gateway's keys stay locked */
-    PLAN_WAITERS,   /* a short run for blocking pops, which no seed picks by itself */
-    PLAN_LOCKS,     /* the same for named locks */
-    PLAN_USERS,     /* the same for users and passwords */
-    PLAN_MEMBERS,   /* nodes join, leave and die; no seed picks this or those below either */
-    PLAN_REJOINS,   /* This and the next are the scenarios of scenarios.h. */
+    PLAN_CRASHES,     /* one machine or all of them crash */
+    PLAN_WIPE,        /* one machine loses its disk */
+    PLAN_SNAPSHOTS,   /* replicas need snapshots, and machines die during transfers */
+    PLAN_GARBAGE,     /* crashes during the log's garbage collection */
+    PLAN_FULL,        /* disks fill up */
+    PLAN_ROT,         /* bits flip, and an operator rebuilds the node */
+    PLAN_EXPIRY,      /* many keys with a time to live, clocks that jump, leaders that die */
+    PLAN_DEALS,       /* many transactions, whose participants die or are cut off */
+    PLAN_GATEWAYS,    /* measures how long a dead gateway's keys stay locked */
+    PLAN_WAITERS,     /* a short run for blocking pops, which no seed picks by itself */
+    PLAN_LOCKS,       /* the same for named locks */
+    PLAN_USERS,       /* the same for users and passwords */
+    PLAN_SUBSCRIBERS, /* the same for pub/sub and key events */
+    PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
+    PLAN_REJOINS,     /* This and the next are the scenarios of scenarios.h. */
     PLAN_HEIRS,
     PLAN_SPREAD, /* three nodes with many groups become six and then four */
     PLAN_LEASES, /* the stories of run_leases.c */
@@ -59,6 +61,13 @@ struct plan_spread {
     bool has_reweighing; /* A node restarts with another weight. */
     bool has_death;      /* One of the two nodes that go is dead. */
     bool has_skew;       /* In the end a few groups get most of the load. */
+};
+
+/* These are the variations of PLAN_SUBSCRIBERS that run_subscribers.c tells. */
+enum plan_story {
+    STORY_NONE,
+    STORY_SPARED,      /* Nothing happens that excuses disconnecting a subscriber. */
+    STORY_LASTING_CUT, /* Amid other faults, two nodes stay apart for long. */
 };
 
 struct plan {
@@ -80,6 +89,8 @@ struct plan {
     struct waiters_options waiters;
     struct tenants_options tenants;
     struct bearers_options bearers;
+    struct subscribers_options subscribers; /* Any plan may set is_on. */
+    enum plan_story story;
     bool has_writers; /* see writers.h */
     bool has_large;   /* see large.h */
     bool has_objects; /* see objects.h */
@@ -111,6 +122,8 @@ void plan_pick_members(struct plan *plan, struct prng *p);
 void plan_pick_locks(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_USERS (plan_users.c). */
 void plan_pick_users(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_SUBSCRIBERS (plan_subscribers.c). */
+void plan_pick_subscribers(struct plan *plan, struct prng *p);
 /* Adds tenants to the plans of some seeds. It draws no number, so the other runs stay the same. */
 void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced);
 /* `forced` overrides the kind that the seed picks, unless it is PLAN_KIND_COUNT. */

@@ -168,7 +168,7 @@ void plan_pick_members(struct plan *plan, struct prng *p)
         pick_spread(plan, p);
         return;
     }
-    if (plan->kind != PLAN_MEMBERS && plan->kind != PLAN_USERS) {
+    if (plan->kind != PLAN_MEMBERS && plan->kind != PLAN_USERS && plan->kind != PLAN_SUBSCRIBERS) {
         pick_scenario(plan);
         return;
     }

@@ -89,7 +89,8 @@ static bool is_idle(const struct run *r)
     return is_lost || (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
                        ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) &&
                        large_is_idle(&r->large) && objects_is_idle(&r->objects) &&
-                       tenants_is_idle(&r->tenants) && bearers_are_idle(&r->bearers));
+                       tenants_is_idle(&r->tenants) && bearers_are_idle(&r->bearers) &&
+                       subscribers_are_idle(&r->subscribers));
 }
 
 static bool are_waiters_idle(const struct run *r)
@@ -341,6 +342,8 @@ static void change_members(struct run *r)
     admin_start(&r->admin);
     if (r->plan.kind == PLAN_LEASES) {
         run_leases(r);
+    } else if (r->plan.story != STORY_NONE) {
+        return; /* The story changes the members itself. */
     } else if (r->plan.scenario == SCENARIO_NONE) {
         steps_start(&r->steps);
     } else {
@@ -423,6 +426,7 @@ static void heal(struct run *r)
     workload_drain(&r->workload);
     tenants_drain(&r->tenants);
     bearers_drain(&r->bearers);
+    subscribers_drain(&r->subscribers);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
     if (r->plan.kind == PLAN_SPREAD) {
         run_spread_judge(r);
@@ -632,6 +636,7 @@ void run_phases(struct run *r)
     waiters_start(&r->waiters);
     tenants_start(&r->tenants);
     bearers_start(&r->bearers);
+    subscribers_start(&r->subscribers);
     if (r->plan.admin.is_on) {
         change_members(r);
     }
@@ -641,6 +646,8 @@ void run_phases(struct run *r)
         orphans_start(&r->orphans);
     } else if (r->plan.kind == PLAN_SPREAD && is_running(r)) {
         run_spread(r);
+    } else if (r->plan.story != STORY_NONE && is_running(r)) {
+        run_subscribers(r);
     } else if (r->plan.has_faults) {
         faults_start(&r->faults);
     }

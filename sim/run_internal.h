@@ -37,6 +37,7 @@ struct run {
     struct waiters waiters;
     struct tenants tenants;
     struct bearers bearers;
+    struct subscribers subscribers;
     struct admin admin;
     struct steps steps;
     struct scenario scenario;
@@ -55,6 +56,8 @@ void run_spread(struct run *r);
 void run_spread_judge(struct run *r);
 /* Tells a story about named locks (run_leases.c). */
 void run_leases(struct run *r);
+/* Tells the story of the plan `subscribers` (run_subscribers.c). */
+void run_subscribers(struct run *r);
 /* Returns whether the event that the plan is meant to cause has happened. */
 bool run_has_purpose(const struct run *r);
 

@@ -80,6 +80,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
     tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
     bearers_init(&r->bearers, &r->workload, &plan->bearers);
+    subscribers_init(&r->subscribers, &r->workload, &plan->subscribers);
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
     skew_init(&r->skew, &r->watch);
@@ -101,6 +102,7 @@ static void run_deinit(struct run *r)
     waiters_deinit(&r->waiters);
     tenants_deinit(&r->tenants);
     bearers_deinit(&r->bearers);
+    subscribers_deinit(&r->subscribers);
     heavy_deinit(&r->heavy);
     failover_deinit(&r->failover);
     glut_deinit(&r->glut);
@@ -184,6 +186,15 @@ static void note_users(const struct run *r, bool out_contains[RUN_CONTENT_COUNT]
     }
 }
 
+static void note_subscribers(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    if (tally_is_contained(&r->subscribers.heard)) {
+        out_contains[RUN_SUBSCRIBERS] = true;
+        out_contains[RUN_DROPPED] = r->subscribers.dropped > 0;
+        out_contains[RUN_SPARED] = r->plan.story == STORY_SPARED;
+    }
+}
+
 static struct run_result run_result(const struct run *r)
 {
     struct run_result result = {
@@ -235,6 +246,7 @@ static struct run_result run_result(const struct run *r)
     note_spreading(r, result.contains);
     note_locks(r, result.contains);
     note_users(r, result.contains);
+    note_subscribers(r, result.contains);
     memcpy(result.step_count, r->steps.count, sizeof result.step_count);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);

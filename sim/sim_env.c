@@ -430,6 +430,13 @@ static bool may_level_rise(const struct sim_env *e)
     return may_rise;
 }
 
+static bool is_new_level_written(const struct sim_env *e, const char *line)
+{
+    static const char head[] = "level written level=";
+    return strncmp(line, head, sizeof head - 1) == 0 &&
+           strtoul(line + sizeof head - 1, NULL, 10) > e->options.older_level;
+}
+
 static void note_pass(struct sim_env *e, const char *line)
 {
     static const char head[] = "leadership handed over group=";
@@ -447,7 +454,7 @@ static void log_line(struct env *env, enum env_level level, const char *line)
     sim_env_check_loop(e, "log");
     world_trace(e->world, "%s log %s %s", e->name, names[level], line);
     note_pass(e, line);
-    if (strstr(line, "level written") == line && !may_level_rise(e)) {
+    if (is_new_level_written(e, line) && !may_level_rise(e)) {
         world_fail(e->world, "%s stores a level that another node has never had", e->name);
     }
     if (level == ENV_LEVEL_ERROR && !is_excused(e)) {

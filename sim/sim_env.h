@@ -94,6 +94,7 @@ struct sim_env_options {
     uint32_t deliveries_max;   /* events per turn */
     unsigned start_crash_per_mille;
     unsigned older_build_per_mille; /* share of starts, while the directory allows it */
+    unsigned older_level;           /* the newest that an older build understands */
     int64_t skew_ppm;               /* drift of the machine's clocks */
     bool is_expiry_off;
     bool has_small_steps; /* Each start picks how soon the node's commands pause. */
