@@ -58,7 +58,7 @@ enum level {
      * come. So a directory that has gone back in time is recognised.
      */
     LEVEL_LINEAGE = 9,
-    LEVEL_FAREWELL = 9,   /* Nodes tell each other when they begin and cease to publish. */
+    LEVEL_FAREWELL = 9,   /* Subscribers and feeds of changes outlast the loss of a peer. */
     LEVEL_TERM_FLOOR = 9, /* Each entry raises its group's operation counter to its time. */
     LEVEL_STALLS = 9,     /* Nodes tell each other which voters make no progress. */
     LEVEL_NEWEST = LEVEL_LINEAGE,
