@@ -91,6 +91,9 @@ static void hand_over(struct tls_conn *c)
     tls_handshake_leave(c);
     env_timer_stop(c->tls->env, &c->timer);
     c->state = TLS_STATE_OPEN;
+    if (tls_conn_port(c) == TLS_PORT_PEERS && c->stream != NULL) {
+        c->tls->cut_offs = 0;
+    }
     if (c->listener == NULL) {
         c->outer.events->connected(&c->outer);
     } else {
@@ -108,15 +111,34 @@ static void on_too_late(struct env_timer *timer)
     fail(container_of(timer, struct tls_conn, timer), "its handshake has taken too long");
 }
 
+/* Returns the reason, or NULL while the restart of a node would explain the cut-off. */
+static const char *note_cut_off(const struct tls_conn *c, const char *reason)
+{
+    struct tls *t = c->tls;
+    uint64_t now_us = env_now_us(t->env);
+    if (tls_conn_port(c) == TLS_PORT_CLIENTS) {
+        return reason;
+    }
+    if (t->cut_offs == 0 || now_us - t->last_cut_off_us >= TLS_LOG_INTERVAL_MS * 1000u) {
+        t->cut_offs = 0;
+        t->first_cut_off_us = now_us;
+    }
+    t->cut_offs++;
+    t->last_cut_off_us = now_us;
+    bool is_lasting = t->cut_offs >= TLS_CUT_OFFS_MIN &&
+                      now_us - t->first_cut_off_us >= TLS_CUT_OFFS_MS_MIN * 1000u;
+    return is_lasting ? reason : NULL;
+}
+
 /* Health checks connect and leave without a byte, which is not worth a line in the log. */
 void tls_handshake_ended(struct tls_conn *c)
 {
     if (c->has_heard) {
-        fail(c, "it has closed the connection in the handshake");
+        fail(c, note_cut_off(c, "it has closed the connection in the handshake"));
     } else if (c->listener == NULL && c->state == TLS_STATE_SHAKING) {
         c->answer = TLS_ANSWER_MUTE;
-        fail(c,
-             c->tls->cluster == TLS_YES ? "it does not answer in TLS; has it tls-cluster?" : NULL);
+        const char *reason = "it does not answer in TLS; has it tls-cluster?";
+        fail(c, c->tls->cluster == TLS_YES ? note_cut_off(c, reason) : NULL);
     } else {
         fail(c, NULL);
     }

@@ -12,6 +12,12 @@
 #define TLS_LOOK_MS 2000u
 /* Each reason for a refusal is logged at most once in this time, for each kind of port. */
 #define TLS_LOG_INTERVAL_MS 10000u
+/*
+ * A node that ends cuts off the handshake that it is in. So that is logged only once it has
+ * happened so often in a row, and for so long, without a good handshake with a node in between.
+ */
+#define TLS_CUT_OFFS_MIN 3u
+#define TLS_CUT_OFFS_MS_MIN 1000u
 /* So many accepted connections of nodes may be in their handshake. More are closed at once. */
 #define TLS_PEER_HANDSHAKES_MAX 64u
 

@@ -95,6 +95,9 @@ struct tls {
     struct buf plain;  /* scratch for one read */
     struct buf sealed; /* scratch for one write */
     struct tls_complaint complaints[TLS_COMPLAINTS_MAX];
+    uint64_t cut_offs; /* handshakes with nodes that were cut off in a row */
+    uint64_t first_cut_off_us;
+    uint64_t last_cut_off_us;
 
     struct env_timer look_timer;
     struct tls_load load;

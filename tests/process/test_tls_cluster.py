@@ -3,6 +3,7 @@
 
 import socket
 import struct
+import time
 from pathlib import Path
 
 from certificates import HOST, TlsNode, await_line, client_files, log_of, must, node_files, path
@@ -57,6 +58,22 @@ def test_a_cluster_switches_node_by_node() -> None:
     await_line(cluster.nodes[0], "tls_refused port=peers to=", "does not answer in TLS")
     check_eq(len(links(cluster) & before), 1, "connections that were encrypted all along")
     check_eq([row["connected"] for row in cluster.rows(last, "NODES")], [0, 0, 1], "a plain node")
+
+
+def test_a_restart_logs_no_warning() -> None:
+    """The first node dials the second again at once, and meets it while it ends."""
+    cluster = Cluster(count=2, groups=1, more=[*REQUIRED, *node_files()]).start()
+    first, second = cluster.nodes
+    for _ in range(2):
+        time.sleep(1)  # Only a connection that has lasted is dialled again at once.
+        check_eq(second.stop(), 0, "exit status")
+        with socket.create_server((HOST, second.port + PEER_DISTANCE)) as ending:
+            ending.settimeout(20)
+            ending.accept()[0].close()
+        second.start()
+        await_all_connected(cluster)
+    for node in cluster.nodes:
+        check("tls_refused" not in log_of(node), f"node {node.number} warns: {log_of(node)}")
 
 
 def test_a_cluster_switches_without_restarts() -> None:
