@@ -61,6 +61,7 @@ enum level {
     LEVEL_FAREWELL = 9,   /* Subscribers and feeds of changes outlast the loss of a peer. */
     LEVEL_TERM_FLOOR = 9, /* Each entry raises its group's operation counter to its time. */
     LEVEL_STALLS = 9,     /* Nodes tell each other which voters make no progress. */
+    LEVEL_STOPS = 9,      /* A node says that it stops, and asks the others before it closes. */
     LEVEL_NEWEST = LEVEL_LINEAGE,
 };
 

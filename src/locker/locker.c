@@ -51,6 +51,16 @@ uint64_t locker_memory(const struct locker *l)
     return l->memory;
 }
 
+bool locker_is_busy(const struct locker *l)
+{
+    list_each(link, &l->errands) {
+        if (container_of(link, struct errand, link)->busy_count > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint32_t locker_group_of(const struct locker *l, struct bytes name)
 {
     return router_group_of_slot(l->options.router, slot_of_key(name));

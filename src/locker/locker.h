@@ -61,6 +61,8 @@ void locker_interrupt(struct locker_request *r, const char *error);
 
 /* Tells a group's new leader the times that the leases had left in this term (LOCK-8). */
 void locker_pass_times(struct locker *l, uint32_t group, uint64_t term, struct bytes stubs);
+/* Returns true while a request to a group is under way, also one that no client waits for. */
+bool locker_is_busy(const struct locker *l);
 
 /* ---- what waiters register for (src/wait) ---------------------------------------------------- */
 

@@ -37,3 +37,17 @@ uint64_t leadership_heir(enum disk_health own,
     }
     return heir != NULL ? heir->id : 0;
 }
+
+bool leadership_needs_stopping(const struct leadership_voter *others, unsigned count)
+{
+    unsigned needed = (count + 1) / 2; /* With the leader, so many are a majority. */
+    unsigned staying = 0;
+    unsigned current = 0;
+    for (unsigned i = 0; i < count; i++) {
+        if (others[i].is_able && others[i].health < DISK_HEALTH_SPENT) {
+            staying++;
+            current += others[i].behind <= LEADERSHIP_BEHIND_MAX ? 1 : 0;
+        }
+    }
+    return staying >= needed && current < needed;
+}

@@ -7,6 +7,7 @@
  *   LEAVING         SOUND, SLOW      hand over: the node is to be emptied
  *   FULL            a better one     hand over: that voter accepts writes
  *   SPENT           a better one     hand over: that voter accepts at least deletions
+ *   STOPPING        any other        hand over: the group would otherwise need an election
  *   any             as bad, worse    stay: there is no gain, and leadership would bounce
  */
 #ifndef NODE_LEADERSHIP_H
@@ -18,10 +19,11 @@
 /* The values are ordered from best to worst. */
 enum disk_health {
     DISK_HEALTH_SOUND,
-    DISK_HEALTH_SLOW,    /* much slower than the others' */
-    DISK_HEALTH_LEAVING, /* Its node is being drained or removed. */
-    DISK_HEALTH_FULL,    /* only deletions are written */
-    DISK_HEALTH_SPENT,   /* nothing is written */
+    DISK_HEALTH_SLOW,     /* much slower than the others' */
+    DISK_HEALTH_LEAVING,  /* Its node is being drained or removed. */
+    DISK_HEALTH_FULL,     /* only deletions are written */
+    DISK_HEALTH_SPENT,    /* nothing is written */
+    DISK_HEALTH_STOPPING, /* Its node is about to close. */
 };
 
 /* A handover to a voter that lacks more entries would stall all writes while it catches up. */
@@ -47,5 +49,10 @@ uint64_t leadership_heir(enum disk_health own,
                          const struct leadership_voter *others,
                          unsigned count,
                          uint32_t group);
+/*
+ * Returns true if a leader should keep the stopping voters for now: those that stay can be a
+ * majority, but some of them must first catch up, and writes would pause meanwhile.
+ */
+bool leadership_needs_stopping(const struct leadership_voter *others, unsigned count);
 
 #endif

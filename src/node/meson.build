@@ -35,6 +35,7 @@ node_lib = static_library(
         'node_stalls.c',
         'node_start.c',
         'node_status.c',
+        'node_stop.c',
         'node_tls.c',
         'node_users.c',
         'node_waits.c',

@@ -11,98 +11,18 @@
 
 /* ---- moving between states ------------------------------------------------------------------- */
 
-static void move(struct node *node, enum node_state to)
+void node_move(struct node *node, enum node_state to)
 {
     static const bool allowed[NODE_STATE_STOPPED + 1][NODE_STATE_STOPPED + 1] = {
         [NODE_STATE_CREATED] = {[NODE_STATE_JOINING] = true, [NODE_STATE_RUNNING] = true},
         [NODE_STATE_JOINING] = {[NODE_STATE_RUNNING] = true, [NODE_STATE_CLOSING] = true},
         [NODE_STATE_RUNNING] = {[NODE_STATE_DRAINING] = true},
-        [NODE_STATE_DRAINING] = {[NODE_STATE_SYNCING] = true, [NODE_STATE_CLOSING] = true},
+        [NODE_STATE_DRAINING] = {[NODE_STATE_SYNCING] = true},
         [NODE_STATE_SYNCING] = {[NODE_STATE_CLOSING] = true},
         [NODE_STATE_CLOSING] = {[NODE_STATE_STOPPED] = true},
     };
     ensure(allowed[node->state][to]);
     node->state = to;
-}
-
-static void on_log_closed(void *owner)
-{
-    struct node *node = owner;
-    node->is_log_closed = true;
-}
-
-static void on_peers_closed(void *owner)
-{
-    struct node *node = owner;
-    node->is_peers_closed = true;
-}
-
-static void close_all(struct node *node)
-{
-    move(node, NODE_STATE_CLOSING);
-    env_timer_stop(node->env, &node->bootstrap_timer);
-    env_timer_stop(node->env, &node->announcement.timer);
-    node_status_stop(node);
-    node_lead_stop(node);
-    node_disk_stop(node);
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].replica != NULL) {
-            replica_stop(node->groups[g].replica);
-            shard_stop(node->groups[g].shard);
-        }
-    }
-    if (node->snapshots != NULL) {
-        snapshots_stop(node->snapshots);
-    }
-    txn_stop(node->txn);
-    catalog_stop(node->catalog);
-    pubsub_stop(node->pubsub);
-    locker_stop(node->locker);
-    waits_stop(node->waits);
-    notify_stop(node->notify);
-    router_stop(node->router);
-    server_close_all(&node->server);
-    peers_close(node->peers, on_peers_closed, node);
-    log_close(&node->log, on_log_closed);
-}
-
-/* The final sync is skipped if it is useless or the disk is full; the log has everything anyway. */
-static void begin_last_sync(struct node *node)
-{
-    move(node, NODE_STATE_SYNCING);
-    bool is_useful = node_store_lasts(node) && node->has_started_groups;
-    if (!is_useful || node_is_out_of_space(node)) {
-        close_all(node);
-        return;
-    }
-    store_sync_soon(&node->store);
-    store_flush(&node->store);
-}
-
-static bool is_disk_at_rest(const struct node *node)
-{
-    return !store_is_busy(&node->store) && !node_disk_is_busy(node) &&
-           !node->identity_write.is_under_way && !node->users_mark.is_under_way &&
-           (node->snapshots == NULL || !snapshots_is_busy(node->snapshots));
-}
-
-/*
- * Advances the shutdown as far as possible. It does not wait for requests from other nodes, which
- * will retry with the next leader.
- */
-static void go_on_stopping(struct node *node)
-{
-    if (node->state == NODE_STATE_DRAINING && server_is_stopped(&node->server)) {
-        begin_last_sync(node);
-    }
-    if (node->state == NODE_STATE_SYNCING && (node->is_synced || node_is_out_of_space(node))) {
-        close_all(node);
-    }
-    if (node->state == NODE_STATE_CLOSING && node->is_log_closed && node->is_peers_closed &&
-        server_is_closed(&node->server) && is_disk_at_rest(node)) {
-        move(node, NODE_STATE_STOPPED);
-        node->stopped(node->stopped_owner);
-    }
 }
 
 /* ---- the loop turn --------------------------------------------------------------------------- */
@@ -156,6 +76,7 @@ static void flush_shards(struct node *node)
 static void turn(void *owner)
 {
     struct node *node = owner;
+    node_lead_flush(node);
     server_resume(&node->server);
     node_waits_flush(node);
     txn_flush(node->txn);
@@ -183,9 +104,7 @@ static void turn(void *owner)
     node_note_rates(node);
     node_admin_flush(node);
     node_users_flush(node);
-    if (node->state != NODE_STATE_RUNNING) {
-        go_on_stopping(node);
-    }
+    node_stop_flush(node);
 }
 
 static void turn_of_guest(void *owner)
@@ -193,7 +112,7 @@ static void turn_of_guest(void *owner)
     struct node *node = owner;
     peers_flush(node->peers);
     if (node->state == NODE_STATE_CLOSING && node->is_peers_closed) {
-        move(node, NODE_STATE_STOPPED);
+        node_move(node, NODE_STATE_STOPPED);
         node->stopped(node->stopped_owner);
     }
 }
@@ -521,7 +440,7 @@ enum status node_open_member(struct node *node, struct error *error)
     info_start(node);
     node->env->turn = turn;
     node->env->turn_owner = node;
-    move(node, NODE_STATE_RUNNING);
+    node_move(node, NODE_STATE_RUNNING);
     node_disk_start(node);
     catalog_start(node->catalog);
     if (bootstrap_is_formed(&node->bootstrap)) {
@@ -560,30 +479,13 @@ enum status node_start(struct node *node, struct error *error)
     if (s == STATUS_OK) {
         node->env->turn = turn_of_guest;
         node->env->turn_owner = node;
-        move(node, NODE_STATE_JOINING);
+        node_move(node, NODE_STATE_JOINING);
         node_join_start(node);
     }
     return s;
 }
 
-/* ---- stopping -------------------------------------------------------------------------------- */
-
-void node_stop(struct node *node, void (*stopped)(void *owner), void *owner)
-{
-    if (node->state != NODE_STATE_RUNNING && node->state != NODE_STATE_JOINING) {
-        return; /* The node is already stopping, or never started. */
-    }
-    node->stopped = stopped;
-    node->stopped_owner = owner;
-    if (node->state == NODE_STATE_JOINING) {
-        move(node, NODE_STATE_CLOSING);
-        env_timer_stop(node->env, &node->joining.timer);
-        peers_close(node->peers, on_peers_closed, node);
-        return;
-    }
-    server_stop(&node->server);
-    move(node, NODE_STATE_DRAINING); /* go_on_stopping continues at the end of this turn. */
-}
+/* ---- destroying ------------------------------------------------------------------------------ */
 
 void node_destroy(struct node *node)
 {

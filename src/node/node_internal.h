@@ -105,6 +105,8 @@
 #define NODE_TOO_EARLY "all nodes must be up and upgraded first"
 /* A leader waits this long after its election, or a failed handover, before it hands over. */
 #define NODE_LEAD_MS_MIN 2000u
+/* A stopping node waits at most this long for its heirs and for the other nodes. */
+#define NODE_HAND_OVER_MS 3000u
 #define NODE_HINT_BYTES (NODE_PATH_BYTES + 64u)
 /* A description of damage is truncated to this length, so that the hint still fits after it. */
 #define NODE_DAMAGE_BYTES 300
@@ -115,7 +117,7 @@ enum node_state {
     NODE_STATE_CREATED,
     NODE_STATE_JOINING, /* Only the peers exist, and the seeds are asked for a number. */
     NODE_STATE_RUNNING,
-    NODE_STATE_DRAINING, /* Input has stopped; accepted commands are being answered. */
+    NODE_STATE_DRAINING, /* Input has stopped; commands are answered and groups handed over. */
     NODE_STATE_SYNCING,  /* The store is synced so that the next start has little to replay. */
     NODE_STATE_CLOSING,  /* Connections and the log are being closed. */
     NODE_STATE_STOPPED,
@@ -179,6 +181,7 @@ struct users_mark {
 /* A node keeps this for each group, besides its struct router_group. */
 struct seat {
     uint64_t leads_since_ms; /* when it began to lead or last tried to hand over; 0 if it follows */
+    uint64_t heir;           /* the replica that it has then tried; 0 if none */
     uint64_t round;          /* read round that proves its leadership for a report to the map */
     uint64_t round_term;     /* 0 if no round was asked for since the group's row changed */
     uint32_t generation_end; /* Replicas that this process has retired had lower ones. */
@@ -222,6 +225,14 @@ struct joining {
     uint32_t waited_ms;
     bool was_answered;
     char notice[PEER_REASON_BYTES_MAX + 1]; /* the last reason to wait that was logged */
+};
+
+/* This is the state of node_stop.c. */
+struct stop {
+    uint64_t began_us;
+    uint64_t asked_us;
+    bool has_asked; /* The other nodes have been asked whether this one may close. */
+    bool skips_sync;
 };
 
 struct node {
@@ -272,6 +283,7 @@ struct node {
     struct map_profile profile;
     struct keeper keeper;
     struct spread spread;
+    struct stop stop;
     struct node_fact facts[LIMIT_NODES]; /* status of node [number - 1] */
     struct presence presences[LIMIT_NODES];
     uint32_t level; /* highest level known to be confirmed by all nodes */
@@ -312,8 +324,21 @@ struct node {
 };
 
 /* node.c */
+void node_move(struct node *node, enum node_state to);
 /* Opens all that the identity of a member leads to, and starts serving. */
 MUST_CHECK enum status node_open_member(struct node *node, struct error *error);
+
+/* node_stop.c */
+static inline bool node_is_stopping(const struct node *node)
+{
+    return node->state >= NODE_STATE_DRAINING;
+}
+/* Returns true during the first NODE_HAND_OVER_MS of a stop. */
+bool node_has_time_to_hand_over(const struct node *node);
+/* Advances this node's stop, and answers other nodes that stop. Call it at the end of each turn. */
+void node_stop_flush(struct node *node);
+/* Adds the stop to a status for that node. Returns how many bytes of it that node understands. */
+size_t node_stop_describe(const struct node *node, uint32_t number, struct node_message *m);
 
 /* node_peers.c: connections to other nodes, and their messages. */
 const struct peer_events *node_peer_events(void);
@@ -460,11 +485,19 @@ void node_status_broadcast(struct node *node);
 void node_status_send(struct node *node, uint32_t number);
 MUST_CHECK enum status node_status_receive(struct node *node, uint32_t from, struct bytes message);
 
-/* node_lead.c: a leader with a bad disk hands over. */
+/* node_lead.c: a leader that stops or has a bad disk hands over. */
 void node_lead_start(struct node *node);
 void node_lead_stop(struct node *node);
 /* Decides for each group whether to yield or hand over. Call it when the disk's health changes. */
 void node_lead_update(struct node *node);
+/* Does the same if a leadership has just begun or ended, or the node stops. Call it every turn. */
+void node_lead_flush(struct node *node);
+/* Returns true if this node leads a group, or knows no leader of it, while another could lead. */
+bool node_lead_awaits_heirs(const struct node *node);
+/* Returns true if a group that is led here would pause if that stopping node closed now. */
+bool node_lead_needs(const struct node *node, uint32_t number);
+/* Returns true if this node and those connected to it are a majority of the group's voters. */
+bool node_reaches_majority(const struct node *node, uint32_t group);
 /* Returns true if that node is connected, a member, and has a disk that is as good as the others'.
  */
 bool node_lead_is_fit(const struct node *node, uint32_t number);

@@ -1,7 +1,8 @@
 /*
  * A leader whose disk is full, or much slower than the others', stalls all writes of its groups. So
  * it hands the groups over to a voter with a better disk, and lets other nodes stand for election
- * first until its disk recovers (leadership.h).
+ * first until its disk recovers (leadership.h). A node that stops does the same, as if it had the
+ * worst disk of all (NODE-18).
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -17,6 +18,9 @@ static bool is_leaving(const struct node *node, uint32_t number)
 
 static enum disk_health own_health(const struct node *node)
 {
+    if (node_is_stopping(node)) {
+        return DISK_HEALTH_STOPPING;
+    }
     if (node_is_spent(node)) {
         return DISK_HEALTH_SPENT;
     }
@@ -38,6 +42,9 @@ static bool is_as_slow(const struct node *node, const struct node_fact *f)
 static enum disk_health health_of(const struct node *node, uint32_t number)
 {
     const struct node_fact *f = &node->facts[number - 1];
+    if (f->is_stopping) {
+        return DISK_HEALTH_STOPPING;
+    }
     if (f->is_spent) {
         return DISK_HEALTH_SPENT;
     }
@@ -50,17 +57,36 @@ static enum disk_health health_of(const struct node *node, uint32_t number)
     return f->is_slow || is_as_slow(node, f) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
 }
 
-/*
- * An older build that is cut off while taking over disrupts leaders forever (guard G13). A node
- * that has reported no pace yet has only just connected, so its disk could be in any state.
- */
-static bool is_able(const struct node_fact *f)
+/* An older build that is cut off while taking over disrupts leaders forever (guard G13). */
+static bool can_take_over(const struct node *node, uint32_t number)
 {
-    return f->pace_us > 0 && f->level_newest >= LEVEL_READS;
+    return node->facts[number - 1].level_newest >= LEVEL_READS;
+}
+
+/* A node without a pace has only just connected, so its disk could be in any state. */
+static bool has_known_disk(const struct node *node, uint32_t number)
+{
+    return can_take_over(node, number) && node->facts[number - 1].pace_us > 0;
+}
+
+/* A stopping leader takes any disk, but has no time to lose on a node that stands still. */
+static bool is_answering(const struct node *node, uint32_t number)
+{
+    uint64_t patience_us = (uint64_t)node->options.election_timeout_ms * 1000;
+    return can_take_over(node, number) &&
+           env_now_us(node->env) <= peers_heard_us(node->peers, number) + patience_us;
+}
+
+/* The other gateways may not have dialled such a node yet, and could not reach its groups. */
+static bool has_just_come(const struct node *node, uint32_t number)
+{
+    uint64_t since_us = node->facts[number - 1].heard_since_us;
+    return since_us == 0 || env_now_us(node->env) - since_us < (uint64_t)PEER_PATIENCE_MS * 1000;
 }
 
 static unsigned other_voters(const struct node *node,
                              const struct replica *r,
+                             bool (*is_able)(const struct node *node, uint32_t number),
                              struct leadership_voter out_others[ENGINE_MEMBERS_MAX])
 {
     unsigned count = 0;
@@ -78,22 +104,33 @@ static unsigned other_voters(const struct node *node,
         out_others[count++] = (struct leadership_voter){
             .id = id,
             .health = health_of(node, number),
-            .is_able = is_able(f) && id == replica_id_placed(number, f->replica_epoch, row->placed),
+            .is_able = is_able(node, number) &&
+                       id == replica_id_placed(number, f->replica_epoch, row->placed),
             .behind = replica_last_index(r) - replica_match(r, id),
         };
     }
     return count;
 }
 
+static bool may_hand_over(const struct node *node, uint32_t group)
+{
+    uint64_t since_ms = node->seats[group].leads_since_ms;
+    if (node_has_time_to_hand_over(node)) {
+        return node_reaches_majority(node, group);
+    }
+    return since_ms != 0 && env_now_us(node->env) / 1000 - since_ms >= NODE_LEAD_MS_MIN;
+}
+
 static void hand_over(struct node *node, uint32_t group, uint64_t heir, const char *why)
 {
-    uint64_t now_ms = env_now_us(node->env) / 1000;
-    uint64_t *since_ms = &node->seats[group].leads_since_ms;
-    if (heir == 0 || *since_ms == 0 || now_ms - *since_ms < NODE_LEAD_MS_MIN) {
+    struct seat *seat = &node->seats[group];
+    if (heir == 0 || !may_hand_over(node, group)) {
         return;
     }
-    *since_ms = now_ms; /* A failed handover is not retried at once. */
+    /* A failed handover is not retried at once. */
+    seat->leads_since_ms = env_now_us(node->env) / 1000;
     if (replica_transfer(node->groups[group].replica, heir)) {
+        seat->heir = heir;
         env_log(node->env,
                 ENV_LEVEL_INFO,
                 "leadership handed over group=%" PRIu32 " to=%" PRIu32 " disk=%s",
@@ -103,21 +140,36 @@ static void hand_over(struct node *node, uint32_t group, uint64_t heir, const ch
     }
 }
 
+/* A stopping leader takes any voter, but one that it has tried in vain last of all. */
+static void rank_for_stop(const struct node *node, uint32_t group, struct leadership_voter *v)
+{
+    if (v->id == node->seats[group].heir && v->health < DISK_HEALTH_SPENT) {
+        v->health = DISK_HEALTH_SPENT;
+    } else if (v->health == DISK_HEALTH_SOUND && has_just_come(node, replica_node(v->id))) {
+        v->health = DISK_HEALTH_SLOW;
+    }
+}
+
 /* Returns true if this node has just been found to lead the group. */
 static bool check_group(struct node *node, uint32_t group, enum disk_health own)
 {
-    static const char *const names[] = {"sound", "slow", "leaving", "full", "spent"};
+    static const char *const names[] = {"sound", "slow", "leaving", "full", "spent", "stopping"};
     struct replica *r = node->groups[group].replica;
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
-    unsigned count = other_voters(node, r, others);
-    replica_set_yielding(r, leadership_should_yield(own, others, count));
+    bool is_stopping = own == DISK_HEALTH_STOPPING;
+    unsigned count = other_voters(node, r, is_stopping ? is_answering : has_known_disk, others);
+    replica_set_yielding(r, is_stopping || leadership_should_yield(own, others, count));
     uint64_t *since_ms = &node->seats[group].leads_since_ms;
     if (!replica_is_leader(r)) {
         *since_ms = 0;
+        node->seats[group].heir = 0;
         return false;
     }
     bool is_new = *since_ms == 0;
     *since_ms = is_new ? env_now_us(node->env) / 1000 : *since_ms;
+    for (unsigned i = 0; is_stopping && i < count; i++) {
+        rank_for_stop(node, group, &others[i]);
+    }
     hand_over(node, group, leadership_heir(own, others, count, group), names[own]);
     return is_new;
 }
@@ -130,10 +182,10 @@ void node_lead_pass(struct node *node, uint32_t group, uint32_t number)
         (node->snapshots != NULL && snapshots_has_group(node->snapshots, (uint16_t)group))) {
         return;
     }
-    for (unsigned i = other_voters(node, r, others); i-- > 0;) {
+    for (unsigned i = other_voters(node, r, has_known_disk, others); i-- > 0;) {
         const struct leadership_voter *v = &others[i];
         if (replica_node(v->id) == number && v->is_able && v->health == DISK_HEALTH_SOUND &&
-            v->behind <= LEADERSHIP_BEHIND_MAX) {
+            v->behind <= LEADERSHIP_BEHIND_MAX && !has_just_come(node, number)) {
             hand_over(node, group, v->id, "sound");
         }
     }
@@ -152,6 +204,85 @@ void node_lead_update(struct node *node)
     for (uint32_t n = 1; has_news && n <= peers_last(node->peers); n++) {
         node_map_tell(node, n);
     }
+}
+
+void node_lead_flush(struct node *node)
+{
+    if (!node->has_company || node->state >= NODE_STATE_CLOSING) {
+        return;
+    }
+    bool is_due = node_is_stopping(node);
+    for (uint32_t g = 0; g < node_groups(node) && !is_due; g++) {
+        const struct replica *r = node->groups[g].replica;
+        is_due = r != NULL && replica_is_leader(r) != (node->seats[g].leads_since_ms != 0);
+    }
+    if (is_due) {
+        node_lead_update(node);
+    }
+}
+
+/* ---- what a stop waits for ------------------------------------------------------------------- */
+
+bool node_reaches_majority(const struct node *node, uint32_t group)
+{
+    const struct map_group *row = &node->map->groups[group];
+    uint32_t reached_count = 0;
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        bool is_here = r->node == node->identity.number;
+        if (r->role == MAP_VOTER && (is_here || peers_is_connected(node->peers, r->node))) {
+            reached_count++;
+        }
+    }
+    return reached_count > map_count_voters(row) / 2;
+}
+
+/* The heir may need this node's vote, so a handover ends only when the new leader is known. */
+static bool awaits_heir(const struct node *node, uint32_t group)
+{
+    const struct replica *r = node->groups[group].replica;
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    if (r == NULL || !node_reaches_majority(node, group)) {
+        return false;
+    }
+    bool lacks_leader = replica_leader(r) == 0 && !node->groups[group].is_passing;
+    if (!lacks_leader && !replica_is_leader(r)) {
+        return false;
+    }
+    unsigned count = other_voters(node, r, is_answering, others);
+    return leadership_should_yield(DISK_HEALTH_STOPPING, others, count);
+}
+
+bool node_lead_awaits_heirs(const struct node *node)
+{
+    for (uint32_t g = 0; node->has_company && g < node_groups(node); g++) {
+        if (awaits_heir(node, g)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A transfer that began before the news of the stop may have that node as its target. */
+static bool group_needs(const struct node *node, uint32_t group, uint32_t number)
+{
+    const struct replica *r = node->groups[group].replica;
+    const struct map_replica *row = map_replica(node->map, group, number);
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    if (r == NULL || !replica_is_leader(r) || row == NULL || row->role != MAP_VOTER) {
+        return false;
+    }
+    unsigned count = other_voters(node, r, can_take_over, others);
+    return replica_is_transferring(r) || leadership_needs_stopping(others, count);
+}
+
+bool node_lead_needs(const struct node *node, uint32_t number)
+{
+    for (uint32_t g = 0; g < node_groups(node); g++) {
+        if (group_needs(node, g, number)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- the disk's pace ------------------------------------------------------------------------- */
@@ -201,7 +332,7 @@ bool node_lead_is_fit(const struct node *node, uint32_t number)
     const struct node_fact *f = &node->facts[number - 1];
     uint64_t pace_us = is_self ? node_lead_pace_us(node) : f->pace_us;
     if (is_self ? own_health(node) != DISK_HEALTH_SOUND
-                : !is_able(f) || health_of(node, number) != DISK_HEALTH_SOUND) {
+                : !has_known_disk(node, number) || health_of(node, number) != DISK_HEALTH_SOUND) {
         return false;
     }
     return map_node(node->map, number)->health == MAP_UP &&
@@ -246,7 +377,8 @@ static void look_due(struct env_timer *timer)
                        &now,
                        pace_of_others(node));
     }
-    if (node->pace.is_slow != was_slow || is_news(node)) {
+    /* Other stopping nodes keep their majority for this one only while they hear from it. */
+    if (node->pace.is_slow != was_slow || is_news(node) || node->state == NODE_STATE_DRAINING) {
         node_status_broadcast(node);
     }
     node_lead_update(node);

@@ -19,6 +19,13 @@ enum {
     PACE_SHIFT = 2u,
 };
 
+/* These describe byte 8, which older builds are not sent. */
+enum {
+    FLAG_STOPPING = 1u,
+    FLAG_ASKS_TO_CLOSE = 2u,
+    FLAG_PERMITS_TO_CLOSE = 4u,
+};
+
 /* Rounds up to whole units, so that only an unknown pace is encoded as 0. */
 static uint16_t pace_encode(uint64_t us)
 {
@@ -35,14 +42,19 @@ void node_message_encode(const struct node_message *m, uint8_t out_bytes[NODE_ME
     unsigned flags = (m->is_spent ? FLAG_SPENT : 0) | (m->is_slow ? FLAG_SLOW : 0);
     put_u16_le(out_bytes + 2, (uint16_t)(flags | pace_encode(m->pace_us)));
     put_u32_le(out_bytes + 4, m->replica_epoch);
+    out_bytes[8] = (uint8_t)((m->is_stopping ? FLAG_STOPPING : 0) |
+                             (m->asks_to_close ? FLAG_ASKS_TO_CLOSE : 0) |
+                             (m->permits_to_close ? FLAG_PERMITS_TO_CLOSE : 0));
 }
 
 enum status node_message_decode(struct bytes message, struct node_message *out_message)
 {
-    if (message.size != NODE_MESSAGE_BYTES || message.data[0] != MESSAGE_NODE) {
+    if (message.size < NODE_MESSAGE_BYTES_MIN || message.size > NODE_MESSAGE_BYTES ||
+        message.data[0] != MESSAGE_NODE) {
         return STATUS_MALFORMED;
     }
     uint16_t flags = get_u16_le(message.data + 2);
+    uint8_t stop = message.size > NODE_MESSAGE_BYTES_MIN ? message.data[8] : 0;
     *out_message = (struct node_message){
         .is_full = (message.data[1] & FLAG_FULL) != 0,
         .is_spent = (flags & FLAG_SPENT) != 0,
@@ -51,6 +63,9 @@ enum status node_message_decode(struct bytes message, struct node_message *out_m
         .replica_epoch = get_u32_le(message.data + 4),
         .level = (uint32_t)message.data[1] >> LEVEL_SHIFT & NODE_MESSAGE_LEVEL_MAX,
         .is_confirmed = (message.data[1] & FLAG_CONFIRMED) != 0,
+        .is_stopping = (stop & FLAG_STOPPING) != 0,
+        .asks_to_close = (stop & FLAG_ASKS_TO_CLOSE) != 0,
+        .permits_to_close = (stop & FLAG_PERMITS_TO_CLOSE) != 0,
     };
     return STATUS_OK;
 }
@@ -63,6 +78,9 @@ void node_fact_update(struct node_fact *f, const struct node_message *m)
     f->is_spent = m->is_spent || (m->is_full && f->level_newest < LEVEL_DELETIONS);
     f->is_slow = m->is_slow;
     f->pace_us = m->pace_us;
+    f->is_stopping = m->is_stopping;
+    f->asks_to_close = m->asks_to_close;
+    f->permits_to_close = m->permits_to_close;
     /* A lower value comes from an old copy of the node's directory and is ignored. */
     f->replica_epoch = m->replica_epoch > f->replica_epoch ? m->replica_epoch : f->replica_epoch;
     f->level = m->level > f->level ? m->level : f->level;
@@ -79,5 +97,10 @@ void node_fact_disconnect(struct node_fact *f)
     f->is_spent = false;
     f->is_slow = false;
     f->pace_us = 0;
+    f->heard_since_us = 0;
+    f->is_stopping = false;
+    f->asks_to_close = false;
+    f->permits_to_close = false;
+    f->is_permitted = false;
     f->level_newest = 0;
 }

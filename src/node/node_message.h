@@ -11,7 +11,9 @@
 #include "base/bytes.h"
 #include "base/status.h"
 
-#define NODE_MESSAGE_BYTES 8u
+#define NODE_MESSAGE_BYTES 9u
+/* Peers below LEVEL_STOPS are sent only this much of it. */
+#define NODE_MESSAGE_BYTES_MIN 8u
 #define NODE_MESSAGE_EVERY_MS 1000u
 
 struct node_message {
@@ -25,6 +27,10 @@ struct node_message {
     uint32_t level;         /* level in the sender's DIR/node, which rules out older builds */
     /* All nodes have confirmed that level. Only peers from LEVEL_PAGES on are told. */
     bool is_confirmed;
+    /* The last byte has these steps of a clean stop (node_stop.c). */
+    bool is_stopping;
+    bool asks_to_close;    /* The sender has nothing left to do before it closes. */
+    bool permits_to_close; /* The receiver has asked that, and the sender can do without it. */
 };
 
 /* The message has six bits for the level. */
@@ -40,11 +46,16 @@ MUST_CHECK enum status node_message_decode(struct bytes message, struct node_mes
 
 /* This is the last known status of a node. */
 struct node_fact {
-    /* The first four fields go stale, so they are cleared when the node disconnects. */
+    /* The fields above is_heard go stale, so they are cleared when the node disconnects. */
+    uint64_t heard_since_us; /* when the first status of this connection came; 0 before that */
     uint64_t pace_us;
     bool is_full;
     bool is_spent;
     bool is_slow;
+    bool is_stopping;
+    bool asks_to_close;
+    bool permits_to_close;
+    bool is_permitted;      /* This node has permitted that one to close. */
     bool is_heard;          /* This process has received a status; else replica_epoch is 0. */
     uint32_t replica_epoch; /* highest ever reported */
     uint32_t level;         /* highest ever reported; the node's DIR/node has at least this */

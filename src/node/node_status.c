@@ -25,8 +25,9 @@ void node_status_send(struct node *node, uint32_t number)
         .is_confirmed = node->level >= node->identity.level && level_newest >= LEVEL_PAGES,
     };
     uint8_t bytes[NODE_MESSAGE_BYTES];
+    size_t size = node_stop_describe(node, number, &m);
     node_message_encode(&m, bytes);
-    struct bytes part = bytes_of(bytes, sizeof bytes);
+    struct bytes part = bytes_of(bytes, size);
     if (peers_is_connected(node->peers, number) &&
         !peers_send(node->peers, number, PEER_URGENT, &part, 1)) {
         reached("node: own facts dropped"); /* The timer resends the status. */
@@ -51,6 +52,9 @@ enum status node_status_receive(struct node *node, uint32_t from, struct bytes m
     if (s == STATUS_OK) {
         uint32_t level = node->facts[from - 1].level;
         node_fact_update(&node->facts[from - 1], &m);
+        if (node->facts[from - 1].heard_since_us == 0) {
+            node->facts[from - 1].heard_since_us = env_now_us(node->env);
+        }
         /* While a node is away, one without replicas has no other way to learn the level. */
         bool is_news = m.is_confirmed && m.level > node->level;
         if (is_news) {

@@ -5,6 +5,7 @@
 #define SLOW DISK_HEALTH_SLOW
 #define FULL DISK_HEALTH_FULL
 #define SPENT DISK_HEALTH_SPENT
+#define STOPPING DISK_HEALTH_STOPPING
 
 static struct leadership_voter voter(uint64_t id, enum disk_health health, uint64_t behind)
 {
@@ -19,9 +20,9 @@ static struct leadership_voter voter(uint64_t id, enum disk_health health, uint6
 /* So two bad ones never take turns. */
 TEST(only_a_better_disk_gets_the_leadership)
 {
-    static const enum disk_health all[] = {SOUND, SLOW, DISK_HEALTH_LEAVING, FULL, SPENT};
-    for (unsigned own = 0; own < 5; own++) {
-        for (unsigned other = 0; other < 5; other++) {
+    static const enum disk_health all[] = {SOUND, SLOW, DISK_HEALTH_LEAVING, FULL, SPENT, STOPPING};
+    for (unsigned own = 0; own < 6; own++) {
+        for (unsigned other = 0; other < 6; other++) {
             struct leadership_voter v = voter(2, all[other], 0);
             bool is_better = other < own;
             CHECK_EQ(leadership_heir(all[own], &v, 1, 0), is_better ? 2u : 0u);
@@ -51,4 +52,17 @@ TEST(equals_take_turns_group_by_group)
     CHECK_EQ(leadership_heir(FULL, v, 2, 4), 2u);
     CHECK_EQ(leadership_heir(FULL, v, 2, 5), 3u);
     CHECK_EQ(leadership_heir(FULL, v, 0, 5), 0u);
+}
+
+TEST(a_stopping_voter_is_needed_only_while_another_catches_up)
+{
+    struct leadership_voter v[] = {voter(2, STOPPING, 0), voter(3, SOUND, LEADERSHIP_BEHIND_MAX)};
+    CHECK(!leadership_needs_stopping(v, 2));
+    v[1].behind++;
+    CHECK(leadership_needs_stopping(v, 2));
+    v[1].health = SPENT;
+    CHECK(!leadership_needs_stopping(v, 2));
+    v[1].health = SOUND;
+    v[1].is_able = false;
+    CHECK(!leadership_needs_stopping(v, 2));
 }

@@ -30,7 +30,9 @@ TEST(malformed)
     uint8_t bytes[NODE_MESSAGE_BYTES + 1] = {0};
     memcpy(bytes, golden, sizeof golden);
     for (size_t size = 0; size <= sizeof bytes; size++) {
-        enum status wanted = size == NODE_MESSAGE_BYTES ? STATUS_OK : STATUS_MALFORMED;
+        enum status wanted = size == NODE_MESSAGE_BYTES_MIN || size == NODE_MESSAGE_BYTES
+                                 ? STATUS_OK
+                                 : STATUS_MALFORMED;
         out.replica_epoch = 42;
         CHECK_EQ(node_message_decode(bytes_of(bytes, size), &out), wanted);
         CHECK_EQ(out.replica_epoch, wanted == STATUS_OK ? 0x01020304u : 42u);
@@ -44,6 +46,24 @@ TEST(malformed)
     CHECK_EQ(node_message_decode(bytes_of(bytes, sizeof golden), &out), STATUS_OK);
     CHECK_EQ(out.is_full, false);
     CHECK_EQ(out.level, NODE_MESSAGE_LEVEL_MAX);
+}
+
+/* A process that follows a stopping one must inherit neither its requests nor its permission. */
+TEST(the_steps_of_a_stop_last_as_long_as_the_connection)
+{
+    struct node_message in = {.is_stopping = true, .asks_to_close = true, .permits_to_close = true};
+    struct node_message out = {0};
+    struct node_fact fact = {.is_permitted = true};
+    uint8_t bytes[NODE_MESSAGE_BYTES];
+    node_message_encode(&in, bytes);
+    CHECK_EQ(bytes[8], 7u);
+    CHECK_EQ(node_message_decode(bytes_of(bytes, NODE_MESSAGE_BYTES_MIN), &out), STATUS_OK);
+    CHECK(!out.is_stopping && !out.asks_to_close && !out.permits_to_close);
+    CHECK_EQ(node_message_decode(bytes_of(bytes, sizeof bytes), &out), STATUS_OK);
+    node_fact_update(&fact, &out);
+    CHECK(fact.is_stopping && fact.asks_to_close && fact.permits_to_close && fact.is_permitted);
+    node_fact_disconnect(&fact);
+    CHECK(!fact.is_stopping && !fact.asks_to_close && !fact.permits_to_close && !fact.is_permitted);
 }
 
 /* An older build looks at the first flag only: the level stands in the others. */
