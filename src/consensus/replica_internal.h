@@ -294,7 +294,7 @@ bool replica_takes_entries(const struct replica *r, uint64_t bytes);
 /* Ends a transfer that succeeded or that took too long. */
 void replica_transfer_check(struct replica *r);
 /* Once the target has the whole log, replica_order_transfer tells it to campaign. */
-bool replica_can_order_transfer(const struct replica *r);
+bool replica_can_order_transfer(struct replica *r);
 MUST_CHECK enum status replica_order_transfer(struct replica *r);
 
 /* ---- replica_records.c: bytes of GROUP and INSTALL records ----------------------------------- */

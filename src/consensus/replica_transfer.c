@@ -3,7 +3,8 @@
  *
  *     state    event                                   next state
  *     NONE     replica_transfer is called              WAITING: proposals stop
- *     WAITING  the target has the whole log            ORDERED: the target campaigns
+ *     WAITING  the target has the whole log,           ORDERED: the target campaigns
+ *              and this replica has applied it
  *     WAITING  an election timeout passes              NONE: this replica keeps leading
  *     ORDERED  the engine gives up, after as long      NONE
  *     any      this replica no longer leads            NONE
@@ -65,9 +66,20 @@ void replica_transfer_check(struct replica *r)
     }
 }
 
-bool replica_can_order_transfer(const struct replica *r)
+/*
+ * The writes of an entry that this leader has not applied are sent again to the next, which does
+ * not remember large replies (DUP-8). A slow disk is waited for only briefly, as it may be the
+ * reason for the transfer.
+ */
+static bool has_answered(struct replica *r)
 {
-    return r->transfer.state == TRANSFER_WAITING && r->role == ENGINE_LEADER &&
+    return r->index_applied == r->entry_last ||
+           replica_now_ms(r) - r->transfer.since_ms >= r->options.heartbeat_ms;
+}
+
+bool replica_can_order_transfer(struct replica *r)
+{
+    return r->transfer.state == TRANSFER_WAITING && r->role == ENGINE_LEADER && has_answered(r) &&
            engine_match(r->engine, r->transfer.target) == engine_last_index(r->engine);
 }
 

@@ -617,14 +617,19 @@ enum status router_received(struct router *r, uint32_t node, struct bytes messag
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
+bool router_hears(const struct router *r, uint32_t node)
+{
+    uint64_t heard_us = peers_heard_us(r->peers, node);
+    return heard_us > 0 && env_now_us(r->env) < heard_us + (uint64_t)ROUTER_HEARD_MS * 1000;
+}
+
 bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number)
 {
     if (node == 0 || node > PEER_NODES_MAX || start_number == 0 ||
         r->peer_table[node].heard != start_number) {
         return false;
     }
-    uint64_t heard_us = peers_heard_us(r->peers, node);
-    return heard_us > 0 && env_now_us(r->env) < heard_us + (uint64_t)ROUTER_HEARD_MS * 1000;
+    return router_hears(r, node);
 }
 
 uint32_t router_request_timeout_ms(const struct router *r)

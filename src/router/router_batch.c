@@ -9,6 +9,8 @@
 #include "shard/script_message.h"
 
 #define REQUESTS_BYTES_KEPT (64u * KIB)
+/* A replaced leader that is still heard has this long to answer the writes that it has. */
+#define OLD_LEADER_MS 40u
 
 static struct router_task *task_of(struct list *link)
 {
@@ -206,6 +208,13 @@ static bool is_led_by(const struct route *route, uint32_t node, uint32_t hint)
     return hint == node && replica != NULL && replica_node(replica_leader(replica)) == node;
 }
 
+/* The refusal of a leader whose successor is known here is no reason to search or to back off. */
+static bool is_replaced(const struct router *r, const struct router_batch *b)
+{
+    uint32_t leader = router_leader_of(r, b->route->group);
+    return leader != 0 && leader != b->target;
+}
+
 /* Handles the verdict on one task of the current attempt. Any reply is in t->reply. */
 static void judge(struct router *r,
                   struct router_task *t,
@@ -242,7 +251,7 @@ static void judge(struct router *r,
         b->is_for_leader = b->is_for_leader || verdict == SHARD_REFUSED;
     } else if (!b->has_failed && !b->is_full && !b->is_turned_away) {
         b->is_turned_away = verdict == SHARD_REFUSED && is_led_by(b->route, b->target, hint);
-        if (!b->is_turned_away) {
+        if (!b->is_turned_away && !is_replaced(r, b)) {
             router_not_leader(r, b->route, b->target, hint);
         }
     }
@@ -394,18 +403,23 @@ static void stage(struct router *r, struct router_batch *b)
 }
 
 /* Adds the batch to in_flight, which is sorted by resend time. Most batches belong at the end. */
+static void resend_at(struct router *r, struct router_batch *b, uint64_t due_us)
+{
+    struct list *at = &r->in_flight;
+    while (at->prev != &r->in_flight && batch_of(at->prev)->due_us > due_us) {
+        at = at->prev;
+    }
+    b->due_us = due_us;
+    list_insert_before(at, &b->link);
+}
+
 static void fly(struct router *r, struct router_batch *b, uint64_t now_us)
 {
     unsigned doublings =
         b->resends < ROUTER_RESEND_DOUBLINGS_MAX ? b->resends : ROUTER_RESEND_DOUBLINGS_MAX;
     uint64_t travel_ms = task_of(b->tasks.next)->command.size / ROUTER_BYTES_PER_MS;
-    b->due_us = now_us + (((uint64_t)ROUTER_RESEND_MS << doublings) + travel_ms) * 1000;
     b->state = BATCH_STATE_REMOTE;
-    struct list *at = &r->in_flight;
-    while (at->prev != &r->in_flight && batch_of(at->prev)->due_us > b->due_us) {
-        at = at->prev;
-    }
-    list_insert_before(at, &b->link);
+    resend_at(r, b, now_us + (((uint64_t)ROUTER_RESEND_MS << doublings) + travel_ms) * 1000);
     list_append(bucket_of(r, b->attempt), &b->bucket_link);
     list_each(link, &b->tasks) {
         task_of(link)->is_sent = true;
@@ -676,6 +690,21 @@ void router_disconnected(struct router *r, uint32_t node)
     }
 }
 
+/*
+ * The old leader may be dead and never answer. But one that has handed over has its replies on the
+ * way, and the new one does not remember those that are large (DUP-8).
+ */
+static void leave_old_leader(struct router *r, struct router_batch *b)
+{
+    uint64_t due_us = env_now_us(r->env) + (uint64_t)OLD_LEADER_MS * 1000;
+    if (!task_of(b->tasks.next)->is_write || !router_hears(r, b->target)) {
+        wait_for_leader(r, b);
+    } else if (b->due_us > due_us) {
+        list_remove(&b->link);
+        resend_at(r, b, due_us);
+    }
+}
+
 void router_turn_to_leader(struct router *r, struct route *route)
 {
     route->hints_followed = 0;
@@ -687,7 +716,7 @@ void router_turn_to_leader(struct router *r, struct route *route)
         struct router_batch *b = batch_of(link);
         link = link->next;
         if (b->route == route && b->target != leader) {
-            wait_for_leader(r, b); /* the old leader may be dead and never answer */
+            leave_old_leader(r, b);
         }
     }
 }

@@ -223,6 +223,8 @@ struct router {
 void router_enter(struct router *r);
 /* Asks for another turn. */
 void router_wake(struct router *r);
+/* Returns whether the node has sent anything within ROUTER_HEARD_MS. */
+bool router_hears(const struct router *r, uint32_t node);
 void router_leave(struct router *r);
 struct bytes *router_args(struct router *r, size_t count);
 /* Starts the request's timeout. Call when its run starts. */

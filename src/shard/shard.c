@@ -554,6 +554,7 @@ static void on_wants_install(void *owner, uint64_t replica_id)
 static void on_leader_changed(void *owner)
 {
     struct shard *s = owner;
+    shard_follow_refuse(s); /* The old leader will send no read index any more. */
     if (s->options.leader_changed != NULL) {
         s->options.leader_changed(s->options.owner, s->options.group);
     }

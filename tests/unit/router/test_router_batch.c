@@ -170,6 +170,36 @@ TEST(leader_moves_with_requests_under_way)
     world_stop(&w);
 }
 
+/* The next leader would not remember a large reply (DUP-8). */
+TEST(a_leader_that_has_handed_over_may_still_answer_writes)
+{
+    struct world w;
+    struct ask a[3] = {0};
+    world_start(&w);
+    advance(&w, 1);
+    w.peers.heard_us = w.env.now_us;
+    submit(&w, &a[0], 0, "set c 1");
+    submit(&w, &a[1], 1, "set c 2");
+    submit(&w, &a[2], 2, "set c 3");
+    turn(&w);
+    fake_env_forget(&w.env);
+    w.replicas[2].leader = 3;
+    router_leader_changed(w.router, 2);
+    turn(&w);
+    CHECK_EVENTS(&w, "");
+    done(&w, 2, 1, 0, "+OK\r\n");
+    fake_env_forget(&w.env);
+    refused(&w, 2, 2, 0, 0);
+    turn(&w);
+    CHECK_EVENTS(&w, "to 3: t4 g2 set c 2 #2/1\n");
+    advance(&w, 60);
+    CHECK_EVENTS(&w, "to 3: t5 g2 set c 3 #3/1\n");
+    done(&w, 3, 4, 0, "+OK\r\n");
+    done(&w, 3, 5, 0, "+OK\r\n");
+    ask_end(a, 3);
+    world_stop(&w);
+}
+
 /* A refusal that comes late tells of a leader, until the replica here knows better. */
 TEST(hint_ends_with_the_next_election)
 {
