@@ -79,10 +79,22 @@ static void again_due(struct env_timer *timer)
 
 static void over_budget_due(struct env_timer *timer);
 
+static void stop_input(struct server *s)
+{
+    s->is_in_grace = false;
+    s->is_stopping = true;
+    server_clients_stop(s);
+    env_timer_start(s->env, &s->stop_timer, SERVER_STOP_LIMIT_MS);
+}
+
 static void stop_due(struct env_timer *timer)
 {
     struct server *s = container_of(timer, struct server, stop_timer);
-    s->is_out_of_time = true;
+    if (s->is_in_grace) {
+        stop_input(s);
+    } else {
+        s->is_out_of_time = true;
+    }
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
@@ -188,15 +200,28 @@ void server_answer_tls_change(struct server *s, uint64_t client_id, const struct
     }
 }
 
+/* A worker that has just popped a job records it with further commands, or else loses it. */
 void server_stop(struct server *s)
 {
-    s->is_stopping = true;
-    server_clients_stop(s);
-    env_timer_start(s->env, &s->stop_timer, SERVER_STOP_LIMIT_MS);
+    uint64_t since_us = env_now_us(s->env) - s->popped_us;
+    s->is_in_grace = s->popped_us != 0 && since_us < (uint64_t)SERVER_GRACE_MS * 1000;
+    list_each(link, &s->sessions) {
+        s->is_in_grace = s->is_in_grace || session_is_popping(session_of(link));
+        session_stop_pop(session_of(link));
+    }
+    if (s->is_in_grace) {
+        reached("server: a stop leaves workers time for what they have popped");
+        env_timer_start(s->env, &s->stop_timer, SERVER_GRACE_MS);
+    } else {
+        stop_input(s);
+    }
 }
 
 bool server_is_stopped(const struct server *s)
 {
+    if (s->is_in_grace) {
+        return false;
+    }
     if (s->is_out_of_time) {
         return true;
     }

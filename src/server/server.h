@@ -26,6 +26,8 @@
 #include "wait/waits.h"
 
 #define SERVER_STOP_LIMIT_MS 5000u
+/* A stop serves on for this long if a blocking pop has been served within this time (NODE-20). */
+#define SERVER_GRACE_MS 500u
 
 struct tls;
 
@@ -80,8 +82,9 @@ struct server {
     bool awaits_users;   /* A command has waited until the node's copy of the users is current. */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct env_timer over_budget_timer;
-    struct env_timer stop_timer;
-    uint64_t pause_until_us; /* end of CLIENT PAUSE, if is_pausing */
+    struct env_timer stop_timer; /* ends the grace period, and then the time for replies */
+    uint64_t popped_us;          /* when a blocking pop was last served; 0: never */
+    uint64_t pause_until_us;     /* end of CLIENT PAUSE, if is_pausing */
     struct env_timer pause_timer;
     struct env_timer idle_timer;
     struct env_timer stuck_timer;
@@ -93,6 +96,7 @@ struct server {
     uint64_t started_us;
     bool is_over_budget; /* over the memory budget: no socket is read */
     bool is_above_max;   /* over server_memory_max(): no read command starts */
+    bool is_in_grace;    /* The node stops: no blocking pop starts, but other commands still do. */
     bool is_stopping;
     struct env_timer again;   /* forces a turn when there is work that no event will announce */
     struct hot_keys hot_keys; /* The node ticks and reads this. */
@@ -146,7 +150,10 @@ uint64_t server_memory_max(const struct server *s);
 /* Counts by visiting every connection. */
 void server_count_clients(const struct server *s, struct server_client_counts *out);
 
-/* Stops accepting input and connections. Pending replies are still sent. */
+/*
+ * Stops accepting input and connections, at once or after SERVER_GRACE_MS. Each connection then
+ * closes after its pending replies.
+ */
 void server_stop(struct server *s);
 /* After server_stop, returns true once all replies are sent or SERVER_STOP_LIMIT_MS has passed. */
 bool server_is_stopped(const struct server *s);

@@ -205,6 +205,9 @@ void server_clients_stop(struct server *s)
     env_timer_stop(s->env, &s->idle_timer);
     env_timer_stop(s->env, &s->stuck_timer);
     list_each(link, &s->sessions) {
-        session_wake(session_of(link));
+        struct session *session = session_of(link);
+        session_stop_lock_wait(session);
+        session_wake(session);
+        session_mark_dirty(session); /* It is closed as soon as it is answered. */
     }
 }

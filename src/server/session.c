@@ -229,11 +229,18 @@ static void on_closed(struct env_conn *conn)
     session_destroy_if_unused(session);
 }
 
+/* A stopping node does not keep a client waiting for a request that will end without a reply. */
+static bool is_owed_reply(const struct session *session)
+{
+    bool has_silent = session->server->is_stopping && session_block_ends_silently(session);
+    return session->request_count > (has_silent ? 1 : 0);
+}
+
 bool session_is_answered(const struct session *session)
 {
     bool is_silent = session->conn == NULL || session->is_closing;
     return is_silent ||
-           (session->request_count == 0 && session->output.size == 0 && !session->is_sending);
+           (!is_owed_reply(session) && session->output.size == 0 && !session->is_sending);
 }
 
 /*
@@ -243,9 +250,14 @@ bool session_is_answered(const struct session *session)
  */
 static bool is_finished(const struct session *session)
 {
+    if (session->is_parked && session->server->is_in_grace) {
+        return false; /* A worker that loses its connection drops the jobs that it has prefetched.
+                       */
+    }
     bool has_no_more = !session_has_unrun_input(session) || session->is_postponed;
-    bool takes_no_more = session->client.must_close || (session->has_ended && has_no_more);
-    return takes_no_more && (session->request_count == 0 || session->is_cut) &&
+    bool takes_no_more = session->client.must_close || (session->has_ended && has_no_more) ||
+                         session->server->is_stopping;
+    return takes_no_more && (!is_owed_reply(session) || session->is_cut) &&
            session->output.size == 0 && !session->is_sending;
 }
 
@@ -285,7 +297,7 @@ void session_abandon(struct session *session)
     if (session->conn == NULL || session->is_closing) {
         return;
     }
-    if (!list_is_empty(&session->requests) && !session->is_cut) {
+    if (is_owed_reply(session) && !session->is_cut) {
         reached("server: stopped with commands undecided");
         session_cut(session, STATUS_OUTCOME_UNKNOWN, "the node stops");
     }

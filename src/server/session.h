@@ -103,6 +103,7 @@ struct session {
     bool awaits_lock;  /* `locking` has a WAIT */
     bool has_claimed;  /* the connection is in server.claimants */
     bool is_postponed; /* the next command is postponed by CLIENT PAUSE */
+    bool is_parked;    /* a stop has ended its blocking pop; it stays open for the grace period */
     bool is_dismissed; /* its user is gone, so it ends after the command that is being prepared */
 };
 

@@ -227,9 +227,11 @@ static void after_pop(struct session_block *b, const struct resp_value *reply)
         reached("server: a waiter has got nothing, and keeps its place");
         b->state = BLOCK_ASLEEP;
         waits_again(waits_of(b->request->session), &b->waiter);
-    } else if (is_nil) {
+    } else if (is_nil || (is_passing(reply) && b->request->session->is_gone)) {
         finish_empty(b);
     } else {
+        struct server *s = b->request->session->server;
+        s->popped_us = env_now_us(s->env);
         finish(b);
     }
 }
@@ -306,15 +308,54 @@ void session_unblock(struct session *session, const char *error)
     }
 }
 
+static void end_wait_and_connection(struct session *session)
+{
+    session->is_gone = true;
+    session->client.must_close = true;
+    session_unblock(session, NULL);
+}
+
 void session_block_mind_end(struct session *session)
 {
     if (session_is_blocked(session) && session->has_ended && !session->is_gone) {
         reached("server: a waiter has left");
-        session->is_gone = true;
-        session->client.must_close = true;
-        session_unblock(session, NULL);
+        end_wait_and_connection(session);
         router_stream_drop(session->server->router, &session->stream);
     }
+}
+
+bool session_is_popping(const struct session *session)
+{
+    return session->block != NULL && session->block->state == BLOCK_POPPING;
+}
+
+/* A transaction runs to its end, because keys that it has reserved would hold up other clients. */
+void session_stop_pop(struct session *session)
+{
+    struct router *router = session->server->router;
+    if (session->block == NULL || session->is_gone) {
+        return;
+    }
+    session->is_parked = true;
+    end_wait_and_connection(session);
+    const struct session_block *b = session->block;
+    if (b != NULL && !txn_needs(router, b->request->command, b->args, b->arg_count)) {
+        router_stream_drop(router, &session->stream);
+    }
+}
+
+void session_stop_lock_wait(struct session *session)
+{
+    if (session->awaits_lock && !session->is_gone) {
+        end_wait_and_connection(session);
+        router_stream_drop(session->server->router, &session->stream);
+    }
+}
+
+bool session_block_ends_silently(const struct session *session)
+{
+    const struct session_block *b = session->block;
+    return session->is_gone && (session->awaits_lock || (b != NULL && b->state == BLOCK_LOOKING));
 }
 
 /* ---- beginning ------------------------------------------------------------------------------- */
@@ -356,6 +397,9 @@ void session_block(struct session_request *r, const struct bytes *args, size_t a
     } else if (begin_waiting(session, b)) {
         session->block = b;
         session_block_mind_end(session);
+        if (session->server->is_in_grace) {
+            session_stop_pop(session);
+        }
         return;
     } else {
         resp_write_errorf(&r->reply,

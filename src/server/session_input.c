@@ -17,7 +17,7 @@ void session_wake(struct session *session)
 {
     struct session_request *r = session->sleeper;
     session_level_end_wait(session);
-    session_unblock(session, "CLUSTERDOWN the node stops; the command was not executed");
+    session_unblock(session, NULL);
     if (r != NULL) {
         session->sleeper = NULL;
         env_timer_stop(session->server->env, &session->sleep_timer);

@@ -100,6 +100,15 @@ void session_block(struct session_request *r, const struct bytes *args, size_t a
 void session_unblock(struct session *session, const char *error);
 /* A client that has ended its input may be dead, so nothing is popped for it any more (WAIT-6). */
 void session_block_mind_end(struct session *session);
+bool session_is_popping(const struct session *session);
+/*
+ * These end the wait and the connection of a stopping node. There is no reply, unless a pop that is
+ * under way has or may have an effect (NODE-20).
+ */
+void session_stop_pop(struct session *session);
+void session_stop_lock_wait(struct session *session);
+/* Returns true if the last request is a wait that has been ended, and will get no reply. */
+bool session_block_ends_silently(const struct session *session);
 uint64_t session_block_memory(const struct session *session);
 void session_block_deinit(struct session *session);
 
@@ -199,7 +208,7 @@ void server_monitors_init(struct server *s);
 
 /* server_clients.c */
 void server_clients_init(struct server *s);
-/* Wakes sleeping connections and stops the pause, idle and stuck timers, for shutdown. */
+/* Ends all waits and stops the pause, idle and stuck timers, for shutdown. */
 void server_clients_stop(struct server *s);
 /* Watches for idle connections from now on, if a timeout is set. */
 void server_mind_idle(struct server *s);

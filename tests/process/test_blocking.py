@@ -263,7 +263,7 @@ def test_the_waiters_of_a_node_that_stops_or_dies_take_nothing() -> None:
     node, pusher, last = cluster.nodes
     leaving, staying = line_up([node, last], "BLPOP", KEY, 0)
     check_eq(node.stop(), 0, "the exit status")
-    check_error(leaving.read(), "CLUSTERDOWN the node stops", "a waiter of the stopped node")
+    check_eq(leaving.socket.recv(100), b"", "what a waiter of the stopped node gets")
     node.start()
     doomed, later = line_up([node, last], "BLPOP", KEY, 0)
     node.kill()
