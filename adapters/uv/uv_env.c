@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <sys/random.h>
 #include <sys/resource.h>
+#include <sys/signalfd.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -251,10 +252,51 @@ void uv_env_on_signal(struct uv_env *env,
     }
 }
 
-void uv_env_catch_hangup(struct uv_env *env)
+static sigset_t only_sighup(void)
 {
+    sigset_t set;
+    int failed = sigemptyset(&set);
+    failed |= sigaddset(&set, SIGHUP);
+    ensure(failed == 0);
+    return set;
+}
+
+void uv_block_sighup(void)
+{
+    sigset_t set = only_sighup();
+    int failed = pthread_sigmask(SIG_BLOCK, &set, NULL);
+    ensure(failed == 0);
+}
+
+static void on_sighup(uv_poll_t *poll, int status, int events)
+{
+    struct uv_env *env = poll->data;
+    struct signalfd_siginfo about;
+    (void)status;
+    (void)events;
+    if (read(env->sighup_fd, &about, sizeof about) > 0) {
+        env->signalled(env->signal_owner, SIGHUP);
+    }
+}
+
+/* A handler of libuv would restore the default action, which is death, when the loop closes. */
+void uv_env_catch_sighup(struct uv_env *env)
+{
+    sigset_t set = only_sighup();
     ensure(env->signalled != NULL);
-    catch_signal(env, SIGHUP);
+    env->sighup_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+    ensure(env->sighup_fd >= 0);
+    int failed = uv_poll_init(&env->loop, &env->sighup, env->sighup_fd);
+    ensure(failed == 0);
+    env->sighup.data = env;
+    failed = uv_poll_start(&env->sighup, UV_READABLE, on_sighup);
+    ensure(failed == 0);
+}
+
+static void on_sighup_closed(uv_handle_t *handle)
+{
+    const struct uv_env *env = handle->data;
+    (void)close(env->sighup_fd);
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
@@ -392,6 +434,9 @@ void uv_env_destroy(struct uv_env *env)
     uv_hangup_close(env);
     for (unsigned i = 0; i < env->signal_count; i++) {
         uv_close((uv_handle_t *)&env->signals[i], NULL);
+    }
+    if (env->sighup.data != NULL) {
+        uv_close((uv_handle_t *)&env->sighup, on_sighup_closed);
     }
     while (uv_run(&env->loop, UV_RUN_DEFAULT) != 0) {
     }

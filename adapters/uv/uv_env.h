@@ -43,8 +43,10 @@ void uv_env_on_signal(struct uv_env *env,
                       void (*signalled)(void *owner, int signal_number),
                       void *owner);
 
-/* Makes SIGHUP call that signalled() too. Call it at most once. */
-void uv_env_catch_hangup(struct uv_env *env);
+/* Keeps SIGHUP from ever ending the process. Call it before any other thread exists. */
+void uv_block_sighup(void);
+/* Makes the blocked SIGHUP call that signalled() too, also an earlier one. Call it at most once. */
+void uv_env_catch_sighup(struct uv_env *env);
 
 /* Runs the loop until uv_env_stop is called. The loop may be run again afterwards. */
 void uv_env_run(struct uv_env *env);

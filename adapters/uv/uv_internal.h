@@ -10,7 +10,7 @@
 #define UV_READ_BUFFER_BYTES (64u * 1024u)
 /* getrandom(2) always fills a request of up to 256 bytes completely. */
 #define UV_RANDOM_COUNT 32u
-#define UV_SIGNALS_MAX 3u /* SIGINT, SIGTERM, SIGHUP */
+#define UV_SIGNALS_MAX 2u /* SIGINT, SIGTERM */
 
 /* The worker threads of one crew, which share a job queue. */
 struct uv_crew {
@@ -48,6 +48,8 @@ struct uv_env {
 
     uv_signal_t signals[UV_SIGNALS_MAX];
     unsigned signal_count;
+    uv_poll_t sighup; /* Its data is NULL until uv_env_catch_sighup. */
+    int sighup_fd;
     void (*signalled)(void *owner, int signal_number);
     void *signal_owner;
 

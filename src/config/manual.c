@@ -30,7 +30,9 @@ static const struct verb verbs[] = {
         .usage = "server --data DIR [options]",
         .about = "runs one node.\n",
         .options = options_server_table,
-        .behind = "SIGTERM or SIGINT stops it, once the accepted commands are answered.\n",
+        .behind =
+            "SIGTERM or SIGINT stops it, once the accepted commands are answered and its groups\n"
+            "are handed over. SIGHUP makes it load changed certificates.\n",
     },
     {
         .names = {"local"},

@@ -70,7 +70,8 @@ struct local {
     char groups[16];
     char cache_memory[32];
     sigset_t signals;        /* the signals that the loop waits for */
-    sigset_t signals_before; /* our original signal mask, restored in the children */
+    sigset_t signals_before; /* our original signal mask with SIGHUP, for the children */
+    bool has_terminal;       /* The output went to one at the start. */
     struct buf reply;
     uint64_t majority_ms; /* last time a majority was running */
     bool has_failed;      /* a node exited unexpectedly or uncleanly */
@@ -343,9 +344,21 @@ static int next_signal(const struct local *l, unsigned timeout_ms)
     return taken > 0 ? taken : 0;
 }
 
-static bool is_request_to_stop(int taken)
+/* Nobody could press Ctrl-C any more once the terminal is closed, which also sends SIGHUP. */
+static bool is_request_to_stop(const struct local *l, int taken)
 {
-    return taken == SIGINT || taken == SIGTERM || taken == SIGHUP;
+    return taken == SIGINT || taken == SIGTERM ||
+           (taken == SIGHUP && l->has_terminal && isatty(STDOUT_FILENO) == 0);
+}
+
+/* Signals each child by pid. This is safe because a pid is not reused before we reap the child. */
+static void signal_all(const struct local *l, int signal_number)
+{
+    for (uint32_t i = 0; i < l->options.nodes; i++) {
+        if (l->nodes[i].pid != 0 && kill(l->nodes[i].pid, signal_number) != 0) {
+            ensure(errno == ESRCH);
+        }
+    }
 }
 
 /*
@@ -433,8 +446,12 @@ static void watch(struct local *l)
     uint64_t started_ms = ask_now_ms();
     bool has_noted = false;
     for (;;) {
-        if (is_request_to_stop(next_signal(l, l->is_ready ? WATCH_EVERY_MS : PROBE_EVERY_MS))) {
+        int taken = next_signal(l, l->is_ready ? WATCH_EVERY_MS : PROBE_EVERY_MS);
+        if (is_request_to_stop(l, taken)) {
             return;
+        }
+        if (taken == SIGHUP) {
+            signal_all(l, SIGHUP);
         }
         bool has_changed = reap(l, false);
         has_changed = find_foreign(l) || has_changed;
@@ -466,16 +483,6 @@ static void watch(struct local *l)
 }
 
 /* ---- stopping -------------------------------------------------------------------------------- */
-
-/* Signals each child by pid. This is safe because a pid is not reused before we reap the child. */
-static void signal_all(const struct local *l, int signal_number)
-{
-    for (uint32_t i = 0; i < l->options.nodes; i++) {
-        if (l->nodes[i].pid != 0 && kill(l->nodes[i].pid, signal_number) != 0) {
-            ensure(errno == ESRCH);
-        }
-    }
-}
 
 /* Waits until all children have exited. Returns false on timeout or on a second Ctrl-C. */
 static bool wait_all(struct local *l, unsigned limit_ms)
@@ -532,7 +539,10 @@ static void take_signals(struct local *l)
     failed |= sigaddset(&l->signals, SIGHUP);
     failed |= sigaddset(&l->signals, SIGCHLD);
     failed |= sigprocmask(SIG_BLOCK, &l->signals, &l->signals_before);
+    /* A child must outlive SIGHUP even before it has become a node. */
+    failed |= sigaddset(&l->signals_before, SIGHUP);
     ensure(failed == 0);
+    l->has_terminal = isatty(STDOUT_FILENO) == 1;
     /* If SIGCHLD were inherited as ignored, the nodes' exit statuses would be lost. */
     ensure(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
     /* A closed output pipe is no reason to take the cluster down. */

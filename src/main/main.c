@@ -166,9 +166,7 @@ static int run(const struct options *options)
     int exit_status = EXIT_SUCCESS;
     if (node_start(program.node, &error) == STATUS_OK) {
         uv_env_on_signal(program.env, on_signal, &program);
-        if (tls_settings_are_used(&options->tls, options->tls_port != 0)) {
-            uv_env_catch_hangup(program.env);
-        }
+        uv_env_catch_sighup(program.env);
         uv_env_run(program.env);
     } else {
         (void)fprintf(stderr, "dougong: %s\n", error.text);
@@ -214,6 +212,7 @@ static enum status try_listening(const struct options *options, struct error *er
 
 static int serve(int arg_count, char **args)
 {
+    uv_block_sighup();
     memory_set_heap();
     struct options options;
     struct error error;

@@ -2,6 +2,8 @@
 """The verbs people type: a cluster on one machine, and the questions about it."""
 
 import binascii
+import contextlib
+import fcntl
 import json
 import os
 import re
@@ -9,6 +11,7 @@ import signal
 import socket
 import subprocess
 import sys
+import termios
 import threading
 from pathlib import Path
 
@@ -566,8 +569,38 @@ def test_local_starts_again_on_its_data():
         with Client(port) as client:
             check_eq(client.call("GET", "k"), b"v", "GET")
     check_eq(query_json(again.port, "status")["cluster_id"], status["cluster_id"], "cluster id")
-    check_eq(again.end_with(signal.SIGHUP), 0, f"exit status; it said {again.said()}")
+    check_eq(again.end_with(signal.SIGINT), 0, f"exit status; it said {again.said()}")
     again.check_all_gone()
+
+
+class OnTerminal(Local):
+    """Its output goes to a terminal, whose other end the test has."""
+
+    def __init__(self) -> None:
+        super().__init__(nodes=1)
+        self.terminal, self.line = os.openpty()
+
+    def preexec(self) -> None:
+        super().preexec()
+        os.setsid()
+        os.dup2(self.line, 1)
+        fcntl.ioctl(1, termios.TIOCSCTTY, 0)
+
+
+def test_local_outlives_sighup_but_not_its_terminal():
+    cluster = OnTerminal()
+    cluster.spawn()
+    wait_until(lambda: not is_free(cluster.port), READY_SECONDS, "the node listens")
+    cluster.pids = children_of(cluster.process.pid)
+    for pid in (cluster.process.pid, *cluster.pids):
+        os.kill(pid, signal.SIGHUP)
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        cluster.process.wait(1)
+    check(cluster.is_running() and all(map(is_alive, cluster.pids)), "SIGHUP has ended a process")
+    os.close(cluster.terminal)
+    os.close(cluster.line)
+    check_eq(cluster.wait(STOP_SECONDS), 0, "exit status")
+    cluster.check_all_gone()
 
 
 def test_local_of_one_node():
@@ -726,6 +759,7 @@ if __name__ == "__main__":
             test_a_mute_node_is_not_waited_for_long,
             test_local_answers_on_every_node,
             test_local_starts_again_on_its_data,
+            test_local_outlives_sighup_but_not_its_terminal,
             test_local_of_one_node,
             test_local_goes_on_with_a_majority,
             test_local_stops_without_a_majority,
