@@ -55,6 +55,7 @@ sim_lib = static_library(
         'roster.c',
         'run.c',
         'run_leases.c',
+        'run_restarts.c',
         'run_seed.c',
         'run_spread.c',
         'run_subscribers.c',

@@ -49,8 +49,9 @@ enum plan_kind {
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,     /* This and the next are the scenarios of scenarios.h. */
     PLAN_HEIRS,
-    PLAN_SPREAD, /* three nodes with many groups become six and then four */
-    PLAN_LEASES, /* the stories of run_leases.c */
+    PLAN_SPREAD,   /* three nodes with many groups become six and then four */
+    PLAN_LEASES,   /* the stories of run_leases.c */
+    PLAN_RESTARTS, /* measures the pauses of a rolling restart */
     PLAN_KIND_COUNT,
 };
 

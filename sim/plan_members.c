@@ -6,6 +6,7 @@
 #define GENTLE_PER_MILLE 300
 #define LARGE_PER_MILLE 50
 #define FULL_PER_MILLE 150
+#define RESTARTS_GROUPS 16u
 #define SPREAD_GROUPS 32u
 /* Heartbeats take most of a run's time, so these are longer than by default. */
 #define SPREAD_ELECTION_MS 1000u
@@ -153,6 +154,33 @@ static void pick_spread(struct plan *plan, struct prng *p)
     pick_profiles(plan, p);
 }
 
+/* Network and disks are those of a good data centre, so that the pauses are the nodes' own. */
+static void pick_restarts(struct plan *plan, struct prng *p)
+{
+    struct sim_env_options *o = &plan->env;
+    calm_down(plan);
+    plan->nodes = prng_chance(p, 700) ? 3 : (unsigned)prng_between(p, 4, 5);
+    plan_set_founders(plan, plan->nodes);
+    plan->faults_us = 0;
+    plan->has_objects = plan->deals.has_real_lists = plan->waiters.is_on = false;
+    plan->workload.pipeliners = 0;
+    plan->network.latency_us_max = prng_between(p, 100, 500);
+    plan->network.tiny_chunk_per_mille = 0;
+    o->groups = plan->deals.groups = prng_chance(p, 500) ? 1 : RESTARTS_GROUPS;
+    o->job_delay_us_max = prng_between(p, 100, 1000);
+    o->down_ms = 0;
+    o->down_out_ms = 0;
+    o->spread_after_ms = (uint32_t)prng_between(p, 200, 1000);
+    o->deliveries_max += 16;
+    o->missed_bytes = 4 * MIB;
+    o->store_write_back_rows += 256;
+    o->store_write_back_bytes += 256 * KIB;
+    o->cache_memory += 4 * MIB;
+    o->log_segment_bytes = 256 * KIB;
+    o->disk_reserve = 4 * MIB;
+    o->snapshot_rate += MIB;
+}
+
 void plan_pick_members(struct plan *plan, struct prng *p)
 {
     plan->faults_us = FAULTS_US;
@@ -166,6 +194,10 @@ void plan_pick_members(struct plan *plan, struct prng *p)
     pick_clients(plan, p);
     if (plan->kind == PLAN_SPREAD) {
         pick_spread(plan, p);
+        return;
+    }
+    if (plan->kind == PLAN_RESTARTS) {
+        pick_restarts(plan, p);
         return;
     }
     if (plan->kind != PLAN_MEMBERS && plan->kind != PLAN_USERS && plan->kind != PLAN_SUBSCRIBERS) {

@@ -58,6 +58,8 @@ void run_spread_judge(struct run *r);
 void run_leases(struct run *r);
 /* Tells the story of the plan `subscribers` (run_subscribers.c). */
 void run_subscribers(struct run *r);
+/* Restarts the nodes in turn, and judges what the clients of the others see (run_restarts.c). */
+void run_restarts(struct run *r);
 /* Returns whether the event that the plan is meant to cause has happened. */
 bool run_has_purpose(const struct run *r);
 

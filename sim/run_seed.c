@@ -33,7 +33,10 @@ static void on_turned(void *owner, struct sim_env *e)
 
 static void on_lock_seen(void *owner, const struct lock_notice *notice)
 {
-    tenants_see(&((struct run *)owner)->tenants, notice);
+    struct run *r = owner;
+    if (r->plan.tenants.is_on) {
+        tenants_see(&r->tenants, notice);
+    }
 }
 
 static void run_init(struct run *r, enum plan_kind forced_plan)
