@@ -112,6 +112,24 @@ class Load(threading.Thread):
         self.client.close()
 
 
+def subscribe(node: GuardedNode) -> Client:
+    client = node.client()
+    check_eq(client.call("PSUBSCRIBE", "amid*")[0], b"psubscribe", "PSUBSCRIBE")
+    return client
+
+
+def check_messages(subscriber: Client, loads: list[Load]) -> None:
+    """It has stayed, and has every message of each client once and in order."""
+    wanted = {load.key.encode(): list(range(1, load.rounds + 1)) for load in loads}
+    found: dict[bytes, list[int]] = {channel: [] for channel in wanted}
+    for _ in range(sum(load.rounds for load in loads)):
+        _, _, channel, text = subscriber.read()
+        found[channel].append(int(text))
+    check_eq(found, wanted, "the messages")
+    check_eq(subscriber.call("PING"), [b"pong", b""], "the subscriber's connection")
+    subscriber.close()
+
+
 class Tasks:
     def __init__(self) -> None:
         self.done = Path(lib.temp_dir(), "done")
@@ -158,7 +176,10 @@ def working(node: GuardedNode, tasks: Tasks) -> Iterator[subprocess.Popen]:
 
 def restart(cluster: Cluster, node: GuardedNode, tasks: Tasks) -> None:
     others = [other for other in cluster.nodes if other is not node]
+    subscribers = [subscribe(other) for other in others]
     loads = [Load(other, f"amid{node.number}") for other in others]
+    with node.client() as client:
+        check_eq(client.call("PUBLISH", "elsewhere", "last words"), 0, "PUBLISH")
     for load in loads:
         load.await_rounds()
     tasks.send(others[0])
@@ -171,6 +192,8 @@ def restart(cluster: Cluster, node: GuardedNode, tasks: Tasks) -> None:
     wait_until(node.is_ready, SECONDS, f"node {node.number} is back")
     for load in loads:
         load.end()
+    for subscriber in subscribers:
+        check_messages(subscriber, loads)
 
 
 def check_rolling_restart(groups: int, password: str) -> None:
