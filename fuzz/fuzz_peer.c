@@ -145,14 +145,16 @@ static const struct env_ops ops = {
 
 /* ---- the node's events ----------------------------------------------------------------------- */
 
-static bool on_judge(void *owner, const struct peer_hello *hello, const char **out_reason)
+static enum peer_verdict on_judge(void *owner,
+                                  const struct peer_hello *hello,
+                                  const char **out_reason)
 {
     (void)owner;
     ensure(hello->number >= 1);
     ensure(hello->number <= NODES);
     ensure(hello->number != SELF);
     *out_reason = "odd";
-    return hello->node_id[0] % 2 == 0;
+    return hello->node_id[0] % 2 == 0 ? PEER_ADMIT : PEER_REFUSE;
 }
 
 static void on_refused(void *owner, uint32_t number, const char *reason)

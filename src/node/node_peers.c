@@ -143,12 +143,8 @@ static const char *objection(struct node *node, const struct peer_hello *hello)
     return is_member || hello->map_epoch > map->epoch ? NULL : "this node " NODE_REMOVED;
 }
 
-static bool on_judge(void *owner, const struct peer_hello *hello, const char **out_reason)
+static bool is_welcome(struct node *node, const struct peer_hello *hello, const char **out_reason)
 {
-    struct node *node = owner;
-    if (node->state == NODE_STATE_JOINING) {
-        return true;
-    }
     bool has_map = node->identity.is_formed && (node->map->epoch > 0 || hello->map_epoch > 0);
     if (has_map || hello->number == 0) {
         *out_reason = objection(node, hello);
@@ -156,6 +152,17 @@ static bool on_judge(void *owner, const struct peer_hello *hello, const char **o
     }
     return bootstrap_judge(&node->bootstrap, hello, out_reason) &&
            node_level_judge(node, hello, out_reason);
+}
+
+static enum peer_verdict on_judge(void *owner,
+                                  const struct peer_hello *hello,
+                                  const char **out_reason)
+{
+    struct node *node = owner;
+    if (node->state == NODE_STATE_JOINING) {
+        return PEER_ADMIT;
+    }
+    return is_welcome(node, hello, out_reason) ? PEER_ADMIT : PEER_REFUSE;
 }
 
 static void on_refused(void *owner, uint32_t number, const char *reason)

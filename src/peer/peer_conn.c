@@ -98,9 +98,14 @@ static void put_chunk(struct peer_conn *c,
 
 static void put_hello(struct peer_conn *c)
 {
-    uint8_t *at = buf_reserve(&c->out, PEER_HELLO_BYTES);
-    peer_hello_encode(&c->ours, at);
-    buf_extend(&c->out, PEER_HELLO_BYTES);
+    if (c->has_sent_hello) {
+        return;
+    }
+    c->has_sent_hello = true;
+    c->events->greets(c);
+    size_t size = PEER_HELLO_BYTES + c->ours.about.note_size;
+    peer_hello_encode(&c->ours, buf_reserve(&c->out, size));
+    buf_extend(&c->out, size);
 }
 
 bool peer_conn_write(struct peer_conn *c, struct peer_queue *q, struct buf *scratch)
@@ -160,6 +165,31 @@ static void want_header(struct peer_conn *c)
     c->wanted = PEER_FRAME_HEADER_BYTES;
 }
 
+static void open_if_proven(struct peer_conn *c);
+
+void peer_conn_judge(struct peer_conn *c)
+{
+    ensure(peer_conn_is_held(c));
+    const char *reason = NULL;
+    enum peer_verdict verdict = c->events->greeted(c, &reason);
+    if (c->state == PEER_CONN_CLOSING || verdict == PEER_WAIT) {
+        return;
+    }
+    if (verdict != PEER_REFUSE) {
+        put_hello(c);
+    }
+    if (verdict == PEER_REFUSE || verdict == PEER_REFUSE_WITH_HELLO) {
+        refuse(c, reason);
+        return;
+    }
+    if (verdict == PEER_ADMIT) {
+        put_frame(c, PEER_FRAME_CONTROL, true, bytes_of(NULL, 0), &c->out);
+        c->has_sent_proof = true;
+    }
+    write_out(c);
+    open_if_proven(c);
+}
+
 static void take_hello(struct peer_conn *c)
 {
     struct peer_intro theirs;
@@ -177,24 +207,15 @@ static void take_hello(struct peer_conn *c)
         return;
     }
     c->theirs = theirs;
-    const char *reason = c->events->greeted(c);
-    if (c->state == PEER_CONN_CLOSING) {
-        return;
-    }
-    if (reason != NULL) {
-        refuse(c, reason);
-        return;
-    }
+    c->greeted_us = env_now_us(c->env);
     c->key = c->is_dialled ? peer_session_key(c->ours.nonce, c->theirs.nonce)
                            : peer_session_key(c->theirs.nonce, c->ours.nonce);
     move(c, PEER_CONN_PROVING);
     want_header(c);
     if (!c->is_dialled) {
         c->ours.target = c->theirs.about.number;
-        put_hello(c);
     }
-    put_frame(c, PEER_FRAME_CONTROL, true, bytes_of(NULL, 0), &c->out);
-    write_out(c);
+    peer_conn_judge(c);
 }
 
 static void take_refusal(struct peer_conn *c)
@@ -240,8 +261,11 @@ static void step_greeting(struct peer_conn *c)
 
 static void on_tick(struct env_timer *timer);
 
-static void open_conn(struct peer_conn *c)
+static void open_if_proven(struct peer_conn *c)
 {
+    if (!c->has_proof || !c->has_sent_proof) {
+        return;
+    }
     move(c, PEER_CONN_OPEN);
     c->timer.cb = on_tick;
     env_timer_start(c->env, &c->timer, PEER_KEEPALIVE_MS);
@@ -272,7 +296,8 @@ static void take_frame(struct peer_conn *c)
     c->received_count++;
     if (c->state == PEER_CONN_PROVING) {
         ensure(c->frame.kind == PEER_FRAME_CONTROL);
-        open_conn(c);
+        c->has_proof = true;
+        open_if_proven(c);
     } else if (c->frame.kind != PEER_FRAME_CONTROL) {
         struct bytes chunk = bytes_of(c->in.data + PEER_FRAME_HEADER_BYTES, c->frame.size);
         take_chunk(c, (enum peer_class)c->frame.kind, chunk);

@@ -32,8 +32,10 @@ struct peer_conn;
 
 /* Any callback may close the connection. Its memory stays valid until closed(). */
 struct peer_conn_events {
-    /* The hello is in c->theirs. Returns NULL to accept, or a briefly borrowed reason to refuse. */
-    const char *(*greeted)(struct peer_conn *c);
+    /* Judges the hello in c->theirs. A reason to refuse is borrowed briefly. */
+    enum peer_verdict (*greeted)(struct peer_conn *c, const char **out_reason);
+    /* c->ours is about to be sent, so its note may be filled in. */
+    void (*greets)(struct peer_conn *c);
     void (*opened)(struct peer_conn *c);
     /*
      * The callee may take `holder`, the message's buffer. If it is NULL, the message is borrowed.
@@ -60,7 +62,11 @@ struct peer_conn {
     struct peer_intro ours;
     struct peer_intro theirs;
     struct env_conn *port;
+    uint64_t greeted_us; /* when the peer's hello arrived */
+    bool has_sent_proof;
     /* private */
+    bool has_sent_hello;
+    bool has_proof; /* The peer's proof has arrived. The connection opens once ours is sent too. */
     struct env *env;
     struct tls *tls;
     const struct peer_conn_events *events;
@@ -101,6 +107,13 @@ void peer_conn_destroy(struct peer_conn *c);
  * Returns true if more could be written at once.
  */
 bool peer_conn_write(struct peer_conn *c, struct peer_queue *q, struct buf *scratch);
+/* Returns true if the peer's hello has arrived, and it is neither admitted nor refused yet. */
+static inline bool peer_conn_is_held(const struct peer_conn *c)
+{
+    return c->state == PEER_CONN_PROVING && !c->has_sent_proof;
+}
+/* Asks greeted() about a connection that is held, and acts on the verdict. */
+void peer_conn_judge(struct peer_conn *c);
 /* Closes the connection. Only closed() is called afterwards. Repeated calls do nothing. */
 void peer_conn_close(struct peer_conn *c);
 

@@ -114,8 +114,9 @@ static bool has_our_marks(const uint8_t *at)
     return bytes_equal(bytes_of(at, MARKS_BYTES), bytes_of(ours, MARKS_BYTES));
 }
 
-void peer_hello_encode(const struct peer_intro *intro, uint8_t out[PEER_HELLO_BYTES])
+void peer_hello_encode(const struct peer_intro *intro, uint8_t *out)
 {
+    ensure(intro->about.note_size <= PEER_NOTE_BYTES_MAX);
     memset(out, 0, PEER_HELLO_BYTES);
     put_header(out, PEER_GREETING_HELLO, intro->version_min, intro->version_max);
     put_marks(out + AT_ORDER);
@@ -128,7 +129,8 @@ void peer_hello_encode(const struct peer_intro *intro, uint8_t out[PEER_HELLO_BY
     memcpy(out + AT_CLUSTER_ID, intro->about.cluster_id, PEER_ID_BYTES);
     memcpy(out + AT_NONCE, intro->nonce, PEER_NONCE_BYTES);
     put_u32_le(out + AT_MAP_EPOCH, intro->about.map_epoch);
-    put_size_and_crc(out, PEER_HELLO_BYTES);
+    memcpy(out + PEER_HELLO_BYTES, intro->about.note, intro->about.note_size);
+    put_size_and_crc(out, PEER_HELLO_BYTES + intro->about.note_size);
 }
 
 enum status peer_hello_decode(struct bytes bytes, struct peer_intro *out_intro)
@@ -160,6 +162,9 @@ enum status peer_hello_decode(struct bytes bytes, struct peer_intro *out_intro)
     memcpy(intro.about.cluster_id, at + AT_CLUSTER_ID, PEER_ID_BYTES);
     memcpy(intro.nonce, at + AT_NONCE, PEER_NONCE_BYTES);
     intro.about.map_epoch = get_u32_le(at + AT_MAP_EPOCH);
+    size_t rest = bytes.size - PEER_HELLO_BYTES;
+    intro.about.note_size = rest < PEER_NOTE_BYTES_MAX ? (uint32_t)rest : PEER_NOTE_BYTES_MAX;
+    memcpy(intro.about.note, at + PEER_HELLO_BYTES, intro.about.note_size);
     *out_intro = intro;
     return STATUS_OK;
 }

@@ -16,7 +16,7 @@
 /* Every greeting begins with a header of this size. */
 #define PEER_GREETING_HEADER_BYTES 24u
 #define PEER_HELLO_BYTES 128u
-/* A newer node may send a longer hello. Bytes beyond PEER_HELLO_BYTES are ignored. */
+/* A note follows those bytes. What lies beyond PEER_NOTE_BYTES_MAX of it is ignored. */
 #define PEER_GREETING_BYTES_MAX 1024u
 #define PEER_REASON_BYTES_MAX 200u
 
@@ -50,7 +50,8 @@ MUST_CHECK enum status peer_greeting_decode(struct bytes bytes,
                                             size_t *out_size,
                                             enum peer_greeting *out_kind);
 
-void peer_hello_encode(const struct peer_intro *intro, uint8_t out[PEER_HELLO_BYTES]);
+/* Writes PEER_HELLO_BYTES and the note. */
+void peer_hello_encode(const struct peer_intro *intro, uint8_t *out);
 /*
  * Decodes a complete hello. Returns MALFORMED if it is damaged. Returns UNSUPPORTED if there is no
  * common version, and then sets only the versions, as the other fields may have another meaning.

@@ -245,6 +245,7 @@ struct peers *peers_create(struct env *env,
     p->listener =
         (struct env_listener){.accepted = peers_accepted, .owner = p, .is_reserved = true};
     p->more.cb = on_more;
+    p->judge_timer.cb = peers_judge_due;
     list_init(&p->conns);
     buf_init(&p->scratch, PEER_WRITE_BYTES_MAX);
     for (uint32_t n = 1; options->addresses != NULL && n <= options->count; n++) {
@@ -342,6 +343,7 @@ void peers_close(struct peers *p, void (*closed)(void *owner), void *owner)
     p->closed_owner = p;
     p->drain.done = closed;
     p->drain.owner = owner;
+    env_timer_stop(p->env, &p->judge_timer);
     list_each(item, &p->conns) {
         struct peer_conn *c = container_of(item, struct peer_conn, link);
         if (!is_established(c)) {

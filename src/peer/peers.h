@@ -10,6 +10,7 @@
  *
  * The node with the smaller number dials. Once there is a map the other does too, but later, in
  * case it has a new address or is not known yet. A pair's newest connection replaces the older one.
+ * A node may begin with a roll call, in which it dials all others at once (PEER-12).
  */
 #ifndef PEER_PEERS_H
 #define PEER_PEERS_H
@@ -61,6 +62,13 @@ enum peer_class {
 #define PEER_STABLE_MS 1000u
 /* The node with the larger number waits this long for the other before it dials. */
 #define PEER_PATIENCE_MS (2u * PEER_RETRY_MS_MAX)
+/* A roll call ends after this time even if some nodes have not answered. */
+#define PEER_ROLL_CALL_MS 1000u
+/* A peer that is to wait is judged again at this interval, and refused after PEER_WAIT_MS. */
+#define PEER_JUDGE_MS 10u
+#define PEER_WAIT_MS 3000u
+/* The owner may add so many bytes to a hello. */
+#define PEER_NOTE_BYTES_MAX 512u
 /* A guest is a node that has no number yet. So many may be connected, each for so long. */
 #define PEER_GUESTS_MAX 8u
 #define PEER_GUEST_MS 10000u
@@ -88,6 +96,16 @@ struct peer_hello {
     uint8_t cluster_id[PEER_ID_BYTES]; /* all zeros before bootstrap */
     uint32_t level_newest;             /* highest level that the peer's build understands */
     uint32_t map_epoch;                /* of the newest map that the peer has; 0 for none */
+    uint32_t note_size;
+    uint8_t note[PEER_NOTE_BYTES_MAX]; /* what the peer's owner has added; see introduce() */
+};
+
+enum peer_verdict {
+    PEER_REFUSE,
+    PEER_REFUSE_WITH_HELLO, /* The peer is sent this node's hello first, for the note in it. */
+    PEER_WAIT,              /* The peer gets no answer yet, and is judged again (PEER-13). */
+    PEER_GREET,             /* It gets the hello but no proof yet, and is judged again. */
+    PEER_ADMIT,
 };
 
 /*
@@ -96,11 +114,19 @@ struct peer_hello {
  */
 struct peer_events {
     /*
-     * Decides whether to admit a peer, before anything else from it is used. Returning false closes
-     * the connection, and out_reason (a short text, borrowed until the next event) is sent and
-     * logged. Even after true, connected() may not follow, for instance if the peer refuses us.
+     * Decides whether to admit a peer, before anything else from it is used. A refusal closes the
+     * connection, and out_reason (a short text, borrowed until the next event) is sent and logged.
+     * PEER_WAIT needs a reason too. One hello may be judged many times. Even after PEER_ADMIT,
+     * connected() may not follow, for instance if the peer refuses us.
      */
-    bool (*judge)(void *owner, const struct peer_hello *hello, const char **out_reason);
+    enum peer_verdict (*judge)(void *owner,
+                               const struct peer_hello *hello,
+                               const char **out_reason);
+    /* Writes the note of a hello for that node, or for any if it is 0. Returns its size. Optional.
+     */
+    uint32_t (*introduce)(void *owner, uint32_t number, uint8_t out_note[PEER_NOTE_BYTES_MAX]);
+    /* A member of another cluster has dialled this address for one of its nodes. Optional. */
+    void (*mistaken)(void *owner, const struct peer_hello *hello, uint32_t target);
     /* The peer refused us for this reason. */
     void (*refused)(void *owner, uint32_t number, const char *reason);
     /* These two alternate. A new connection from the same node ends the old one first. */
@@ -132,6 +158,11 @@ void peers_destroy(struct peers *p);
 
 /* Listens and dials. After an error, nodes that are added later are still dialled. */
 MUST_CHECK enum status peers_start(struct peers *p, struct error *error);
+/*
+ * Begins a roll call; call it just after peers_start. No connection opens until each node with an
+ * address has been judged or could not be reached, or PEER_ROLL_CALL_MS have passed.
+ */
+void peers_call_roll(struct peers *p);
 /* These set what future hellos say. Existing connections are not affected. */
 void peers_set_cluster(struct peers *p, const uint8_t cluster_id[PEER_ID_BYTES]);
 void peers_set_epoch(struct peers *p, uint32_t map_epoch);

@@ -159,6 +159,62 @@ static void shift_seed(struct peer *seed)
     }
 }
 
+/* ---- the roll call --------------------------------------------------------------------------- */
+
+void peers_call_roll(struct peers *p)
+{
+    p->roll_call_until_us = env_now_us(p->env) + PEER_ROLL_CALL_MS * 1000u;
+    env_timer_start(p->env, &p->judge_timer, 0);
+    for (uint32_t n = 1; n <= p->last; n++) {
+        struct peer *peer = p->nodes[n];
+        if (peer != NULL && may_dial(peer)) {
+            peer->is_awaited = true;
+            env_timer_start(p->env, &peer->timer, 0);
+        }
+    }
+}
+
+static void note_answer(struct peer *peer)
+{
+    if (peer != NULL && peer->is_awaited) {
+        peer->is_awaited = false;
+        env_timer_start(peer->p->env, &peer->p->judge_timer, 0);
+    }
+}
+
+static bool awaits_any(const struct peers *p)
+{
+    for (uint32_t n = 1; n <= p->last; n++) {
+        if (p->nodes[n] != NULL && p->nodes[n]->is_awaited) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void judge_later(struct peers *p)
+{
+    if (!p->judge_timer.is_active) {
+        env_timer_start(p->env, &p->judge_timer, PEER_JUDGE_MS);
+    }
+}
+
+void peers_judge_due(struct env_timer *timer)
+{
+    struct peers *p = container_of(timer, struct peers, judge_timer);
+    if (awaits_any(p) && env_now_us(p->env) < p->roll_call_until_us) {
+        judge_later(p);
+        return;
+    }
+    p->roll_call_until_us = 0;
+    list_each(item, &p->conns) {
+        struct peer_conn *c = container_of(item, struct peer_conn, link);
+        if (peer_conn_is_held(c)) {
+            peer_conn_judge(c);
+        }
+    }
+}
+
 /* ---- admission ------------------------------------------------------------------------------- */
 
 /* Returns why the hello contradicts this node's options, or NULL if it does not. */
@@ -201,29 +257,74 @@ static const char *objection(const struct peers *p, const struct peer_conn *c)
                          : tls_conn_objection(c->port, known != NULL ? known->address : NULL);
 }
 
-static const char *on_greeted(struct peer_conn *c)
+static bool is_mistaken(const struct peers *p, const struct peer_conn *c)
+{
+    static const uint8_t none[PEER_ID_BYTES];
+    const uint8_t *cluster_id = c->theirs.about.cluster_id;
+    return !c->is_dialled && c->theirs.target != 0 &&
+           memcmp(cluster_id, none, PEER_ID_BYTES) != 0 &&
+           memcmp(cluster_id, p->cluster_id, PEER_ID_BYTES) != 0 &&
+           (tls_cluster(p->options.tls) != TLS_YES || tls_conn_is_encrypted(c->port));
+}
+
+static void give_up_dial(struct peer *peer)
+{
+    peer_conn_close(peer->dial);
+    peer->dial = NULL;
+    dial_later(peer);
+}
+
+/* Adds what this room knows to the verdict of its owner. */
+static enum peer_verdict amend(struct peers *p, struct peer_conn *c, enum peer_verdict verdict)
+{
+    struct peer *peer = p->nodes[c->number];
+    if (verdict == PEER_WAIT) {
+        judge_later(p);
+        return env_now_us(p->env) - c->greeted_us < PEER_WAIT_MS * 1000u ? PEER_WAIT : PEER_REFUSE;
+    }
+    note_answer(peer);
+    if (verdict != PEER_ADMIT) {
+        return verdict;
+    }
+    /* If both sides dial at once, the one with the larger number gives way while it still can. */
+    if (!c->is_dialled && peer != NULL && peer->dial != NULL && !dials_first(peer) &&
+        !peer->dial->has_sent_proof) {
+        give_up_dial(peer);
+    }
+    return p->roll_call_until_us > 0 ? PEER_GREET : PEER_ADMIT;
+}
+
+static enum peer_verdict on_greeted(struct peer_conn *c, const char **out_reason)
 {
     struct peers *p = c->owner;
     struct peer *dialled = c->slot;
-    const char *reason = contradiction(p, c);
-    if (reason != NULL) {
-        return reason;
+    if (p->events->mistaken != NULL && is_mistaken(p, c)) {
+        p->events->mistaken(p->owner, &c->theirs.about, c->theirs.target);
+    }
+    *out_reason = contradiction(p, c);
+    if (*out_reason != NULL) {
+        return PEER_REFUSE;
     }
     c->number = c->theirs.about.number;
-    reason = objection(p, c);
-    if (reason != NULL) {
-        return reason;
+    *out_reason = objection(p, c);
+    if (*out_reason != NULL) {
+        return PEER_REFUSE;
     }
     if (dialled != NULL && dialled->kind == PEER_SEED && peers_is_connected(p, c->number)) {
-        peer_conn_close(c);
-        dialled->dial = NULL;
-        dial_later(dialled);
-        return NULL;
+        give_up_dial(dialled);
+        return PEER_REFUSE; /* The connection is closed, so nothing is sent. */
     }
-    if (!p->events->judge(p->owner, &c->theirs.about, &reason)) {
-        return reason != NULL ? reason : "not welcome";
+    enum peer_verdict verdict = p->events->judge(p->owner, &c->theirs.about, out_reason);
+    *out_reason = *out_reason != NULL ? *out_reason : "not welcome";
+    return c->state == PEER_CONN_CLOSING ? verdict : amend(p, c, verdict);
+}
+
+static void on_greets(struct peer_conn *c)
+{
+    const struct peers *p = c->owner;
+    if (p->events->introduce != NULL) {
+        c->ours.about.note_size = p->events->introduce(p->owner, c->number, c->ours.about.note);
     }
-    return NULL;
 }
 
 /* Returns the peer that a connection is for, or NULL if the other side has not said who it is. */
@@ -272,7 +373,7 @@ static void open_guest(struct peers *p, struct peer_conn *c)
     peer_conn_close(c);
 }
 
-/* If both sides dial at once, the one with the larger number gives way. */
+/* A dial that the other side may have opened already stays only if its dialler goes first. */
 static void end_dials(struct peer_conn *c, struct peer *peer)
 {
     struct peer *dialled = c->slot;
@@ -282,7 +383,7 @@ static void end_dials(struct peer_conn *c, struct peer *peer)
     if (dialled != NULL && dialled->kind == PEER_SEED) {
         dial_later(dialled);
     }
-    if (peer->dial != NULL && !dials_first(peer)) {
+    if (peer->dial != NULL && (!dials_first(peer) || !peer->dial->has_sent_proof)) {
         peer_conn_close(peer->dial);
         peer->dial = NULL;
     }
@@ -391,6 +492,7 @@ static void on_failed(struct peer_conn *c, enum peer_failure failure, const char
     if (peer != NULL && peer->dial == c) {
         peer->dial = NULL;
         peer->is_mute = failure == PEER_FAILURE_MUTE;
+        note_answer(peer);
         dial_later(peer);
     } else if (peer != NULL && peer->conn == c) {
         lose(peer);
@@ -408,6 +510,7 @@ static void on_closed(struct peer_conn *c)
 
 static const struct peer_conn_events conn_events = {
     .greeted = on_greeted,
+    .greets = on_greets,
     .opened = on_opened,
     .received = on_received,
     .refused = on_refused,

@@ -29,6 +29,7 @@ struct peer {
     uint64_t opened_us;
     bool is_shifted; /* A seed's address has turned out to be that for clients. */
     bool is_mute;    /* It has not answered TLS, so the next dial is plain if that is allowed. */
+    bool is_awaited; /* The roll call has neither judged it nor failed to reach it yet. */
     struct complaint refused_by_us;
     struct complaint refused_us;
 };
@@ -42,8 +43,10 @@ struct peers {
     uint32_t map_epoch;
     uint32_t last; /* see peers_last */
     struct env_listener listener;
-    struct env_timer more; /* triggers another turn while more can be written */
-    struct list conns;     /* all struct peer_conn */
+    struct env_timer more;        /* triggers another turn while more can be written */
+    struct env_timer judge_timer; /* runs during the roll call, and while a connection is held */
+    uint64_t roll_call_until_us;  /* 0 unless a roll call is under way */
+    struct list conns;            /* all struct peer_conn */
     struct buf scratch;
     struct buf *received;          /* inside received(), the buffer that may be kept, or NULL */
     const struct peer_conn *guest; /* inside guest(), the connection of that guest */
@@ -76,6 +79,7 @@ void peer_set_address(struct peer *peer, const char *address);
 
 /* peers_connect.c */
 void peer_timer_due(struct env_timer *timer);
+void peers_judge_due(struct env_timer *timer);
 /* Plans a dial, unless the peer is connected or is being dialled. */
 void peer_dial_soon(struct peer *peer);
 /* Closes the established connection, drops the queue and tells the owner. */

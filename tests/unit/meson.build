@@ -52,7 +52,7 @@ unit_tests = {
         'log_recovery_segments',
         'log_segments',
     ],
-    'peer': ['peer_frame', 'peer_guests', 'peer_strangers', 'peers', 'peers_large'],
+    'peer': ['peer_frame', 'peer_guests', 'peer_strangers', 'peer_verdicts', 'peers', 'peers_large'],
     'placement': ['histories', 'leaders', 'map_edit', 'map_text', 'moves', 'planner'],
     'data': ['row', 'slot'],
     'lock': ['leases', 'limits', 'notice', 'request', 'rows', 'table', 'table_random'],

@@ -19,12 +19,14 @@ struct world {
     char refusal[PEER_REASON_BYTES_MAX + 1];
 };
 
-static bool on_judge(void *owner, const struct peer_hello *hello, const char **out_reason)
+static enum peer_verdict on_judge(void *owner,
+                                  const struct peer_hello *hello,
+                                  const char **out_reason)
 {
     (void)owner;
     (void)hello;
     (void)out_reason;
-    return true;
+    return PEER_ADMIT;
 }
 
 static void on_refused(void *owner, uint32_t number, const char *reason)

@@ -25,9 +25,11 @@ struct node {
     struct fake_env env;
     struct peers *peers;
     struct peer_options options;
-    const char *dislike; /* the reason with which judge() refuses; NULL: it does not */
-    uint32_t disliked;   /* whom; 0: all */
-    const char *answer;  /* sent back for each message "ping", inside received() */
+    const char *dislike;       /* the reason with which judge() refuses; NULL: it does not */
+    uint32_t disliked;         /* whom; 0: all */
+    enum peer_verdict verdict; /* on them */
+    uint32_t note_size; /* Its hellos have so many bytes with the number of their receiver. */
+    const char *answer; /* sent back for each message "ping", inside received() */
     bool closes_in_received;
     bool closes_in_connected;
     bool closes_in_disconnected;
@@ -60,7 +62,9 @@ static inline void node_close(struct node *n)
     peers_close(n->peers, on_world_closed, n);
 }
 
-static inline bool on_judge(void *owner, const struct peer_hello *hello, const char **out_reason)
+static inline enum peer_verdict on_judge(void *owner,
+                                         const struct peer_hello *hello,
+                                         const char **out_reason)
 {
     struct node *n = owner;
     n->last_hello = *hello;
@@ -69,10 +73,10 @@ static inline bool on_judge(void *owner, const struct peer_hello *hello, const c
         node_close(n);
     }
     if (n->dislike == NULL || (n->disliked != 0 && n->disliked != hello->number)) {
-        return true;
+        return PEER_ADMIT;
     }
     *out_reason = n->dislike;
-    return false;
+    return n->verdict;
 }
 
 static inline void on_refused(void *owner, uint32_t number, const char *reason)
@@ -139,8 +143,16 @@ static inline void on_received(void *owner,
     }
 }
 
+static inline uint32_t on_introduce(void *owner, uint32_t number, uint8_t *out_note)
+{
+    const struct node *n = owner;
+    memset(out_note, (int)number, n->note_size);
+    return n->note_size;
+}
+
 static const struct peer_events world_events = {
     .judge = on_judge,
+    .introduce = on_introduce,
     .refused = on_refused,
     .connected = on_connected,
     .disconnected = on_disconnected,
