@@ -431,6 +431,8 @@ enum status replica_replay(struct replica *r,
         return replay_group(r, record, payload, error);
     case LOG_KIND_INSTALL:
         return replay_install(r, record, payload, error);
+    case LOG_KIND_SIGHTINGS:
+        break; /* They are of no group. */
     }
     return contradiction(r, record, error);
 }

@@ -21,6 +21,7 @@ static enum status last_segment(struct log *log, const struct log_tail *tail)
     log->segment = tail->segment;
     log->offset = tail->offset;
     log->batch_next = tail->batch_next;
+    log->batch_reached = tail->batch_next - 1;
     log->stats.cut_bytes = tail->cut_bytes;
     char path[LOG_PATH_BYTES];
     log_segment_path(path, log->options.dir, tail->segment.id, "");
@@ -35,6 +36,7 @@ static void gathering_reset(struct log *log)
     log->gathering_count = 0;
     log->gathering_flags = 0;
     log->gathering_has_start = false;
+    log->gathering_is_of_group = false;
     memset(log->gathering_tops, 0, log->options.group_count * sizeof log->gathering_tops[0]);
 }
 
@@ -114,6 +116,7 @@ uint64_t log_append(struct log *log, const struct log_record *record, struct byt
     log_record_append(&log->gathering, record, payload);
     log_tops_note(log->gathering_tops, log->options.group_count, record);
     log->gathering_has_start = log->gathering_has_start || record->kind == LOG_KIND_GROUP;
+    log->gathering_is_of_group = log->gathering_is_of_group || record->kind != LOG_KIND_SIGHTINGS;
     log->gathering_count++;
     log->gathering_flags = 0; /* A batch with records replaces a pending end marker. */
     return log->batch_next;
@@ -181,6 +184,7 @@ static void start_write(struct log *log)
     }
     log->last_is_end_marker = log->gathering_count == 0;
     log->writing_has_start = log->gathering_has_start;
+    log->writing_is_of_group = log->gathering_is_of_group;
     note_batch(log);
     log->batch_next++;
     log->is_opening = false;
@@ -360,6 +364,9 @@ static void write_done(struct env_work *w)
     }
     if (log->writing_has_start) {
         log_segments_newest(&log->segments)->has_start = true;
+    }
+    if (log->writing_is_of_group) {
+        log->batch_reached = log->writing_header.number;
     }
     log->offset += log->writing.size;
     log->synced = (struct log_position){.segment = log->segment.id, .offset = log->offset};

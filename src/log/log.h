@@ -81,6 +81,9 @@ struct log {
     bool is_opening;          /* segment_starts was called for the gathering batch. */
     bool gathering_has_start; /* The gathering batch holds GROUP records. */
     uint64_t batch_next;
+    uint64_t batch_reached;     /* see log_batch_reached */
+    bool gathering_is_of_group; /* The gathering batch holds a record of some group. */
+    bool writing_is_of_group;
     uint64_t expected_bytes;
     struct log_position synced;
 
@@ -126,6 +129,15 @@ uint64_t log_append(struct log *log, const struct log_record *record, struct byt
 static inline uint64_t log_batch_gathering(const struct log *log)
 {
     return log->batch_next;
+}
+
+/*
+ * Returns the last batch that was recovered, or that has since been synced with a record of a
+ * group. No crash lowers it. Sightings do not raise it, or nodes would record each other for ever.
+ */
+static inline uint64_t log_batch_reached(const struct log *log)
+{
+    return log->batch_reached;
 }
 
 /* Returns true if the gathering batch holds records. */

@@ -56,6 +56,7 @@ static const struct log_kind_traits kinds[] = {
     [LOG_KIND_PIECE] = {.name = "piece", ENTRY_OF, .may_have_payload = true},
     [LOG_KIND_PIECE_LAST] = {.name = "piece_last", ENTRY_OF, .may_have_payload = true},
     [LOG_KIND_BEGIN] = {.name = "begin", .may_have_payload = true},
+    [LOG_KIND_SIGHTINGS] = {.name = "sightings", .may_have_payload = true},
 };
 
 const struct log_kind_traits *log_kind_find(uint8_t kind)

@@ -41,6 +41,7 @@ enum log_kind {
     LOG_KIND_PIECE = 12,
     LOG_KIND_PIECE_LAST = 13,
     LOG_KIND_BEGIN = 14, /* a new replica; the group's earlier records are of another (LEVEL_MAP) */
+    LOG_KIND_SIGHTINGS = 15, /* how far other nodes have come; of no group (LEVEL_LINEAGE) */
 };
 
 enum log_batch_flags {

@@ -320,7 +320,8 @@ TEST(kinds_golden)
 
 TEST(unknown_kinds_are_of_a_newer_version)
 {
-    for (unsigned kind = 0; kind <= UINT8_MAX; kind = kind == 0 ? LOG_KIND_BEGIN + 1 : kind + 1) {
+    for (unsigned kind = 0; kind <= UINT8_MAX;
+         kind = kind == 0 ? LOG_KIND_SIGHTINGS + 1 : kind + 1) {
         struct log_record r = {.kind = (uint8_t)kind, .term = 1, .index = 1};
         CHECK(log_kind_find((uint8_t)kind) == NULL);
         CHECK_EQ(log_record_check(&r, 0), STATUS_UNSUPPORTED);

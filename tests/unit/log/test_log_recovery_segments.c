@@ -394,7 +394,7 @@ static void open_record_of(uint8_t kind, uint64_t index, enum status status, con
 
 TEST(unknown_kind_of_record)
 {
-    const uint8_t unknown[] = {0, LOG_KIND_BEGIN + 1, 128, UINT8_MAX};
+    const uint8_t unknown[] = {0, LOG_KIND_SIGHTINGS + 1, 128, UINT8_MAX};
     for (size_t i = 0; i < sizeof unknown; i++) {
         open_record_of(unknown[i], 1, STATUS_UNSUPPORTED, "upgrade");
     }
