@@ -20,6 +20,7 @@ static void create_routes(struct router *r)
     for (uint32_t g = 0; g < count; g++) {
         struct route *route = &r->routes[g];
         route->group = g;
+        route->sequence_last = r->options.sequence_base;
         route->where = &r->options.groups[g];
         ensure(route->where->node_count > 0 && route->where->node_count <= ENGINE_MEMBERS_MAX);
         ensure((route->where->shard == NULL) == (route->where->replica == NULL));

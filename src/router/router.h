@@ -40,6 +40,7 @@ struct router_group {
 struct router_options {
     uint32_t node; /* with start_number, the prefix of all request ids */
     uint32_t start_number;
+    uint64_t sequence_base;            /* All sequences lie above it (DUP-1). */
     uint32_t group_count;              /* groups 1 … group_count hold the slots, 0 the metadata */
     const struct router_group *groups; /* [0 … group_count]; must outlive the router */
     uint32_t request_timeout_ms;       /* 0 selects the default */

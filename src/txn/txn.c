@@ -28,6 +28,7 @@ struct txn_manager *txn_create(struct env *env,
     if (m->options.request_timeout_ms == 0) {
         m->options.request_timeout_ms = ROUTER_REQUEST_TIMEOUT_MS_DEFAULT;
     }
+    m->sequence_last = options->sequence_base;
     m->timer.cb = on_timer;
     list_init(&m->txns);
     list_init(&m->deadlines);

@@ -34,6 +34,7 @@ struct txn_options {
     uint32_t node;
     /* The start number must be on disk, and above all earlier ones of this node (TXN-11). */
     uint32_t start_number;
+    uint64_t sequence_base; /* Sequences, and the serials of extents, lie above it (DUP-1). */
     uint32_t group_count;
     const struct router_group *groups; /* borrowed for the manager's lifetime */
     uint32_t request_timeout_ms;

@@ -297,7 +297,7 @@ static void run(void *ctx)
     struct event_namer namer;
     struct execution execution = {
         .extent_next.origin = EXTENT_ORIGIN_GATEWAY | (uint64_t)o->node << 32 | o->start_number,
-        .extent_next.serial = t->m->runs++ * RUN_EXTENTS,
+        .extent_next.serial = o->sequence_base + t->m->runs++ * RUN_EXTENTS,
         .work_max = WORK_STEP,
         .pause = on_pause,
         .owner = t,
