@@ -5,6 +5,7 @@ fuzz_targets = {
     'entry': 'shard',
     'forward': 'router',
     'libraries': 'sandbox',
+    'lineage': 'node',
     'load': 'node',
     'locks': 'lock',
     'log': 'log',

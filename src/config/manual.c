@@ -99,8 +99,8 @@ static const struct verb verbs[] = {
     },
     {
         .names = {"rebuild"},
-        .usage = "rebuild --data DIR",
-        .about = "for a node that refuses to start because its log or data is damaged: moves both\n"
+        .usage = "rebuild --data DIR [--keep-data]",
+        .about = "for a node whose log or data is damaged, or has gone back in time: moves both\n"
                  "aside, to DIR/damaged.N. Start the node again then: it takes its data from the "
                  "others,\nof which a majority must run. For clusters of three nodes or more.\n"
                  "Run by root, it acts as the user who owns the node's files.\n",

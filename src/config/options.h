@@ -81,6 +81,7 @@ struct options {
 /* `dougong rebuild` */
 struct options_rebuild {
     const char *data;
+    bool keeps_data;
     const char *repeated;
 };
 

@@ -282,6 +282,13 @@ const struct option options_rebuild_table[] = {
         .offset = offsetof(struct options_rebuild, data),
         .help = "the directory of the damaged node, which must not run. Required.",
     },
+    {
+        .name = "--keep-data",
+        .type = OPTION_FLAG,
+        .offset = offsetof(struct options_rebuild, keeps_data),
+        .help = "move nothing, and have the others accept a directory that has gone back in time.\n"
+                "Acknowledged writes may be lost: use it only if no majority has newer data.",
+    },
     {.name = NULL},
 };
 

@@ -27,6 +27,7 @@ enum message_kind {
     MESSAGE_CHANGES = 15, /* notify: changes of keys for a node without a replica (LEVEL_CHANGES) */
     MESSAGE_MAP = 16,     /* node: the map, its epoch, and requests to join (LEVEL_MAP) */
     MESSAGE_LOCKS = 17,   /* lock: a notice for a client of the receiver (LEVEL_LOCKS) */
+    MESSAGE_LINEAGE = 18, /* node: sightings, and questions about twins (LEVEL_LINEAGE) */
 };
 
 /* A message names its group and both replica ids. Any other replica drops it (MOVE-1). */

@@ -62,11 +62,17 @@ int rebuild_run(int arg_count, char **args)
         return EXIT_FAILURE;
     }
     struct uv_env *env = uv_env_create();
-    enum status s = node_rebuild(uv_env_port(env), data_dir, &error);
+    enum status s = options.keeps_data ? node_waive(uv_env_port(env), data_dir, &error)
+                                       : node_rebuild(uv_env_port(env), data_dir, &error);
     uv_env_destroy(env);
     if (s != STATUS_OK) {
         (void)fprintf(stderr, "dougong: %s\n", error.text);
         return EXIT_FAILURE;
+    }
+    if (options.keeps_data) {
+        (void)printf("The data is kept, and the node may start again. Writes that it has "
+                     "acknowledged\nsince this copy was made may be lost.\n");
+        return EXIT_SUCCESS;
     }
     (void)printf("The log and the data of this node are moved aside, to the newest %s/damaged.N.\n"
                  "Start the node again, just as before: it takes its data from the other nodes. "

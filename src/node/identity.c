@@ -69,6 +69,32 @@ static bool from_hex(const char *text, uint8_t out_id[IDENTITY_ID_BYTES])
     return true;
 }
 
+static const char *const ban_names[IDENTITY_BAN_COUNT] = {"none", "outdated", "twin", "emptied"};
+
+static void print_start(const char *name, const struct lineage_start *start, struct buf *out)
+{
+    buf_printf(out,
+               "%s %" PRIu32 " %" PRIu64 " %" PRIu64 "\n",
+               name,
+               start->number,
+               start->stamp,
+               start->batch);
+}
+
+static void print_lineage(const struct identity *identity, struct buf *out)
+{
+    const struct lineage *l = &identity->lineage;
+    buf_printf(out,
+               "ban %s %" PRIu32 "\nwaived %" PRIu32 "\n",
+               ban_names[identity->ban],
+               identity->replica_epoch_seen,
+               l->waived);
+    print_start("forgotten", &l->forgotten, out);
+    for (uint32_t i = 0; i < l->count; i++) {
+        print_start("start", &l->starts[i], out);
+    }
+}
+
 static void print(const struct identity *identity, unsigned format, struct buf *out)
 {
     char id[HEX_BYTES];
@@ -93,6 +119,9 @@ static void print(const struct identity *identity, unsigned format, struct buf *
         buf_printf(out, "life %" PRIu32 "\n", identity->replica_epoch);
     }
     buf_printf(out, "log %u\n", identity->has_log ? 1u : 0u);
+    if (identity->level >= LEVEL_LINEAGE) {
+        print_lineage(identity, out);
+    }
     if (identity->map != NULL) {
         map_print(identity->map, out);
     }
@@ -152,6 +181,47 @@ static uint32_t level_of(unsigned format)
     return format > IDENTITY_FORMAT ? format - IDENTITY_FORMAT : LEVEL_FIRST;
 }
 
+/* Returns the text after the line, or NULL if it does not begin with that name. */
+static const char *parse_start(const char *text, const char *name, struct lineage_start *out)
+{
+    int size = 0;
+    if (strncmp(text, name, strlen(name)) != 0) {
+        return NULL;
+    }
+    text += strlen(name);
+    /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
+    int fields = sscanf(text,
+                        " %" SCNu32 " %" SCNu64 " %" SCNu64 "\n%n",
+                        &out->number,
+                        &out->stamp,
+                        &out->batch,
+                        &size);
+    return fields == 3 ? text + size : NULL;
+}
+
+/* Whatever this does not understand is missing from the text that is_exact prints. */
+static void parse_lineage(const char *text, struct identity *out)
+{
+    struct lineage *l = &out->lineage;
+    char ban[sizeof "outdated"] = "";
+    int size = 0;
+    /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
+    (void)sscanf(text,
+                 "\nban %8s %" SCNu32 "\nwaived %" SCNu32 "\n%n",
+                 ban,
+                 &out->replica_epoch_seen,
+                 &l->waived,
+                 &size);
+    for (enum identity_ban b = IDENTITY_BAN_NONE; b < IDENTITY_BAN_COUNT; b++) {
+        out->ban = strcmp(ban, ban_names[b]) == 0 ? b : out->ban;
+    }
+    text = parse_start(text + size, "forgotten", &l->forgotten);
+    while (text != NULL && l->count < LINEAGE_STARTS_MAX) {
+        text = parse_start(text, "start", &l->starts[l->count]);
+        l->count += text != NULL ? 1 : 0;
+    }
+}
+
 /* Parses the lines after the members. */
 static bool parse_tail(const char *text, unsigned format, struct identity *out)
 {
@@ -169,6 +239,10 @@ static bool parse_tail(const char *text, unsigned format, struct identity *out)
                         &has_log);
     }
     out->has_log = has_log == 1;
+    const char *lineage = strstr(text, "\nban ");
+    if (lineage != NULL && out->level >= LEVEL_LINEAGE) {
+        parse_lineage(lineage, out);
+    }
     const char *map = strstr(text, "\nmap ");
     const char *end = map != NULL ? strstr(map, "\nchecksum ") : NULL;
     out->map = end != NULL ? map_parse(bytes_of(map + 1, (size_t)(end - map))) : NULL;
@@ -203,11 +277,19 @@ static bool fits_map(const struct identity *identity)
            memcmp(map->cluster, identity->cluster, IDENTITY_ID_BYTES) == 0;
 }
 
+static bool fits_lineage(const struct identity *identity)
+{
+    const struct lineage *l = &identity->lineage;
+    const struct lineage_start *last = l->count > 0 ? lineage_newest(l) : &l->forgotten;
+    return lineage_is_valid(l) && last->number <= identity->start_number &&
+           l->waived <= identity->start_number;
+}
+
 /* Rejects combinations of fields that no node writes, even if the checksum is valid. */
 static bool is_consistent(const struct identity *identity)
 {
     uint32_t count = identity_initial_member_count(identity);
-    if (identity->map != NULL && !fits_map(identity)) {
+    if ((identity->map != NULL && !fits_map(identity)) || !fits_lineage(identity)) {
         return false;
     }
     if (identity->has_joined) {

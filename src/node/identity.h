@@ -7,6 +7,7 @@
 
 #include "base/status.h"
 #include "env/env.h"
+#include "node/lineage.h"
 #include "placement/map.h"
 
 #define IDENTITY_FILE "node"
@@ -20,6 +21,15 @@
 #define IDENTITY_ADDRESS_BYTES_MAX 255u
 /* This limits the address list, including its commas. */
 #define IDENTITY_LIST_BYTES_MAX 4095u
+
+/* A directory with a ban does not start until its operator has acted (COPY-6). */
+enum identity_ban {
+    IDENTITY_BAN_NONE,
+    IDENTITY_BAN_OUTDATED, /* Another node has seen a later state of this one. */
+    IDENTITY_BAN_TWIN,     /* Another process was running as this node. */
+    IDENTITY_BAN_EMPTIED,  /* It has founded a cluster at the address of a member of another. */
+    IDENTITY_BAN_COUNT
+};
 
 struct identity {
     uint8_t node[IDENTITY_ID_BYTES]; /* random, made at the first start */
@@ -36,6 +46,10 @@ struct identity {
     bool has_log;           /* A log was created, so an empty log directory means damage. */
     /* Only builds that understand this enum level may open the directory. It never falls. */
     uint32_t level;
+    /* These three are stored from LEVEL_LINEAGE on. */
+    struct lineage lineage; /* Invariant: it has no start above start_number. */
+    enum identity_ban ban;
+    uint32_t replica_epoch_seen; /* by the node that caused the ban; a rebuild goes beyond it */
     /* This is owned, or NULL before the first map. It says which replicas this node has. */
     struct map *map;
 };

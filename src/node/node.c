@@ -88,6 +88,7 @@ static void turn(void *owner)
     if (node->env->is_halted) {
         return;
     }
+    node_sightings_flush(node);
     log_flush(&node->log);
     node_disk_flush(node);
     if (node->has_started_groups && node->state != NODE_STATE_CLOSING) {
@@ -96,6 +97,7 @@ static void turn(void *owner)
     router_flush_replies(node->router);
     notify_flush(node->notify);
     pubsub_flush(node->pubsub);
+    node_sightings_tell(node);
     peers_flush(node->peers);
     server_set_memory_below(&node->server, memory_below_router(node));
     server_flush(&node->server);
@@ -104,6 +106,7 @@ static void turn(void *owner)
     node_note_rates(node);
     node_admin_flush(node);
     node_users_flush(node);
+    node_copies_flush(node);
     node_stop_flush(node);
 }
 
@@ -241,6 +244,7 @@ struct node *node_create(struct env *env, const struct node_options *options)
     }
     node_status_init(node);
     node_keeper_init(node);
+    node_sightings_init(node);
     node->bootstrap_timer.cb = bootstrap_due;
     node_announce_init(node);
     node_admin_init(node);
@@ -286,6 +290,9 @@ static enum status start_peers(struct node *node, struct error *error)
         map_set_word(node->profile.peer, "");
         return STATUS_OK;
     }
+    if (s == STATUS_OK && node->identity.map != NULL && node_level_newest(node) >= LEVEL_LINEAGE) {
+        peers_call_roll(node->peers); /* Whoever knows a later state of this node speaks first. */
+    }
     return s;
 }
 
@@ -319,6 +326,7 @@ static void create_router(struct node *node)
     struct router_options options = {
         .node = node->identity.number,
         .start_number = node->identity.start_number,
+        .sequence_base = node_stamp(node),
         .group_count = node->identity.groups,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
@@ -335,6 +343,7 @@ static void create_txn(struct node *node)
     struct txn_options options = {
         .node = node->identity.number,
         .start_number = node->identity.start_number,
+        .sequence_base = node_stamp(node),
         .group_count = node->identity.groups,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
@@ -399,6 +408,10 @@ static enum status raise_start_number(struct node *node, struct error *error)
                          "this node was started too often; remove it, and join a new one");
     }
     node->identity.start_number++;
+    lineage_add(&node->identity.lineage,
+                node->identity.start_number,
+                lineage_stamp(env_wall_ms(node->env), env_random(node->env)),
+                log_batch_reached(&node->log));
     node->identity.has_log = true;
     return node_store_identity(node, error);
 }
@@ -519,6 +532,7 @@ void node_destroy(struct node *node)
     log_deinit(&node->log);
     buf_deinit(&node->reclaim.drops);
     node_keeper_deinit(node);
+    node_sightings_deinit(node);
     node_load_destroy(node);
     stalls_destroy(node->stalls);
     map_destroy(node->map);

@@ -17,6 +17,7 @@
 struct lock_notice;
 struct map;
 struct node;
+struct sighting;
 struct waits;
 struct store_engine;
 struct tls_reader;
@@ -184,6 +185,9 @@ void node_each_txn(const struct node *node,
 const struct map *node_map(const struct node *node);
 /* Returns true while a change of the map that the node has made by itself is on its way. */
 bool node_is_proposing(const struct node *node);
+bool node_is_connected(const struct node *node, uint32_t number);
+/* Returns the latest state of that node, which may be this one, that this node knows of. */
+struct sighting node_sighting(const struct node *node, uint32_t number);
 /* Returns 0 while the node waits to join. */
 uint32_t node_number(const struct node *node);
 /* Returns the enum level that all nodes have confirmed and all local groups have reached. */
@@ -210,6 +214,11 @@ const struct waits *node_waits(const struct node *node);
  * the node is either unchanged or refuses to start.
  */
 MUST_CHECK enum status node_rebuild(struct env *env, const char *data_dir, struct error *error);
+/*
+ * Has the other nodes accept a stopped node's directory as it is, although it has gone back in
+ * time. What the node has acknowledged since may be lost (COPY-7). The call blocks.
+ */
+MUST_CHECK enum status node_waive(struct env *env, const char *data_dir, struct error *error);
 
 /* Hashes a local shard's rows, client session table and clocks at applied_index. It is slow. */
 uint64_t node_group_hash(const struct node *node, uint32_t group);

@@ -194,8 +194,9 @@ static const struct log_garbage_port garbage_port = {
 };
 
 /*
- * Writes each group's record into a new segment. Before the groups have started there is nothing to
- * write; the log calls again with each batch until the newest segment has these records.
+ * Writes each group's record and all sightings into a new segment. Before the groups have started
+ * there is nothing to write; the log calls again with each batch until the newest segment has these
+ * records.
  */
 void node_segment_starts(void *owner)
 {
@@ -208,6 +209,7 @@ void node_segment_starts(void *owner)
             replica_log_group(node->groups[g].replica);
         }
     }
+    node_sightings_repeat(node);
 }
 
 /* ---- the disk -------------------------------------------------------------------------------- */

@@ -194,6 +194,32 @@ struct presence {
     uint32_t absent_ms;  /* counts only while the metadata group has a leader */
     uint32_t emptied_ms; /* since it is being removed and has no replica */
     struct buf progress; /* its last word on the snapshots that it is taking */
+    /* These are of node_sightings.c. */
+    struct sighting sighting;
+    bool is_unlogged;      /* The log has an earlier sighting. */
+    uint64_t batch_untold; /* The node has been told of all our batches below this one. */
+    /* These are of node_copies.c. A stamp is 0 if there is none. */
+    uint64_t stamp;          /* of the process that is connected, or was last */
+    uint64_t asked_stamp;    /* of the last claimant about which that process was asked */
+    uint64_t twin_stamp;     /* of the last claimant that ran at the same time as another process */
+    uint64_t original_stamp; /* of that other process */
+    bool accuses;            /* Its last hello has shown this node to be outdated or a twin. */
+};
+
+/* This is the state of node_sightings.c, besides that in struct presence. */
+struct sightings {
+    uint32_t last;     /* No node with a higher number has been sighted. */
+    bool has_unlogged; /* Some presence is_unlogged. */
+    bool is_due;       /* Those are worth a batch of their own. */
+    struct buf scratch;
+};
+
+/* This is the state of node_copies.c, besides that in struct presence. */
+struct ban {
+    enum identity_ban reason; /* Unless it is NONE, no peer is connected and the node will halt. */
+    struct sighting sighting; /* what the accuser knows of this node */
+    bool was_admitted;        /* This process has been connected to some node. */
+    uint64_t twin_logged;     /* stamp of the last twin of this node that it has logged */
 };
 
 /* This is the state of node_keeper.c. */
@@ -286,6 +312,8 @@ struct node {
     struct stop stop;
     struct node_fact facts[LIMIT_NODES]; /* status of node [number - 1] */
     struct presence presences[LIMIT_NODES];
+    struct sightings sightings;
+    struct ban ban;
     uint32_t level; /* highest level known to be confirmed by all nodes */
     struct identity_write identity_write;
     struct users_mark users_mark;
@@ -342,6 +370,61 @@ size_t node_stop_describe(const struct node *node, uint32_t number, struct node_
 
 /* node_peers.c: connections to other nodes, and their messages. */
 const struct peer_events *node_peer_events(void);
+
+/* node_sightings.c: how far the other nodes are known to have come. */
+/* These follow the kind in a MESSAGE_LINEAGE, before a list of sightings. Only append to them. */
+enum lineage_message {
+    LINEAGE_MESSAGE_SIGHTINGS = 1,
+    LINEAGE_MESSAGE_CLAIMED = 2, /* This start claims to be the receiver's node. */
+    LINEAGE_MESSAGE_ALIVE = 3,   /* The sender has outlived that claim. */
+};
+#define LINEAGE_MESSAGE_HEAD_BYTES 2u
+static inline uint64_t node_stamp(const struct node *node)
+{
+    return lineage_newest(&node->identity.lineage)->stamp;
+}
+void node_sightings_init(struct node *node);
+void node_sightings_deinit(struct node *node);
+/* Sends nothing unless both builds know LEVEL_LINEAGE. */
+void node_lineage_send(struct node *node,
+                       uint32_t number,
+                       enum lineage_message type,
+                       struct bytes sightings);
+MUST_CHECK enum status node_sightings_receive(struct node *node,
+                                              uint32_t from,
+                                              struct bytes message);
+void node_sightings_connected(struct node *node, uint32_t number);
+void node_sightings_disconnected(struct node *node, uint32_t number);
+MUST_CHECK enum status node_sightings_replay(struct node *node,
+                                             struct bytes list,
+                                             struct error *error);
+/* Appends all sightings to the log, for a new segment. */
+void node_sightings_repeat(struct node *node);
+/* These run in every turn, before log_flush and before peers_flush. */
+void node_sightings_flush(struct node *node);
+void node_sightings_tell(struct node *node);
+/* Call this every NODE_MEMBERS_MS, and the other just before the log is closed. */
+void node_sightings_tick(struct node *node);
+void node_sightings_stop(struct node *node);
+
+/* node_copies.c: twins, outdated directories and emptied ones are kept out. */
+/* Call this for a hello to which nothing else objects. */
+enum peer_verdict node_copies_judge(struct node *node,
+                                    const struct peer_hello *hello,
+                                    const char **out_reason);
+void node_copies_connected(struct node *node, const struct peer_hello *hello);
+/* Stores a ban and halts, if there is one. Call it at the end of each turn. */
+void node_copies_flush(struct node *node);
+/* These implement peer_events.introduce and .mistaken. */
+uint32_t node_copies_introduce(void *owner, uint32_t number, uint8_t out_note[PEER_NOTE_BYTES_MAX]);
+void node_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t target);
+/* These take a LINEAGE_MESSAGE_CLAIMED and a LINEAGE_MESSAGE_ALIVE. */
+void node_copies_claimed(struct node *node, uint32_t from, const struct sighting *claimant);
+void node_copies_alive(struct node *node, uint32_t from, const struct sighting *claimant);
+/* Returns false if the hello has no valid note. */
+MUST_CHECK bool node_note_of(const struct peer_hello *hello, struct lineage_note *out_note);
+/* Says why the directory must not be used and what to do, and returns INVALID. */
+enum status node_ban_error(const struct node *node, enum identity_ban ban, struct error *error);
 
 /* node_groups.c: the replicas on this node. */
 /* Sums over the groups with a replica here. */
@@ -530,6 +613,10 @@ static inline uint32_t node_level_newest(const struct node *node)
 {
     return LEVEL_NEWEST - node->options.levels_unknown;
 }
+/* Has a worker store a copy of `next` with the newest map. No such write may be under way. */
+void node_write_identity(struct node *node,
+                         const struct identity *next,
+                         void (*done)(struct env_work *work));
 /* Collects the known status of all nodes, including this one. */
 void node_all_facts(const struct node *node, struct node_fact out_facts[LIMIT_NODES]);
 /*

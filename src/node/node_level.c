@@ -77,30 +77,37 @@ static void write_done(struct env_work *work)
     node_level_update(node);
 }
 
-/*
- * Writing a copy is safe, because nothing else changes the identity of a running, formed node. A
- * map is written even on a full disk, because it may let the node drop replicas.
- */
-static void update_identity(struct node *node, uint32_t level)
+/* Writing a copy is safe, because nothing else changes the identity of a running, formed node. */
+void node_write_identity(struct node *node,
+                         const struct identity *next,
+                         void (*done)(struct env_work *work))
 {
     struct identity_write *w = &node->identity_write;
+    ensure(!w->is_under_way);
+    identity_deinit(&w->identity);
+    *w = (struct identity_write){
+        .work = {.run = write_run, .done = done},
+        .env = node->env,
+        .dir = node->options.data_dir,
+        .identity = *next,
+        .is_under_way = true,
+    };
+    w->identity.map = node->map->epoch > 0 ? map_copy(node->map) : NULL;
+    env_work_submit(node->env, &w->work);
+}
+
+/* A map is written even on a full disk, because it may let the node drop replicas. */
+static void update_identity(struct node *node, uint32_t level)
+{
     const struct map *durable = node->identity.map;
     bool has_level = level > node->identity.level && !node_is_out_of_space(node);
     bool has_map = node->map->epoch > (durable != NULL ? durable->epoch : 0);
-    if (w->is_under_way || !(has_level || has_map)) {
+    if (node->identity_write.is_under_way || !(has_level || has_map)) {
         return;
     }
-    identity_deinit(&w->identity);
-    *w = (struct identity_write){
-        .work = {.run = write_run, .done = write_done},
-        .env = node->env,
-        .dir = node->options.data_dir,
-        .identity = node->identity,
-        .is_under_way = true,
-    };
-    w->identity.level = has_level ? level : node->identity.level;
-    w->identity.map = node->map->epoch > 0 ? map_copy(node->map) : NULL;
-    env_work_submit(node->env, &w->work);
+    struct identity next = node->identity;
+    next.level = has_level ? level : next.level;
+    node_write_identity(node, &next, write_done);
 }
 
 /* ---- groups ---------------------------------------------------------------------------------- */
@@ -164,7 +171,8 @@ uint32_t node_level_possible(const struct node *node)
 void node_level_update(struct node *node)
 {
     struct node_fact facts[LIMIT_NODES];
-    if (!node->has_started_groups || node->state != NODE_STATE_RUNNING || node->env->is_halted) {
+    if (!node->has_started_groups || node->state != NODE_STATE_RUNNING || node->env->is_halted ||
+        node->ban.reason != IDENTITY_BAN_NONE) {
         return;
     }
     node_all_facts(node, facts);

@@ -61,7 +61,10 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         bootstrap_received(&node->bootstrap, from, message);
         return STATUS_OK;
     }
-    /* These two kinds greet only once, so they cannot wait for the cluster to form. */
+    /* These three kinds greet only once, so they cannot wait for the cluster to form. */
+    if (kind == MESSAGE_LINEAGE) {
+        return node_sightings_receive(node, from, message);
+    }
     if (kind == MESSAGE_PUBSUB) {
         return pubsub_received(node->pubsub, from, message);
     }
@@ -98,6 +101,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     case MESSAGE_LOCKS:
         return node_locks_receive(node, message);
     case MESSAGE_BOOTSTRAP:
+    case MESSAGE_LINEAGE:
     case MESSAGE_PUBSUB:
     case MESSAGE_WAITS:
         break;
@@ -162,7 +166,8 @@ static enum peer_verdict on_judge(void *owner,
     if (node->state == NODE_STATE_JOINING) {
         return PEER_ADMIT;
     }
-    return is_welcome(node, hello, out_reason) ? PEER_ADMIT : PEER_REFUSE;
+    return is_welcome(node, hello, out_reason) ? node_copies_judge(node, hello, out_reason)
+                                               : PEER_REFUSE;
 }
 
 static void on_refused(void *owner, uint32_t number, const char *reason)
@@ -185,6 +190,8 @@ static void on_connected(void *owner, const struct peer_hello *hello)
         return;
     }
     node->presences[hello->number - 1].map_epoch = hello->map_epoch;
+    node_copies_connected(node, hello);
+    node_sightings_connected(node, hello->number);
     bootstrap_connected(&node->bootstrap, hello->number);
     read_rounds_connected(node->rounds, hello->number);
     router_connected(node->router, hello->number);
@@ -208,6 +215,7 @@ static void on_disconnected(void *owner, uint32_t number)
     node->presences[number - 1].map_epoch = 0;
     buf_clear(&node->presences[number - 1].progress, 0);
     node_load_forget(node, number);
+    node_sightings_disconnected(node, number);
     read_index_disconnected(node->read_index, number);
     router_disconnected(node->router, number);
     pubsub_disconnected(node->pubsub, number);
@@ -219,10 +227,17 @@ static void on_disconnected(void *owner, uint32_t number)
     }
 }
 
+bool node_is_connected(const struct node *node, uint32_t number)
+{
+    return peers_is_connected(node->peers, number);
+}
+
 const struct peer_events *node_peer_events(void)
 {
     static const struct peer_events events = {
         .judge = on_judge,
+        .introduce = node_copies_introduce,
+        .mistaken = node_copies_mistaken,
         .refused = on_refused,
         .connected = on_connected,
         .disconnected = on_disconnected,

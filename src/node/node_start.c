@@ -147,6 +147,10 @@ static enum status open_identity(struct node *node, struct error *error)
     if (identity->map != NULL && node_is_dismissed(identity->map, identity->number)) {
         return error_set(error, STATUS_INVALID, "node %" PRIu32 " " NODE_REMOVED, identity->number);
     }
+    if (identity->ban != IDENTITY_BAN_NONE) {
+        node_set_damage_hint(node);
+        return node_ban_error(node, identity->ban, error);
+    }
     return check_flags(node, error);
 }
 
@@ -327,6 +331,9 @@ static enum status replay(void *ctx,
                           struct error *error)
 {
     struct node *node = ctx;
+    if (record->kind == LOG_KIND_SIGHTINGS) {
+        return node_sightings_replay(node, payload, error);
+    }
     bool is_group = record->group < node_groups(node);
     if (is_group && node->groups[record->group].replica == NULL && node->identity.map != NULL) {
         return STATUS_OK; /* The group has moved away. */

@@ -180,6 +180,7 @@ static void members_due(struct env_timer *timer)
     }
     node_level_update(node);
     log_garbage_tick(&node->garbage);
+    node_sightings_tick(node);
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
@@ -211,4 +212,5 @@ void node_status_stop(struct node *node)
 {
     env_timer_stop(node->env, &node->status_timer);
     env_timer_stop(node->env, &node->members_timer);
+    node_sightings_stop(node);
 }

@@ -11,6 +11,9 @@
  * After a crash at any point, the node is unchanged, or refuses to start until the rebuild is
  * repeated, or is fully rebuilt. Each directory moves in a single rename, because half a log could
  * look like a whole one.
+ *
+ * An operator may instead keep the data of a directory that has gone back in time. That is a single
+ * write of the identity.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,6 +28,8 @@
 #define DAMAGED_MAX 1000u
 /* With two nodes, the other one alone is no majority and could never add the new replicas. */
 #define NODES_MIN 3u
+/* A restored directory does not know how often its node has started since, so it skips so many. */
+#define STARTS_SKIPPED 4096u
 
 static void join(char out_path[PATH_BYTES], const char *dir, const char *name)
 {
@@ -32,10 +37,26 @@ static void join(char out_path[PATH_BYTES], const char *dir, const char *name)
     ensure(size > 0 && (unsigned)size < PATH_BYTES);
 }
 
+static uint32_t replica_epoch_last(const struct identity *identity)
+{
+    return identity->replica_epoch > identity->replica_epoch_seen ? identity->replica_epoch
+                                                                  : identity->replica_epoch_seen;
+}
+
+/* Lifts any ban and forgets the earlier starts, so that the next one is judged by itself. */
+static void begin_lineage(struct identity *identity)
+{
+    uint32_t left = MAP_TENANCY_STARTS - 1 - identity->start_number % MAP_TENANCY_STARTS;
+    identity->start_number += left > 2 * STARTS_SKIPPED ? STARTS_SKIPPED : 0;
+    identity->lineage = (struct lineage){0};
+    identity->ban = IDENTITY_BAN_NONE;
+    identity->replica_epoch_seen = 0;
+}
+
 static enum status check(const struct identity *identity, const char *dir, struct error *error)
 {
     uint32_t nodes = identity_node_count(identity);
-    if (identity->replica_epoch >= REPLICA_EPOCH_MAX) {
+    if (replica_epoch_last(identity) >= REPLICA_EPOCH_MAX) {
         return error_set(error,
                          STATUS_INVALID,
                          "%s was rebuilt too often; remove this node, and join a new one",
@@ -79,8 +100,7 @@ static enum status open_identity(struct env *env,
                          dir);
     }
     /* Load again, now that the lock keeps the identity from changing. */
-    s = identity_load(env, dir, LEVEL_NEWEST, out_identity, error);
-    return s == STATUS_OK ? check(out_identity, dir, error) : s;
+    return identity_load(env, dir, LEVEL_NEWEST, out_identity, error);
 }
 
 /* Each rebuild gets its own directory, so that nothing is ever overwritten. */
@@ -132,6 +152,9 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
     char aside[PATH_BYTES];
     enum status s = open_identity(env, data_dir, &identity, error);
     if (s == STATUS_OK) {
+        s = check(&identity, data_dir, error);
+    }
+    if (s == STATUS_OK) {
         s = make_aside(env, data_dir, aside, error);
     }
     if (s == STATUS_OK) {
@@ -142,7 +165,10 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
     }
     /* An unformed node has not voted (NODE-5), so it has nothing to forget. It keeps replica epoch
      * 0, which the groups' initial configurations name. */
-    identity.replica_epoch += identity.is_formed ? 1 : 0;
+    if (identity.is_formed) {
+        identity.replica_epoch = replica_epoch_last(&identity) + 1;
+        begin_lineage(&identity);
+    }
     identity.has_log = false;
     s = s == STATUS_OK ? identity_store(env, data_dir, &identity, error) : s;
     identity_deinit(&identity);
@@ -155,5 +181,25 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
                 identity.number,
                 identity.replica_epoch);
     }
+    return s;
+}
+
+enum status node_waive(struct env *env, const char *data_dir, struct error *error)
+{
+    struct identity identity = {0};
+    enum status s = open_identity(env, data_dir, &identity, error);
+    if (s == STATUS_OK && identity.replica_epoch_seen > identity.replica_epoch) {
+        s = error_set(error,
+                      STATUS_INVALID,
+                      "%s is older than a rebuild of its node, so its replicas belong to no group; "
+                      "leave out --keep-data",
+                      data_dir);
+    }
+    if (s == STATUS_OK && identity.is_formed) {
+        begin_lineage(&identity);
+        identity.lineage.waived = identity.start_number;
+        s = identity_store(env, data_dir, &identity, error);
+    }
+    identity_deinit(&identity);
     return s;
 }

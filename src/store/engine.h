@@ -145,6 +145,8 @@ size_t store_medium_pending(const struct store_medium *m);
 /* Simulates a crash: only the first `keep` pending batches survive, and now count as synced. */
 void store_medium_crash(struct store_medium *m, size_t keep);
 void store_medium_wipe(struct store_medium *m);
+/* Gives an empty medium the synced rows of another. */
+void store_medium_copy(struct store_medium *to, const struct store_medium *from);
 /*
  * Damages the nth row (modulo the row count), so that reading it returns CORRUPT. Returns false if
  * there are no rows.

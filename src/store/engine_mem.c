@@ -52,6 +52,16 @@ void store_medium_wipe(struct store_medium *m)
     omap_deinit(&m->rotten);
 }
 
+void store_medium_copy(struct store_medium *to, const struct store_medium *from)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    ensure(to->rows.count == 0 && to->pending_count == 0);
+    while (omap_next(&from->rows, &at, &item)) {
+        omap_put(&to->rows, item.key, blob_ref(item.value));
+    }
+}
+
 void store_medium_destroy(struct store_medium *m)
 {
     if (m != NULL) {

@@ -209,6 +209,7 @@ unit_tests = {
         'bootstrap_schedules',
         'healing',
         'identity',
+        'lineage',
         'leadership',
         'load_report',
         'log_garbage',

@@ -408,6 +408,37 @@ TEST(golden_of_a_joined_node)
     fake_env_deinit(&env);
 }
 
+TEST(golden_of_a_lineage)
+{
+    static const char golden[] =
+        "log 1\nban outdated 9\nwaived 2\nforgotten 0 0 0\nstart 4 400 90\n"
+        "start 5 500 18446744073709551615\nmap ";
+    struct identity in = joined();
+    fake_env_init(&env);
+    in.level = LEVEL_LINEAGE;
+    in.ban = IDENTITY_BAN_OUTDATED;
+    in.replica_epoch_seen = 9;
+    in.lineage.waived = 2;
+    lineage_add(&in.lineage, 4, 400, 10);
+    lineage_add(&in.lineage, 5, 500, 90);
+    round_trip(&in);
+    const uint8_t *found = memmem(file()->data, file()->size, golden, strlen(golden));
+    CHECK(found != NULL);
+    size_t first = (size_t)(found - file()->data);
+    for (size_t at = first; at < first + strlen(golden); at++) {
+        file()->data[at] ^= 1;
+        CHECK_EQ(load(&in), STATUS_CORRUPT);
+        file()->data[at] ^= 1;
+    }
+    CHECK_EQ(load(&in), STATUS_OK);
+    CHECK_EQ(in.ban, IDENTITY_BAN_OUTDATED);
+    for (uint32_t number = 6; number <= 6 + LINEAGE_STARTS_MAX; number++) {
+        lineage_add(&in.lineage, number, UINT64_MAX, UINT64_MAX);
+    }
+    round_trip(&in);
+    fake_env_deinit(&env);
+}
+
 /* These have good checksums. */
 TEST(a_map_that_does_not_fit)
 {

@@ -76,19 +76,55 @@ TEST(order)
                "dir_sync damaged.1\n"
                "dir_sync d\n"
                "create node.new\n"
-               "write node.new 0 303\n"
+               "write node.new 0 306\n"
                "sync node.new\n"
                "rename node.new node\n"
                "dir_sync d\n");
     struct identity out = load();
     CHECK_EQ(out.replica_epoch, 4u);
     CHECK_EQ(out.has_log, false);
-    CHECK_EQ(out.start_number, 5u); /* never repeats */
+    CHECK_EQ(out.start_number, 5u + 4096); /* The directory may have been an old copy. */
     CHECK_EQ(out.is_formed, true);
     CHECK(has_file(DIR "/damaged.1/log/0001.log"));
     CHECK(has_file(DIR "/damaged.1/log/0002.log"));
     CHECK(has_file(DIR "/damaged.1/store/CURRENT"));
     CHECK_EQ(env.file_count, 4u);
+    fake_env_deinit(&env);
+}
+
+static void begin_banned(uint32_t replica_epoch_seen)
+{
+    struct identity in = initial_member("a:1,b:1,c:1", true);
+    in.level = LEVEL_LINEAGE;
+    in.ban = IDENTITY_BAN_OUTDATED;
+    in.replica_epoch_seen = replica_epoch_seen;
+    lineage_add(&in.lineage, 5, 500, 90);
+    begin(&in);
+}
+
+TEST(a_copy_from_before_other_rebuilds_goes_beyond_them)
+{
+    begin_banned(6);
+    CHECK_EQ(node_waive(&env.base, DIR, &error), STATUS_INVALID);
+    fake_env_deinit(&env);
+    begin_banned(6);
+    CHECK_EQ(node_rebuild(&env.base, DIR, &error), STATUS_OK);
+    struct identity out = load();
+    CHECK_EQ(out.replica_epoch, 7u);
+    CHECK_EQ(out.ban, IDENTITY_BAN_NONE);
+    CHECK_EQ(out.lineage.count + out.lineage.waived, 0u);
+    fake_env_deinit(&env);
+}
+
+TEST(a_waiver_keeps_the_replicas)
+{
+    begin_banned(3);
+    CHECK_EQ(node_waive(&env.base, DIR, &error), STATUS_OK);
+    struct identity out = load();
+    CHECK_EQ(out.replica_epoch, 3u);
+    CHECK_EQ(out.ban, IDENTITY_BAN_NONE);
+    CHECK_EQ(out.lineage.waived, out.start_number);
+    CHECK(out.has_log && has_file(DIR "/log/0001.log") && has_file(DIR "/store/CURRENT"));
     fake_env_deinit(&env);
 }
 

@@ -1,0 +1,319 @@
+/*
+ * This file keeps copies of directories out of the cluster. Both sides of a new connection judge
+ * the other's hello by the first row that applies:
+ *
+ *   the other node                                  verdict
+ *   is a start that was found to be a twin          refuse it
+ *   is connected already, by another process        wait: ask that process whether it lives
+ *   lacks what it had when it was sighted           refuse it
+ *   shows that this node is a twin or outdated      refuse it, and usually halt
+ *   otherwise                                       admit it
+ *
+ * A node thus believes only those that it would admit. Copies of all nodes know each other's later
+ * starts, but they cannot halt the originals, which find them outdated or twins first (COPY-5).
+ */
+#include <assert.h>
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "node/node_internal.h"
+
+/*
+ * A cluster of one takes itself for an emptied member if it is called for one so soon after its
+ * first start. Members that run call every few seconds, and those with a leader are no leftovers.
+ */
+#define EMPTIED_AGE_MS 10000u
+#define EMPTIED_AGE_WITH_LEADER_MS 60000u
+
+static_assert(LINEAGE_NOTE_BYTES_MAX <= PEER_NOTE_BYTES_MAX, "a note fits into a hello");
+
+/* ---- halting --------------------------------------------------------------------------------- */
+
+enum status node_ban_error(const struct node *node, enum identity_ban ban, struct error *error)
+{
+    const char *dir = node->options.data_dir;
+    const char *advice = identity_node_count(&node->identity) > 2
+                             ? node->damage_hint
+                             : "empty it and start it with --join if the others are a majority, or "
+                               "restore all nodes from one backup, or accept the loss with dougong "
+                               "rebuild --keep-data";
+    switch (ban) {
+    case IDENTITY_BAN_OUTDATED:
+        return error_set(error,
+                         STATUS_INVALID,
+                         "this directory has gone back in time: other nodes have seen a later "
+                         "state of node %" PRIu32 ". If the newer directory exists, use that; "
+                         "else %s",
+                         node->identity.number,
+                         advice);
+    case IDENTITY_BAN_TWIN:
+        return error_set(error,
+                         STATUS_INVALID,
+                         "this directory is a twin: it is a copy of node %" PRIu32
+                         ", which was running elsewhere. To add a node, empty it and start it with "
+                         "--join. Only if that node is gone for good, %s",
+                         node->identity.number,
+                         advice);
+    case IDENTITY_BAN_EMPTIED:
+        return error_set(error,
+                         STATUS_INVALID,
+                         "this directory is new, but a cluster has a member at its address. Check "
+                         "--data and the mount, or empty it and start it with --join. To keep it "
+                         "as another cluster: dougong rebuild --keep-data --data %s",
+                         dir);
+    case IDENTITY_BAN_NONE:
+    case IDENTITY_BAN_COUNT:
+        break;
+    }
+    unreachable("no such ban");
+}
+
+static void halt(struct node *node)
+{
+    struct error error;
+    (void)node_ban_error(node, node->ban.reason, &error);
+    env_halt(node->env, "%s", error.text);
+}
+
+static void on_ban_written(struct env_work *work)
+{
+    struct node *node = container_of(work, struct node, identity_write.work);
+    if (node->identity_write.status != STATUS_OK) {
+        env_log(node->env, ENV_LEVEL_WARNING, "%s", node->identity_write.error.text);
+    }
+    halt(node);
+}
+
+/* The ban is stored so that a restart cannot meet only nodes that know nothing (COPY-6). */
+void node_copies_flush(struct node *node)
+{
+    if (node->ban.reason == IDENTITY_BAN_NONE || node->identity_write.is_under_way) {
+        return;
+    }
+    if (node->identity.level < LEVEL_LINEAGE) {
+        halt(node);
+        return;
+    }
+    const struct sighting *s = &node->ban.sighting;
+    struct identity banned = node->identity;
+    banned.ban = node->ban.reason;
+    banned.replica_epoch_seen = s->replica_epoch;
+    if (s->start_number > banned.start_number) {
+        banned.start_number = s->start_number;
+    }
+    node_write_identity(node, &banned, on_ban_written);
+}
+
+/* The halt waits for the end of the turn, so that the other node still gets its answer. */
+static void ban(struct node *node, enum identity_ban reason, const struct sighting *sighting)
+{
+    ensure(node->ban.reason == IDENTITY_BAN_NONE);
+    node->ban.reason = reason;
+    node->ban.sighting = *sighting;
+    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
+        peers_drop(node->peers, n);
+    }
+}
+
+/* ---- twins ----------------------------------------------------------------------------------- */
+
+static void send_start(struct node *node,
+                       uint32_t to,
+                       enum lineage_message type,
+                       uint32_t number,
+                       const struct sighting *start)
+{
+    struct buf list;
+    buf_init(&list, SIGHTING_BYTES);
+    sighting_append(&list, number, start);
+    node_lineage_send(node, to, type, buf_bytes(&list));
+    buf_deinit(&list);
+}
+
+/* A late hello of this node's own previous process looks like a claim too. */
+void node_copies_claimed(struct node *node, uint32_t from, const struct sighting *claimant)
+{
+    const struct lineage_start *own = lineage_find(&node->identity.lineage, claimant->start_number);
+    if (own != NULL && own->stamp == claimant->stamp) {
+        return;
+    }
+    if (node->ban.twin_logged != claimant->stamp) {
+        node->ban.twin_logged = claimant->stamp;
+        env_log(node->env,
+                ENV_LEVEL_WARNING,
+                "twin refused by=%" PRIu32 " incarnation=%" PRIu32
+                ": a second process runs on a copy of this node's directory",
+                from,
+                claimant->start_number);
+    }
+    send_start(node, from, LINEAGE_MESSAGE_ALIVE, node->identity.number, claimant);
+}
+
+/* The answer shows that both processes ran at once, which the lock on one directory rules out. */
+void node_copies_alive(struct node *node, uint32_t from, const struct sighting *claimant)
+{
+    struct presence *p = &node->presences[from - 1];
+    p->twin_stamp = claimant->stamp;
+    p->original_stamp = p->stamp;
+}
+
+/* The question also makes a machine that has lost power reset the old connection. */
+static void ask_original(struct node *node, const struct peer_hello *hello, uint64_t stamp)
+{
+    struct presence *p = &node->presences[hello->number - 1];
+    if (stamp != 0 && stamp != p->asked_stamp) {
+        p->asked_stamp = stamp;
+        struct sighting claimant = {.start_number = hello->start_number, .stamp = stamp};
+        send_start(node, hello->number, LINEAGE_MESSAGE_CLAIMED, hello->number, &claimant);
+    }
+}
+
+/* ---- judging --------------------------------------------------------------------------------- */
+
+bool node_note_of(const struct peer_hello *hello, struct lineage_note *out_note)
+{
+    return lineage_note_decode(bytes_of(hello->note, hello->note_size), out_note) &&
+           lineage_newest(&out_note->lineage)->number == hello->start_number;
+}
+
+/* Returns 0 for an older build. */
+static uint64_t stamp_of(const struct peer_hello *hello)
+{
+    struct lineage_note note;
+    return node_note_of(hello, &note) ? lineage_newest(&note.lineage)->stamp : 0;
+}
+
+uint32_t node_copies_introduce(void *owner, uint32_t number, uint8_t out_note[PEER_NOTE_BYTES_MAX])
+{
+    const struct node *node = owner;
+    if (node->router == NULL || node_level_newest(node) < LEVEL_LINEAGE) {
+        return 0; /* A guest has no start yet. */
+    }
+    struct lineage_note note = {
+        .replica_epoch = node->identity.replica_epoch,
+        .lineage = node->identity.lineage,
+        .has_leader =
+            node->has_started_groups && router_leader_of(node->router, NODE_GROUP_METADATA) != 0,
+    };
+    if (number > 0) {
+        const struct presence *p = &node->presences[number - 1];
+        note.of_receiver = p->sighting;
+        note.twin_stamp = p->twin_stamp;
+        note.original_stamp = p->original_stamp;
+    }
+    return lineage_note_encode(&note, out_note);
+}
+
+/* The log of a running process falls behind a sighting only if its machine was set back whole. */
+static bool is_outdated(const struct node *node, const struct sighting *s)
+{
+    return !lineage_contains(&node->identity.lineage, node->identity.replica_epoch, s) ||
+           (s->stamp == node_stamp(node) && s->batch > log_batch_reached(&node->log));
+}
+
+static bool is_accused_by_most(const struct node *node)
+{
+    uint32_t count = 0;
+    for (uint32_t n = 1; n <= node->map->node_count; n++) {
+        count += node->presences[n - 1].accuses && map_has_node(node->map, n) ? 1 : 0;
+    }
+    return count > map_count_nodes(node->map) / 2;
+}
+
+/*
+ * If the other process started while this one was a member, this one is the original. It then gives
+ * way only to a majority. The clocks decide only who halts: the two nodes stay apart in any case.
+ */
+static bool must_give_way(const struct node *node, uint64_t other_stamp)
+{
+    return !node->ban.was_admitted || other_stamp <= node_stamp(node) || is_accused_by_most(node);
+}
+
+static enum peer_verdict judge_self(struct node *node,
+                                    uint32_t from,
+                                    const struct lineage_note *note,
+                                    const char **out_reason)
+{
+    bool is_twin = note->twin_stamp == node_stamp(node);
+    node->presences[from - 1].accuses = is_twin || is_outdated(node, &note->of_receiver);
+    if (!node->presences[from - 1].accuses) {
+        return PEER_ADMIT;
+    }
+    if (must_give_way(node, is_twin ? note->original_stamp : note->of_receiver.stamp)) {
+        ban(node, is_twin ? IDENTITY_BAN_TWIN : IDENTITY_BAN_OUTDATED, &note->of_receiver);
+    } else {
+        reached("node: the original does not give way to one accuser");
+    }
+    *out_reason = "it knows another copy of the refusing node's directory";
+    return PEER_REFUSE_WITH_HELLO;
+}
+
+enum peer_verdict node_copies_judge(struct node *node,
+                                    const struct peer_hello *hello,
+                                    const char **out_reason)
+{
+    if (node->ban.reason != IDENTITY_BAN_NONE) {
+        *out_reason = "the refusing node is halting";
+        return PEER_REFUSE;
+    }
+    if (hello->number == 0 || node_level_newest(node) < LEVEL_LINEAGE) {
+        return PEER_ADMIT;
+    }
+    const struct presence *p = &node->presences[hello->number - 1];
+    const struct peer_hello *connected = peers_hello(node->peers, hello->number);
+    uint64_t stamp = stamp_of(hello);
+    if (stamp != 0 && stamp == p->twin_stamp) {
+        *out_reason = "it is a twin: another process with a copy of its directory is running";
+        return PEER_REFUSE_WITH_HELLO;
+    }
+    if (connected != NULL &&
+        (connected->start_number != hello->start_number || p->stamp != stamp)) {
+        ask_original(node, hello, stamp);
+        *out_reason = "another process of this node is still connected; stop one if it is a twin";
+        return PEER_WAIT;
+    }
+    struct lineage_note note;
+    if (!node_note_of(hello, &note)) {
+        *out_reason = "its directory has gone back in time, to an older build";
+        return p->sighting.start_number <= map_start_closed(node->map, hello->number) ? PEER_ADMIT
+                                                                                      : PEER_REFUSE;
+    }
+    if (!lineage_contains(&note.lineage, note.replica_epoch, &p->sighting)) {
+        *out_reason = "its directory has gone back in time: a later state of it was seen";
+        return PEER_REFUSE_WITH_HELLO;
+    }
+    return judge_self(node, hello->number, &note, out_reason);
+}
+
+void node_copies_connected(struct node *node, const struct peer_hello *hello)
+{
+    struct presence *p = &node->presences[hello->number - 1];
+    node->ban.was_admitted = true;
+    p->stamp = stamp_of(hello);
+    p->asked_stamp = 0;
+}
+
+/* ---- an emptied member ----------------------------------------------------------------------- */
+
+void node_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t target)
+{
+    struct node *node = owner;
+    const struct lineage_start *first = lineage_find(&node->identity.lineage, 1);
+    if (node->state != NODE_STATE_RUNNING || node->map->node_count > 1 || first == NULL ||
+        node->ban.reason != IDENTITY_BAN_NONE) {
+        return;
+    }
+    struct lineage_note note;
+    bool has_leader = node_note_of(hello, &note) && note.has_leader;
+    uint64_t now_ms = env_wall_ms(node->env);
+    uint64_t first_ms = lineage_stamp_ms(first->stamp);
+    uint64_t age_ms = now_ms > first_ms ? now_ms - first_ms : first_ms - now_ms;
+    if (age_ms < (has_leader ? EMPTIED_AGE_WITH_LEADER_MS : EMPTIED_AGE_MS)) {
+        env_log(node->env,
+                ENV_LEVEL_WARNING,
+                "node %" PRIu32 " of another cluster calls this address for its node %" PRIu32,
+                hello->number,
+                target);
+        ban(node, IDENTITY_BAN_EMPTIED, &(struct sighting){0});
+    }
+}
