@@ -485,6 +485,8 @@ static void summary_print_contents(const struct summary *s)
         [RUN_SUBSCRIBERS] = "\nruns with subscribers: subscribers",
         [RUN_DROPPED] = " dropped",
         [RUN_SPARED] = " spared",
+        [RUN_RESTORES] = "\nruns with copies: restores",
+        [RUN_CLONES] = " clones",
     };
     for (unsigned i = 0; i < RUN_CONTENT_COUNT; i++) {
         (void)printf("%s=%" PRIu64, labels[i], s->containing[i]);

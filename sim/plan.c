@@ -35,10 +35,10 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",    "calm",     "failover",  "leaders", "mixed",    "network",     "pauses",
-        "crashes", "wipe",     "snapshots", "garbage", "full",     "rot",         "expiry",
-        "deals",   "gateways", "waiters",   "locks",   "users",    "subscribers", "members",
-        "rejoins", "heirs",    "spread",    "leases",  "restarts",
+        "sole",    "calm",     "failover",  "leaders", "mixed",  "network",     "pauses",
+        "crashes", "wipe",     "snapshots", "garbage", "full",   "rot",         "expiry",
+        "deals",   "gateways", "waiters",   "locks",   "users",  "subscribers", "copies",
+        "members", "rejoins",  "heirs",     "spread",  "leases", "restarts",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -605,6 +605,21 @@ static const struct weight at_subscribers[] = {
     {SIM_FAULT_DELAY, 1, false},
 };
 
+/* These must not get an honest node taken for a copy, nor hide a copy. */
+static const struct weight at_copies[] = {
+    {SIM_FAULT_POWER_LOSS, 5, true},
+    {SIM_FAULT_KILL, 3, true},
+    {SIM_FAULT_CLEAN_STOP, 3, true},
+    {SIM_FAULT_KILL_ALL, 2, false},
+    {SIM_FAULT_LATE, 3, false},
+    {SIM_FAULT_CUT, 2, false},
+    {SIM_FAULT_BREAK, 2, false},
+    {SIM_FAULT_PARTITION, 2, false},
+    {SIM_FAULT_PAUSE, 2, false},
+    {SIM_FAULT_IO_ERROR, 1, false},
+    {SIM_FAULT_CLOCK_JUMP, 1, false},
+};
+
 /* Most crashes of this plan are aimed by steps.h. */
 static const struct weight at_members[] = {
     {SIM_FAULT_LATE, 6, true},
@@ -682,6 +697,9 @@ static void pick_fault_weights(struct plan *plan, struct prng *p)
     case PLAN_SUBSCRIBERS:
         ADD(plan, p, at_subscribers);
         break;
+    case PLAN_COPIES:
+        ADD(plan, p, at_copies);
+        break;
     case PLAN_MEMBERS:
     case PLAN_SPREAD:
         ADD(plan, p, at_members);
@@ -745,6 +763,10 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     }
     if (plan->kind == PLAN_SUBSCRIBERS) {
         plan_pick_subscribers(plan, p);
+        return;
+    }
+    if (plan->kind == PLAN_COPIES) {
+        plan_pick_copies(plan, seed, p);
         return;
     }
     if (plan->kind >= PLAN_MEMBERS) {

@@ -46,6 +46,7 @@ enum plan_kind {
     PLAN_LOCKS,       /* the same for named locks */
     PLAN_USERS,       /* the same for users and passwords */
     PLAN_SUBSCRIBERS, /* the same for pub/sub and key events */
+    PLAN_COPIES,      /* the same for the stories of run_copies.c */
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,     /* This and the next are the scenarios of scenarios.h. */
     PLAN_HEIRS,
@@ -119,6 +120,8 @@ const char *plan_name(enum plan_kind kind);
 void plan_set_founders(struct plan *plan, unsigned count);
 /* Turns a plan into one whose operator changes the members (plan_members.c). */
 void plan_pick_members(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_COPIES (plan_copies.c). */
+void plan_pick_copies(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_LOCKS (plan_locks.c). */
 void plan_pick_locks(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_USERS (plan_users.c). */

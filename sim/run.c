@@ -263,7 +263,8 @@ static bool has_leader_changes(const struct run *r)
 
 static bool has_minimum(const struct run *r)
 {
-    bool has_trouble = r->plan.admin.is_on || (has_faults(r) && has_leader_changes(r));
+    bool has_trouble = r->plan.admin.is_on || r->plan.kind == PLAN_COPIES ||
+                       (has_faults(r) && has_leader_changes(r));
     return !is_cluster(r) || (has_operations(r) && has_trouble);
 }
 
@@ -650,6 +651,8 @@ void run_phases(struct run *r)
         run_spread(r);
     } else if (r->plan.story != STORY_NONE && is_running(r)) {
         run_subscribers(r);
+    } else if (r->plan.kind == PLAN_COPIES && is_running(r)) {
+        run_copies(r);
     } else if (r->plan.has_faults) {
         faults_start(&r->faults);
     }
@@ -671,4 +674,7 @@ void run_phases(struct run *r)
         rot(r);
     }
     check_minimum(r);
+    if (is_running(r) && r->plan.kind == PLAN_COPIES) {
+        run_copies_restore_all(r);
+    }
 }

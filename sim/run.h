@@ -62,7 +62,9 @@ enum run_content {
     RUN_DENIED,      /* Beside that, others were refused. */
     RUN_SUBSCRIBERS, /* Subscribers have got messages. The next two count only beside this. */
     RUN_DROPPED,
-    RUN_SPARED, /* No subscriber of another node was allowed to be disconnected. */
+    RUN_SPARED,   /* No subscriber of another node was allowed to be disconnected. */
+    RUN_RESTORES, /* Operations have succeeded around a restore. */
+    RUN_CLONES,
     RUN_CONTENT_COUNT,
 };
 

@@ -60,6 +60,9 @@ void run_leases(struct run *r);
 void run_subscribers(struct run *r);
 /* Restarts the nodes in turn, and judges what the clients of the others see (run_restarts.c). */
 void run_restarts(struct run *r);
+/* Tells stories about copied directories (run_copies.c). The second ends the run. */
+void run_copies(struct run *r);
+void run_copies_restore_all(struct run *r);
 /* Returns whether the event that the plan is meant to cause has happened. */
 bool run_has_purpose(const struct run *r);
 

@@ -198,6 +198,13 @@ static void note_subscribers(const struct run *r, bool out_contains[RUN_CONTENT_
     }
 }
 
+/* A run of this plan fails unless its clients have had enough answers. */
+static void note_copies(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    out_contains[RUN_RESTORES] = r->world.fault_count[SIM_FAULT_RESTORE] > 0;
+    out_contains[RUN_CLONES] = r->world.fault_count[SIM_FAULT_CLONE] > 0;
+}
+
 static struct run_result run_result(const struct run *r)
 {
     struct run_result result = {
@@ -250,6 +257,7 @@ static struct run_result run_result(const struct run *r)
     note_locks(r, result.contains);
     note_users(r, result.contains);
     note_subscribers(r, result.contains);
+    note_copies(r, result.contains);
     memcpy(result.step_count, r->steps.count, sizeof result.step_count);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);

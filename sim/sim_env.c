@@ -454,6 +454,7 @@ static void log_line(struct env *env, enum env_level level, const char *line)
     sim_env_check_loop(e, "log");
     world_trace(e->world, "%s log %s %s", e->name, names[level], line);
     note_pass(e, line);
+    e->twins_logged += strstr(line, "twin refused") == line ? 1 : 0;
     if (is_new_level_written(e, line) && !may_level_rise(e)) {
         world_fail(e->world, "%s stores a level that another node has never had", e->name);
     }

@@ -143,8 +143,10 @@ struct sim_env {
     bool is_vacant;               /* it has no node, or one that is dead or removed */
     bool has_joined;              /* its node is no founder */
     bool is_removed;              /* the operator has asked to remove its node */
-    uint32_t number;              /* of its node, even while that is down; 0 if it has none yet */
+    bool is_copy;    /* it runs on a copy that must not take part, so no check looks at it */
+    uint32_t number; /* of its node, even while that is down; 0 if it has none yet */
     uint64_t rebuilds;
+    uint64_t twins_logged;
     uint64_t passed_us[SIM_GROUPS_MAX]; /* when it last handed a group over to spread leaders */
     const char *seeds[SIM_NODES_MAX];   /* for --join, NULL-terminated */
     char addresses[SIM_PORT_COUNT][SIM_ADDRESS_BYTES];

@@ -19,9 +19,10 @@ static uint32_t pick_step_work(struct sim_env *e)
 
 static void on_lock_seen(struct env *env, uint32_t group, const struct lock_notice *notice)
 {
-    const struct sim_network *n = container_of(env, struct sim_env, env)->network;
+    const struct sim_env *e = sim_env_of(env);
+    const struct sim_network *n = e->network;
     (void)group;
-    if (n->lock_seen != NULL) {
+    if (n->lock_seen != NULL && !e->is_copy) {
         n->lock_seen(n->owner, notice);
     }
 }

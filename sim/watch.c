@@ -32,24 +32,40 @@ struct watch_group {
     struct hashed hashed[SIM_NODES_MAX];
 };
 
-void watch_init(struct watch *w, struct sim_network *network)
+static void begin(struct watch *w)
 {
-    *w = (struct watch){.world = network->world, .network = network};
-    roster_init(&w->roster, network);
+    roster_init(&w->roster, w->network);
     w->groups = mem_alloc_zero(WATCH_GROUPS_MAX * sizeof w->groups[0]);
     for (uint32_t g = 0; g < WATCH_GROUPS_MAX; g++) {
         w->groups[g].leader = WATCH_NOBODY;
     }
 }
 
-void watch_deinit(struct watch *w)
+static void end(struct watch *w)
 {
     for (uint32_t g = 0; g < WATCH_GROUPS_MAX; g++) {
         mem_free(w->groups[g].leaders);
     }
     mem_free(w->groups);
     roster_deinit(&w->roster);
+}
+
+void watch_init(struct watch *w, struct sim_network *network)
+{
+    *w = (struct watch){.world = network->world, .network = network};
+    begin(w);
+}
+
+void watch_deinit(struct watch *w)
+{
+    end(w);
     *w = (struct watch){0};
+}
+
+void watch_forget(struct watch *w)
+{
+    end(w);
+    begin(w);
 }
 
 /* ---- one sample ------------------------------------------------------------------------------ */
@@ -250,7 +266,7 @@ static void look_at_node(struct watch *w, struct sim_env *e)
             w->groups[g].seen[e->index] = (struct node_group){0};
         }
     }
-    if (!e->is_up || e->env.is_halted) {
+    if (!e->is_up || e->env.is_halted || e->is_copy) {
         return;
     }
     uint32_t count = node_group_count(e->node);

@@ -40,6 +40,8 @@ struct watch {
 
 void watch_init(struct watch *w, struct sim_network *network);
 void watch_deinit(struct watch *w);
+/* Forgets all terms, indexes and maps, because all nodes have gone back in time. */
+void watch_forget(struct watch *w);
 /* Starts sampling every 10 ms of virtual time. */
 void watch_start(struct watch *w);
 /* Takes one sample now. */

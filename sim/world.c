@@ -104,6 +104,22 @@ static struct world_event take_next(struct world *w)
     return next;
 }
 
+static void fire_nothing(void *owner, void *item, uint64_t tag)
+{
+    (void)owner;
+    (void)item;
+    (void)tag;
+}
+
+void world_cancel(struct world *w, const void *owner)
+{
+    for (size_t i = 0; i < w->heap_count; i++) {
+        if (w->heap[i].owner == owner) {
+            w->heap[i].fire = fire_nothing;
+        }
+    }
+}
+
 bool world_step(struct world *w, uint64_t until_us)
 {
     if (w->heap_count == 0 || w->heap[0].at_us > until_us) {

@@ -47,7 +47,9 @@
     SIM_FAULT(GATEWAY, "kill-gateway")                                                             \
     SIM_FAULT(PARTICIPANT, "kill-participant")                                                     \
     SIM_FAULT(APART, "cut-participants")                                                           \
-    SIM_FAULT(LOSE_ROWS, "lose-rows")
+    SIM_FAULT(LOSE_ROWS, "lose-rows")                                                              \
+    SIM_FAULT(RESTORE, "restore")                                                                  \
+    SIM_FAULT(CLONE, "clone")
 
 enum sim_fault {
 #define SIM_FAULT(name, text) SIM_FAULT_##name,
@@ -104,6 +106,8 @@ void world_schedule(struct world *w,
                     void *owner,
                     void *item,
                     uint64_t tag);
+/* Voids all scheduled events of this owner, which may then be freed. */
+void world_cancel(struct world *w, const void *owner);
 /*
  * Fires the next event due by until_us. If there is none, advances to that time and returns false.
  */
