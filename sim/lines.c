@@ -180,7 +180,11 @@ static bool is_transaction(const struct lines *l, const struct call *c)
 
 static void judge_served(struct lines *l, struct caller *served)
 {
-    const struct caller *first = first_from(l, l->waiters);
+    struct caller *first = first_from(l, l->waiters);
+    /* A stopping node ends its waits before their clients see the connections close (NODE-20). */
+    while (first != NULL && l->network->machines[first->node]->is_stopping) {
+        first = first_from(l, first + 1);
+    }
     note_taken(l);
     if (!l->is_excused && first != NULL && first < served) {
         world_fail(l->world,
