@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint32_t encoded = lineage_note_encode(&note, bytes);
     bool is_valid = encoded <= size && lineage_note_decode(bytes_of(bytes, encoded), &again);
     ensure(is_valid);
-    ensure(lineage_contains(&note.lineage, note.replica_epoch, &note.of_receiver) ==
-           lineage_contains(&again.lineage, again.replica_epoch, &again.of_receiver));
+    ensure(lineage_contains(&note.lineage, note.replica_epoch, note.of_receiver) ==
+           lineage_contains(&again.lineage, again.replica_epoch, again.of_receiver));
     return 0;
 }

@@ -21,7 +21,7 @@ static enum status last_segment(struct log *log, const struct log_tail *tail)
     log->segment = tail->segment;
     log->offset = tail->offset;
     log->batch_next = tail->batch_next;
-    log->batch_reached = tail->batch_next - 1;
+    log->batch_reached = tail->batch_reached;
     log->stats.cut_bytes = tail->cut_bytes;
     char path[LOG_PATH_BYTES];
     log_segment_path(path, log->options.dir, tail->segment.id, "");

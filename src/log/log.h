@@ -132,8 +132,9 @@ static inline uint64_t log_batch_gathering(const struct log *log)
 }
 
 /*
- * Returns the last batch that was recovered, or that has since been synced with a record of a
- * group. No crash lowers it. Sightings do not raise it, or nodes would record each other for ever.
+ * Returns the last synced batch with a record of a group. No crash lowers it. End markers and
+ * sightings do not raise it, or it would grow with each start, and nodes would record each other
+ * for ever.
  */
 static inline uint64_t log_batch_reached(const struct log *log)
 {

@@ -28,6 +28,7 @@ struct recovery {
     uint64_t *ids;
     size_t id_count;
     uint64_t batch_expected;
+    uint64_t batch_reached; /* see struct log_tail */
     uint64_t cannot_remove; /* id of an unfinished segment that could not be removed, or 0 */
 };
 
@@ -239,6 +240,9 @@ static enum status note_record(struct recovery *r,
         struct log_segment *about = log_segments_newest(r->segments);
         log_tops_note(about->tops, r->segments->group_count, record);
         about->has_start = about->has_start || record->kind == LOG_KIND_GROUP;
+        if (record->kind != LOG_KIND_SIGHTINGS) {
+            r->batch_reached = r->batch_expected;
+        }
     }
     return s;
 }
@@ -442,6 +446,7 @@ static enum status settle_last(struct recovery *r,
         .segment = seg->header,
         .offset = seg->end,
         .batch_next = r->batch_expected,
+        .batch_reached = r->batch_reached,
         .cut_bytes = cut,
     };
     return STATUS_OK;

@@ -24,7 +24,8 @@ struct log_tail {
     struct log_segment_header segment;
     uint64_t offset;
     uint64_t batch_next;
-    uint64_t cut_bytes; /* torn bytes that were overwritten with zeros */
+    uint64_t batch_reached; /* the last with a record of a group, or 0 */
+    uint64_t cut_bytes;     /* torn bytes that were overwritten with zeros */
 };
 
 /*

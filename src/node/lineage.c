@@ -113,10 +113,11 @@ enum note_field {
     NOTE_WAIVED = 4,
     NOTE_COUNT = 8,
     NOTE_HAS_LEADER = 9,
-    NOTE_SIGHTING = 12,
-    NOTE_TWIN_STAMP = 36,
-    NOTE_ORIGINAL_STAMP = 44,
-    NOTE_FORGOTTEN = 52,
+    NOTE_FIRST_HAND = 12,
+    NOTE_HEARSAY = 36,
+    NOTE_TWIN_STAMP = 60,
+    NOTE_ORIGINAL_STAMP = 68,
+    NOTE_FORGOTTEN = 76,
     NOTE_STARTS = NOTE_FORGOTTEN + START_BYTES,
 };
 
@@ -176,7 +177,8 @@ uint32_t lineage_note_encode(const struct lineage_note *note, uint8_t out[LINEAG
     put_u32_le(out + NOTE_WAIVED, l->waived);
     out[NOTE_COUNT] = (uint8_t)l->count;
     out[NOTE_HAS_LEADER] = note->has_leader ? 1 : 0;
-    put_sighting(out + NOTE_SIGHTING, &note->of_receiver);
+    put_sighting(out + NOTE_FIRST_HAND, &note->of_receiver[SIGHTING_FIRST_HAND]);
+    put_sighting(out + NOTE_HEARSAY, &note->of_receiver[SIGHTING_HEARSAY]);
     put_u64_le(out + NOTE_TWIN_STAMP, note->twin_stamp);
     put_u64_le(out + NOTE_ORIGINAL_STAMP, note->original_stamp);
     put_start(out + NOTE_FORGOTTEN, l->forgotten);
@@ -200,7 +202,7 @@ bool lineage_note_decode(struct bytes bytes, struct lineage_note *out_note)
         .lineage.forgotten = get_start(at + NOTE_FORGOTTEN),
         .lineage.count = count,
         .has_leader = at[NOTE_HAS_LEADER] != 0,
-        .of_receiver = get_sighting(at + NOTE_SIGHTING),
+        .of_receiver = {get_sighting(at + NOTE_FIRST_HAND), get_sighting(at + NOTE_HEARSAY)},
         .twin_stamp = get_u64_le(at + NOTE_TWIN_STAMP),
         .original_stamp = get_u64_le(at + NOTE_ORIGINAL_STAMP),
     };

@@ -12,7 +12,8 @@
  *     its copy                     └── start 5, another stamp
  *
  * The copy's lineage ends start 4 at batch 70 and lacks the node's start 5. So it contains no
- * sighting from after the moment of copying, however often it is started.
+ * sighting from after the moment of copying. Of starts that have left the list only the batch is
+ * compared, which a node that reaches nobody does not raise.
  */
 #ifndef NODE_LINEAGE_H
 #define NODE_LINEAGE_H
@@ -48,6 +49,16 @@ struct sighting {
     uint64_t batch;
 };
 
+/*
+ * A later start need not descend from an earlier one, and only a hello shows whether it does. So
+ * what a node has heard from others never replaces what it has checked itself (COPY-2).
+ */
+enum sighting_source {
+    SIGHTING_FIRST_HAND,
+    SIGHTING_HEARSAY,
+    SIGHTING_SOURCE_COUNT
+};
+
 uint64_t lineage_stamp(uint64_t wall_ms, uint64_t random);
 static inline uint64_t lineage_stamp_ms(uint64_t stamp)
 {
@@ -78,12 +89,12 @@ struct lineage_note {
     uint32_t replica_epoch;
     struct lineage lineage; /* It has at least the running start. */
     bool has_leader;        /* The sender knows a leader of the metadata group. */
-    struct sighting of_receiver;
+    struct sighting of_receiver[SIGHTING_SOURCE_COUNT];
     uint64_t twin_stamp;     /* a start of the receiver's node that was found to be a twin, or 0 */
     uint64_t original_stamp; /* the start that was running then */
 };
 
-#define LINEAGE_NOTE_BYTES_MAX (72u + 20u * LINEAGE_STARTS_MAX)
+#define LINEAGE_NOTE_BYTES_MAX (96u + 20u * LINEAGE_STARTS_MAX)
 /* Returns the size. */
 uint32_t lineage_note_encode(const struct lineage_note *note, uint8_t out[LINEAGE_NOTE_BYTES_MAX]);
 /* Returns false for an invalid note, and for none, as older builds send. Extra bytes are ignored.

@@ -186,7 +186,7 @@ const struct map *node_map(const struct node *node);
 /* Returns true while a change of the map that the node has made by itself is on its way. */
 bool node_is_proposing(const struct node *node);
 bool node_is_connected(const struct node *node, uint32_t number);
-/* Returns the latest state of that node, which may be this one, that this node knows of. */
+/* Returns the latest state of that node, which may be this one, that this node has seen itself. */
 struct sighting node_sighting(const struct node *node, uint32_t number);
 /* Returns 0 while the node waits to join. */
 uint32_t node_number(const struct node *node);

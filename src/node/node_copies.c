@@ -4,6 +4,7 @@
  *
  *   the other node                                  verdict
  *   is a start that was found to be a twin          refuse it
+ *   is connected already, by a later start of it    refuse it
  *   is connected already, by another process        wait: ask that process whether it lives
  *   lacks what it had when it was sighted           refuse it
  *   shows that this node is a twin or outdated      refuse it, and usually halt
@@ -19,8 +20,9 @@
 #include "node/node_internal.h"
 
 /*
- * A cluster of one takes itself for an emptied member if it is called for one so soon after its
- * first start. Members that run call every few seconds, and those with a leader are no leftovers.
+ * A node that was started alone takes itself for an emptied member if it is called for one so soon
+ * after its first start. Members that run call every few seconds, and those with a leader are no
+ * leftovers.
  */
 #define EMPTIED_AGE_MS 10000u
 #define EMPTIED_AGE_WITH_LEADER_MS 60000u
@@ -29,14 +31,24 @@ static_assert(LINEAGE_NOTE_BYTES_MAX <= PEER_NOTE_BYTES_MAX, "a note fits into a
 
 /* ---- halting --------------------------------------------------------------------------------- */
 
+/* A copy from when the node was alone has led groups of its own, which the others would reject. */
+static const char *advice_for(const struct node *node)
+{
+    switch (identity_node_count(&node->identity)) {
+    case 1:
+        return "empty it and start it with --join, or restore all nodes from one backup";
+    case 2:
+        return "restore all nodes from one backup, or accept the loss with dougong rebuild "
+               "--keep-data";
+    default:
+        return node->damage_hint;
+    }
+}
+
 enum status node_ban_error(const struct node *node, enum identity_ban ban, struct error *error)
 {
     const char *dir = node->options.data_dir;
-    const char *advice = identity_node_count(&node->identity) > 2
-                             ? node->damage_hint
-                             : "empty it and start it with --join if the others are a majority, or "
-                               "restore all nodes from one backup, or accept the loss with dougong "
-                               "rebuild --keep-data";
+    const char *advice = advice_for(node);
     switch (ban) {
     case IDENTITY_BAN_OUTDATED:
         return error_set(error,
@@ -90,26 +102,27 @@ void node_copies_flush(struct node *node)
     if (node->ban.reason == IDENTITY_BAN_NONE || node->identity_write.is_under_way) {
         return;
     }
-    if (node->identity.level < LEVEL_LINEAGE) {
+    struct identity banned = node->identity;
+    if (node->ban.start_number_seen > 0 && banned.level < LEVEL_LINEAGE) {
+        banned.level = LEVEL_LINEAGE; /* The node had that level when it was sighted. */
+    }
+    if (banned.level < LEVEL_LINEAGE) {
         halt(node);
         return;
     }
-    const struct sighting *s = &node->ban.sighting;
-    struct identity banned = node->identity;
     banned.ban = node->ban.reason;
-    banned.replica_epoch_seen = s->replica_epoch;
-    if (s->start_number > banned.start_number) {
-        banned.start_number = s->start_number;
+    banned.replica_epoch_seen = node->ban.replica_epoch_seen;
+    if (node->ban.start_number_seen > banned.start_number) {
+        banned.start_number = node->ban.start_number_seen;
     }
     node_write_identity(node, &banned, on_ban_written);
 }
 
 /* The halt waits for the end of the turn, so that the other node still gets its answer. */
-static void ban(struct node *node, enum identity_ban reason, const struct sighting *sighting)
+static void ban(struct node *node, enum identity_ban reason)
 {
     ensure(node->ban.reason == IDENTITY_BAN_NONE);
     node->ban.reason = reason;
-    node->ban.sighting = *sighting;
     for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
         peers_drop(node->peers, n);
     }
@@ -130,13 +143,8 @@ static void send_start(struct node *node,
     buf_deinit(&list);
 }
 
-/* A late hello of this node's own previous process looks like a claim too. */
 void node_copies_claimed(struct node *node, uint32_t from, const struct sighting *claimant)
 {
-    const struct lineage_start *own = lineage_find(&node->identity.lineage, claimant->start_number);
-    if (own != NULL && own->stamp == claimant->stamp) {
-        return;
-    }
     if (node->ban.twin_logged != claimant->stamp) {
         node->ban.twin_logged = claimant->stamp;
         env_log(node->env,
@@ -152,9 +160,7 @@ void node_copies_claimed(struct node *node, uint32_t from, const struct sighting
 /* The answer shows that both processes ran at once, which the lock on one directory rules out. */
 void node_copies_alive(struct node *node, uint32_t from, const struct sighting *claimant)
 {
-    struct presence *p = &node->presences[from - 1];
-    p->twin_stamp = claimant->stamp;
-    p->original_stamp = p->stamp;
+    node->presences[from - 1].twin_stamp = claimant->stamp;
 }
 
 /* The question also makes a machine that has lost power reset the old connection. */
@@ -197,9 +203,9 @@ uint32_t node_copies_introduce(void *owner, uint32_t number, uint8_t out_note[PE
     };
     if (number > 0) {
         const struct presence *p = &node->presences[number - 1];
-        note.of_receiver = p->sighting;
+        memcpy(note.of_receiver, p->sightings, sizeof note.of_receiver);
         note.twin_stamp = p->twin_stamp;
-        note.original_stamp = p->original_stamp;
+        note.original_stamp = p->twin_stamp != 0 ? p->stamp : 0;
     }
     return lineage_note_encode(&note, out_note);
 }
@@ -229,23 +235,74 @@ static bool must_give_way(const struct node *node, uint64_t other_stamp)
     return !node->ban.was_admitted || other_stamp <= node_stamp(node) || is_accused_by_most(node);
 }
 
+static void note_seen(struct ban *ban, const struct sighting *s)
+{
+    if (s->replica_epoch > ban->replica_epoch_seen) {
+        ban->replica_epoch_seen = s->replica_epoch;
+    }
+    if (s->start_number > ban->start_number_seen) {
+        ban->start_number_seen = s->start_number;
+    }
+}
+
 static enum peer_verdict judge_self(struct node *node,
                                     uint32_t from,
                                     const struct lineage_note *note,
                                     const char **out_reason)
 {
     bool is_twin = note->twin_stamp == node_stamp(node);
-    node->presences[from - 1].accuses = is_twin || is_outdated(node, &note->of_receiver);
-    if (!node->presences[from - 1].accuses) {
+    uint64_t other_stamp = is_twin ? note->original_stamp : UINT64_MAX;
+    bool is_accused = is_twin;
+    for (unsigned i = 0; i < SIGHTING_SOURCE_COUNT; i++) {
+        const struct sighting *s = &note->of_receiver[i];
+        /* What was seen of an earlier node with this number says nothing about this one. */
+        if (s->start_number > map_start_closed(node->map, node->identity.number)) {
+            note_seen(&node->ban, s);
+        }
+        if (is_outdated(node, s)) {
+            is_accused = true;
+            other_stamp = s->stamp < other_stamp ? s->stamp : other_stamp;
+        }
+    }
+    node->presences[from - 1].accuses = is_accused;
+    if (!is_accused) {
         return PEER_ADMIT;
     }
-    if (must_give_way(node, is_twin ? note->original_stamp : note->of_receiver.stamp)) {
-        ban(node, is_twin ? IDENTITY_BAN_TWIN : IDENTITY_BAN_OUTDATED, &note->of_receiver);
+    if (must_give_way(node, other_stamp)) {
+        ban(node, is_twin ? IDENTITY_BAN_TWIN : IDENTITY_BAN_OUTDATED);
     } else {
         reached("node: the original does not give way to one accuser");
     }
     *out_reason = "it knows another copy of the refusing node's directory";
     return PEER_REFUSE_WITH_HELLO;
+}
+
+/* Returns true if the connected process has this start in its lineage. */
+static bool is_succeeded(const struct peer_hello *connected, uint32_t start_number, uint64_t stamp)
+{
+    struct lineage_note note;
+    const struct lineage_start *start =
+        node_note_of(connected, &note) ? lineage_find(&note.lineage, start_number) : NULL;
+    return start != NULL && start->stamp == stamp;
+}
+
+static enum peer_verdict judge_rival(struct node *node,
+                                     const struct peer_hello *hello,
+                                     const struct peer_hello *connected,
+                                     const char **out_reason)
+{
+    uint64_t stamp = stamp_of(hello);
+    if (stamp != 0 && stamp == node->presences[hello->number - 1].twin_stamp) {
+        *out_reason = "it is a twin: another process with a copy of its directory is running";
+        return PEER_REFUSE_WITH_HELLO;
+    }
+    if (is_succeeded(connected, hello->start_number, stamp)) {
+        *out_reason = "a later start of this node is connected";
+        return PEER_REFUSE_WITH_HELLO;
+    }
+    ask_original(node, hello, stamp);
+    *out_reason = "another process of this node is still connected; stop one if it is a twin";
+    return PEER_WAIT;
 }
 
 enum peer_verdict node_copies_judge(struct node *node,
@@ -261,28 +318,20 @@ enum peer_verdict node_copies_judge(struct node *node,
     }
     const struct presence *p = &node->presences[hello->number - 1];
     const struct peer_hello *connected = peers_hello(node->peers, hello->number);
-    uint64_t stamp = stamp_of(hello);
-    if (stamp != 0 && stamp == p->twin_stamp) {
-        *out_reason = "it is a twin: another process with a copy of its directory is running";
-        return PEER_REFUSE_WITH_HELLO;
-    }
     if (connected != NULL &&
-        (connected->start_number != hello->start_number || p->stamp != stamp)) {
-        ask_original(node, hello, stamp);
-        *out_reason = "another process of this node is still connected; stop one if it is a twin";
-        return PEER_WAIT;
+        (connected->start_number != hello->start_number || p->stamp != stamp_of(hello))) {
+        return judge_rival(node, hello, connected, out_reason);
     }
     struct lineage_note note;
-    if (!node_note_of(hello, &note)) {
-        *out_reason = "its directory has gone back in time, to an older build";
-        return p->sighting.start_number <= map_start_closed(node->map, hello->number) ? PEER_ADMIT
-                                                                                      : PEER_REFUSE;
+    bool has_note = node_note_of(hello, &note);
+    for (const struct sighting *s = p->sightings; s < p->sightings + SIGHTING_SOURCE_COUNT; s++) {
+        if (has_note ? !lineage_contains(&note.lineage, note.replica_epoch, s)
+                     : s->start_number > map_start_closed(node->map, hello->number)) {
+            *out_reason = "its directory has gone back in time: a later state of it was seen";
+            return PEER_REFUSE_WITH_HELLO;
+        }
     }
-    if (!lineage_contains(&note.lineage, note.replica_epoch, &p->sighting)) {
-        *out_reason = "its directory has gone back in time: a later state of it was seen";
-        return PEER_REFUSE_WITH_HELLO;
-    }
-    return judge_self(node, hello->number, &note, out_reason);
+    return has_note ? judge_self(node, hello->number, &note, out_reason) : PEER_ADMIT;
 }
 
 void node_copies_connected(struct node *node, const struct peer_hello *hello)
@@ -290,7 +339,13 @@ void node_copies_connected(struct node *node, const struct peer_hello *hello)
     struct presence *p = &node->presences[hello->number - 1];
     node->ban.was_admitted = true;
     p->stamp = stamp_of(hello);
-    p->asked_stamp = 0;
+}
+
+/* Without its original, a twin is judged by its data like any other copy. */
+void node_copies_disconnected(struct node *node, uint32_t number)
+{
+    node->presences[number - 1].asked_stamp = 0;
+    node->presences[number - 1].twin_stamp = 0;
 }
 
 /* ---- an emptied member ----------------------------------------------------------------------- */
@@ -299,7 +354,8 @@ void node_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t 
 {
     struct node *node = owner;
     const struct lineage_start *first = lineage_find(&node->identity.lineage, 1);
-    if (node->state != NODE_STATE_RUNNING || node->map->node_count > 1 || first == NULL ||
+    bool was_founded_alone = identity_initial_member_count(&node->identity) == 1;
+    if (node->state != NODE_STATE_RUNNING || !was_founded_alone || first == NULL ||
         node->ban.reason != IDENTITY_BAN_NONE) {
         return;
     }
@@ -314,6 +370,6 @@ void node_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t 
                 "node %" PRIu32 " of another cluster calls this address for its node %" PRIu32,
                 hello->number,
                 target);
-        ban(node, IDENTITY_BAN_EMPTIED, &(struct sighting){0});
+        ban(node, IDENTITY_BAN_EMPTIED);
     }
 }

@@ -195,15 +195,14 @@ struct presence {
     uint32_t emptied_ms; /* since it is being removed and has no replica */
     struct buf progress; /* its last word on the snapshots that it is taking */
     /* These are of node_sightings.c. */
-    struct sighting sighting;
-    bool is_unlogged;      /* The log has an earlier sighting. */
+    struct sighting sightings[SIGHTING_SOURCE_COUNT];
+    bool is_unlogged[SIGHTING_SOURCE_COUNT]; /* The log has an earlier one. */
     uint64_t batch_untold; /* The node has been told of all our batches below this one. */
     /* These are of node_copies.c. A stamp is 0 if there is none. */
-    uint64_t stamp;          /* of the process that is connected, or was last */
-    uint64_t asked_stamp;    /* of the last claimant about which that process was asked */
-    uint64_t twin_stamp;     /* of the last claimant that ran at the same time as another process */
-    uint64_t original_stamp; /* of that other process */
-    bool accuses;            /* Its last hello has shown this node to be outdated or a twin. */
+    uint64_t stamp;       /* of the process that is connected, or was last */
+    uint64_t asked_stamp; /* of the last claimant about which that process was asked */
+    uint64_t twin_stamp;  /* of the last claimant that it has outlived; 0 unless it is connected */
+    bool accuses;         /* Its last hello has shown this node to be outdated or a twin. */
 };
 
 /* This is the state of node_sightings.c, besides that in struct presence. */
@@ -217,9 +216,10 @@ struct sightings {
 /* This is the state of node_copies.c, besides that in struct presence. */
 struct ban {
     enum identity_ban reason; /* Unless it is NONE, no peer is connected and the node will halt. */
-    struct sighting sighting; /* what the accuser knows of this node */
-    bool was_admitted;        /* This process has been connected to some node. */
-    uint64_t twin_logged;     /* stamp of the last twin of this node that it has logged */
+    uint32_t replica_epoch_seen; /* These are the highest that the accuser knows of this node. */
+    uint32_t start_number_seen;
+    bool was_admitted;    /* This process has been connected to some node. */
+    uint64_t twin_logged; /* stamp of the last twin of this node that it has logged */
 };
 
 /* This is the state of node_keeper.c. */
@@ -396,6 +396,7 @@ MUST_CHECK enum status node_sightings_receive(struct node *node,
 void node_sightings_connected(struct node *node, uint32_t number);
 void node_sightings_disconnected(struct node *node, uint32_t number);
 MUST_CHECK enum status node_sightings_replay(struct node *node,
+                                             const struct log_record *record,
                                              struct bytes list,
                                              struct error *error);
 /* Appends all sightings to the log, for a new segment. */
@@ -413,6 +414,7 @@ enum peer_verdict node_copies_judge(struct node *node,
                                     const struct peer_hello *hello,
                                     const char **out_reason);
 void node_copies_connected(struct node *node, const struct peer_hello *hello);
+void node_copies_disconnected(struct node *node, uint32_t number);
 /* Stores a ban and halts, if there is one. Call it at the end of each turn. */
 void node_copies_flush(struct node *node);
 /* These implement peer_events.introduce and .mistaken. */

@@ -215,6 +215,7 @@ static void on_disconnected(void *owner, uint32_t number)
     node->presences[number - 1].map_epoch = 0;
     buf_clear(&node->presences[number - 1].progress, 0);
     node_load_forget(node, number);
+    node_copies_disconnected(node, number);
     node_sightings_disconnected(node, number);
     read_index_disconnected(node->read_index, number);
     router_disconnected(node->router, number);

@@ -25,10 +25,14 @@ static struct sighting own_sighting(const struct node *node)
     };
 }
 
+static const struct sighting *first_hand(const struct node *node, uint32_t number)
+{
+    return &node->presences[number - 1].sightings[SIGHTING_FIRST_HAND];
+}
+
 struct sighting node_sighting(const struct node *node, uint32_t number)
 {
-    return number == node->identity.number ? own_sighting(node)
-                                           : node->presences[number - 1].sighting;
+    return number == node->identity.number ? own_sighting(node) : *first_hand(node, number);
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
@@ -53,13 +57,13 @@ static struct buf *begin_list(struct node *node)
     return &node->sightings.scratch;
 }
 
-static struct bytes list_known(struct node *node, bool is_only_unlogged)
+static struct bytes list_known(struct node *node, enum sighting_source source, bool is_all)
 {
     struct buf *list = begin_list(node);
     for (uint32_t n = 1; n <= node->sightings.last; n++) {
         const struct presence *p = &node->presences[n - 1];
-        if (p->sighting.start_number > 0 && (p->is_unlogged || !is_only_unlogged)) {
-            sighting_append(list, n, &p->sighting);
+        if (p->sightings[source].start_number > 0 && (is_all || p->is_unlogged[source])) {
+            sighting_append(list, n, &p->sightings[source]);
         }
     }
     return buf_bytes(list);
@@ -68,7 +72,7 @@ static struct bytes list_known(struct node *node, bool is_only_unlogged)
 static void pass_on(struct node *node, uint32_t subject)
 {
     struct buf *list = begin_list(node);
-    sighting_append(list, subject, &node->presences[subject - 1].sighting);
+    sighting_append(list, subject, first_hand(node, subject));
     for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
         if (n != subject) {
             node_lineage_send(node, n, LINEAGE_MESSAGE_SIGHTINGS, buf_bytes(list));
@@ -105,12 +109,14 @@ void node_sightings_connected(struct node *node, uint32_t number)
 {
     node->presences[number - 1].batch_untold = 0;
     tell(node, number);
-    node_lineage_send(node, number, LINEAGE_MESSAGE_SIGHTINGS, list_known(node, false));
+    for (enum sighting_source source = 0; source < SIGHTING_SOURCE_COUNT; source++) {
+        node_lineage_send(node, number, LINEAGE_MESSAGE_SIGHTINGS, list_known(node, source, true));
+    }
 }
 
 void node_sightings_disconnected(struct node *node, uint32_t number)
 {
-    if (node->presences[number - 1].sighting.start_number > 0) {
+    if (first_hand(node, number)->start_number > 0) {
         node->sightings.is_due = node->sightings.has_unlogged;
         pass_on(node, number);
     }
@@ -118,47 +124,60 @@ void node_sightings_disconnected(struct node *node, uint32_t number)
 
 /* ---- learning -------------------------------------------------------------------------------- */
 
-static void set_sighting(struct node *node, uint32_t number, const struct sighting *s)
+static void set_sighting(struct node *node,
+                         uint32_t number,
+                         enum sighting_source source,
+                         const struct sighting *s)
 {
-    node->presences[number - 1].sighting = *s;
+    node->presences[number - 1].sightings[source] = *s;
     node->sightings.last = number > node->sightings.last ? number : node->sightings.last;
 }
 
-static void record(struct node *node, uint32_t number, const struct sighting *s)
+static void record(struct node *node,
+                   uint32_t number,
+                   enum sighting_source source,
+                   const struct sighting *s)
 {
     struct presence *p = &node->presences[number - 1];
-    node->sightings.is_due = node->sightings.is_due || s->stamp != p->sighting.stamp;
+    node->sightings.is_due = node->sightings.is_due || s->stamp != p->sightings[source].stamp;
     node->sightings.has_unlogged = true;
-    p->is_unlogged = true;
-    set_sighting(node, number, s);
+    p->is_unlogged[source] = true;
+    set_sighting(node, number, source, s);
 }
 
 /*
  * Hearsay counts against a connected process only if it is of an earlier time. A later start is of
  * a twin, or of a successor that this node will hear itself (COPY-5).
  */
-static void learn(struct node *node, uint32_t from, uint32_t number, const struct sighting *s)
+static void learn_by_hearsay(struct node *node, uint32_t number, const struct sighting *s)
 {
-    const struct sighting *known = &node->presences[number - 1].sighting;
     const struct peer_hello *hello = peers_hello(node->peers, number);
     struct lineage_note note;
-    if (from == number) {
-        bool is_new_start = s->stamp != known->stamp;
-        if (is_new_start || s->batch > known->batch) {
-            record(node, number, s);
-        }
-        if (is_new_start) {
-            pass_on(node, number);
-        }
-    } else if (hello == NULL || s->stamp == known->stamp) {
-        if (sighting_is_later(s, known)) {
-            record(node, number, s);
+    if (hello == NULL) {
+        if (sighting_is_later(s, &node->presences[number - 1].sightings[SIGHTING_HEARSAY])) {
+            record(node, number, SIGHTING_HEARSAY, s);
         }
     } else if (node_note_of(hello, &note) && s->stamp < lineage_newest(&note.lineage)->stamp &&
                !lineage_contains(&note.lineage, note.replica_epoch, s)) {
         reached("node: a connected node is found outdated by hearsay");
-        record(node, number, s);
+        record(node, number, SIGHTING_HEARSAY, s);
         peers_drop(node->peers, number);
+    }
+}
+
+/* A node that is connected has been judged, so its start descends from all that was known of it. */
+static void learn(struct node *node, uint32_t from, uint32_t number, const struct sighting *s)
+{
+    const struct sighting *known = first_hand(node, number);
+    if (s->stamp == known->stamp) {
+        if (s->batch > known->batch) {
+            record(node, number, SIGHTING_FIRST_HAND, s);
+        }
+    } else if (from == number) {
+        record(node, number, SIGHTING_FIRST_HAND, s);
+        pass_on(node, number);
+    } else {
+        learn_by_hearsay(node, number, s);
     }
 }
 
@@ -205,15 +224,18 @@ enum status node_sightings_receive(struct node *node, uint32_t from, struct byte
 
 /* ---- the log --------------------------------------------------------------------------------- */
 
-enum status node_sightings_replay(struct node *node, struct bytes list, struct error *error)
+enum status node_sightings_replay(struct node *node,
+                                  const struct log_record *record,
+                                  struct bytes list,
+                                  struct error *error)
 {
-    if (!is_list(list)) {
+    if (!is_list(list) || record->index >= SIGHTING_SOURCE_COUNT) {
         return error_set(error, STATUS_CORRUPT, "a record of sightings is invalid");
     }
     for (size_t at = 0; at < list.size; at += SIGHTING_BYTES) {
         struct sighting s;
         uint32_t number = sighting_decode(list.data + at, &s);
-        set_sighting(node, number, &s);
+        set_sighting(node, number, (enum sighting_source)record->index, &s);
     }
     return STATUS_OK;
 }
@@ -223,12 +245,15 @@ static void append_to_log(struct node *node, bool is_all)
     if (log_level(&node->log) < LEVEL_LINEAGE) {
         return;
     }
-    struct bytes list = list_known(node, !is_all);
-    if (list.size > 0) {
-        (void)log_append(&node->log, &(struct log_record){.kind = LOG_KIND_SIGHTINGS}, list);
-    }
-    for (uint32_t n = 1; n <= node->sightings.last; n++) {
-        node->presences[n - 1].is_unlogged = false;
+    for (enum sighting_source source = 0; source < SIGHTING_SOURCE_COUNT; source++) {
+        struct log_record record = {.kind = LOG_KIND_SIGHTINGS, .index = source};
+        struct bytes list = list_known(node, source, is_all);
+        if (list.size > 0) {
+            (void)log_append(&node->log, &record, list);
+        }
+        for (uint32_t n = 1; n <= node->sightings.last; n++) {
+            node->presences[n - 1].is_unlogged[source] = false;
+        }
     }
     node->sightings.has_unlogged = false;
     node->sightings.is_due = false;

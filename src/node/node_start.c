@@ -332,7 +332,7 @@ static enum status replay(void *ctx,
 {
     struct node *node = ctx;
     if (record->kind == LOG_KIND_SIGHTINGS) {
-        return node_sightings_replay(node, payload, error);
+        return node_sightings_replay(node, record, payload, error);
     }
     bool is_group = record->group < node_groups(node);
     if (is_group && node->groups[record->group].replica == NULL && node->identity.map != NULL) {

@@ -184,18 +184,32 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
     return s;
 }
 
+static const char *objection_to_waiver(const struct identity *identity)
+{
+    if (identity->level < LEVEL_LINEAGE) {
+        return "is of an earlier level and was not refused yet; start it first";
+    }
+    if (identity->replica_epoch_seen > identity->replica_epoch) {
+        return "is older than a rebuild of its node, so its replicas belong to no group; leave out "
+               "--keep-data";
+    }
+    bool is_copy = identity->ban == IDENTITY_BAN_OUTDATED || identity->ban == IDENTITY_BAN_TWIN;
+    if (is_copy && identity_node_count(identity) == 1) {
+        return "is from when its node was alone, and would contradict the others; empty it and "
+               "start it with --join";
+    }
+    return NULL;
+}
+
 enum status node_waive(struct env *env, const char *data_dir, struct error *error)
 {
     struct identity identity = {0};
     enum status s = open_identity(env, data_dir, &identity, error);
-    if (s == STATUS_OK && identity.replica_epoch_seen > identity.replica_epoch) {
-        s = error_set(error,
-                      STATUS_INVALID,
-                      "%s is older than a rebuild of its node, so its replicas belong to no group; "
-                      "leave out --keep-data",
-                      data_dir);
+    const char *objection = s == STATUS_OK ? objection_to_waiver(&identity) : NULL;
+    if (objection != NULL) {
+        s = error_set(error, STATUS_INVALID, "%s %s", data_dir, objection);
     }
-    if (s == STATUS_OK && identity.is_formed) {
+    if (s == STATUS_OK) {
         begin_lineage(&identity);
         identity.lineage.waived = identity.start_number;
         s = identity_store(env, data_dir, &identity, error);

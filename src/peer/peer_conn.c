@@ -263,13 +263,26 @@ static void on_tick(struct env_timer *timer);
 
 static void open_if_proven(struct peer_conn *c)
 {
-    if (!c->has_proof || !c->has_sent_proof) {
+    if (!c->has_proof || !c->has_sent_proof || c->state != PEER_CONN_PROVING) {
         return;
     }
     move(c, PEER_CONN_OPEN);
     c->timer.cb = on_tick;
     env_timer_start(c->env, &c->timer, PEER_KEEPALIVE_MS);
     c->events->opened(c);
+}
+
+/* Much may have happened since the hello was admitted, such as another process connecting. */
+static void take_proof(struct peer_conn *c)
+{
+    const char *reason = NULL;
+    c->has_proof = true;
+    if (!c->has_sent_proof || c->events->greeted(c, &reason) == PEER_ADMIT) {
+        open_if_proven(c);
+    } else if (c->state != PEER_CONN_CLOSING) {
+        reached("peer: a hello is not welcome any more at its proof");
+        fail(c, PEER_FAILURE_ENDED, "not welcome any more");
+    }
 }
 
 static void take_chunk(struct peer_conn *c, enum peer_class class, struct bytes chunk)
@@ -296,8 +309,7 @@ static void take_frame(struct peer_conn *c)
     c->received_count++;
     if (c->state == PEER_CONN_PROVING) {
         ensure(c->frame.kind == PEER_FRAME_CONTROL);
-        c->has_proof = true;
-        open_if_proven(c);
+        take_proof(c);
     } else if (c->frame.kind != PEER_FRAME_CONTROL) {
         struct bytes chunk = bytes_of(c->in.data + PEER_FRAME_HEADER_BYTES, c->frame.size);
         take_chunk(c, (enum peer_class)c->frame.kind, chunk);

@@ -50,6 +50,13 @@ def wait_healthy(nodes: list) -> None:
         wait_until(lambda: is_well(node), WAIT_SECONDS, f"port {node.port} is healthy")
 
 
+def wait_connected(node: Node, other: Node) -> None:
+    def is_connected() -> bool:
+        return node.cluster.rows(node, "NODES")[other.number - 1]["connected"] == 1
+
+    wait_until(is_connected, WAIT_SECONDS, f"node {node.number} reaches node {other.number}")
+
+
 def start(count: int = 3, groups: int = 1) -> Cluster:
     cluster = Cluster(count, groups, PATIENT).start()
     wait_healthy(cluster.nodes)
@@ -184,6 +191,44 @@ def test_the_only_witness_remembers_after_its_death() -> None:
     check_ends(node, HALTED, OUTDATED)
     ignorant.start()
     check_keys([ignorant, witness], keys)
+
+
+def test_hearsay_does_not_replace_what_a_witness_has_seen() -> None:
+    """The copy first meets a node that knows nothing, which then tells of its later start."""
+    cluster = start(count=5)
+    ignorant, absent, node, witness, _ = cluster.nodes
+    ignorant.stop()
+    absent.stop()
+    copy = copy_of(node)
+    node.stop()
+    node.start()
+    wait_connected(witness, node)
+    witness.stop()
+    cluster.kill_all()
+    restore(node, copy)
+    ignorant.start()
+    for _ in range(2):
+        node.start()
+        wait_connected(ignorant, node)
+        node.stop()
+    witness.start()
+    wait_connected(witness, ignorant)
+    ignorant.stop()
+    check_ends(node, HALTED, OUTDATED)
+
+
+def test_an_original_halts_when_its_complete_copy_has_taken_over() -> None:
+    cluster = start()
+    node = cluster.nodes[2]
+    node.process.send_signal(signal.SIGSTOP)
+    os.waitpid(node.process.pid, os.WUNTRACED)
+    successor = clone(temp_dir() + "/copy", cluster.nodes[0])
+    shutil.copytree(node.data, successor.data)
+    successor.start()
+    wait_healthy([*cluster.nodes[:2], successor])
+    node.process.send_signal(signal.SIGCONT)
+    check_eq(node.wait(WAIT_SECONDS), HALTED, f"the exit status after: {node.said()}")
+    check_keys([successor], write(successor, "moved"))
 
 
 def test_backups_of_different_times_need_a_waiver() -> None:

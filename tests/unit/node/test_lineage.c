@@ -124,40 +124,27 @@ TEST(golden_sighting)
 
 TEST(golden_note)
 {
-    static const uint8_t golden[93] = {
-        [0] = 1,
-        [4] = 2,
-        [8] = 1,
-        [9] = 1,
-        [12] = 3,
-        [16] = 4,
-        [20] = 5,
-        [28] = 6,
-        [36] = 7,
-        [44] = 8,
-        [52] = 9,
-        [56] = 10,
-        [64] = 11,
-        [72] = 12,
-        [76] = 13,
-        [84] = 14,
+    static const uint8_t golden[117] = {
+        [0] = 1,  [4] = 2,   [8] = 1,   [9] = 1,   [12] = 3,   [16] = 4,   [20] = 5,
+        [28] = 6, [36] = 23, [40] = 24, [44] = 25, [52] = 26,  [60] = 7,   [68] = 8,
+        [76] = 9, [80] = 10, [88] = 11, [96] = 12, [100] = 13, [108] = 14,
     };
     struct lineage_note note = {
         .replica_epoch = 1,
         .lineage = {.waived = 2, .forgotten = {9, 10, 11}, .count = 1, .starts = {{12, 13, 14}}},
         .has_leader = true,
-        .of_receiver = {3, 4, 5, 6},
+        .of_receiver = {{3, 4, 5, 6}, {23, 24, 25, 26}},
         .twin_stamp = 7,
         .original_stamp = 8,
     };
     uint8_t bytes[LINEAGE_NOTE_BYTES_MAX];
-    CHECK_BYTES(bytes_of(bytes, lineage_note_encode(&note, bytes)), bytes_of(golden, 92));
+    CHECK_BYTES(bytes_of(bytes, lineage_note_encode(&note, bytes)), bytes_of(golden, 116));
     for (size_t size = 0; size <= sizeof golden; size++) {
-        CHECK_EQ(lineage_note_decode(bytes_of(golden, size), &note), size >= 92);
+        CHECK_EQ(lineage_note_decode(bytes_of(golden, size), &note), size >= 116);
     }
-    CHECK_BYTES(bytes_of(bytes, lineage_note_encode(&note, bytes)), bytes_of(golden, 92));
-    bytes[72] = 9; /* The numbers do not rise. */
-    CHECK(!lineage_note_decode(bytes_of(bytes, 92), &note));
+    CHECK_BYTES(bytes_of(bytes, lineage_note_encode(&note, bytes)), bytes_of(golden, 116));
+    bytes[96] = 9; /* The numbers do not rise. */
+    CHECK(!lineage_note_decode(bytes_of(bytes, 116), &note));
     bytes[8] = LINEAGE_STARTS_MAX + 1;
     CHECK(!lineage_note_decode(bytes_of(bytes, sizeof bytes), &note));
 }

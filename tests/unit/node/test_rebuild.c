@@ -116,6 +116,21 @@ TEST(a_copy_from_before_other_rebuilds_goes_beyond_them)
     fake_env_deinit(&env);
 }
 
+TEST(no_waiver_that_would_be_void_or_do_harm)
+{
+    struct identity in = initial_member("a:1,b:1,c:1", true);
+    begin(&in);
+    CHECK_EQ(node_waive(&env.base, DIR, &error), STATUS_INVALID);
+    fake_env_deinit(&env);
+    in = initial_member("", true);
+    in.level = LEVEL_LINEAGE;
+    in.ban = IDENTITY_BAN_OUTDATED;
+    begin(&in);
+    CHECK_EQ(node_waive(&env.base, DIR, &error), STATUS_INVALID);
+    CHECK(strstr(error.text, "--join") != NULL);
+    fake_env_deinit(&env);
+}
+
 TEST(a_waiver_keeps_the_replicas)
 {
     begin_banned(3);

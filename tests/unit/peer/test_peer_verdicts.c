@@ -101,6 +101,23 @@ TEST(a_peer_that_waits_is_judged_again)
     }
 }
 
+/* Node 3 holds its proof back, and node 2 changes its mind meanwhile. */
+TEST(a_hello_is_judged_again_at_its_proof)
+{
+    struct world w;
+    world_create(&w, 3);
+    make_wait(node_of(&w, 1), 3);
+    start_others(&w);
+    peers_set_address(node_of(&w, 1)->peers, 3, "");
+    start_with_roll_call(&w, 3);
+    world_run(&w, 100);
+    fake_env_forget(&node_of(&w, 2)->env);
+    make_wait(node_of(&w, 2), 3);
+    world_run(&w, PEER_ROLL_CALL_MS);
+    check_events(node_of(&w, 2), "");
+    world_destroy(&w);
+}
+
 TEST(a_peer_that_waits_too_long_is_refused)
 {
     struct world w;
