@@ -71,8 +71,8 @@ bool lineage_contains(const struct lineage *l, uint32_t replica_epoch, const str
 {
     uint32_t number = lineage_newest(l)->number;
     if (s->start_number == 0 ||
-        s->start_number / MAP_TENANCY_STARTS < number / MAP_TENANCY_STARTS) {
-        return true; /* At most an earlier node with this number was sighted. */
+        s->start_number / MAP_TENANCY_STARTS != number / MAP_TENANCY_STARTS) {
+        return true; /* At most another node with this number was sighted. */
     }
     if (replica_epoch != s->replica_epoch) {
         /* New replicas have promised nothing, but the groups would ignore an old start number. */

@@ -255,8 +255,9 @@ static enum peer_verdict judge_self(struct node *node,
     bool is_accused = is_twin;
     for (unsigned i = 0; i < SIGHTING_SOURCE_COUNT; i++) {
         const struct sighting *s = &note->of_receiver[i];
-        /* What was seen of an earlier node with this number says nothing about this one. */
-        if (s->start_number > map_start_closed(node->map, node->identity.number)) {
+        /* What was seen of another node with this number says nothing about this one. */
+        if (s->start_number / MAP_TENANCY_STARTS ==
+            node->identity.start_number / MAP_TENANCY_STARTS) {
             note_seen(&node->ban, s);
         }
         if (is_outdated(node, s)) {
@@ -313,7 +314,9 @@ enum peer_verdict node_copies_judge(struct node *node,
         *out_reason = "the refusing node is halting";
         return PEER_REFUSE;
     }
-    if (hello->number == 0 || node_level_newest(node) < LEVEL_LINEAGE) {
+    /* What others have seen is not of a directory that is not formed yet. Bootstrap judges that. */
+    if (hello->number == 0 || node_level_newest(node) < LEVEL_LINEAGE ||
+        !node->identity.is_formed) {
         return PEER_ADMIT;
     }
     const struct presence *p = &node->presences[hello->number - 1];

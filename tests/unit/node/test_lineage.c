@@ -82,11 +82,12 @@ TEST(a_waiver_covers_only_earlier_starts)
     CHECK(!lineage_contains(&l, 0, &(struct sighting){1, 8, 800, 0}));
 }
 
-TEST(an_earlier_node_with_the_same_number_does_not_count)
+TEST(another_node_with_the_same_number_does_not_count)
 {
     struct lineage l = {0};
     lineage_add(&l, MAP_TENANCY_STARTS + 1, 900, 0);
     CHECK(lineage_contains(&l, 0, &(struct sighting){7, MAP_TENANCY_STARTS - 1, 800, 99}));
+    CHECK(lineage_contains(&l, 0, &(struct sighting){7, 2 * MAP_TENANCY_STARTS + 1, 800, 99}));
 }
 
 TEST(later_sightings)
