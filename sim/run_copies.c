@@ -79,8 +79,7 @@ static bool is_subject_down(const struct stage *s)
 static bool is_linked_to_all(const struct stage *s, unsigned a)
 {
     for (unsigned b = 0; b < founders(s); b++) {
-        if (a != b && machine(s, b)->is_up &&
-            !node_is_connected(machine(s, a)->node, machine(s, b)->number)) {
+        if (a != b && machine(s, b)->is_up && !sim_network_is_linked(&s->run->network, a, b)) {
             return false;
         }
     }

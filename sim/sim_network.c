@@ -391,9 +391,17 @@ static bool is_clear(const struct sim_link *link)
     return link->cuts == 0 && link->loss_per_mille == 0 && link->delay_us_max == 0;
 }
 
+/* A connection may be held in its handshake for seconds (PEER-13), so the nodes are asked too. */
+static bool has_admitted(const struct sim_env *e, const struct sim_env *other)
+{
+    return sim_env_is_running(e) && node_is_connected(e->node, other->number);
+}
+
 bool sim_network_is_linked(const struct sim_network *n, unsigned a, unsigned b)
 {
-    if (!is_clear(&n->links[a][b]) || !is_clear(&n->links[b][a])) {
+    if (!is_clear(&n->links[a][b]) || !is_clear(&n->links[b][a]) ||
+        !has_admitted(n->machines[a], n->machines[b]) ||
+        !has_admitted(n->machines[b], n->machines[a])) {
         return false;
     }
     list_each(l, &n->conns) {
