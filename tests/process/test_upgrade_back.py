@@ -20,6 +20,7 @@ def upgrade_with_a_way_back(level: int, groups: int) -> None:
     for node in cluster.nodes:
         node.binary = old
     cluster.start()
+    wait_until(lambda: status(first).get("level", FIRST) == level, LEVEL_SECONDS, f"level {level}")
     visitors = Visitors(cluster.nodes)
     states = []
     steps = [(1, BINARY), (2, BINARY), (1, old), (2, old), (3, BINARY), (2, BINARY), (1, BINARY)]

@@ -302,6 +302,17 @@ static void read_row(struct large *l, unsigned row)
     }
 }
 
+#define COMPACT_LOOKS 2000u /* 10 ms each */
+
+/* Tables that wait for RocksDB's threads take memory too, and how many wait depends on the load. */
+static void await_flushes(struct store_engine *engine)
+{
+    for (unsigned looks = 0; rocks_is_flushing(rocks_of(engine)); looks++) {
+        CHECK(looks < COMPACT_LOOKS);
+        (void)usleep(10000);
+    }
+}
+
 TEST(data_larger_than_the_caches)
 {
     struct place place;
@@ -311,7 +322,8 @@ TEST(data_larger_than_the_caches)
     prng_init(&prng, 4);
     fake_env_init(&l.env);
     struct store_options options = {.write_back_rows = 1000, .cache_bytes = 500000};
-    store_init(&l.store, &l.env.base, &options, place_open(&place));
+    struct store_engine *engine = place_open(&place);
+    store_init(&l.store, &l.env.base, &options, engine);
     store_ready(&l.store);
     for (unsigned i = 0; i < LARGE_ROWS; i++) {
         char key[16];
@@ -326,6 +338,7 @@ TEST(data_larger_than_the_caches)
         store_flush(&l.store);
         CHECK(l.store.cache.bytes <= 500000u);
     }
+    await_flushes(engine);
     CHECK(store_engine_memory(&l.store) > place.cache_bytes / 8);
     CHECK(store_engine_memory(&l.store) <= place.cache_bytes * 5 / 4);
     CHECK(l.needs > 500);
@@ -336,8 +349,6 @@ TEST(data_larger_than_the_caches)
 }
 
 /* ---- reclaiming space ------------------------------------------------------------------------ */
-
-#define COMPACT_LOOKS 2000u /* 10 ms each */
 
 static void delete_rows(struct store_engine *engine, unsigned from, unsigned to, struct bytes drops)
 {
