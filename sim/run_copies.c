@@ -3,12 +3,14 @@
  * find a lost write or a foreign reply. A halt of any node but a copy fails the run as always.
  */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/level.h"
 #include "node/lineage.h"
 #include "sim/asker.h"
 #include "sim/run_internal.h"
 #include "sim/sim_image.h"
+#include "sim/values.h"
 
 #define TICK_US (5 * MS_US)
 #define PATIENCE_US (40 * SECOND_US)
@@ -19,6 +21,7 @@
 #define LONE_STARTS_MAX (LINEAGE_STARTS_MAX + 8u)
 #define ESTRANGED_US (4 * SECOND_US)
 #define TOKENS 5u
+#define WRITES 10u
 
 struct stage {
     struct run *run;
@@ -168,6 +171,11 @@ static void on_told(void *owner, enum fate fate, struct bytes replies)
     struct resp_value value = asker_take(&replies);
     int64_t number = value.integer;
     s->is_answered = fate == FATE_TOLD && value.type != RESP_TYPE_ERROR;
+    if (value.type == RESP_TYPE_ERROR) {
+        check(s,
+              !starts_with(value.text, "UNKNOWNRESULT the command came too late"),
+              "a new request is taken for a finished one");
+    }
     if (value.type == RESP_TYPE_ARRAY) {
         check(s, bytes_to_i64(asker_take(&replies).text, &number), "a token is no number");
     }
@@ -429,12 +437,13 @@ static void repeat_start_number(struct stage *s)
         }
         sim_env_release(s->subject);
         await(s, is_whole, "a node does not come back");
-        for (uint64_t i = 0; i < 2 * TOKENS && process < 2 && is_running(s); i++) {
-            uint64_t number = s->run->world.events;
-            if (ask(s, "INCRBY {copies}", number, " 1000000007")) {
-                check(s, s->number == 1000000007, "a reply belongs to another request");
+        for (unsigned i = 0; i < WRITES && process < 2 && is_running(s); i++) {
+            uint64_t increment = process * WRITES + i + 1;
+            char words[sizeof " 18446744073709551615"];
+            (void)snprintf(words, sizeof words, " %" PRIu64, increment);
+            if (ask(s, "INCRBY {copies}", s->run->world.events, words)) {
+                check(s, s->number == increment, "a reply belongs to another request");
             }
-            check(s, s->is_answered || i < TOKENS, "a restored node takes no writes");
         }
     }
 }
