@@ -78,12 +78,11 @@ struct log {
     struct buf gathering; /* batch batch_next: space for its header, then its records */
     uint32_t gathering_count;
     uint32_t gathering_flags;
-    bool is_opening;          /* segment_starts was called for the gathering batch. */
-    bool gathering_has_start; /* The gathering batch holds GROUP records. */
-    uint64_t batch_next;
-    uint64_t batch_reached;     /* see log_batch_reached */
+    bool is_opening;            /* segment_starts was called for the gathering batch. */
+    bool gathering_has_start;   /* The gathering batch holds GROUP records. */
     bool gathering_is_of_group; /* The gathering batch holds a record of some group. */
-    bool writing_is_of_group;
+    uint64_t batch_next;
+    uint64_t batch_reached; /* see log_batch_reached */
     uint64_t expected_bytes;
     struct log_position synced;
 
@@ -91,6 +90,7 @@ struct log {
     struct buf writing; /* the batch in flight; owned by the worker while write.is_running */
     struct log_batch_header writing_header;
     bool writing_has_start;
+    bool writing_is_of_group;
     bool is_rotating; /* The batch in flight goes to the next segment, after a seal. */
     struct log_segment_header rotated;
     uint64_t write_started_us;
