@@ -82,7 +82,7 @@ def run_one(test, cluster):
 
 def run(tests, options: Sequence[str] = ()):
     """Runs the functions one after the other; ends the script with the closing line."""
-    wanted = [t for t in tests if not sys.argv[1:] or any(w in t.__name__ for w in sys.argv[1:])]
+    wanted = lib.chosen(tests)
     signal.signal(signal.SIGALRM, on_alarm)
     passed = 0
     try:

@@ -3,6 +3,8 @@
 Every wait has an end. Only processes started here are ended, by their id; they also die with us.
 DOUGONG names the binary (default: build/dougong). A redis-server works too, so that a test can be
 tried against the original: DOUGONG=/usr/bin/redis-server tests/process/test_x.py
+
+DOUGONG_TIER=test leaves out the tests that are marked @long, and DOUGONG_TIER=long the others.
 """
 
 import ctypes
@@ -348,10 +350,39 @@ def wait_until(condition, seconds, what):
 
 
 def seed():
-    """From SEED, or new; printed, so that a failure can be run again."""
-    value = int(os.environ.get("SEED", random.SystemRandom().randrange(1 << 32)))
+    """From SEED, or else from the commit, so that one commit is always tested in the same way."""
+    head = subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True, text=True)
+    value = int(os.environ.get("SEED") or int(head.stdout[:8] or "1", 16))
     print(f"SEED={value}")
     return value
+
+
+def long(test):
+    """Marks a test of `make test-long`: one at scale, or one that needs an old build."""
+    test.tier = "long"
+    return test
+
+
+def chosen(tests):
+    """Returns the tests of the wanted tier whose names contain a word of the command line."""
+    tier, words = os.environ.get("DOUGONG_TIER"), sys.argv[1:] or [""]
+    return [
+        test
+        for test in tests
+        if tier in (None, getattr(test, "tier", "test"))
+        and any(word in test.__name__.removeprefix("test_") for word in words)
+    ]
+
+
+class Cost:
+    """Counts time from its creation, and the CPU time of this process and its ended children."""
+
+    def __init__(self):
+        self.started = os.times()
+
+    def __str__(self):
+        *cpu, wall = (now - then for now, then in zip(os.times(), self.started))
+        return f"{wall:.1f} s, CPU {sum(cpu):.1f} s"
 
 
 def give_up(what):
@@ -365,19 +396,17 @@ def give_up(what):
 
 def run(tests, seconds):
     """Runs the functions one after the other; ends the script with the closing line."""
-    wanted = sys.argv[1:]
     watchdog = threading.Timer(seconds, give_up, [f"not done within {seconds} s"])
     watchdog.daemon = True
     watchdog.start()
     passed = failed = 0
-    for test in tests:
+    for test in chosen(tests):
         name = test.__name__.removeprefix("test_")
-        if wanted and not any(w in name for w in wanted):
-            continue
-        started = time.monotonic()
+        cost = Cost()
         try:
             test()
-            print(f"ok {name} ({time.monotonic() - started:.1f} s)")
+            clean_up()
+            print(f"ok {name} ({cost})")
             passed += 1
         except Skipped as reason:
             print(f"SKIPPED {name}: {reason}")
