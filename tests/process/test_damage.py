@@ -4,6 +4,7 @@
 SEED=n repeats the random choices of a run (not its timing).
 """
 
+import contextlib
 import os
 import random
 import re
@@ -13,19 +14,16 @@ import time
 from pathlib import Path
 
 from cluster import Cluster, group_of
-from lib import BINARY, Server, Skipped, check, check_eq, run, seed, temp_dir, wait_until
+from lib import BINARY, Server, Skipped, check, check_eq, long, run, seed, temp_dir, wait_until
 from load import Load, info, is_whole
 
 MIB = 1 << 20
 VALUE_BYTES = 4000
-KEYS = 12000  # more than caches and trailing entries hold
 NOTICE_SECONDS = 30
 REBUILD_SECONDS = 60
-WATCHDOG_SECONDS = 280
+WATCHDOG_SECONDS = 600
 SEGMENT_HEADER = 4096
 COMMAND = re.compile(r"dougong rebuild --data (\S+)")
-# A small log, so that state gets to the disk soon, and small caches, so that reads come from there.
-OPTIONS = ["--cache-memory", "8mb", "--log-size", "16mb"]
 
 SEED = seed()
 
@@ -80,21 +78,18 @@ def damage_store(node, rng):
     found = tables(node)
     check(found, "no tables in the store")
     for path in found:
-        size = path.stat().st_size
-        flip(
-            path,
-            [rng.randrange(at, min(size, at + 256 * 1024)) for at in range(0, size, 256 * 1024)],
-        )
+        with contextlib.suppress(FileNotFoundError):  # A running node may have compacted it.
+            size = path.stat().st_size
+            pieces = range(0, size, 256 * 1024)
+            flip(path, [rng.randrange(at, min(size, at + 256 * 1024)) for at in pieces])
 
 
 def fill_until_tables(cluster, load):
     """Writes until the state of every node is on disk, for the most part."""
     load.start()
-    wait_until(
-        lambda: load.wrong or (load.count > load.keys and all(map(tables, cluster.nodes))),
-        60,
-        "tables on all nodes",
-    )
+    while load.count <= load.keys:
+        load.wait_writes(100, 20)
+    wait_until(lambda: load.wrong or all(map(tables, cluster.nodes)), 60, "tables on all nodes")
     load.finish()
 
 
@@ -129,12 +124,17 @@ def check_comes_back(cluster, node, others):
     cluster.wait_ready()
 
 
-def test_a_damaged_node_is_rebuilt():
-    """Three times in one cluster: the log of one, the store of another, the store of a running one."""
+def check_rebuilds(groups, keys, cache_mib, log_mib):
+    """Three times in one cluster: the log of one, the store of another, the store of a running one.
+
+    The keys must outgrow the log, so that they get into tables, and the caches, so that they are
+    read from there.
+    """
     rng = random.Random(SEED)
-    cluster = Cluster(groups=8, more=OPTIONS).start()
+    sizes = ["--cache-memory", f"{cache_mib}mb", "--log-size", f"{log_mib}mb"]
+    cluster = Cluster(groups=groups, more=[*sizes, "--request-timeout", "20000"]).start()
     first, second, third = cluster.nodes
-    load = Load(cluster.nodes, value_bytes=VALUE_BYTES, keys=KEYS)
+    load = Load(cluster.nodes, value_bytes=VALUE_BYTES, keys=keys)
     load.group_of_key = lambda key: group_of(key, cluster.groups)  # a round each, not one a command
     fill_until_tables(cluster, load)
 
@@ -152,21 +152,34 @@ def test_a_damaged_node_is_rebuilt():
     check_comes_back(cluster, second, [third, first])
     load.verify(second, "store damaged")
 
-    damage_store(first, rng)
-    halt_by_reading(cluster, first, load)
+    # A compaction that has already read a table replaces it with a sound one, which is harmed, too.
+    halt_by_reading(cluster, first, load, harm=lambda: damage_store(first, rng))
     check_comes_back(cluster, first, [second, third])
     for node in cluster.nodes:
         load.verify(node, f"at the end, by node {node.number}")
     cluster.kill_all()
 
 
-def halt_by_reading(cluster, node, load):
-    """Reads all keys, and each is right or not answered at all, until the node stops itself."""
+def test_a_damaged_node_is_rebuilt():
+    check_rebuilds(groups=2, keys=2000, cache_mib=1, log_mib=2)
+
+
+@long
+def test_a_damaged_node_with_much_data_is_rebuilt():
+    check_rebuilds(groups=8, keys=12000, cache_mib=8, log_mib=16)
+
+
+def halt_by_reading(cluster, node, load, harm=lambda: None):
+    """Reads all keys, and each is right or not answered at all, until the node stops itself.
+
+    The reads go through this node, because the others answer from their own replicas (READ-7).
+    """
     end = time.monotonic() + NOTICE_SECONDS
     while node.is_running():
         check(time.monotonic() < end, f"node {node.number} does not notice its damaged store")
+        harm()
         try:
-            load.verify(cluster.nodes[time.monotonic_ns() % 3], "while damaged")
+            load.verify(node, "while damaged")
         except (OSError, EOFError):
             pass
         except AssertionError as error:
@@ -258,6 +271,7 @@ if __name__ == "__main__":
     run(
         [
             test_a_damaged_node_is_rebuilt,
+            test_a_damaged_node_with_much_data_is_rebuilt,
             test_log_of_an_earlier_life,
             test_rebuild_by_root_leaves_files_to_their_owner,
             test_rebuild_is_refused_where_it_would_lose_data,
