@@ -472,9 +472,46 @@ static void take_all_space(const struct small_disk *d)
     CHECK_EQ(close(filler), 0);
 }
 
+struct usage {
+    uint64_t allocated_bytes;
+    uint64_t table_bytes;
+};
+
+static void add_usage(const char *path, const char *name, void *ctx)
+{
+    struct usage *usage = ctx;
+    struct stat s;
+    if (stat(path, &s) == 0) {
+        usage->allocated_bytes += (uint64_t)s.st_blocks * S_BLKSIZE;
+        usage->table_bytes += strstr(name, ".sst") != NULL ? (uint64_t)s.st_size : 0;
+    }
+}
+
+/*
+ * RocksDB removes the input of a compaction in the background, after it has reported the result.
+ * The space of a file comes back even later than its name goes.
+ */
+static bool may_free_space(const struct small_disk *d)
+{
+    if (rocks_property(d->engine, "rocksdb.compaction-pending") > 0 ||
+        rocks_property(d->engine, "rocksdb.num-running-compactions") > 0) {
+        return true;
+    }
+    struct usage usage = {0};
+    struct statvfs space;
+    dir_each(d->place.dir, add_usage, &usage);
+    CHECK_EQ(fstatvfs(d->fd, &space), 0);
+    return usage.table_bytes != rocks_property(d->engine, "rocksdb.live-sst-files-size") ||
+           usage.allocated_bytes != (space.f_blocks - space.f_bfree) * space.f_frsize;
+}
+
 /* No sync may succeed without space, whether or not one has failed before. */
 static void fail_a_sync(const struct small_disk *d)
 {
+    for (unsigned looks = 0; may_free_space(d); looks++) {
+        CHECK(looks < COMPACT_LOOKS);
+        (void)usleep(10000);
+    }
     fill(d->engine, 0, 1, ROW_BYTES);
     take_all_space(d);
     CHECK_EQ(sync_to_end(d->engine), STATUS_NO_SPACE);
