@@ -2,7 +2,8 @@
 """Blocking pops that sleep must wake when they do in redis-server 7.0, and with the same replies.
 
 The cluster has one node, where a waiter has its place as soon as CLIENT LIST shows it. Steps avoid
-the differences that docs/blocking.md lists: each fills at most one key, and reads nothing after it.
+the differences that docs/blocking.md lists: each fills at most one key, reads nothing after it, and
+begins only when the leaders have looked at the keys of all waiters.
 SEED=n runs that sequence alone, and SEQUENCES=n runs more of them.
 """
 
@@ -24,6 +25,7 @@ from resp import Connection, encode, show  # noqa: E402
 WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 30
 POLL_SECONDS = 0.001
+UNSETTLED_SECONDS = 0.004  # more than UNSETTLED_MS in src/wait/queues.c, however a timer rounds it
 SEQUENCES = int(os.environ.get("SEQUENCES", 6))
 STEPS = 100
 CONNECTIONS = 6
@@ -270,6 +272,15 @@ class Side:
                 self.owed[number] = 0
         return replies
 
+    def await_first_look(self, pop: Pop) -> None:
+        """A leader looks for a new waiter only when no transaction has locked the key. A write that
+        changes nothing waits for that, too, and the leader's timer fires before a later command."""
+        self.observer.call("SELECT", pop.database)
+        for key in dict.fromkeys(pop.keys):
+            self.observer.call("PERSIST", key)
+        time.sleep(UNSETTLED_SECONDS)
+        self.observer.call("PING")
+
     def contents(self) -> list[Reply]:
         replies = []
         for database in sorted(set(DATABASES)):
@@ -324,6 +335,8 @@ def play(theirs: Side, ours: Side, step: Step, name: str) -> dict[int, str]:
     for number, replies in theirs.collect(asleep).items():
         check_same(got[number], replies, f"connection {number}")
     check(soon(lambda: ours.states() == asleep), f"{ours.states()} sleep, wanted {asleep}")
+    if step.pop and step.actor in asleep:
+        ours.await_first_look(step.pop)
     return asleep
 
 
