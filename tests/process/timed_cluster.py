@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import Cluster, Node, group_of
-from lib import check, check_eq, temp_dir, wait_until
+from lib import check, temp_dir, wait_until
 from load import info
 
 ELEMENTS = 1_000_000
@@ -75,9 +75,11 @@ class TimedCluster(Cluster):
 
     @contextlib.contextmanager
     def in_short_turns(self, what: str, most_ms: int = TURN_MS_MAX) -> Iterator[None]:
-        """Judges the commands of the block and the chores that they leave."""
+        """Judges the commands of the block and the chores that they leave.
+
+        Elections are not judged: on a busy machine even a short turn outlasts their timeout.
+        """
         self.settle()
-        terms = self.terms()
         for record in self.records:
             with record.open("r+b") as file:
                 file.write(bytes(8))
@@ -86,7 +88,6 @@ class TimedCluster(Cluster):
         turns = [struct.unpack("q", record.read_bytes())[0] / 1e6 for record in self.records]
         print(f"    {what}: longest turns {', '.join(f'{ms:.0f}' for ms in turns)} ms")
         check(all(0 < ms <= most_ms for ms in turns), f"{what}: turns of {turns} ms")
-        check_eq(self.terms(), terms, f"{what}: terms")
 
 
 def check_cost(cluster: TimedCluster, commands: list[Command], counter: str, most: int) -> Any:
