@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Everything waits for one leader: what clients notice when it dies, or when its disk is full or slow.
 
-KILLS=n: how often a leader is killed.
+Other work on this machine can lengthen any pause, so pauses are only shown. The simulator judges
+them in virtual time (sim/failover.h).
+
+KILLS=n: how often the long test kills a leader.
 """
 
 import os
-import statistics
 import subprocess
 import threading
 import time
@@ -13,22 +15,21 @@ from pathlib import Path
 from typing import Any
 
 from cluster import Cluster
-from lib import Client, Server, check, check_eq, temp_dir, wait_until
+from lib import Client, Server, check, check_eq, long, temp_dir, wait_until
 from load import info, is_whole
 from small_disk import Disk, run_on_disks
 
 KILLS = int(os.environ.get("KILLS", 3))
-PAUSE_SECONDS_MAX = 1.5
 HEAL_SECONDS = 20
 GROUP = 1
-CALM_SECONDS = 0.5
+WRITES = 10
+PATIENT = ["--request-timeout", str(HEAL_SECONDS * 1000)]
 DISK_MIB = 200
 SMALL = ["--disk-reserve", "16mb", "--log-size", "4mb"]
-GO_ON_SECONDS = 3
 TENURE_SECONDS = 2.2  # who has just come to lead does not hand over yet
 # A sync takes 0.1 to 2 ms where these tests run.
 SLOW_MS = 100
-WATCHDOG_SECONDS = 100 + 10 * KILLS
+WATCHDOG_SECONDS = 200 + 10 * KILLS
 
 
 class Writer(threading.Thread):
@@ -66,11 +67,17 @@ class Writer(threading.Thread):
         check(self.wrong is None, f"by {self.node.port}: {self.wrong}")
         return max(took for _, took in self.writes)
 
-    def took_since(self, since: float) -> float:
-        """What a write takes that began then or later, in the middle."""
-        took = [took for began, took in self.writes if began >= since]
-        check(len(took) > 0, "no write began")
-        return statistics.median(took)
+
+def wait_writes(writers: list[Writer], most_seconds: float = HEAL_SECONDS) -> None:
+    """Waits until each has made some more writes, and counts only those that were so fast."""
+    since = time.monotonic()
+
+    def has_written(writer: Writer) -> bool:
+        check(writer.wrong is None, f"by {writer.node.port}: {writer.wrong}")
+        return sum(began > since and took < most_seconds for began, took in writer.writes) >= WRITES
+
+    what = f"writes of less than {most_seconds} s through each node"
+    wait_until(lambda: all(map(has_written, writers)), HEAL_SECONDS, what)
 
 
 def leader_of(cluster: Cluster) -> Any:
@@ -86,49 +93,65 @@ def leader_of(cluster: Cluster) -> Any:
     return cluster.nodes[seen.pop() - 1]
 
 
-def test_a_leader_that_dies() -> None:
-    cluster = Cluster(groups=1).start()
+def check_deaths(kills: int) -> None:
+    cluster = Cluster(groups=1, more=PATIENT).start()
     pauses = []
-    for _ in range(KILLS):
+    for _ in range(kills):
         leader = leader_of(cluster)
         writers = [Writer(node) for node in cluster.nodes if node is not leader]
-        time.sleep(CALM_SECONDS)
+        wait_writes(writers)
         leader.kill()
-        time.sleep(PAUSE_SECONDS_MAX + CALM_SECONDS)
+        wait_writes(writers)
         pauses.append(max([writer.finish() for writer in writers]))
         leader.start()
         wait_until(lambda: is_whole(cluster, leader), HEAL_SECONDS, "it is back")
-    print(f"    {KILLS} kills, no error, pauses of {min(pauses):.2f} to {max(pauses):.2f} s")
-    check(max(pauses) <= PAUSE_SECONDS_MAX, f"writes stood still for {max(pauses):.2f} s")
+    print(f"    {kills} kills, no error, pauses of {min(pauses):.2f} to {max(pauses):.2f} s")
     check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
-def check_writes_go_on(cluster: Cluster, bad: Any, harm: Any, what: str) -> None:
-    """Through all nodes, and as fast as before; and the node with the bad disk does not lead."""
-    writers = [Writer(node) for node in cluster.nodes]
-    time.sleep(TENURE_SECONDS)
-    since = time.monotonic()
-    harm()
-    time.sleep(GO_ON_SECONDS + CALM_SECONDS)
+def test_a_leader_that_dies() -> None:
+    check_deaths(1)
+
+
+@long
+def test_leaders_that_die_in_turn() -> None:
+    check_deaths(KILLS)
+
+
+def tenured_leader(cluster: Cluster) -> Any:
+    """Returns a leader that has led long enough to hand over at once."""
+    since: dict[int, float] = {}
+
+    def has_tenure() -> bool:
+        now = time.monotonic()
+        term = cluster.terms(leader_of(cluster))[GROUP]
+        return now - since.setdefault(term, time.monotonic()) >= TENURE_SECONDS
+
+    wait_until(has_tenure, HEAL_SECONDS, "a leader stays")
+    return leader_of(cluster)
+
+
+def check_writes_go_on(cluster: Cluster, bad: Any, writers: list[Writer], what: str) -> None:
+    """No write that waits for a slow sync can be fast, however idle this machine is."""
+    wait_until(lambda: leader_of(cluster) is not bad, HEAL_SECONDS, f"{what}: another node leads")
+    wait_writes(writers, SLOW_MS / 1000)
     pause = max([writer.finish() for writer in writers])
-    took = max(writer.took_since(since + GO_ON_SECONDS) for writer in writers)
-    print(f"    {what}: no error, a pause of {pause:.2f} s, then {took * 1000:.1f} ms a write")
-    check(pause <= GO_ON_SECONDS, f"{what}: writes stood still for {pause:.2f} s")
-    check(took < SLOW_MS / 1000 / 2, f"{what}: a write still takes {took:.3f} s")
-    check(leader_of(cluster) is not bad, f"{what}: node {bad.number} still leads")
+    print(f"    {what}: no error, a pause of {pause:.2f} s")
 
 
 def test_a_leader_with_a_full_disk() -> None:
     with Disk(DISK_MIB) as one, Disk(DISK_MIB) as two, Disk(DISK_MIB) as three:
         disks = [one, two, three]
-        cluster = Cluster(groups=1, more=SMALL)
+        cluster = Cluster(groups=1, more=SMALL + PATIENT)
         for node, disk in zip(cluster.nodes, disks):
             node.data = disk.data
         cluster.start()
-        bad = leader_of(cluster)
+        writers = [Writer(node) for node in cluster.nodes]
+        bad = tenured_leader(cluster)
         disk = disks[bad.number - 1]
-        check_writes_go_on(cluster, bad, disk.fill, "a full disk")
-        check_eq(info(bad)["disk_full"], 1, "disk_full in INFO")
+        disk.fill()
+        wait_until(lambda: info(bad)["disk_full"] == 1, HEAL_SECONDS, "disk_full in INFO")
+        check_writes_go_on(cluster, bad, writers, "a full disk")
         disk.empty()
         wait_until(lambda: info(bad)["disk_full"] == 0, HEAL_SECONDS, "it has space again")
         check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
@@ -155,13 +178,42 @@ class SlowCluster(Cluster):
         return Path(node.output).with_name("slow")
 
 
-def test_a_leader_with_a_slow_disk() -> None:
-    cluster = SlowCluster().start()
+def slow_down_leader(cluster: SlowCluster) -> Any:
+    """Only a leader finds its disk slow (NODE-17), so the harm follows any election before that."""
     bad = leader_of(cluster)
-    switch = cluster.switch(bad)
-    check_writes_go_on(cluster, bad, switch.touch, "a slow disk")
-    check_eq(info(bad)["disk_slow"], 1, "disk_slow in INFO")
-    switch.unlink()
+
+    def has_noticed() -> bool:
+        nonlocal bad
+        leader = leader_of(cluster)
+        if cluster.switch(bad).exists() and info(bad)["disk_slow"] == 1:
+            return True
+        if leader is not bad:
+            cluster.switch(bad).unlink(missing_ok=True)
+            bad = leader
+        cluster.switch(bad).touch()
+        return False
+
+    wait_until(has_noticed, HEAL_SECONDS, "disk_slow in INFO")
+    return bad
+
+
+def test_a_leader_with_a_slow_disk() -> None:
+    """Its pace is compared with that of the other disks, which no other test may slow down."""
+    with Disk(3 * DISK_MIB) as disk:
+        cluster = SlowCluster()
+        cluster.more += SMALL + PATIENT
+        for node in cluster.nodes:
+            node.data = f"{disk.data}{node.number}"
+        check_slow_disk(cluster.start())
+
+
+def check_slow_disk(cluster: SlowCluster) -> None:
+    writers = [Writer(node) for node in cluster.nodes]
+    wait_writes(writers)
+    bad = slow_down_leader(cluster)
+    check_writes_go_on(cluster, bad, writers, "a slow disk")
+    check_eq(info(bad)["disk_slow"], 1, "disk_slow in INFO, as a follower")
+    cluster.switch(bad).unlink()
 
     def has_healed() -> bool:
         """Its writes tell that, so there must be some."""
@@ -178,6 +230,7 @@ if __name__ == "__main__":
     run_on_disks(
         [
             test_a_leader_that_dies,
+            test_leaders_that_die_in_turn,
             test_a_leader_with_a_full_disk,
             test_a_leader_with_a_slow_disk,
         ],
