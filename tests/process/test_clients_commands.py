@@ -7,7 +7,7 @@ import re
 import socket
 import time
 
-from lib import ReplyError, Server, check, check_eq, is_redis, run, wait_until
+from lib import ReplyError, Server, Skipped, check, check_eq, is_redis, run, wait_until
 
 LINE = re.compile(
     rb"id=\d+ addr=127\.0\.0\.1:\d+ laddr=127\.0\.0\.1:\d+ fd=-?\d+ name=(?P<name>\S*) age=\d+ "
@@ -24,6 +24,10 @@ def lines(client, *args):
     found = [LINE.fullmatch(line) for line in text.splitlines()]
     check(all(found), f"lines of Redis 7.0: {text}")
     return found
+
+
+def wait_flags(client, wanted):
+    wait_until(lambda: [m["flags"] for m in lines(client)] == wanted, 10, f"the flags {wanted}")
 
 
 def is_silent(client, seconds=HELD_SECONDS):
@@ -57,6 +61,7 @@ def test_client_list_and_names():
 def test_client_kill():
     server = Server().start()
     with server.client() as a, server.client() as b, server.client() as c:
+        check_eq(b.call("PING"), "PONG", "the server has accepted it")
         address = "%s:%d" % b.socket.getsockname()
         check_eq(a.call("CLIENT", "KILL", address), "OK", "KILL by address")
         check(not b.socket.recv(1), "the killed connection ends")
@@ -87,6 +92,7 @@ def test_monitor():
         with server.client() as m:
             check_eq(m.call("MONITOR"), "OK", "MONITOR")
             gone.close()  # with lines on their way
+            before = time.time()
             a.pipeline(
                 [["SET", "k", 'a\n"\\\x01'], ["auth", "secret"], ["SELECT", 2], ["GET", "k"]]
             )
@@ -101,7 +107,7 @@ def test_monitor():
                 said = m.read()
                 stamp, rest = said.split(" ", 1)
                 check(re.fullmatch(r"\d+\.\d{6}", stamp), f"a time: {said}")
-                check(abs(float(stamp) - time.time()) < 60, f"the time: {said}")
+                check(before - 1 < float(stamp) < time.time() + 1, f"the time: {said}")
                 check_eq(rest, line, "a line")
             check_eq(m.call("RESET"), "RESET", "RESET")
             a.call("PING")
@@ -117,13 +123,13 @@ def test_client_pause():
         b.send(b.encode("SET", "k", 1) + b.encode("GET", "k"))
         leaves.send(leaves.encode("SET", "k", 2))
         check(is_silent(b), "a write waits, and what is behind it")
-        check_eq([m["flags"] for m in lines(a)], [b"N", b"b", b"b"], "who is blocked")
+        wait_flags(a, [b"N", b"b", b"b"])
         leaves.close()
         wait_until(lambda: len(lines(a)) == 2, 10, "a held connection that left")
         check_eq(a.call("CLIENT", "UNPAUSE"), "OK", "UNPAUSE")
         check_eq([b.read(), b.read()], ["OK", b"1"], "both go on, in order")
-        check_eq(a.call("CLIENT", "PAUSE", int(HELD_SECONDS * 1000)), "OK", "PAUSE ALL")
         start = time.monotonic()
+        check_eq(a.call("CLIENT", "PAUSE", int(HELD_SECONDS * 1000)), "OK", "PAUSE ALL")
         check_eq(b.call("PING"), "PONG", "PING")
         check(time.monotonic() - start > HELD_SECONDS * 0.9, "not before its time")
 
@@ -131,33 +137,57 @@ def test_client_pause():
 def test_limits_of_clients():
     server = Server().start()
     with server.client() as a, server.client() as b:
+        wait_flags(a, [b"N", b"N"])
         check_eq(a.call("CONFIG", "SET", "maxclients", 2), "OK", "CONFIG SET maxclients")
         with server.client() as c:
             check_eq(c.read(), ReplyError("ERR max number of clients reached"), "the third one")
+        active_at = time.monotonic()
         check_eq(a.call("CONFIG", "SET", "timeout", 1), "OK", "CONFIG SET timeout")
-        wait_until(lambda: a.call("PING") and len(lines(a)) == 1, 10, "the idle one is closed")
+
+        def is_alone():
+            nonlocal active_at
+            now = time.monotonic()
+            count = len(lines(a))
+            active_at = now
+            return count == 1
+
+        try:
+            wait_until(is_alone, 10, "the idle one is closed")
+        except (EOFError, ConnectionError):  # A busy machine may keep this test idle, too.
+            check(time.monotonic() - active_at >= 1, "an active client was closed")
         check(not b.socket.recv(1), "and has noticed")
 
 
+def test_a_sleeper_holds_up_nobody():
+    server = Server()
+    if is_redis(server.binary):
+        raise Skipped("in Redis, DEBUG SLEEP stops the whole server")
+    with server.start().client() as a, server.client() as sleeper:
+        sleeper.send(sleeper.encode("DEBUG", "SLEEP", 1000))
+        wait_flags(a, [b"N", b"b"])
+        check_eq(a.call("SET", "k", "v"), "OK", "others go on")
+        wait_flags(a, [b"N", b"b"])
+
+
 def test_slow_commands():
+    """On a busy machine any other command may be slow as well."""
     server = Server(redis_options=["--enable-debug-command", "yes"]).start()
-    with server.client() as a, server.client() as b:
+    with server.client() as a:
+        start = time.monotonic()
         check_eq(a.call("CONFIG", "SET", "latency-monitor-threshold", 10), "OK", "threshold")
         check_eq(a.call("CLIENT", "SETNAME", "bob"), "OK", "SETNAME")
         check_eq(a.call("SLOWLOG", "RESET"), "OK", "RESET")
-        start = time.monotonic()
+        sent = time.monotonic()
         a.send(a.encode("DEBUG", "SLEEP", "0.5") + a.encode("ECHO", "behind"))
-        if not is_redis(server.binary):
-            check_eq(b.call("PING"), "PONG", "others go on")
-            check(time.monotonic() - start < 0.4, "at once")
         check_eq([a.read(), a.read()], ["OK", b"behind"], "the sleeper's replies")
-        check(time.monotonic() - start >= 0.5, "not before its time")
-        entry = a.call("SLOWLOG", "GET")[0]
+        check(time.monotonic() - sent >= 0.5, "not before its time")
+        [entry] = [entry for entry in a.call("SLOWLOG", "GET") if entry[3][0] == b"DEBUG"]
+        events = {event: times for event, _, *times in a.call("LATENCY", "LATEST")}
+        all_ms = (time.monotonic() - start) * 1000 + 1
         check_eq(entry[3:], [[b"DEBUG", b"SLEEP", b"0.5"], b"%s:%d" % local(a), b"bob"], "entry")
-        check(500_000 <= entry[2] < 5_000_000, f"microseconds: {entry}")
-        event, _, newest_ms, worst_ms = a.call("LATENCY", "LATEST")[0]
-        check_eq(event, b"command", "event")
-        check(500 <= newest_ms <= worst_ms < 5000, f"milliseconds: {newest_ms}, {worst_ms}")
+        check(500 <= entry[2] / 1000 <= all_ms, f"microseconds: {entry}")
+        newest_ms, worst_ms = events[b"command"]
+        check(10 <= newest_ms <= worst_ms and 500 <= worst_ms <= all_ms, f"milliseconds: {events}")
         check_eq(a.call("LATENCY", "HISTOGRAM", "echo")[1][:2], [b"calls", 1], "histogram")
 
 
@@ -175,6 +205,7 @@ if __name__ == "__main__":
             test_monitor,
             test_client_pause,
             test_limits_of_clients,
+            test_a_sleeper_holds_up_nobody,
             test_slow_commands,
         ],
         120,
