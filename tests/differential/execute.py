@@ -188,8 +188,9 @@ class Execution:
         """DBSIZE: a key whose time is up counts until somebody removes it, soon."""
         end = time.monotonic() + SETTLED_SECONDS
         while True:
+            is_last = time.monotonic() > end
             replies = self.both(step, step.commands[0])
-            if replies[0] == replies[1] or time.monotonic() > end:
+            if replies[0] == replies[1] or is_last:
                 return self.compare(at, step.commands[0], *replies)
             time.sleep(SETTLED_SECONDS / 100)
 

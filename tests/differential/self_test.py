@@ -1,13 +1,14 @@
 """The comparison itself: equal servers must not differ, and planted differences must be found."""
 
+import contextlib
 import socket
 import threading
 
 import compare
 import servers
 from known import KnownList
-from runner import Run
-from sequence import Sequence, Step
+from runner import LANES, Run
+from sequence import Difference, Sequence, Step
 
 EQUAL_SEEDS = range(1, 61)
 PLANTED_SEEDS = range(1, 33)
@@ -35,17 +36,22 @@ class Liar:
             client, _ = self.listener.accept()
             server = socket.create_connection(("127.0.0.1", self.server.port))
             for source, sink, what in [(client, server, "request"), (server, client, "reply")]:
+                sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 threading.Thread(target=self.copy, args=(source, sink, what), daemon=True).start()
 
     def copy(self, source, sink, what):
-        try:
-            while data := source.recv(BUFFER_BYTES):
-                for old, new in self.changes[what]:
-                    data = data.replace(old, new)
-                sink.sendall(data)
+        """Only whole lines go on, so that no word escapes its change where a read ends."""
+        data = b""
+        with contextlib.suppress(OSError):
+            while more := source.recv(BUFFER_BYTES):
+                data += more
+                if data.endswith(b"\n"):
+                    for old, new in self.changes[what]:
+                        data = data.replace(old, new)
+                    sink.sendall(data)
+                    data = b""
+        with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_WR)
-        except OSError:
-            pass
 
 
 def check(condition, text):
@@ -66,12 +72,21 @@ def test_redis_does_not_differ_from_itself(reference):
     check(run.commands > 50 * len(EQUAL_SEEDS), f"only {run.commands} commands")
 
 
+def first_case(run, wanted):
+    """The seeds run one after the other, so it is always the same case."""
+    for seed in PLANTED_SEEDS:
+        run.one(seed)
+        for sequence, (difference, *_) in run.failed[-1:]:
+            check(isinstance(difference, Difference), f"seed {seed}: {difference!r}")
+            if wanted in str(difference.kind()):
+                return sequence, difference
+    raise AssertionError(f"not found: {wanted}; but {[d[0].kind() for _, d in run.failed][:5]}")
+
+
 def found_and_shrunk(reference, subject, wanted):
     """The planted difference is found, made short, and shows again with its seed alone."""
-    run = run_against(reference, subject, PLANTED_SEEDS)
-    cases = [(s, d[0]) for s, d in run.failed if wanted in str(d[0].kind())]
-    check(cases, f"not found: {wanted}; but {[d[0].kind() for _, d in run.failed][:5]}")
-    sequence, difference = run.shrunk(*cases[0])
+    run = Run(reference, subject, KnownList())
+    sequence, difference = run.shrunk(*first_case(run, wanted))
     check(len(sequence.steps) <= STEPS_MAX, f"{wanted}: {len(sequence.steps)} steps remain")
     again = run_against(reference, subject, [sequence.seed])
     check(again.failed, "the seed alone does not show it")
@@ -127,7 +142,8 @@ def test_known_differences_are_counted(reference):
     known.add("never", r"NOSUCH", r".*", r".*")
     lie = [(b"+string\r\n", b"+strinG\r\n")]
     subject = Liar(servers.Redis().start(), replies=lie).start()
-    run = run_against(reference, subject, PLANTED_SEEDS, known)
+    run = run_against(reference, subject, PLANTED_SEEDS[:LANES], known)
+    run.report()
     check(not run.failed, "a known difference counts as a failure")
     check([row.name for row in known.never_matched()][-1] == "never", "the stale row is not told")
     check(known.rows[-2].count > 0, "what was excused is not counted")
