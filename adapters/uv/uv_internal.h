@@ -18,7 +18,7 @@ struct uv_crew {
     struct list jobs; /* struct env_work, not yet started */
     uv_cond_t wanted; /* signalled on a new job and at shutdown */
     unsigned size;
-    bool is_yielding; /* Its threads run at the lowest priority. */
+    bool is_yielding; /* Its threads run at a lower priority. */
     uv_thread_t threads[ENV_CREW_SIZE_MAX];
 };
 

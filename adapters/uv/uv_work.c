@@ -8,7 +8,8 @@
 #include "base/assert.h"
 #include "uv_internal.h"
 
-#define NICE_LOWEST 19
+/* Beside a busy thread this gets a quarter of a core. At 19, one login would take seven seconds. */
+#define NICE_YIELDING 5
 
 /*
  * A woken thread takes the lock immediately, so the lock is always released before a thread is
@@ -35,7 +36,7 @@ static void work(void *arg)
     struct env_work *job = NULL;
     if (crew->is_yielding) {
         /* Linux keeps a priority for each thread. If this is refused, the jobs still run. */
-        (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE_LOWEST);
+        (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE_YIELDING);
     }
     uv_mutex_lock(&w->lock);
     while ((job = take_job(crew)) != NULL) {
