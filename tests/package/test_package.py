@@ -2,11 +2,13 @@
 """The Debian package, from a clone of the last commit to its purge: `make package-test`.
 
 One bare Debian builds the package. Another one is booted in a container without a network and
-installs it. The tests are the steps of one story and depend on each other. DEBIAN names the release.
+installs it. The tests are the steps of one story and depend on each other. In a third one a user who
+has only sudo types the README's two commands. DEBIAN names the release.
 """
 
 import os
 import platform
+import re
 import signal
 import subprocess
 import sys
@@ -16,14 +18,14 @@ from contextlib import contextmanager
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "process"))
-from lib import ROOT, check, check_eq, die_with_parent, run, wait_until  # noqa: E402
+from lib import ROOT, check, check_eq, die_with_parent, free_ports, run, wait_until  # noqa: E402
 
 HOST_RELEASE = platform.freedesktop_os_release()["VERSION_CODENAME"]
 RELEASE = os.environ.get("DEBIAN") or HOST_RELEASE
 BASE = ROOT / "build/roots" / RELEASE
-COMMAND_SECONDS = 1200
+COMMAND_SECONDS = 3600
 WAIT_SECONDS = 60
-WATCHDOG_SECONDS = 900
+WATCHDOG_SECONDS = 900 + COMMAND_SECONDS
 ENVIRONMENT = {
     "PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     "LC_ALL": "C.UTF-8",
@@ -33,6 +35,7 @@ CONTAINER = ["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--lin
 INSTALL = "apt-get install -y -q --no-install-recommends"
 PEERS = "--cluster 127.0.0.1:17379,127.0.0.1:17380,127.0.0.1:17381"
 DATA = "/var/lib/dougong"
+AUTHORITIES = Path("/usr/local/share/ca-certificates")
 
 
 def call(*words: object) -> str:
@@ -58,12 +61,14 @@ def bootstrap(work: Path) -> None:
     (work / "base").rename(BASE)
 
 
-def prepare(root: Path, script: str) -> None:
+def prepare(root: Path, script: str) -> str:
     """Copies the bare Debian to root and runs the script there, with this machine's network."""
     call("cp", "-a", BASE, root)
     binds = ["--bind-ro=/etc/hosts", f"--bind={root.parent / 'exchange'}:/mnt"]
+    # A network may have a certificate authority of its own, which npm must trust too.
+    binds += [f"--bind-ro={AUTHORITIES}"] if AUTHORITIES.exists() else []
     script = f"export DEBIAN_FRONTEND=noninteractive; apt-get update -q; {script}"
-    call(
+    return call(
         *CONTAINER,
         *binds,
         "--hostname=localhost",
@@ -198,22 +203,41 @@ def test_exit_status_70_is_not_restarted() -> None:
     machine.wait_for("systemctl show --value --property SubState dougong", "failed")
 
 
-# An ordinary user installs from a clone and builds the package, without a file of root in the clone.
-BUILD = f"""
-    {INSTALL} git make sudo
-    useradd --create-home builder
-    echo 'builder ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/builder
-    chown -R builder /mnt
-    sudo -u builder sh -exc '
-        git clone file:///mnt/dougong.git ~/clone
-        cd ~/clone
-        sudo make install
-        cc lib/example.c $(pkg-config --cflags --libs dougong-ring) -o /mnt/ring-example
-        /mnt/ring-example
-        sudo tools/setup --packages deb
+def test_a_user_with_sudo_types_the_two_commands() -> None:
+    """The port is not the README's, as the container shares this machine's network."""
+    port = free_ports(3)
+    script = f"""
+        make run PORT={port} &
+        until redis-cli -p {port} SET a b 2>&1 | grep -x OK; do kill -0 $!; sleep 2; done
+        kill $!
+        wait
+        make test
         test -z "$(find . -user root)"
-        make deb
-        cp build/dougong_*.deb /usr/local/bin/dougong /mnt'
+    """
+    for line in prepare(work / "newcomer", in_a_clone(script)).splitlines():
+        if re.search(r"^ +SKIPPED |^test: |^\d+ passed", line):
+            print(f"    {line.strip()}")
+
+
+def in_a_clone(script: str) -> str:
+    """Returns a script for root that runs this one as an ordinary user who may use sudo."""
+    return f"""
+        {INSTALL} git make sudo
+        useradd --create-home builder
+        echo 'builder ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/builder
+        chown -R builder /mnt
+        sudo -u builder sh -exc 'git clone file:///mnt/dougong.git ~/clone; cd ~/clone; {script}'
+    """
+
+
+# An ordinary user installs from a clone and builds the package, without a file of root in the clone.
+BUILD = """
+    sudo make install
+    cc lib/example.c $(pkg-config --cflags --libs dougong-ring) -o /mnt/ring-example
+    /mnt/ring-example
+    make deb
+    test -z "$(find . -user root)"
+    cp build/dougong_*.deb /usr/local/bin/dougong /mnt
 """
 DOWNLOAD = f"""
     cp /mnt/dougong_*.deb /root
@@ -230,7 +254,7 @@ if __name__ == "__main__":
         if not BASE.exists():
             bootstrap(work)
         call("git", "clone", "--bare", ROOT.as_uri(), work / "exchange/dougong.git")
-        prepare(work / "builder", BUILD)
+        prepare(work / "builder", in_a_clone(BUILD))
         print(f"built {next(work.glob('exchange/*.deb')).name}", flush=True)
         prepare(work / "target", DOWNLOAD)
         with booted(work / "target") as machine:
@@ -246,6 +270,7 @@ if __name__ == "__main__":
                     test_an_upgrade_leaves_the_node_running,
                     test_removal_and_purge_leave_the_data,
                     test_exit_status_70_is_not_restarted,
+                    test_a_user_with_sudo_types_the_two_commands,
                 ],
                 WATCHDOG_SECONDS,
             )
