@@ -1,6 +1,6 @@
-"""What the tests of clients/django share: both versions of Django, PostgreSQL, and a project.
+"""What the tests of clients/django share: a version of Django, PostgreSQL, and a project.
 
-A script that imports this module runs once with each version.
+DJANGO_VERSION names the version; the default is the newest one.
 """
 
 import functools
@@ -22,42 +22,15 @@ from typing import Any
 import harness
 import lib
 
-VERSIONS = ["3.2", "4.2"]
+NEWEST = "4.2"
 SOURCES = lib.ROOT / "build/django"  # tools/setup unpacks each version's source package there.
 PACKAGE = lib.ROOT / "clients/django"
 START_SECONDS = 60
 IDLE_SECONDS = 8
 ALIASES = ["default", "ledger"]
 
-
-def in_each_version() -> None:
-    """Runs this script once for each version, side by side, and adds their results up."""
-    half = len(lib.PORTS) // 2
-    children = {}
-    for number, version in enumerate(VERSIONS):
-        first = lib.PORTS.start + number * half
-        more = {"DJANGO_VERSION": version, "DOUGONG_PORTS": f"{first} {first + half}"}
-        children[version] = subprocess.Popen(
-            [sys.executable, *sys.argv],
-            env=os.environ | more,
-            stdout=subprocess.PIPE,
-            text=True,
-            preexec_fn=lib.die_with_parent,
-        )
-    passed = failed = 0
-    for version, child in children.items():
-        *lines, last = child.communicate()[0].splitlines() or [""]
-        words = last.split() if last.endswith(" failed") else ["0", "passed,", "1"]
-        passed, failed = passed + int(words[0]), failed + int(words[2])
-        print("\n".join(f"{line} [Django {version}]" for line in lines))
-    print(f"{passed} passed, {failed} failed")
-    sys.exit(1 if failed or not passed else 0)
-
-
 # This runs on import, so that a test can import Django below this module.
-if "DJANGO_VERSION" not in os.environ:
-    in_each_version()
-SOURCE = SOURCES / os.environ["DJANGO_VERSION"]
+SOURCE = SOURCES / os.environ.get("DJANGO_VERSION", NEWEST)
 if not SOURCE.is_dir():
     sys.exit(f"{SOURCE} is missing: tools/setup test")
 sys.path[:0] = [str(SOURCE), str(PACKAGE)]

@@ -3,9 +3,18 @@
 import binascii
 import functools
 import subprocess
-import time
 
-from lib import START_SECONDS, Client, ReplyError, Server, check, free_port, wait_until
+from lib import (
+    START_SECONDS,
+    Client,
+    ReplyError,
+    Server,
+    check,
+    check_eq,
+    free_port,
+    keep,
+    wait_until,
+)
 
 SLOTS = 16384
 
@@ -145,19 +154,20 @@ class Cluster:
         return [node.stop() for node in self.living()]
 
 
+_shared = {}
+
+
+def shared_cluster(groups=16):
+    """Three nodes without keys, for tests that inject no fault and change no setting."""
+    cluster = _shared.get(groups)
+    if cluster is None or not cluster.living():  # A test that fails takes its cluster with it.
+        cluster = _shared[groups] = Cluster(groups=groups).start()
+        keep(cluster.nodes)
+    with cluster.nodes[0].client() as client:
+        check_eq(client.call("FLUSHALL"), "OK", "FLUSHALL before the test")
+    return cluster
+
+
 def as_dict(flat):
     names = [name.decode() for name in flat[::2]]
     return dict(zip(names, flat[1::2]))
-
-
-def write_until_ok(port, key, value, until):
-    """Writes one key, again and again, until it is acknowledged; seconds since the epoch then."""
-    while time.monotonic() < until:
-        try:
-            with Client(port, 10.0) as client:
-                if client.call("SET", key, value) == "OK":
-                    return time.monotonic()
-        except (OSError, EOFError):
-            pass
-        time.sleep(0.005)
-    return None

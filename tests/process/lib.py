@@ -7,6 +7,7 @@ tried against the original: DOUGONG=/usr/bin/redis-server tests/process/test_x.p
 DOUGONG_TIER=test leaves out the tests that are marked @long, and DOUGONG_TIER=long the others.
 """
 
+import atexit
 import ctypes
 import itertools
 import os
@@ -310,6 +311,7 @@ class Server:
 
 _servers = []
 _dirs = []
+_kept = set()
 
 
 def temp_dir():
@@ -318,13 +320,26 @@ def temp_dir():
     return path
 
 
-def clean_up():
+def use_the_disk():
+    """The runner gives tests a folder in memory (tools/schedule.py). This is for tests of files."""
+    tempfile.tempdir = "/var/tmp"
+
+
+def keep(servers):
+    """These and their directories outlast each test that passes."""
+    for server in servers:
+        _kept.update([server, server.data, os.path.dirname(server.output)])
+
+
+def clean_up(kept=()):
     for server in _servers:
-        server.kill()
-    _servers.clear()
+        if server not in kept:
+            server.kill()
     for path in _dirs:
-        shutil.rmtree(path, ignore_errors=True)
-    _dirs.clear()
+        if path not in kept:
+            shutil.rmtree(path, ignore_errors=True)
+    _servers[:] = [server for server in _servers if server in kept]
+    _dirs[:] = [path for path in _dirs if path in kept]
 
 
 def check(condition, text):
@@ -399,17 +414,19 @@ def run(tests, seconds):
     watchdog = threading.Timer(seconds, give_up, [f"not done within {seconds} s"])
     watchdog.daemon = True
     watchdog.start()
+    atexit.register(clean_up)  # This also covers Ctrl-C.
     passed = failed = 0
     for test in chosen(tests):
         name = test.__name__.removeprefix("test_")
         cost = Cost()
         try:
             test()
-            clean_up()
+            clean_up(_kept)
             print(f"ok {name} ({cost})")
             passed += 1
         except Skipped as reason:
             print(f"SKIPPED {name}: {reason}")
+            clean_up()
         except Exception as error:  # a test may fail in any way
             print(f"FAIL {name}: {error}")
             if not isinstance(error, AssertionError):
@@ -417,7 +434,6 @@ def run(tests, seconds):
             for server in _servers:
                 print(f"  {Path(server.binary).name} said: {server.said()[-600:]}")
             failed += 1
-        finally:
             clean_up()
         sys.stdout.flush()
     watchdog.cancel()

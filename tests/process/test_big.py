@@ -9,7 +9,7 @@ import random
 import threading
 import time
 
-from lib import Server, check, check_eq, run, seed
+from lib import Server, check, check_eq, long, run, seed, use_the_disk
 from load import Load, info, value_of
 
 MIB = 1 << 20
@@ -76,6 +76,7 @@ def check_ready(node, when):
     check(took <= READY_CPU_SECONDS_MAX, f"{took:.1f} s of computing until ready {when}")
 
 
+@long
 def test_more_data_than_memory():
     rng = random.Random(SEED)
     count = DATA_MIB * MIB // VALUE_BYTES
@@ -103,6 +104,7 @@ def test_more_data_than_memory():
     check_eq(node.stop(), 0, "exit status")
 
 
+@long
 def test_restart_with_many_keys():
     node = Server().start()
     load = Load([node], value_bytes=100, keys=SMALL_KEYS, pipeline=1000, size_max=SMALL_KEYS * 100)
@@ -126,4 +128,5 @@ def test_restart_with_many_keys():
 
 
 if __name__ == "__main__":
+    use_the_disk()
     run([test_more_data_than_memory, test_restart_with_many_keys], WATCHDOG_SECONDS)

@@ -7,7 +7,7 @@ import subprocess
 import time
 
 from cluster import Cluster
-from lib import check, check_eq, die_with_parent, run, wait_until
+from lib import check, check_eq, die_with_parent, long, run, wait_until
 from load import Load, info
 
 MIB = 1 << 20
@@ -43,6 +43,7 @@ def applied(cluster, node):
     return {row["group"]: row["applied"] for row in cluster.rows(node, "GROUPS")}
 
 
+@long
 def test_a_node_that_missed_much_catches_up():
     cluster = Cluster(more=["--log-size", f"{LOG_MIB}mb", "--buffer-memory", "64mb"]).start()
     first, second, away = cluster.nodes

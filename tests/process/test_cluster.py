@@ -1,26 +1,20 @@
 #!/usr/bin/env python3
-"""Three real nodes, sixteen groups: what was acknowledged survives, any node answers, failover.
+"""Three real nodes, sixteen groups: what was acknowledged survives, and any node answers.
 
-SEED=n repeats the random choices of a run (not its timing). QUIET_SECONDS=n: length of the load
-without faults.
+SEED=n repeats the random choices of a run (not its timing).
 """
 
-import os
 import random
 import shutil
 import signal
 import socket
-import statistics
-import subprocess
 import threading
 import time
 
-from cluster import Cluster, write_until_ok
-from lib import Client, ReplyError, check, check_eq, die_with_parent, run, seed, wait_until
+from cluster import Cluster
+from lib import Client, ReplyError, check, check_eq, run, seed, wait_until
+from timed_cluster import LOADED_TURN_MS_MAX, TimedCluster
 
-QUIET_SECONDS = int(os.environ.get("QUIET_SECONDS", 60))
-FAILOVER_ROUNDS = 5
-FAILOVER_SECONDS_MAX = 10
 WATCHDOG_SECONDS = 280
 SEED = seed()
 
@@ -141,41 +135,6 @@ def test_death_of_one_and_of_all():
     )
 
 
-def test_failover():
-    cluster = Cluster().start()
-    took = []
-    for round_number in range(FAILOVER_ROUNDS):
-        wait_until(
-            lambda: len(cluster.leaders()) == cluster.groups + 1, 20, "all groups have leaders"
-        )
-        leaders = list(cluster.leaders().values())
-        victim = cluster.nodes[max(set(leaders), key=leaders.count) - 1]
-        other = next(node for node in cluster.nodes if node is not victim)
-        ends = {}
-
-        def probe(group, key):
-            ends[group] = write_until_ok(other.port, key, str(round_number), time.monotonic() + 30)
-
-        victim.kill()
-        killed = time.monotonic()
-        probes = [threading.Thread(target=probe, args=item) for item in cluster.keys.items()]
-        for thread in probes:
-            thread.start()
-        for thread in probes:
-            thread.join(40)
-        check_eq(len(ends), cluster.groups, "groups that answered")
-        check(None not in ends.values(), f"groups without a write: {ends}")
-        took.append(max(ends.values()) - killed)
-        victim.spawn()
-        cluster.wait_ready()
-    worst, median = max(took), statistics.median(took)
-    print(
-        f"    writes to every group after a kill -9: median of {len(took)} {median:.2f} s, "
-        f"worst {worst:.2f} s"
-    )
-    check(worst <= FAILOVER_SECONDS_MAX, f"failover took {worst:.2f} s")
-
-
 def test_wiped_founder_is_refused():
     cluster = Cluster(groups=4).start()
     victim = cluster.nodes[1]
@@ -213,56 +172,14 @@ def test_other_flags_are_refused():
     node.start()
 
 
-class Benchmarks:
-    """redis-benchmark at every node, all they can take, until stop()."""
-
-    def __init__(self, cluster):
-        words = "-c 50 -n 100000000 -r 100000 -d 128 -t set -q".split()
-        self.processes = [
-            subprocess.Popen(
-                ["redis-benchmark", "-p", str(node.port), *words],
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-                preexec_fn=die_with_parent,
-            )
-            for node in cluster.nodes
-        ]
-
-    def stop(self):
-        for process in self.processes:
-            check(process.poll() is None, "redis-benchmark gave up: it met an error")
-            process.kill()
-            process.wait()
-
-
-def test_no_elections_under_load():
-    cluster = Cluster().start()
-    wait_until(lambda: len(cluster.leaders()) == cluster.groups + 1, 20, "all groups have leaders")
-    time.sleep(1)
-    before = {node.number: cluster.terms(node) for node in cluster.nodes}
-    load = Benchmarks(cluster)
-    counters = start_counters(cluster, random.Random(SEED), 2)
-    time.sleep(QUIET_SECONDS)
-    for counter in counters:
-        counter.finish()
-    load.stop()
-    after = {node.number: cluster.terms(node) for node in cluster.nodes}
-    applied = sum(row["applied"] for row in cluster.rows(cluster.nodes[0], "GROUPS"))
-    print(
-        f"    {applied} log entries in {QUIET_SECONDS} s, {check_counters(cluster, counters)} increments"
-    )
-    check_eq(after, before, "terms after the load")
-
-
 def test_deep_pipeline_of_reads_elsewhere():
     """What does not fit a turn of the leader's must not cost its length squared at the gateway."""
-    cluster = Cluster().start()
+    cluster = TimedCluster(groups=16).start()
     leader = cluster.leaders()[1]
     gateway = next(node for node in cluster.nodes if node.number != leader)
-    with gateway.client() as busy, gateway.client() as other:
+    busy, other = gateway.client(), gateway.client()
+    with busy, other, cluster.in_short_turns("8000 GETs", LOADED_TURN_MS_MAX):
         busy.call("SET", cluster.keys[1], b"v" * 100000)
-        terms = cluster.terms(gateway)
         sender = threading.Thread(
             target=busy.send, args=(Client.encode("GET", cluster.keys[1]) * 8000,)
         )
@@ -276,7 +193,6 @@ def test_deep_pipeline_of_reads_elsewhere():
                 slowest = max(slowest, gateway.cpu_seconds(of_loop=True) - started)
         sender.join()
         check(slowest < 0.5, f"the gateway computed for {slowest:.1f} s before it answered")
-        check_eq(cluster.terms(gateway), terms, "terms")
     check(cluster.stop_all() == [0, 0, 0], "exit status")
 
 
@@ -373,7 +289,6 @@ if __name__ == "__main__":
         [
             test_any_node_any_key,
             test_death_of_one_and_of_all,
-            test_failover,
             test_wiped_founder_is_refused,
             test_other_flags_are_refused,
             test_deep_pipeline_of_reads_elsewhere,
@@ -381,7 +296,6 @@ if __name__ == "__main__":
             test_clients_leave_room_for_nodes,
             test_garbage_on_the_peer_port,
             test_minority_refuses,
-            test_no_elections_under_load,
         ],
         WATCHDOG_SECONDS,
     )

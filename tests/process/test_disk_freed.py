@@ -4,7 +4,7 @@ them back."""
 
 import time
 
-from lib import Server, check, check_eq, wait_until
+from lib import Server, check, check_eq, long, wait_until
 from load import value_of
 from small_disk import RESUME_SECONDS, Disk, ask, run_on_disks, start_on_full_disk, takes_writes
 
@@ -91,6 +91,7 @@ def fill_and_flush(node, words):
         check_eq(client.pipeline([("FLUSHALL",), words]), ["OK", "OK"], "FLUSHALL on a full disk")
 
 
+@long
 def test_nobody_forgets_what_was_deleted():
     """Neither who begins the statistics anew nor who starts the node has anything left to delete:
     writes come back all the same."""

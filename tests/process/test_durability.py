@@ -12,7 +12,19 @@ import threading
 import time
 from pathlib import Path
 
-from lib import BINARY, Client, Server, check, check_eq, is_redis, run, seed, temp_dir, wait_until
+from lib import (
+    BINARY,
+    Client,
+    Server,
+    check,
+    check_eq,
+    is_redis,
+    run,
+    seed,
+    temp_dir,
+    use_the_disk,
+    wait_until,
+)
 
 ROUNDS = int(os.environ.get("ROUNDS", 6))
 WRITERS = 8
@@ -455,6 +467,7 @@ def test_broken_start_conditions_are_told_in_one_line():
 
 
 if __name__ == "__main__":
+    use_the_disk()
     run(
         [
             test_acknowledged_writes_survive_kill,

@@ -8,7 +8,7 @@ import os
 import re
 import subprocess
 
-from lib import BINARY, Client, Server, check, check_eq, run
+from lib import BINARY, Client, Server, check, check_eq, long, run
 
 KEYS = 30000
 VALUE_BYTES = 100
@@ -149,6 +149,7 @@ def test_as_many_connections_as_it_takes():
     check_all_keys(server, FILES_MAX)
 
 
+@long
 def test_as_few_files_as_it_starts_with():
     server = stopped_server_with_keys()
     check_all_keys(server, least_files(server))

@@ -3,7 +3,7 @@
 
 import threading
 
-from cluster import Cluster
+from cluster import shared_cluster
 from lib import check, check_eq, run
 
 ROUNDS = 2000
@@ -26,7 +26,7 @@ def followed(node):
 
 
 def test_get_at_a_follower_behind_a_set_through_the_leader():
-    cluster = Cluster(groups=1).start()
+    cluster = shared_cluster(groups=1)
     leader, follower = leader_and_follower(cluster)
     before = followed(follower)
     with leader.client() as writer, follower.client() as reader:
@@ -38,7 +38,7 @@ def test_get_at_a_follower_behind_a_set_through_the_leader():
 
 
 def test_a_client_of_a_follower_reads_its_own_writes():
-    cluster = Cluster(groups=1).start()
+    cluster = shared_cluster(groups=1)
     _, follower = leader_and_follower(cluster)
     with follower.client() as client:
         for i in range(PIPELINES):
@@ -53,7 +53,7 @@ def test_a_client_of_a_follower_reads_its_own_writes():
 
 def test_no_read_is_older_than_one_before_it():
     """One client writes 1, 2, 3 …; another goes from node to node and must never see it fall."""
-    cluster = Cluster(groups=1).start()
+    cluster = shared_cluster(groups=1)
     leader, _ = leader_and_follower(cluster)
     is_done = threading.Event()
 

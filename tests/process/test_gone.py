@@ -11,7 +11,7 @@ import struct
 import time
 from collections.abc import Callable, Iterator
 
-from cluster import Cluster, Node, keys_of_all_groups
+from cluster import Cluster, Node, keys_of_all_groups, shared_cluster
 from lib import Client, check_eq, run, wait_until
 
 WATCHDOG_SECONDS = 240
@@ -116,7 +116,7 @@ def check_stays(node: Node, mortals: list[Mortal]) -> None:
 
 
 def check_way(way: Callable[[Node, Mortal], None]) -> None:
-    cluster = Cluster(3, GROUPS).start()
+    cluster = shared_cluster(GROUPS)
     node = cluster.nodes[1]
     mortals = [Mortal(node, name, commands) for name, commands in PIPELINES.items()]
     for mortal in mortals:
@@ -124,7 +124,6 @@ def check_way(way: Callable[[Node, Mortal], None]) -> None:
     for mortal in mortals:
         wait_until(lambda: not is_there(node, mortal), NOTICE_SECONDS, f"{mortal.name} is gone")
     check_stays(node, mortals)
-    check_eq(cluster.stop_all(), [0, 0, 0], "exit status of each")
 
 
 # ---- tests
@@ -187,7 +186,7 @@ def test_killed_while_it_waits():
 
 def test_end_of_input_is_no_death():
     """As `nc -N`: everything is run and answered, then the node closes."""
-    cluster = Cluster(3, GROUPS).start()
+    cluster = shared_cluster(GROUPS)
     node = cluster.nodes[1]
     keys = list(keys_of_all_groups(GROUPS, "half").values())
     count = 3000
@@ -205,12 +204,11 @@ def test_end_of_input_is_no_death():
         check_eq(client.read(), totals, "EXEC")
         check_eq([client.read(), client.read()], ["OK", "OK"], "DEBUG SLEEP, and what is behind it")
         check_eq(client.socket.recv(1), b"", "the node closes")
-    check_eq(cluster.stop_all(), [0, 0, 0], "exit status of each")
 
 
 def test_kill_of_oneself_answers_first():
     """Also what stands before it; nothing behind it is run."""
-    cluster = Cluster(3, GROUPS).start()
+    cluster = shared_cluster(GROUPS)
     node = cluster.nodes[1]
     keys = list(keys_of_all_groups(GROUPS, "self").values())
     with Client(node.port) as client:
@@ -223,7 +221,6 @@ def test_kill_of_oneself_answers_first():
         check_eq(client.socket.recv(1), b"", "then it is closed")
     with node.client() as client:
         check_eq(client.call("GET", "behind"), None, "what stood behind it")
-    check_eq(cluster.stop_all(), [0, 0, 0], "exit status of each")
 
 
 if __name__ == "__main__":

@@ -18,12 +18,11 @@ from typing import Optional
 
 from cluster import Cluster, Node, group_of
 from lib import Client, check, check_eq, long, run, seed, wait_until
-from timed_cluster import TimedCluster
+from timed_cluster import LOADED_TURN_MS_MAX, TimedCluster
 
 MIB = 1 << 20
 LARGE_BYTES = 64 * MIB  # LIMIT_VALUE_BYTES in src/base/limits.h
 SEVERAL_PIECES_BYTES = 5 * MIB
-TURN_MS_MAX = 150  # half an election timeout
 WRITERS = 16
 WAIT_SECONDS = 60
 WATCHDOG_SECONDS = 600
@@ -60,7 +59,7 @@ def beside_small_writes(what: str) -> Iterator[Cluster]:
     cluster.start()
     terms = sum(cluster.terms().values())
     is_done = threading.Event()
-    with cluster.in_short_turns(what, TURN_MS_MAX), ThreadPoolExecutor() as pool:
+    with cluster.in_short_turns(what, LOADED_TURN_MS_MAX), ThreadPoolExecutor() as pool:
         others = pool.submit(write_small, cluster, is_done)
         try:
             yield cluster

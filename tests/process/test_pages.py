@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import Cluster, Node, group_of
-from lib import BINARY, Client, check, check_eq, run, wait_until
+from lib import BINARY, Client, check, check_eq, long, run, wait_until
 from load import info
 from released import binary_of, levels
 from timed_cluster import BULK, ELEMENTS, WAIT_SECONDS, Command, TimedCluster, check_cost, element
@@ -104,6 +104,7 @@ def check_hgetall(cluster: TimedCluster, gateway: Node, where: str) -> bytes:
     return body
 
 
+@long
 def test_hash() -> None:
     cluster = TimedCluster().start()
     fill(cluster, "HSET")
@@ -126,6 +127,7 @@ def test_hash() -> None:
     check_delete(cluster, "renamed")
 
 
+@long
 def test_string_of_a_released_build() -> None:
     cluster = TimedCluster()
     for node in cluster.nodes:
@@ -143,6 +145,7 @@ def test_string_of_a_released_build() -> None:
     check_delete(cluster, "key")
 
 
+@long
 def test_rename_between_groups() -> None:
     """The pages pass the gateway, a PREPARE and a COMMIT."""
     cluster = TimedCluster(groups=2).start()

@@ -6,7 +6,7 @@ import random
 import time
 
 from cluster import Cluster
-from lib import check_eq, wait_until
+from lib import check_eq, long, wait_until
 from load import info
 from small_disk import MIB, RESUME_SECONDS, Disk, is_full, run_on_disks, takes_writes
 
@@ -53,6 +53,7 @@ def check_list_frees(element_bytes: int) -> None:
             wait_until(lambda: not info(node)["pages_to_remove"], RESUME_SECONDS, "no page is left")
 
 
+@long
 def test_small_elements() -> None:
     check_list_frees(500)
 

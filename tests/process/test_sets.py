@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from cluster import Cluster
-from lib import Client, Server, check, check_eq, run, wait_until
+from lib import Client, Server, check, check_eq, long, run, wait_until
 from timed_cluster import BULK, ELEMENTS, WAIT_SECONDS, Command, TimedCluster, check_cost, element
 
 SAMPLES = 200
@@ -40,6 +40,7 @@ def check_ranks(cluster: TimedCluster, key: str, numbers: list[int]) -> None:
     check_eq(check_cost(cluster, reads, "pages_read", ZRANK_PAGES_MAX), numbers, "ZRANK")
 
 
+@long
 def test_a_million_members() -> None:
     cluster = TimedCluster().start()
     numbers = random.Random(4).sample(range(ELEMENTS), SAMPLES)

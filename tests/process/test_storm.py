@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Connections by the thousand, kept or thrown away: bounded memory, nobody gets a reply of others,
-everybody else is served, and no group of a cluster loses its leader.
+everybody else is served, and no loop computes for so long that a group would lose its leader.
 
 SEED=n repeats the random choices of a run (not its timing). STORM_SECONDS=n: how long it blows.
 CONNECTIONS=n: how many are kept (default: all that a node takes).
@@ -13,11 +13,22 @@ import socket
 import struct
 import time
 
-from cluster import Cluster
-from lib import Client, Server, allow_files, check, check_eq, die_with_parent, run, seed, wait_until
+from lib import (
+    Client,
+    Server,
+    allow_files,
+    check,
+    check_eq,
+    die_with_parent,
+    long,
+    run,
+    seed,
+    wait_until,
+)
+from timed_cluster import LOADED_TURN_MS_MAX, TimedCluster
 
 MIB = 1 << 20
-STORM_SECONDS = float(os.environ.get("STORM_SECONDS", 8))
+STORM_SECONDS = float(os.environ.get("STORM_SECONDS", 5))
 STORMERS = 3  # processes
 CONNECTIONS = int(os.environ.get("CONNECTIONS", 10000))  # LIMIT_CONNECTIONS in src/base/limits.h
 BYTES_PER_CONNECTION_MAX = 8192
@@ -53,6 +64,7 @@ def vanish(conn):
 # ---- connections that stay -----------------------------------------------------------------------
 
 
+@long
 def test_connections_cost_little():
     """Each has said PING and written 1 KiB; so many, and not one more."""
     files = allow_files(CONNECTIONS + 1000)
@@ -206,21 +218,21 @@ def serve_others(cluster, number):
 
 
 def test_connections_come_and_go_in_a_cluster():
-    cluster = Cluster().start()
+    cluster = TimedCluster(groups=16).start()
     nodes = cluster.nodes
     with nodes[0].client() as client:
         check_eq(client.call("SET", "large", b"l" * 100000), "OK", "SET")
     time.sleep(1)
-    terms = [cluster.terms(node) for node in nodes]
     memory = [node.memory_bytes() for node in nodes]
     files = max(open_files(node) for node in nodes)
     kept = [conn for node in nodes for conn in slow_readers(node, 5) + silent_peers(node, 60)]
 
-    processes, results = start_storm([node.port for node in nodes])
     slowest, rounds = 0.0, 0
-    while any(process.is_alive() for process in processes):
-        slowest = max(slowest, serve_others(cluster, rounds))
-        rounds += 1
+    with cluster.in_short_turns("the storm", LOADED_TURN_MS_MAX):
+        processes, results = start_storm([node.port for node in nodes])
+        while any(process.is_alive() for process in processes):
+            slowest = max(slowest, serve_others(cluster, rounds))
+            rounds += 1
     opened, answered, vanished, unreachable, wrong = zip(*(results.get() for _ in processes))
     for process in processes:
         process.join(10)
@@ -235,7 +247,6 @@ def test_connections_come_and_go_in_a_cluster():
     check(sum(unreachable) <= sum(opened) // 100, f"{sum(unreachable)} connections not taken")
     check(rounds > 0 and slowest < BUSY_SECONDS_MAX, f"others waited for {slowest:.1f} s")
     check(grown < STORM_GROWTH_MAX, f"memory grew by {grown / MIB:.0f} MiB")
-    check_eq([cluster.terms(node) for node in nodes], terms, "terms: an election took place")
 
     for conn in kept:
         reset(conn)

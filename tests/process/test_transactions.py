@@ -11,17 +11,17 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import Cluster, group_of
+from cluster import Cluster, group_of, shared_cluster
 from isolation import PLACEMENTS, orders, parse, play
 from lib import BINARY, REDIS, Client, ReplyError, Server, check, check_eq, is_redis, run, seed
-from lib import wait_until
+from lib import REPLY_SECONDS, wait_until
 
 IS_REDIS = is_redis(BINARY)
 ACCOUNTS = 12
 BALANCE = 100
 BANKERS = 6
 BANK_SECONDS = 3.0
-FREE_SECONDS = 5.0  # the promise is 2 s once there is a leader; elections take some
+MOVES_MIN = 20
 MANY_KEYS = 200
 
 ABORTED = "EXECABORT Transaction discarded because of previous errors."
@@ -30,12 +30,12 @@ ABORTED = "EXECABORT Transaction discarded because of previous errors."
 class World:
     """Three nodes, or one redis-server."""
 
-    def __init__(self):
+    def __init__(self, cluster=None):
         if IS_REDIS:
             self.nodes = [Server().start()] * 3
             self.cluster = None
         else:
-            self.cluster = Cluster().start()
+            self.cluster = cluster or shared_cluster()
             self.nodes = self.cluster.nodes
         self.clients = 0
 
@@ -253,13 +253,18 @@ class Bank:
         check(isinstance(values, list), f"MGET: {values}")
         check_eq(sum(int(v) for v in values), ACCOUNTS * BALANCE, "sum")
 
+    def go_on(self, seconds):
+        """Lets them work for so long, and on a busy machine until some money has moved."""
+        wanted = self.moved + MOVES_MIN
+        time.sleep(seconds)
+        wait_until(lambda: self.problems or self.moved >= wanted, REPLY_SECONDS, "money moves")
+
     def stop(self):
         self.is_over = True
         for thread in self.threads:
             thread.join(60)
             check(not thread.is_alive(), "a banker hangs")
         check_eq(self.problems, [], "problems")
-        check(self.moved > 10, f"only {self.moved} moves")
         with self.world.client() as client:
             self.look(client, None)
 
@@ -268,7 +273,7 @@ def test_bank():
     world = World()
     bank = Bank(world)
     bank.start(world.nodes)
-    time.sleep(BANK_SECONDS)
+    bank.go_on(BANK_SECONDS)
     bank.stop()
 
 
@@ -411,29 +416,27 @@ def test_shown():
 
 
 def test_gateway_dies():
-    """kill -9 of a node in the middle: its transactions end, nothing stays locked, no money goes."""
+    """kill -9 of a node in the middle: its transactions end, nothing stays locked, no money goes.
+    The simulator's plan `gateways` checks how soon."""
     if IS_REDIS:
         return
-    world = World()
+    world = World(Cluster().start())
     bank = Bank(world)
     victim, *others = world.nodes
     bank.start(world.nodes)
-    time.sleep(1.0)
+    bank.go_on(1.0)
     bank.victim = victim
     victim.kill()
     world.nodes = others
-    started = time.monotonic()
     with others[0].client() as client:
         for account in bank.accounts:
             wait_until(
                 lambda: client.call("INCRBY", account, 0) is not None
                 and not isinstance(client.call("INCRBY", account, 0), ReplyError),
-                FREE_SECONDS,
+                REPLY_SECONDS,
                 f"{account} is free",
             )
-    took = time.monotonic() - started
-    check(took < 2 * FREE_SECONDS, f"all are free after {took:.1f} s")
-    time.sleep(1.0)
+    bank.go_on(1.0)
     bank.stop()
 
 

@@ -6,25 +6,26 @@ with one group and with 16. What is Redis' own is also true of the original, see
 import threading
 import time
 
-from cluster import Cluster, as_dict
+from cluster import Cluster, as_dict, shared_cluster
 from lib import BINARY, ReplyError, Server, check, check_eq, is_redis, run, wait_until
 
 IS_REDIS = is_redis(BINARY)
 GROUPS = (1, 16)
 LIMIT = 10000  # LIMIT_MULTI_WALK_KEYS
 LEVEL = 2  # LEVEL_READS
-STORM_SECONDS = 4.0
+STORM_SECONDS = 1.5
+LOOKS_MIN = 20
 PAIRS = 40
 
 
 class World:
     """Three nodes, or one redis-server."""
 
-    def __init__(self, groups):
+    def __init__(self, groups, is_shared=True):
         if IS_REDIS:
             self.nodes = [Server().start()] * 3
             return
-        self.cluster = Cluster(groups=groups).start()
+        self.cluster = shared_cluster(groups) if is_shared else Cluster(groups=groups).start()
         self.nodes = self.cluster.nodes
         for node in self.nodes:
             wait_until(lambda: self.has_level(node), 20, f"the level of {node.number}")
@@ -33,10 +34,6 @@ class World:
     def has_level(node):
         with node.client() as client:
             return as_dict(client.call("DOUGONG", "STATUS"))["level"] >= LEVEL
-
-    def stop(self):
-        if not IS_REDIS:
-            self.cluster.stop_all()
 
 
 # Of KEYS, SCAN and what they answer only the order is free: it is sorted.
@@ -96,7 +93,6 @@ def test_transcripts():
                         check(got.startswith(head) and got.endswith(tail), f"{got} in: {line}")
                     elif arrow:
                         check_eq(got, wanted, f"{groups} groups, {said} in: {line}")
-        world.stop()
 
 
 def fill(client, count):
@@ -135,7 +131,6 @@ def test_limit():
                 check(is_too_many(reply), f"beyond the limit: {shown(reply)[:200]}")
             check_eq(replies[3:6], [LIMIT + 1, "OK", "OK"], "the others")
             check(is_too_many(replies[6]), "what was looked at before counts")
-        world.stop()
 
 
 def test_refused_alike():
@@ -154,7 +149,6 @@ def test_refused_alike():
             check("cannot be in a strict transaction" in str(replies[3]), f"{replies}")
             replies = client.pipeline([["MULTI", "STRICT"], ["DBSIZE"], ["FLUSHDB"], ["EXEC"]])
             check_eq(replies[3], [2, "OK"], "strict")
-        world.stop()
 
 
 class Storm:
@@ -164,21 +158,26 @@ class Storm:
         self.world = world
         self.errors = []
         self.seen = 0
-        self.until = time.monotonic() + STORM_SECONDS
+        self.is_over = False
         self.threads = [
-            threading.Thread(target=self.run, args=(step, i))
+            threading.Thread(target=self.run, args=(step, i), daemon=True)
             for i, step in enumerate([self.write, self.write, self.flush, self.look, self.look])
         ]
 
     def run(self, step, number):
         nodes = self.world.nodes[1:]
-        while time.monotonic() < self.until and not self.errors:
-            try:
-                with nodes[number % len(nodes)].client() as client:
-                    while time.monotonic() < self.until:
-                        step(client)
-            except (OSError, EOFError) as error:
-                self.errors.append(f"connection: {error!r}")
+        try:
+            with nodes[number % len(nodes)].client() as client:
+                while not self.is_over:
+                    step(client)
+        except (OSError, EOFError) as error:
+            self.errors.append(f"connection: {error!r}")
+
+    def go_on(self):
+        """Lets it blow for a while, and on a busy machine until it has been looked at enough."""
+        wanted = self.seen + LOOKS_MIN
+        time.sleep(STORM_SECONDS)
+        wait_until(lambda: self.errors or self.seen >= wanted, 60, "transactions look at the keys")
 
     def check(self, reply):
         """Of the transaction, or None: it came to nothing, and said so."""
@@ -214,18 +213,19 @@ def test_nobody_sees_a_half():
     if IS_REDIS:
         return
     for groups in GROUPS:
-        world = World(groups)
+        world = World(groups, is_shared=False)
         with world.nodes[0].client() as client:
             client.call("FLUSHALL")
         storm = Storm(world)
         for thread in storm.threads:
             thread.start()
-        time.sleep(STORM_SECONDS / 3)
+        storm.go_on()
         world.nodes[0].kill()
+        storm.go_on()
+        storm.is_over = True
         for thread in storm.threads:
             thread.join()
         check_eq(storm.errors[:3], [], f"{groups} groups")
-        check(storm.seen > 20, f"looked {storm.seen} times")
         world.cluster.kill_all()
 
 

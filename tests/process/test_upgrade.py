@@ -6,7 +6,7 @@ from typing import Any
 
 from cluster import Cluster, as_dict
 from history import History
-from lib import BINARY, Server, check, check_eq, run, wait_until
+from lib import BINARY, Server, check, check_eq, long, run, wait_until
 from load import info, is_whole
 from members import Member, Members, Stock, check_says
 from released import (
@@ -234,6 +234,7 @@ def change_long_string(cluster: Cluster, node: Server, value: bytearray) -> None
             check_eq(client.call("GET", "long string"), value, f"GET at node {reader.number}")
 
 
+@long
 def test_exchange_under_load() -> None:
     """Node by node from the first released build to the newest one and to today's, all three at
     once in between; at each level there is a way back while one node is old."""
@@ -307,6 +308,7 @@ def rebuild(cluster: Cluster, node: Server) -> None:
     wait_until(lambda: is_whole(cluster, node), HEALTHY_SECONDS, "it is whole again")
 
 
+@long
 def test_state_of_the_other_build() -> None:
     """Snapshots go from old to new nodes and back, to one that was away and to a rebuilt one; first
     at the level of the first released build, then at that of the newest one."""
@@ -326,6 +328,7 @@ def test_state_of_the_other_build() -> None:
     check_replicas(cluster)
 
 
+@long
 def test_an_upgraded_cluster_is_joined() -> None:
     """The new node asks from the start, and is told why it waits. Then it replaces a founder."""
     cluster = Members(3, groups=2)

@@ -2,7 +2,7 @@
 """Clusters of released builds are upgraded while they serve, and go back while one node is old."""
 
 from cluster import Cluster
-from lib import BINARY, check_eq, run, wait_until
+from lib import BINARY, check_eq, long, run, wait_until
 from released import FIRST, FIRST_WITH_STATE, binary_of, levels
 from released_state import check_state, write_state
 from test_upgrade import LEVEL_SECONDS, check_old_refuses, exchange, status, todays_level
@@ -43,10 +43,12 @@ def upgrade_with_a_way_back(level: int, groups: int) -> None:
     check_old_refuses(first, old)
 
 
+@long
 def test_upgrade_of_the_first_release() -> None:
     upgrade_with_a_way_back(FIRST, groups=2)
 
 
+@long
 def test_upgrade_of_the_last_release() -> None:
     upgrade_with_a_way_back(levels()[-1], groups=4)
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import lib
 from cluster import Cluster, as_dict
-from lib import BINARY, Client, Server, check, check_eq, temp_dir, wait_until
+from lib import BINARY, Client, Server, check, check_eq, long, temp_dir, wait_until
 from logins import (
     CLOSED,
     EVERYTHING,
@@ -430,6 +430,7 @@ def test_config_set_requirepass() -> None:
     check_password([node], "secret", "(hidden)", "other")
 
 
+@long
 def test_an_upgrade() -> None:
     cluster = Cluster(3, 2)
     for node in cluster.nodes:

@@ -4,13 +4,12 @@
 import base64
 import hashlib
 import re
-import sys
 from pathlib import Path
 from typing import Any
 
 import lib
 from cluster import Cluster, as_dict
-from lib import ROOT, Client, Server, check, check_eq, wait_until
+from lib import ROOT, Client, Server, check, check_eq, long, wait_until
 from logins import (
     CLOSED,
     EVERYTHING,
@@ -209,8 +208,9 @@ def test_limits_of_all_users() -> None:
     check_eq(len(ask(node, "ACL USERS")), 131, "users")
 
 
-def test_slow_limit_of_their_number() -> None:
-    """Each change stores all users, so this takes half a minute. It runs only if it is named."""
+@long
+def test_limit_of_their_number() -> None:
+    """Each change stores all users, so this takes half a minute."""
     node = Server().start()
     admin = node.client(120)
     *replies, last = admin.pipeline([["ACL", "SETUSER", number] for number in range(4096)])
@@ -257,5 +257,4 @@ def test_the_example_of_the_docs() -> None:
 
 
 if __name__ == "__main__":
-    tests = [test for name, test in list(globals().items()) if name.startswith("test_")]
-    lib.run([test for test in tests if sys.argv[1:] or "_slow_" not in test.__name__], 280)
+    lib.run([test for name, test in list(globals().items()) if name.startswith("test_")], 280)

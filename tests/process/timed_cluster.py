@@ -15,6 +15,7 @@ from load import info
 ELEMENTS = 1_000_000
 BULK = b"$20\r\n%020d\r\n"  # an element as it is sent
 TURN_MS_MAX = 50
+LOADED_TURN_MS_MAX = 150  # This is half an election timeout, for turns that serve many clients.
 IDLE_SECONDS = 0.3
 WAIT_SECONDS = 60
 
