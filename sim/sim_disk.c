@@ -206,6 +206,8 @@ enum status sim_disk_dir_space(struct env *env,
     if (!sim_names_has_dir(&e->disk.names.now, path)) {
         return STATUS_NOT_FOUND;
     }
+    e->sight.look = e->job;
+    e->sight.was_crowded = e->disk.others_bytes > 0;
     *out_free = sim_disk_free(&e->disk);
     *out_total = e->disk.capacity_bytes;
     world_trace(e->world, "%s free %" PRIu64, e->name, *out_free);
@@ -494,6 +496,7 @@ enum status sim_disk_write(struct env *env,
     }
     bool is_full = !has_room(&e->disk, file->inode, offset + bytes.size);
     size_t size = bytes.size;
+    e->sight.was_refused = e->sight.was_refused || is_full;
     if (gate != SIM_GATE_OPEN || is_full) {
         size = (size_t)prng_between(&e->disk.prng, 0, size);
         size -= size % SIM_SECTOR_BYTES;

@@ -285,6 +285,16 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
+static uint64_t hang(struct sim_env *e, const struct env_work *work)
+{
+    struct sim_sight *s = &e->sight;
+    uint64_t delay_us = prng_between(&e->prng, e->slow_job_us_min, e->slow_job_us_max);
+    uint64_t until_us = e->world->now_us + delay_us;
+    s->look_hangs_until_us = work == s->look ? until_us : s->look_hangs_until_us;
+    s->any_hangs_until_us = until_us > s->any_hangs_until_us ? until_us : s->any_hangs_until_us;
+    return delay_us;
+}
+
 /* A slow disk does not delay a handshake. */
 static uint64_t job_delay_us(struct sim_env *e, const struct env_work *work)
 {
@@ -292,7 +302,7 @@ static uint64_t job_delay_us(struct sim_env *e, const struct env_work *work)
         return prng_between(&e->prng, 10, FAST_JOB_US_MAX);
     }
     if (e->world->now_us < e->slow_disk_until_us) {
-        return prng_between(&e->prng, e->slow_job_us_min, e->slow_job_us_max);
+        return hang(e, work);
     }
     uint64_t delay_us = prng_between(&e->prng, 10, e->options.job_delay_us_max);
     return prng_chance(&e->prng, 20) ? delay_us * 10 : delay_us;
@@ -384,7 +394,9 @@ static void fire_work_run(void *owner, void *item, uint64_t tag)
     world_trace(e->world, "%s work run", e->name);
     e->place = SIM_PLACE_JOB;
     e->job_read_us = 0;
+    e->job = work;
     work->run(work);
+    e->job = NULL;
     e->place = SIM_PLACE_OUTSIDE;
     if (e->disk.is_dead) {
         world_fault(e->world, SIM_FAULT_CRASH_IN_JOB);
@@ -510,6 +522,7 @@ void sim_env_begin(struct sim_env *e)
     e->is_powerless = false;
     e->halt_text[0] = '\0';
     e->env = (struct env){.ops = &sim_ops};
+    e->sight = (struct sim_sight){0};
     for (unsigned i = 0; i < ENV_CREW_COUNT; i++) {
         e->crews[i].busy = 0;
         list_init(&e->crews[i].waiting);

@@ -118,6 +118,15 @@ struct sim_crew {
     struct list waiting; /* struct env_work */
 };
 
+/* What a process can know about the space on its disk, and which slow jobs keep that from it. */
+struct sim_sight {
+    const struct env_work *look; /* the job that asks for the free space; NULL until it has run */
+    bool was_crowded;            /* Other programs held space at the last look. */
+    bool was_refused;            /* A write has found no space. */
+    uint64_t look_hangs_until_us;
+    uint64_t any_hangs_until_us;
+};
+
 struct sim_env {
     struct env env; /* must be first, so that the pointers can be cast */
     struct world *world;
@@ -173,6 +182,8 @@ struct sim_env {
     uint64_t job_read_us;      /* disk time that the running job has used */
     uint64_t disk_bytes_per_s; /* write speed of each job; usually 0, for instant */
     struct sim_crew crews[ENV_CREW_COUNT];
+    const struct env_work *job; /* the one that runs, or NULL */
+    struct sim_sight sight;
     uint64_t clogged_until_us;
     uint64_t deliveries_until_crash; /* 0 if no crash is planned */
     enum sim_crash planned_crash;
@@ -239,6 +250,11 @@ void sim_env_heal(struct sim_env *e);
  * disk is full, because other nodes assume that it has no reserve for them.
  */
 bool sim_env_is_spent(const struct sim_env *e);
+/*
+ * Returns until when a slow job keeps the node from seeing that its disk has space again. If no job
+ * does, that time is not in the future.
+ */
+uint64_t sim_env_blind_until_us(const struct sim_env *e);
 /* Returns whether the disk has no free byte at all. */
 bool sim_env_has_no_room(const struct sim_env *e);
 /* Takes all free disk space except left_bytes, once. UINT64_MAX gives all of it back. */

@@ -270,6 +270,21 @@ void sim_env_heal(struct sim_env *e)
     give_back(e);
 }
 
+/*
+ * Any job may be the one that matters if the look has not run yet, if it has to wait for a worker,
+ * or if the node also waits for a refused write to succeed.
+ */
+uint64_t sim_env_blind_until_us(const struct sim_env *e)
+{
+    const struct sim_sight *s = &e->sight;
+    if (!e->is_up || !(node_is_out_of_space(e->node) || s->was_crowded || s->was_refused)) {
+        return 0;
+    }
+    bool is_any = s->look == NULL || s->was_refused ||
+                  e->crews[s->look->crew].busy == env_crew_size(s->look->crew);
+    return is_any ? s->any_hangs_until_us : s->look_hangs_until_us;
+}
+
 void sim_env_release(struct sim_env *e)
 {
     if (sim_env_is_away(e) || e->is_waiting_for_operator) {

@@ -68,7 +68,10 @@ void workload_deinit(struct workload *w);
 void workload_start(struct workload *w);
 /* Disables client timeouts: from now on every command must be answered. */
 void workload_expect_answers(struct workload *w);
-/* Declares that the disks have space again, so writes must be accepted within patience_us. */
+/*
+ * Declares that the disks have space again and are fast. Writes must be accepted within patience_us
+ * of the moment when all nodes can see that.
+ */
 void workload_expect_space(struct workload *w, uint64_t patience_us);
 /* Makes the clients wait for their outstanding replies and then close. */
 void workload_drain(struct workload *w);
