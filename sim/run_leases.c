@@ -1,4 +1,4 @@
-/* The plan `leases` tells one of five stories about named locks, which the seed picks in turn. */
+/* The plan `leases` tells one of six stories about named locks, which the seed picks in turn. */
 #include "sim/run_internal.h"
 
 #define TICK_US (20 * MS_US)
@@ -19,6 +19,8 @@ struct stage {
     struct tenant *holders[2]; /* The second has a session. */
     struct tenant *waiters[2]; /* Both wait for the lock of the first holder. */
     struct sim_env *drained;
+    struct sim_env *former; /* It has led, and is to lead again. */
+    struct sim_env *rival;  /* This voter must not win in its place. */
 };
 
 typedef bool (*cue_fn)(const struct stage *s);
@@ -225,6 +227,76 @@ static void tell_moves(struct stage *s)
     serve_waiters(s, s->run->world.now_us - from_us);
 }
 
+static const struct node_group *seen_at(const struct stage *s, const struct sim_env *e)
+{
+    return watch_seen(&s->run->watch, GROUP, e->index);
+}
+
+static bool is_former_ahead(const struct stage *s)
+{
+    return seen_at(s, s->former)->last_index > seen_at(s, s->rival)->last_index;
+}
+
+static struct sim_env *find_rival(const struct stage *s, const struct sim_env *leader)
+{
+    for (struct sim_env *e = s->run->nodes; e < s->run->nodes + s->run->plan.nodes; e++) {
+        if (e != leader && e != s->former && seen_at(s, e)->is_voter) {
+            return e;
+        }
+    }
+    check(s, false, "the group has no third voter");
+    return s->former;
+}
+
+/* The third voter misses a grant before the leader dies, so only the former leader can win. */
+static void elect_former(struct stage *s)
+{
+    struct sim_network *n = &s->run->network;
+    struct sim_env *leader = await_leader(s);
+    check(s, leader != s->former, "the former leader is back too soon");
+    s->rival = find_rival(s, leader);
+    world_fault(n->world, SIM_FAULT_CUT);
+    sim_network_cut(n, leader->index, s->rival->index);
+    struct role role = {.name = 2, .ttl_ms = STORM_TTL_MS};
+    tenants_cast(&s->run->tenants, &role)->main.node = leader->index;
+    await(s, is_former_ahead, "the former leader gets no entries");
+    if (is_running(s)) {
+        world_fault(n->world, SIM_FAULT_KILL_LEADER);
+        leader->is_kept_down = true;
+        sim_env_crash(leader, SIM_CRASH_KILL);
+        check(s, await_leader(s) == s->former, "the former leader is not elected again");
+        sim_network_uncut(n, leader->index, s->rival->index);
+        sim_env_release(leader);
+    }
+}
+
+static void rest_holders(struct stage *s, bool are_resting)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        s->holders[i]->role.is_dead = are_resting;
+        tenant_beat_later(s->holders[i], STORM_TTL_MS);
+    }
+}
+
+/*
+ * The process lives on, so it still has the deadlines of its first term, which pass meanwhile. The
+ * holders rest during the election, or a renewal that waits for its end would replace those.
+ */
+static void tell_return(struct stage *s)
+{
+    cast_holders(s, STORM_TTL_MS);
+    s->former = await_leader(s);
+    uint64_t boot = s->former->boot;
+    change_leader(s, s->former);
+    run_for(s->run, STORM_TTL_MS * MS_US);
+    rest_holders(s, true);
+    elect_former(s);
+    rest_holders(s, false);
+    check(s, s->former->boot == boot, "the former leader has restarted");
+    run_for(s->run, STORM_TTL_MS * MS_US);
+    check_nothing_lost(s);
+}
+
 void run_leases(struct run *r)
 {
     static void (*const stories[])(struct stage * s) = {
@@ -233,6 +305,7 @@ void run_leases(struct run *r)
         tell_storm,
         tell_stalls,
         tell_dead_holders,
+        tell_return,
     };
     stories[r->world.seed % (sizeof stories / sizeof stories[0])](&(struct stage){.run = r});
 }
