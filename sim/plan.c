@@ -35,10 +35,10 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",    "calm",     "failover",  "leaders", "mixed",  "network",     "pauses",
-        "crashes", "wipe",     "snapshots", "garbage", "full",   "rot",         "expiry",
-        "deals",   "gateways", "waiters",   "locks",   "users",  "subscribers", "copies",
-        "members", "rejoins",  "heirs",     "spread",  "leases", "restarts",
+        "sole",    "calm",     "failover",  "leaders",  "mixed",  "network",     "pauses",
+        "crashes", "wipe",     "snapshots", "garbage",  "full",   "rot",         "expiry",
+        "deals",   "gateways", "waiters",   "locks",    "users",  "subscribers", "copies",
+        "members", "rejoins",  "heirs",     "learners", "spread", "leases",      "restarts",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -706,6 +706,7 @@ static void pick_fault_weights(struct plan *plan, struct prng *p)
         break;
     case PLAN_REJOINS:
     case PLAN_HEIRS:
+    case PLAN_LEARNERS:
     case PLAN_LEASES:
     case PLAN_RESTARTS:
     case PLAN_CALM:

@@ -48,8 +48,9 @@ enum plan_kind {
     PLAN_SUBSCRIBERS, /* the same for pub/sub and key events */
     PLAN_COPIES,      /* the same for the stories of run_copies.c */
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
-    PLAN_REJOINS,     /* This and the next are the scenarios of scenarios.h. */
+    PLAN_REJOINS,     /* This and the next two are the scenarios of scenarios.h. */
     PLAN_HEIRS,
+    PLAN_LEARNERS,
     PLAN_SPREAD,   /* three nodes with many groups become six and then four */
     PLAN_LEASES,   /* the stories of run_leases.c */
     PLAN_RESTARTS, /* measures the pauses of a rolling restart */

@@ -97,10 +97,13 @@ static void be_gentle(struct plan *plan)
 
 static void pick_scenario(struct plan *plan)
 {
+    static const enum scenario_kind scenarios[PLAN_KIND_COUNT] = {
+        [PLAN_REJOINS] = SCENARIO_REJOINS,
+        [PLAN_HEIRS] = SCENARIO_HEIRS,
+        [PLAN_LEARNERS] = SCENARIO_LEARNERS,
+    };
     calm_down(plan);
-    if (plan->kind != PLAN_LEASES) {
-        plan->scenario = plan->kind == PLAN_REJOINS ? SCENARIO_REJOINS : SCENARIO_HEIRS;
-    }
+    plan->scenario = scenarios[plan->kind];
     plan->nodes = plan->kind == PLAN_REJOINS ? 3 : 4;
     plan_set_founders(plan, plan->nodes);
     plan->env.groups = plan->deals.groups = 1;

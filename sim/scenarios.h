@@ -1,4 +1,4 @@
-/* These are two fixed stories about members, in which a scenario gives the operator's orders. */
+/* These are three fixed stories about members, in which a scenario gives the operator's orders. */
 #ifndef SIM_SCENARIOS_H
 #define SIM_SCENARIOS_H
 
@@ -10,11 +10,18 @@ enum scenario_kind {
     SCENARIO_REJOINS,
     /* A voter is cut off as it takes over, is drained, and must not disturb when it returns. */
     SCENARIO_HEIRS,
+    /* A leader dies amid a change of members, and only a learner has heard its last entries. */
+    SCENARIO_LEARNERS,
 };
 
 enum scenario_phase {
     SCENARIO_WHOLE,
     SCENARIO_HANDING_OVER,
+    SCENARIO_PROMOTING,
+    SCENARIO_DEMOTING,
+    SCENARIO_SUCCEEDING, /* The leader is cut off with a promotion, and another will be elected. */
+    SCENARIO_CONFIDING,  /* The leader reaches only the learner. */
+    SCENARIO_ELECTING,
     SCENARIO_LEAVING,
     SCENARIO_RETURNING,
 };
@@ -29,7 +36,9 @@ struct scenario {
     enum scenario_phase phase;
     uint64_t since_us;
     struct sim_env *leader;
-    struct sim_env *member; /* the one that leaves */
+    struct sim_env *member;  /* the one that leaves */
+    struct sim_env *learner; /* the only one that hears the leader */
+    struct sim_env *deposed; /* It alone has a promotion. */
     uint64_t term;
 };
 

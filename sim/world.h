@@ -48,6 +48,7 @@
     SIM_FAULT(PARTICIPANT, "kill-participant")                                                     \
     SIM_FAULT(APART, "cut-participants")                                                           \
     SIM_FAULT(LOSE_ROWS, "lose-rows")                                                              \
+    SIM_FAULT(LONE, "lone-append")                                                                 \
     SIM_FAULT(RESTORE, "restore")                                                                  \
     SIM_FAULT(CLONE, "clone")
 
