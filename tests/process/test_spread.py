@@ -37,18 +37,36 @@ def copies_at(node: Member) -> set[Copy]:
     return {(row["group"], number) for row in node.table("GROUPS") for number in row["replicas"]}
 
 
-def copies_made(cluster: Members) -> int:
+def replica_events(node: Member) -> list[tuple[str, Copy]]:
+    lines = REPLICA_LINE.findall(Path(node.output).read_text())
+    return [(event, (int(group), node.number)) for event, group in lines]
+
+
+def copies_made(cluster: Members, undone: Sequence[Copy] = ()) -> int:
     """Counts the replicas of data groups that were ever begun, also those that were given up.
 
-    A node that is killed before a new replica is in its log creates that same replica again.
+    None may be created twice, except once for each time that it is in `undone`.
     """
-    made = 0
+    made, held, twice = 0, set[Copy](), Counter[Copy]()
     for node in cluster.nodes:
-        held: set[str] = set()
-        for event, group in REPLICA_LINE.findall(Path(node.output).read_text()):
-            made += event == "created" and group not in held
-            held = held | {group} if event == "created" else held - {group}
+        for event, copy in replica_events(node):
+            if event == "dropped":
+                held.discard(copy)
+            elif copy in held:
+                twice[copy] += 1
+            else:
+                held.add(copy)
+                made += 1
+    check_eq(sorted(twice - Counter(undone)), [], "copies that were created twice")
     return made
+
+
+def kill_amid_copies(node: Member) -> list[Copy]:
+    """Returns the new replicas that may not be in its log yet, and that it then creates again."""
+    voting = {row["group"] for row in node.table("GROUPS") if node.number in row["voting"]}
+    node.kill()
+    last = {copy: event for event, copy in replica_events(node)}
+    return [copy for copy, event in last.items() if event == "created" and copy[0] not in voting]
 
 
 def wait_moved(cluster: Members) -> None:
@@ -88,7 +106,7 @@ def wait_even(cluster: Members) -> None:
 # ---- growing and shrinking -----------------------------------------------------------------------
 
 
-def join_with_a_crash(history: History, choose: Callable[[Facts], int]) -> None:
+def join_with_a_crash(history: History, choose: Callable[[Facts], int]) -> list[Copy]:
     """While a group is copied to the new node, the node chosen from its row is killed."""
     cluster = history.cluster
     new = history.add(cluster.join())
@@ -101,10 +119,11 @@ def join_with_a_crash(history: History, choose: Callable[[Facts], int]) -> None:
 
     wait_until(is_copying, SETTLE_SECONDS, "a copy is under way")
     victim = cluster.nodes[choose(arriving[-1]) - 1]
-    history.excuse(victim).kill()
+    undone = kill_amid_copies(history.excuse(victim))
     history.add(victim.start())
     wait_moved(cluster)
     history.go_on()
+    return undone
 
 
 def test_three_six_four_nodes_under_load() -> None:
@@ -114,14 +133,14 @@ def test_three_six_four_nodes_under_load() -> None:
     total = COPIES * cluster.groups
 
     def judge(what: str, optimum: int, before: int) -> int:
-        made = copies_made(cluster) - before
+        made = copies_made(cluster, undone) - before
         print(f"    {what}: {made} copies, and the optimum is {optimum}")
         check(0 < made <= 1.05 * optimum, f"{what}: {made} copies instead of {optimum}")
         return before + made
 
-    join_with_a_crash(history, lambda row: len(cluster.nodes))
-    join_with_a_crash(history, lambda row: row["leader"])
-    join_with_a_crash(history, lambda row: cluster.leader(0).number)
+    undone = join_with_a_crash(history, lambda row: len(cluster.nodes))
+    undone += join_with_a_crash(history, lambda row: row["leader"])
+    undone += join_with_a_crash(history, lambda row: cluster.leader(0).number)
     began = time.monotonic()
     wait_even(cluster)
     print(f"    six nodes led their shares {time.monotonic() - began:.1f} s after the last move")
