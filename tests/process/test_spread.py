@@ -6,12 +6,13 @@ import math
 import re
 import time
 from collections import Counter
+from itertools import combinations
 from pathlib import Path
 from typing import Any, Callable, Sequence
 from xml.etree import ElementTree
 
 from history import History
-from lib import check, check_eq, free_port, run, temp_dir, wait_until
+from lib import check, check_eq, free_port, long, run, temp_dir, wait_until
 from load import info
 from members import SETTLE_SECONDS, Facts, Member, Members, Stock, check_says
 
@@ -21,6 +22,8 @@ SHARE_SECONDS = 30  # After the last move, each node leads its share within this
 ROUND_SECONDS = 2
 QUICK = ["--spread-after", f"{ROUND_SECONDS}s"]
 HOT_ROUNDS = 3  # HOT_LEADER_ROUNDS
+LOAD_MIN = 200  # With fewer commands a second, no node counts as hot.
+WRITE_PAUSE_SECONDS = 0.2
 ODD_ZONE = 'a<&"b'
 SVG = "{http://www.w3.org/2000/svg}"
 REPLICA_LINE = re.compile(r"replica (created|dropped) group=([1-9]\d*)")
@@ -79,6 +82,12 @@ def wait_moved(cluster: Members) -> None:
     wait_until(is_done, SETTLE_SECONDS, "the moves are done")
 
 
+def write_a_little(cluster: Members) -> None:
+    """A disk is judged by its last writes. After a slow one, an idle node is given no leadership."""
+    cluster.takes_writes(cluster.living()[0])
+    time.sleep(WRITE_PAUSE_SECONDS)
+
+
 def wait_shares(cluster: Members, shares: Sequence[float]) -> None:
     """The living nodes hold so many copies within one, and lead a third of them, rounded."""
     wanted = {node.number: share for node, share in zip(cluster.living(), shares, strict=True)}
@@ -88,6 +97,7 @@ def wait_shares(cluster: Members, shares: Sequence[float]) -> None:
         return set(held) <= set(wanted) and all(abs(held[n] - wanted[n]) <= 1 for n in wanted)
 
     def is_led(node: Member) -> bool:
+        write_a_little(cluster)
         rows = node.table("GROUPS")[1:]
         held = Counter(number for row in rows for number in row["replicas"])
         led = Counter(row["leader"] for row in rows)
@@ -103,7 +113,41 @@ def wait_even(cluster: Members) -> None:
     wait_shares(cluster, [COPIES * cluster.groups / count] * count)
 
 
+def wait_zones(cluster: Members, zones: Sequence[str]) -> None:
+    cluster.wait_placed(
+        lambda row: row["group"] == 0
+        or sorted(zones[n - 1] for n in row["replicas"]) == sorted(set(zones)),
+        "a copy in each zone",
+    )
+
+
+def restart(node: Member, *words: str) -> None:
+    check_eq(node.stop(), 0, "exit status")
+    node.options = [*QUICK, *words]
+    node.start()
+
+
 # ---- growing and shrinking -----------------------------------------------------------------------
+
+
+def test_a_join_with_a_crash_and_then_another_weight() -> None:
+    cluster, zones = Members(3, 8, QUICK), ["a", "b", "c", "a"]
+    for node, zone in zip(cluster.nodes, zones):
+        node.options += ["--zone", zone]
+    cluster.start().wait_planned()
+    stock, new = Stock(cluster.nodes[0], 200, 100), cluster.guest(cluster.nodes[0].peer())
+    new.options += ["--zone", zones[-1]]
+    new.start()
+    wait_until(lambda: replica_events(new), SETTLE_SECONDS, "a copy has begun")
+    undone = kill_amid_copies(new)
+    new.start()
+    wait_moved(cluster)
+    check_eq(copies_made(cluster, undone), 4, "the copies for half of a zone")
+    restart(new, "--zone", zones[-1], "--weight", "3")
+    wait_shares(cluster, [2, 8, 8, 6])
+    wait_zones(cluster, zones)
+    check_eq(copies_made(cluster, undone), 6, "the copies for three quarters of a zone")
+    stock.verify(new)
 
 
 def join_with_a_crash(history: History, choose: Callable[[Facts], int]) -> list[Copy]:
@@ -126,6 +170,7 @@ def join_with_a_crash(history: History, choose: Callable[[Facts], int]) -> list[
     return undone
 
 
+@long
 def test_three_six_four_nodes_under_load() -> None:
     slow = ["--snapshot-rate", "4mb", "--cache-memory", "8mb", "--log-size", "2mb"]
     cluster = Members(3, 32, [*slow, "--down-out", "5s"]).start()
@@ -162,6 +207,7 @@ def test_three_six_four_nodes_under_load() -> None:
     stock.verify(cluster.living()[-1])
 
 
+@long
 def test_an_outage_copies_nothing_and_the_leaders_come_back() -> None:
     cluster = Members(4, 8, QUICK).start()
     cluster.wait_planned()
@@ -178,14 +224,10 @@ def test_an_outage_copies_nothing_and_the_leaders_come_back() -> None:
     check_eq((copies_at(first), copies_made(cluster)), (before, 0), "the copies, and new ones")
 
 
+@long
 def test_restarts_with_another_weight_and_in_zones() -> None:
     cluster = Members(5, 12, QUICK).start()
     stock, first = Stock(cluster.nodes[0], 200, 100), cluster.nodes[0]
-
-    def restart(node: Member, *words: str) -> None:
-        check_eq(node.stop(), 0, "exit status")
-        node.options = [*QUICK, *words]
-        node.start()
 
     restart(first, "--weight", "2")
     wait_shares(cluster, [12, 6, 6, 6, 6])
@@ -193,11 +235,7 @@ def test_restarts_with_another_weight_and_in_zones() -> None:
     zones = ["a", "a", "b", "b", "c"]
     for node, zone in zip(cluster.nodes, zones):
         restart(node, "--zone", zone)
-    cluster.wait_placed(
-        lambda row: row["group"] == 0
-        or sorted(zones[n - 1] for n in row["replicas"]) == ["a", "b", "c"],
-        "a copy in each zone",
-    )
+    wait_zones(cluster, zones)
     wait_shares(cluster, [6, 6, 6, 6, 12])
     for node in cluster.nodes[:2]:
         node.kill()
@@ -218,24 +256,36 @@ def test_a_node_with_a_full_disk_holds_up_no_repair() -> None:
     check_says(cluster.nodes[0].status()["healing"], "node 5 has no room")
 
 
-def test_two_busy_groups_get_different_leaders() -> None:
-    cluster = Members(3, 6, QUICK).start()
-    node = cluster.nodes[0]
+def load_two_groups(cluster: Members) -> float:
+    """Reads two groups of one leader until they have two. Returns how long that took."""
     wait_even(cluster)
-    busy = [row["group"] for row in node.table("GROUPS")[1:] if row["leader"] == node.number]
+    leaders = {group: cluster.leader(group) for group in range(1, cluster.groups + 1)}
+    busy = next(pair for pair in combinations(leaders, 2) if leaders[pair[0]] is leaders[pair[1]])
+    # One pipeline a second is load enough, so the speed of this client does not matter.
+    reads = [("GET", cluster.keys[group]) for group in busy] * LOAD_MIN
     began = time.monotonic()
 
     def read_and_look() -> bool:
-        replies = client.pipeline([("GET", cluster.keys[group]) for group in busy] * 10)
-        check_eq(set(replies), {b"ready"}, "GET")
-        leaders = cluster.leaders()
-        return len({leaders[group] for group in busy if group in leaders}) == 2
+        check_eq(set(client.pipeline(reads)), {b"ready"}, "GET")
+        write_a_little(cluster)
+        now = cluster.leaders()
+        return len({now[group] for group in busy if group in now}) == 2
 
-    with node.client() as client:
+    with cluster.nodes[0].client() as client:
         wait_until(read_and_look, SETTLE_SECONDS, "the leaders follow the load")
-    took = time.monotonic() - began
-    check(took > (HOT_ROUNDS - 1) * ROUND_SECONDS, f"a load of {took:.1f} s has moved a leader")
+    return time.monotonic() - began
+
+
+def test_two_busy_groups_get_different_leaders() -> None:
+    cluster = Members(3, 6, QUICK).start()
+    load_two_groups(cluster)
     wait_even(cluster)
+
+
+@long
+def test_a_brief_load_moves_no_leader() -> None:
+    took = load_two_groups(Members(3, 6, QUICK).start())
+    check(took > (HOT_ROUNDS - 1) * ROUND_SECONDS, f"a load of {took:.1f} s has moved a leader")
 
 
 # ---- dougong ring --------------------------------------------------------------------------------
@@ -266,11 +316,11 @@ def check_forecast(cluster: Members, words: Sequence[object], change: Callable[[
     check_picture(picture, after)
 
 
-def test_ring_foretells_what_moves() -> None:
-    cluster = Members(4, 16).start()
+def check_ring(cluster: Members, joins: Sequence[Sequence[str]]) -> None:
+    """Nodes join with these options, the last of them in ODD_ZONE, and then node 2 leaves."""
     cluster.wait_planned()
     first = cluster.nodes[0]
-    for words in ([], ["--weight", "2"], ["--zone", ODD_ZONE, "--host", "other"]):
+    for words in joins:
         guest = Member(len(cluster.nodes) + 1, words)
         guest.origin = ["--join", first.peer()]
         wait_moved(cluster)
@@ -285,9 +335,19 @@ def test_ring_foretells_what_moves() -> None:
     rows = ring(first, "--svg", picture)
     shown = {(group, row["node"]) for row in rows for group in row["groups"]}
     check_eq(shown, {copy for copy in copies_at(first) if copy[0] > 0}, "who holds what")
-    check_eq([row["node"] for row in rows], [1, 3, 4, 5, 6, 7], "the nodes")
+    check_eq([row["node"] for row in rows], [1, *range(3, len(cluster.nodes) + 1)], "the nodes")
     check(math.isclose(sum(row["share"] for row in rows), len(shown), abs_tol=0.3), f"{rows}")
     check_says(check_picture(picture, shown), f"in {ODD_ZONE}: holds {rows[-1]['copies']}")
+
+
+def test_ring_foretells_a_join_and_a_removal() -> None:
+    check_ring(Members(3, 8).start(), [["--zone", ODD_ZONE, "--weight", "2"]])
+
+
+@long
+def test_ring_for_seven_unequal_nodes() -> None:
+    joins = [[], ["--weight", "2"], ["--zone", ODD_ZONE, "--host", "other"]]
+    check_ring(Members(4, 16).start(), joins)
 
 
 def test_ring_of_one_group_and_its_refusals() -> None:
