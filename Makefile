@@ -7,6 +7,7 @@ SEED ?= 1
 SEEDS ?= 1-20000
 PORT ?= 7379
 PREFIX ?= /usr/local
+LEVELS = $(shell ls tests/released/*/commit | cut -d / -f 3 | sort -n)
 
 SANITIZED = -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Dslow_checks=true
 CONFIGURE_release = CC=gcc meson setup build -Dprograms=node
@@ -30,8 +31,9 @@ endef
 # Ninja uses all cores by itself, and a set-up must end before its build begins.
 .NOTPARALLEL:
 .DEFAULT_GOAL = help
-.PHONY: help setup build build-check build-sim build-all install run quick test sim soak mutants fuzz \
-	bench fmt lint clean deb package-test build-for-prefix build-fuzz
+.PHONY: help setup build build-check build-sim build-all install run quick test test-long test-changed \
+	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz \
+	build-released
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
@@ -39,11 +41,13 @@ help:
 	@echo 'make deb                  a package for this Debian release, in build/'
 	@echo 'make package-test         build, install and run it in a bare Debian (DEBIAN=trixie)'
 	@echo 'make quick                before every commit: at most a minute'
-	@echo 'make test                 all tests: about 20 minutes on two cores'
+	@echo 'make test                 every feature once: at most 10 minutes on two cores'
+	@echo 'make test-long            many seeds, fuzzing, scale, old builds, planted defects'
+	@echo 'make test-changed         of those, what the last commits touch and a quarter of the rest'
 	@echo 'make mutants              plant all defects that some test must catch'
 	@echo 'make lint                 formatters, linters, types of all that is written here'
 	@echo 'make fmt                  format it'
-	@echo '.ci/run                   what CI does, test, mutants and lint: at most an hour'
+	@echo '.ci/run                   what CI does, test, lint and test-changed: at most 45 minutes'
 	@echo 'make sim SEED=n           replay one simulated run, event by event'
 	@echo 'make soak SEEDS=from-to   many simulated runs'
 	@echo 'make fuzz                 five minutes of fuzzing for each parser'
@@ -67,6 +71,11 @@ build-fuzz: setup-check
 
 build-sim: setup
 	$(call build,build/sim,sim,dougong-sim)
+
+# Tests run only the first and the last released build.
+build-released: setup
+	@for level in $(firstword $(LEVELS)) $(lastword $(LEVELS)); do \
+		tools/build-released $$level >/dev/null || [ $$? -eq 77 ] || exit 1; done
 
 build-all: setup-check build build-check build-sim
 
@@ -95,20 +104,26 @@ run: build
 quick: build-all
 	@tools/run-tests quick
 
-test: setup-test build-all build-fuzz
-	@tools/run-tests all
+test: setup-test build-all
+	@tools/run-tests test
+
+test-long: setup-test build-all
+	@tools/run-tests long
+
+test-changed: setup-test build-all
+	@tools/run-tests changed
 
 sim: build-sim
 	@exec build/sim/dougong-sim run --seed $(SEED) $(if $(PLAN),--plan $(PLAN)) --trace
 
 soak: build-check build-sim
-	@tools/run-tests sim --seeds $(SEEDS)
+	@tools/run-tests soak --seeds $(SEEDS)
 
 mutants: setup-mutants build-sim
-	@tools/run-tests mutants
+	@tools/mutants
 
-fuzz: build-fuzz
-	@tools/run-tests fuzz --fuzz-seconds 300
+fuzz:
+	@tools/run-tests fuzz --seconds 300
 
 bench: setup-bench build
 	@bench/run

@@ -22,7 +22,7 @@ fuzz_targets = {
     'waits': 'wait',
 }
 
-# Only a build of nothing else has coverage marks. Other builds list the targets for the linter.
+# Only a build of nothing else has coverage marks. Other builds only replay the corpora.
 fuzzers = []
 foreach name, room : fuzz_targets
     fuzzers += executable(
@@ -32,7 +32,6 @@ foreach name, room : fuzz_targets
         dependencies: get_variable(room + '_dep'),
         c_args: ['-Wno-missing-prototypes'],
         link_args: ['-fsanitize=fuzzer'],
-        build_by_default: programs == ['fuzz'],
     )
 endforeach
 alias_target('fuzzers', fuzzers)

@@ -1,6 +1,6 @@
 /*
  * Counts the phases of multi-group transactions in which machines die. A phase without a death is
- * untested, so `make test` fails if one is never hit.
+ * untested, so `make test-long` fails if one is never hit.
  */
 #ifndef SIM_DEATHS_H
 #define SIM_DEATHS_H

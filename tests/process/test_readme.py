@@ -99,7 +99,7 @@ def play_shell(block: str, serving: list[Terminal]) -> None:
         elif command.startswith("make test "):
             # This test is part of `make test`, so make only says what it would run.
             shown = Terminal(command, MAKEFLAGS="--dry-run").finish()
-            check("run-tests all" in shown, f"{command} would run: {shown}")
+            check("run-tests test" in shown, f"{command} would run: {shown}")
         else:
             Terminal(command).finish()
 

@@ -1,14 +1,21 @@
 #!/usr/bin/env python3
-"""The runner must not take for a pass what is none: it judges small programs here."""
+"""The runner must not take for a pass what is none, nor leave out what it should run."""
 
 import contextlib
-import importlib.machinery
-import importlib.util
 import io
 import sys
+import tempfile
 from pathlib import Path
 
-RUNNER = Path(__file__).resolve().parent.parent.parent / "tools/run-tests"
+ROOT = Path(__file__).resolve().parent.parent.parent
+sys.path[:0] = [str(ROOT / "tools"), str(ROOT / "tests/process")]
+
+import changes  # noqa: E402
+import schedule  # noqa: E402
+import seeds  # noqa: E402
+from lib import check, check_eq, run  # noqa: E402
+from parts import Part, Verdict  # noqa: E402
+
 # What a program does, and how many tests of it count as passed and failed.
 CASES = [
     ("passes", "echo 2 passed, 0 failed", 2, 0),
@@ -20,46 +27,80 @@ CASES = [
     ("is not there", "exec /nonexistent", 0, 1),
     ("says less than its status", "echo 2 passed, 0 failed; exit 3", 2, 1),
     ("says more than its status", "echo 2 passed, 1 failed", 2, 2),
-    ("hangs", "echo ok a; sleep 60", 1, 1),
 ]
 
 
-def load_runner():
-    loader = importlib.machinery.SourceFileLoader("run_tests", str(RUNNER))
-    module = importlib.util.module_from_spec(importlib.util.spec_from_loader("run_tests", loader))
-    loader.exec_module(module)
-    return module
+def shell(name, script, **more):
+    return Part(name, ["sh", "-c", script], **more)
 
 
-def counts(runner, call):
-    """What the runner's totals are after a call."""
-    runner.TOTALS = runner.Totals()
-    with contextlib.redirect_stdout(io.StringIO()):
-        call()
-    return runner.TOTALS.passed, runner.TOTALS.failed
+def schedule_of(*parts):
+    """Returns the verdicts, the exit status and the printed lines."""
+    report = schedule.Report()
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        verdicts = schedule.run_all(list(parts), report)
+        status = report.close("tier")
+    return verdicts, status, output.getvalue().splitlines()
 
 
-def breaks(_options):
-    raise OSError("this group breaks")
-
-
-def main():
-    runner = load_runner()
-    verdicts = []
+def test_programs_are_counted():
     for what, script, passed, failed in CASES:
-        seconds = 1 if what == "hangs" else 30
-        got = counts(runner, lambda: runner.run_one(what, ["sh", "-c", script], seconds))
-        verdicts.append((f"a program that {what}", got == (passed, failed), got))
-    got = counts(runner, lambda: runner.require("group", []))
-    verdicts.append(("an empty group", got == (0, 1), got))
-    got = counts(runner, lambda: runner.run_groups({"group": breaks}, None))
-    verdicts.append(("a group that breaks", got == (0, 1), got))
-    for what, is_right, got in verdicts:
-        print(f"{'ok' if is_right else 'FAIL'} {what}{'' if is_right else f': counted {got}'}")
-    failed = sum(not is_right for _, is_right, _ in verdicts)
-    print(f"{len(verdicts) - failed} passed, {failed} failed")
-    return 1 if failed else 0
+        (verdict,), status, _ = schedule_of(shell(what, script))
+        check_eq((verdict.passed, verdict.failed), (passed, failed), f"a program that {what}")
+        check_eq(status, int(failed > 0), f"exit status after a program that {what}")
+
+
+def test_a_hang_a_missing_program_and_nothing_at_all_fail():
+    check_eq(schedule_of(shell("hangs", "sleep 60", seconds=0.1))[1], 1, "a hang")
+    check_eq(schedule_of(Part("gone", ["/nonexistent"], starts_nodes=True))[1], 1, "no program")
+    check_eq(schedule_of(shell("fuzzer", "exit 1", has_closing_line=False))[1], 1, "a fuzzer")
+    check_eq(schedule_of()[1], 1, "no parts")
+
+
+def test_a_failure_is_repeated_at_the_end():
+    noisy = shell("noisy", "seq 100; echo FAIL why; seq 100; echo last words; exit 1")
+    lines = schedule_of(noisy, shell("later", "echo 1 passed, 0 failed"))[2]
+    end = lines[-schedule.REPEATED_LINES_MAX - 4 :]
+    for text in ["noisy", "FAIL why", "last words"]:
+        check(any(line.startswith("failed: ") and text in line for line in end), f"{text}: {end}")
+
+
+def test_the_longest_part_starts_first():
+    cores, schedule.CORES = schedule.CORES, 1
+    schedule.RECORDED.update(a=schedule.Duration(1), b=schedule.Duration(3))
+    lines = schedule_of(*(shell(name, "true", has_closing_line=False) for name in "abc"))[2]
+    schedule.CORES = cores
+    check_eq([line.split()[1] for line in lines[:3]], ["b", "a", "c"], "order")
+
+
+def test_parts_with_nodes_never_share_ports():
+    with tempfile.TemporaryDirectory() as folder:
+        script = f'cd {folder} && mkdir "$DOUGONG_PORTS" && sleep 0.05 && rmdir "$DOUGONG_PORTS"'
+        parts = [shell("p", script, starts_nodes=True, has_closing_line=False)] * 12
+        check_eq(schedule_of(*parts)[1], 0, "exit status")
+
+
+def test_ci_runs_everything_in_four_turns_and_a_change_at_once():
+    candidates = [changes.Candidate(f"t{i}", 1 + i % 3, [f"src/{i}/"]) for i in range(48)]
+    turns = [changes.choose(candidates, {}, turn) for turn in range(4)]
+    check_eq(sorted(sum(map(list, turns), [])), sorted(c.name for c in candidates), "four turns")
+    everything = {f"src/{i}/a.c": 1 if i == 7 else 2 for i in range(48)}
+    for turn in range(4):
+        check_eq(changes.choose(candidates, {"src/7/a.c": 1}, turn), turns[turn] | {"t7"}, "one")
+        chosen = changes.choose(candidates, everything, turn)
+        check("t7" in chosen, "the latest change is left out")
+        check_eq(sum(c.cost for c in candidates if c.name in chosen), 48, "half of the cost")
+
+
+def test_quotas_and_traces_can_fail():
+    plan = seeds.Plan("p", range(1, 3), 0, checked=1, quotas={"runs": {"a": 2, "*": 1}})
+    for line, failed in [("a=2 b=1", 0), ("a=1 b=1", 1), ("a=2 b=0", 1), ("b=1", 1), ("", 1)]:
+        (verdict,) = seeds.quotas(plan, [Verdict("p", 1, 0, [f"runs: {line}"])])
+        check_eq(verdict.failed, failed, f"quotas of {line!r}")
+    for hashes, failed in [("aa", 0), ("ab", 1), ("a", 1)]:
+        verdicts = [Verdict("p", 1, 0, [f"ok seed=1 hash={each}"]) for each in hashes]
+        check_eq(seeds.same_traces(plan, verdicts).failed, failed, f"traces {hashes}")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run([value for name, value in list(globals().items()) if name.startswith("test_")], 60)

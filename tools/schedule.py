@@ -1,0 +1,164 @@
+"""Runs parts beside each other, the longest first, and reports on them.
+
+Parts that start nodes mostly wait, so two of them run for each core. One part that only computes
+runs for each core too, and gives way to them. No part ever has the machine to itself.
+"""
+
+import concurrent.futures
+import dataclasses
+import os
+import queue
+import re
+import sys
+import tempfile
+import threading
+import time
+from typing import NamedTuple, Optional
+
+import parts
+from files import ROOT
+from parts import Part, Verdict
+
+CORES = os.cpu_count() or 1
+DURATIONS = ROOT / "tests/durations.txt"
+DURATIONS_HEAD = (
+    "# Seconds, CPU seconds and name of each slow part: tools/run-tests TIER --record\n"
+)
+SLOW_SECONDS = 1.0
+# Each part that starts nodes has one of these ranges to itself (tests/process/lib.py).
+PORT_RANGES = [f"{first} {first + 450}" for first in range(20000, 22700, 450)]
+MEMORY = "/dev/shm"
+MEMORY_BYTES_MIN = 6 << 30
+# At the lowest priority a part would starve beside any other busy program of the same session.
+GIVE_WAY = ["nice", "-n", "5"]
+# A part hangs when it has taken so many times its recorded duration, and at least so long.
+HANG_FACTOR = 10
+HANG_SECONDS_MIN = 600
+PRINTED_LINES_MAX = 60
+REPEATED_LINES_MAX = 20
+SLOWEST = 10
+
+
+class Duration(NamedTuple):
+    seconds: float = 0
+    cpu_seconds: float = 0
+
+
+def read_durations() -> dict[str, Duration]:
+    rows = [line.split(None, 2) for line in DURATIONS.read_text().splitlines()[1:]]
+    return {name: Duration(float(seconds), float(cpu)) for seconds, cpu, name in rows}
+
+
+RECORDED = read_durations()
+
+
+def recorded(part: Part) -> Duration:
+    return RECORDED.get(part.name, Duration())
+
+
+def record(ran: list[tuple[Part, Verdict]]) -> None:
+    """Parts of one name get their mean. Those that did not run keep what they had."""
+    durations = dict(RECORDED)
+    for name in {part.name for part, _ in ran}:
+        its = [verdict for part, verdict in ran if part.name == name]
+        seconds, cpu = sum(v.seconds for v in its), sum(v.cpu_seconds for v in its)
+        durations[name] = Duration(seconds / len(its), cpu / len(its))
+    rows = [
+        f"{seconds:6.1f} {cpu:6.1f} {name}\n"
+        for name, (seconds, cpu) in sorted(durations.items())
+        if seconds >= SLOW_SECONDS
+    ]
+    DURATIONS.write_text(DURATIONS_HEAD + "".join(rows))
+
+
+def excerpt(lines: list[str], most: int) -> list[str]:
+    """Returns the lines worth reading: no passes, and at most so many from the first failure on."""
+    lines = [line for line in lines if not line.startswith("ok ")]
+    if len(lines) <= most:
+        return lines
+    failure = next((at for at, line in enumerate(lines) if line.startswith("FAIL")), 0)
+    first = max(0, failure - most // 4)
+    if len(lines) - first <= most:
+        return lines[-most:]
+    return [*lines[first : first + most // 2], "...", *lines[-most // 2 :]]
+
+
+class Report:
+    """Prints each verdict when it comes, and the sum of all at the end."""
+
+    def __init__(self) -> None:
+        self.started = time.monotonic()
+        self.verdicts: list[Verdict] = []
+        self.lock = threading.Lock()
+
+    def add(self, verdict: Verdict, shown: str = "") -> None:
+        lines = [line for line in verdict.lines if re.search(shown or "^SKIPPED ", line)]
+        cost = f" ({verdict.seconds:.1f} s, CPU {verdict.cpu_seconds:.1f} s)"
+        with self.lock:
+            self.verdicts.append(verdict)
+            print(
+                f"{'FAIL' if verdict.failed else 'ok'} {verdict.name}"
+                f"{cost if verdict.seconds else ''}: {verdict.passed} passed, {verdict.failed} failed"
+            )
+            for line in excerpt(verdict.lines, PRINTED_LINES_MAX) if verdict.failed else lines:
+                print(f"    {line}")
+            sys.stdout.flush()
+
+    def close(self, what: str) -> int:
+        """Returns the exit status. .ci/run repeats the lines that begin with slow: and failed:."""
+        for verdict in sorted(self.verdicts, key=lambda v: -v.seconds)[:SLOWEST]:
+            print(f"slow: {verdict.seconds:4.0f} s {verdict.name}")
+        for verdict in (v for v in self.verdicts if v.failed):
+            print(f"failed: {verdict.name}")
+            for line in excerpt(verdict.lines, REPEATED_LINES_MAX):
+                print(f"failed:     {line}")
+        passed, failed = sum(v.passed for v in self.verdicts), sum(v.failed for v in self.verdicts)
+        minutes, seconds = divmod(round(time.monotonic() - self.started), 60)
+        cpu = sum(verdict.cpu_seconds for verdict in self.verdicts)
+        print(f"{what}: {minutes} min {seconds} s, CPU {cpu:.0f} s")
+        print(f"{passed} passed, {failed} failed")
+        return 0 if passed and not failed else 1
+
+
+def in_memory() -> Optional[str]:
+    """Returns a folder in memory if the machine has room. On a shared disk each node's syncs wait
+    for those of all others, and a test that only kills processes cannot tell the difference."""
+    if not os.access(MEMORY, os.W_OK):
+        return None
+    space = os.statvfs(MEMORY)
+    is_usable = space.f_blocks * space.f_frsize >= MEMORY_BYTES_MIN
+    return MEMORY if is_usable and not space.f_flag & os.ST_NOEXEC else None
+
+
+def run_all(wanted: list[Part], report: Report) -> list[Verdict]:
+    """Returns the verdicts in the order of the parts."""
+    free_ports: queue.SimpleQueue[str] = queue.SimpleQueue()
+    for ports in PORT_RANGES:
+        free_ports.put(ports)
+
+    def run(part: Part) -> Verdict:
+        limit = part.seconds or max(HANG_SECONDS_MIN, HANG_FACTOR * recorded(part).seconds)
+        if part.starts_nodes:
+            ports = free_ports.get()
+            with tempfile.TemporaryDirectory(dir=in_memory(), prefix="dougong-") as folder:
+                os.chmod(folder, 0o755)  # Some tests start servers as another user.
+                env = {**part.env, "DOUGONG_PORTS": ports, "TMPDIR": folder}
+                verdict = parts.run(dataclasses.replace(part, env=env), limit)
+            free_ports.put(ports)
+        else:
+            verdict = parts.run(dataclasses.replace(part, argv=GIVE_WAY + part.argv), limit)
+        report.add(verdict, part.shown or "")
+        return verdict
+
+    pools = {
+        True: concurrent.futures.ThreadPoolExecutor(min(2 * CORES, len(PORT_RANGES))),
+        False: concurrent.futures.ThreadPoolExecutor(CORES),
+    }
+    order = sorted(range(len(wanted)), key=lambda at: -recorded(wanted[at]).seconds)
+    try:
+        started = {at: pools[wanted[at].starts_nodes].submit(run, wanted[at]) for at in order}
+        return [started[at].result() for at in range(len(wanted))]
+    finally:
+        for pool in pools.values():
+            pool.shutdown(wait=False, cancel_futures=True)
+        parts.kill_all()

@@ -1,0 +1,204 @@
+"""Which seeds the simulator runs in each tier, and what their runs must contain together."""
+
+import collections
+import random
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+import changes
+from files import ROOT
+from parts import Part, Verdict, verdict_of
+
+FAST, CHECKED = (
+    "build/sim",
+    "build/check",
+)  # The second has sanitizers, and takes four times longer.
+PINNED = ROOT / "tests/seeds.txt"
+CHUNK_SEEDS = 100  # A suite of so many seeds demands rare events by itself (sim/README.md).
+SEED_LINE = re.compile(r"^(?:ok|FAIL) .*?\bseed=(\d+)\b.*\bhash=(\w+)")
+TLS = 2_000_000  # From this seed on, nodes use TLS (sim/sim_tls.h).
+SCRIPTS = 1_000_000  # From this seed on, runs have scripts.
+STEPS_OF_A_MOVE = ["proposer", "metadata_leader", "group_leader", "source", "target", "hand_over"]
+
+# For the start of a line of counts: the least sum of each count, where "*" stands for all others.
+Quotas = dict[str, dict[str, int]]
+
+
+@dataclass
+class Plan:
+    name: str  # If it is empty, each seed picks its plan.
+    seeds: range  # `make test-long` runs all of them.
+    sample: int  # `make test` runs so many, chosen by the commit.
+    quick: Sequence[int] = ()  # `make quick` runs these, none of which computes for a second.
+    checked: int = 0  # In `make test-long`, so many also run with sanitizers; elsewhere one does.
+    sources: Sequence[str] = ()  # A change here makes CI run all seeds.
+    quotas: Quotas = field(default_factory=dict)
+
+    @property
+    def title(self) -> str:
+        variant = {TLS: " with TLS", SCRIPTS: " with scripts"}.get(self.seeds[0] - 1, "")
+        return f"sim {self.name or 'any plan'}{variant}"
+
+
+def first(count: int, behind: int = 0) -> range:
+    return range(behind + 1, behind + count + 1)
+
+
+PLANS = [
+    Plan(
+        "",
+        first(400),
+        sample=20,
+        quick=[7, 1, 2, 3, 5, 8, 9, 10, 11, 13, 14, 15],
+        checked=24,
+        sources=["sim/", "src/consensus/", "src/log/", "src/shard/", "src/store/", "src/txn/"],
+        quotas={
+            "transactions": {"runs": 300},
+            "deaths": {"*": 1},
+            **{f"runs with {x}": {"*": 100} for x in ["pages", "sets", "scripts", "waiters"]},
+        },
+    ),
+    Plan("", first(8, SCRIPTS), sample=1, sources=["src/sandbox/", "src/catalog/"]),
+    Plan("", first(6, TLS), sample=1, sources=["src/tls/"]),
+    Plan("deals", first(15), sample=2, sources=["src/txn/"]),
+    Plan("gateways", first(10), sample=2, sources=["src/txn/"]),
+    Plan("failover", first(4), sample=1, sources=["src/consensus/"]),
+    Plan("full", first(4), sample=1, sources=["src/log/"]),
+    Plan("waiters", first(20), sample=4, sources=["src/wait/"]),
+    Plan(
+        "locks",
+        first(150),
+        sample=12,
+        quick=first(4),
+        checked=6,
+        sources=["src/lock"],
+        quotas={"runs with locks": {"*": 100}},
+    ),
+    Plan("locks", first(1, TLS), sample=1, quick=first(1, TLS), checked=1, sources=["src/tls/"]),
+    Plan("leases", first(6), sample=6, quick=[4], sources=["src/lock", "sim/run_leases"]),
+    Plan(
+        "users",
+        first(64),
+        sample=8,
+        quick=first(4),
+        checked=4,
+        sources=["src/acl/", "src/catalog/"],
+        quotas={"runs with users": {"*": 50}},
+    ),
+    Plan(
+        "subscribers",
+        first(80),
+        sample=12,
+        quick=first(6),
+        checked=4,
+        sources=["src/pubsub/", "src/notify/", "sim/run_subscribers"],
+        quotas={"runs with subscribers": {"*": 15}},
+    ),
+    Plan(
+        "copies",
+        first(48),
+        sample=10,
+        quick=[1, 8],
+        checked=1,
+        sources=["src/node/", "src/peer/", "sim/run_copies"],
+        quotas={"runs with copies": {"*": 20}},
+    ),
+    Plan(
+        "members",
+        first(112),
+        sample=12,
+        quick=first(6),
+        checked=6,
+        sources=["src/node/", "src/placement/", "src/consensus/"],
+        quotas={"runs with members": {"changes": 100, "*": 20}, "crashes in steps": {"*": 1}},
+    ),
+    Plan("members", first(2, TLS), sample=1, sources=["src/tls/"]),
+    Plan("heirs", first(1), sample=1, quick=[1], sources=["src/consensus/"]),
+    Plan("learners", first(20), sample=2, quick=[1], sources=["src/consensus/"]),
+    Plan("rejoins", first(1), sample=1, sources=["src/consensus/"]),
+    Plan("restarts", first(20), sample=4, quick=[2, 5], sources=["src/node/", "sim/run_restarts"]),
+    Plan(
+        "spread",
+        first(58),
+        sample=2,
+        quick=[1],
+        checked=1,
+        sources=["src/placement/"],
+        quotas={
+            "runs with spreading": {"shares": 50, "*": 4},
+            "crashes in steps": dict.fromkeys(STEPS_OF_A_MOVE, 1),
+        },
+    ),
+]
+
+
+def sample(plan: Plan) -> list[int]:
+    """Returns seeds of `make test-long`, so that `make test` passes whenever that does."""
+    return random.Random(changes.commit_number()).sample(plan.seeds, plan.sample)
+
+
+def pinned() -> list[tuple[str, int]]:
+    rows = [line.split() for line in PINNED.read_text().splitlines() if not line.startswith("#")]
+    return [(plan.strip("-"), int(seed)) for plan, seed, *_ in rows]
+
+
+def of_make_test(name: str) -> list[int]:
+    """Returns the seeds that `make test` runs with the plan of that name."""
+    sampled = [seed for plan in PLANS if plan.name == name for seed in sample(plan)]
+    return sampled + [seed for plan, seed in pinned() if plan == name]
+
+
+def part(title: str, build: str, plan: str, seeds: range) -> Part:
+    argv = [f"{build}/dougong-sim", "suite", "--from", str(seeds[0]), "--count", str(len(seeds))]
+    name = title + (", sanitized" if build == CHECKED else "")
+    if len(seeds) == 1:
+        detail = f"(make sim SEED={seeds[0]}{plan and ' PLAN='}{plan})"
+    else:
+        name, detail = f"{name}, {len(seeds)} seeds", f"from {seeds[0]}"
+    return Part(name, argv + (["--plan", plan] if plan else []), detail)
+
+
+def in_chunks(plan: Plan, build: str, seeds: range, size: int = CHUNK_SEEDS) -> list[Part]:
+    chunks = [seeds[at : at + size] for at in range(0, len(seeds), size)]
+    return [part(plan.title, build, plan.name, chunk) for chunk in chunks]
+
+
+def one_by_one(plan: Plan, seeds: Sequence[int]) -> list[Part]:
+    """The first seed runs once more, so that the two traces can be compared."""
+    runs = [(FAST, seed) for seed in seeds]
+    runs += [(CHECKED, seed) for seed in seeds[:1] if plan.checked]
+    return [part(plan.title, build, plan.name, range(seed, seed + 1)) for build, seed in runs]
+
+
+def all_seeds(plan: Plan) -> list[Part]:
+    """Seeds with sanitizers also run twice without: one build must repeat its own trace too."""
+    some = plan.seeds[: plan.checked]
+    again = in_chunks(plan, CHECKED, some) + in_chunks(plan, FAST, some)
+    return in_chunks(plan, FAST, plan.seeds) + again
+
+
+def same_traces(plan: Plan, verdicts: list[Verdict]) -> Verdict:
+    """Each seed that ran more than once gave one trace."""
+    hashes = collections.defaultdict(list)
+    for found in (SEED_LINE.match(line) for verdict in verdicts for line in verdict.lines):
+        if found:
+            hashes[found[1]].append(found[2])
+    repeated = {seed: set(its) for seed, its in hashes.items() if len(its) > 1}
+    wrong = [f"seed {seed} has different traces" for seed, its in repeated.items() if len(its) > 1]
+    wrong += [] if repeated else ["no seed ran twice"]
+    return verdict_of(f"{plan.title}: same traces", not wrong, *wrong)
+
+
+def quotas(plan: Plan, verdicts: list[Verdict]) -> Iterator[Verdict]:
+    """The runs contained enough of each thing. `verdicts` are those of `all_seeds`."""
+    once = verdicts[: len(in_chunks(plan, FAST, plan.seeds))]
+    for start, least in plan.quotas.items():
+        sums = collections.Counter(dict.fromkeys(least.keys() - {"*"}, 0))
+        for line in (line for verdict in once for line in verdict.lines):
+            if line.startswith(f"{start}: "):
+                sums.update({name: int(n) for name, n in re.findall(r"(\w+)=(\d+)", line)})
+        wanted = {name: least.get(name, least.get("*", 0)) for name in sums}
+        few = [f"{name} needs {n}" for name, n in wanted.items() if sums[name] < n]
+        counts = " ".join(f"{name}={sums[name]}" for name, n in wanted.items() if n)
+        yield verdict_of(f"{plan.title}: {start}: {counts}", bool(sums) and not few, *few)
