@@ -29,7 +29,7 @@ SLOW_SECONDS = 1.0
 PORT_RANGES = [f"{first} {first + 450}" for first in range(20000, 22700, 450)]
 MEMORY = "/dev/shm"
 MEMORY_BYTES_MIN = 6 << 30
-# At the lowest priority a part would starve beside any other busy program of the same session.
+# A part gives way to any other busy program too, so at the lowest priority it would starve.
 GIVE_WAY = ["nice", "-n", "5"]
 # A part hangs when it has taken so many times its recorded duration, and at least so long.
 HANG_FACTOR = 10
@@ -135,6 +135,7 @@ def run_all(wanted: list[Part], report: Report) -> list[Verdict]:
     free_ports: queue.SimpleQueue[str] = queue.SimpleQueue()
     for ports in PORT_RANGES:
         free_ports.put(ports)
+    with_nodes = [part for part in wanted if part.starts_nodes]  # These have not ended yet.
 
     def run(part: Part) -> Verdict:
         limit = part.seconds or max(HANG_SECONDS_MIN, HANG_FACTOR * recorded(part).seconds)
@@ -145,8 +146,10 @@ def run_all(wanted: list[Part], report: Report) -> list[Verdict]:
                 env = {**part.env, "DOUGONG_PORTS": ports, "TMPDIR": folder}
                 verdict = parts.run(dataclasses.replace(part, env=env), limit)
             free_ports.put(ports)
+            with_nodes.remove(part)
         else:
-            verdict = parts.run(dataclasses.replace(part, argv=GIVE_WAY + part.argv), limit)
+            argv = GIVE_WAY + part.argv if with_nodes else part.argv
+            verdict = parts.run(dataclasses.replace(part, argv=argv), limit)
         report.add(verdict, part.shown or "")
         return verdict
 
