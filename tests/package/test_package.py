@@ -30,6 +30,7 @@ ENVIRONMENT = {
     "PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     "LC_ALL": "C.UTF-8",
     "DEBIAN_FRONTEND": "noninteractive",
+    "SYSTEMD_NSPAWN_TMPFS_TMP": "0",  # A container's /tmp in memory is too small for the tests.
 }
 CONTAINER = ["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--link-journal=no"]
 INSTALL = "apt-get install -y -q --no-install-recommends"
