@@ -206,8 +206,8 @@ def test_stop_tells_what_is_undecided():
         other.process.send_signal(signal.SIGSTOP)
     try:
         with node.client() as client:
-            client.send(Client.encode("SET", cluster.keys[group], "v"))
-            time.sleep(0.2)
+            client.send(Client.encode("PING") + Client.encode("SET", cluster.keys[group], "v"))
+            check_eq(client.read(), "PONG", "the command that was read together with the write")
             node.process.send_signal(signal.SIGTERM)
             reply = client.read()
             check(str(reply).startswith("UNKNOWNRESULT"), f"reply: {reply}")

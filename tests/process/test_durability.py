@@ -7,6 +7,7 @@ SEED=n repeats the random choices of a run (not its timing). ROUNDS=n: rounds of
 import os
 import random
 import shutil
+import signal
 import struct
 import threading
 import time
@@ -217,6 +218,7 @@ def test_sigterm_under_load_keeps_what_was_acknowledged():
     shared = [0] * SHARED
     for _ in range(2):
         load = Load(rng, server, known, shared)
+        wait_until(lambda: load.counts()[0] > 0, 20, "a first acknowledgement")
         time.sleep(0.3)
         check_eq(server.stop(), 0, "exit status after SIGTERM")
         load.join()
@@ -293,13 +295,25 @@ class Segment:
             at += (RECORD_HEADER + payload + 7) & ~7
 
 
-def write_and_kill(pairs, idle_seconds):
-    """A directory whose server was killed idle_seconds after its last acknowledged write."""
+def is_frozen_at_a_mark(server):
+    """Stops the process if its log ends with a mark. The node also writes by itself at times."""
+    server.process.send_signal(signal.SIGSTOP)
+    os.waitpid(server.process.pid, os.WUNTRACED)
+    if Segment(server.data).batches[-1][2] == 0:
+        return True
+    server.process.send_signal(signal.SIGCONT)
+    time.sleep(0.1)
+    return False
+
+
+def write_and_kill(pairs, is_marked):
+    """A directory whose server was killed right after its last write, or behind the mark for it."""
     server = Server().start()
     with server.client() as client:
         for key, value in pairs:
             check_eq(client.call("SET", key, value), "OK", "SET")
-    time.sleep(idle_seconds)
+    if is_marked:
+        wait_until(lambda: is_frozen_at_a_mark(server), 20, "a mark follows an idle time")
     server.kill()
     return server.data
 
@@ -345,7 +359,7 @@ def test_one_flipped_bit_in_the_log_is_refused():
     if is_redis(BINARY):
         return
     rng = random.Random(SEED + 2)
-    data = write_and_kill(PAIRS, 0.5)
+    data = write_and_kill(PAIRS, is_marked=True)
     whole = Segment(data)
     check(len(whole.batches) > 5, "too few batches to damage one in the middle")
     offsets = [
@@ -367,9 +381,8 @@ def test_a_synced_tail_that_is_missing_is_refused():
     """A mark behind the last write proves that it was synced."""
     if is_redis(BINARY):
         return
-    data = write_and_kill(PAIRS, 0.5)
+    data = write_and_kill(PAIRS, is_marked=True)
     whole = Segment(data)
-    check_eq(whole.batches[-1][2], 0, "records of the batch after an idle time: a mark")
     at, size, _ = whole.batches[-2]
     broken = Segment(copy_of(data))
     broken.bytes[at : at + size] = bytes(size)
@@ -381,7 +394,7 @@ def test_a_missing_log_is_refused():
     """An initialised directory without its log has lost what it acknowledged."""
     if is_redis(BINARY):
         return
-    data = write_and_kill(PAIRS[:2], 0.5)
+    data = write_and_kill(PAIRS[:2], is_marked=True)
     for path in Path(data, "log").glob("*.log"):
         path.unlink()
     server = Server(data=data)
@@ -394,7 +407,7 @@ def test_garbage_behind_the_end_is_cut():
     if is_redis(BINARY):
         return
     rng = random.Random(SEED + 3)
-    data = write_and_kill(PAIRS, 0.0)
+    data = write_and_kill(PAIRS, is_marked=False)
     for size in (1, 8, 100, 5000):
         broken = Segment(copy_of(data))
         broken.bytes[broken.end : broken.end + size] = rng.randbytes(size)
@@ -407,7 +420,7 @@ def test_a_torn_last_batch_is_cut():
     if is_redis(BINARY):
         return
     for attempt in range(20):
-        data = write_and_kill([*PAIRS, ("last", "x" * 2000)], 0.0)
+        data = write_and_kill([*PAIRS, ("last", "x" * 2000)], is_marked=False)
         whole = Segment(data)
         if whole.batches[-1][2] > 0:
             break

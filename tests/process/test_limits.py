@@ -35,9 +35,11 @@ def test_stop_sends_what_is_due():
         client.call("SET", "k", b"x" * (8 * MIB))
     slow = slow_socket(server)
     slow.sendall(Client.encode("GET", "k"))
-    time.sleep(0.3)
+    slow.recv(1, socket.MSG_PEEK)
     slow.sendall(Client.encode("INCR", "n") + Client.encode("INCR", "n"))
     time.sleep(0.3)
+    with server.client() as client:
+        check_eq(client.call("PING"), "PONG", "a command that came later, so those have been seen")
     stopper = threading.Thread(target=server.stop)
     stopper.start()
     tail = b""
