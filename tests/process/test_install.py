@@ -10,6 +10,7 @@ from pathlib import Path
 from lib import (
     ROOT,
     Server,
+    Skipped,
     check,
     check_eq,
     die_with_parent,
@@ -142,6 +143,8 @@ def test_systemd_takes_the_unit():
     own.write_text(
         re.sub(r"(?m)^ExecStart=\S+", f"ExecStart={prefix}/bin/dougong", unit.read_text())
     )
+    if not Path("/run/systemd").exists() and not os.access("/run", os.W_OK):
+        raise Skipped("systemd does not run here, and only root could make its folder in /run")
     status, out, complaint = call(["systemd-analyze", "verify", "--man=no", own], folder)
     check_eq((status, out + complaint), (0, ""), "systemd-analyze verify")
 

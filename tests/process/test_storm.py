@@ -199,8 +199,10 @@ def silent_peers(node, count):
     peers = []
     for i in range(count):
         conn = socket.create_connection(("127.0.0.1", node.port + 10000), 5)
-        if i % 2 or not vanish(conn):
+        if i % 2:
             peers.append(conn)
+        else:
+            vanish(conn)
     return peers
 
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """The start on three machines of docs/operations.md is typed word for word.
 
-Each machine has a network of its own, on a bridge that leads nowhere else, and a disposable layer
-over /etc. Only sudo and systemctl are stand-ins; the second runs the unit's own command.
+Each machine has a network of its own, on a bridge that leads nowhere else, and a disposable copy
+of /etc. Only sudo and systemctl are stand-ins; the second runs the unit's own command.
 """
 
 import re
@@ -31,8 +31,8 @@ MACHINE = """
     mkdir m$1
     cp tls/ca.crt tls/password tls/10.0.0.$1.* m$1
     cd m$1
-    mkdir /run/upper$1 /run/work$1
-    mount -t overlay -o lowerdir=/etc,upperdir=/run/upper$1,workdir=/run/work$1 etc /etc
+    cp -dR /etc /run/etc$1 2>/dev/null || true  # An ordinary user cannot read all of it.
+    mount --bind /run/etc$1 /etc
     rm -rf /etc/dougong /etc/group
     echo dougong:x:0: >/etc/group
     sudo() { "$@"; }
