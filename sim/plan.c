@@ -637,84 +637,45 @@ static const struct weight at_members[] = {
     {SIM_FAULT_CLOCK_JUMP, 1, false},
 };
 
-#define ADD(plan, p, weights) add_weights(plan, p, weights, sizeof(weights) / sizeof(weights)[0])
+#define LISTS_MAX 4u
+/* clang-format off */
+#define LIST(weights) {weights, sizeof(weights) / sizeof(weights)[0]}
+/* clang-format on */
+
+/* A plan that is not listed has no random faults. */
+static const struct weight_list {
+    const struct weight *weights;
+    size_t count;
+} faults_of[PLAN_KIND_COUNT][LISTS_MAX] = {
+    [PLAN_SOLE] = {LIST(at_machines)},
+    [PLAN_MIXED] = {LIST(at_machines), LIST(at_cluster), LIST(at_network), LIST(at_storage)},
+    [PLAN_NETWORK] = {LIST(at_network)},
+    [PLAN_PAUSES] = {LIST(at_loops)},
+    [PLAN_CRASHES] = {LIST(at_all)},
+    [PLAN_LEADERS] = {LIST(at_leaders)},
+    [PLAN_WIPE] = {LIST(at_disk)},
+    [PLAN_SNAPSHOTS] = {LIST(at_followers)},
+    [PLAN_GARBAGE] = {LIST(at_log)},
+    [PLAN_FULL] = {LIST(at_space)},
+    [PLAN_ROT] = {LIST(at_bits)},
+    [PLAN_EXPIRY] = {LIST(at_clocks)},
+    [PLAN_DEALS] = {LIST(at_deals)},
+    [PLAN_WAITERS] = {LIST(at_waiters)},
+    [PLAN_LOCKS] = {LIST(at_locks)},
+    [PLAN_USERS] = {LIST(at_users)},
+    [PLAN_SUBSCRIBERS] = {LIST(at_subscribers)},
+    [PLAN_COPIES] = {LIST(at_copies)},
+    [PLAN_MEMBERS] = {LIST(at_members)},
+    [PLAN_SPREAD] = {LIST(at_members)},
+};
 
 static void pick_fault_weights(struct plan *plan, struct prng *p)
 {
-    switch (plan->kind) {
-    case PLAN_SOLE:
-        ADD(plan, p, at_machines);
-        break;
-    case PLAN_MIXED:
-        ADD(plan, p, at_machines);
-        ADD(plan, p, at_cluster);
-        ADD(plan, p, at_network);
-        ADD(plan, p, at_storage);
-        break;
-    case PLAN_NETWORK:
-        ADD(plan, p, at_network);
-        break;
-    case PLAN_PAUSES:
-        ADD(plan, p, at_loops);
-        break;
-    case PLAN_CRASHES:
-        ADD(plan, p, at_all);
-        break;
-    case PLAN_LEADERS:
-        ADD(plan, p, at_leaders);
-        break;
-    case PLAN_WIPE:
-        ADD(plan, p, at_disk);
-        break;
-    case PLAN_SNAPSHOTS:
-        ADD(plan, p, at_followers);
-        break;
-    case PLAN_GARBAGE:
-        ADD(plan, p, at_log);
-        plan->faults.is_aimed = true;
-        break;
-    case PLAN_FULL:
-        ADD(plan, p, at_space);
-        break;
-    case PLAN_ROT:
-        ADD(plan, p, at_bits);
-        break;
-    case PLAN_EXPIRY:
-        ADD(plan, p, at_clocks);
-        break;
-    case PLAN_DEALS:
-        ADD(plan, p, at_deals);
-        break;
-    case PLAN_WAITERS:
-        ADD(plan, p, at_waiters);
-        break;
-    case PLAN_LOCKS:
-        ADD(plan, p, at_locks);
-        break;
-    case PLAN_USERS:
-        ADD(plan, p, at_users);
-        break;
-    case PLAN_SUBSCRIBERS:
-        ADD(plan, p, at_subscribers);
-        break;
-    case PLAN_COPIES:
-        ADD(plan, p, at_copies);
-        break;
-    case PLAN_MEMBERS:
-    case PLAN_SPREAD:
-        ADD(plan, p, at_members);
-        break;
-    case PLAN_REJOINS:
-    case PLAN_HEIRS:
-    case PLAN_LEARNERS:
-    case PLAN_LEASES:
-    case PLAN_RESTARTS:
-    case PLAN_CALM:
-    case PLAN_FAILOVER:
-    case PLAN_GATEWAYS:
-    case PLAN_KIND_COUNT:
-        break;
+    const struct weight_list *lists = faults_of[plan->kind];
+    for (size_t i = 0; i < LISTS_MAX && lists[i].count > 0; i++) {
+        add_weights(plan, p, lists[i].weights, lists[i].count);
     }
+    plan->faults.is_aimed |= plan->kind == PLAN_GARBAGE;
 }
 
 static void pick_faults(struct plan *plan, struct prng *p)
