@@ -32,8 +32,9 @@ MEMORY_BYTES_MIN = 6 << 30
 # A part gives way to any other busy program too, so at the lowest priority it would starve.
 GIVE_WAY = ["nice", "-n", "5"]
 # A part hangs when it has taken so many times its recorded duration, and at least so long.
+# The least is high because a part that gives way to four scale tests gets a tenth of a core.
 HANG_FACTOR = 10
-HANG_SECONDS_MIN = 600
+HANG_SECONDS_MIN = 1200
 PRINTED_LINES_MAX = 60
 REPEATED_LINES_MAX = 20
 SLOWEST = 10
