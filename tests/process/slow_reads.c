@@ -1,14 +1,21 @@
 /*
- * Preloaded into a node (LD_PRELOAD): while the file that SLOW_READS names exists, each read of a
- * table of its store takes SLOW_READS_US longer, as on a disk that is far away. The log does not.
+ * Preloaded into a node (LD_PRELOAD): while the file that SLOW_READS names exists, a read of a
+ * table of its store appends one byte to that file and waits until the file is deleted. So a test
+ * can count the reads that wait, and rename the file to let only later reads pass. The log and
+ * RocksDB's own threads never wait.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 #include <unistd.h>
+
+#define POLL_US 10000
 
 static int is_table(int fd)
 {
@@ -19,14 +26,37 @@ static int is_table(int fd)
     return size > 4 && memcmp(path + size - 4, ".sst", 4) == 0;
 }
 
+static int is_thread_of_rocksdb(void)
+{
+    char name[16] = "";
+    (void)prctl(PR_GET_NAME, name);
+    return strncmp(name, "rocksdb", strlen("rocksdb")) == 0;
+}
+
+static void wait_at_gate(void)
+{
+    struct stat status;
+    int gate = open(getenv("SLOW_READS"), O_WRONLY | O_APPEND);
+    if (gate < 0) {
+        return;
+    }
+    if (write(gate, ".", 1) != 1) {
+        abort();
+    }
+    while (fstat(gate, &status) == 0 && status.st_nlink > 0) {
+        usleep(POLL_US);
+    }
+    close(gate);
+}
+
 ssize_t pread64(int fd, void *data, size_t size, off64_t offset)
 {
     static ssize_t (*next)(int, void *, size_t, off64_t);
     if (next == NULL) {
         *(void **)&next = dlsym(RTLD_NEXT, "pread64");
     }
-    if (access(getenv("SLOW_READS"), F_OK) == 0 && is_table(fd)) {
-        usleep((useconds_t)atoi(getenv("SLOW_READS_US")));
+    if (is_table(fd) && !is_thread_of_rocksdb()) {
+        wait_at_gate();
     }
     return next(fd, data, size, offset);
 }
