@@ -223,6 +223,10 @@ def test_kill_of_oneself_answers_first():
         check_eq(client.call("GET", "behind"), None, "what stood behind it")
 
 
+def test_the_nodes_stop_after_all_that():
+    check_eq(shared_cluster(GROUPS).stop_all(), [0, 0, 0], "exit status of each")
+
+
 if __name__ == "__main__":
     run(
         [
@@ -233,6 +237,7 @@ if __name__ == "__main__":
             test_killed_while_it_waits,
             test_end_of_input_is_no_death,
             test_kill_of_oneself_answers_first,
+            test_the_nodes_stop_after_all_that,
         ],
         WATCHDOG_SECONDS,
     )

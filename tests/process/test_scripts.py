@@ -89,9 +89,10 @@ def check_everywhere(cluster: Cluster, words: tuple, wanted: object, what: str) 
         check_eq(call(node, *words), wanted, f"{what}, at node {node.number}")
 
 
-def started() -> Cluster:
+def started(*more: str) -> Cluster:
     """Neither a script nor a failover comes near its time limit here."""
-    return Cluster(groups=GROUPS, more=["--request-timeout", str(WAIT_SECONDS * 1000)]).start()
+    patient = ["--request-timeout", str(WAIT_SECONDS * 1000)]
+    return Cluster(groups=GROUPS, more=[*patient, *more]).start()
 
 
 def key_in(cluster: Cluster, group: int, name: str) -> str:
@@ -538,7 +539,7 @@ def test_multi_is_aborted_if_nobody_can_be_asked_for_its_script() -> None:
 
 
 def test_scripts_beside_each_other() -> None:
-    cluster = started()
+    cluster = started("--election-timeout", "2000")  # An election would add to the counted entries.
     check_pipelines_keep_their_order(cluster)
     check_a_pipeline_shares_entries(cluster)
     check_nobody_starves(cluster)

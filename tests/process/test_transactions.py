@@ -397,10 +397,15 @@ def test_shown():
     node = world.nodes[0]
     with node.client() as client:
         keys = list(world.cluster.keys.values())
-        client.pipeline([["MULTI"]] + [["INCR", f"n{k}"] for k in keys] + [["EXEC"]])
-        text = client.call("INFO", "transactions").decode()
-        facts = dict(line.split(":") for line in text.splitlines() if ":" in line)
-        check(int(facts["transactions_committed"]) >= 1, f"INFO: {text}")
+
+        def committed():
+            text = client.call("INFO", "transactions").decode()
+            facts = dict(line.split(":") for line in text.splitlines() if ":" in line)
+            return int(facts["transactions_committed"])
+
+        before = committed()
+        client.pipeline([["MULTI"]] + [["INCR", key] for key in keys] + [["EXEC"]])
+        check_eq(committed() - before, 1, "transactions that INFO counts as committed")
         wait_until(lambda: client.call("DOUGONG", "TRANSACTIONS") == [], 5, "none is open")
     for words, wanted in ((["--json"], "[]"), ([], "")):
         out = subprocess.run(
