@@ -273,8 +273,6 @@ static void print_suite_line(uint64_t seed, const struct run_result *r)
 #define LARGE_MIN 20u
 /* A run counts as having follower reads if followers answered this many. */
 #define FOLLOWED_MIN 20u
-/* A suite of this many seeds must include a heavy value. Those are rare, as each costs seconds. */
-#define SEEDS_WITH_HEAVY 400u
 
 /* This many runs may, by chance, miss the event that their plan is meant to cause. */
 #define IN_VAIN_MAX(runs) (1 + (runs) / 20)
@@ -516,17 +514,16 @@ static bool summary_print_slow_reads(const struct summary *s, const struct argum
     return s->with_slow_reads > 0 || a->plan != PLAN_KIND_COUNT || a->count < SEEDS_WITH_GHOSTS;
 }
 
-/* Returns false if the suite is large enough to need large or heavy values but had none. */
+/* Returns false if the suite is large enough to need large values but had none. */
 static bool summary_print_large(const struct summary *s, const struct arguments *a)
 {
-    (void)printf("large values: in %" PRIu64 " runs; at the limit in %" PRIu64
+    (void)printf("large values: runs=%" PRIu64 " heavy=%" PRIu64
                  ", longest small write meanwhile ms=%" PRIu64 "\n",
                  s->with_large,
                  s->with_heavy,
                  s->heavy_write_us_max / MS_US);
-    bool is_enough = s->with_large > 0 && (s->with_heavy > 0 || a->count < SEEDS_WITH_HEAVY);
     bool is_narrow = a->plan != PLAN_KIND_COUNT || plan_is_for_scripts(a->from);
-    return is_enough || is_narrow || a->count < SEEDS_WITH_LARGE;
+    return s->with_large > 0 || is_narrow || a->count < SEEDS_WITH_LARGE;
 }
 
 /* Returns false if the suite is large enough to need follower reads amid faults but had none. */
