@@ -2,6 +2,7 @@
 
 A part counts by its own closing line "N passed, N failed". One that crashes, hangs, ends without
 that line, runs nothing, or says something else than its exit status counts as one failure more.
+A program may run nothing only if it says what it has skipped.
 """
 
 import os
@@ -17,6 +18,7 @@ from typing import Optional
 from files import ROOT
 
 CLOSING = re.compile(r"^(\d+) passed, (\d+) failed$")
+SKIPPED = "SKIPPED "
 
 
 @dataclass
@@ -69,7 +71,7 @@ def count(lines: list[str], status: int) -> tuple[int, int, str]:
         failed = sum(line.startswith("FAIL ") for line in lines)
         return passed, failed + 1, "no closing line"
     passed, failed = int(closing[1]), int(closing[2])
-    if passed + failed == 0:
+    if passed + failed == 0 and not any(line.startswith(SKIPPED) for line in lines):
         return 0, 1, "nothing ran"
     if (status != 0) != (failed > 0):
         return passed, failed + 1, "the closing line contradicts the exit status"

@@ -93,7 +93,7 @@ class Report:
         self.lock = threading.Lock()
 
     def add(self, verdict: Verdict, shown: str = "") -> None:
-        lines = [line for line in verdict.lines if re.search(shown or "^SKIPPED ", line)]
+        lines = [line for line in verdict.lines if re.search(shown or f"^{parts.SKIPPED}", line)]
         cost = f" ({verdict.seconds:.1f} s, CPU {verdict.cpu_seconds:.1f} s)"
         with self.lock:
             self.verdicts.append(verdict)

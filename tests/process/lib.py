@@ -415,7 +415,7 @@ def run(tests, seconds):
     watchdog.daemon = True
     watchdog.start()
     atexit.register(clean_up)  # This also covers Ctrl-C.
-    passed = failed = 0
+    passed = failed = skipped = 0
     for test in chosen(tests):
         name = test.__name__.removeprefix("test_")
         cost = Cost()
@@ -426,6 +426,7 @@ def run(tests, seconds):
             passed += 1
         except Skipped as reason:
             print(f"SKIPPED {name}: {reason}")
+            skipped += 1
             clean_up()
         except Exception as error:  # a test may fail in any way
             print(f"FAIL {name}: {error}")
@@ -438,4 +439,4 @@ def run(tests, seconds):
         sys.stdout.flush()
     watchdog.cancel()
     print(f"{passed} passed, {failed} failed")
-    sys.exit(1 if failed or not passed else 0)
+    sys.exit(1 if failed or passed + skipped == 0 else 0)

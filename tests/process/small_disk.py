@@ -1,16 +1,17 @@
 """Small disks for the process tests, and what a node says on them.
 
-They are tmpfs in a mount name space of this process: they go with it. Without the right to mount
-nothing is tested, and the output says so.
+They are tmpfs in a mount name space of this process: they go with it. Without the right to mount,
+a test that needs one is skipped.
 """
 
 import ctypes
 import errno
+import functools
 import os
 import subprocess
 import time
 
-from lib import check, check_eq, run, temp_dir, wait_until
+from lib import Skipped, check, check_eq, temp_dir, wait_until
 
 MIB = 1 << 20
 RESUME_SECONDS = 15
@@ -18,6 +19,7 @@ CLONE_NEWNS = 0x00020000
 MS_REC, MS_PRIVATE = 1 << 14, 1 << 18
 
 
+@functools.cache
 def leave_mount_name_space():
     """What is mounted from here on is seen by our children only. False: not allowed."""
     libc = ctypes.CDLL(None, use_errno=True)
@@ -40,6 +42,8 @@ class Disk:
     """A small disk, unmounted at the end of a with block."""
 
     def __init__(self, mib):
+        if not leave_mount_name_space():
+            raise Skipped("no right to mount a small disk")
         self.path = temp_dir()
         self.data = os.path.join(self.path, "data")
         self.filler = os.path.join(self.path, "filler")
@@ -137,15 +141,3 @@ def answers(node):
             return client.call("PING") == "PONG"
     except (OSError, EOFError):
         return False
-
-
-def test_nothing():
-    pass
-
-
-def run_on_disks(tests, seconds):
-    """As lib.run, if small disks can be mounted."""
-    if not leave_mount_name_space():
-        print("no right to mount a small disk: NOTHING ABOUT FULL DISKS WAS TESTED")
-        tests = [test_nothing]
-    run(tests, seconds)

@@ -6,7 +6,7 @@ and writes come back by themselves when there is space again.
 import time
 
 from cluster import Cluster
-from lib import Server, check, check_eq, long, wait_until
+from lib import Server, check, check_eq, long, run, wait_until
 from load import Load, info
 from small_disk import (
     MIB,
@@ -14,7 +14,6 @@ from small_disk import (
     Disk,
     check_refuses,
     is_full,
-    run_on_disks,
     start_on_full_disk,
     takes_writes,
 )
@@ -152,4 +151,4 @@ if __name__ == "__main__":
         test_little_data_on_a_small_disk,
         test_one_of_three_has_no_space,
     ]
-    run_on_disks(tests, WATCHDOG_SECONDS)
+    run(tests, WATCHDOG_SECONDS)

@@ -4,9 +4,9 @@ them back."""
 
 import time
 
-from lib import Server, check, check_eq, long, wait_until
+from lib import Server, check, check_eq, long, run, wait_until
 from load import value_of
-from small_disk import RESUME_SECONDS, Disk, ask, run_on_disks, start_on_full_disk, takes_writes
+from small_disk import RESUME_SECONDS, Disk, ask, start_on_full_disk, takes_writes
 
 DISK_MIB = 260
 HALF_RESERVE_MIB = 32
@@ -134,7 +134,7 @@ def test_the_last_room_is_kept():
 
 
 if __name__ == "__main__":
-    run_on_disks(
+    run(
         [
             test_clients_free_a_full_disk,
             test_nobody_forgets_what_was_deleted,

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from cluster import Cluster
-from lib import Client, Server, check, check_eq, long, temp_dir, wait_until
+from lib import Client, Server, check, check_eq, long, run, temp_dir, wait_until
 from load import info, is_whole
-from small_disk import Disk, run_on_disks
+from small_disk import Disk
 
 KILLS = int(os.environ.get("KILLS", 3))
 HEAL_SECONDS = 20
@@ -227,7 +227,7 @@ def check_slow_disk(cluster: SlowCluster) -> None:
 
 
 if __name__ == "__main__":
-    run_on_disks(
+    run(
         [
             test_a_leader_that_dies,
             test_leaders_that_die_in_turn,

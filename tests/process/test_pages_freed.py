@@ -6,9 +6,9 @@ import random
 import time
 
 from cluster import Cluster
-from lib import check_eq, long, wait_until
+from lib import check_eq, long, run, wait_until
 from load import info
-from small_disk import MIB, RESUME_SECONDS, Disk, is_full, run_on_disks, takes_writes
+from small_disk import MIB, RESUME_SECONDS, Disk, is_full, takes_writes
 
 DISK_MIB = 300
 LIST_MIB = 72
@@ -63,4 +63,4 @@ def test_elements_of_a_mebibyte() -> None:
 
 
 if __name__ == "__main__":
-    run_on_disks([test_small_elements, test_elements_of_a_mebibyte], WATCHDOG_SECONDS)
+    run([test_small_elements, test_elements_of_a_mebibyte], WATCHDOG_SECONDS)

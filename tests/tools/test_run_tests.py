@@ -24,6 +24,7 @@ CASES = [
     ("crashes behind its totals", "echo 2 passed, 0 failed; kill -ABRT $$", 2, 1),
     ("says nothing", "true", 0, 1),
     ("runs nothing", "echo 0 passed, 0 failed", 0, 1),
+    ("skips everything", "echo SKIPPED a: why; echo 0 passed, 0 failed", 0, 0),
     ("is not there", "exec /nonexistent", 0, 1),
     ("says less than its status", "echo 2 passed, 0 failed; exit 3", 2, 1),
     ("says more than its status", "echo 2 passed, 1 failed", 2, 2),
@@ -47,7 +48,7 @@ def test_programs_are_counted():
     for what, script, passed, failed in CASES:
         (verdict,), status, _ = schedule_of(shell(what, script))
         check_eq((verdict.passed, verdict.failed), (passed, failed), f"a program that {what}")
-        check_eq(status, int(failed > 0), f"exit status after a program that {what}")
+        check_eq(status, int(failed > 0 or not passed), f"exit status after one that {what}")
 
 
 def test_a_hang_a_missing_program_and_nothing_at_all_fail():
