@@ -4,7 +4,7 @@ import collections
 import random
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import changes
 from files import ROOT
@@ -135,8 +135,23 @@ PLANS = [
 
 
 def sample(plan: Plan) -> list[int]:
-    """Returns seeds of `make test-long`, so that `make test` passes whenever that does."""
-    return random.Random(changes.commit_number()).sample(plan.seeds, plan.sample)
+    """Returns seeds of `make test-long`, so that `make test` passes whenever that does. For the same
+    reason the first, which also runs with sanitizers, is one that does so there."""
+    dice = random.Random(changes.commit_number())
+    checked = dice.sample(plan.seeds[: plan.checked], min(plan.checked, 1))
+    others = [seed for seed in plan.seeds if seed not in checked]
+    return checked + dice.sample(others, plan.sample - len(checked))
+
+
+def in_pieces(plan: Plan) -> list[Plan]:
+    """A plan of many chunks costs more than CI has left for a change. Its pieces have no quotas."""
+    if len(plan.seeds) <= 2 * CHUNK_SEEDS:
+        return [plan]
+    pieces = [plan.seeds[at : at + CHUNK_SEEDS] for at in range(0, len(plan.seeds), CHUNK_SEEDS)]
+    return [
+        replace(plan, seeds=piece, checked=0 if at else plan.checked, quotas={})
+        for at, piece in enumerate(pieces)
+    ]
 
 
 def pinned() -> list[tuple[str, int]]:

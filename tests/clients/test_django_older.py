@@ -25,17 +25,17 @@ def check_passes(name):
     check(done.returncode == 0, f"{name} with Django {OLDEST}:\n{done.stdout}")
 
 
-@long
+@long("clients/django/")
 def test_own():
     check_passes("test_django_own.py")
 
 
-@long
+@long("clients/django/")
 def test_package():
     check_passes("test_django_package.py")
 
 
-@long
+@long("clients/django/")
 def test_crashes():
     check_passes("test_django_crashes.py")
 

@@ -372,10 +372,15 @@ def seed():
     return value
 
 
-def long(test):
-    """Marks a test of `make test-long`: one at scale, or one that needs an old build."""
-    test.tier = "long"
-    return test
+def long(*sources):
+    """Marks a test of `make test-long`: one at scale, or one that needs an old build. CI runs it
+    after a change to a path that begins with one of the sources (tools/run-tests)."""
+
+    def mark(test):
+        test.tier = "long"
+        return test
+
+    return mark
 
 
 def chosen(tests):

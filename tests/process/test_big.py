@@ -76,7 +76,7 @@ def check_ready(node, when):
     check(took <= READY_CPU_SECONDS_MAX, f"{took:.1f} s of computing until ready {when}")
 
 
-@long
+@long("src/log/", "src/store/")
 def test_more_data_than_memory():
     rng = random.Random(SEED)
     count = DATA_MIB * MIB // VALUE_BYTES
@@ -104,7 +104,7 @@ def test_more_data_than_memory():
     check_eq(node.stop(), 0, "exit status")
 
 
-@long
+@long("src/log/", "src/store/")
 def test_restart_with_many_keys():
     node = Server().start()
     load = Load([node], value_bytes=100, keys=SMALL_KEYS, pipeline=1000, size_max=SMALL_KEYS * 100)
