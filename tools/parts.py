@@ -48,6 +48,7 @@ def verdict_of(name: str, is_good: bool, *lines: str) -> Verdict:
 
 
 _running: set[int] = set()
+_starting = threading.Lock()  # Whoever holds it finds every started part in _running.
 
 
 def kill(group: int) -> None:
@@ -59,8 +60,9 @@ def kill(group: int) -> None:
 
 def kill_all() -> None:
     """Parts have process groups of their own, which Ctrl-C does not reach."""
-    for group in list(_running):
-        kill(group)
+    with _starting:
+        for group in list(_running):
+            kill(group)
 
 
 def count(lines: list[str], status: int) -> tuple[int, int, str]:
@@ -90,18 +92,19 @@ def run(part: Part, limit: float) -> Verdict:
     started = time.monotonic()
     with tempfile.TemporaryFile() as output:
         try:
-            child = subprocess.Popen(
-                part.argv,
-                cwd=ROOT,
-                env={**os.environ, **part.env},
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=subprocess.STDOUT,
-                process_group=0,
-            )
+            with _starting:
+                child = subprocess.Popen(
+                    part.argv,
+                    cwd=ROOT,
+                    env={**os.environ, **part.env},
+                    stdin=subprocess.DEVNULL,
+                    stdout=output,
+                    stderr=subprocess.STDOUT,
+                    process_group=0,
+                )
+                _running.add(child.pid)
         except OSError as error:
             return verdict_of(name, False, str(error))
-        _running.add(child.pid)
         timer = threading.Timer(limit, kill, [child.pid])
         timer.start()
         _, how, usage = os.wait4(child.pid, 0)

@@ -9,6 +9,7 @@ import dataclasses
 import os
 import queue
 import re
+import signal
 import sys
 import tempfile
 import threading
@@ -127,7 +128,7 @@ def in_memory() -> Optional[str]:
     if not os.access(MEMORY, os.W_OK):
         return None
     space = os.statvfs(MEMORY)
-    is_usable = space.f_blocks * space.f_frsize >= MEMORY_BYTES_MIN
+    is_usable = space.f_bavail * space.f_frsize >= MEMORY_BYTES_MIN
     return MEMORY if is_usable and not space.f_flag & os.ST_NOEXEC else None
 
 
@@ -158,6 +159,10 @@ def run_all(wanted: list[Part], report: Report) -> list[Verdict]:
         True: concurrent.futures.ThreadPoolExecutor(min(2 * CORES, len(PORT_RANGES))),
         False: concurrent.futures.ThreadPoolExecutor(CORES),
     }
+    # A closed terminal or a cancelled job must end the parts too, and free their folders in memory.
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) == signal.SIG_DFL:
+            signal.signal(number, lambda number, _: sys.exit(128 + number))
     order = sorted(range(len(wanted)), key=lambda at: -recorded(wanted[at]).seconds)
     try:
         started = {at: pools[wanted[at].starts_nodes].submit(run, wanted[at]) for at in order}

@@ -3,6 +3,9 @@
 
 import contextlib
 import io
+import runpy
+import signal
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -11,9 +14,10 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tools"), str(ROOT / "tests/process")]
 
 import changes  # noqa: E402
+import files  # noqa: E402
 import schedule  # noqa: E402
 import seeds  # noqa: E402
-from lib import check, check_eq, run  # noqa: E402
+from lib import check, check_eq, run, temp_dir, wait_until  # noqa: E402
 from parts import Part, Verdict  # noqa: E402
 
 # What a program does, and how many tests of it count as passed and failed.
@@ -91,6 +95,39 @@ def test_ci_runs_everything_in_four_turns_and_a_change_at_once():
         chosen = changes.choose(candidates, everything, turn)
         check("t7" in chosen, "the latest change is left out")
         check_eq(sum(c.cost for c in candidates if c.name in chosen), 48, "half of the cost")
+
+
+def test_ci_has_room_for_each_real_suite_that_a_change_touches():
+    runner = runpy.run_path(str(ROOT / "tools/run-tests"))
+    candidates = [runner["candidate"](suite) for suite in runner["long"]("changed")]
+    check_eq(len({c.name for c in candidates}), len(candidates), "different names")
+    paths = files.tracked()
+    for candidate in candidates:
+        check(candidate.sources, f"no change touches {candidate.name}")
+        for source in candidate.sources:
+            check(any(path.startswith(source) for path in paths), f"there is no {source}")
+        alone = [c if c is candidate else c._replace(sources=()) for c in candidates]
+        for turn in range(changes.SHARES):
+            chosen = changes.choose(alone, {candidate.sources[0]: 1}, turn)
+            check(candidate.name in chosen, f"no room for {candidate.name} in turn {turn}")
+
+
+def test_a_signal_ends_the_parts_and_removes_their_folders():
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        note = Path(temp_dir(), "note")
+        script = f"echo $$ $TMPDIR >{note}.new; mv {note}.new {note}; exec sleep 60"
+        program = f"""if True:
+            import parts, schedule, signal
+            signal.signal({number}, signal.SIG_DFL)
+            part = parts.Part("p", ["sh", "-c", {script!r}], starts_nodes=True)
+            schedule.run_all([part], schedule.Report())"""
+        words = [sys.executable, "-c", program]
+        with subprocess.Popen(words, cwd=ROOT / "tools", stdout=subprocess.DEVNULL) as runner:
+            wait_until(note.exists, 20, "the part starts")
+            runner.send_signal(number)
+        pid, folder = note.read_text().split()
+        check(not Path("/proc", pid).exists(), "the part lives on")
+        check(not Path(folder).exists(), "its folder is left")
 
 
 def test_quotas_and_traces_can_fail():
