@@ -25,7 +25,7 @@ def git(*words: str) -> str:
 
 @functools.cache
 def commit_number() -> int:
-    return int(git("rev-parse", "HEAD")[:8] or "1", 16)
+    return int(git("rev-parse", "--quiet", "--verify", "HEAD")[:8] or "1", 16)
 
 
 def ages() -> dict[str, int]:

@@ -27,6 +27,12 @@ def tracked() -> list[str]:
     return sorted(found)
 
 
+def lines_of(path: Path) -> list[str]:
+    """Returns the lines of a table that are neither empty nor comments."""
+    lines = [line.strip() for line in path.read_text().splitlines()]
+    return [line for line in lines if line and not line.startswith("#")]
+
+
 def interpreter(name: str) -> str:
     """The first line of a script; empty for all other files."""
     with (ROOT / name).open("rb") as file:

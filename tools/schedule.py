@@ -17,10 +17,10 @@ import time
 from typing import NamedTuple, Optional
 
 import parts
-from files import ROOT
+from files import ROOT, lines_of
 from parts import Part, Verdict
 
-CORES = os.cpu_count() or 1
+CORES = len(os.sched_getaffinity(0))
 DURATIONS = ROOT / "tests/durations.txt"
 DURATIONS_HEAD = (
     "# Seconds, CPU seconds and name of each slow part: tools/run-tests TIER --record\n"
@@ -47,7 +47,7 @@ class Duration(NamedTuple):
 
 
 def read_durations() -> dict[str, Duration]:
-    rows = [line.split(None, 2) for line in DURATIONS.read_text().splitlines()[1:]]
+    rows = [line.split(None, 2) for line in lines_of(DURATIONS)]
     return {name: Duration(float(seconds), float(cpu)) for seconds, cpu, name in rows}
 
 

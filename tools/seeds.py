@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 import changes
-from files import ROOT
+from files import ROOT, lines_of
 from parts import Part, Verdict, verdict_of
 
 FAST, CHECKED = (
@@ -155,7 +155,7 @@ def in_pieces(plan: Plan) -> list[Plan]:
 
 
 def pinned() -> list[tuple[str, int]]:
-    rows = [line.split() for line in PINNED.read_text().splitlines() if not line.startswith("#")]
+    rows = [line.split() for line in lines_of(PINNED)]
     return [(plan.strip("-"), int(seed)) for plan, seed, *_ in rows]
 
 

@@ -366,7 +366,8 @@ def wait_until(condition, seconds, what):
 
 def seed():
     """From SEED, or else from the commit, so that one commit is always tested in the same way."""
-    head = subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True, text=True)
+    words = ["git", "rev-parse", "--quiet", "--verify", "HEAD"]
+    head = subprocess.run(words, cwd=ROOT, capture_output=True, text=True)
     value = int(os.environ.get("SEED") or int(head.stdout[:8] or "1", 16))
     print(f"SEED={value}")
     return value
