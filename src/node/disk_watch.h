@@ -106,7 +106,7 @@ void disk_watch_init(struct disk_watch *w,
                      void (*changed)(void *owner),
                      void *owner);
 /*
- * Does the first check, blocking, before the node writes anything. It deletes the reserve file if
+ * Does a check, blocking, before the node writes anything. It deletes the reserve file if
  * necessary, never creates it, and does not call changed.
  */
 void disk_watch_look(struct disk_watch *w);

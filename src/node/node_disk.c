@@ -265,21 +265,30 @@ uint64_t node_log_bytes_max(const struct node *node)
     return node->disk.total > 0 && most < NODE_LOG_BYTES_MAX ? most : NODE_LOG_BYTES_MAX;
 }
 
+static bool is_too_full_to_start(const struct disk_watch *disk)
+{
+    return disk->total > 0 &&
+           disk->free + disk->released < disk_start_bytes(disk->reserve, disk->total);
+}
+
 enum status node_disk_init(struct node *node, struct error *error)
 {
     const struct node_options *o = &node->options;
     disk_watch_init(&node->disk, node->env, o->data_dir, o->disk_reserve, on_disk_changed, node);
     disk_watch_look(&node->disk);
+    if (is_too_full_to_start(&node->disk) && o->open_engine == NULL &&
+        store_engine_rocks_remove_orphans(node->env, node->store_dir) == STATUS_OK) {
+        disk_watch_look(&node->disk);
+    }
     node_reclaim_init(node);
     limit_segment_bytes(node);
     log_garbage_init(&node->garbage, segments_max(node), o->log_segment_bytes, &garbage_port, node);
-    uint64_t least = disk_start_bytes(node->disk.reserve, node->disk.total);
-    if (node->disk.total > 0 && node->disk.free + node->disk.released < least) {
+    if (is_too_full_to_start(&node->disk)) {
         return error_set(error,
                          STATUS_NO_SPACE,
                          "%s: the disk is full; free at least %" PRIu64 " bytes on it",
                          o->data_dir,
-                         least);
+                         disk_start_bytes(node->disk.reserve, node->disk.total));
     }
     return STATUS_OK;
 }

@@ -284,6 +284,7 @@ struct node {
     bool is_log_closed;
     bool is_peers_closed;
     char log_dir[NODE_PATH_BYTES + 8];
+    char store_dir[NODE_PATH_BYTES + 8];
     struct identity identity;
     struct stats stats;
     struct rates rates; /* per-second rates of some of the stats */

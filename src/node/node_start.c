@@ -183,6 +183,7 @@ enum status node_open_dir(struct node *node, struct error *error)
         return error_set(error, STATUS_INVALID, "the path of the data directory is too long");
     }
     (void)snprintf(node->log_dir, sizeof node->log_dir, "%s/log", dir);
+    (void)snprintf(node->store_dir, sizeof node->store_dir, "%s/store", dir);
     enum status s = create_dir(node, dir, error);
     if (s != STATUS_OK) {
         return s;
@@ -217,10 +218,8 @@ static enum status open_engine(struct node *node,
     if (o->open_engine != NULL) {
         return o->open_engine(o->open_engine_ctx, o->data_dir, out_engine, error);
     }
-    char dir[NODE_PATH_BYTES + 8];
-    (void)snprintf(dir, sizeof dir, "%s/store", o->data_dir);
     struct store_rocks_options options = {
-        .dir = dir,
+        .dir = node->store_dir,
         .cache_bytes = o->cache_memory / 2,
         .open_files = o->store_files,
         .room_bytes = node_disk_room(node),

@@ -182,4 +182,12 @@ MUST_CHECK enum status store_engine_rocks_create(const struct store_rocks_option
                                                  struct store_engine **out_engine,
                                                  struct error *error);
 
+struct env;
+
+/*
+ * Removes the tables that a dead process has left unfinished, and needs no free space for that. It
+ * blocks, and nobody may have the store open. If the manifest cannot be read, nothing is removed.
+ */
+MUST_CHECK enum status store_engine_rocks_remove_orphans(struct env *env, const char *dir);
+
 #endif

@@ -1,4 +1,4 @@
-/* This is shared by the two files of the disk engine, which alone call RocksDB. */
+/* This is shared by the files of the disk engine, which alone call RocksDB. */
 #ifndef STORE_ENGINE_ROCKS_INTERNAL_H
 #define STORE_ENGINE_ROCKS_INTERNAL_H
 

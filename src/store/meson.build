@@ -5,6 +5,7 @@ store_lib = static_library(
         'engine_mem.c',
         'engine_rocks.c',
         'engine_rocks_compact.c',
+        'engine_rocks_orphans.c',
         'omap.c',
         'row_cache.c',
         'store.c',

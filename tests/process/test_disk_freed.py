@@ -3,6 +3,7 @@
 them back."""
 
 import time
+from pathlib import Path
 
 from lib import Server, check, check_eq, long, run, wait_until
 from load import value_of
@@ -133,12 +134,37 @@ def test_the_last_room_is_kept():
         check_eq(node.stop(), 0, "exit status")
 
 
+def test_a_node_starts_whose_last_compaction_took_all_space():
+    """A compaction that dies with its node leaves tables that the store does not name."""
+    with Disk(DISK_MIB) as disk:
+        node = Server(data=disk.data).start()
+        values = {f"k:{i}": value_of(f"k:{i}", LARGE_BYTES) for i in range(100)}
+        with node.client() as client:
+            for key, value in values.items():
+                check_eq(client.call("SET", key, value), "OK", "SET")
+        check_eq(node.stop(), 0, "exit status")
+        Path(disk.data, "reserve").unlink(missing_ok=True)
+        tables = set(Path(disk.data).glob("store/*.sst"))
+        check(tables, "the store has no tables")
+        disk.fill()
+        node.spawn()
+        check_eq(node.wait(), 1, "exit status while another's file takes all space")
+        check_eq(set(Path(disk.data).glob("store/*.sst")), tables, "tables after that")
+        Path(disk.filler).rename(Path(disk.data, "store/999999.sst"))
+        node.start()
+        wait_until(lambda: takes_writes(node), RESUME_SECONDS, "writes resume")
+        with node.client() as client:
+            check_eq(client.call("MGET", *values), list(values.values()), "the values")
+        check_eq(node.stop(), 0, "exit status")
+
+
 if __name__ == "__main__":
     run(
         [
             test_clients_free_a_full_disk,
             test_nobody_forgets_what_was_deleted,
             test_the_last_room_is_kept,
+            test_a_node_starts_whose_last_compaction_took_all_space,
         ],
         WATCHDOG_SECONDS,
     )
