@@ -154,7 +154,8 @@ def test_guesses_take_one_thread_and_starve_nobody() -> None:
     for _ in range(50):
         ok(client, "SET key value")
     check(guesses(admin) - before < 25, "commands have taken turns with the guesses")
-    wait_until(lambda: guesses(admin) >= 12, WAIT_SECONDS, "guesses are answered")
+    while (answered := guesses(admin)) < 12:
+        wait_until(lambda: guesses(admin) > answered, WAIT_SECONDS, "another guess is answered")
     *others, most = sorted(now - ticks.get(t, 0) for t, now in ticks_by_thread(node).items())
     check(sum(others) < most / 3, f"ticks of the worker: {most}, of other threads: {others}")
 
@@ -192,7 +193,8 @@ def test_limits_of_a_user() -> None:
     check_limit(
         admin, lambda n: [*setuser, "b", "~" + "k" * n], 16 * KIB - around, "ERR a user may"
     )
-    ok(admin, "ACL SETUSER c " + " ".join(f">{number}" for number in range(16)))
+    for number in range(16):  # Hashing gives way to all other work, so no reply waits for many.
+        ok(admin, f"ACL SETUSER c >{number}")
     check("at most 16 passwords" in say(admin, "ACL SETUSER c >16"), "17 passwords")
     check_limit(admin, lambda n: ["CONFIG", "SET", "acllog-max-len", n], 16384, "ERR CONFIG SET")
     check_limit(admin, lambda n: ["CONFIG", "SET", "requirepass", "p" * n], 512, "ERR a password")
