@@ -62,7 +62,9 @@ enum level {
     LEVEL_TERM_FLOOR = 9, /* Each entry raises its group's operation counter to its time. */
     LEVEL_STALLS = 9,     /* Nodes tell each other which voters make no progress. */
     LEVEL_STOPS = 9,      /* A node says that it stops, and asks the others before it closes. */
-    LEVEL_NEWEST = LEVEL_LINEAGE,
+    /* Transactions may lock whole databases and come in pieces. Scripts list and flush keys. */
+    LEVEL_LARGE = 10,
+    LEVEL_NEWEST = LEVEL_LARGE,
 };
 
 #endif
