@@ -8,6 +8,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -556,7 +557,7 @@ static const char *parse_address(const struct address *a, struct sockaddr_storag
         int failed = uv_ip6_addr(a->host, a->port, (struct sockaddr_in6 *)(void *)out_where);
         return failed == 0 ? NULL : "what stands in brackets must be an IPv6 address";
     }
-    const char *numeric = strcmp(a->host, "localhost") == 0 ? "127.0.0.1" : a->host;
+    const char *numeric = strcasecmp(a->host, "localhost") == 0 ? "127.0.0.1" : a->host;
     int failed = uv_ip4_addr(numeric, a->port, (struct sockaddr_in *)(void *)out_where);
     return failed == 0 ? NULL
                        : "the host must be a numeric address (IPv6 in brackets) or localhost";

@@ -1,6 +1,7 @@
 #include "config/address.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 /* Returns the index of the last colon, or address.size if there is none. */
 static size_t last_colon(struct bytes address)
@@ -46,10 +47,30 @@ bool address_split(struct bytes address, struct bytes *out_host, uint16_t *out_p
     return true;
 }
 
+/* A name such as 127.example.com is resolved like any other, and may stand for any machine. */
+static bool is_numeric_loopback(struct bytes host)
+{
+    if (host.size <= 4 || !bytes_equal_text(bytes_of(host.data, 4), "127.")) {
+        return false;
+    }
+    unsigned parts = 1;
+    for (size_t at = 4; at <= host.size; parts++) {
+        const uint8_t *dot = memchr(host.data + at, '.', host.size - at);
+        size_t size = dot != NULL ? (size_t)(dot - host.data) - at : host.size - at;
+        int64_t number = 0;
+        if (!bytes_to_i64(bytes_of(host.data + at, size), &number) || number < 0 ||
+            number > UINT8_MAX) {
+            return false;
+        }
+        at += size + 1;
+    }
+    return parts <= 4;
+}
+
 bool address_host_is_loopback(struct bytes host)
 {
-    return (host.size > 4 && bytes_equal_text(bytes_of(host.data, 4), "127.")) ||
-           bytes_equal_text(host, "::1") || bytes_equal_text(host, "localhost");
+    return is_numeric_loopback(host) || bytes_equal_text(host, "::1") ||
+           bytes_equal_nocase(host, "localhost");
 }
 
 bool address_host_is_any(struct bytes host)
@@ -60,7 +81,12 @@ bool address_host_is_any(struct bytes host)
 
 static struct bytes numeric_host(struct bytes host)
 {
-    return bytes_equal_text(host, "localhost") ? bytes_of_text("127.0.0.1") : host;
+    return bytes_equal_nocase(host, "localhost") ? bytes_of_text("127.0.0.1") : host;
+}
+
+static bool is_same_host(struct bytes a, struct bytes b)
+{
+    return a.size == b.size && strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0;
 }
 
 bool address_is_same(struct bytes a, struct bytes b)
@@ -70,7 +96,7 @@ bool address_is_same(struct bytes a, struct bytes b)
     uint16_t port_a = 0;
     uint16_t port_b = 0;
     return address_split(a, &host_a, &port_a) && address_split(b, &host_b, &port_b) &&
-           port_a == port_b && bytes_equal(numeric_host(host_a), numeric_host(host_b));
+           port_a == port_b && is_same_host(numeric_host(host_a), numeric_host(host_b));
 }
 
 bool address_for_peers(const char *client, char out_address[ADDRESS_BYTES])

@@ -32,12 +32,12 @@ bool address_split(struct bytes address, struct bytes *out_host, uint16_t *out_p
  */
 bool address_for_peers(const char *client, char out_address[ADDRESS_BYTES]);
 
-/* Returns true for ::1, localhost and any host that starts with "127.". */
+/* Returns true for ::1, localhost and the numeric addresses that start with 127. */
 bool address_host_is_loopback(struct bytes host);
 /* Returns true for a wildcard host, which a node can listen on but others cannot connect to. */
 bool address_host_is_any(struct bytes host);
 
-/* Returns true if a and b are the same listen address, treating `localhost` as 127.0.0.1. */
+/* Returns true if a and b are the same address, in any case. `localhost` is 127.0.0.1. */
 bool address_is_same(struct bytes a, struct bytes b);
 
 #endif

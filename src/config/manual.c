@@ -2,19 +2,24 @@
 
 #include <inttypes.h>
 
-#include "config/options_table.h"
+#include "base/assert.h"
+#include "config/parser.h"
+#include "config/spelling.h"
 
-#define VERB_NAMES_MAX 6u
 #define TEXT_BYTES_MAX (64u * KIB)
 
-/* Describes verbs that share their options. The texts contain the line breaks that --help shows. */
+/* The texts contain the line breaks that --help shows. */
 struct verb {
-    const char *names[VERB_NAMES_MAX + 1]; /* NULL-terminated */
-    const char *usage;
-    const char *about;
+    const char *name;
+    const char *usage;   /* what follows the name */
+    const char *summary; /* its line in the list of verbs */
+    const char *about;   /* NULL if the summary says all */
     const struct option *options;
     const char *behind; /* text shown after the options, or NULL */
+    bool takes_word;
 };
+
+static const struct option no_options[] = {{.name = NULL}};
 
 static const char about_all[] =
     "A durable store that speaks the Redis protocol. Every acknowledged write is on disk.\n";
@@ -24,98 +29,186 @@ static const char exit_status[] =
     "failed, or a node of local ended by itself. 2: wrong arguments. 70: halted to protect\n"
     "the data.\n";
 
+static const char about_values[] =
+    "An option's value follows a blank or an equals sign. A size may have a unit, as in 512M,\n"
+    "64mb or 1.5 GiB; all are powers of 1024. A time may have one, as in 300ms, 5s, 5 min, 1h30m\n"
+    "or 2d; without it, TIME counts seconds and MS milliseconds.\n";
+
+#define QUERY(name_, summary_)                                                                     \
+    {                                                                                              \
+        .name = (name_), .usage = " [options]", .summary = (summary_),                             \
+        .options = options_query_table,                                                            \
+    }
+
+/* Neighbours with the same options share a section of the man page and of the reference. */
 static const struct verb verbs[] = {
     {
-        .names = {"server"},
-        .usage = "server --data DIR [options]",
-        .about = "runs one node.\n",
+        .name = "server",
+        .usage = " --data DIR [options]",
+        .summary = "runs one node",
         .options = options_server_table,
         .behind =
             "SIGTERM or SIGINT stops it, once the accepted commands are answered and its groups\n"
             "are handed over. SIGHUP makes it load changed certificates.\n",
     },
     {
-        .names = {"local"},
-        .usage = "local --data DIR [options]",
+        .name = "local",
+        .usage = " --data DIR [options]",
+        .summary = "runs a whole cluster on this machine",
         .about =
             "runs a whole cluster on this machine, one process for each node, until Ctrl-C\n"
             "(or SIGTERM) stops all of them. A node that dies is not restarted; the others go on "
             "while\nthey are a majority. One that you start again yourself counts again.\n",
         .options = options_local_table,
     },
+    QUERY("status", "shows who a node is and whether the cluster is healthy"),
+    QUERY("nodes", "lists the nodes"),
+    QUERY("groups", "shows who leads which group"),
+    QUERY("transactions", "lists the open transactions over several groups"),
+    QUERY("moves", "shows which copies are being made, and how fast"),
     {
-        .names = {"status", "nodes", "groups", "transactions", "moves", "locate"},
-        .usage = "status | nodes | groups | transactions | moves | locate KEY [options]",
-        .about = "ask a running node who it is and whether\n"
-                 "the cluster is healthy; which nodes there are; who leads which group; which "
-                 "transactions\n"
-                 "over several groups are open there; which copies are being made, and how fast; "
-                 "where a key\n"
-                 "is (-- KEY, if the key begins with two dashes).\n",
+        .name = "locate",
+        .usage = " KEY [options]",
+        .summary = "shows where a key is",
+        .about = "shows where a key is. Write -- KEY if the key begins with two dashes.\n",
         .options = options_query_table,
+        .takes_word = true,
     },
     {
-        .names = {"locks"},
-        .usage = "locks [options]",
+        .name = "locks",
+        .usage = " [options]",
+        .summary = "lists the named locks that are in use",
         .about = "lists the named locks that are in use, each with its oldest holder, that\n"
                  "holder's token and lease, and the number of waiters.\n",
         .options = options_query_table,
     },
     {
-        .names = {"hotkeys"},
-        .usage = "hotkeys [options]",
+        .name = "hotkeys",
+        .usage = " [options]",
+        .summary = "lists the most used keys",
         .about = "lists the ten most used keys of the whole cluster, with their reads and writes\n"
                  "per second.\n",
         .options = options_query_table,
     },
     {
-        .names = {"ring"},
-        .usage = "ring [options]",
+        .name = "ring",
+        .usage = " [options]",
+        .summary = "shows which node holds which groups, or what would move",
         .about = "shows which node holds which groups, beside its share, or what would move if a\n"
                  "node joined or left. It changes nothing.\n",
         .options = options_ring_table,
     },
     {
-        .names = {"drain"},
-        .usage = "drain NODE [options]",
+        .name = "drain",
+        .usage = " NODE [options]",
+        .summary = "moves the copies and leaderships off a node",
         .about = "moves the copies and leaderships of a node, named by its number or an address,\n"
                  "to other nodes, and waits for that. The node goes on serving clients.\n",
         .options = options_drain_table,
     },
     {
-        .names = {"remove"},
-        .usage = "remove NODE [options]",
+        .name = "remove",
+        .usage = " NODE [options]",
+        .summary = "takes a node out of the cluster",
         .about = "drains a node, dead or alive, takes it out of the cluster for good, and waits\n"
                  "for that. The node stops by itself.\n",
         .options = options_remove_table,
     },
     {
-        .names = {"cert"},
-        .usage = "cert --dir DIR [options]",
+        .name = "cert",
+        .usage = " --dir DIR [options]",
+        .summary = "makes certificates for TLS",
         .about =
             "makes certificates for TLS, signed by the authority in DIR/ca.crt and DIR/ca.key,\n"
             "which is made first if it is missing. It overwrites no file.\n",
         .options = options_cert_table,
     },
     {
-        .names = {"rebuild"},
-        .usage = "rebuild --data DIR [--keep-data]",
+        .name = "rebuild",
+        .usage = " --data DIR [--keep-data]",
+        .summary = "lets a damaged node take its data from the others",
         .about = "for a node whose log or data is damaged, or has gone back in time: moves both\n"
                  "aside, to DIR/damaged.N. Start the node again then: it takes its data from the "
                  "others,\nof which a majority must run. For clusters of three nodes or more.\n"
                  "Run by root, it acts as the user who owns the node's files.\n",
         .options = options_rebuild_table,
     },
+    {
+        .name = "help",
+        .usage = " [VERB]",
+        .summary = "lists the verbs, or explains one, as does VERB --help",
+        .options = no_options,
+    },
+    {.name = "version", .usage = "", .summary = "prints the version", .options = no_options},
 };
 
 #define VERB_COUNT (sizeof verbs / sizeof verbs[0])
 
-static void append_names(const struct verb *v, const char *between, struct buf *out)
+#define VERBS_END (verbs + VERB_COUNT)
+
+/* Returns the first verb of the next section. */
+static const struct verb *section_end(const struct verb *v)
 {
-    for (const char *const *name = v->names; *name != NULL; name++) {
-        buf_append_text(out, name == v->names ? "" : between);
-        buf_append_text(out, *name);
+    const struct verb *end = v;
+    while (end < VERBS_END && end->options == v->options) {
+        end++;
     }
+    return end;
+}
+
+static void append_names(const struct verb *first,
+                         const struct verb *end,
+                         const char *between,
+                         struct buf *out)
+{
+    for (const struct verb *v = first; v < end; v++) {
+        buf_printf(out, "%s%s", v == first ? "" : between, v->name);
+    }
+}
+
+static const struct verb *find_verb(const char *name)
+{
+    for (const struct verb *v = verbs; v < VERBS_END; v++) {
+        if (strcmp(v->name, name) == 0) {
+            return v;
+        }
+    }
+    return NULL;
+}
+
+enum status manual_check_verb(const char *verb, struct error *error)
+{
+    if (find_verb(verb) != NULL) {
+        return STATUS_OK;
+    }
+    if (verb[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "no verb; `dougong --help` lists them");
+    }
+    struct spelling spelling = {.typed = bytes_of_text(verb)};
+    for (const struct verb *v = verbs; v < VERBS_END; v++) {
+        spelling_offer(&spelling, v->name);
+    }
+    int size = (int)strcspn(verb, "=:"); /* A password may follow. */
+    if (spelling.best != NULL) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%.*s: unknown verb; did you mean %s?",
+                         size,
+                         verb,
+                         spelling.best);
+    }
+    return error_set(error,
+                     STATUS_INVALID,
+                     "%.*s: unknown verb%s; `dougong --help` lists them",
+                     size,
+                     verb,
+                     verb[0] == '-' ? ", which must come before the options" : "");
+}
+
+bool manual_is_wanted(const char *verb, int arg_count, char **args)
+{
+    const struct verb *v = find_verb(verb);
+    return v != NULL && parser_wants_help(v->options, v->takes_word, arg_count, args);
 }
 
 /* Appends text, replacing each newline except a final one with line_end. */
@@ -135,7 +228,7 @@ static void append_lines(const char *text, const char *line_end, struct buf *out
 static void append_meaning(const struct option *o, const char *line_end, struct buf *out)
 {
     append_lines(o->help, line_end, out);
-    if (o->type == OPTION_NUMBER) {
+    if (o->type == OPTION_NUMBER || o->type == OPTION_MILLISECONDS) {
         buf_printf(out, ".%sFrom %" PRIu32 " to %" PRIu32, line_end, o->min, o->max);
         if (o->fallback != NULL) {
             buf_printf(out, "; default %s", o->fallback);
@@ -148,11 +241,25 @@ static void append_meaning(const struct option *o, const char *line_end, struct 
 
 /* ---- --help ---------------------------------------------------------------------------------- */
 
-static void append_help(const struct verb *v, struct buf *out)
+static bool has_amounts(const struct verb *v)
 {
-    buf_append_text(out, "\n");
-    append_names(v, ", ", out);
-    buf_printf(out, ": %s", v->about);
+    for (const struct option *o = v->options; o->name != NULL; o++) {
+        if (o->type == OPTION_BYTES || o->type == OPTION_DURATION) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void manual_help_verb(const char *verb, struct buf *out)
+{
+    const struct verb *v = find_verb(verb);
+    ensure(v != NULL);
+    buf_printf(out, "Usage: dougong %s%s\n\n%s: ", v->name, v->usage, v->name);
+    buf_printf(out,
+               "%s%s",
+               v->about != NULL ? v->about : v->summary,
+               v->about != NULL ? "" : ".\n");
     for (const struct option *o = v->options; o->name != NULL; o++) {
         buf_printf(out, "  %s", o->name);
         if (o->value != NULL) {
@@ -163,20 +270,23 @@ static void append_help(const struct verb *v, struct buf *out)
         buf_append_text(out, "\n");
     }
     if (v->behind != NULL) {
-        buf_printf(out, "  %s", v->behind);
+        buf_printf(out, "\n%s", v->behind);
+    }
+    if (has_amounts(v)) {
+        buf_printf(out, "\n%s", about_values);
     }
 }
 
 void manual_help(struct buf *out)
 {
-    for (size_t i = 0; i < VERB_COUNT; i++) {
-        buf_printf(out, "%s dougong %s\n", i == 0 ? "Usage:" : "      ", verbs[i].usage);
+    buf_printf(out, "Usage: dougong VERB [options]\n\n%s\n", about_all);
+    for (const struct verb *v = verbs; v < VERBS_END; v++) {
+        buf_printf(out, "  %-14s%s\n", v->name, v->summary);
     }
-    buf_printf(out, "       dougong --version | --help\n\n%s", about_all);
-    for (size_t i = 0; i < VERB_COUNT; i++) {
-        append_help(&verbs[i], out);
-    }
-    buf_printf(out, "\nExit status: %s", exit_status);
+    buf_printf(out,
+               "\n`dougong VERB --help` shows the options of a verb, and `man dougong` all.\n"
+               "\nExit status: %s",
+               exit_status);
 }
 
 /* ---- man ------------------------------------------------------------------------------------- */
@@ -223,9 +333,13 @@ static void append_man_option(const struct option *o, struct buf *out)
 static void append_man_verb(const struct verb *v, struct buf *out)
 {
     buf_append_text(out, ".SS ");
-    append_names(v, ", ", out);
+    append_names(v, section_end(v), ", ", out);
     buf_append_text(out, "\n");
-    append_roff(v->about, out);
+    for (const struct verb *each = v; each < section_end(v); each++) {
+        buf_printf(out, ".PP\n\\fB%s\\fR\n", each->name);
+        append_roff(each->about != NULL ? each->about : each->summary, out);
+        buf_append_text(out, each->about != NULL ? "" : ".\n");
+    }
     for (const struct option *o = v->options; o->name != NULL; o++) {
         append_man_option(o, out);
     }
@@ -243,15 +357,17 @@ void manual_man(const char *version, struct buf *out)
                ".SH SYNOPSIS\n.nf\n",
                version);
     for (size_t i = 0; i < VERB_COUNT; i++) {
-        buf_append_text(out, "\\fBdougong\\fR ");
+        buf_printf(out, "\\fBdougong\\fR %s", verbs[i].name);
         append_roff(verbs[i].usage, out);
         buf_append_text(out, "\n");
     }
-    buf_append_text(out, "\\fBdougong\\fR \\-\\-version | \\-\\-help\n.fi\n.SH DESCRIPTION\n");
+    buf_append_text(out, ".fi\n.SH DESCRIPTION\n");
     append_roff(about_all, out);
+    buf_append_text(out, ".PP\n");
+    append_roff(about_values, out);
     buf_append_text(out, ".SH VERBS\n");
-    for (size_t i = 0; i < VERB_COUNT; i++) {
-        append_man_verb(&verbs[i], out);
+    for (const struct verb *v = verbs; v < VERBS_END; v = section_end(v)) {
+        append_man_verb(v, out);
     }
     buf_append_text(out, ".SH EXIT STATUS\n");
     append_roff(exit_status, out);
@@ -272,20 +388,17 @@ void manual_bash(struct buf *out)
                     "        return\n"
                     "    fi\n"
                     "    case $COMP_CWORD:${COMP_WORDS[1]} in\n"
-                    "        1:*) words='");
-    for (size_t i = 0; i < VERB_COUNT; i++) {
-        append_names(&verbs[i], " ", out);
-        buf_append_text(out, " ");
-    }
-    buf_append_text(out, "--version --help' ;;\n");
-    for (size_t i = 0; i < VERB_COUNT; i++) {
+                    "        1:* | 2:help) words='");
+    append_names(verbs, VERBS_END, " ", out);
+    buf_append_text(out, " --version --help' ;;\n");
+    for (const struct verb *v = verbs; v < VERBS_END; v = section_end(v)) {
         buf_append_text(out, "        *:");
-        append_names(&verbs[i], " | *:", out);
+        append_names(v, section_end(v), " | *:", out);
         buf_append_text(out, ") words='");
-        for (const struct option *o = verbs[i].options; o->name != NULL; o++) {
-            buf_printf(out, "%s%s", o == verbs[i].options ? "" : " ", o->name);
+        for (const struct option *o = v->options; o->name != NULL; o++) {
+            buf_printf(out, "%s ", o->name);
         }
-        buf_append_text(out, "' ;;\n");
+        buf_append_text(out, "--help' ;;\n");
     }
     buf_append_text(out,
                     "        *) words= ;;\n"
@@ -299,20 +412,23 @@ void manual_bash(struct buf *out)
 
 void manual_markdown(struct buf *out)
 {
-    buf_append_text(out,
-                    "# Configuration\n\n"
-                    "All options are given on the command line; there is no configuration file.\n"
-                    "The service takes them from `DOUGONG_OPTIONS` in `/etc/default/dougong`.\n"
-                    "Sizes may end in `kb`, `mb` or `gb`. If an option is repeated, the last\n"
-                    "value counts, except that each `--listen` or `--join` adds an address.\n\n"
-                    "This page is made by `tools/configuration-doc` from the table that the "
-                    "program itself reads.\n");
-    for (size_t i = 0; i < VERB_COUNT; i++) {
-        const struct verb *v = &verbs[i];
+    buf_printf(out,
+               "# Configuration\n\n"
+               "All options are given on the command line; there is no configuration file.\n"
+               "The service takes them from `DOUGONG_OPTIONS` in `/etc/default/dougong`.\n"
+               "If an option is repeated, the last value counts, except that each `--listen` or\n"
+               "`--join` adds an address.\n\n%s\n"
+               "This page is made by `tools/configuration-doc` from the table that the "
+               "program itself reads.\n",
+               about_values);
+    for (const struct verb *v = verbs; v < VERBS_END; v = section_end(v)) {
         buf_append_text(out, "\n## ");
-        append_names(v, ", ", out);
-        buf_printf(out, "\n\n    dougong %s\n\n", v->usage);
-        buf_append_text(out, "| option | meaning |\n|---|---|\n");
+        append_names(v, section_end(v), ", ", out);
+        buf_append_text(out, "\n\n");
+        for (const struct verb *each = v; each < section_end(v); each++) {
+            buf_printf(out, "    dougong %s%s\n", each->name, each->usage);
+        }
+        buf_append_text(out, v->options != no_options ? "\n| option | meaning |\n|---|---|\n" : "");
         for (const struct option *o = v->options; o->name != NULL; o++) {
             bool has_value = o->value != NULL;
             buf_printf(out,

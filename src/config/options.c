@@ -2,9 +2,11 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "config/options_access.h"
 #include "config/options_ports.h"
 #include "config/parser.h"
 
@@ -195,6 +197,25 @@ static struct bytes host_of(const char *address)
     return address_split(bytes_of_text(address), &host, &port) ? host : bytes_of_text("");
 }
 
+/* Nodes compare the founders' addresses as they are spelled, while host names have no case. */
+static void spell_as_in_cluster(struct options *o)
+{
+    size_t size = strlen(o->peer_listen);
+    const char *found = NULL;
+    for (const char *at = o->cluster; at != NULL; at = at[0] != '\0' ? at + 1 : NULL) {
+        if (strcspn(at, ",") == size && strncmp(at, o->peer_listen, size) == 0) {
+            return;
+        }
+        if (strcspn(at, ",") == size && strncasecmp(at, o->peer_listen, size) == 0) {
+            found = at;
+        }
+        at += strcspn(at, ",");
+    }
+    if (found != NULL) {
+        memcpy(o->peer_listen, found, size);
+    }
+}
+
 /* A node that is alone has a peer address if one follows from --listen, so that others can join. */
 static enum status check_peer(struct options *o, struct error *error)
 {
@@ -242,6 +263,9 @@ static enum status check_place(const char *zone,
             OPTIONS_NAME_BYTES_MAX);
     }
     struct bytes name = host != NULL ? bytes_of_text(host) : host_of(address);
+    if (host == NULL && bytes_equal_nocase(name, "localhost")) {
+        name = bytes_of_text("localhost"); /* Two spellings must not count as two machines. */
+    }
     memcpy(out_host, name.data, name.size);
     return STATUS_OK;
 }
@@ -267,6 +291,7 @@ static enum status check_server(struct options *o, struct error *error)
         return s;
     }
     s = check_peer(o, error);
+    spell_as_in_cluster(o);
     s = s == STATUS_OK ? options_check_exposure(o, error) : s;
     if (s == STATUS_OK && o->cluster != NULL) {
         s = check_cluster(o, error);
@@ -284,6 +309,7 @@ enum status options_parse(int arg_count,
     enum status s = parser_run(&p, arg_count, args, error);
     o.repeated = p.repeated;
     if (s == STATUS_OK) {
+        parser_find_small_sizes(&p, &o.small_sizes);
         s = check_server(&o, error);
     }
     if (s == STATUS_OK) {
@@ -362,21 +388,6 @@ enum status options_parse_cert(int arg_count,
     return s;
 }
 
-static enum status check_connect(const char *connect,
-                                 const struct options_access *access,
-                                 struct error *error)
-{
-    ensure(connect != NULL); /* It has a default. */
-    bool has_certificate = tls_settings_have(&access->tls, TLS_CLIENT_CERT_FILE);
-    if (has_certificate != tls_settings_have(&access->tls, TLS_CLIENT_KEY_FILE)) {
-        return error_set(error, STATUS_INVALID, "--cert and --key need each other");
-    }
-    if (!access->is_tls && (has_certificate || tls_settings_have(&access->tls, TLS_CA_CERT_FILE))) {
-        return error_set(error, STATUS_INVALID, "--cacert, --cert and --key need --tls");
-    }
-    return check_address("--connect", connect, error);
-}
-
 enum status options_parse_query(int arg_count,
                                 char **args,
                                 bool needs_key,
@@ -399,7 +410,7 @@ enum status options_parse_query(int arg_count,
     if (needs_key && key == NULL) {
         return error_set(error, STATUS_INVALID, "a KEY is required: `dougong locate KEY`");
     }
-    s = check_connect(o.connect, &o.access, error);
+    s = options_settle_access(o.connect, &o.access, error);
     if (s == STATUS_OK) {
         o.key = key;
         *out_options = o;
@@ -431,7 +442,7 @@ enum status options_parse_order(int arg_count,
     if (s == STATUS_OK && o.is_forced && o.is_undone) {
         s = error_set(error, STATUS_INVALID, "--undo needs no --force");
     }
-    s = s == STATUS_OK ? check_connect(o.connect, &o.access, error) : s;
+    s = s == STATUS_OK ? options_settle_access(o.connect, &o.access, error) : s;
     if (s == STATUS_OK) {
         *out_options = o;
     }
@@ -472,7 +483,7 @@ enum status options_parse_ring(int arg_count,
     if (s == STATUS_OK && o.remove != NULL && !is_given(o.remove)) {
         s = error_set(error, STATUS_INVALID, "--remove needs a value: NODE");
     }
-    s = s == STATUS_OK ? check_connect(o.connect, &o.access, error) : s;
+    s = s == STATUS_OK ? options_settle_access(o.connect, &o.access, error) : s;
     s = s == STATUS_OK ? check_newcomer(&o, error) : s;
     if (s == STATUS_OK) {
         *out_options = o;

@@ -37,6 +37,17 @@
 /* The authority of `dougong cert` lasts this long. */
 #define OPTIONS_CERT_DAYS_MAX 3650u
 
+/* Whoever gives a smaller size without a unit has probably meant megabytes. */
+#define OPTIONS_BARE_SIZE_MIN (1024u * 1024u)
+#define OPTIONS_SIZES_MAX 8u
+
+/* These options were given less than OPTIONS_BARE_SIZE_MIN without a unit. */
+struct options_small_sizes {
+    uint32_t count;
+    const char *name[OPTIONS_SIZES_MAX];
+    uint64_t bytes[OPTIONS_SIZES_MAX];
+};
+
 /* `dougong server` */
 struct options {
     const char *data;
@@ -76,6 +87,7 @@ struct options {
     uint64_t log_segment_bytes;    /* size of one log segment */
     uint32_t log_segments;         /* log_size in segments */
     const char *repeated;          /* see options_parse */
+    struct options_small_sizes small_sizes;
 };
 
 /* `dougong rebuild` */
@@ -111,10 +123,15 @@ struct options_cert {
 
 /* All verbs that talk to a node have these options. */
 struct options_access {
+    struct address_list nodes; /* from --connect */
     bool is_tls;
-    struct tls_settings tls;             /* the authority, and a client's certificate and key */
-    const char *user;                    /* NULL if not given */
-    char pass[LIMIT_PASSWORD_BYTES + 1]; /* empty if not given */
+    struct tls_settings tls;                 /* the authority, and a client's certificate and key */
+    const char *user;                        /* NULL if not given */
+    char pass[LIMIT_PASSWORD_BYTES + 1];     /* from --pass or a URL; empty if not given */
+    const char *pass_file;                   /* NULL if not given */
+    char url_user[LIMIT_PASSWORD_BYTES + 1]; /* empty if no URL has one */
+    /* The URL says NAME@, which is a user to redis-py and a password to redis-cli. */
+    bool may_user_be_pass;
 };
 
 /* `dougong status`, `nodes`, `groups`, `transactions`, `moves`, `locate KEY` */
@@ -153,8 +170,8 @@ struct options_ring {
     const char *repeated;
 };
 
-/* Returns true for the name of an option whose value must never be shown. */
-bool options_is_secret(const char *name);
+/* Returns true for --NAME and --NAME=VALUE, if the value of that option must never be shown. */
+bool options_is_secret(const char *arg);
 
 /*
  * These parse the arguments after the verb. On INVALID, error holds a one-line reason with a hint.

@@ -112,7 +112,7 @@ const struct option options_server_table[] = {
     {
         .name = "--request-timeout",
         .value = "MS",
-        .type = OPTION_NUMBER,
+        .type = OPTION_MILLISECONDS,
         .min = 100,
         .max = 3600000,
         .fallback = "5000",
@@ -122,7 +122,7 @@ const struct option options_server_table[] = {
     {
         .name = "--election-timeout",
         .value = "MS",
-        .type = OPTION_NUMBER,
+        .type = OPTION_MILLISECONDS,
         .min = 50,
         .max = 60000,
         .fallback = "300",
@@ -373,7 +373,9 @@ const struct option options_cert_table[] = {
 #define CONNECT_OPTIONS(options)                                                                   \
     {.name = "--connect", .value = "HOST:PORT", .type = OPTION_TEXT, .fallback = "127.0.0.1:7379", \
      .offset = offsetof(struct options, connect),                                                  \
-     .help = "the node to ask, by its address for clients"},                                       \
+     .help = "the node to ask, by its address for clients or by a URL such as\n"                   \
+             "rediss://USER:PASSWORD@HOST:PORT. Up to 16, separated by commas, are tried in\n"     \
+             "turn"},                                                                              \
     {.name = "--tls", .type = OPTION_FLAG, .offset = offsetof(struct options, access.is_tls),      \
      .help = "use TLS. The node's certificate must be for the host of --connect."},                \
     {.name = "--cacert", .value = "FILE", .type = OPTION_TLS, .setting = TLS_CA_CERT_FILE,         \
@@ -387,7 +389,10 @@ const struct option options_cert_table[] = {
      .offset = offsetof(struct options, access.user), .help = "the user, if not `default`."},      \
     {.name = "--pass", .value = "PASSWORD", .type = OPTION_SECRET,                                 \
      .offset = offsetof(struct options, access.pass),                                              \
-     .help = "the password. Default: the environment variable DOUGONG_AUTH."}
+     .help = "the password. Default: the environment variable DOUGONG_AUTH."},                     \
+    {.name = "--pass-file", .value = "FILE", .type = OPTION_TEXT,                                  \
+     .offset = offsetof(struct options, access.pass_file),                                         \
+     .help = "the same, from the first line of a file."}
 /* clang-format on */
 #define ORDER_FLAG(name_, field, help_)                                                            \
     {                                                                                              \

@@ -7,23 +7,24 @@
 #include "config/options.h"
 
 enum option_type {
-    OPTION_TEXT,      /* const char * */
-    OPTION_SECRET,    /* char[LIMIT_PASSWORD_BYTES + 1]; a copy, and never shown */
-    OPTION_BYTES,     /* uint64_t; a number with an optional kb, mb or gb */
-    OPTION_NUMBER,    /* uint32_t from min to max */
-    OPTION_DURATION,  /* uint32_t milliseconds; a number with ms, s, m or h, or else seconds */
-    OPTION_FLAG,      /* bool; takes no value */
-    OPTION_ADDRESSES, /* struct address_list; comma-separated, or given several times */
-    OPTION_TEXTS,     /* struct options_texts; may be given several times */
-    OPTION_TLS,       /* one setting of a struct tls_settings */
+    OPTION_TEXT,         /* const char * */
+    OPTION_SECRET,       /* char[LIMIT_PASSWORD_BYTES + 1]; a copy, and never shown */
+    OPTION_BYTES,        /* uint64_t; a size (config/amount.h) */
+    OPTION_NUMBER,       /* uint32_t from min to max */
+    OPTION_DURATION,     /* uint32_t milliseconds; a time, in seconds if it has no unit */
+    OPTION_MILLISECONDS, /* the same, but in milliseconds if it has no unit */
+    OPTION_FLAG,         /* bool; takes no value */
+    OPTION_ADDRESSES,    /* struct address_list; comma-separated, or given several times */
+    OPTION_TEXTS,        /* struct options_texts; may be given several times */
+    OPTION_TLS,          /* one setting of a struct tls_settings */
 };
 
 struct option {
     const char *name;
     const char *value; /* the value's placeholder in --help */
     enum option_type type;
-    uint32_t min;             /* for NUMBER, BYTES and DURATION */
-    uint32_t max;             /* for NUMBER and DURATION */
+    uint32_t min;             /* for numbers, sizes and times */
+    uint32_t max;             /* for numbers and times */
     enum tls_setting setting; /* for TLS */
     const char *fallback;     /* the default as typed; NULL if none, or if `help` describes it */
     size_t offset;

@@ -1,37 +1,41 @@
 #include "config/parser.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/assert.h"
+#include "config/amount.h"
+#include "config/spelling.h"
 
-/* A list of units ends with a NULL name. */
-struct unit {
-    const char *name;
-    uint64_t factor;
-};
+/* This holds a number and the unit that the shell has made a word of its own. */
+#define AMOUNT_BYTES 64u
+#define TIME_BYTES 16u
 
-static const struct unit sizes[] = {{"", 1},
-                                    {"kb", KIB},
-                                    {"mb", MIB},
-                                    {"gb", (uint64_t)1024 * MIB},
-                                    {NULL, 0}};
-static const struct unit durations[] =
-    {{"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {NULL, 0}};
+/* ---- values ---------------------------------------------------------------------------------- */
 
-static bool parse_amount(const char *text, const struct unit *units, uint64_t *out_value)
+static bool is_amount(const struct option *o)
 {
-    size_t digits = strspn(text, "0123456789");
-    int64_t number = 0;
-    if (!bytes_to_i64(bytes_of(text, digits), &number)) {
-        return false;
+    return o->type == OPTION_BYTES || o->type == OPTION_DURATION || o->type == OPTION_MILLISECONDS;
+}
+
+static enum amount_kind kind_of(const struct option *o)
+{
+    if (o->type == OPTION_BYTES) {
+        return AMOUNT_SIZE;
     }
-    for (const struct unit *unit = units; unit->name != NULL; unit++) {
-        if (bytes_equal_nocase(bytes_of_text(text + digits), unit->name)) {
-            *out_value = (uint64_t)number * unit->factor;
-            return number > 0 && (uint64_t)number <= INT64_MAX / unit->factor;
-        }
+    return o->type == OPTION_DURATION ? AMOUNT_SECONDS : AMOUNT_MILLISECONDS;
+}
+
+static const char *show_time(uint32_t ms, char out_text[TIME_BYTES])
+{
+    if (ms > 0 && ms % 3600000 == 0) {
+        (void)snprintf(out_text, TIME_BYTES, "%" PRIu32 "h", ms / 3600000);
+    } else if (ms % 1000 == 0) {
+        (void)snprintf(out_text, TIME_BYTES, "%" PRIu32 "s", ms / 1000);
+    } else {
+        (void)snprintf(out_text, TIME_BYTES, "%" PRIu32 "ms", ms);
     }
-    return false;
+    return out_text;
 }
 
 static enum status set_duration(const struct option *o,
@@ -40,18 +44,29 @@ static enum status set_duration(const struct option *o,
                                 struct error *error)
 {
     uint64_t ms = 0;
-    if (!parse_amount(value, durations, &ms) || ms < o->min || ms > o->max) {
+    if (amount_parse(value, kind_of(o), &ms) && ms >= o->min && ms <= o->max) {
+        *out_field = (uint32_t)ms;
+        return STATUS_OK;
+    }
+    if (o->type == OPTION_MILLISECONDS) {
         return error_set(error,
                          STATUS_INVALID,
-                         "%s %s: must be from %" PRIu32 "s to %" PRIu32
-                         "h; say a number with s, m or h",
+                         "%s %s: must be from %" PRIu32 " to %" PRIu32
+                         " ms; say a number, alone or with ms, s or m",
                          o->name,
                          value,
-                         o->min / 1000,
-                         o->max / 3600000);
+                         o->min,
+                         o->max);
     }
-    *out_field = (uint32_t)ms;
-    return STATUS_OK;
+    char min[TIME_BYTES];
+    char max[TIME_BYTES];
+    return error_set(error,
+                     STATUS_INVALID,
+                     "%s %s: must be from %s to %s; say a number with s, m or h",
+                     o->name,
+                     value,
+                     show_time(o->min, min),
+                     show_time(o->max, max));
 }
 
 static enum status set_bytes(const struct option *o,
@@ -60,7 +75,7 @@ static enum status set_bytes(const struct option *o,
                              struct error *error)
 {
     uint64_t bytes = 0;
-    if (!parse_amount(value, sizes, &bytes)) {
+    if (!amount_parse(value, AMOUNT_SIZE, &bytes) || bytes == 0) {
         return error_set(error,
                          STATUS_INVALID,
                          "%s %s: not a size; say a number with kb, mb or gb",
@@ -115,7 +130,7 @@ static enum status set_secret(const struct option *o,
     return STATUS_OK;
 }
 
-static enum status add_address(const struct option *o,
+enum status parser_add_address(const char *name,
                                struct bytes address,
                                struct address_list *list,
                                struct error *error)
@@ -128,7 +143,7 @@ static enum status add_address(const struct option *o,
         return error_set(error,
                          STATUS_INVALID,
                          "%s %.*s: write it as HOST:PORT, IPv6 in brackets",
-                         o->name,
+                         name,
                          size,
                          text);
     }
@@ -142,7 +157,7 @@ static enum status add_address(const struct option *o,
         return error_set(error,
                          STATUS_INVALID,
                          "%s %.*s: more than %u addresses",
-                         o->name,
+                         name,
                          size,
                          text,
                          LIMIT_LISTEN_ADDRESSES);
@@ -158,9 +173,12 @@ static enum status add_addresses(const struct option *o,
                                  struct address_list *list,
                                  struct error *error)
 {
+    if (strchr(value, '@') != NULL) { /* A password may stand before it. */
+        return error_set(error, STATUS_INVALID, "%s takes no URL; write HOST:PORT", o->name);
+    }
     for (const char *at = value;; at++) {
         size_t size = strcspn(at, ",");
-        enum status s = add_address(o, bytes_of(at, size), list, error);
+        enum status s = parser_add_address(o->name, bytes_of(at, size), list, error);
         at += size;
         if (s != STATUS_OK || *at == '\0') {
             return s;
@@ -209,6 +227,7 @@ static enum status set(const struct option *o, const char *value, void *to, stru
     case OPTION_NUMBER:
         return set_number(o, value, field, error);
     case OPTION_DURATION:
+    case OPTION_MILLISECONDS:
         return set_duration(o, value, field, error);
     case OPTION_ADDRESSES:
         return add_addresses(o, value, field, error);
@@ -222,65 +241,178 @@ static enum status set(const struct option *o, const char *value, void *to, stru
     unreachable("every option type is handled");
 }
 
-static const struct option *find(const struct option *table, const char *name)
+/* ---- words ----------------------------------------------------------------------------------- */
+
+static struct bytes name_in(const char *arg)
+{
+    return bytes_of(arg, strcspn(arg, "="));
+}
+
+static const struct option *find(const struct option *table, struct bytes name)
 {
     for (const struct option *o = table; o->name != NULL; o++) {
-        if (strcmp(o->name, name) == 0) {
+        if (bytes_equal_text(name, o->name)) {
             return o;
         }
     }
     return NULL;
 }
 
-bool options_is_secret(const char *name)
+static bool is_secret(const struct option *o)
 {
-    const struct option *o = find(options_server_table, name);
-    o = o != NULL ? o : find(options_query_table, name);
     return o != NULL && (o->type == OPTION_SECRET ||
                          (o->type == OPTION_TLS && tls_setting_is_secret(o->setting)));
 }
 
-/* The word may be part of a password that lacks its quotes, or have one behind an equals sign. */
-static enum status refuse_unknown(char **args, int index, struct error *error)
+bool options_is_secret(const char *arg)
 {
-    if (index >= 2 && options_is_secret(args[index - 2])) {
+    return is_secret(find(options_server_table, name_in(arg))) ||
+           is_secret(find(options_query_table, name_in(arg)));
+}
+
+bool parser_wants_help(const struct option *table, bool takes_word, int arg_count, char **args)
+{
+    for (int i = 0; i < arg_count && strcmp(args[i], "--") != 0; i++) {
+        /* With a word behind it, -h is the host of redis-cli. */
+        bool is_short = !takes_word && i + 1 == arg_count && strcmp(args[i], "-h") == 0;
+        if (is_short || strcmp(args[i], "--help") == 0) {
+            return true;
+        }
+        const struct option *o = find(table, bytes_of_text(args[i]));
+        i += o != NULL && o->type != OPTION_FLAG ? 1 : 0;
+    }
+    return false;
+}
+
+/* Returns the option that a word was meant to be, or NULL. */
+static const char *guess(const struct option *table, const char *arg)
+{
+    /* These are the names that other programs have for the same things. */
+    static const char *const habits[][2] = {
+        {"h", "--connect"},
+        {"p", "--connect"},
+        {"u", "--connect"},
+        {"host", "--connect"},
+        {"port", "--connect"},
+        {"url", "--connect"},
+        {"a", "--pass"},
+        {"password-file", "--pass-file"},
+        {"password-file", "--requirepass-file"},
+        {"password", "--requirepass"},
+        {"bind", "--listen"},
+        {"dir", "--data"},
+    };
+    struct spelling spelling = {.typed = name_in(arg)};
+    for (size_t i = 0; i < sizeof habits / sizeof habits[0]; i++) {
+        if (bytes_equal_text(name_in(arg + strspn(arg, "-")), habits[i][0]) &&
+            find(table, bytes_of_text(habits[i][1])) != NULL) {
+            return habits[i][1];
+        }
+    }
+    if (arg[0] != '-' && strchr(arg, ':') != NULL) {
+        return find(table, bytes_of_text("--connect")) != NULL ? "--connect" : NULL;
+    }
+    for (const struct option *o = table; o->name != NULL; o++) {
+        spelling_offer(&spelling, o->name);
+    }
+    spelling_offer(&spelling, "--help");
+    return spelling.best;
+}
+
+/* The word may be part of a password that lacks its quotes, or have one behind = or before @. */
+static enum status refuse_word(const struct parser *p,
+                               const char *arg,
+                               const char *why,
+                               struct error *error)
+{
+    if (is_secret(p->previous)) {
         return error_set(error,
                          STATUS_INVALID,
                          "an unknown option follows the value of %s; quote a password with blanks",
-                         args[index - 2]);
+                         p->previous->name);
     }
-    size_t size = strcspn(args[index], "=");
-    return error_set(error,
-                     STATUS_INVALID,
-                     "%.*s%s: unknown option; see `dougong --help`",
-                     (int)size,
-                     args[index],
-                     args[index][size] == '=' ? "=..." : "");
+    size_t size = name_in(arg).size;
+    const char *login_end = strrchr(arg, '@');
+    if (login_end != NULL && (arg[0] != '-' || arg[size] != '=')) {
+        return error_set(error, STATUS_INVALID, "...%s: %s", login_end, why);
+    }
+    const char *rest = arg[size] == '=' ? "=..." : "";
+    return error_set(error, STATUS_INVALID, "%.*s%s: %s", (int)size, arg, rest, why);
+}
+
+static enum status refuse_unknown(const struct parser *p, const char *arg, struct error *error)
+{
+    const char *meant = guess(p->table, arg);
+    if (meant == NULL) {
+        return refuse_word(p, arg, "unknown option; --help lists those of this verb", error);
+    }
+    struct error why;
+    (void)error_set(&why, STATUS_INVALID, "unknown option; did you mean %s?", meant);
+    return refuse_word(p, arg, why.text, error);
 }
 
 static enum status take_word(const struct parser *p, const char *word, struct error *error)
 {
     if (*p->out_word != NULL) {
-        return error_set(error, STATUS_INVALID, "%s: %s", word, p->one_only);
+        return refuse_word(p, word, p->one_only, error);
     }
     *p->out_word = word;
     return STATUS_OK;
 }
 
+/* `unit` is NULL unless it has come as a word of its own. */
 static enum status take_value(struct parser *p,
                               const struct option *o,
                               const char *value,
+                              const char *unit,
                               struct error *error)
 {
-    const char **given = &p->given[o - p->table];
-    if (o->type == OPTION_ADDRESSES && *given == NULL) {
+    struct given *given = &p->given[o - p->table];
+    struct given now = {.value = value, .unit = unit != NULL ? unit : ""};
+    if (o->type == OPTION_ADDRESSES && given->value == NULL) {
         *(struct address_list *)(void *)((char *)p->to + o->offset) = (struct address_list){0};
-    } else if (o->type != OPTION_ADDRESSES && o->type != OPTION_TEXTS && *given != NULL &&
-               strcmp(*given, value) != 0) {
+    } else if (o->type != OPTION_ADDRESSES && o->type != OPTION_TEXTS && given->value != NULL &&
+               (strcmp(given->value, value) != 0 || strcmp(given->unit, now.unit) != 0)) {
         p->repeated = o->name;
     }
-    *given = value;
-    return set(o, value, p->to, error);
+    *given = now;
+    char joined[AMOUNT_BYTES];
+    if (unit == NULL) {
+        return set(o, value, p->to, error);
+    }
+    if ((size_t)snprintf(joined, sizeof joined, "%s %s", value, unit) >= sizeof joined) {
+        return error_set(error, STATUS_INVALID, "%s: the number is too long", o->name);
+    }
+    return set(o, joined, p->to, error);
+}
+
+/* Takes the option at args[*index] with its value, and leaves *index at the last word of it. */
+static enum status take_option(struct parser *p,
+                               int arg_count,
+                               char **args,
+                               int *index,
+                               struct error *error)
+{
+    const char *arg = args[*index];
+    const struct option *o = find(p->table, name_in(arg));
+    if (o == NULL) {
+        return refuse_unknown(p, arg, error);
+    }
+    p->previous = o;
+    const char *equals = strchr(arg, '=');
+    if (o->type == OPTION_FLAG) {
+        return equals == NULL ? set(o, NULL, p->to, error)
+                              : error_set(error, STATUS_INVALID, "%s takes no value", o->name);
+    }
+    if (equals == NULL && *index + 1 == arg_count) {
+        return error_set(error, STATUS_INVALID, "%s needs a value: %s", o->name, o->value);
+    }
+    const char *value = equals != NULL ? equals + 1 : args[++*index];
+    /* In `--down-out 5 min` the last word is a unit, unless the verb still lacks a word. */
+    bool has_unit = is_amount(o) && amount_is_bare(value) && *index + 1 < arg_count &&
+                    amount_is_unit(args[*index + 1], kind_of(o)) &&
+                    (p->out_word == NULL || *p->out_word != NULL);
+    return take_value(p, o, value, has_unit ? args[++*index] : NULL, error);
 }
 
 enum status parser_run(struct parser *p, int arg_count, char **args, struct error *error)
@@ -292,28 +424,30 @@ enum status parser_run(struct parser *p, int arg_count, char **args, struct erro
         ensure(s == STATUS_OK);
     }
     bool has_ended = false; /* "--" was seen */
-    for (int i = 0; i < arg_count; i++) {
-        bool is_word = has_ended || (out_word != NULL && strncmp(args[i], "--", 2) != 0);
-        if (!is_word && out_word != NULL && strcmp(args[i], "--") == 0) {
-            has_ended = true;
-            continue;
-        }
-        const struct option *o = is_word ? NULL : find(p->table, args[i]);
-        enum status s = STATUS_OK;
-        if (is_word) {
+    enum status s = STATUS_OK;
+    for (int i = 0; i < arg_count && s == STATUS_OK; i++) {
+        if (out_word != NULL && (has_ended || strncmp(args[i], "--", 2) != 0)) {
             s = take_word(p, args[i], error);
-        } else if (o == NULL) {
-            s = refuse_unknown(args, i, error);
-        } else if (o->type == OPTION_FLAG) {
-            s = set(o, NULL, p->to, error);
-        } else if (i + 1 < arg_count) {
-            s = take_value(p, o, args[++i], error);
+        } else if (out_word != NULL && strcmp(args[i], "--") == 0) {
+            has_ended = true;
         } else {
-            s = error_set(error, STATUS_INVALID, "%s needs a value: %s", o->name, o->value);
-        }
-        if (s != STATUS_OK) {
-            return s;
+            s = take_option(p, arg_count, args, &i, error);
         }
     }
-    return STATUS_OK;
+    return s;
+}
+
+void parser_find_small_sizes(const struct parser *p, struct options_small_sizes *out)
+{
+    for (const struct option *o = p->table; o->name != NULL; o++) {
+        const struct given *given = &p->given[o - p->table];
+        uint64_t bytes = 0;
+        if (o->type == OPTION_BYTES && given->value != NULL && given->unit[0] == '\0' &&
+            amount_is_bare(given->value) && amount_parse(given->value, AMOUNT_SIZE, &bytes) &&
+            bytes < OPTIONS_BARE_SIZE_MIN) {
+            ensure(out->count < OPTIONS_SIZES_MAX);
+            out->name[out->count] = o->name;
+            out->bytes[out->count++] = bytes;
+        }
+    }
 }

@@ -4,13 +4,19 @@
 
 #include "config/options_table.h"
 
+struct given {
+    const char *value;
+    const char *unit; /* empty unless it was a word of its own */
+};
+
 struct parser {
     const struct option *table;
-    void *to;              /* the options struct to fill in */
-    const char **out_word; /* the single positional argument; NULL if the verb takes none */
-    const char *one_only;  /* what to say of a second one */
-    const char *given[OPTION_ROWS_MAX]; /* the last value given for each option */
-    const char *repeated;               /* see options_parse */
+    void *to;                      /* the options struct to fill in */
+    const char **out_word;         /* the single positional argument; NULL if the verb takes none */
+    const char *one_only;          /* what to say of a second one */
+    const struct option *previous; /* the last option that was taken */
+    struct given given[OPTION_ROWS_MAX]; /* the last value given for each option */
+    const char *repeated;                /* see options_parse */
 };
 
 /* Sets the defaults, then takes the arguments from left to right. */
@@ -18,5 +24,15 @@ MUST_CHECK enum status parser_run(struct parser *p,
                                   int arg_count,
                                   char **args,
                                   struct error *error);
+void parser_find_small_sizes(const struct parser *p, struct options_small_sizes *out);
+
+/* Returns true if --help stands where an option may. */
+bool parser_wants_help(const struct option *table, bool takes_word, int arg_count, char **args);
+
+/* Adds an address to the list of the option with this name, unless it is there already. */
+MUST_CHECK enum status parser_add_address(const char *name,
+                                          struct bytes address,
+                                          struct address_list *list,
+                                          struct error *error);
 
 #endif

@@ -335,7 +335,7 @@ static enum status converse(struct call *c,
     const struct bytes hello[] = {bytes_of_text("HELLO"), bytes_of_text("3")};
     size_t size = 0;
     enum status s = c->tls != NULL ? shake_hands(c, error) : STATUS_OK;
-    s = s == STATUS_OK && access->password != NULL ? log_in(c, access, error) : s;
+    s = s == STATUS_OK && access->password[0] != '\0' ? log_in(c, access, error) : s;
     s = s == STATUS_OK ? send_command(c, hello, 2, error) : s;
     s = s == STATUS_OK ? send_command(c, words, word_count, error) : s;
     s = s == STATUS_OK ? expect(c, RESP_TYPE_MAP, error) : s;
@@ -374,6 +374,20 @@ enum status ask_node(const char *address,
 
 /* ---- access ---------------------------------------------------------------------------------- */
 
+static enum status find_password(struct ask_access *access,
+                                 const struct options_access *options,
+                                 struct error *error)
+{
+    if (options->pass_file != NULL) {
+        return password_read("--pass-file", options->pass_file, access->password, error);
+    }
+    if (options->pass[0] == '\0') {
+        return password_from_variable(PASSWORD_VARIABLE, access->password, error);
+    }
+    memcpy(access->password, options->pass, sizeof access->password);
+    return STATUS_OK;
+}
+
 enum status ask_access_init(struct ask_access *access,
                             const struct options_access *options,
                             int arg_count,
@@ -381,14 +395,21 @@ enum status ask_access_init(struct ask_access *access,
                             struct error *error)
 {
     password_hide(arg_count, args);
-    const char *password = options->pass[0] != '\0' ? options->pass : getenv(PASSWORD_VARIABLE);
-    *access =
-        (struct ask_access){.user = options->user,
-                            .password = password != NULL && password[0] != '\0' ? password : NULL};
-    if (access->user != NULL && access->password == NULL) {
+    *access = (struct ask_access){.nodes = &options->nodes, .user = options->user};
+    enum status s = find_password(access, options, error);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (access->user == NULL && access->password[0] == '\0' && options->may_user_be_pass) {
+        memcpy(access->password, options->url_user, sizeof access->password);
+    } else if (options->url_user[0] != '\0') {
+        access->user = options->url_user;
+    }
+    if (access->user != NULL && access->password[0] == '\0') {
         return error_set(error,
                          STATUS_INVALID,
-                         "--user needs a password, in " PASSWORD_VARIABLE " or with --pass");
+                         "--user needs a password, in " PASSWORD_VARIABLE
+                         " or with --pass or --pass-file");
     }
     struct tls_recipe recipe = {.settings = &options->tls,
                                 .reader = {.read = tls_files_read},

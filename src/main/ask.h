@@ -15,12 +15,24 @@
 #define ASK_PRINTABLE_BYTES 160u
 #define ASK_REPLY_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
-/* This is how to get into a node. All zeros mean plain text and no password. */
+/* This is how to get into a cluster. All zeros mean plain text and no password. */
 struct ask_access {
+    const struct address_list *nodes;
+    uint32_t current; /* the index of the node that is asked first */
     struct tls_context *tls;
     const char *user;
-    const char *password; /* NULL if no AUTH is sent */
+    char password[LIMIT_PASSWORD_BYTES + 1]; /* empty if no AUTH is sent */
 };
+
+static inline const char *ask_current(const struct ask_access *access)
+{
+    return access->nodes->text[access->current];
+}
+
+static inline void ask_turn_to_next(struct ask_access *access)
+{
+    access->current = (access->current + 1) % access->nodes->count;
+}
 
 /*
  * Loads the files and finds the password, in the options, which it borrows, or in DOUGONG_AUTH. It

@@ -11,7 +11,6 @@
 #include "config/manual.h"
 #include "config/options.h"
 #include "main/cert.h"
-#include "main/exit.h"
 #include "main/local.h"
 #include "main/memory.h"
 #include "main/order.h"
@@ -45,11 +44,20 @@ static const struct query queries[] = {
 
 #define QUERY_COUNT (sizeof queries / sizeof queries[0])
 
-static int print_help(void)
+/* Prints the help of one verb, or the list of verbs if `verb` is NULL. */
+static int print_help(const char *verb)
 {
+    struct error error;
+    if (verb != NULL && manual_check_verb(verb, &error) != STATUS_OK) {
+        return usage_refuse(&error);
+    }
     struct buf text;
     buf_init(&text, 64u * 1024u);
-    manual_help(&text);
+    if (verb != NULL) {
+        manual_help_verb(verb, &text);
+    } else {
+        manual_help(&text);
+    }
     size_t written = fwrite(text.data, 1, text.size, stdout);
     bool is_written = written == text.size && fflush(stdout) == 0;
     buf_deinit(&text);
@@ -228,6 +236,7 @@ static int serve(int arg_count, char **args)
         return usage_refuse(&error);
     }
     usage_note_repeated(options.repeated);
+    usage_note_small_sizes(&options.small_sizes);
     if (options.join.count > 0 && !has_identity(options.data) &&
         try_listening(&options, &error) != STATUS_OK) {
         (void)fprintf(stderr, "dougong: %s\n", error.text);
@@ -236,9 +245,9 @@ static int serve(int arg_count, char **args)
     return run(&options);
 }
 
-static bool is_help(const char *word)
+static bool is_one_of(const char *word, const char *a, const char *b, const char *c)
 {
-    return strcmp(word, "--help") == 0;
+    return strcmp(word, a) == 0 || strcmp(word, b) == 0 || strcmp(word, c) == 0;
 }
 
 int main(int argc, char **argv)
@@ -246,13 +255,19 @@ int main(int argc, char **argv)
     const char *verb = argc > 1 ? argv[1] : "";
     char **args = argv + (argc > 1 ? 2 : 1);
     int arg_count = argc > 1 ? argc - 2 : 0;
-    if (strcmp(verb, "--version") == 0) {
+    if (manual_is_wanted(verb, arg_count, args)) {
+        return print_help(verb);
+    }
+    if (is_one_of(verb, "version", "--version", "-v")) {
         (void)printf("dougong %s\n", DOUGONG_VERSION);
         return EXIT_SUCCESS;
     }
-    /* `dougong locate -- --help` still asks for that key. */
-    if (is_help(verb) || (arg_count > 0 && is_help(args[0]))) {
-        return print_help();
+    if (is_one_of(verb, "help", "--help", "-h")) {
+        return print_help(arg_count > 0 && args[0][0] != '-' ? args[0] : NULL);
+    }
+    struct error error;
+    if (manual_check_verb(verb, &error) != STATUS_OK) {
+        return usage_refuse(&error);
     }
     if (strcmp(verb, "server") == 0) {
         return serve(arg_count, args);
@@ -277,10 +292,5 @@ int main(int argc, char **argv)
             return query_run(&queries[i], arg_count, args);
         }
     }
-    (void)fprintf(stderr,
-                  "dougong: %s%s; say `dougong server --data DIR`, `dougong local --data DIR`, or "
-                  "`dougong --help`\n",
-                  verb[0] != '\0' ? verb : "no verb",
-                  verb[0] != '\0' ? ": unknown verb" : "");
-    return EXIT_USAGE;
+    unreachable("every verb of the manual is handled");
 }

@@ -24,7 +24,7 @@ struct order {
     struct ask_access access;
     bool is_removal;
     int64_t number;
-    char watched[ADDRESS_BYTES]; /* the node that is asked how it goes */
+    char watched[ADDRESS_BYTES]; /* the node that is asked how it goes; empty until one answers */
     struct buf reply;
     struct error error;
     bool has_begun;     /* The watched node has heard of the order. */
@@ -51,8 +51,13 @@ static enum status ask_rows(struct order *o, const char *what, struct bytes *out
 {
     struct bytes words[] = {bytes_of_text("DOUGONG"), bytes_of_text(what)};
     struct resp_value head = {0};
-    enum status s =
-        query_ask(o->watched, &o->access, words, 2, ASK_TIMEOUT_MS, &o->reply, &o->error);
+    enum status s = STATUS_OK;
+    if (o->watched[0] == '\0') {
+        s = query_ask_any(&o->access, words, 2, &o->reply, &o->error);
+        (void)snprintf(o->watched, sizeof o->watched, "%s", ask_current(&o->access));
+    } else {
+        s = query_ask(o->watched, &o->access, words, 2, ASK_TIMEOUT_MS, &o->reply, &o->error);
+    }
     *out_rows = buf_bytes(&o->reply);
     if (s == STATUS_OK &&
         (resp_value_read(out_rows, &head) != STATUS_OK || head.type != RESP_TYPE_ARRAY)) {
@@ -96,7 +101,8 @@ static enum status give(struct order *o)
     choose_watched(o, rows);
     /* A node that has a plain port announces that one, which --tls cannot use. */
     if (o->access.tls != NULL && !o->options.is_detached &&
-        strcmp(o->watched, o->options.connect) != 0 && ask_rows(o, "NODES", &rows) != STATUS_OK) {
+        strcmp(o->watched, ask_current(&o->access)) != 0 &&
+        ask_rows(o, "NODES", &rows) != STATUS_OK) {
         return error_set(&o->error,
                          STATUS_INVALID,
                          "the removal could not be watched at %s; --connect to a node that stays, "
@@ -112,7 +118,7 @@ static enum status give(struct order *o)
         bytes_of_text(o->options.is_undone ? "UNDO" : "FORCE"),
     };
     size_t count = o->options.is_undone || o->options.is_forced ? 4 : 3;
-    return query_ask(o->options.connect,
+    return query_ask(ask_current(&o->access),
                      &o->access,
                      words,
                      count,
@@ -249,7 +255,6 @@ int order_run(bool is_removal, int arg_count, char **args)
         return usage_refuse(&o.error);
     }
     usage_note_repeated(o.options.repeated);
-    (void)snprintf(o.watched, sizeof o.watched, "%s", o.options.connect);
     buf_init(&o.reply, ASK_REPLY_BYTES_MAX);
     enum status s = give(&o);
     if (s == STATUS_OK && o.options.is_undone) {

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/bytes.h"
 #include "config/options.h"
@@ -12,12 +13,16 @@
 /* One more byte than a mark and the longest password tells a line that is too long. */
 #define READ_BYTES (MARK_BYTES + LIMIT_PASSWORD_BYTES + 1)
 
+static struct bytes without_mark(struct bytes line)
+{
+    bool has_mark = line.size >= MARK_BYTES && memcmp(line.data, BYTE_ORDER_MARK, MARK_BYTES) == 0;
+    return has_mark ? bytes_of(line.data + MARK_BYTES, line.size - MARK_BYTES) : line;
+}
+
 /* Returns NULL, or what is wrong with the line. */
 static const char *take_line(struct bytes line, char out_password[LIMIT_PASSWORD_BYTES + 1])
 {
-    if (line.size >= MARK_BYTES && memcmp(line.data, BYTE_ORDER_MARK, MARK_BYTES) == 0) {
-        line = bytes_of(line.data + MARK_BYTES, line.size - MARK_BYTES);
-    }
+    line = without_mark(line);
     if (line.size == 0) {
         return "its first line is empty; put the password there";
     }
@@ -58,12 +63,46 @@ enum status password_read(const char *option,
                            : error_set(error, STATUS_INVALID, "%s %s: %s", option, path, problem);
 }
 
+enum status password_from_variable(const char *name,
+                                   char out_password[LIMIT_PASSWORD_BYTES + 1],
+                                   struct error *error)
+{
+    const char *text = getenv(name);
+    text = text != NULL ? text : "";
+    struct bytes line = without_mark(bytes_of(text, strcspn(text, "\r\n")));
+    if (line.size > LIMIT_PASSWORD_BYTES) {
+        return error_set(error, STATUS_INVALID, "%s is longer than 512 bytes", name);
+    }
+    memcpy(out_password, line.data, line.size);
+    out_password[line.size] = '\0';
+    return STATUS_OK;
+}
+
+static void hide_logins(char *urls)
+{
+    char *start = strstr(urls, "://");
+    char *end = strrchr(urls, '@');
+    if (start != NULL && end != NULL && start + 3 < end) {
+        memset(start + 3, '*', (size_t)(end - (start + 3)));
+    }
+}
+
 void password_hide(int arg_count, char **args)
 {
-    for (int i = 0; i + 1 < arg_count; i++) {
-        if (options_is_secret(args[i])) {
-            i++;
-            memset(args[i], '*', strlen(args[i]));
+    for (int i = 0; i < arg_count && strcmp(args[i], "--") != 0; i++) {
+        bool is_secret = options_is_secret(args[i]);
+        char *equals = strchr(args[i], '=');
+        if (!is_secret && strncmp(args[i], "--connect", strlen("--connect")) != 0) {
+            continue;
+        }
+        char *value = equals != NULL ? equals + 1 : NULL;
+        if (value == NULL && i + 1 < arg_count) {
+            value = args[++i];
+        }
+        if (value != NULL && is_secret) {
+            memset(value, '*', strlen(value));
+        } else if (value != NULL) {
+            hide_logins(value);
         }
     }
 }

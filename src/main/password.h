@@ -14,7 +14,18 @@ MUST_CHECK enum status password_read(const char *option,
                                      char out_password[LIMIT_PASSWORD_BYTES + 1],
                                      struct error *error);
 
-/* Overwrites the values of secret options, which `ps` would show to every user of the machine. */
+/*
+ * Reads an environment variable in the same way, since it is often filled from such a file. It may
+ * be empty or unset, and blanks count as part of the password.
+ */
+MUST_CHECK enum status password_from_variable(const char *name,
+                                              char out_password[LIMIT_PASSWORD_BYTES + 1],
+                                              struct error *error);
+
+/*
+ * Overwrites the values of secret options and the logins in URLs, which `ps` would show to every
+ * user of the machine. What follows `--` is left alone.
+ */
 void password_hide(int arg_count, char **args);
 
 #endif

@@ -56,6 +56,33 @@ enum status query_ask(const char *address,
     return error_set(error, s, "%s%s", why.text, hint);
 }
 
+enum status query_ask_any(struct ask_access *access,
+                          const struct bytes *words,
+                          size_t word_count,
+                          struct buf *out_reply,
+                          struct error *error)
+{
+    struct error all = {0};
+    for (uint32_t left = access->nodes->count; left > 0; left--) {
+        const char *address = ask_current(access);
+        struct error why;
+        enum status s = STATUS_OK;
+        if (left == 1) { /* The advice is given once, at the end. */
+            s = query_ask(address, access, words, word_count, ASK_TIMEOUT_MS, out_reply, &why);
+        } else {
+            s = ask_node(address, access, words, word_count, ASK_TIMEOUT_MS, out_reply, &why);
+            s = s == STATUS_OK ? check_reply(address, buf_bytes(out_reply), &why) : s;
+        }
+        if (s == STATUS_OK) {
+            return s;
+        }
+        (void)error_set(error, s, "%s%s%s", all.text, all.text[0] != '\0' ? "; " : "", why.text);
+        all = *error;
+        ask_turn_to_next(access);
+    }
+    return all.code;
+}
+
 static bool has_address(struct bytes row, const char *address)
 {
     return !bytes_equal_text(show_text(row, "state"), "gone") &&
@@ -89,7 +116,10 @@ enum status query_find_node(struct bytes rows,
                                              : "several nodes have had this address");
 }
 
-enum status query_show(const struct options_query *options, struct bytes reply, struct error *error)
+enum status query_show(const struct options_query *options,
+                       const char *address,
+                       struct bytes reply,
+                       struct error *error)
 {
     struct buf out;
     buf_init(&out, SIZE_MAX / 2);
@@ -101,7 +131,7 @@ enum status query_show(const struct options_query *options, struct bytes reply, 
         s = error_set(error,
                       s,
                       "%s: this reply cannot be shown; is it a dougong node of this version?",
-                      options->connect);
+                      address);
     } else if (fwrite(out.data, 1, out.size, stdout) != out.size || fflush(stdout) != 0) {
         s = error_set(error, STATUS_IO, "standard output takes nothing more");
     }
@@ -138,8 +168,9 @@ int query_run(const struct query *query, int arg_count, char **args)
     buf_init(&reply, ASK_REPLY_BYTES_MAX);
     enum status s = STATUS_OK;
     do {
-        s = query_ask(options.connect, &access, words, word_count, ASK_TIMEOUT_MS, &reply, &error);
-        s = s == STATUS_OK ? query_show(&options, buf_bytes(&reply), &error) : s;
+        s = query_ask_any(&access, words, word_count, &reply, &error);
+        s = s == STATUS_OK ? query_show(&options, ask_current(&access), buf_bytes(&reply), &error)
+                           : s;
     } while (s == STATUS_OK && options.is_watching && sleep(WATCH_SECONDS) == 0);
     buf_deinit(&reply);
     ask_access_deinit(&access);

@@ -30,8 +30,18 @@ MUST_CHECK enum status query_ask(const char *address,
                                  unsigned timeout_ms,
                                  struct buf *out_reply,
                                  struct error *error);
-/* Prints a reply as a table or as JSON. */
+/*
+ * Asks the nodes of --connect in turn until one answers without an error. That one is the current
+ * node from then on. The command must be safe to repeat.
+ */
+MUST_CHECK enum status query_ask_any(struct ask_access *access,
+                                     const struct bytes *words,
+                                     size_t word_count,
+                                     struct buf *out_reply,
+                                     struct error *error);
+/* Prints the reply from this address as a table or as JSON. */
 MUST_CHECK enum status query_show(const struct options_query *options,
+                                  const char *address,
                                   struct bytes reply,
                                   struct error *error);
 /* Finds a node by its number or an address, in the rows of DOUGONG NODES. A number is not checked.

@@ -38,8 +38,7 @@ static enum status ask(struct ring *r,
                        struct bytes *out_rest)
 {
     struct bytes words[] = {bytes_of_text("DOUGONG"), bytes_of_text(what)};
-    enum status s =
-        query_ask(r->options.connect, &r->access, words, 2, ASK_TIMEOUT_MS, &r->reply, &r->error);
+    enum status s = query_ask_any(&r->access, words, 2, &r->reply, &r->error);
     *out_rest = buf_bytes(&r->reply);
     return s == STATUS_OK ? resp_value_read(out_rest, out_head) : s;
 }
@@ -58,7 +57,7 @@ static enum status fetch(struct ring *r)
         return error_set(&r->error,
                          STATUS_MALFORMED,
                          "%s: this map cannot be read; is it a dougong node of this version?",
-                         r->options.connect);
+                         ask_current(&r->access));
     }
     s = ask(r, "GROUPS", &v, &rows);
     for (uint32_t g = 0; s == STATUS_OK && g < r->map->group_count && show_take_row(&rows, &row);
@@ -244,7 +243,7 @@ static enum status draw(struct ring *r)
 
 static enum status print(struct ring *r)
 {
-    struct options_query as = {.connect = r->options.connect, .is_json = r->options.is_json};
+    struct options_query as = {.is_json = r->options.is_json};
     if (r->row_count == 0 && !as.is_json) {
         (void)puts("nothing would move");
         return STATUS_OK;
@@ -252,7 +251,7 @@ static enum status print(struct ring *r)
     buf_clear(&r->reply, ASK_REPLY_BYTES_MAX);
     resp_write_array(&r->reply, r->row_count);
     buf_append(&r->reply, r->rows.data, r->rows.size);
-    return query_show(&as, buf_bytes(&r->reply), &r->error);
+    return query_show(&as, ask_current(&r->access), buf_bytes(&r->reply), &r->error);
 }
 
 static enum status run(struct ring *r)

@@ -1,5 +1,6 @@
 #include "main/usage.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "main/exit.h"
@@ -14,5 +15,18 @@ void usage_note_repeated(const char *option)
 {
     if (option != NULL) {
         (void)fprintf(stderr, "dougong: %s stands there twice; the last one counts\n", option);
+    }
+}
+
+void usage_note_small_sizes(const struct options_small_sizes *sizes)
+{
+    for (uint32_t i = 0; i < sizes->count; i++) {
+        (void)fprintf(stderr,
+                      "dougong: warning: %s %" PRIu64 " has no unit, so it is %" PRIu64
+                      " bytes; did you mean %" PRIu64 "mb?\n",
+                      sizes->name[i],
+                      sizes->bytes[i],
+                      sizes->bytes[i],
+                      sizes->bytes[i]);
     }
 }

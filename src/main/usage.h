@@ -3,11 +3,14 @@
 #define MAIN_USAGE_H
 
 #include "base/status.h"
+#include "config/options.h"
 
 /* Prints the error and returns EXIT_USAGE. */
 int usage_refuse(const struct error *error);
 
 /* Warns that only the last value of a repeated option counts. Does nothing if option is NULL. */
 void usage_note_repeated(const char *option);
+/* Warns of each size that probably lacks its unit. */
+void usage_note_small_sizes(const struct options_small_sizes *sizes);
 
 #endif

@@ -23,7 +23,7 @@ SLOTS = 16384
 def steady_leaders(binary):
     """Tests find a leader and rely on it, or count elections and entries. So leaders are spread
     only in the clusters of members.py. Older builds spread none, and do not know the option."""
-    said = subprocess.run([binary, "--help"], capture_output=True, text=True).stdout
+    said = subprocess.run([binary, "server", "--help"], capture_output=True, text=True).stdout
     return ["--spread-after", "1h"] if "--spread-after" in said else []
 
 

@@ -104,7 +104,10 @@ def test_the_manual_has_every_option():
     page = prefix / "share/man/man1/dougong.1"
     status, text, complaint = call(["man", "--warnings", "-l", page], folder, MANWIDTH="100")
     check_eq((status, complaint), (0, ""), "exit status and complaints of man")
-    status, usage, _ = call([prefix / "bin/dougong", "--help"], folder)
+    program = prefix / "bin/dougong"
+    listed = call([program, "--help"], folder)[1].splitlines()
+    verbs = [line.split()[0] for line in listed if line.startswith("  ")]
+    usage = "".join(call([program, verb, "--help"], folder)[1] for verb in verbs)
     words = {word for word in usage.split() if word.startswith("--") and word.isascii()}
     words = {word.rstrip(".,;:)") for word in words if word[2:3].isalpha()}
     check(len(words) >= 20, f"too few options in --help: {words}")
@@ -117,6 +120,7 @@ def test_bash_completes():
     Path(folder, "some data").mkdir()
     cases = [
         (["dougong", "lo"], ["local", "locate", "locks"]),
+        (["dougong", "help", "dr"], ["drain"]),
         (["dougong", "server", "--disk"], ["--disk-reserve"]),
         (["dougong", "groups", "--c"], ["--connect", "--cacert", "--cert"]),
         (["dougong", "local", "--data", "so"], ["some data"]),

@@ -5,7 +5,7 @@ unit_tests = {
     'base': ['bytes', 'crc', 'fiber', 'glob', 'list', 'prng', 'shared', 'status'],
     'env': ['timers'],
     'adapters': ['uv_connect', 'uv_env', 'uv_net'],
-    'config': ['options', 'options_ports'],
+    'config': ['amount', 'options', 'options_access', 'options_ports', 'parser'],
     'protocol': ['resp_parser', 'resp_reply', 'resp_writer'],
     'acl': ['denials', 'hasher', 'rights', 'rules', 'users'],
     'store': [

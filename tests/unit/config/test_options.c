@@ -293,9 +293,10 @@ TEST(sizes)
         {"-1", 0},
         {"+1", 0},
         {"mb", 0},
-        {"1tb", 0},
-        {"1m", 0},
-        {"1.5mb", 0},
+        {"1tb", 1099511627776u},
+        {"512M", 536870912},
+        {"1.5G", 1610612736},
+        {"1pb", 0},
         {"1mbx", 0},
         {"0x10", 0},
     };
@@ -351,7 +352,7 @@ TEST(refusals)
         {"--data d --groups x", "from 1 to 1024"},
         {"--data d --groups", "--groups needs a value: G"},
         {"--data d --request-timeout 99", "from 100 to 3600000"},
-        {"--data d --request-timeout 5s", "from 100 to 3600000"},
+        {"--data d --request-timeout 2h", "from 100 to 3600000"},
         {"--data d --election-timeout 49", "from 50 to 60000"},
         {"--data d --election-timeout -400", "from 50 to 60000"},
         {"--data d --join a", "--join a: write it as HOST:PORT"},
@@ -364,7 +365,7 @@ TEST(refusals)
         {"--data d --host a\tb", "--host: a name has"},
         {"--data d --down-out 1999ms", "must be from 2s to 720h"},
         {"--data d --down-out 721h", "must be from 2s to 720h"},
-        {"--data d --down-out 5d", "say a number with s, m or h"},
+        {"--data d --down-out 5y", "say a number with s, m or h"},
         {"--data d --spread-after 1999ms", "--spread-after 1999ms: must be from 2s to 720h"},
         {"--data d --spread-after 721h", "must be from 2s to 720h"},
         {"--data d --cluster 127.0.0.1:17379,127.0.0.1:17379", "twice"},
@@ -700,7 +701,7 @@ TEST(ring_refusals)
     }
 }
 
-TEST(help_names_every_option)
+TEST(help_of_the_verbs_names_every_option)
 {
     static const char *const texts[] = {"--data DIR",
                                         "--listen HOST:PORT",
@@ -725,7 +726,10 @@ TEST(help_names_every_option)
                                         "must not run"};
     struct buf help;
     buf_init(&help, 64 * 1024);
-    manual_help(&help);
+    manual_help_verb("server", &help);
+    manual_help_verb("local", &help);
+    manual_help_verb("status", &help);
+    manual_help_verb("rebuild", &help);
     buf_append(&help, "", 1);
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         CHECK(strstr((const char *)help.data, texts[i]) != NULL);

@@ -71,7 +71,8 @@ TEST(wrong_options_of_tls_and_passwords_are_explained)
         {"--tls-protocols TLSv1.2,TLSv1.1", "older versions"},
         {"--requirepass p --requirepass-file f", "not both"},
         {"--requirepass my secret", "quote a password"},
-        {"--requirepass=secret", "--requirepass=...: unknown option"},
+        {"--requirepass=my secret", "quote a password"},
+        {"--requirepas=secret", "--requirepas=...: unknown option; did you mean --requirepass?"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         CHECK(complaint_about(cases[i][0]) != NULL);
