@@ -15,6 +15,13 @@
 #define ADDRESS_BYTES 272u
 #define ADDRESS_PEER_PORT_DISTANCE 10000u
 
+/*
+ * A port for clients answers this line with ADDRESS_ANSWER, the node's peer address and CR LF. That
+ * needs neither TLS nor a password, because a node that joins may have no client's credentials.
+ */
+#define ADDRESS_QUESTION "peer-address?"
+#define ADDRESS_ANSWER "+PEER-ADDRESS "
+
 struct address_list {
     uint32_t count;
     char text[LIMIT_LISTEN_ADDRESSES][ADDRESS_BYTES];

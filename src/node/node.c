@@ -375,6 +375,7 @@ static enum status start_server(struct node *node, struct error *error)
         .listen = node->options.listen,
         .listen_also = node->options.listen_also,
         .listen_tls = node->options.listen_tls,
+        .peer_address = node->profile.peer[0] != '\0' ? node->profile.peer : NULL,
         .is_plain_closed = node->options.is_plain_closed,
         .tls = node->tls,
         .buffer_memory = node->options.buffer_memory,

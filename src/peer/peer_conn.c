@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "config/address.h"
 #include "tls/stream.h"
 
 /* A reassembly buffer of up to this size is kept for the next message. */
@@ -393,11 +394,39 @@ static bool is_stranger(const struct peer_conn *c)
            peer_greeting_decode(buf_bytes(&c->in), &size, &kind) == STATUS_MALFORMED;
 }
 
+/* Collects the line that answers ADDRESS_QUESTION. */
+static void read_answer(struct peer_conn *c, struct bytes bytes)
+{
+    const size_t head = strlen(ADDRESS_ANSWER);
+    size_t room = head + ADDRESS_BYTES - c->in.size;
+    buf_append(&c->in, bytes.data, bytes.size < room ? bytes.size : room);
+    uint8_t *end = memchr(c->in.data, '\r', c->in.size);
+    bool fits = memcmp(c->in.data, ADDRESS_ANSWER, c->in.size < head ? c->in.size : head) == 0;
+    if (fits && end == NULL && bytes.size < room) {
+        return;
+    }
+    struct bytes host = {0};
+    uint16_t port = 0;
+    if (fits && end != NULL &&
+        address_split(bytes_of(c->in.data + head, (size_t)(end - c->in.data) - head),
+                      &host,
+                      &port)) {
+        *end = '\0';
+        fail(c, PEER_FAILURE_TOLD, (const char *)c->in.data + head);
+    } else {
+        fail(c, PEER_FAILURE_STRANGE, "it does not tell its peer address");
+    }
+}
+
 static void on_read(struct env_conn *port, struct bytes bytes)
 {
     struct peer_conn *c = port->owner;
     c->has_heard = true;
     c->heard_us = env_now_us(c->env);
+    if (c->is_question) {
+        read_answer(c, bytes);
+        return;
+    }
     while (c->state != PEER_CONN_CLOSING) {
         ensure(c->in.size < c->wanted);
         size_t missing = c->wanted - c->in.size;
@@ -469,7 +498,11 @@ static void on_connected(struct env_conn *port)
 {
     struct peer_conn *c = port->owner;
     move(c, PEER_CONN_GREETING);
-    put_hello(c);
+    if (c->is_question) {
+        buf_append_text(&c->out, ADDRESS_QUESTION "\r\n");
+    } else {
+        put_hello(c);
+    }
     write_out(c);
 }
 
@@ -502,7 +535,7 @@ struct peer_conn *peer_conn_create(struct env *env,
                                    const struct peer_intro *ours,
                                    struct env_conn *port,
                                    const char *address,
-                                   bool is_plain,
+                                   enum peer_dial dial,
                                    const struct peer_conn_events *events,
                                    void *owner)
 {
@@ -524,7 +557,9 @@ struct peer_conn *peer_conn_create(struct env *env,
     for (unsigned class = 0; class < PEER_CLASS_COUNT; class ++) {
         buf_init(&c->partial[class], PEER_MESSAGE_BYTES_MAX);
     }
-    if (c->is_dialled && tls_cluster(tls) > (is_plain ? TLS_OPTIONAL : TLS_NO)) {
+    c->is_question = dial == PEER_DIAL_QUESTION;
+    bool is_plain = dial == PEER_DIAL_PLAIN;
+    if (c->is_dialled && !c->is_question && tls_cluster(tls) > (is_plain ? TLS_OPTIONAL : TLS_NO)) {
         c->port = tls_connect(tls, address, &port_events, c);
     } else if (c->is_dialled) {
         c->port = env_connect(env, address, &port_events, c);

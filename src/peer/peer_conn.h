@@ -26,6 +26,13 @@ enum peer_failure {
     PEER_FAILURE_STRANGE, /* The input violated the protocol. */
     PEER_FAILURE_MUTE,    /* It was dialled with TLS and closed without a byte. */
     PEER_FAILURE_REFUSED, /* This node refused the peer. */
+    PEER_FAILURE_TOLD,    /* A port for clients has told the peer address, which is `why`. */
+};
+
+enum peer_dial {
+    PEER_DIAL_USUAL,    /* as tls-cluster says */
+    PEER_DIAL_PLAIN,    /* without TLS, unless tls-cluster demands it */
+    PEER_DIAL_QUESTION, /* It only sends ADDRESS_QUESTION in plain text, and never opens. */
 };
 
 struct peer_conn;
@@ -58,6 +65,7 @@ struct peer_conn {
     uint32_t number; /* the peer's claimed node number, or 0; set by the owner */
     void *slot;      /* for the owner */
     bool is_dialled;
+    bool is_question;
     enum peer_conn_state state;
     struct peer_intro ours;
     struct peer_intro theirs;
@@ -89,14 +97,14 @@ struct peer_conn {
 /*
  * Creates a connection. `ours` is the hello to send, except for the nonce, which is generated here.
  * Pass either an accepted `port`, whose events this function sets, or an `address` to dial.
- * With `tls`, which may be NULL, that is dialled as tls-cluster says, or in plain text if is_plain.
+ * `tls` may be NULL.
  */
 struct peer_conn *peer_conn_create(struct env *env,
                                    struct tls *tls,
                                    const struct peer_intro *ours,
                                    struct env_conn *port,
                                    const char *address,
-                                   bool is_plain,
+                                   enum peer_dial dial,
                                    const struct peer_conn_events *events,
                                    void *owner);
 /* Frees memory without calling the env. */

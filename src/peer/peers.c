@@ -263,6 +263,7 @@ static void peer_destroy(struct peer *peer)
 {
     peer_queue_clear(&peer->queue);
     mem_free(peer->address);
+    mem_free(peer->shifted);
     mem_free(peer);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/mem.h"
 #include "config/address.h"
 #include "peer/peers_internal.h"
 
@@ -75,10 +76,15 @@ static struct peer_conn *add_conn(struct peers *p, struct env_conn *port, struct
     };
     memcpy(ours.about.node_id, p->options.node_id, PEER_ID_BYTES);
     memcpy(ours.about.cluster_id, p->cluster_id, PEER_ID_BYTES);
-    const char *address = dialled != NULL ? dialled->address : NULL;
-    bool is_plain = dialled != NULL && dialled->is_mute;
+    const char *address = NULL;
+    enum peer_dial dial = PEER_DIAL_USUAL;
+    if (dialled != NULL) {
+        address = dialled->is_shifted ? dialled->shifted : dialled->address;
+        dial = dialled->is_mute ? PEER_DIAL_PLAIN : PEER_DIAL_USUAL;
+        dial = dialled->is_to_ask ? PEER_DIAL_QUESTION : dial;
+    }
     struct peer_conn *c =
-        peer_conn_create(p->env, p->options.tls, &ours, port, address, is_plain, &conn_events, p);
+        peer_conn_create(p->env, p->options.tls, &ours, port, address, dial, &conn_events, p);
     c->number = ours.target;
     c->slot = dialled;
     list_append(&p->conns, &c->link);
@@ -144,18 +150,39 @@ void peer_timer_due(struct env_timer *timer)
     }
 }
 
-/* People name a node by the address that they know, which is that for clients. */
-static void shift_seed(struct peer *seed)
+static void shift_seed(struct peer *seed, const char *address)
 {
-    char shifted[ADDRESS_BYTES];
-    if (!seed->is_shifted && address_for_peers(seed->address, shifted)) {
-        env_log(seed->p->env,
-                ENV_LEVEL_INFO,
-                "join=%s is no address for peers; trying %s",
-                seed->address,
-                shifted);
-        seed->is_shifted = true;
-        peer_set_address(seed, shifted);
+    seed->is_shifted = true;
+    if (seed->shifted != NULL && strcmp(seed->shifted, address) == 0) {
+        return;
+    }
+    env_log(seed->p->env,
+            ENV_LEVEL_INFO,
+            "join=%s is no address for peers; trying %s",
+            seed->address,
+            address);
+    size_t size = strlen(address) + 1;
+    mem_free(seed->shifted);
+    seed->shifted = memcpy(mem_alloc(size), address, size);
+}
+
+/*
+ * People name a node by the address that they know, which is that for clients. So a seed that does
+ * not greet is asked for its peer address. An older build does not tell, and is assumed to have the
+ * default one. If no node is found there, the search begins again.
+ */
+static void redirect_seed(struct peer *seed, enum peer_failure failure, const char *why)
+{
+    char guess[ADDRESS_BYTES];
+    bool has_asked = seed->is_to_ask;
+    seed->is_to_ask = failure == PEER_FAILURE_STRANGE && !has_asked && !seed->is_shifted;
+    if (failure == PEER_FAILURE_TOLD) {
+        shift_seed(seed, why);
+    } else if (failure == PEER_FAILURE_STRANGE && has_asked &&
+               address_for_peers(seed->address, guess)) {
+        shift_seed(seed, guess);
+    } else if (failure != PEER_FAILURE_MUTE && failure != PEER_FAILURE_REFUSED) {
+        seed->is_shifted = false;
     }
 }
 
@@ -480,11 +507,12 @@ static void on_failed(struct peer_conn *c, enum peer_failure failure, const char
     struct peers *p = c->owner;
     struct peer *peer = peer_of(c);
     bool is_seed = peer != NULL && peer->kind == PEER_SEED;
-    if (failure == PEER_FAILURE_STRANGE && is_seed) {
-        shift_seed(peer);
-    } else if (failure == PEER_FAILURE_REFUSED && peer != NULL) {
+    if (is_seed) {
+        redirect_seed(peer, failure, why);
+    }
+    if (failure == PEER_FAILURE_REFUSED && peer != NULL) {
         complain(peer, &peer->refused_by_us, "peer_refused", why);
-    } else if (failure == PEER_FAILURE_REFUSED || failure == PEER_FAILURE_STRANGE) {
+    } else if (failure == PEER_FAILURE_REFUSED || (failure == PEER_FAILURE_STRANGE && !is_seed)) {
         complain_of_stranger(p, c->number, why);
     } else {
         env_log(p->env, ENV_LEVEL_DEBUG, "peer_lost node=%" PRIu32 " reason=%s", c->number, why);

@@ -27,7 +27,9 @@ struct peer {
     struct env_timer timer; /* until the next dial, or until a guest must leave */
     uint64_t retry_ms;      /* the next redial delay */
     uint64_t opened_us;
-    bool is_shifted; /* A seed's address has turned out to be that for clients. */
+    bool is_to_ask;  /* A seed's address seems to be that for clients, so the next dial asks. */
+    bool is_shifted; /* A seed is dialled at `shifted` instead of its own address. */
+    char *shifted;   /* the peer address that it has told, or a guess; NULL before the first */
     bool is_mute;    /* It has not answered TLS, so the next dial is plain if that is allowed. */
     bool is_awaited; /* The roll call has neither judged it nor failed to reach it yet. */
     struct complaint refused_by_us;

@@ -161,6 +161,9 @@ static enum status listen_tls(struct server *s, struct error *error)
     struct bytes answer = bytes_of_text("-ERR this port requires TLS\r\n");
     const char *const *addresses = s->options.listen_tls;
     enum status status = STATUS_OK;
+    if (addresses != NULL) {
+        tls_set_peer_address(s->options.tls, s->options.peer_address);
+    }
     for (size_t i = 0; status == STATUS_OK && addresses != NULL && addresses[i] != NULL; i++) {
         ensure(i < LIMIT_LISTEN_ADDRESSES);
         struct server_listener *l = &s->tls_listeners[i];

@@ -35,6 +35,7 @@ struct server_options {
     const char *listen;             /* "host:port"; borrowed */
     const char *const *listen_also; /* NULL-terminated further addresses, or NULL; borrowed */
     const char *const *listen_tls;  /* the same for addresses with TLS */
+    const char *peer_address;       /* for ADDRESS_QUESTION; borrowed, and NULL if there is none */
     bool is_plain_closed;           /* Only listen_tls is used. */
     struct tls *tls;                /* borrowed; needed for listen_tls */
     uint64_t buffer_memory;         /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */

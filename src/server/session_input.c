@@ -5,6 +5,7 @@
 #include "command/client_tracking.h"
 #include "command/login.h"
 #include "command/pubsub.h"
+#include "config/address.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
@@ -207,6 +208,21 @@ static void refuse_http(struct session *session)
     session->server->stats->protocol_errors++;
     /* As in Redis, close at once, so that the browser does not even get earlier replies. */
     session_close(session);
+}
+
+/* Returns true if the caller is a node that looks for the peer port. It is answered and closed. */
+static bool tell_peer_address(struct session *session, struct bytes name)
+{
+    const char *address = session->server->options.peer_address;
+    if (address == NULL || name.size != strlen(ADDRESS_QUESTION) ||
+        !bytes_equal_text(name, ADDRESS_QUESTION)) {
+        return false;
+    }
+    struct session_request *r = session_request_create(session);
+    buf_printf(&r->reply, ADDRESS_ANSWER "%s\r\n", address);
+    session->client.must_close = true;
+    session_finish(r, session->taken_us);
+    return true;
 }
 
 /* CLIENT PAUSE exempts monitors and CLIENT UNPAUSE. Invalid commands are refused before this. */
@@ -439,6 +455,9 @@ static bool run_command(struct session *session, const struct bytes *args, size_
 {
     if (is_http(args[0])) {
         refuse_http(session);
+        return true;
+    }
+    if (tell_peer_address(session, args[0])) {
         return true;
     }
     struct session_request *r = session_request_create(session);

@@ -4,6 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "config/address.h"
 #include "tls/tls_internal.h"
 
 struct gate_limits {
@@ -213,6 +214,11 @@ static void take_plain_text(struct tls_conn *c)
     if (c->listener->kind == TLS_PORT_PEERS && c->tls->cluster != TLS_YES) {
         reached("tls: a node without TLS is let in");
         hand_over(c);
+    } else if (c->listener->kind == TLS_PORT_CLIENTS && c->tls->peer_address != NULL &&
+               bytes_equal_text(buf_bytes(&c->input), ADDRESS_QUESTION "\r\n")) {
+        buf_printf(&c->flight, ADDRESS_ANSWER "%s\r\n", c->tls->peer_address);
+        tls_conn_send(c, buf_bytes(&c->flight));
+        fail(c, NULL);
     } else {
         tls_conn_send(c, buf_bytes(&c->listener->plain_answer));
         fail(c, "it speaks plain text, not TLS");
@@ -288,6 +294,11 @@ static void on_accepted(struct env_listener *port, struct env_conn *inner, const
     } else {
         fail(c, "too many handshakes are under way");
     }
+}
+
+void tls_set_peer_address(struct tls *t, const char *address)
+{
+    t->peer_address = address;
 }
 
 enum status tls_listen(struct tls *t,

@@ -78,6 +78,8 @@ MUST_CHECK enum status tls_listen(struct tls *t,
                                   struct env_listener *listener,
                                   struct bytes plain_answer,
                                   struct error *error);
+/* Lets the ports for clients answer ADDRESS_QUESTION. The address is borrowed, and may be NULL. */
+void tls_set_peer_address(struct tls *t, const char *address);
 /*
  * Works like env_connect, but connected() comes only after the handshake, in which the other side's
  * certificate must fit the host. events->broken must be NULL, and tls-cluster must not be `no`.

@@ -90,6 +90,7 @@ struct tls {
     enum tls_demand cluster;
     struct tls_context *context; /* NULL while the settings are not used */
     struct list listeners;
+    const char *peer_address; /* see tls_set_peer_address */
     struct list conns;
     struct tls_gate gates[TLS_PORT_COUNT];
     struct buf plain;  /* scratch for one read */

@@ -5,10 +5,21 @@ import json
 import os
 import socket
 import subprocess
+import threading
 from pathlib import Path
 
-from certificates import TlsNode, path
-from lib import BINARY, REPLY_SECONDS, Server, check, check_eq, free_port, run, temp_dir
+from certificates import TlsNode, await_line, node_files, path
+from lib import (
+    BINARY,
+    PEER_DISTANCE,
+    REPLY_SECONDS,
+    Server,
+    check,
+    check_eq,
+    free_port,
+    run,
+    temp_dir,
+)
 
 WATCHDOG_SECONDS = 120
 PASSWORD = "p@ss,w/rd"
@@ -109,6 +120,43 @@ def test_ps_shows_no_password():
                 shown = arguments_of(process)
             process.wait(REPLY_SECONDS)
             check(at in shown and "secret" not in shown, shown)
+
+
+def guest_of(port, *options):
+    guest = Server(node_options=["--join", f"127.0.0.1:{port}", *options])
+    guest.spawn()
+    return guest
+
+
+def test_join_finds_any_peer_port_from_any_port_for_clients():
+    for tls in ([], ["--tls-cluster", "yes", *node_files()]):
+        options = ["--requirepass", PASSWORD, *tls]
+        first = TlsNode(more=["--peer", f"127.0.0.1:{free_port()}", *options])
+        first.spawn()
+        for guest in [guest_of(port, *options) for port in (first.port, first.tls_port)]:
+            await_line(guest, "joined node=")
+
+
+def test_join_guesses_the_peer_port_of_a_node_that_does_not_tell():
+    """The answers are those of an older build, and two that are damaged."""
+    answers = [b"-ERR unknown command\r\n", b"+PEER-ADDRESS x\r\n", b"+PEER-ADDRESS " + b"x" * 999]
+
+    def serve(listener, answer):
+        for _ in ("hello", "question"):
+            with listener.accept()[0] as connection:
+                connection.recv(4096)
+                connection.sendall(answer)
+
+    for answer in answers:
+        port = free_port()
+        with socket.create_server(("127.0.0.1", port)) as old:
+            with socket.create_server(("127.0.0.1", port + PEER_DISTANCE)) as peers:
+                peers.settimeout(REPLY_SECONDS)
+                threading.Thread(target=serve, args=(old, answer), daemon=True).start()
+                guest = guest_of(port)
+                with peers.accept()[0] as connection:
+                    check_eq(connection.recv(8), b"DGONGPER", "the greeting")
+                guest.kill()
 
 
 if __name__ == "__main__":
