@@ -99,9 +99,16 @@ static int collect_garbage(lua_State *L)
     return 1;
 }
 
+/* Scripts count on the numbers of a seed, so this is lrand48 of POSIX, scaled as in Redis. */
+static double draw_fraction(void)
+{
+    running->chance = (running->chance * UINT64_C(0x5deece66d) + 0xb) % (UINT64_C(1) << 48);
+    return (double)((running->chance >> 17) % INT32_MAX) / INT32_MAX;
+}
+
 static int draw_random(lua_State *L)
 {
-    double fraction = (double)(prng_next(&running->prng) >> 11) * 0x1p-53;
+    double fraction = draw_fraction();
     int count = lua_gettop(L);
     if (count > 2) {
         return luaL_error(L, "wrong number of arguments");
@@ -119,7 +126,7 @@ static int draw_random(lua_State *L)
 
 static int seed_random(lua_State *L)
 {
-    prng_init(&running->prng, (uint64_t)luaL_checkint(L, 1));
+    running->chance = (uint64_t)(uint32_t)luaL_checkint(L, 1) << 16 | 0x330e; /* as srand48 */
     return 0;
 }
 

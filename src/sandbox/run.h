@@ -4,7 +4,6 @@
 
 #include <setjmp.h>
 
-#include "base/prng.h"
 #include "sandbox/sandbox.h"
 
 /* The host is told whenever this much work has gathered. */
@@ -29,7 +28,7 @@ struct run {
     struct buf *reply;
     size_t reply_start;
     uint8_t call_resp; /* as set by redis.setresp */
-    struct prng prng;
+    uint64_t chance;   /* the state of math.random */
     size_t registered_bytes;
     size_t longest_text; /* of all that this run has compiled or found compiled */
     uint64_t jumps;      /* in the text that is being compiled */

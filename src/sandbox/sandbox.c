@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prng.h"
 #include "protocol/resp_writer.h"
 #include "sandbox/functions.h"
 #include "sandbox/interpreter.h"
@@ -181,9 +182,9 @@ static enum sandbox_result run_job(struct sandbox *s,
         .reply = reply,
         .reply_start = reply->size,
         .call_resp = 2,
+        .chance = prng_mix(input->seed),
         .collector_settings = {COLLECTOR_SETTING, COLLECTOR_SETTING},
     };
-    prng_init(&r->prng, input->seed);
     running = r;
     if (perform_to_the_end(job) && interpreter_rest(r->interpreter) &&
         s->idle_count < IDLE_INTERPRETERS_MAX) {

@@ -135,6 +135,15 @@ TEST(chance_comes_from_the_seed)
              3);
 }
 
+TEST(a_seed_gives_the_numbers_of_redis)
+{
+    CHECK_EQ(draw(1, "math.randomseed(1) return math.random(1e6)"), 41631);
+    CHECK_EQ(draw(1, "math.randomseed(-1) return math.random(1e6)"), 300026);
+    CHECK_EQ(draw(1, "math.randomseed(2^32 + 5) return math.random(1e6)"), 524840);
+    CHECK_TEXT(eval("math.randomseed(0) math.random() return tostring(math.random())"),
+               "$16\r\n0.74990198051087\r\n");
+}
+
 TEST(only_the_globals_of_redis_exist)
 {
     CHECK_TEXT(
