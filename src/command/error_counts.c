@@ -1,14 +1,22 @@
 #include "command/error_counts.h"
 
-/* Returns the word after the '-', truncated to fit a struct error_count. */
-static struct bytes word_of(struct bytes reply)
+/*
+ * Returns the word after the '-'. As in Redis, an error without a short word and a space counts as
+ * ERR, and the characters that structure INFO are replaced.
+ */
+static struct bytes word_of(struct bytes reply, char word[ERROR_COUNTS_WORD_BYTES])
 {
-    size_t size = 1;
-    while (size < reply.size && size < ERROR_COUNTS_WORD_BYTES && reply.data[size] != ' ' &&
-           reply.data[size] != '\r') {
-        size++;
+    for (size_t i = 1; i < reply.size && i < ERROR_COUNTS_WORD_BYTES; i++) {
+        char c = (char)reply.data[i];
+        if (c == ' ') {
+            return bytes_of(word, i - 1);
+        }
+        if (c == '\r') {
+            break;
+        }
+        word[i - 1] = (char)(c == ':' || c == '#' ? '_' : c);
     }
-    return bytes_of(reply.data + 1, size - 1);
+    return bytes_of_text("ERR");
 }
 
 void error_counts_note(struct error_counts *counts, struct bytes reply)
@@ -16,7 +24,8 @@ void error_counts_note(struct error_counts *counts, struct bytes reply)
     if (reply.size == 0 || reply.data[0] != '-') {
         return;
     }
-    struct bytes word = word_of(reply);
+    char room[ERROR_COUNTS_WORD_BYTES];
+    struct bytes word = word_of(reply, room);
     size_t at = 0;
     while (at < counts->size && bytes_compare(bytes_of_text(counts->rows[at].word), word) < 0) {
         at++;
