@@ -64,6 +64,8 @@ enum level {
     LEVEL_STOPS = 9,      /* A node says that it stops, and asks the others before it closes. */
     /* Transactions may lock whole databases and come in pieces. Scripts list and flush keys. */
     LEVEL_LARGE = 10,
+    /* A script's reply may tell its gateway what it has called, and may nest deeply. */
+    LEVEL_TRACES = 10,
     LEVEL_NEWEST = LEVEL_LARGE,
 };
 

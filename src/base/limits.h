@@ -108,8 +108,8 @@
 #define LIMIT_SCRIPTS_MEMORY_BYTES (2u * LIMIT_SCRIPT_MEMORY_BYTES)
 /* To a script, a longer string is not a number, because parsing it could not pause. */
 #define LIMIT_SCRIPT_NUMERAL_BYTES (4u * KIB)
-/* Limits the nesting of a script's reply. It leaves room for the arrays that replies travel in. */
-#define LIMIT_SCRIPT_REPLY_LEVELS 60u
+/* A script's reply is cut at this depth of arrays, as in Redis. Maps and sets count for more. */
+#define LIMIT_SCRIPT_REPLY_LEVELS 7995u
 /*
  * One search or substitution with a Lua pattern may take this many steps, about a second, and
  * more for each byte of its subject, so that only backtracking reaches the limit.
@@ -222,6 +222,8 @@
 /* MONITOR truncates a longer argument, and omits the remaining arguments of a longer line. */
 #define LIMIT_MONITOR_ARGUMENT_BYTES (64u * KIB)
 #define LIMIT_MONITOR_LINE_BYTES (256u * KIB)
+/* MONITOR shows about this much of what the scripts of one transaction call. */
+#define LIMIT_MONITOR_SCRIPT_BYTES (1u * MIB)
 #define LIMIT_SLOWLOG_ENTRIES 4096u
 /* Each node contributes so many keys to HOTKEYS, which shows so much of each. */
 #define LIMIT_HOT_KEYS 32u

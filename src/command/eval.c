@@ -343,7 +343,11 @@ static enum command_result run(struct command_call *call,
 static enum command_result eval_run(struct command_call *call)
 {
     struct bytes prepared = call->args[call->arg_count - 1];
-    struct sandbox_input input = {.resp = call->resp, .seed = call->seed};
+    struct sandbox_input input = {
+        .resp = call->resp,
+        .seed = call->seed,
+        .is_shallow = call->level < LEVEL_TRACES,
+    };
     struct bytes rights;
     unsigned flags = 0;
     if (script_is_refusal(prepared)) {

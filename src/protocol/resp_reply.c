@@ -228,31 +228,17 @@ enum status resp_value_read(struct bytes *inout_rest, struct resp_value *out)
 
 enum status resp_reply_size(struct bytes input, size_t *out_size)
 {
-    /* left[i] counts the values still to be read at depth i. Depth 0 is the reply itself. */
-    int64_t left[RESP_REPLY_LEVELS_MAX + 1] = {1};
-    size_t level = 0;
     struct bytes rest = input;
-    for (;;) {
-        while (left[level] == 0) {
-            if (level == 0) {
-                *out_size = input.size - rest.size;
-                return STATUS_OK;
-            }
-            level--;
-        }
+    for (int64_t left = 1; left > 0; left--) {
         struct resp_value value = {0};
         enum status status = resp_value_read(&rest, &value);
         if (status != STATUS_OK) {
             return status;
         }
-        left[level]--;
-        if (is_aggregate(value.type) && !resp_value_is_null(&value)) {
-            if (level == RESP_REPLY_LEVELS_MAX) {
-                return STATUS_MALFORMED;
-            }
-            left[++level] = value.count;
-        }
+        left += value.count > 0 ? value.count : 0;
     }
+    *out_size = input.size - rest.size;
+    return STATUS_OK;
 }
 
 bool resp_value_has_code(const struct resp_value *v, const char *code)

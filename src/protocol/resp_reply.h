@@ -15,7 +15,7 @@
 #include "base/limits.h"
 #include "base/status.h"
 
-/* Replies nested deeper than this are malformed. An array inside an array has depth 2. */
+/* Only the replies of scripts nest deeper than this. An array inside an array has depth 2. */
 #define RESP_REPLY_LEVELS_MAX 64u
 #define RESP_REPLY_LINE_BYTES_MAX ((size_t)64 * KIB)
 #define RESP_REPLY_BULK_BYTES_MAX ((size_t)512 * MIB)

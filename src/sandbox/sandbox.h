@@ -88,6 +88,8 @@ struct sandbox_input {
     size_t arg_count;
     uint8_t resp;  /* RESP version of the reply */
     uint64_t seed; /* for math.random */
+    bool
+        is_shallow; /* The reply is cut before RESP_REPLY_LEVELS_MAX, for a reader that needs it. */
 };
 
 /*

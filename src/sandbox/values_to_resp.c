@@ -13,13 +13,17 @@
 #define COPIED_BYTES_MAX ((size_t)8 * MIB)
 #define LINE_BYTES_MAX (RESP_REPLY_LINE_BYTES_MAX - 1)
 
-static_assert(LIMIT_SCRIPT_REPLY_LEVELS < RESP_REPLY_LEVELS_MAX, "EXEC adds a level");
+/* This leaves room for the arrays that a reply travels in. */
+#define SHALLOW_LEVELS (RESP_REPLY_LEVELS_MAX - 4)
+/* Lua limits the stack of each C function, so another call takes over after this many levels. */
+#define CALL_LEVELS 256u
 
 /* An aggregate that is being written. Its table is on the stack, and above it the last key. */
 struct level {
     enum resp_type type;
     size_t count;
     size_t done;
+    unsigned weight; /* of the levels around it */
 };
 
 /* Checks that the reply has room for this much, of which `reserve` may stay unused. */
@@ -220,20 +224,39 @@ static bool write_scalar(lua_State *L)
     return true;
 }
 
-void values_write_reply(lua_State *L)
+/* Returns what Redis has on its stack for the level, as it cuts a reply where that is full. */
+static unsigned weight_of(const struct level *level)
 {
-    struct level levels[LIMIT_SCRIPT_REPLY_LEVELS];
+    if (level->type == RESP_TYPE_ARRAY || running->input->is_shallow) {
+        return 1;
+    }
+    return level->type == RESP_TYPE_MAP && level->done % 2 == 1 ? 4 : 3;
+}
+
+static int write_deeper(lua_State *L);
+
+/* Pops and writes a value that lies inside levels of that weight. */
+static void write_value(lua_State *L, unsigned weight)
+{
+    struct level levels[CALL_LEVELS];
+    unsigned most = running->input->is_shallow ? SHALLOW_LEVELS : LIMIT_SCRIPT_REPLY_LEVELS;
     size_t depth = 0;
     for (;;) {
         run_spend(VALUE_WORK);
         need(0, RESP_FRAME_BYTES_MAX);
-        if (write_scalar(L)) {
+        if (weight >= most && (!running->input->is_shallow || lua_istable(L, -1))) {
+            write_line('-', bytes_of_text("ERR reached lua stack limit"));
             lua_pop(L, 1);
-        } else if (depth < LIMIT_SCRIPT_REPLY_LEVELS) {
-            levels[depth++] = open_aggregate(L);
+        } else if (write_scalar(L)) {
+            lua_pop(L, 1);
+        } else if (depth < CALL_LEVELS) {
+            levels[depth] = open_aggregate(L);
+            levels[depth++].weight = weight;
         } else {
-            run_exceed("ERR script's reply is nested more than %u levels deep",
-                       LIMIT_SCRIPT_REPLY_LEVELS);
+            lua_pushcfunction(L, write_deeper);
+            lua_insert(L, -2);
+            lua_pushinteger(L, weight);
+            lua_call(L, 2, 0);
         }
         for (; depth > 0 && levels[depth - 1].done == levels[depth - 1].count; depth--) {
             lua_pop(L, 2);
@@ -243,5 +266,19 @@ void values_write_reply(lua_State *L)
             return;
         }
         push_next_of(L, &levels[depth - 1]);
+        weight = levels[depth - 1].weight + weight_of(&levels[depth - 1]);
     }
+}
+
+static int write_deeper(lua_State *L)
+{
+    unsigned weight = (unsigned)lua_tointeger(L, 2);
+    lua_pop(L, 1);
+    write_value(L, weight);
+    return 0;
+}
+
+void values_write_reply(lua_State *L)
+{
+    write_value(L, 0);
 }

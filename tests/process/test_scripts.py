@@ -24,7 +24,6 @@ HOSTILE_TIMEOUT_MS = 3000  # A script may take half of it.
 SCRIPT_BYTES = 1 << 20
 SCRIPT_MEMORY_BYTES = 256 << 20
 SCRIPT_NUMERAL_BYTES = 4 << 10
-SCRIPT_REPLY_LEVELS = 60
 SCRIPT_PATTERN_CHOICES = 1024
 EVAL_TEXTS = 500
 LIBRARIES_BYTES = 8 << 20
@@ -226,11 +225,9 @@ def check_limits(cluster: Cluster) -> None:
 
 def check_limits_inside(node: Node) -> None:
     """Each script gets a size, which is at its limit first and then beyond it."""
-    nested = "local t = 1 for i = 1, ARGV[1] do t = {t} end return t"
     choices = "return (('a'):rep(ARGV[1]):find(('a?'):rep(ARGV[1])))"
     numeral = "return assert(tonumber(('0'):rep(ARGV[1])), 'no number')"
     for text, most, words in (
-        (nested, SCRIPT_REPLY_LEVELS, "nested"),
         (choices, SCRIPT_PATTERN_CHOICES, "repeated items"),
         (numeral, SCRIPT_NUMERAL_BYTES, "no number"),
     ):

@@ -141,13 +141,11 @@ static enum status nested_size(size_t levels, size_t *out_size)
     return status;
 }
 
-TEST(nesting_has_a_limit)
+TEST(nesting_has_no_limit)
 {
     size_t found = 0;
-    CHECK_EQ(nested_size(RESP_REPLY_LEVELS_MAX, &found), STATUS_OK);
-    CHECK_EQ(found, RESP_REPLY_LEVELS_MAX * 4 + 4);
-    CHECK_EQ(nested_size(RESP_REPLY_LEVELS_MAX + 1, &found), STATUS_MALFORMED);
-    CHECK_EQ(nested_size(5000, &found), STATUS_MALFORMED);
+    CHECK_EQ(nested_size(LIMIT_SCRIPT_REPLY_LEVELS + 2, &found), STATUS_OK);
+    CHECK_EQ(found, (LIMIT_SCRIPT_REPLY_LEVELS + 2) * 4 + 4);
 }
 
 TEST(endless_lines_are_malformed)

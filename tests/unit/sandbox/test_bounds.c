@@ -227,14 +227,32 @@ TEST(the_largest_value_can_be_read_and_returned_but_no_larger_reply)
     buf_clear(&h->reply, 0);
 }
 
-TEST(the_nesting_of_a_reply_is_limited)
+/* Returns how many arrays of one element the reply begins with, if `rest` follows them. */
+static size_t levels_before(const char *rest)
 {
-    evalf("local t for i = 1, %u do t = {t} end return t", LIMIT_SCRIPT_REPLY_LEVELS);
+    struct bytes reply = buf_bytes(&shared_host()->reply);
+    size_t at = 0;
+    while (at + 4 <= reply.size && memcmp(reply.data + at, "*1\r\n", 4) == 0) {
+        at += 4;
+    }
     CHECK_EQ(last_result(), SANDBOX_DONE);
-    evalf("local t for i = 1, %u do t = {t} end return t", LIMIT_SCRIPT_REPLY_LEVELS + 1);
-    CHECK_EQ(last_result(), SANDBOX_OVER_LIMIT);
-    CHECK_TEXT(eval("local t = {} t.map = {[t] = t} return t"),
-               "-ERR script's reply is nested more than 60 levels deep\r\n");
+    CHECK_BYTES(bytes_of(reply.data + at, reply.size - at), bytes_of_text(rest));
+    return at / 4;
+}
+
+TEST(a_deep_reply_is_cut)
+{
+    const char *cut = "-ERR reached lua stack limit\r\n";
+    evalf("local t = 1 for i = 1, %u do t = {t} end return t", LIMIT_SCRIPT_REPLY_LEVELS - 1);
+    CHECK_EQ(levels_before(":1\r\n"), LIMIT_SCRIPT_REPLY_LEVELS - 1);
+    evalf("local t = 1 for i = 1, %u do t = {t} end return t", LIMIT_SCRIPT_REPLY_LEVELS);
+    CHECK_EQ(levels_before(cut), LIMIT_SCRIPT_REPLY_LEVELS);
+    eval("local t = {} t.set = {[t] = true} return t");
+    CHECK_EQ(levels_before(cut), LIMIT_SCRIPT_REPLY_LEVELS / 3);
+    struct fake_host *h = shared_host();
+    h->input.is_shallow = true;
+    fake_run(h, "local t = {} t[1] = t return t");
+    CHECK_EQ(levels_before(cut), RESP_REPLY_LEVELS_MAX - 4);
 }
 
 TEST(texts_and_numerals_are_limited)
