@@ -82,6 +82,16 @@ void command_stats_add(struct command_stats *s,
     }
 }
 
+void command_stats_add_scripted(struct command_stats *s, const struct trace_record *count)
+{
+    struct command_stat *row = count->command != NULL ? row_of(s, count->command) : NULL;
+    if (row != NULL) {
+        row->scripted += count->calls;
+        row->failed += count->failed;
+        row->rejected += count->rejected;
+    }
+}
+
 void command_stats_reject(struct command_stats *s, const struct command *command)
 {
     struct command_stat *row = command != NULL ? row_of(s, command) : NULL;
@@ -110,7 +120,7 @@ void command_stats_each(const struct command_stats *s,
                         void *ctx)
 {
     for (size_t i = 0; i < s->count; i++) {
-        if (s->rows[i].time.count > 0 || s->rows[i].rejected > 0) {
+        if (s->rows[i].time.count > 0 || s->rows[i].scripted > 0 || s->rows[i].rejected > 0) {
             fn(ctx, &s->rows[i]);
         }
     }

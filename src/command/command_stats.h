@@ -8,11 +8,13 @@
 #include "base/stat.h"
 #include "command/command.h"
 #include "command/percentiles.h"
+#include "command/script_trace.h"
 
 struct command_stat {
     const struct command *command;
-    struct stat_stage time; /* time.count is the number of calls */
+    struct stat_stage time; /* time.count is the number of calls by clients */
     struct percentiles percentiles;
+    uint64_t scripted; /* calls by scripts, whose time is that of their script */
     uint64_t rejected; /* did not run: wrong arguments, or not allowed in a transaction */
     uint64_t failed;   /* ran and replied with an error */
 };
@@ -32,6 +34,8 @@ void command_stats_add(struct command_stats *s,
                        const struct command *command,
                        uint64_t took_us,
                        bool has_failed);
+/* Records the calls that a TRACE_COUNT tells of. */
+void command_stats_add_scripted(struct command_stats *s, const struct trace_record *count);
 /* Records a rejected call. command is NULL if the command is unknown. */
 void command_stats_reject(struct command_stats *s, const struct command *command);
 /* Returns the command's latency histogram, which is empty if it never ran. */

@@ -14,6 +14,8 @@
 #define MS_US 1000u
 /* A script's further refusals do not reach ACL LOG. */
 #define DENIALS_BYTES_MAX (4u * KIB)
+/* INFO asks the kernel about the process, and looks at every client. */
+#define INFO_WORK 200000u
 
 static enum command_result eval_run(struct command_call *call);
 
@@ -102,13 +104,14 @@ struct evaluation {
     uint32_t message_count;
     size_t message_bytes;
     struct buf fenced; /* the error of the guard that has stopped it */
+    struct script_trace trace;
 };
 
 /* ---- the commands of a script ---------------------------------------------------------------- */
 
-static bool needs_no_node(const struct command *command)
+static bool runs_on_any_node(const struct command *command)
 {
-    static const char *const names[] = {"ping", "echo", "select", "time"};
+    static const char *const names[] = {"ping", "echo", "select", "time", "info"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(command->name, names[i]) == 0) {
             return true;
@@ -138,9 +141,10 @@ static const char *problem_of(const struct evaluation *e,
         return NULL;
     }
     if (command->policy == COMMAND_LOCAL) {
-        return needs_no_node(command) ? NULL
-                                      : "ERR This Redis command is not allowed from script, which "
-                                        "may run on any node; call it outside the script";
+        return runs_on_any_node(command)
+                   ? NULL
+                   : "ERR This Redis command is not allowed from script, which "
+                     "may run on any node; call it outside the script";
     }
     return command->keys.first != 0 ? NULL
                                     : "ERR This Redis command is not allowed from script, because "
@@ -170,10 +174,18 @@ static uint64_t wall_us(void *owner)
     return now_ms * MS_US;
 }
 
+static void write_info(void *owner, const struct bytes *sections, size_t count, struct buf *out)
+{
+    const struct command_call *call = owner;
+    const struct command_server *node = call->runner->scripts->server;
+    node->info(node->owner, sections, count, out);
+    call->view->execution->work += INFO_WORK;
+}
+
 static void run_local(struct evaluation *e, struct command_call *call)
 {
     struct command_admin admin = {.wall_us = wall_us, .owner = call->runner};
-    struct command_server server = {.admin = &admin};
+    struct command_server server = {.admin = &admin, .info = write_info, .owner = call};
     struct client client = {.resp = call->resp, .database = e->database};
     call->server = &server;
     call->client = &client;
@@ -242,6 +254,29 @@ static bool is_allowed(struct evaluation *e, const struct verdict *v, struct buf
     return v->reason == DENIAL_NONE;
 }
 
+/* Runs a command that has passed all checks. Returns false if the script has to stop. */
+static bool run_checked(struct evaluation *e, struct command_call *call)
+{
+    const struct command *named = call->command;
+    size_t before = call->reply->size;
+    bool goes_on = true;
+    call->command = command_variant(named, call->args, call->arg_count);
+    if ((named->flags & COMMAND_PUBLISHES) != 0) {
+        goes_on = publish(e, call);
+    } else if (named->policy == COMMAND_LOCAL) {
+        run_local(e, call);
+    } else {
+        goes_on = run_on_keys(e, call);
+    }
+    if (goes_on) {
+        bool has_failed = call->reply->data[before] == '-';
+        call->command = named;
+        call->database = e->database;
+        call->view->execution->work += script_trace_note(&e->trace, call, has_failed);
+    }
+    return goes_on;
+}
+
 static bool on_call(struct sandbox_host *host,
                     const struct bytes *args,
                     size_t arg_count,
@@ -261,14 +296,14 @@ static bool on_call(struct sandbox_host *host,
     }
     if (problem != NULL) {
         resp_write_error(reply, problem);
-        return true;
     }
-    if (!is_allowed(e, &verdict, reply) || !sizes_fit(args, arg_count, reply) ||
+    if (problem != NULL || !is_allowed(e, &verdict, reply) || !sizes_fit(args, arg_count, reply) ||
         !command_keys_fit(command, args, arg_count, reply) ||
         !command_level_permits(command, call.level, reply)) {
+        script_trace_reject(&e->trace, command);
         return true;
     }
-    call.command = command_variant(command, args, arg_count);
+    call.command = command;
     call.args = args;
     call.arg_count = arg_count;
     call.resp = resp;
@@ -276,14 +311,7 @@ static bool on_call(struct sandbox_host *host,
     call.database = e->database;
     call.seed = e->seed++;
     call.is_in_script = true;
-    if ((command->flags & COMMAND_PUBLISHES) != 0) {
-        return publish(e, &call);
-    }
-    if (command->policy == COMMAND_LOCAL) {
-        run_local(e, &call);
-        return true;
-    }
-    return run_on_keys(e, &call);
+    return run_checked(e, &call);
 }
 
 /* ---- the script ------------------------------------------------------------------------------ */
@@ -308,6 +336,7 @@ static enum command_result run(struct command_call *call,
     buf_init(&e.messages, SIZE_MAX / 2);
     buf_init(&e.fenced, SIZE_MAX / 2);
     buf_init(&e.denials, SIZE_MAX / 2);
+    script_trace_init(&e.trace, flags, &runner->traces);
     if (script_begin(&e.script, runner->scripts, call->view)) {
         bool is_first = runner->started_us == 0;
         runner->started_us = is_first ? e.script.started_us : runner->started_us;
@@ -332,6 +361,10 @@ static enum command_result run(struct command_call *call,
     if (stands && e.denials.size > 0) {
         command_wrap_reply(call->reply, reply_at, buf_bytes(&e.denials));
     }
+    if (stands) {
+        script_trace_wrap(&e.trace, call->reply, reply_at);
+    }
+    script_trace_deinit(&e.trace);
     buf_deinit(&e.denials);
     buf_deinit(&e.messages);
     if (runner->end == SCRIPT_STOPPED) {

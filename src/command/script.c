@@ -226,6 +226,18 @@ void script_program_restrict(struct buf *program, struct bytes rights)
     }
 }
 
+void script_program_ask(struct buf *program, unsigned parts)
+{
+    if (!script_is_refusal(buf_bytes(program))) {
+        program->data[PROGRAM_AT_FLAGS] |= (uint8_t)parts;
+    }
+}
+
+bool script_program_asks(struct bytes prepared, enum trace_part part)
+{
+    return !script_is_refusal(prepared) && (prepared.data[PROGRAM_AT_FLAGS] & part) != 0;
+}
+
 static bool take_rights(struct bytes *prepared, struct bytes *out_rights)
 {
     *out_rights = bytes_of_text(RIGHTS_ALL);

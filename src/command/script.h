@@ -10,6 +10,7 @@
 
 #include "base/list.h"
 #include "command/command.h"
+#include "command/script_trace.h"
 #include "env/env.h"
 #include "sandbox/sandbox.h"
 
@@ -22,7 +23,8 @@
 struct scripts {
     struct env *env;
     struct sandbox *sandbox;
-    struct pubsub *pubsub; /* The owner sets this if scripts may publish. */
+    struct pubsub *pubsub;               /* The owner sets this if scripts may publish. */
+    const struct command_server *server; /* Likewise, if they may call INFO. */
     uint32_t time_limit_ms;
     struct list running; /* struct script, oldest first */
     uint32_t running_count;
@@ -92,7 +94,8 @@ struct script_runner {
     uint64_t first_time_ms;
     bool is_strict;           /* An error undoes the transaction, and so also its messages. */
     uint64_t published_steps; /* of all its scripts, for LIMIT_PUBLISH_STEPS */
-    enum script_end end;      /* of the last script */
+    struct trace_budget traces;
+    enum script_end end; /* of the last script */
     /* private */
     uint64_t started_us; /* of the first script, because all share one time limit */
     bool has_told_time;
@@ -125,6 +128,9 @@ static inline bool script_is_refusal(struct bytes prepared)
 void script_program_append(struct buf *out, const struct sandbox_program *program, unsigned flags);
 /* Adds the rights of the script's user, so that the node that runs it need not know the users. */
 void script_program_restrict(struct buf *program, struct bytes rights);
+/* Asks for these parts of a trace (enum trace_part). */
+void script_program_ask(struct buf *program, unsigned parts);
+bool script_program_asks(struct bytes prepared, enum trace_part part);
 /* The results borrow from the argument. Returns false if that is malformed. */
 MUST_CHECK bool script_program_read(struct bytes prepared,
                                     struct sandbox_program *out_program,

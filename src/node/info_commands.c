@@ -14,7 +14,7 @@ static void write_name(struct buf *out, const struct command *command)
 static void write_command(void *ctx, const struct command_stat *stat)
 {
     struct buf *out = ctx;
-    uint64_t calls = stat->time.count;
+    uint64_t calls = stat->time.count + stat->scripted;
     double average_us = calls > 0 ? (double)stat->time.sum_us / (double)calls : 0;
     buf_append_text(out, "cmdstat_");
     write_name(out, stat->command);

@@ -395,6 +395,7 @@ static enum status start_server(struct node *node, struct error *error)
         .notify = node->notify,
     };
     server_init(&node->server, node->env, node->router, &node->stats, &options, &facts);
+    node->scripts.server = &node->server.facts;
     server_set_level(&node->server, node->level, node_level_newest(node));
     return server_start(&node->server, error);
 }

@@ -4,6 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/mem.h"
 #include "notify/notify_internal.h"
 #include "protocol/resp_writer.h"
 
@@ -12,6 +13,15 @@
 /* Each new mark frees this many, newest first, so that short-lived clients pile none up on a key.
  */
 #define SWEEP_MARKS_EACH 2u
+/* Keys that share one of these stamps cause needless invalidations for each other. */
+#define STAMPS 16384u
+
+/* This says when keys last changed, by the number of the node's latest read at that time. */
+struct stamp {
+    uint64_t read;
+    uint64_t read_of_others; /* the same for the changes that `writer` has not made */
+    uint32_t writer;
+};
 
 /* This is the value of a row in tracking.marks, whose key is size, key and client id. */
 struct mark {
@@ -103,14 +113,14 @@ static struct mark *add_mark(struct notify *n, struct bytes key, uint64_t client
     return m;
 }
 
-void tracker_mark(struct tracker *t, struct bytes key)
+static struct mark *mark_key(struct tracker *t, uint64_t read, struct bytes key)
 {
     struct tracking *k = &t->notify->tracking;
     struct omap_item item;
     bool is_there = omap_get(&k->marks, name_of(k, key, t->client.id), &item);
     struct mark *m = is_there ? mark_of(&item) : add_mark(t->notify, key, t->client.id);
     if (!is_there || m->read < t->marks_from) {
-        m->read = t->read_last;
+        m->read = read;
         m->changed = 0;
         list_append(&t->fresh, &m->fresh_link);
         list_remove(&m->owner_link);
@@ -118,6 +128,49 @@ void tracker_mark(struct tracker *t, struct bytes key)
     }
     list_remove(&m->age_link);
     list_append(&k->marks_by_age, &m->age_link);
+    return m;
+}
+
+void tracker_mark(struct tracker *t, struct bytes key)
+{
+    (void)mark_key(t, t->read_last, key);
+}
+
+static struct stamp *stamp_of(const struct tracking *k, struct bytes key)
+{
+    return &k->stamps[omap_hash(key, k->marks.seed) % STAMPS];
+}
+
+static void stamp_change(struct tracking *k, struct bytes key, uint32_t writer)
+{
+    struct stamp *s = stamp_of(k, key);
+    s->read_of_others = s->writer != writer ? s->read : s->read_of_others;
+    s->read = k->read_last;
+    s->writer = writer;
+}
+
+void tracker_expect_late_marks(struct tracker *t)
+{
+    struct tracking *k = &t->notify->tracking;
+    if (k->stamps == NULL) {
+        k->stamps = mem_alloc_zero(STAMPS * sizeof k->stamps[0]);
+    }
+}
+
+/* Which entries the read has seen is not known, so no other read may vouch for the mark. */
+void tracker_mark_late(struct tracker *t, uint64_t read, struct bytes key)
+{
+    if (read < t->marks_from) {
+        return; /* Everything has been invalidated since, or tracking was turned off. */
+    }
+    const struct stamp *s = stamp_of(&t->notify->tracking, key);
+    struct mark *m = mark_key(t, read, key);
+    bool is_pending = !list_is_empty(&m->fresh_link) && m->changed > 0;
+    list_remove(&m->fresh_link);
+    m->seen = 0;
+    if (is_pending || (tracker_is_writer(t, s->writer) ? s->read_of_others : s->read) >= read) {
+        remove_mark(t->notify, m);
+    }
 }
 
 /*
@@ -142,6 +195,9 @@ void marks_change(struct notify *n, const struct key_change *change, uint32_t wr
     struct tracking *k = &n->tracking;
     struct omap_item item;
     uint64_t client_id = 0;
+    if (k->stamps != NULL) {
+        stamp_change(k, change->key, writer);
+    }
     while (k->marks.count > 0) {
         n->steps += NOTIFY_MARK_STEPS;
         if (!omap_seek(&k->marks, name_of(k, change->key, client_id), &item) ||

@@ -79,6 +79,7 @@ struct tracking {
     uint64_t prefix_count;
     struct list due;        /* struct prefix */
     struct writer *writers; /* NULL until a client with NOLOOP writes */
+    struct stamp *stamps;   /* by the hash of a key; NULL until late marks are expected */
     struct buf name;        /* scratch for a key of `marks` */
     struct buf keys;        /* scratch for the keys of an invalidation */
     struct buf frame;       /* scratch for a push */

@@ -43,6 +43,7 @@ void tracking_deinit(struct tracking *k)
     omap_deinit(&k->trackers);
     omap_deinit(&k->marks);
     mem_free(k->writers);
+    mem_free(k->stamps);
     buf_deinit(&k->name);
     buf_deinit(&k->keys);
     buf_deinit(&k->frame);

@@ -79,6 +79,10 @@ void tracker_add_prefix(struct tracker *t, struct bytes name);
 uint64_t tracker_begin_read(struct tracker *t);
 /* Remembers a key of the latest read. */
 void tracker_mark(struct tracker *t, struct bytes key);
+/* Call this before a read starts whose keys will be known only from its reply. */
+void tracker_expect_late_marks(struct tracker *t);
+/* Remembers a key of such a read, or invalidates it if it may have changed since that began. */
+void tracker_mark_late(struct tracker *t, uint64_t read, struct bytes key);
 /* Invalidates everything, after the replies to the reads that have begun. */
 void tracker_invalidate_all(struct tracker *t);
 /*

@@ -19,6 +19,7 @@ server_lib = static_library(
         'session_prepare.c',
         'session_pubsub.c',
         'session_reply.c',
+        'session_trace.c',
         'session_tracking.c',
         'session_txn.c',
         'watch_list.c',

@@ -1,5 +1,6 @@
 /* This file writes a line to the node's log for each administrative command that is admitted. */
 #include "acl/rules.h"
+#include "command/monitor_text.h"
 #include "command/secret.h"
 #include "server/session_internal.h"
 
@@ -70,12 +71,12 @@ void session_audit(const struct session *session,
     }
     buf_init(&line, SIZE_MAX / 2);
     buf_printf(&line, "client=%s user", session->client.peer);
-    session_append_quoted("=", client_user_name(&session->client), ARGUMENT_BYTES, &line);
+    monitor_append_quoted("=", client_user_name(&session->client), ARGUMENT_BYTES, &line);
     buf_append_text(&line, session->client.is_multi ? " queued" : " command");
     for (; i < arg_count && line.size < LINE_BYTES; i++) {
         bool shows = is_shown(command, args, arg_count, i);
         struct bytes arg = shows ? args[i] : bytes_of_text(COMMAND_SECRET_SHOWN);
-        session_append_quoted(i == 0 ? "=" : " ", arg, ARGUMENT_BYTES, &line);
+        monitor_append_quoted(i == 0 ? "=" : " ", arg, ARGUMENT_BYTES, &line);
     }
     if (i < arg_count) {
         buf_printf(&line, " ... (%zu more arguments)", arg_count - i);

@@ -157,6 +157,14 @@ void session_pubsub_finish(struct session_request *r);
 /* Ends the turn. This may close the connection. */
 void session_pubsub_flush(struct session *session);
 
+/* session_trace.c */
+/* Returns the parts of a trace that the connection's next script has to bring. */
+unsigned session_trace_parts(const struct session *session);
+/* Passes on all that has come with the reply to a command of r, and returns the reply alone. */
+struct bytes session_trace_unwrap(struct session_request *r,
+                                  const struct command *command,
+                                  struct bytes reply);
+
 /* session_tracking.c */
 /* Call this before the commands of a request start, if the client has tracking on. */
 void session_tracking_read(struct session_request *r,
@@ -194,10 +202,10 @@ bool session_may_read_ahead(const struct session *session);
 void server_mind_stuck(struct server *s);
 
 /* session_monitor.c */
-/* Appends `before`, and then at most `size_max` bytes of the text, escaped and in quotes. */
-void session_append_quoted(const char *before, struct bytes text, size_t size_max, struct buf *out);
 void session_monitor_start(struct session *session);
 void session_monitor_stop(struct session *session);
+/* Shows a call of a script to the monitors. It closes none before the end of the turn. */
+void session_monitor_feed_line(struct server *s, struct bytes text);
 /* Shows a command of `from` to the monitors. May close any monitor, including `from`. */
 void session_monitor_feed(struct session *from,
                           const struct command *command,

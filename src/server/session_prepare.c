@@ -88,6 +88,7 @@ const struct bytes *session_prepare(struct session *session,
     }
     if ((command->flags & COMMAND_SCRIPT) != 0) {
         script_program_restrict(&p->request.prepared, buf_bytes(&session->client.user->rights));
+        script_program_ask(&p->request.prepared, session_trace_parts(session));
     }
     if (arg_count >= p->capacity) {
         p->capacity = arg_count + 1;

@@ -38,6 +38,7 @@ struct session_request *session_request_create(struct session *session)
     r->watch = NULL;
     r->held_bytes = 0;
     r->tracked_read = 0;
+    r->marks_late = false;
     r->started_us = session->taken_us;
     list_append(&session->requests, &r->link);
     session->request_count++;

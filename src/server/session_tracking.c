@@ -1,5 +1,6 @@
 /* This file tells a connection's tracker which keys its commands read. */
 #include "command/client_tracking.h"
+#include "command/script.h"
 #include "server/session_internal.h"
 
 struct marking {
@@ -8,10 +9,16 @@ struct marking {
     size_t bytes;
 };
 
-/* Which keys a script reads is not known here, so those that it declares count, as in Redis. */
 static bool is_read(const struct command *command)
 {
     return (command->flags & (COMMAND_READ | COMMAND_SCRIPT)) != 0;
+}
+
+/* Before LEVEL_TRACES a script does not say which keys it has read, so the declared ones count. */
+static bool tells_reads(const struct txn_command *c)
+{
+    return (c->command->flags & COMMAND_SCRIPT) != 0 &&
+           script_program_asks(c->args[c->arg_count - 1], TRACE_READS);
 }
 
 static bool wants_marks(const struct tracker *t)
@@ -51,7 +58,11 @@ void session_tracking_read(struct session_request *r,
             r->tracked_read = tracker_begin_read(m.tracker);
             r->route.read_index = 0;
         }
-        if (is_marking && !command_each_key(c->command, c->args, c->arg_count, 0, mark, &m)) {
+        if (is_marking && tells_reads(c)) {
+            r->marks_late = true;
+            tracker_expect_late_marks(m.tracker);
+        } else if (is_marking &&
+                   !command_each_key(c->command, c->args, c->arg_count, 0, mark, &m)) {
             tracker_invalidate_all(m.tracker);
             return;
         }

@@ -179,12 +179,14 @@ static void run_local(struct session *session, const struct txn_command *c, stru
     ensure(reply->size > before);
 }
 
-static void append_next(struct session *session, struct bytes *replies, struct buf *out)
+static void append_next(struct session_request *r,
+                        const struct command *command,
+                        struct bytes *replies)
 {
     size_t size = 0;
     enum status status = resp_reply_size(*replies, &size);
     ensure(status == STATUS_OK);
-    buf_append_bytes(out, session_pubsub_unwrap(session, bytes_of(replies->data, size)));
+    buf_append_bytes(&r->reply, session_trace_unwrap(r, command, bytes_of(replies->data, size)));
     *replies = bytes_of(replies->data + size, replies->size - size);
 }
 
@@ -225,10 +227,10 @@ static void write_replies(struct session_exec *e)
         const struct txn_command *c = &e->commands[i];
         size_t before = r->reply.size;
         if (c->command->policy != COMMAND_LOCAL) {
-            append_next(r->session, &replies, &r->reply);
+            append_next(r, c->command, &replies);
         } else if (local_bytes > LIMIT_REPLY_VALUES_BYTES) {
             while (replies.size > 0) {
-                append_next(r->session, &replies, &r->reply); /* Their messages still count. */
+                append_next(r, c->command, &replies); /* Their messages still count. */
             }
             write_too_large(&r->reply);
             return;
@@ -267,7 +269,7 @@ static void write_outcome(struct session_exec *e, enum txn_outcome outcome)
         struct buf replies = e->replies; /* swap, because the reply may be large */
         e->replies = *reply;
         *reply = replies;
-        struct bytes own = session_pubsub_unwrap(e->owner->session, buf_bytes(reply));
+        struct bytes own = session_trace_unwrap(e->owner, e->owner->command, buf_bytes(reply));
         if (own.size < reply->size) {
             buf_drop_front(reply, reply->size - own.size);
         }

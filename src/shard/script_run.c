@@ -5,6 +5,7 @@
  */
 #include "base/prng.h"
 #include "data/slot.h"
+#include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "shard/script_internal.h"
 
@@ -39,6 +40,7 @@ struct run {
     bool needs_check; /* It has read something that only the log can confirm. */
     bool has_guessed;
     enum stop stop;
+    struct txn_answer answer; /* is in the job's reply, unless that is a refusal */
 };
 
 /* ---- the batch ------------------------------------------------------------------------------- */
@@ -418,7 +420,9 @@ static bool answer(struct run *r, enum txn_state state, uint32_t reply_count, si
     if (reply_count > 0) {
         a.replies = bytes_of(replies->data + from, replies->size - from);
     }
-    return txn_answer_reply(&r->batch->view.base, &r->job->reply, &a);
+    bool is_done = txn_answer_reply(&r->batch->view.base, &r->job->reply, &a);
+    r->answer = is_done ? a : r->answer;
+    return is_done;
 }
 
 /* Ends the transaction without effect, with the error that the replies have from `from` on. */
@@ -513,6 +517,34 @@ static bool must_log(const struct run *r)
            (r->runner.end == SCRIPT_KILLED && !shard_is_out_of_space(r->batch->shard));
 }
 
+/*
+ * Returns the reply for the client session table, which is empty if it is too large. Traces are
+ * left out, so that watching a script neither loses its reply nor makes the log grow.
+ */
+static struct bytes reply_to_remember(const struct run *r, struct buf *scratch)
+{
+    struct txn_answer a = r->answer;
+    struct bytes reply = buf_bytes(&r->job->reply);
+    size_t traces = a.state == TXN_STATE_COMMITTED ? r->runner.traces.envelope_bytes : 0;
+    if (traces > 0 && reply.size - traces <= 2 * (size_t)CLIENT_SESSION_REPLY_BYTES_MAX) {
+        struct buf plain;
+        buf_init(&plain, SIZE_MAX / 2);
+        while (a.replies.size > 0) {
+            size_t size = 0;
+            (void)script_trace_unwrap(&a.replies);
+            enum status status = resp_reply_size(a.replies, &size);
+            ensure(status == STATUS_OK); /* Our own handlers wrote the replies. */
+            buf_append(&plain, a.replies.data, size);
+            a.replies = bytes_of(a.replies.data + size, a.replies.size - size);
+        }
+        a.replies = buf_bytes(&plain);
+        exec_answer(scratch, &a);
+        buf_deinit(&plain);
+        reply = buf_bytes(scratch);
+    }
+    return reply.size <= (size_t)CLIENT_SESSION_REPLY_BYTES_MAX ? reply : (struct bytes){0};
+}
+
 static enum script_verdict log_outcome(const struct run *r)
 {
     struct script_batch *b = r->batch;
@@ -527,13 +559,14 @@ static enum script_verdict log_outcome(const struct run *r)
                  .compares = buf_bytes(&b->compares),
                  .body = buf_bytes(&b->commands)},
     };
-    if (job->reply.size <= (size_t)CLIENT_SESSION_REPLY_BYTES_MAX) {
-        outcome.reply = buf_bytes(&job->reply);
-    }
     if (!shard_has_space_for_work(b->shard, &outcome.work)) {
         return SCRIPT_HAS_NO_SPACE;
     }
+    struct buf scratch;
+    buf_init(&scratch, SIZE_MAX / 2);
+    outcome.reply = reply_to_remember(r, &scratch);
     script_outcome_append(&b->outcomes, &outcome);
+    buf_deinit(&scratch);
     return SCRIPT_IS_LOGGED;
 }
 

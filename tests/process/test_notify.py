@@ -233,6 +233,7 @@ class Cache(Connection):
         super().__init__(node.port)
         self.values: dict[bytes, Reply] = {}
         self.invalidated: list = []
+        self.reader: Words = ["GET"]
         self.call("HELLO", 3)
         check_eq(self.call("CLIENT", "TRACKING", "ON", *options), OK, "CLIENT TRACKING")
 
@@ -250,7 +251,7 @@ class Cache(Connection):
 
     def fetch(self, keys: list[bytes]) -> None:
         missing = [key for key in keys if key not in self.values]
-        send(self, [["GET", key] for key in missing])
+        send(self, [[*self.reader, key] for key in missing])
         for key in missing:
             self.values[key] = self.read()
 
@@ -282,6 +283,9 @@ def writes(keys: list[bytes], value: object) -> list[list[Words]]:
 def check_no_value_stays_stale(cluster: Cluster) -> None:
     keys = keys_of(cluster, "hot")
     caches = [Cache(node, *mode) for node in cluster.nodes for mode in ([], ["BCAST"])]
+    for node in cluster.nodes:
+        caches.append(Cache(node))
+        caches[-1].reader = ["EVAL_RO", "return redis.call('GET', ARGV[1])", 1, keys[0]]
     writers = [Connection(node.port) for node in cluster.nodes]
 
     def write() -> None:
@@ -323,6 +327,28 @@ def check_chosen_keys(cluster: Cluster, node: Node) -> None:
     pipeline(writer, [["SET", a, 1], ["SET", b, 1], ["LPUSH", c, 1], ["SET", d, 1]])
     for cache in (plain, optin, optout):
         cache.expect([b, c, d], "the keys that were read")
+
+
+def check_keys_of_scripts(cluster: Cluster, node: Node) -> None:
+    """All keys but `far` share a tag, so their changes arrive in order."""
+    names = ("declared", "written", "own", "built", "queued", "last")
+    keys = [keys_of(cluster, f"{name}{node.number}")[0] for name in names]
+    declared, written, own, built, queued, last = keys
+    far = keys_of(cluster, "far")[-1]
+    cache, writer = Cache(node, "NOLOOP"), Connection(node.port)
+    script = "redis.call('SET', KEYS[2], 1) return redis.call('GET', ARGV[1])"
+    cache.call("EVAL", script, 2, declared, written, built)
+    cache.call("EVAL", "redis.call('GET', ARGV[1]) redis.call('INCR', ARGV[1])", 0, own)
+    pipeline(cache, [["MULTI"], ["EVAL", script, 3, declared, written, far, queued], ["EXEC"]])
+    cache.call("GET", last)
+    pipeline(writer, [["SET", key, 2] for key in keys if key != own])
+    cache.expect([built, queued, last], "the keys that scripts have read")
+    writer.call("DEL", own)
+    cache.expect([own], "the key that a script has read and written")
+    if node.number == 1:
+        many = f"for i = 0, {TRACKED_READ_KEYS} do redis.call('EXISTS', KEYS[1] .. i) end"
+        cache.call("EVAL", many, 1, declared)
+        cache.expect([EVERYTHING], "beyond the limit of keys")
 
 
 def check_redirect(cluster: Cluster) -> None:
@@ -394,6 +420,7 @@ def test_tracking() -> None:
     check_noloop(cluster)
     for node in cluster.nodes:
         check_chosen_keys(cluster, node)
+        check_keys_of_scripts(cluster, node)
     check_limits(cluster)
     check_a_large_reply(cluster)
     check_no_value_stays_stale(cluster)

@@ -90,6 +90,7 @@ unit_tests = {
         'connection',
         'dump',
         'error_counts',
+        'script_trace',
         'events',
         'expire',
         'expiry',

@@ -33,6 +33,30 @@ TEST(a_key_is_invalidated_once_for_each_reader)
     world_stop(w);
 }
 
+TEST(a_late_mark_misses_no_change_since_its_read_began)
+{
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->near, 0);
+    tracker_expect_late_marks(u.tracker);
+    set(w, "a");
+    uint64_t script = tracker_begin_read(u.tracker);
+    set(w, "b");
+    uint64_t later = begin_read(&u, "c");
+    tracker_mark_late(u.tracker, script, bytes_of_text("a"));
+    tracker_mark_late(u.tracker, script, bytes_of_text("b"));
+    tracker_mark_late(u.tracker, script, bytes_of_text("c"));
+    tracker_end_read(u.tracker, script, 0);
+    check_got(&u, "");
+    tracker_end_read(u.tracker, later, UINT64_MAX);
+    check_got(&u, INVALIDATE("b"));
+    set(w, "a");
+    set(w, "c"); /* The later read has seen this, but the script has not. */
+    check_got(&u, INVALIDATE("a") INVALIDATE("c"));
+    leave(&u);
+    world_stop(w);
+}
+
 TEST(an_invalidation_follows_the_reads_under_way)
 {
     for (unsigned mode = 0; mode <= TRACKING_BCAST; mode += TRACKING_BCAST) {

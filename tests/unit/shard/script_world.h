@@ -10,7 +10,8 @@
 
 #define TIMEOUT_MS 2000u
 
-static bool is_joined; /* for the requests that are made from now on */
+static bool is_joined;         /* for the requests that are made from now on */
+static unsigned program_flags; /* of the scripts that are sent */
 
 struct script_world {
     struct shard_world w;
@@ -92,7 +93,7 @@ static inline void work_add_script(struct work *k, const char *text, const char 
     sandbox_digest(args[0], digest);
     script_program_append(&program,
                           &(struct sandbox_program){.digest = bytes_of(digest, sizeof digest)},
-                          0);
+                          program_flags);
     args[count++] = buf_bytes(&program);
     struct entry_command c = {.id = COMMAND_ID_EVAL,
                               .semantics = 1,

@@ -234,6 +234,25 @@ TEST(a_repeated_request_gets_the_reply_of_the_copy_that_took_effect)
     stop(&sw);
 }
 
+TEST(a_long_trace_does_not_keep_a_reply_from_being_remembered)
+{
+    static struct script_world sw;
+    struct shard_world *w = start(&sw);
+    const char *text = "redis.call('echo', ('x'):rep(20000)) " INCR;
+    struct ask first, second;
+    program_flags = TRACE_COUNTS | TRACE_LINES;
+    eval(w, &first, text, "1 k");
+    world_turn(w);
+    world_lose(w);
+    check_verdict(&first, SHARD_LOST);
+    world_apply_all(w);
+    world_win(w);
+    eval_as(w, &second, text, "1 k", first.id);
+    program_flags = 0;
+    expect_answer(w, &second, ":1\r\n");
+    stop(&sw);
+}
+
 TEST(a_late_copy_does_not_write_what_was_answered_as_not_done)
 {
     static struct script_world sw;
