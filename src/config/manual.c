@@ -27,7 +27,7 @@ static const char about_all[] =
 static const char exit_status[] =
     "0: done, or stopped on request. 1: a node could not start, a query or an order\n"
     "failed, or a node of local ended by itself. 2: wrong arguments. 70: halted to protect\n"
-    "the data.\n";
+    "the data. The verb lock returns the status of its command.\n";
 
 static const char about_values[] =
     "An option's value follows a blank or an equals sign. A size may have a unit, as in 512M,\n"
@@ -113,6 +113,20 @@ static const struct verb verbs[] = {
         .about = "drains a node, dead or alive, takes it out of the cluster for good, and waits\n"
                  "for that. The node stops by itself.\n",
         .options = options_remove_table,
+    },
+    {
+        .name = "lock",
+        .usage = " NAME [options] -- COMMAND [ARGUMENT...]",
+        .summary = "runs a command while it holds a named lock",
+        .about =
+            "takes a named lock, runs the command with the fencing token in DOUGONG_TOKEN and\n"
+            "the name in DOUGONG_LOCK, and releases the lock. If the lease cannot be renewed,\n"
+            "the command and all that it has started are ended before the lease can lapse.\n",
+        .options = options_lock_table,
+        .behind =
+            "The exit status is that of the command, or else 1: not granted within --wait. 69: no\n"
+            "node answered, or it refused. 75: the command was ended. 126, 127: it cannot be "
+            "run.\n",
     },
     {
         .name = "cert",

@@ -10,6 +10,8 @@
 #include "config/options_ports.h"
 #include "config/parser.h"
 
+#define LOCK_USAGE "`dougong lock NAME [options] -- COMMAND`"
+
 /* An empty name counts as missing, because it usually comes from an unset shell variable. */
 static bool is_given(const char *dir)
 {
@@ -486,6 +488,44 @@ enum status options_parse_ring(int arg_count,
     s = s == STATUS_OK ? options_settle_access(o.connect, &o.access, error) : s;
     s = s == STATUS_OK ? check_newcomer(&o, error) : s;
     if (s == STATUS_OK) {
+        *out_options = o;
+    }
+    return s;
+}
+
+enum status options_parse_lock(int arg_count,
+                               char **args,
+                               struct options_lock *out_options,
+                               struct error *error)
+{
+    struct options_lock o = {.wait_ms = OPTIONS_WAIT_FOR_EVER};
+    struct parser p = {
+        .table = options_lock_table,
+        .to = &o,
+        .out_word = &o.name,
+        .one_only = "one NAME only; write " LOCK_USAGE,
+    };
+    int dashes = 0;
+    while (dashes < arg_count && strcmp(args[dashes], "--") != 0) {
+        dashes++;
+    }
+    enum status s = parser_run(&p, dashes, args, error);
+    o.repeated = p.repeated;
+    if (s == STATUS_OK && (!is_given(o.name) || dashes + 1 >= arg_count)) {
+        s = error_set(error, STATUS_INVALID, "a NAME and a COMMAND are required: " LOCK_USAGE);
+    }
+    if (s == STATUS_OK && strlen(o.name) > LIMIT_LOCK_NAME_BYTES) {
+        s = error_set(error, STATUS_INVALID, "a NAME has at most %u bytes", LIMIT_LOCK_NAME_BYTES);
+    }
+    /* The -n of flock would otherwise be the name of a lock that nobody else takes. */
+    if (s == STATUS_OK && o.name[0] == '-') {
+        s = error_set(error,
+                      STATUS_INVALID,
+                      "a NAME has no dash in front; see --wait and --shared");
+    }
+    s = s == STATUS_OK ? options_settle_access(o.connect, &o.access, error) : s;
+    if (s == STATUS_OK) {
+        o.command = args + dashes + 1;
         *out_options = o;
     }
     return s;

@@ -170,6 +170,21 @@ struct options_ring {
     const char *repeated;
 };
 
+#define OPTIONS_LOCK_TTL_MS_MIN 100u
+#define OPTIONS_WAIT_FOR_EVER UINT32_MAX
+
+/* `dougong lock NAME -- COMMAND` */
+struct options_lock {
+    const char *connect;
+    struct options_access access;
+    const char *name;
+    char **command; /* the arguments behind `--` */
+    uint32_t ttl_ms;
+    uint32_t wait_ms; /* OPTIONS_WAIT_FOR_EVER if not given */
+    bool is_shared;
+    const char *repeated;
+};
+
 /* Returns true for --NAME and --NAME=VALUE, if the value of that option must never be shown. */
 bool options_is_secret(const char *arg);
 
@@ -213,6 +228,10 @@ MUST_CHECK enum status options_parse_order(int arg_count,
 MUST_CHECK enum status options_parse_ring(int arg_count,
                                           char **args,
                                           struct options_ring *out_options,
+                                          struct error *error);
+MUST_CHECK enum status options_parse_lock(int arg_count,
+                                          char **args,
+                                          struct options_lock *out_options,
                                           struct error *error);
 
 #endif

@@ -468,3 +468,33 @@ const struct option options_query_table[] = {
     },
     {.name = NULL},
 };
+
+const struct option options_lock_table[] = {
+    {
+        .name = "--ttl",
+        .value = "TIME",
+        .type = OPTION_DURATION,
+        .min = OPTIONS_LOCK_TTL_MS_MIN,
+        .max = LIMIT_LEASE_MS,
+        .fallback = "30s",
+        .offset = offsetof(struct options_lock, ttl_ms),
+        .help = "the lease, which is renewed while the command runs. Others wait this long for a\n"
+                "holder that has died",
+    },
+    {
+        .name = "--wait",
+        .value = "TIME",
+        .type = OPTION_DURATION,
+        .max = LIMIT_LEASE_MS,
+        .offset = offsetof(struct options_lock, wait_ms),
+        .help = "how long to wait for the lock; 0 for not at all. Default: for ever.",
+    },
+    {
+        .name = "--shared",
+        .type = OPTION_FLAG,
+        .offset = offsetof(struct options_lock, is_shared),
+        .help = "hold it together with others that say so.",
+    },
+    CONNECT_OPTIONS(options_lock),
+    {.name = NULL},
+};

@@ -42,5 +42,6 @@ extern const struct option options_query_table[];
 extern const struct option options_drain_table[];
 extern const struct option options_remove_table[];
 extern const struct option options_ring_table[];
+extern const struct option options_lock_table[];
 
 #endif

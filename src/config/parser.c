@@ -301,6 +301,8 @@ static const char *guess(const struct option *table, const char *arg)
         {"password", "--requirepass"},
         {"bind", "--listen"},
         {"dir", "--data"},
+        {"timeout", "--wait"},
+        {"nonblock", "--wait"},
     };
     struct spelling spelling = {.typed = name_in(arg)};
     for (size_t i = 0; i < sizeof habits / sizeof habits[0]; i++) {

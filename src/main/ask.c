@@ -26,6 +26,7 @@
 
 struct call {
     const char *address;
+    const struct ask_access *access;
     int fd;
     uint64_t end_ms;
     struct tls_stream *tls; /* NULL for plain text */
@@ -65,7 +66,11 @@ static bool wait_for(const struct call *c, short events)
             return false;
         }
         struct pollfd p = {.fd = c->fd, .events = events};
-        int ready = poll(&p, 1, (int)(c->end_ms - now_ms));
+        bool is_sliced = c->access->keeps_waiting != NULL && c->end_ms - now_ms > ASK_QUIET_MS;
+        int ready = poll(&p, 1, (int)(is_sliced ? ASK_QUIET_MS : c->end_ms - now_ms));
+        if (ready == 0 && is_sliced && !c->access->keeps_waiting(c->access->owner)) {
+            return false;
+        }
         if (ready > 0) {
             return true;
         }
@@ -244,6 +249,10 @@ static enum status await_reply(struct call *c, size_t *out_size, struct error *e
     for (;;) {
         enum status s =
             c->input->size > 0 ? resp_reply_size(buf_bytes(c->input), out_size) : STATUS_INCOMPLETE;
+        if (s == STATUS_OK && c->input->data[0] == '>') {
+            buf_drop_front(c->input, *out_size); /* A push, such as a lock's notice, is no reply. */
+            continue;
+        }
         if (s == STATUS_OK) {
             return s;
         }
@@ -353,6 +362,7 @@ enum status ask_node(const char *address,
                      struct error *error)
 {
     struct call c = {.address = address,
+                     .access = access,
                      .fd = -1,
                      .end_ms = ask_now_ms() + timeout_ms,
                      .input = out_reply};

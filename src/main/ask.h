@@ -12,6 +12,7 @@
 #include "config/options.h"
 
 #define ASK_TIMEOUT_MS 5000u
+#define ASK_QUIET_MS 2000u
 #define ASK_PRINTABLE_BYTES 160u
 #define ASK_REPLY_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
@@ -22,6 +23,9 @@ struct ask_access {
     struct tls_context *tls;
     const char *user;
     char password[LIMIT_PASSWORD_BYTES + 1]; /* empty if no AUTH is sent */
+    /* If set, it is called after each ASK_QUIET_MS of silence, and false ends the call. */
+    bool (*keeps_waiting)(void *owner);
+    void *owner;
 };
 
 static inline const char *ask_current(const struct ask_access *access)

@@ -12,6 +12,7 @@
 #include "config/options.h"
 #include "main/cert.h"
 #include "main/local.h"
+#include "main/lock.h"
 #include "main/memory.h"
 #include "main/order.h"
 #include "main/password.h"
@@ -280,6 +281,9 @@ int main(int argc, char **argv)
     }
     if (strcmp(verb, "local") == 0) {
         return local_run(arg_count, args);
+    }
+    if (strcmp(verb, "lock") == 0) {
+        return lock_run(arg_count, args);
     }
     if (strcmp(verb, "ring") == 0) {
         return ring_run(arg_count, args);

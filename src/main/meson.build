@@ -4,8 +4,10 @@ main_lib = static_library(
     files(
         'ask.c',
         'cert.c',
+        'guard.c',
         'large_blocks.c',
         'local.c',
+        'lock.c',
         'loopback.c',
         'memory.c',
         'order.c',

@@ -119,7 +119,7 @@ def test_bash_completes():
     script = install(folder) / "share/bash-completion/completions/dougong"
     Path(folder, "some data").mkdir()
     cases = [
-        (["dougong", "lo"], ["local", "locate", "locks"]),
+        (["dougong", "lo"], ["local", "locate", "locks", "lock"]),
         (["dougong", "help", "dr"], ["drain"]),
         (["dougong", "server", "--disk"], ["--disk-reserve"]),
         (["dougong", "groups", "--c"], ["--connect", "--cacert", "--cert"]),

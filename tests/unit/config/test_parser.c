@@ -122,3 +122,26 @@ TEST(help_is_wanted_only_where_an_option_may_stand)
     CHECK(!manual_is_wanted("locate", WORDS("--", "--help")));
     CHECK(!manual_is_wanted("locate", WORDS("-h")));
 }
+
+#define PARSE_LOCK(...) options_parse_lock(WORDS(__VA_ARGS__), &lock, &error)
+
+TEST(options_of_lock)
+{
+    static struct options_lock lock;
+    CHECK_EQ(PARSE_LOCK("job", "--", "ls", "--ttl"), STATUS_OK);
+    CHECK_TEXT(lock.command[1], "--ttl");
+    CHECK(lock.ttl_ms == 30000 && lock.wait_ms == OPTIONS_WAIT_FOR_EVER && !lock.is_shared);
+    CHECK_EQ(PARSE_LOCK("--ttl", "5", "m", "--wait", "2", "m", "--shared", "--", "ls"), STATUS_OK);
+    CHECK_TEXT(lock.name, "m");
+    CHECK(lock.ttl_ms == 5000 && lock.wait_ms == 120000 && lock.is_shared);
+    CHECK_EQ(PARSE_LOCK("job", "--ttl=100ms", "--wait=7d", "--", "ls"), STATUS_OK);
+    CHECK_EQ(PARSE_LOCK("job", "--ttl=99ms", "--", "ls"), STATUS_INVALID);
+    CHECK_EQ(PARSE_LOCK("job", "--wait=7d1ms", "--", "ls"), STATUS_INVALID);
+    CHECK_EQ(PARSE_LOCK("job", "--"), STATUS_INVALID);
+    CHECK_EQ(PARSE_LOCK("", "--", "ls"), STATUS_INVALID);
+    CHECK_EQ(PARSE_LOCK("-n", "--", "ls"), STATUS_INVALID);
+    static char name[LIMIT_LOCK_NAME_BYTES + 2];
+    memset(name, 'n', LIMIT_LOCK_NAME_BYTES + 1);
+    CHECK_EQ(PARSE_LOCK(name, "--", "ls"), STATUS_INVALID);
+    CHECK_EQ(PARSE_LOCK(name + 1, "--", "ls"), STATUS_OK);
+}
