@@ -6,10 +6,9 @@ static void seed(struct acl *acl, struct user *user, const char *password)
 {
     acl->has_seed = true;
     acl->seed = password_digest(bytes_of_text(password));
-    user->flags = USER_ON;
-    user->password_count = 1;
-    user->passwords[0].hash = password_hash(&user->salt, &acl->seed);
-    acl_remember(acl, user, &acl->seed, &user->passwords[0].hash);
+    struct digest hash = password_hash(&user->salt, &acl->seed);
+    user_set_only_password(user, &hash);
+    acl_remember(acl, user, &acl->seed, &hash);
 }
 
 void acl_init(struct acl *acl, struct env *env, const struct acl_options *options)
@@ -18,6 +17,7 @@ void acl_init(struct acl *acl, struct env *env, const struct acl_options *option
         .env = env,
         .state = options->state,
         .cost = options->cost != 0 ? options->cost : PASSWORD_COST_DEFAULT,
+        .seeding = options->seeding,
         .secret = digest_random(env),
     };
     hasher_init(&acl->hasher, env);
@@ -63,6 +63,78 @@ void acl_install(struct acl *acl, struct users *users, int64_t version)
     }
     users_clear(users);
 }
+
+/* ---- the seed -------------------------------------------------------------------------------- */
+
+static bool can_anybody_log_in(const struct users *users)
+{
+    for (size_t i = 0; i < users->count; i++) {
+        const struct user *user = users->all[i];
+        if (user_is_open(user) || ((user->flags & USER_ON) != 0 && user->password_count > 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void reset_default(const struct acl *acl, struct user *user, const struct digest *hash)
+{
+    user_set_only_password(user, hash);
+    user->flags |= USER_ON;
+    user->rights.size = 0;
+    buf_append_text(&user->rights, RIGHTS_ALL);
+    env_log(acl->env,
+            ENV_LEVEL_WARNING,
+            "the user default is reset to this node's password and all rights; take "
+            "--reset-default-user out of the options, or the next start does that again");
+}
+
+void acl_apply_seed(const struct acl *acl, struct users *users, const struct digest *hash)
+{
+    struct user *user = users_default(users);
+    bool is_locked_out = !can_anybody_log_in(users);
+    bool is_valid = user_find_password(user, hash) != NULL;
+    bool is_known = users_have_seed(users, hash);
+    bool is_taken =
+        (user->flags & USER_NOPASS) != 0 || (acl->seeding == ACL_SEED_CHANGES && !is_known);
+    /* Of founders that differ, the one that is right must still be able to correct the others. */
+    if (is_taken || is_valid || acl->seeding != ACL_SEED_FOUNDS) {
+        (void)users_add_seed(users, hash);
+    }
+    if (acl->seeding == ACL_SEED_RESETS) {
+        reset_default(acl, user, hash);
+    } else if (is_taken) {
+        user_set_only_password(user, hash);
+        if (is_locked_out && !is_known && acl->seeding == ACL_SEED_CHANGES) {
+            user->flags |= USER_ON;
+            env_log(acl->env, ENV_LEVEL_WARNING, "nobody could log in, so default is on again");
+        }
+    } else if (is_locked_out) {
+        env_log(acl->env,
+                ENV_LEVEL_WARNING,
+                "nobody can log in; start one node with --reset-default-user");
+    } else if (!is_valid) {
+        env_log(acl->env,
+                ENV_LEVEL_WARNING,
+                "the password of --requirepass is not valid%s",
+                is_known ? " any more: it has been changed since" : ": the cluster has another");
+    }
+}
+
+/* An earlier value of the option changes nothing, and other nodes may well still have it. */
+const char *acl_objection_to_seed(const struct acl *acl, const struct digest *hash)
+{
+    struct user *user = users_default(&acl->users);
+    if (user_is_open(user)) {
+        return "it has a password, but the cluster has none; leave out --requirepass, or first "
+               "give the cluster that password";
+    }
+    bool fits = (user->flags & USER_NOPASS) != 0 || user_find_password(user, hash) != NULL ||
+                users_have_seed(&acl->users, hash);
+    return fits ? NULL : "its password is not the cluster's; correct its --requirepass";
+}
+
+/* ---- logging in ------------------------------------------------------------------------------ */
 
 bool acl_knows_password(const struct acl *acl,
                         const struct user *user,

@@ -19,10 +19,19 @@ enum acl_state {
     ACL_GUARDED, /* Users may be stored, so the node needs a lease. It never leaves this state. */
 };
 
+/* This says what a node's --requirepass may do to the stored users (ACL-5, ACL-6). */
+enum acl_seeding {
+    ACL_SEED_CHANGES, /* The node has run before, so a new value is the operator's change. */
+    ACL_SEED_FOUNDS,  /* It is a founder's first start, which replaces no password. */
+    ACL_SEED_JOINS,   /* Nor does that of a node that joins, and its later starts will not. */
+    ACL_SEED_RESETS,  /* The default user gets the password and all rights, whatever it had. */
+};
+
 struct acl_options {
     enum acl_state state;
     const char *requirepass; /* NULL or empty if there is none */
     uint8_t cost;            /* of new users' passwords; 0 selects PASSWORD_COST_DEFAULT */
+    enum acl_seeding seeding;
 };
 
 struct acl {
@@ -35,6 +44,7 @@ struct acl {
     bool has_missed_them; /* The first users were stored while this node was away. */
     bool has_seed;        /* --requirepass has yet to be brought into the stored users. */
     struct digest seed;
+    enum acl_seeding seeding;
     uint8_t cost;
     struct hasher hasher;
     struct denials denials;
@@ -65,6 +75,11 @@ static inline const char *acl_shown_password(const struct acl *acl)
 
 /* Takes the users over if their version is newer. They are cleared in any case. */
 void acl_install(struct acl *acl, struct users *users, int64_t version);
+
+/* Edits a copy of the users for the seed, whose hash has the salt of their default user. */
+void acl_apply_seed(const struct acl *acl, struct users *users, const struct digest *hash);
+/* Returns NULL if a node may join whose --requirepass has this hash, and otherwise why not. */
+const char *acl_objection_to_seed(const struct acl *acl, const struct digest *hash);
 
 /*
  * Returns true if the password is right as far as that is known without scrypt. `out_is_sure` says

@@ -86,18 +86,33 @@ bool users_remove(struct users *u, struct bytes name)
     return true;
 }
 
-bool users_add_seed(struct users *u, const struct digest *hash)
+bool users_have_seed(const struct users *u, const struct digest *hash)
 {
     for (size_t i = 0; i < u->seed_count; i++) {
         if (digest_equal(&u->seeds[i], hash)) {
-            return false;
+            return true;
         }
+    }
+    return false;
+}
+
+bool users_add_seed(struct users *u, const struct digest *hash)
+{
+    if (users_have_seed(u, hash)) {
+        return false;
     }
     if (u->seed_count == USERS_SEEDS_MAX) {
         memmove(u->seeds, u->seeds + 1, --u->seed_count * sizeof u->seeds[0]);
     }
     u->seeds[u->seed_count++] = *hash;
     return true;
+}
+
+void user_set_only_password(struct user *user, const struct digest *hash)
+{
+    user->flags &= (uint8_t)~USER_NOPASS;
+    user->password_count = 1;
+    user->passwords[0] = (struct password){.hash = *hash};
 }
 
 struct password *user_find_password(struct user *user, const struct digest *hash)

@@ -53,6 +53,7 @@ static inline struct user *users_default(const struct users *u)
 struct user *users_add(struct users *u, struct bytes name, uint64_t born, struct salt salt);
 /* Returns false if there is no such user. */
 bool users_remove(struct users *u, struct bytes name);
+bool users_have_seed(const struct users *u, const struct digest *hash);
 /* Returns false if the hash is among the seeds already. */
 bool users_add_seed(struct users *u, const struct digest *hash);
 
@@ -61,6 +62,7 @@ void users_encode(const struct users *u, struct buf *out);
 MUST_CHECK bool users_decode(struct users *u, struct bytes stored);
 
 struct password *user_find_password(struct user *user, const struct digest *hash);
+void user_set_only_password(struct user *user, const struct digest *hash);
 /* Anybody may be this user. */
 static inline bool user_is_open(const struct user *user)
 {

@@ -66,6 +66,7 @@ enum level {
     LEVEL_LARGE = 10,
     /* A script's reply may tell its gateway what it has called, and may nest deeply. */
     LEVEL_TRACES = 10,
+    LEVEL_JOIN_PASSWORD = 10, /* A member checks the password of a node that asks to join. */
     LEVEL_NEWEST = LEVEL_LARGE,
 };
 

@@ -254,13 +254,6 @@ void catalog_remove_users(struct catalog_job *job)
     }
 }
 
-static void leave_one_password(struct user *user, const struct digest *hash)
-{
-    user->flags &= (uint8_t)~USER_NOPASS;
-    user->password_count = 1;
-    user->passwords[0] = (struct password){.hash = *hash};
-}
-
 static bool set_password(struct change *change)
 {
     struct user *user = users_default(&change->users);
@@ -274,7 +267,7 @@ static bool set_password(struct change *change)
     if (!hash(&change->host, &user->salt, &digest, &stored)) {
         return job_fail(change->job, "ERR the node stops");
     }
-    leave_one_password(user, &stored);
+    user_set_only_password(user, &stored);
     return true;
 }
 
@@ -301,13 +294,7 @@ static bool bring_seed(struct change *change)
     if (!hash(&change->host, &user->salt, &acl->seed, &stored)) {
         return job_fail(change->job, "ERR the node stops");
     }
-    if (users_add_seed(&change->users, &stored) || (user->flags & USER_NOPASS) != 0) {
-        leave_one_password(user, &stored);
-    } else if (user_find_password(user, &stored) == NULL) {
-        env_log(acl->env,
-                ENV_LEVEL_WARNING,
-                "the password of --requirepass is not valid any more: it has been changed since");
-    }
+    acl_apply_seed(acl, &change->users, &stored);
     acl_remember(acl, user, &acl->seed, &stored);
     acl_remember(acl, users_default(&acl->users), &acl->seed, &stored);
     return true;

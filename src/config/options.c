@@ -282,6 +282,11 @@ static enum status check_server(struct options *o, struct error *error)
                          STATUS_INVALID,
                          "give --requirepass or --requirepass-file, not both");
     }
+    if (o->resets_default_user && o->requirepass[0] == '\0' && o->requirepass_file == NULL) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--reset-default-user needs a password; give --requirepass-file FILE");
+    }
     enum status s = options_settle_ports(o, error);
     if (s == STATUS_OK) {
         s = check_store(o, error);

@@ -198,6 +198,13 @@ const struct option options_server_table[] = {
         .help = "the same, from the first line of a file.",
     },
     {
+        .name = "--reset-default-user",
+        .type = OPTION_FLAG,
+        .offset = offsetof(struct options, resets_default_user),
+        .help = "ends a lock-out: turns the cluster's user default on, with this node's password\n"
+                "and all rights. Give it for one start of one node.",
+    },
+    {
         .name = "--port",
         .value = "PORT",
         .type = OPTION_NUMBER,

@@ -80,6 +80,7 @@ struct node_options {
     uint32_t election_timeout_ms; /* 0: the default; a follower waits 1 to 2 times this long */
     uint32_t request_timeout_ms;  /* 0: the default */
     const char *requirepass;      /* may be NULL or empty */
+    bool resets_default_user;     /* It gets requirepass and all rights, and is turned on. */
     uint8_t password_cost;        /* acl/password.h; 0: the default */
     bool is_plain_closed;         /* `listen` and `listen_also` repeat listen_tls. */
     /* Without these settings the node has no TLS, and CONFIG SET cannot give it any. */

@@ -250,6 +250,8 @@ struct joining {
     struct env_timer timer;
     uint32_t waited_ms;
     bool was_answered;
+    struct salt salt;   /* of the cluster's default user; all zeros until a member has told it */
+    struct digest hash; /* of --requirepass, with that salt */
     char notice[PEER_REASON_BYTES_MAX + 1]; /* the last reason to wait that was logged */
 };
 
@@ -462,6 +464,8 @@ enum map_message {
     MAP_MESSAGE_LOAD = 7,
     MAP_MESSAGE_LEAD = 8,
     MAP_MESSAGE_STALLS = 9,
+    MAP_MESSAGE_JOIN_HASHED = 10, /* a JOIN with the hash of the guest's password */
+    MAP_MESSAGE_SALT = 11,
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void node_map_message_start(struct buf *out, enum map_message type);

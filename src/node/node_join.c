@@ -7,6 +7,9 @@
  *                      <--  WAIT or NEVER, with a reason; or nothing yet
  *   JOIN profile       -->
  *                      <--  MAP
+ *
+ * A guest with a password adds its hash, and is refused unless that fits the cluster (ACL-6). A
+ * member answers SALT if the hash has another salt than the default user, as the first one does.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,17 +21,49 @@
 #define ASK_MS 100u
 /* The guest says so once if no seed has answered within this time. */
 #define SILENCE_MS 3000u
-/* In a JOIN, one byte precedes the profile. It says whether the guest's store is volatile. */
-#define JOIN_HEAD_BYTES (MAP_MESSAGE_HEAD_BYTES + 1u)
+#define SALT_MESSAGE_BYTES (1u + SALT_BYTES)
+
+/* This is a decoded JOIN or JOIN_HASHED. */
+struct request {
+    bool has_password;
+    struct salt salt;
+    struct digest hash;
+    bool is_volatile; /* The guest's store is. */
+    struct map_profile profile;
+};
+
+static void append_salt(struct buf *out, const struct salt *salt)
+{
+    buf_append(out, &salt->cost, 1);
+    buf_append(out, salt->bytes, SALT_BYTES);
+}
+
+static struct salt salt_at(const uint8_t *at)
+{
+    struct salt salt = {.cost = at[0]};
+    memcpy(salt.bytes, at + 1, SALT_BYTES);
+    return salt;
+}
 
 /* ---- the guest ------------------------------------------------------------------------------- */
+
+static bool has_password(const struct node *node)
+{
+    return node->options.requirepass != NULL && node->options.requirepass[0] != '\0';
+}
 
 void node_join_ask(struct node *node, uint32_t number)
 {
     struct buf message;
     uint8_t is_volatile = node_store_lasts(node) ? 0 : 1;
     buf_init(&message, MAP_TEXT_BYTES_MAX);
-    node_map_message_start(&message, MAP_MESSAGE_JOIN);
+    if (has_password(node) && peers_level(node->peers, number) >= LEVEL_JOIN_PASSWORD) {
+        node_map_message_start(&message, MAP_MESSAGE_JOIN_HASHED);
+        append_salt(&message, &node->joining.salt);
+        buf_append(&message, node->joining.hash.bytes, DIGEST_BYTES);
+    } else {
+        node_map_message_start(&message, MAP_MESSAGE_JOIN);
+    }
     buf_append(&message, &is_volatile, 1);
     map_profile_print(&node->profile, &message);
     struct bytes part = buf_bytes(&message);
@@ -95,6 +130,21 @@ static void take_map(struct node *node, struct bytes text)
     env_timer_start(node->env, &node->joining.timer, 0);
 }
 
+/* This blocks the loop for one run of scrypt, which is harmless because no client is served yet. */
+static void take_salt(struct node *node, struct bytes body)
+{
+    if (body.size != SALT_MESSAGE_BYTES || !has_password(node)) {
+        return;
+    }
+    struct salt salt = salt_at(body.data);
+    if (salt.cost > 0 && salt.cost <= PASSWORD_COST_MAX &&
+        !salt_equal(&salt, &node->joining.salt)) {
+        struct digest digest = password_digest(bytes_of_text(node->options.requirepass));
+        node->joining.salt = salt;
+        node->joining.hash = password_hash(&salt, &digest);
+    }
+}
+
 static void take_reason(struct node *node, bool is_final, struct bytes text)
 {
     char reason[sizeof node->joining.notice] = "";
@@ -127,6 +177,8 @@ void node_join_receive(struct node *node, struct bytes message)
         bytes_of(message.data + MAP_MESSAGE_HEAD_BYTES, message.size - MAP_MESSAGE_HEAD_BYTES);
     if (type == MAP_MESSAGE_MAP) {
         take_map(node, body);
+    } else if (type == MAP_MESSAGE_SALT) {
+        take_salt(node, body);
     } else if (type == MAP_MESSAGE_WAIT || type == MAP_MESSAGE_NEVER) {
         take_reason(node, type == MAP_MESSAGE_NEVER, body);
     }
@@ -151,38 +203,74 @@ static void refuse(struct buf *out_answer, enum map_message type, const char *re
     buf_append_text(out_answer, reason);
 }
 
+static bool decode_request(struct bytes message, struct request *out)
+{
+    if (message.size < MAP_MESSAGE_HEAD_BYTES || message.data[0] != MESSAGE_MAP) {
+        return false;
+    }
+    const uint8_t *body = message.data + MAP_MESSAGE_HEAD_BYTES;
+    size_t size = message.size - MAP_MESSAGE_HEAD_BYTES;
+    out->has_password = message.data[1] == MAP_MESSAGE_JOIN_HASHED;
+    size_t at = out->has_password ? SALT_MESSAGE_BYTES + DIGEST_BYTES : 0;
+    if ((!out->has_password && message.data[1] != MAP_MESSAGE_JOIN) || size <= at + 1) {
+        return false;
+    }
+    if (out->has_password) {
+        out->salt = salt_at(body);
+        memcpy(out->hash.bytes, body + SALT_MESSAGE_BYTES, DIGEST_BYTES);
+    }
+    out->is_volatile = body[at] != 0;
+    return map_profile_parse(bytes_of(body + at + 1, size - at - 1), &out->profile);
+}
+
+/* Without current users there is no answer, and the guest asks again. */
+static bool check_password(const struct node *node, const struct request *r, struct buf *out_answer)
+{
+    const struct acl *acl = &node->server.acl;
+    const struct salt *salt = &users_default(&acl->users)->salt;
+    if (!acl_is_current(acl, env_now_us(node->env))) {
+        return false;
+    }
+    if (!salt_equal(&r->salt, salt)) {
+        node_map_message_start(out_answer, MAP_MESSAGE_SALT);
+        append_salt(out_answer, salt);
+        return false;
+    }
+    const char *objection = acl_objection_to_seed(acl, &r->hash);
+    if (objection != NULL) {
+        refuse(out_answer, MAP_MESSAGE_NEVER, objection);
+    }
+    return objection == NULL;
+}
+
 void node_join_answer(void *owner,
                       const struct peer_hello *hello,
                       struct bytes message,
                       struct buf *out_answer)
 {
     struct node *node = owner;
-    struct map_profile profile;
-    if (message.size <= JOIN_HEAD_BYTES || message.data[0] != MESSAGE_MAP ||
-        message.data[1] != MAP_MESSAGE_JOIN ||
-        !map_profile_parse(bytes_of(message.data + JOIN_HEAD_BYTES, message.size - JOIN_HEAD_BYTES),
-                           &profile) ||
-        memcmp(profile.id, hello->node_id, MAP_ID_BYTES) != 0) {
+    struct request r;
+    if (!decode_request(message, &r) || memcmp(r.profile.id, hello->node_id, MAP_ID_BYTES) != 0) {
         node->stats.messages_malformed++;
         return;
     }
-    uint32_t number = map_find_id(node->map, profile.id);
-    if (!peers_guest_fits(node->peers, profile.peer)) {
+    uint32_t number = map_find_id(node->map, r.profile.id);
+    if (!peers_guest_fits(node->peers, r.profile.peer)) {
         refuse(out_answer, MAP_MESSAGE_NEVER, "its certificate is not for the host of its --peer");
     } else if (map_has_node(node->map, number)) {
         node_map_message_start(out_answer, MAP_MESSAGE_MAP);
         map_print(node->map, out_answer);
     } else if (number != 0) {
         refuse(out_answer, MAP_MESSAGE_NEVER, "it " NODE_REMOVED);
-    } else if (message.data[MAP_MESSAGE_HEAD_BYTES] != 0 && node_store_lasts(node)) {
+    } else if (r.is_volatile && node_store_lasts(node)) {
         refuse(out_answer, MAP_MESSAGE_NEVER, "with --store mem it could not take a copy");
     } else if (map_free_number(node->map) == 0) {
         refuse(out_answer,
                MAP_MESSAGE_NEVER,
                "the cluster has as many nodes as it can; remove one");
-    } else if (is_address_in_use(node, profile.peer)) {
+    } else if (is_address_in_use(node, r.profile.peer)) {
         refuse(out_answer, MAP_MESSAGE_WAIT, "a running node has its peer address; give --peer");
-    } else {
-        node_keeper_apply(node, &profile);
+    } else if (!r.has_password || check_password(node, &r, out_answer)) {
+        node_keeper_apply(node, &r.profile);
     }
 }

@@ -14,6 +14,18 @@ static void write_path(const char *dir, char path[DISK_PATH_BYTES])
     (void)snprintf(path, DISK_PATH_BYTES, "%s/users", dir);
 }
 
+static enum acl_seeding seeding_of(const struct node *node)
+{
+    if (node->state == NODE_STATE_JOINING) {
+        return ACL_SEED_JOINS;
+    }
+    if (node->options.resets_default_user) {
+        return ACL_SEED_RESETS;
+    }
+    bool is_first = !node->identity.is_formed || node->identity.start_number == 1;
+    return is_first ? ACL_SEED_FOUNDS : ACL_SEED_CHANGES;
+}
+
 struct acl_options node_users_options(struct node *node)
 {
     char path[DISK_PATH_BYTES];
@@ -21,6 +33,7 @@ struct acl_options node_users_options(struct node *node)
     struct acl_options o = {
         .requirepass = node->options.requirepass,
         .cost = node->options.password_cost,
+        .seeding = seeding_of(node),
     };
     write_path(node->options.data_dir, path);
     enum status s = env_file_open(node->env, path, ENV_OPEN_READ, &file);

@@ -121,7 +121,7 @@ static void pass(uint64_t ms)
 static void boot(enum acl_state state, const char *requirepass)
 {
     fake_env_init(&w.env);
-    acl_init(&w.acl, &w.env.base, &(struct acl_options){state, requirepass, 1});
+    acl_init(&w.acl, &w.env.base, &(struct acl_options){state, requirepass, 1, ACL_SEED_CHANGES});
     w.catalog = catalog_create(
         &(struct catalog_options){.env = &w.env.base, .acl = &w.acl, .level = &w.level});
     catalog_start(w.catalog);
@@ -461,5 +461,51 @@ TEST(each_value_of_the_option_is_stored_once)
     CHECK_TEXT(ask("ACL SETUSER default nopass"), "+OK\r\n");
     restart("a");
     CHECK(has_password("a"));
+    stop();
+}
+
+static void start_anew(enum acl_seeding seeding, const char *requirepass)
+{
+    crash();
+    boot(ACL_GUARDED, requirepass);
+    w.acl.seeding = seeding;
+    pass(1);
+    CHECK(is_current());
+}
+
+TEST(a_first_start_replaces_no_password)
+{
+    start(ACL_OPEN, "a");
+    pass(200);
+    start_anew(ACL_SEED_JOINS, "typo");
+    CHECK(has_password("a") && w.env.warnings == 1);
+    restart("typo");
+    CHECK(has_password("a"));
+    start_anew(ACL_SEED_FOUNDS, "b");
+    CHECK(has_password("a") && w.env.warnings == 1);
+    restart("b");
+    CHECK(has_password("b"));
+    stop();
+}
+
+static bool is_default_on(void)
+{
+    return (users_default(&w.acl.users)->flags & USER_ON) != 0;
+}
+
+TEST(a_new_value_turns_default_on_only_if_nobody_can_log_in)
+{
+    start(ACL_OPEN, "a");
+    pass(200);
+    CHECK_TEXT(ask("ACL SETUSER app on >secret"), "+OK\r\n");
+    CHECK_TEXT(ask("ACL SETUSER default off"), "+OK\r\n");
+    restart("b");
+    CHECK(!is_default_on());
+    CHECK_TEXT(ask("ACL SETUSER app resetpass"), "+OK\r\n");
+    restart("a");
+    start_anew(ACL_SEED_JOINS, "c");
+    CHECK(!is_default_on());
+    restart("d");
+    CHECK(is_default_on() && has_password("d"));
     stop();
 }
