@@ -305,7 +305,7 @@ static enum status expect(struct call *c, enum resp_type type, struct error *err
     char text[ASK_PRINTABLE_BYTES];
     ask_printable(v.text, text);
     const char *hint = ask_hint(text);
-    if (hint != NULL || type != RESP_TYPE_MAP) {
+    if (hint != NULL || type != RESP_TYPE_MAP || strncmp(text, "CLUSTERDOWN", 11) == 0) {
         const char *shown =
             strncmp(text, "NOAUTH", 6) == 0 ? "NOAUTH it requires a password" : text;
         return error_set(error,

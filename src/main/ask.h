@@ -11,7 +11,8 @@
 #include "base/status.h"
 #include "config/options.h"
 
-#define ASK_TIMEOUT_MS 5000u
+/* This outlasts the default --request-timeout, after which a node says why it cannot answer. */
+#define ASK_TIMEOUT_MS 6000u
 #define ASK_QUIET_MS 2000u
 #define ASK_PRINTABLE_BYTES 160u
 #define ASK_REPLY_BYTES_MAX ((size_t)64 * 1024 * 1024)

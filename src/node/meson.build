@@ -30,6 +30,7 @@ node_lib = static_library(
         'node_members.c',
         'node_message.c',
         'node_notify.c',
+        'node_outages.c',
         'node_peers.c',
         'node_pubsub.c',
         'node_reclaim.c',

@@ -115,8 +115,7 @@ static void turn_of_guest(void *owner)
     struct node *node = owner;
     peers_flush(node->peers);
     if (node->state == NODE_STATE_CLOSING && node->is_peers_closed) {
-        node_move(node, NODE_STATE_STOPPED);
-        node->stopped(node->stopped_owner);
+        node_stop_end(node);
     }
 }
 

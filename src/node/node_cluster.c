@@ -59,6 +59,14 @@ static void describe(const struct node *node, struct buf *out)
             describe_node(node, n, out);
         }
     }
+    uint32_t lost = node_groups_lost(node);
+    if (lost > 0) {
+        buf_printf(out,
+                   "%sno majority in %" PRIu32 " of %" PRIu32 " groups",
+                   out->size > 0 ? "; " : "",
+                   lost,
+                   node_groups(node));
+    }
     buf_append(out, "", 1);
 }
 

@@ -184,6 +184,7 @@ struct seat {
     uint64_t heir;           /* the replica that it has then tried; 0 if none */
     uint64_t round;          /* read round that proves its leadership for a report to the map */
     uint64_t round_term;     /* 0 if no round was asked for since the group's row changed */
+    uint64_t term_logged;    /* the last term whose leader the log has */
     uint32_t generation_end; /* Replicas that this process has retired had lower ones. */
     struct router_group retired; /* the replica that was here, while workers still use it */
 };
@@ -194,6 +195,13 @@ struct presence {
     uint32_t absent_ms;  /* counts only while the metadata group has a leader */
     uint32_t emptied_ms; /* since it is being removed and has no replica */
     struct buf progress; /* its last word on the snapshots that it is taking */
+    /* These are of node_outages.c. */
+    uint64_t heard_us;     /* peers_heard_us at the last tick */
+    uint32_t silent_ms;    /* Counted in ticks, so that a pause of this node adds nothing. */
+    uint32_t start_logged; /* start number of the process that the log has as connected, or 0 */
+    uint32_t start_number; /* of the process that is connected, or 0 */
+    bool has_stopped;      /* It said that it stops before its connection ended. */
+    bool is_missed;        /* The log has it as lost or stopped. */
     /* These are of node_sightings.c. */
     struct sighting sightings[SIGHTING_SOURCE_COUNT];
     bool is_unlogged[SIGHTING_SOURCE_COUNT]; /* The log has an earlier one. */
@@ -313,6 +321,8 @@ struct node {
     struct keeper keeper;
     struct spread spread;
     struct stop stop;
+    bool has_lost_majority;              /* The log says so of some group. */
+    char missing[NODE_REASON_BYTES];     /* the numbers of the nodes that do not answer, as text */
     struct node_fact facts[LIMIT_NODES]; /* status of node [number - 1] */
     struct presence presences[LIMIT_NODES];
     struct sightings sightings;
@@ -368,6 +378,8 @@ static inline bool node_is_stopping(const struct node *node)
 bool node_has_time_to_hand_over(const struct node *node);
 /* Advances this node's stop, and answers other nodes that stop. Call it at the end of each turn. */
 void node_stop_flush(struct node *node);
+/* Tells the owner that the node has stopped. */
+void node_stop_end(struct node *node);
 /* Adds the stop to a status for that node. Returns how many bytes of it that node understands. */
 size_t node_stop_describe(const struct node *node, uint32_t number, struct node_message *m);
 
@@ -610,6 +622,14 @@ void node_load_forget(struct node *node, uint32_t number);
 struct group_load node_group_load(const struct node *node, uint32_t group);
 /* This implements command_server.hot_keys. */
 void node_write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *reply);
+
+/* node_outages.c: what the log and the status say about lost peers, majorities and leaders. */
+/* Call this every NODE_MEMBERS_MS. */
+void node_outages_tick(struct node *node);
+/* Logs the leader, unless the log has that term already. */
+void node_outages_note_leader(struct node *node, uint32_t group, uint32_t leader, uint64_t term);
+/* Returns the number of groups of which this node has not heard a majority for a while. */
+uint32_t node_groups_lost(const struct node *node);
 
 /* node_stalls.c */
 /* Looks for voters that make no progress, and tells the others. Call it with node_load_tick. */

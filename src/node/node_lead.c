@@ -165,6 +165,7 @@ static bool check_group(struct node *node, uint32_t group, enum disk_health own)
         node->seats[group].heir = 0;
         return false;
     }
+    node_outages_note_leader(node, group, node->identity.number, replica_term(r));
     bool is_new = *since_ms == 0;
     *since_ms = is_new ? env_now_us(node->env) / 1000 : *since_ms;
     for (unsigned i = 0; is_stopping && i < count; i++) {

@@ -23,8 +23,14 @@ static enum status receive_raft(struct node *node, uint32_t from, struct bytes m
     if (s != STATUS_OK || !is_known(node, from, &route)) {
         return STATUS_MALFORMED;
     }
-    if (node->groups[route.group].replica != NULL) {
-        replica_receive(node->groups[route.group].replica, &route, &m);
+    struct replica *r = node->groups[route.group].replica;
+    if (r == NULL) {
+        return STATUS_OK;
+    }
+    replica_receive(r, &route, &m);
+    /* Between its vote and an append, a follower pairs the new term with the old leader. */
+    if (m.type == ENGINE_APPEND && m.term == replica_term(r)) {
+        node_outages_note_leader(node, route.group, from, m.term);
     }
     return STATUS_OK;
 }
@@ -190,6 +196,7 @@ static void on_connected(void *owner, const struct peer_hello *hello)
         return;
     }
     node->presences[hello->number - 1].map_epoch = hello->map_epoch;
+    node->presences[hello->number - 1].start_number = hello->start_number;
     node_copies_connected(node, hello);
     node_sightings_connected(node, hello->number);
     bootstrap_connected(&node->bootstrap, hello->number);
@@ -213,6 +220,8 @@ static void on_disconnected(void *owner, uint32_t number)
         return; /* This node was a guest there. */
     }
     node->presences[number - 1].map_epoch = 0;
+    node->presences[number - 1].start_number = 0;
+    node->presences[number - 1].has_stopped = node->facts[number - 1].is_stopping;
     buf_clear(&node->presences[number - 1].progress, 0);
     node_load_forget(node, number);
     node_copies_disconnected(node, number);

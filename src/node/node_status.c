@@ -177,6 +177,7 @@ static void members_due(struct env_timer *timer)
         node_update_replicas(node);
         node_update_members(node);
         node_keeper_tick(node);
+        node_outages_tick(node);
     }
     node_level_update(node);
     log_garbage_tick(&node->garbage);

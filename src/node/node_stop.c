@@ -15,6 +15,8 @@
  * before it has asked itself, so nodes that stop together keep their majority while it is of use.
  * Nothing here is needed for safety: when the time is up, the others recover as from a crash.
  */
+#include <inttypes.h>
+
 #include "base/assert.h"
 #include "node/node_internal.h"
 
@@ -193,6 +195,14 @@ static void go_on_draining(struct node *node)
     }
 }
 
+void node_stop_end(struct node *node)
+{
+    uint64_t took_ms = (env_now_us(node->env) - node->stop.began_us) / 1000;
+    env_log(node->env, ENV_LEVEL_INFO, "stopped took_ms=%" PRIu64, took_ms);
+    node_move(node, NODE_STATE_STOPPED);
+    node->stopped(node->stopped_owner);
+}
+
 /* The node's periodic timers run until it closes, so a turn comes soon after each time limit. */
 void node_stop_flush(struct node *node)
 {
@@ -207,8 +217,7 @@ void node_stop_flush(struct node *node)
     }
     if (node->state == NODE_STATE_CLOSING && node->is_log_closed && node->is_peers_closed &&
         server_is_closed(&node->server) && is_disk_at_rest(node)) {
-        node_move(node, NODE_STATE_STOPPED);
-        node->stopped(node->stopped_owner);
+        node_stop_end(node);
     }
 }
 
@@ -219,6 +228,8 @@ void node_stop(struct node *node, void (*stopped)(void *owner), void *owner)
     }
     node->stopped = stopped;
     node->stopped_owner = owner;
+    node->stop.began_us = env_now_us(node->env);
+    env_log(node->env, ENV_LEVEL_INFO, "stopping node=%" PRIu32, node->identity.number);
     if (node->state == NODE_STATE_JOINING) {
         node_move(node, NODE_STATE_CLOSING);
         env_timer_stop(node->env, &node->joining.timer);
@@ -227,7 +238,6 @@ void node_stop(struct node *node, void (*stopped)(void *owner), void *owner)
     }
     server_stop(&node->server);
     node_move(node, NODE_STATE_DRAINING); /* node_stop_flush continues at the end of this turn. */
-    node->stop.began_us = env_now_us(node->env);
     if (node->has_started_groups) {
         node_status_broadcast(node);
     }

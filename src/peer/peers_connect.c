@@ -515,7 +515,7 @@ static void on_failed(struct peer_conn *c, enum peer_failure failure, const char
     } else if (failure == PEER_FAILURE_REFUSED || (failure == PEER_FAILURE_STRANGE && !is_seed)) {
         complain_of_stranger(p, c->number, why);
     } else {
-        env_log(p->env, ENV_LEVEL_DEBUG, "peer_lost node=%" PRIu32 " reason=%s", c->number, why);
+        env_log(p->env, ENV_LEVEL_DEBUG, "peer_failed node=%" PRIu32 " reason=%s", c->number, why);
     }
     if (peer != NULL && peer->dial == c) {
         peer->dial = NULL;

@@ -81,6 +81,7 @@ struct server {
     bool awaits_links;   /* A command has waited for a majority of the nodes. */
     bool awaits_changes; /* A command has waited until the changes of all groups arrive. */
     bool awaits_users;   /* A command has waited until the node's copy of the users is current. */
+    const char *missing; /* see server_set_missing */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
     struct env_timer over_budget_timer;
     struct env_timer stop_timer; /* ends the grace period, and then the time for replies */
@@ -130,6 +131,12 @@ MUST_CHECK enum status server_start(struct server *s, struct error *error);
  * that need more than the first wait for it. Those that need more than the second are refused.
  */
 void server_set_level(struct server *s, unsigned level, unsigned level_possible);
+/*
+ * Names the missing nodes while a majority of the metadata group has been silent for longer than a
+ * lease lasts, and is NULL otherwise. The text is borrowed until the next call. Repeat the call
+ * several times a second, because it also ends the waits of logins.
+ */
+void server_set_missing(struct server *s, const char *missing);
 /* Returns the callbacks for the pubsub in the server's facts. */
 const struct pubsub_events *server_pubsub_events(void);
 /* Pushes the notice to its client, if that is still connected. */

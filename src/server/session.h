@@ -91,6 +91,7 @@ struct session {
     struct session_request *sleeper; /* the request in DEBUG SLEEP, or NULL */
     struct env_timer sleep_timer;
     struct env_timer level_timer;
+    uint64_t level_wait_us; /* when that timer was started */
     enum level_wait level_wait;
     bool is_paused;    /* the socket is not read */
     bool is_sending;   /* env_conn_write returned false: wait for drained() */

@@ -10,6 +10,9 @@
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
 
+/* Nodes that have just come back are connected within this time. */
+#define OUTAGE_WAIT_US ((uint64_t)2 * 1000 * 1000)
+
 static struct bytes rights_of(const struct session *session)
 {
     return buf_bytes(&session->client.user->rights);
@@ -55,6 +58,27 @@ static bool needs_current_users(const struct acl *acl,
     return !only_sets_context(command);
 }
 
+/* Whoever logs in to ask what is wrong would give up before the request timeout (ACL-7). */
+static bool has_waited_enough(const struct session *session, const struct command *command)
+{
+    const struct server *s = session->server;
+    bool asks_for_state = command->container != NULL && strcmp(command->container, "dougong") == 0;
+    return s->missing != NULL && (asks_for_state || (command->flags & COMMAND_NO_AUTH) != 0) &&
+           session->level_wait != LEVEL_WAIT_NONE &&
+           env_now_us(s->env) - session->level_wait_us >= OUTAGE_WAIT_US;
+}
+
+static void refuse_without_users(const struct server *s, struct buf *reply)
+{
+    if (s->missing != NULL) {
+        resp_write_errorf(reply,
+                          SESSION_NO_MAJORITY " (missing nodes: %s)" SESSION_NO_USERS,
+                          s->missing);
+    } else {
+        resp_write_error(reply, SESSION_USERS_UNKNOWN);
+    }
+}
+
 /* ---- admitting ------------------------------------------------------------------------------- */
 
 void session_log_denial(struct session *session, const struct verdict *v, const char *context)
@@ -93,10 +117,10 @@ enum admission session_admit(struct session *session,
     } else if (needs_current_users(&s->acl, command, args, arg_count)) {
         reached("server: a command waits for current users");
         s->awaits_users = true;
-        if (session_level_wait(session)) {
+        if (!has_waited_enough(session, command) && session_level_wait(session)) {
             return ADMISSION_WAITS;
         }
-        resp_write_error(reply, SESSION_USERS_UNKNOWN);
+        refuse_without_users(s, reply);
         return ADMISSION_REFUSED;
     }
     if (client_must_log_in(c) && (command->flags & COMMAND_NO_AUTH) == 0) {

@@ -32,9 +32,9 @@ bool session_is_waiting(const struct session *session);
 void session_sleep_due(struct env_timer *timer);
 
 /* session_acl.c */
-#define SESSION_USERS_UNKNOWN                                                                      \
-    "CLUSTERDOWN this node does not reach a majority of group 0, so it cannot tell who may do "    \
-    "what; the command was not executed"
+#define SESSION_NO_MAJORITY "CLUSTERDOWN this node does not reach a majority of group 0"
+#define SESSION_NO_USERS ", so it cannot tell who may do what; the command was not executed"
+#define SESSION_USERS_UNKNOWN SESSION_NO_MAJORITY SESSION_NO_USERS
 void server_acl_init(struct server *s);
 enum admission {
     ADMISSION_GRANTED,

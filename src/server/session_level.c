@@ -34,6 +34,14 @@ void server_set_level(struct server *s, unsigned level, unsigned level_possible)
     }
 }
 
+void server_set_missing(struct server *s, const char *missing)
+{
+    s->missing = missing;
+    if (missing != NULL && s->awaits_users) {
+        try_all_again(s);
+    }
+}
+
 void server_mind_links(struct server *s)
 {
     if (s->awaits_links && pubsub_has_majority(s->facts.pubsub)) {
@@ -79,6 +87,7 @@ bool session_level_wait(struct session *session)
     }
     if (session->level_wait == LEVEL_WAIT_NONE) {
         session->level_timer.cb = level_due;
+        session->level_wait_us = env_now_us(s->env);
         env_timer_start(s->env, &session->level_timer, router_request_timeout_ms(s->router));
     }
     session->level_wait = LEVEL_WAIT_WAITING;

@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+from pathlib import Path
 from typing import Any, Callable, Optional, Sequence
 
 from cluster import Cluster, as_dict, keys_of_all_groups
@@ -82,7 +83,10 @@ class Member(Server):
         return json.loads(self.verb(verb, "--json"))
 
     def wait_said(self, text: str) -> None:
-        wait_until(lambda: text in self.said(), SETTLE_SECONDS, f"node {self.number} says {text!r}")
+        def has_said() -> bool:
+            return text in Path(self.output).read_text(errors="replace")
+
+        wait_until(has_said, SETTLE_SECONDS, f"node {self.number} says {text!r}")
 
     def check_refuses(self, text: str, status: int = 1) -> None:
         """It is started and ends by itself, and its last line says why."""
