@@ -386,7 +386,7 @@ enum status options_parse_cert(int arg_count,
     if (s == STATUS_OK && !is_given(o.dir)) {
         s = error_set(error, STATUS_INVALID, "--dir DIR is required");
     }
-    if (s == STATUS_OK && o.nodes.count + o.clients.count == 0) {
+    if (s == STATUS_OK && o.nodes.count + o.clients.count == 0 && !o.renews) {
         s = error_set(error, STATUS_INVALID, "say for whom: --node HOST or --client NAME");
     }
     if (s == STATUS_OK) {

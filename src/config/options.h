@@ -119,6 +119,7 @@ struct options_cert {
     struct options_texts nodes;
     struct options_texts clients;
     uint32_t days;
+    bool renews;
     const char *repeated;
 };
 

@@ -371,7 +371,14 @@ const struct option options_cert_table[] = {
         .max = OPTIONS_CERT_DAYS_MAX,
         .fallback = "365",
         .offset = offsetof(struct options_cert, days),
-        .help = "how long those certificates are valid",
+        .help = "how long those certificates are valid, but no longer than the authority",
+    },
+    {
+        .name = "--renew",
+        .type = OPTION_FLAG,
+        .offset = offsetof(struct options_cert, renews),
+        .help = "gives existing certificates new dates, and keeps their keys and names: those of\n"
+                "--node and --client, or else all in DIR",
     },
     {.name = NULL},
 };

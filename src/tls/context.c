@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "config/address.h"
+#include "tls/flaws.h"
 #include "tls/pem.h"
 
 /* For TLS 1.2 these have forward secrecy and authenticated encryption, as all of TLS 1.3 have. */
@@ -100,7 +101,7 @@ bool tls_certificate_fits(X509 *certificate, const char *address)
     return fits == 1;
 }
 
-static uint64_t ms_of(const ASN1_TIME *moment)
+uint64_t tls_time_ms(const ASN1_TIME *moment)
 {
     int days = 0;
     int seconds = 0;
@@ -110,52 +111,6 @@ static uint64_t ms_of(const ASN1_TIME *moment)
         ASN1_TIME_diff(&days, &seconds, epoch, moment) == 1 && days >= 0 && seconds >= 0;
     ASN1_TIME_free(epoch);
     return is_later ? ((uint64_t)days * DAY_S + (uint64_t)seconds) * 1000u : 0;
-}
-
-/* Returns NULL if a node with the same authorities would accept the chain. */
-static const char *why_untrusted(const struct making *m, STACK_OF(X509) * chain, int purpose)
-{
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
-    ensure(check != NULL);
-    int is_ready = X509_STORE_CTX_init(check, m->authorities, sk_X509_value(chain, 0), chain);
-    ensure(is_ready == 1);
-    (void)X509_STORE_CTX_set_purpose(check, purpose);
-    X509_STORE_CTX_set_time(check, 0, (time_t)(m->recipe->wall_ms / 1000u));
-    bool is_trusted = X509_verify_cert(check) == 1;
-    int code = X509_STORE_CTX_get_error(check);
-    X509_STORE_CTX_free(check);
-    ERR_clear_error();
-    return is_trusted ? NULL : X509_verify_cert_error_string(code);
-}
-
-static void look_for_flaws(struct making *m,
-                           enum tls_setting which,
-                           STACK_OF(X509) * chain,
-                           int purpose)
-{
-    struct tls_context *context = m->context;
-    struct error *flaw = &context->flaw;
-    X509 *own = sk_X509_value(chain, 0);
-    uint64_t expires_ms = ms_of(X509_get0_notAfter(own));
-    context->expires_ms = expires_ms < context->expires_ms ? expires_ms : context->expires_ms;
-    if (flaw->code != STATUS_OK) {
-        return;
-    }
-    const char *address = m->recipe->peer_address;
-    bool is_for_peers = address != NULL && tls_settings_cluster(m->settings) != TLS_NO;
-    const char *why = is_for_peers ? why_untrusted(m, chain, purpose) : NULL;
-    if (expires_ms <= m->recipe->wall_ms) {
-        (void)error_set(flaw, STATUS_INVALID, "it has expired");
-    } else if (ms_of(X509_get0_notBefore(own)) > m->recipe->wall_ms) {
-        (void)error_set(flaw, STATUS_INVALID, "it is not valid yet");
-    } else if (is_for_peers && !tls_certificate_fits(own, address)) {
-        (void)error_set(flaw, STATUS_INVALID, "it is not for the host of %s", address);
-    } else if (why != NULL) {
-        (void)error_set(flaw, STATUS_INVALID, "this node's own authorities refuse it: %s", why);
-    } else {
-        return;
-    }
-    (void)blame(m, which, flaw);
 }
 
 /* These name the settings of one certificate. */
@@ -210,10 +165,7 @@ static enum status use_identity(struct making *m, SSL_CTX *ctx, bool is_dialling
     }
     enum status s = use_chain(m, ctx, of, chain);
     if (s == STATUS_OK) {
-        look_for_flaws(m,
-                       of.certificate,
-                       chain,
-                       is_dialling ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER);
+        flaws_find_in_chain(m->context, m->recipe, is_dialling, chain);
     }
     sk_X509_pop_free(chain, X509_free);
     return s;
@@ -277,6 +229,10 @@ static enum status make(struct making *m)
     s = s == STATUS_OK ? add_authorities(m, TLS_CA_CERT_DIR) : s;
     s = s == STATUS_OK && is_accepting ? make_side(m, false, &context->accepting) : s;
     s = s == STATUS_OK ? make_side(m, true, &context->dialling) : s;
+    if (s == STATUS_OK && is_accepting &&
+        (m->recipe->peer_address != NULL || m->recipe->client_address != NULL)) {
+        flaws_find_in_handshake(context, m->recipe);
+    }
     X509_STORE_free(m->authorities);
     return s;
 }

@@ -8,6 +8,7 @@
 #include "config/tls_settings.h"
 
 #define TLS_DIGEST_BYTES 32u
+#define TLS_SUBJECT_BYTES 128u
 
 /* The program supplies the files, since they are the operator's and not in the node's directory. */
 struct tls_reader {
@@ -28,18 +29,37 @@ struct tls_recipe {
     struct tls_reader reader;
     /* If the files are still those of this digest, no context is made. It may be NULL. */
     const uint8_t *known_digest;
-    const char *peer_address; /* what the certificates must fit for tls-cluster; may be NULL */
+    const char *peer_address;   /* what the certificates must fit for tls-cluster; may be NULL */
+    const char *client_address; /* of the TLS port for clients; NULL if there is none */
     uint64_t wall_ms;
+};
+
+/* For these reasons others would refuse a context's own certificates. */
+enum tls_flaw {
+    TLS_FLAW_EXPIRED,
+    TLS_FLAW_EARLY,
+    TLS_FLAW_PURPOSE,
+    TLS_FLAW_WEAK,
+    TLS_FLAW_BROKEN,
+    TLS_FLAW_HANDSHAKE,
+    TLS_FLAW_PEER_HOST,
+    TLS_FLAW_UNTRUSTED,
+    TLS_FLAW_COUNT,
 };
 
 struct ssl_ctx_st;
 
 struct tls_context {
     uint8_t digest[TLS_DIGEST_BYTES]; /* of the files */
-    uint64_t expires_ms;              /* when the first of its own certificates does */
-    /* This says why others would refuse its own certificates. Its code is OK if they would not. */
-    struct error flaw;
+    /* These describe the first certificate to expire in its own chains, authorities included. */
+    uint64_t expires_ms;
+    enum tls_setting expiring_file;
+    char expiring_subject[TLS_SUBJECT_BYTES];
     /* private */
+    struct error flaws[TLS_FLAW_COUNT]; /* The code is OK for each that it does not have. */
+    /* These two are set only with a client_address. */
+    bool has_known_authority;
+    bool names_client_host;
     struct ssl_ctx_st *accepting; /* NULL without a certificate */
     struct ssl_ctx_st *dialling;
     enum tls_demand auth_clients;
@@ -56,8 +76,20 @@ MUST_CHECK enum status tls_context_create(const struct tls_recipe *recipe,
 /* Accepts NULL. */
 void tls_context_destroy(struct tls_context *context);
 
-struct x509_st;
+/* Returns a flaw of a kind that `old` does not have, or NULL. `old` may be NULL. */
+const struct error *tls_context_flaw(const struct tls_context *context,
+                                     const struct tls_context *old);
+/* Returns INVALID if `next`, made from the recipe, would turn away some that `old` serves. */
+MUST_CHECK enum status tls_context_may_replace(const struct tls_context *next,
+                                               const struct tls_context *old,
+                                               const struct tls_recipe *recipe,
+                                               struct error *error);
 
+struct x509_st;
+struct asn1_string_st;
+
+/* Returns a certificate's date as a wall time. */
+uint64_t tls_time_ms(const struct asn1_string_st *moment);
 /* Returns whether the certificate names the host of "host:port". Its subject does not count. */
 bool tls_certificate_fits(struct x509_st *certificate, const char *address);
 

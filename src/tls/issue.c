@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "tls/context.h"
 #include "tls/pem.h"
 
 #define HOST_BYTES_MAX 253u
@@ -21,6 +22,7 @@ struct issuing {
     EVP_PKEY *key;
     X509 *signer;
     EVP_PKEY *signer_key;
+    uint64_t signer_end_ms;
     struct buf hosts; /* in the syntax of OpenSSL's configuration */
 };
 
@@ -81,6 +83,24 @@ static enum status check_names(struct issuing *i, struct error *error)
     }
 }
 
+/* The file may also have authorities that have nothing to do with the first. */
+static uint64_t end_of_chain(STACK_OF(X509) * all)
+{
+    X509 *link = sk_X509_value(all, 0);
+    uint64_t end_ms = tls_time_ms(X509_get0_notAfter(link));
+    for (int steps = sk_X509_num(all); steps > 1 && X509_self_signed(link, 0) != 1; steps--) {
+        for (int i = 1; i < sk_X509_num(all); i++) {
+            if (X509_check_issued(sk_X509_value(all, i), link) == X509_V_OK) {
+                link = sk_X509_value(all, i);
+                break;
+            }
+        }
+        uint64_t link_ms = tls_time_ms(X509_get0_notAfter(link));
+        end_ms = link_ms < end_ms ? link_ms : end_ms;
+    }
+    return end_ms;
+}
+
 static enum status open_authority(struct issuing *i, struct error *error)
 {
     const struct tls_pair *authority = i->order->authority;
@@ -88,6 +108,7 @@ static enum status open_authority(struct issuing *i, struct error *error)
     if (all == NULL) {
         return error_wrap(error, STATUS_INVALID, "the authority's certificate");
     }
+    i->signer_end_ms = end_of_chain(all);
     i->signer = sk_X509_shift(all);
     sk_X509_pop_free(all, X509_free);
     i->signer_key = pem_key(buf_bytes(&authority->key), "", error);
@@ -151,18 +172,28 @@ static bool set_names(struct issuing *i, uint64_t serial)
                                 i->signer != NULL ? X509_get_subject_name(i->signer) : name) == 1;
 }
 
+static bool set_serial_and_dates(struct issuing *i, uint64_t *out_serial)
+{
+    X509 *x = i->certificate;
+    uint64_t until_ms = i->order->until_ms;
+    if (i->signer != NULL && i->signer_end_ms < until_ms) {
+        until_ms = i->signer_end_ms;
+    }
+    bool is_drawn = RAND_bytes((unsigned char *)out_serial, sizeof *out_serial) == 1;
+    *out_serial |= 1u;
+    return is_drawn && ASN1_INTEGER_set_uint64(X509_get_serialNumber(x), *out_serial) == 1 &&
+           ASN1_TIME_set(X509_getm_notBefore(x), (time_t)(i->order->from_ms / 1000u)) != NULL &&
+           ASN1_TIME_set(X509_getm_notAfter(x), (time_t)(until_ms / 1000u)) != NULL;
+}
+
 static bool sign(struct issuing *i)
 {
     uint64_t serial = 0;
     X509 *x = i->certificate = X509_new();
     i->key = EVP_EC_gen("P-256");
-    return x != NULL && i->key != NULL &&
-           RAND_bytes((unsigned char *)&serial, sizeof serial) == 1 &&
-           X509_set_version(x, X509_VERSION_3) == 1 &&
-           ASN1_INTEGER_set_uint64(X509_get_serialNumber(x), serial | 1u) == 1 &&
-           ASN1_TIME_set(X509_getm_notBefore(x), (time_t)(i->order->from_ms / 1000u)) != NULL &&
-           ASN1_TIME_set(X509_getm_notAfter(x), (time_t)(i->order->until_ms / 1000u)) != NULL &&
-           X509_set_pubkey(x, i->key) == 1 && set_names(i, serial | 1u) && add_extensions(i) &&
+    return x != NULL && i->key != NULL && X509_set_version(x, X509_VERSION_3) == 1 &&
+           set_serial_and_dates(i, &serial) && X509_set_pubkey(x, i->key) == 1 &&
+           set_names(i, serial) && add_extensions(i) &&
            X509_sign(x, i->signer != NULL ? i->signer_key : i->key, EVP_sha256()) > 0;
 }
 
@@ -186,6 +217,16 @@ static void print(const struct issuing *i, struct tls_pair *out_pair)
     BIO_free(bio);
 }
 
+static void release(struct issuing *i)
+{
+    ERR_clear_error();
+    X509_free(i->certificate);
+    X509_free(i->signer);
+    EVP_PKEY_free(i->key);
+    EVP_PKEY_free(i->signer_key);
+    buf_deinit(&i->hosts);
+}
+
 enum status tls_issue(const struct tls_order *order, struct tls_pair *out_pair, struct error *error)
 {
     ensure((order->authority == NULL) == (order->holder == TLS_HOLDER_AUTHORITY));
@@ -199,11 +240,85 @@ enum status tls_issue(const struct tls_order *order, struct tls_pair *out_pair, 
     if (s == STATUS_OK) {
         print(&i, out_pair);
     }
-    ERR_clear_error();
-    X509_free(i.certificate);
-    X509_free(i.signer);
-    EVP_PKEY_free(i.key);
-    EVP_PKEY_free(i.signer_key);
-    buf_deinit(&i.hosts);
+    release(&i);
+    return s;
+}
+
+enum status tls_authority_end(const struct tls_pair *authority,
+                              uint64_t *out_ms,
+                              struct error *error)
+{
+    struct issuing i = {.order = &(struct tls_order){.authority = authority}};
+    enum status s = open_authority(&i, error);
+    if (s == STATUS_OK) {
+        *out_ms = i.signer_end_ms;
+    }
+    release(&i);
+    return s;
+}
+
+/* ---- renewing -------------------------------------------------------------------------------- */
+
+static enum status check_renewable(const struct issuing *i, struct error *error)
+{
+    X509 *x = i->certificate;
+    if (X509_check_ca(x) != 0 || X509_verify(x, X509_get0_pubkey(i->signer)) != 1) {
+        return error_set(error, STATUS_NOT_FOUND, "this authority has not issued it");
+    }
+    const char *at = i->order->holder == TLS_HOLDER_NODE ? i->order->names : NULL;
+    while (at != NULL) {
+        char host[HOST_BYTES_MAX + 1] = "";
+        size_t size = strcspn(at, ",");
+        (void)bytes_copy(host, bytes_of(at, size <= HOST_BYTES_MAX ? size : 0));
+        if (X509_check_ip_asc(x, host, 0) != 1 &&
+            X509_check_host(x, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) != 1) {
+            return error_set(error,
+                             STATUS_INVALID,
+                             "it is not for '%s'; move it and its key away to make a new one",
+                             host);
+        }
+        at = at[size] == ',' ? at + size + 1 : NULL;
+    }
+    return STATUS_OK;
+}
+
+/* The certificates behind the first lead to the authority, and stay as they are. */
+static void print_chain(STACK_OF(X509) * chain, struct buf *out)
+{
+    BIO *bio = BIO_new(BIO_s_mem());
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        bool is_written = bio != NULL && PEM_write_bio_X509(bio, sk_X509_value(chain, i)) == 1;
+        ensure(is_written);
+        take_text(bio, out);
+    }
+    BIO_free(bio);
+}
+
+enum status tls_renew(const struct tls_order *order,
+                      struct bytes certificate,
+                      struct buf *out_certificate,
+                      struct error *error)
+{
+    STACK_OF(X509) *chain = pem_certificates(certificate, error);
+    if (chain == NULL) {
+        return STATUS_INVALID;
+    }
+    uint64_t serial = 0;
+    struct issuing i = {.order = order, .certificate = sk_X509_value(chain, 0)};
+    enum status s = open_authority(&i, error);
+    s = s == STATUS_OK ? check_renewable(&i, error) : s;
+    if (s == STATUS_OK && pem_has_key(certificate)) {
+        s = error_set(error, STATUS_INVALID, "it also has a key; give that a file of its own");
+    }
+    if (s == STATUS_OK && (!set_serial_and_dates(&i, &serial) ||
+                           X509_sign(i.certificate, i.signer_key, EVP_sha256()) <= 0)) {
+        s = error_set(error, STATUS_INVALID, "OpenSSL: %s", pem_take_reason());
+    }
+    if (s == STATUS_OK) {
+        print_chain(chain, out_certificate);
+    }
+    i.certificate = NULL; /* The chain owns it. */
+    sk_X509_pop_free(chain, X509_free);
+    release(&i);
     return s;
 }

@@ -28,9 +28,25 @@ struct tls_order {
 void tls_pair_init(struct tls_pair *pair);
 void tls_pair_deinit(struct tls_pair *pair);
 
-/* Fills an empty pair. Returns INVALID for a bad name or an unusable authority. */
+/*
+ * Fills an empty pair. Returns INVALID for a bad name or an unusable authority. The certificate
+ * ends with its authority at the latest.
+ */
 MUST_CHECK enum status tls_issue(const struct tls_order *order,
                                  struct tls_pair *out_pair,
                                  struct error *error);
+/*
+ * Appends a copy of the certificate with the order's dates, for the same key and uses. Names in the
+ * order, which may be NULL, must be among its own. Returns NOT_FOUND if the text has no certificate
+ * that the authority has issued to another.
+ */
+MUST_CHECK enum status tls_renew(const struct tls_order *order,
+                                 struct bytes certificate,
+                                 struct buf *out_certificate,
+                                 struct error *error);
+/* Gives the time at which the authority, or one above it in its file, expires. */
+MUST_CHECK enum status tls_authority_end(const struct tls_pair *authority,
+                                         uint64_t *out_ms,
+                                         struct error *error);
 
 #endif

@@ -74,6 +74,11 @@ static bool contains(struct bytes text, const char *part)
     return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
 }
 
+bool pem_has_key(struct bytes text)
+{
+    return contains(text, "PRIVATE KEY-----");
+}
+
 static void say_missing(struct bytes text, const char *what, struct error *error)
 {
     bool is_binary = text.size > 0 && memchr(text.data, '\0', text.size) != NULL;
@@ -142,7 +147,7 @@ EVP_PKEY *pem_key(struct bytes text, const char *password, struct error *error)
     if (key != NULL) {
         return key;
     }
-    if (!contains(text, "PRIVATE KEY-----")) {
+    if (!pem_has_key(text)) {
         say_missing(text, "private key", error);
     } else if (contains(text, "ENCRYPTED")) {
         (void)error_set(error,

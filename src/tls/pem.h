@@ -16,5 +16,7 @@ EVP_PKEY *pem_key(struct bytes text, const char *password, struct error *error);
 const char *pem_take_reason(void);
 /* Overwrites and frees a buffer that may hold a key. */
 void pem_wipe(struct buf *text);
+/* Returns whether the text has a private key, readable or not. */
+bool pem_has_key(struct bytes text);
 
 #endif

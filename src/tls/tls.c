@@ -86,6 +86,7 @@ static void prepare_load(struct tls *t, const struct tls_settings *settings)
         .settings = &load->settings,
         .reader = t->options.reader,
         .peer_address = t->options.peer_address,
+        .client_address = t->options.client_address,
         .wall_ms = env_wall_ms(t->env),
     };
 }
@@ -125,8 +126,9 @@ static void put_in_force(struct tls *t)
             t->settings.text[TLS_CERT_FILE],
             context->expires_ms > now_ms ? (context->expires_ms - now_ms) / DAY_MS : 0,
             tls_settings_show(&t->settings, TLS_CLUSTER));
-    if (context->flaw.code != STATUS_OK) {
-        env_log(t->env, ENV_LEVEL_WARNING, "tls_flawed reason=%s", context->flaw.text);
+    const struct error *flaw = tls_context_flaw(context, NULL);
+    if (flaw != NULL) {
+        env_log(t->env, ENV_LEVEL_WARNING, "tls_flawed reason=%s", flaw->text);
     }
 }
 
@@ -138,9 +140,10 @@ static void warn_of_expiry(struct tls *t)
         t->warned_ms = now_ms;
         env_log(t->env,
                 ENV_LEVEL_WARNING,
-                "tls_expires certificate=%s hours_left=%" PRIu64,
-                t->settings.text[TLS_CERT_FILE],
-                expires_ms > now_ms ? (expires_ms - now_ms) / (DAY_MS / 24) : 0);
+                "tls_expires certificate=%s hours_left=%" PRIu64 " subject=%s",
+                t->settings.text[t->context->expiring_file],
+                expires_ms > now_ms ? (expires_ms - now_ms) / (DAY_MS / 24) : 0,
+                t->context->expiring_subject);
     }
 }
 
@@ -148,10 +151,10 @@ static void warn_of_expiry(struct tls *t)
 static void refuse_flawed(struct tls *t)
 {
     struct tls_load *load = &t->load;
-    bool is_old_flawed = t->context != NULL && t->context->flaw.code != STATUS_OK;
-    if (load->context != NULL && load->context->flaw.code != STATUS_OK && !is_old_flawed) {
+    if (load->context != NULL &&
+        tls_context_may_replace(load->context, t->context, &load->recipe, &load->error) !=
+            STATUS_OK) {
         load->status = STATUS_INVALID;
-        load->error = load->context->flaw;
         tls_context_destroy(load->context);
         load->context = NULL;
     }

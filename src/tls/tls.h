@@ -24,8 +24,9 @@
 struct tls_options {
     const struct tls_settings *settings; /* copied */
     struct tls_reader reader;
-    bool has_port;            /* The node has a TLS port for clients. */
-    const char *peer_address; /* this node's; borrowed; may be NULL */
+    bool has_port;              /* The node has a TLS port for clients. */
+    const char *peer_address;   /* this node's; borrowed; may be NULL */
+    const char *client_address; /* of that port, likewise */
 };
 
 enum tls_port {
