@@ -18,6 +18,7 @@
 #include "main/password.h"
 #include "main/process.h"
 #include "main/query.h"
+#include "main/quota.h"
 #include "main/rebuild.h"
 #include "main/ring.h"
 #include "main/tls_files.h"
@@ -224,6 +225,7 @@ static int serve(int arg_count, char **args)
 {
     uv_block_sighup();
     memory_set_heap();
+    quota_report_as_full_disk();
     struct options options;
     struct error error;
     if (options_parse(arg_count, args, &options, &error) != STATUS_OK ||

@@ -31,6 +31,7 @@ main_dep = declare_dependency(
 )
 main_sources = files(
     'main.c',
+    'quota.c',
 )
 manual_sources = files(
     'manual.c',

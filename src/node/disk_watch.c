@@ -223,14 +223,16 @@ static void log_state(struct disk_watch *w)
         [DISK_STATE_FULL] = {"disk full", ": only deletions are taken until more is free"},
         [DISK_STATE_SPENT] = {"disk full", ": writes are refused until more is free"},
     };
+    bool shows_space = w->is_failing && w->free > w->reserve;
     env_log(w->env,
             w->state == DISK_STATE_OK ? ENV_LEVEL_INFO : ENV_LEVEL_WARNING,
-            "%s data=%s free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64 "%s",
+            "%s data=%s free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64 "%s%s",
             texts[w->state][0],
             w->dir,
             w->free,
             w->reserve,
-            texts[w->state][1]);
+            texts[w->state][1],
+            shows_space ? DISK_QUOTA_HINT : "");
 }
 
 static void move(struct disk_watch *w, enum disk_state next)
@@ -322,6 +324,12 @@ void disk_watch_look(struct disk_watch *w)
         w->state = w->next;
         log_state(w);
     }
+}
+
+bool disk_watch_release(struct disk_watch *w)
+{
+    ensure(!w->is_started);
+    return w->look.has_file && release_file(w) == STATUS_OK;
 }
 
 void disk_watch_start(struct disk_watch *w)

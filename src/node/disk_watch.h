@@ -68,6 +68,9 @@ uint64_t disk_reserve(uint64_t asked, uint64_t total);
 /* Returns the free space that a node needs in order to start. */
 uint64_t disk_start_bytes(uint64_t reserve, uint64_t total);
 
+/* This follows the report of a write that has failed although the disk shows free space. */
+#define DISK_QUOTA_HINT "; if the disk shows free space, check its quota"
+
 struct disk_watch {
     enum disk_state state; /* read only, like all fields before "private" */
     uint64_t free;         /* free bytes at the last check */
@@ -110,6 +113,8 @@ void disk_watch_init(struct disk_watch *w,
  * necessary, never creates it, and does not call changed.
  */
 void disk_watch_look(struct disk_watch *w);
+/* Deletes the reserve file whatever the free space is, blocking. Returns whether there was one. */
+bool disk_watch_release(struct disk_watch *w);
 /* Starts checking every DISK_WATCH_MS. */
 void disk_watch_start(struct disk_watch *w);
 /* Reports bytes written to the disk. Enough of them trigger an early check. */

@@ -339,11 +339,18 @@ static void check_behind(struct node *node)
     node->is_behind = is_behind;
 }
 
+/* A quota, which the free space does not show, may stop the store while the log still has room. */
+static bool is_store_over_quota(const struct node *node)
+{
+    return node->is_behind && store_lacks_space(&node->store) &&
+           node->disk.free > node->disk.reserve;
+}
+
 void node_disk_before_flush(struct node *node)
 {
     log_garbage_set_pending(&node->garbage, pending_bytes(node));
     check_behind(node);
-    disk_watch_set_failing(&node->disk, log_is_full(&node->log));
+    disk_watch_set_failing(&node->disk, log_is_full(&node->log) || is_store_over_quota(node));
     limit_appends(node);
     tell_replicas(node);
 }

@@ -224,7 +224,18 @@ static enum status open_engine(struct node *node,
         .open_files = o->store_files,
         .room_bytes = node_disk_room(node),
     };
-    return store_engine_rocks_create(&options, out_engine, error);
+    enum status s = store_engine_rocks_create(&options, out_engine, error);
+    if (s != STATUS_NO_SPACE) {
+        return s;
+    }
+    /* The free space does not show a quota, so node_disk_init may have seen no need for this. */
+    bool has_freed = disk_watch_release(&node->disk);
+    if (store_engine_rocks_remove_orphans(node->env, node->store_dir) == STATUS_OK || has_freed) {
+        s = store_engine_rocks_create(&options, out_engine, error);
+    }
+    return s != STATUS_NO_SPACE
+               ? s
+               : error_set(error, s, "%s: no space is free" DISK_QUOTA_HINT, node->store_dir);
 }
 
 /*

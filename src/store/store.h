@@ -136,6 +136,9 @@ struct store {
     /* These operations failed on a full disk. store_flush retries them once retry_us is reached. */
     bool is_write_back_waiting;
     bool is_sync_waiting;
+    /* These stay set during a retry, until it has succeeded. */
+    bool is_write_back_refused;
+    bool is_sync_refused;
     bool is_sync_unfinished;    /* The engine has said BUSY, so all writes wait. */
     struct list writes_waiting; /* struct store_write */
     uint64_t retry_us;
@@ -286,6 +289,8 @@ void store_flush(struct store *s);
 void store_write_back_soon(struct store *s);
 /* Requests a write-back and a sync; synced() follows. A request during a sync causes another. */
 void store_sync_soon(struct store *s);
+/* Returns true from a write-back or sync that has found no space until its retry succeeds. */
+bool store_lacks_space(const struct store *s);
 /* Does a due write-back on the caller's thread. It is for log replay, before store_ready. */
 MUST_CHECK enum status store_flush_now(struct store *s);
 /*

@@ -72,7 +72,8 @@ static void write_back_ends(struct store *s)
 static void write_back_done(struct env_work *w)
 {
     struct store *s = container_of(w, struct store, write_back_work);
-    if (s->write_back_status == STATUS_NO_SPACE) {
+    s->is_write_back_refused = s->write_back_status == STATUS_NO_SPACE;
+    if (s->is_write_back_refused) {
         s->stats.refusals++;
         s->is_write_back_waiting = true;
         store_wait_for_space(s);
@@ -141,6 +142,11 @@ void store_wait_for_space(struct store *s)
 {
     reached("store: the disk is full, tried again");
     s->retry_us = env_now_us(s->env) + RETRY_US;
+}
+
+bool store_lacks_space(const struct store *s)
+{
+    return s->is_write_back_refused || s->is_sync_refused;
 }
 
 /* Retrying is safe: a failed batch wrote nothing, and a failed or busy sync keeps its data. */
@@ -225,6 +231,8 @@ static void sync_done(struct env_work *w)
 {
     struct store *s = container_of(w, struct store, sync_work);
     s->is_sync_unfinished = s->sync_status == STATUS_BUSY;
+    s->is_sync_refused =
+        s->sync_status == STATUS_NO_SPACE || (s->is_sync_refused && s->is_sync_unfinished);
     if (s->sync_status == STATUS_NO_SPACE || s->is_sync_unfinished) {
         s->stats.refusals += s->is_sync_unfinished ? 0 : 1;
         s->is_sync_waiting = true;
