@@ -321,7 +321,6 @@ struct node {
     struct keeper keeper;
     struct spread spread;
     struct stop stop;
-    bool has_lost_majority;              /* The log says so of some group. */
     char missing[NODE_REASON_BYTES];     /* the numbers of the nodes that do not answer, as text */
     struct node_fact facts[LIMIT_NODES]; /* status of node [number - 1] */
     struct presence presences[LIMIT_NODES];
@@ -352,6 +351,7 @@ struct node {
     struct waits *waits;
     struct buf filled_name; /* scratch */
     struct locker *locker;
+    bool has_lost_majority;   /* The log says so of some group. */
     bool has_met_older_build; /* A peer since this start did not understand LEVEL_TERM_FLOOR. */
     uint64_t floor_due_us;    /* when writes stop waiting for that level; 0 until one has waited */
     struct notify *notify;
