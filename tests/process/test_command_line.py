@@ -19,6 +19,7 @@ from lib import (
     free_port,
     run,
     temp_dir,
+    wait_until,
 )
 
 WATCHDOG_SECONDS = 120
@@ -76,6 +77,7 @@ def test_a_node_takes_values_as_people_write_them():
 def test_several_nodes_are_asked_in_turn():
     node = Server().start()
     dead, live = f"127.0.0.1:{free_port()}", f"127.0.0.1:{node.port}"
+    wait_until(lambda: dougong("ring", "--connect", live)[0] == 0, REPLY_SECONDS, "the first map")
     for words in (["status"], ["ring"], ["drain", "1", "--undo"]):
         must(*words, f"--connect={dead},{live}")
     node.kill()
