@@ -1,6 +1,6 @@
 """What the tests of clients/django share: a version of Django, PostgreSQL, and a project.
 
-DJANGO_VERSION names the version; the default is the newest one.
+DJANGO_VERSION names the version; the default is the newest one that Debian has.
 """
 
 import functools
@@ -21,19 +21,19 @@ from typing import Any
 
 import harness
 import lib
+from python_site import examples_in, urls_of
 
-NEWEST = "4.2"
-SOURCES = lib.ROOT / "build/django"  # tools/setup unpacks each version's source package there.
-PACKAGE = lib.ROOT / "clients/django"
+DEFAULT_VERSION = "4.2"
+SOURCES = lib.ROOT / "build/django"  # tools/setup unpacks each version there.
 START_SECONDS = 60
 IDLE_SECONDS = 8
 ALIASES = ["default", "ledger"]
 
 # This runs on import, so that a test can import Django below this module.
-SOURCE = SOURCES / os.environ.get("DJANGO_VERSION", NEWEST)
+SOURCE = SOURCES / os.environ.get("DJANGO_VERSION", DEFAULT_VERSION)
 if not SOURCE.is_dir():
     sys.exit(f"{SOURCE} is missing: tools/setup test")
-sys.path[:0] = [str(SOURCE), str(PACKAGE)]
+sys.path.insert(0, str(SOURCE))
 
 
 class Postgres:
@@ -106,14 +106,8 @@ def postgres(prepared_max: int, model: Postgres | None) -> Iterator[Postgres]:
         shutil.rmtree(server.folder, ignore_errors=True)
 
 
-def urls_of(cluster: Any, database: int = 0) -> list[str]:
-    return [f"redis://127.0.0.1:{node.port}/{database}" for node in cluster.nodes]
-
-
 def examples() -> list[str]:
-    """The blocks of Python in docs/django.md."""
-    blocks = (lib.ROOT / "docs/django.md").read_text().split("```python\n")[1:]
-    return [block.partition("```")[0] for block in blocks]
+    return examples_in("django.md")
 
 
 # The project's models, and its servers by their aliases.
@@ -201,16 +195,6 @@ def count_prepared() -> int:
     from django_dougong.prepared import find_parts
 
     return sum(len(find_parts(using)) for using in ALIASES)
-
-
-@contextmanager
-def raises(kind: type[BaseException], text: str = "") -> Iterator[None]:
-    try:
-        yield
-    except kind as error:
-        lib.check(type(error) is kind and text in str(error), f"{error!r} is not {kind} {text!r}")
-    else:
-        lib.check(False, f"no {kind.__name__} was raised")
 
 
 run = harness.run

@@ -8,8 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 from multiprocessing import get_context
 from typing import Any
 
-from django_site import examples, run, urls_of
+from django_site import examples, run
 from lib import check, check_eq
+from python_site import urls_of
 
 TESTS_MIN = 120
 

@@ -1,41 +1,39 @@
 #!/usr/bin/python3
 """Locks, guarded blocks and distributed transactions of clients/django, and the manual's examples."""
 
+import asyncio
 import os
-import re
-import shutil
 import signal
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from decimal import Decimal
+from importlib import import_module
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 from unittest import mock
 
-import redis
-from django_site import (
-    ALIASES,
-    PACKAGE,
-    count_prepared,
-    examples,
-    raises,
-    recover,
-    run_on_site,
-    site,
-    urls_of,
-)
-from lib import check, check_eq, free_port, temp_dir, wait_until
+from django_site import ALIASES, count_prepared, examples, recover, run_on_site, site
+from lib import check, check_eq, free_port, wait_until
+from python_site import PACKAGE, install, raises, urls_of
 
 # These come from the folders that django_site has put on the path.
+import django
+import dougong.nodes as library
+import redis
+from asgiref.sync import async_to_sync
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import DatabaseError, IntegrityError, connections, transaction
-from django.test import override_settings
+from django.http import HttpResponse
+from django.test import AsyncClient, RequestFactory, override_settings
+from django.urls import path
+from django.utils.decorators import method_decorator
+from django.views import View
+from django.views.decorators.csrf import csrf_exempt
 from django_dougong import (
     DougongError,
     Fenced,
@@ -144,7 +142,7 @@ def test_a_holder_and_a_waiter_outlast_their_node(cluster: Any) -> None:
         waiter.release()
 
 
-@mock.patch("django_dougong.nodes.PROBE_SECONDS", 0.1)
+@mock.patch("dougong.nodes.PROBE_SECONDS", 0.1)
 def test_a_waiter_outlasts_failures_that_are_far_apart(cluster: Any) -> None:
     waiter = dougong_lock("patient", timeout=SECONDS)
     options = {"LOCATION": urls_of(cluster)[0], "TIMEOUT": 1}
@@ -176,6 +174,85 @@ def test_a_lock_belongs_to_one_thread_and_process(_cluster: Any) -> None:
                 shared.acquire()
         check(waiting.result(SECONDS), "the waiter has not got the lock")
     shared.release()
+
+
+def async_views(body: Callable[[], Any]) -> list[Any]:
+    lock = dougong_lock("view")
+
+    async def with_block(_request: Any) -> Any:
+        async with dougong_lock("view"):
+            return await body()
+
+    @lock
+    async def decorated(_request: Any) -> Any:
+        return await body()
+
+    class Plain(View):
+        async def get(self, _request: Any) -> Any:
+            return await body()
+
+    @method_decorator(lock, name="dispatch")
+    class Named(Plain):
+        pass
+
+    @method_decorator([lock, csrf_exempt], name="dispatch")
+    class Stacked(Plain):
+        pass
+
+    class Direct(Plain):
+        @lock
+        def dispatch(self, *args: Any) -> Any:
+            return super().dispatch(*args)
+
+    class Awaiting(Plain):
+        @method_decorator(lock)
+        async def dispatch(self, *args: Any) -> Any:
+            return await super().dispatch(*args)
+
+    classes = [lock(Plain.as_view()), *(c.as_view() for c in (Named, Stacked, Direct, Awaiting))]
+    return [with_block, decorated, *(classes if django.VERSION >= (4, 1) else [])]
+
+
+def test_three_async_requests_are_never_inside_one_lock(_cluster: Any) -> None:
+    """Each stays inside until all that are left stand in the queue, so they do overlap."""
+    events: list[str] = []
+
+    def claims() -> list[int]:
+        info = call("LOCK.INFO", "view")
+        check(info is not None, "the view runs without the lock")
+        return [len(info[info.index(field) + 1]) for field in (b"holders", b"waiters")]
+
+    async def body() -> Any:
+        events.append("in")
+        wanted = [1, 3 - events.count("in")]
+        await asyncio.to_thread(wait_until, lambda: claims() == wanted, SECONDS, "the others wait")
+        events.append("out")
+        return HttpResponse()
+
+    async def three(url: str) -> list[int]:
+        responses = await asyncio.gather(*(AsyncClient().get(url) for _ in range(3)))
+        return [response.status_code for response in responses]
+
+    urls = ModuleType("urls")
+    urls.urlpatterns = [path(str(at), view) for at, view in enumerate(async_views(body))]
+    with override_settings(ROOT_URLCONF=urls, ALLOWED_HOSTS=["*"]):
+        for at in range(len(urls.urlpatterns)):
+            events.clear()
+            check_eq(asyncio.run(three(f"/{at}")), [200] * 3, f"the statuses of view {at}")
+            check_eq(events, ["in", "out"] * 3, f"the requests of view {at}")
+
+
+def test_blocks_decorate_only_what_ends_inside_them(_cluster: Any) -> None:
+    async def coroutine() -> None:
+        pass
+
+    with dougong_lock("blocks") as lock:
+        for block in guarded(lock), distributed_transaction(lock=lock):
+            inside = block(lambda: connections["default"].in_atomic_block)
+            check_eq([inside(), inside()], [True, True], "whether a function is in a transaction")
+            for function in coroutine, lambda: coroutine(), lambda: (yield):
+                with raises(TypeError, "would run outside"):
+                    block(function)()
 
 
 def test_a_lost_lock_says_so(_cluster: Any) -> None:
@@ -311,15 +388,14 @@ def test_a_transaction_refuses_what_cannot_work(_cluster: Any) -> None:
 
 
 def test_a_node_without_a_majority_is_passed_over(cluster: Any) -> None:
-    execute, cut_off = redis.client.Pipeline.execute, node_in_use(cluster).port
+    exchange, cut_off = library.exchange, node_in_use(cluster).port
 
-    def refuse(pipeline: Any, **options: Any) -> Any:
-        port = pipeline.connection_pool.connection_kwargs["port"]
-        if port == cut_off and pipeline.command_stack[-1][0] == ("EXEC",):
-            return [redis.ResponseError("CLUSTERDOWN group 1 has no leader")]
-        return execute(pipeline, **options)
+    def refuse(connection: Any, commands: Any) -> Any:
+        if connection.port == cut_off and commands[0][0] == "MULTI":
+            return [redis.ResponseError("CLUSTERDOWN group 0 has no leader")]
+        return exchange(connection, commands)
 
-    with mock.patch.object(redis.client.Pipeline, "execute", refuse):
+    with mock.patch.object(library, "exchange", refuse):
         with raises(Unavailable, "rolled back"), distributed_transaction(*ALIASES) as dougong:
             write_everywhere(dougong)
         with distributed_transaction(*ALIASES) as dougong:
@@ -328,7 +404,8 @@ def test_a_node_without_a_majority_is_passed_over(cluster: Any) -> None:
 
 
 def test_an_interrupted_request_leaves_no_reply_behind(_cluster: Any) -> None:
-    with mock.patch.object(redis.client.Pipeline, "parse_response", side_effect=KeyboardInterrupt):
+    call("PING")  # This leaves an open connection, so the interrupt does not hit a login.
+    with mock.patch.object(redis.Connection, "read_response", side_effect=KeyboardInterrupt):
         with raises(KeyboardInterrupt):
             call("BLPOP", "empty", 0.5)
     check_eq(call("ECHO", "mine"), b"mine", "the next reply")
@@ -444,38 +521,25 @@ def test_a_database_dies_after_the_decision(cluster: Any) -> None:
     check_eq((names("ledger"), recover()), (["new"], []), "the ledger, and a second recovery")
 
 
+def test_the_library_is_found_under_its_earlier_names(_cluster: Any) -> None:
+    errors = "DougongError Fenced LockLost LockNotAcquired Unavailable"
+    for module, names in ("errors", errors), ("nodes", "Command Nodes checked has_code"):
+        old, new = (import_module(f"{prefix}dougong.{module}") for prefix in ("django_", ""))
+        for name in names.split():
+            check(getattr(old, name) is getattr(new, name), f"{module}.{name} differs")
+
+
 def test_the_migration_fits_the_model(_cluster: Any) -> None:
     call_command("makemigrations", "django_dougong", check=True, dry_run=True, verbosity=0)
 
 
 def test_it_installs_from_git_as_a_wheel(_cluster: Any) -> None:
-    folder = Path(temp_dir())
-    shutil.copytree(PACKAGE, folder / "repository/clients/django")
-    git = ["git", "-C", "repository", "-c", "user.name=test", "-c", "user.email=test@example.org"]
-    pip = [
-        sys.executable,
-        "-m",
-        "pip",
-        "install",
-        "--no-index",
-        "--no-deps",
-        "--no-build-isolation",
-    ]
-    for words in (
-        [*git, "init"],
-        [*git, "add", "."],
-        [*git, "commit", "--no-gpg-sign", "-m", "all"],
-        [*pip, "--target=site", f"git+file://{folder}/repository#subdirectory=clients/django"],
-    ):
-        done = subprocess.run(words, cwd=folder, capture_output=True, text=True)
-        check_eq(done.returncode, 0, f"{words}: {done.stderr}")
-
     def files_in(root: Path) -> set[Path]:
-        return {path.relative_to(root) for path in root.glob("django_dougong/**/*.*[!c]")}
+        return {path.relative_to(root) for path in root.glob("*dougong/**/*.*[!c]")}
 
-    check_eq(files_in(folder / "site"), files_in(PACKAGE), "the installed files")
-    metadata = next(folder.glob("site/*.dist-info/METADATA")).read_text()
-    check_eq(re.findall(r"Requires-Dist: (\w+)", metadata), ["Django", "redis"], "what it needs")
+    folder, needs = install("django")
+    check_eq(files_in(folder), files_in(PACKAGE), "the installed files")
+    check_eq(needs, ["Django", "redis"], "what it needs")
 
 
 def test_the_examples_of_the_manual(cluster: Any) -> None:
@@ -488,13 +552,16 @@ def test_the_examples_of_the_manual(cluster: Any) -> None:
         manual["pay"]("ann", "bob", 70)
         with raises(ValueError, "not enough"):
             manual["pay"]("ann", "bob", 70)
-        with dougong_lock("close-the-day"):
+        with dougong_lock("shop:close-the-day"):
             check_eq(manual["close_the_day"]("monday"), "another worker does it", "the second job")
         check_eq(manual["close_the_day"]("monday"), "done", "the job")
+        async_to_sync(manual["open_account"])(None, "eve")
+        if django.VERSION >= (4, 1):
+            response = async_to_sync(manual["Stock"].as_view())(RequestFactory().get("/"))
+            check_eq(response.content, b"2", "the number of accounts")
     bob = site.Account.objects.using("ledger").get().balance
-    check_eq(
-        (site.Report.objects.get().total, bob, call("GET", "turnover")), (30, 70, b"70"), "sums"
-    )
+    sums = site.Report.objects.get().total, bob, call("GET", "shop:turnover")
+    check_eq(sums, (30, 70, b"70"), "sums")
 
 
 TESTS = [test for name, test in list(globals().items()) if name.startswith("test_")]

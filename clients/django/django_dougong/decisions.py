@@ -7,7 +7,7 @@ keys, marks outlast the FLUSHDB of cache.clear().
 
 import uuid
 
-from .nodes import Command, Nodes, checked, has_code
+from dougong.nodes import Command, Nodes, checked, has_code
 
 PREFIX = "dougong"
 

@@ -1,24 +1,23 @@
 """The exceptions of this package."""
 
+from dougong.errors import (
+    AccessDenied,
+    DougongError,
+    Fenced,
+    LockLost,
+    LockNotAcquired,
+    Unavailable,
+)
 
-class DougongError(Exception):
-    """Dougong has refused a request. This is also the base of the other exceptions."""
-
-
-class Unavailable(DougongError):
-    """No node has given an answer in time."""
-
-
-class LockNotAcquired(DougongError):
-    """Another holds the lock, and the time to wait for it is up."""
-
-
-class LockLost(DougongError):
-    """The lock has ended before it was released. What was committed under it stays."""
-
-
-class Fenced(LockLost):
-    """A block was refused and has changed nothing, because another has taken over."""
+__all__ = [
+    "AccessDenied",
+    "DougongError",
+    "Fenced",
+    "LockLost",
+    "LockNotAcquired",
+    "OutcomeUnknown",
+    "Unavailable",
+]
 
 
 class OutcomeUnknown(DougongError):

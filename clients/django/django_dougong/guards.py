@@ -1,17 +1,17 @@
 """Atomic blocks that an earlier holder of a lock cannot commit behind a later one."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager
 
 from django.apps import apps
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, IntegrityError, transaction
+from dougong import Lock
 
+from .blocks import Block
 from .errors import Fenced
-from .locks import dougong_lock
 
 
-def raise_token(lock: dougong_lock, using: str) -> None:
+def raise_token(lock: Lock, using: str) -> None:
     """The lock's row then stays locked until the database's transaction ends."""
     if not apps.is_installed("django_dougong"):
         raise ImproperlyConfigured('add "django_dougong" to INSTALLED_APPS, and migrate')
@@ -35,11 +35,14 @@ def raise_token(lock: dougong_lock, using: str) -> None:
             ) from None
 
 
-@contextmanager
-def guarded(lock: dougong_lock, using: str = DEFAULT_DB_ALIAS) -> Iterator[None]:
-    """An atomic block that raises Fenced before its body if another has taken the lock over."""
+def guarded_steps(lock: Lock, using: str) -> Iterator[None]:
     with transaction.atomic(using):
         raise_token(lock, using)
         # A later holder that has rolled back has left no token behind, but Dougong knows of it.
         lock.confirm()
         yield
+
+
+def guarded(lock: Lock, using: str = DEFAULT_DB_ALIAS) -> Block[None]:
+    """An atomic block that raises Fenced before its body if another has taken the lock over."""
+    return Block("the guarded block", lambda: guarded_steps(lock, using))

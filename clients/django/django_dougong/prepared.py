@@ -7,9 +7,9 @@ from typing import NamedTuple
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DatabaseError, connections
 from django.db.transaction import TransactionManagementError
+from dougong.nodes import PAUSE_SECONDS
 
 from .decisions import PREFIX
-from .nodes import PAUSE_SECONDS
 
 NAME = re.compile(rf"({PREFIX}:[0-9a-f]+:\d+:[0-9a-f]+):\d+")
 UNDEFINED_OBJECT = "42704"

@@ -2,18 +2,20 @@
 
 import logging
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, suppress
 from typing import Any, NoReturn, Optional
 
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, Error, connections, transaction
+from dougong import Lock
+from dougong.nodes import Command, Nodes, has_code, kind_of
 from redis.commands import CoreCommands
 
 from . import decisions
-from .errors import DougongError, Fenced, OutcomeUnknown, Unavailable
+from .blocks import Block
+from .errors import DougongError, Fenced, OutcomeUnknown
 from .guards import raise_token
-from .locks import dougong_lock
-from .nodes import PASSING, Command, Nodes, get_nodes, has_code
+from .nodes import get_nodes
 from .prepared import Part, check_can_prepare
 
 logger = logging.getLogger("django_dougong")
@@ -56,7 +58,7 @@ class Writes(CoreCommands):
 
 
 class Coordinator:
-    def __init__(self, nodes: Nodes, aliases: Sequence[str], lock: Optional[dougong_lock]) -> None:
+    def __init__(self, nodes: Nodes, aliases: Sequence[str], lock: Optional[Lock]) -> None:
         self.nodes = nodes
         self.lock = lock
         self.id = decisions.new_id(nodes)
@@ -92,9 +94,10 @@ class Coordinator:
             self.refuse(next(reply for reply in replies if isinstance(reply, Exception)))
 
     def refuse(self, cause: Exception) -> NoReturn:
-        passes = isinstance(cause, Unavailable) or has_code(cause, *PASSING)
-        kind = Unavailable if passes else Fenced if has_code(cause, "FENCED") else DougongError
-        raise kind(f"transaction {self.id} is rolled back: {cause}") from cause
+        text = f"transaction {self.id} is rolled back: {cause}"
+        if has_code(cause, "FENCED"):
+            raise Fenced(text) from cause
+        raise kind_of(cause)(text) from cause
 
     def find_out(self, cause: Exception) -> None:
         try:
@@ -129,13 +132,7 @@ class Coordinator:
             connection.run_and_clear_commit_hooks()
 
 
-@contextmanager
-def distributed_transaction(*aliases: str, lock: Optional[dougong_lock] = None) -> Iterator[Writes]:
-    """Makes what the block does in these databases, and the writes that it queues, all or nothing.
-
-    With a lock, each database is guarded as by `guarded`, and the decision is fenced. Any exception
-    but OutcomeUnknown, and those of on_commit hooks and signals, means that nothing was committed.
-    """
+def transaction_steps(aliases: Sequence[str], lock: Optional[Lock]) -> Iterator[Writes]:
     # One order of databases keeps two holders from waiting for each other's rows of tokens.
     ordered = sorted(set(aliases or [DEFAULT_DB_ALIAS]))
     places = {check_can_prepare(using) for using in ordered}
@@ -162,3 +159,12 @@ def distributed_transaction(*aliases: str, lock: Optional[dougong_lock] = None) 
     finally:
         writes.is_open = False
     coordinator.complete(writes)
+
+
+def distributed_transaction(*aliases: str, lock: Optional[Lock] = None) -> Block[Writes]:
+    """Makes what the block does in these databases, and the writes that it queues, all or nothing.
+
+    With a lock, each database is guarded as by `guarded`, and the decision is fenced. Any exception
+    but OutcomeUnknown, and those of on_commit hooks and signals, means that nothing was committed.
+    """
+    return Block("the distributed transaction", lambda: transaction_steps(aliases, lock))
