@@ -47,6 +47,7 @@ from django_dougong import (
 )
 from django_dougong.nodes import Nodes, get_nodes
 from django_dougong.prepared import Part
+from django_dougong.writes import READS
 
 SECONDS = 20
 
@@ -329,6 +330,29 @@ def test_a_transaction_commits_before_its_hooks(_cluster: Any) -> None:
     check_eq(seen, [(0, ["new"])], "what the hook has seen")
     with raises(RuntimeError, "has ended"):
         dougong.set("late", "1")
+
+
+def test_a_transaction_makes_up_no_reply(_cluster: Any) -> None:
+    call("SET", "there", "1")
+    with distributed_transaction() as dougong:
+        for read in dougong.get, dougong.exists, dougong.hgetall, dougong.__getitem__:
+            with raises(ValueError, "no reply before"):
+                read("there")
+        count, value = dougong.incr("there"), dougong.queue("GET", "there")
+        for use in bool, int, str, "{}".format, list, lambda reply: reply == 2:
+            with raises(TypeError, "replies[0]"):
+                use(count)
+    check_eq([dougong.replies[reply.index] for reply in (count, value)], [2, b"2"], "the replies")
+
+
+def test_all_reads_are_known(_cluster: Any) -> None:
+    rows = [row for command in call("COMMAND") for row in (command, *command[9])]
+
+    def flagged(flag: bytes) -> set[str]:
+        return {row[0].decode().upper().partition("|")[0] for row in rows if flag in row[2]}
+
+    check_eq(flagged(b"readonly") - READS, {"FENCE"}, "reads that are queued")
+    check_eq(flagged(b"write") & READS, set(), "writes that are refused")
 
 
 def test_a_failure_anywhere_leaves_nothing(_cluster: Any) -> None:

@@ -8,8 +8,7 @@ from typing import Any, NoReturn, Optional
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, Error, connections, transaction
 from dougong import Lock
-from dougong.nodes import Command, Nodes, has_code, kind_of
-from redis.commands import CoreCommands
+from dougong.nodes import Nodes, has_code, kind_of
 
 from . import decisions
 from .blocks import Block
@@ -17,44 +16,9 @@ from .errors import DougongError, Fenced, OutcomeUnknown
 from .guards import raise_token
 from .nodes import get_nodes
 from .prepared import Part, check_can_prepare
+from .writes import Writes
 
 logger = logging.getLogger("django_dougong")
-
-# These would end the transaction early, or change a connection that others use afterwards.
-REFUSED = {
-    "MULTI",
-    "EXEC",
-    "DISCARD",
-    "WATCH",
-    "RESET",
-    "QUIT",
-    "SELECT",
-    "HELLO",
-    "AUTH",
-    "CLIENT",
-}
-
-
-class Writes(CoreCommands):
-    """This has the methods of a redis-py client. They return nothing, and run at the commit.
-
-    Afterwards `replies` has their raw replies, unless those were lost, and `is_complete` says
-    whether all databases show the transaction already.
-    """
-
-    def __init__(self) -> None:
-        self.commands: list[Command] = []
-        self.replies: Optional[list[Any]] = None
-        self.is_complete = False
-        self.is_open = True
-
-    def execute_command(self, *words: object, **_options: object) -> None:
-        name = words[0].decode() if isinstance(words[0], bytes) else str(words[0])
-        if REFUSED.intersection(name.upper().split()[:1]):
-            raise ValueError(f"{name} cannot be part of a distributed transaction")
-        if not self.is_open:
-            raise RuntimeError("the distributed transaction has ended")
-        self.commands.append(words)
 
 
 class Coordinator:
