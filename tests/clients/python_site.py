@@ -27,6 +27,11 @@ def examples_in(page: str) -> list[str]:
     return [block.partition("```")[0] for block in blocks]
 
 
+def sample_user() -> list[str]:
+    """The command of docs/users.md that adds the user shop, whose password is s3cret."""
+    return re.findall(r"ACL SETUSER shop .*", (lib.ROOT / "docs/users.md").read_text())[0].split()
+
+
 def install(client: str) -> tuple[Path, list[str]]:
     """Installs a folder of clients from git. Returns where it went, and the packages it needs."""
     folder = Path(lib.temp_dir())

@@ -3,6 +3,7 @@
 
 import asyncio
 import os
+import re
 import signal
 import threading
 import time
@@ -17,8 +18,8 @@ from typing import Any
 from unittest import mock
 
 from django_site import ALIASES, count_prepared, examples, recover, run_on_site, site
-from lib import check, check_eq, free_port, wait_until
-from python_site import PACKAGE, install, raises, urls_of
+from lib import ROOT, check, check_eq, free_port, wait_until
+from python_site import PACKAGE, install, raises, sample_user, urls_of
 
 # These come from the folders that django_site has put on the path.
 import django
@@ -35,6 +36,7 @@ from django.utils.decorators import method_decorator
 from django.views import View
 from django.views.decorators.csrf import csrf_exempt
 from django_dougong import (
+    AccessDenied,
     DougongError,
     Fenced,
     LockLost,
@@ -566,10 +568,40 @@ def test_it_installs_from_git_as_a_wheel(_cluster: Any) -> None:
     check_eq(needs, ["Django", "redis"], "what it needs")
 
 
+def logged_in(cluster: Any, login: str) -> Any:
+    urls = [url.replace("//", f"//{login}@") for url in urls_of(cluster)]
+    return override_settings(DOUGONG={"LOCATION": urls})
+
+
+def test_each_listed_right_is_needed_and_all_suffice(cluster: Any) -> None:
+    manual = (ROOT / "docs/django.md").read_text().replace("\\|", "|")
+    rows = " ".join(re.findall(r"(?m)^\| `(?:dougong_lock|distributed_transaction)`.*", manual))
+    rights = [*re.findall(r"[+~][^ `]+", rows), "+set", "~new"]
+    call("ACL", "SETUSER", "least", "on", ">secret")
+
+    def work(allowed: list[str]) -> None:
+        check_eq(call(*"ACL SETUSER least -@all resetkeys ~job".split(), *allowed), b"OK", "ACL")
+        with logged_in(cluster, "least:secret"), dougong_lock("job") as lock:
+            with distributed_transaction(*ALIASES, lock=lock) as dougong:
+                write_everywhere(dougong)
+
+    for missing in set(rights) - {"+lock.release"}:  # Without that one, the lease runs out.
+        with raises(AccessDenied):
+            work([right for right in rights if right != missing])
+        check_everywhere(False)
+    work(rights)
+    check_everywhere(True)
+    check_eq((call("LOCK.INFO", "job"), len(rights)), (None, 11), "the lock, and the rights")
+
+
+@mock.patch.dict(os.environ, SHOP_PASSWORD="s3cret")
 def test_the_examples_of_the_manual(cluster: Any) -> None:
-    manual = {"INSTALLED_APPS": [], "DATABASES": {"default": {}}} | vars(site)
+    database = {"ENGINE": "django.db.backends.postgresql", "OPTIONS": {"options": "-c jit=off"}}
+    manual = {"INSTALLED_APPS": [], "DATABASES": {"default": database}} | vars(site)
     exec("".join(examples()), manual)
-    with override_settings(DOUGONG=manual["DOUGONG"] | {"LOCATION": urls_of(cluster)}):
+    check(re.fullmatch("-c jit=off -c idle_in.*", database["OPTIONS"]["options"]), str(database))
+    call(*sample_user())
+    with logged_in(cluster, "shop:s3cret"):
         check_eq(manual["send_newsletter"](lambda: "sent"), "sent", "the newsletter")
         site.Account.objects.create(name="ann", balance=100)
         site.Account.objects.using("ledger").create(name="bob")
