@@ -1,20 +1,21 @@
 #!/usr/bin/python3
-"""Fresh Django projects with the settings of docs/django.md, on SQLite."""
+"""Fresh Django projects with the settings of docs/django.md, on SQLite and on MariaDB."""
 
 import os
 import re
 import subprocess
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 
-from django_site import SOURCE, examples
+from django_site import SOURCE, START_SECONDS, examples
 from python_site import PACKAGE, sample_user
 
 # These come from the folders that the two above have put on the path.
 import django
 import lib
 from certificates import TlsNode, folder
-from lib import check_eq, temp_dir
+from lib import check, check_eq, temp_dir, wait_until
 
 WATCHDOG_SECONDS = 240
 USE = """
@@ -28,6 +29,34 @@ session["user"] = "ann"
 session.save()
 with dougong_lock("shop:job") as lock, guarded(lock):
     print(cache.incr("a"), cache.get("b"), SessionStore(session.session_key)["user"])
+"""
+# The names are locked from the highest token down, so a shared row would fence all but the first.
+FENCES = """
+from contextlib import ExitStack
+from django.core.management import call_command
+from django.db import connection
+from django_dougong import Fenced, dougong_lock, guarded
+from django_dougong.models import Fence
+
+def migrate(*target):
+    call_command("migrate", "django_dougong", *target, verbosity=0)
+
+migrate("0001")
+with connection.cursor() as cursor:
+    cursor.execute("INSERT INTO dougong_fence VALUES ('größe', %s)", [2**60])
+migrate()
+names = ["job", "Job", "jöb", "job ", "\\U0001f512" * 255, "\\U0001f513" * 255]
+with ExitStack() as stack:
+    for lock in reversed([stack.enter_context(dougong_lock(name)) for name in names]):
+        with guarded(lock):
+            pass
+migrate("0001")
+migrate()
+try:
+    with dougong_lock("größe") as lock, guarded(lock):
+        print("The old row is forgotten.")
+except Fenced:
+    print(sorted(Fence.objects.values_list("name", flat=True)) == sorted([*names, "größe"]))
 """
 
 
@@ -77,4 +106,37 @@ def test_the_settings_work_on_sqlite():
     check_eq(project.run(USE), "2 2 ann\n", f"with only {rights}")
 
 
-lib.run([test_the_settings_work_on_sqlite], WATCHDOG_SECONDS)
+@contextmanager
+def mariadb():
+    """Yields the socket of a server of its own, whose database `shop` ignores case and accents."""
+    check(os.path.exists("/usr/sbin/mariadbd"), "MariaDB is not installed: tools/setup test")
+    data = Path(temp_dir())
+    (data / "shop").mkdir()
+    options = "--skip-grant-tables --skip-networking --innodb-log-file-size=4M --user=root"
+    server = subprocess.Popen(
+        ["/usr/sbin/mariadbd", "--no-defaults", f"--datadir={data}", f"--socket={data}/socket"]
+        + [*options.split(), "--character-set-server=latin1", f"--log-error={data}/log"],
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        preexec_fn=lib.die_with_parent,
+    )
+    try:
+        wait_until((data / "socket").exists, START_SECONDS, "MariaDB starts")
+        yield str(data / "socket")
+    finally:
+        server.kill()
+        server.wait()
+
+
+def test_each_name_has_its_own_fence_on_mysql():
+    project = Project(TlsNode().start())
+    with mariadb() as socket:
+        database = {"ENGINE": "django.db.backends.mysql", "NAME": "shop", "HOST": socket}
+        database["OPTIONS"] = {"charset": "utf8mb4"}
+        project.add_settings(f"DATABASES = {{'default': {database}}}\n{examples()[2]}")
+        check_eq(project.run(FENCES), "True\n", "whether the table has all names")
+
+
+lib.run(
+    [test_the_settings_work_on_sqlite, test_each_name_has_its_own_fence_on_mysql], WATCHDOG_SECONDS
+)

@@ -1,10 +1,12 @@
 from django.db import models
 
+from .fields import ExactName
+
 
 class Fence(models.Model):
     """The highest token under which a lock has guarded a block in this database."""
 
-    name = models.CharField(max_length=255, primary_key=True)
+    name = ExactName(max_length=255, primary_key=True)
     token = models.BigIntegerField()
 
     class Meta:
