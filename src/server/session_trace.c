@@ -28,6 +28,7 @@ struct bytes session_trace_unwrap(struct session_request *r,
     for (struct trace_record record; script_trace_take(&records, &record);) {
         if (record.type == TRACE_COUNT) {
             command_stats_add_scripted(&session->server->command_stats, &record);
+            session->server->stats->commands_processed += record.calls;
         } else if (record.type == TRACE_LINE) {
             session_monitor_feed_line(session->server, record.text);
         } else if (record.type == TRACE_READ && awaits_reads) {

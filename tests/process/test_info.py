@@ -110,6 +110,7 @@ def test_counts_of_commands_and_errors() -> None:
         ("SET", "k", "text"), ("GET", "k"), ("INCR", "k"), ("GET",), ("NOSUCH",), ("CONFIG", "GET"),
         ("CONFIG", "GET", "port"), ("MULTI",), ("INCR", "k"), ("GET", "k"), ("PING",), ("EXEC",),
         ("MULTI",), ("GET",), ("EXEC",), ("DEL", "k", "l"),
+        ("EVAL", "redis.call('SET', KEYS[1], 1) redis.call('GET', 'l') redis.call('PING')", 1, "k"),
     ]  # fmt: skip
     shown = []
     for server in both():
