@@ -17,7 +17,7 @@
 /* This exceeds the depth of any tree that build() can produce. */
 #define BRANCHES_MAX 66u
 
-/* These links form the list of waiting rows. */
+/* These links form the list of a lane's rows. */
 struct neighbours {
     struct omap_node *next;
     struct omap_node *previous;
@@ -34,6 +34,11 @@ struct omap_node {
     uint32_t key_size;
     bool is_waiting;
     uint8_t key[];
+};
+
+struct omap_lane {
+    uint64_t number; /* the first eight bytes of its keys, or 0 without has_lanes */
+    struct omap_node *first;
 };
 
 RB_HEAD(tree, omap_node);
@@ -104,7 +109,7 @@ static void index_grow(struct omap *m)
 /* Builds the hash table from the tree, which holds all nodes as long as there is no table. */
 static void index_begin(struct omap *m)
 {
-    ensure(m->waiting == NULL);
+    ensure(m->waiting_count == 0);
     index_grow(m);
     for (struct omap_node *n = RB_MIN(tree, tree_of(m)); n != NULL;
          n = RB_NEXT(tree, tree_of(m), n)) {
@@ -153,22 +158,72 @@ static uint64_t number_at(struct bytes key, size_t at)
     return get_u64_be(first);
 }
 
-static bool is_ordered(const struct omap *m, struct bytes from)
+static uint64_t lane_number(const struct omap *m, struct bytes key)
 {
-    return m->waiting == NULL || number_at(from, 0) > m->waiting_last;
+    return m->has_lanes ? number_at(key, 0) : 0;
 }
 
-static void wait_add(struct omap *m, struct omap_node *n)
+/* Returns the position of the first lane whose number is not lower. */
+static size_t lane_seek(const struct omap *m, uint64_t number)
 {
-    uint64_t number = number_at(key_of(n), 0);
-    m->waiting_last = m->waiting_count == 0 || number > m->waiting_last ? number : m->waiting_last;
-    m->waiting_count++;
-    n->is_waiting = true;
-    n->beside = (struct neighbours){.next = m->waiting};
-    if (m->waiting != NULL) {
-        m->waiting->beside.previous = n;
+    size_t low = 0;
+    for (size_t high = m->lane_count; low < high;) {
+        size_t middle = (low + high) / 2;
+        if (m->lanes[middle].number < number) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
     }
-    m->waiting = n;
+    return low;
+}
+
+static bool is_lane_at(const struct omap *m, size_t at, uint64_t number)
+{
+    return at < m->lane_count && m->lanes[at].number == number;
+}
+
+static bool is_ordered(const struct omap *m, struct bytes from)
+{
+    uint64_t number = lane_number(m, from);
+    return !is_lane_at(m, lane_seek(m, number), number);
+}
+
+static void lane_add(struct omap *m, size_t at, uint64_t number)
+{
+    if (m->lane_count == m->lane_capacity) {
+        m->lane_capacity = 2 * m->lane_capacity + 1;
+        m->lanes = mem_realloc(m->lanes, m->lane_capacity * sizeof m->lanes[0]);
+    }
+    memmove(m->lanes + at + 1, m->lanes + at, (m->lane_count++ - at) * sizeof m->lanes[0]);
+    m->lanes[at] = (struct omap_lane){.number = number};
+}
+
+static void lanes_remove(struct omap *m, size_t at, size_t end)
+{
+    memmove(m->lanes + at, m->lanes + end, (m->lane_count - end) * sizeof m->lanes[0]);
+    m->lane_count -= (uint32_t)(end - at);
+}
+
+/* Returns false if there is no lane for the row. */
+static bool wait_add(struct omap *m, struct omap_node *n)
+{
+    uint64_t number = lane_number(m, key_of(n));
+    size_t at = lane_seek(m, number);
+    if (!is_lane_at(m, at, number)) {
+        if (m->lane_count == OMAP_LANES_MAX) {
+            return false;
+        }
+        lane_add(m, at, number);
+    }
+    struct omap_lane *lane = &m->lanes[at];
+    m->waiting_count++;
+    n->beside = (struct neighbours){.next = lane->first};
+    if (lane->first != NULL) {
+        lane->first->beside.previous = n;
+    }
+    lane->first = n;
+    return true;
 }
 
 static void wait_remove(struct omap *m, struct omap_node *n)
@@ -180,7 +235,11 @@ static void wait_remove(struct omap *m, struct omap_node *n)
     if (beside.previous != NULL) {
         beside.previous->beside.next = beside.next;
     } else {
-        m->waiting = beside.next;
+        size_t at = lane_seek(m, lane_number(m, key_of(n)));
+        m->lanes[at].first = beside.next;
+        if (beside.next == NULL) {
+            lanes_remove(m, at, at + 1);
+        }
     }
     m->waiting_count--;
     n->is_waiting = false;
@@ -212,13 +271,19 @@ static int compare_places(const void *left, const void *right)
     return compare(a->node, b->node);
 }
 
+/* Returns the number of rows that do not wait. */
+static size_t ordered_count(const struct omap *m)
+{
+    return m->count - m->waiting_count;
+}
+
 /* Merges the tree's nodes with the sorted places into a sorted array, which the caller frees. */
 static struct omap_node **merge(struct omap *m, const struct place *places, size_t count)
 {
-    struct omap_node **nodes = mem_alloc((m->count + 1) * sizeof(struct omap_node *));
+    struct omap_node **nodes = mem_alloc(ordered_count(m) * sizeof(struct omap_node *));
     struct omap_node *there = RB_MIN(tree, tree_of(m));
     size_t at = 0;
-    for (size_t i = 0; i < m->count; i++) {
+    for (size_t i = 0; i < ordered_count(m); i++) {
         bool is_there = at == count || (there != NULL && compare(there, places[at].node) < 0);
         nodes[i] = is_there ? there : places[at++].node;
         there = is_there ? RB_NEXT(tree, tree_of(m), there) : there;
@@ -241,8 +306,9 @@ struct branch {
  */
 static void build(struct omap *m, struct omap_node **nodes)
 {
-    struct branch open[BRANCHES_MAX] = {{.nodes = nodes, .count = m->count, .child = &m->root}};
-    unsigned level_last = 63u - (unsigned)__builtin_clzll(m->count);
+    size_t count = ordered_count(m);
+    struct branch open[BRANCHES_MAX] = {{.nodes = nodes, .count = count, .child = &m->root}};
+    unsigned level_last = 63u - (unsigned)__builtin_clzll(count);
     for (size_t open_count = 1; open_count > 0;) {
         struct branch b = open[--open_count];
         size_t middle = b.count / 2;
@@ -288,20 +354,45 @@ static void insert(struct omap *m, const struct place *places, size_t count)
     }
 }
 
-void omap_order(struct omap *m, struct bytes from)
+/* Empties the lanes from `at` to `end`. The caller frees the places of their rows. */
+static struct place *take_lanes(struct omap *m, size_t at, size_t end, size_t *out_count)
 {
-    if (is_ordered(m, from)) {
+    struct place *places = NULL;
+    size_t count = 0;
+    size_t capacity = 0;
+    for (const struct omap_lane *lane = m->lanes + at; lane < m->lanes + end; lane++) {
+        for (struct omap_node *n = lane->first; n != NULL; n = n->beside.next) {
+            if (count == capacity) {
+                capacity = 2 * capacity + 1;
+                places = mem_realloc(places, capacity * sizeof places[0]);
+            }
+            places[count++] = place_of(n);
+            n->is_waiting = false;
+        }
+    }
+    ensure(count > 0);
+    lanes_remove(m, at, end);
+    m->waiting_count -= count;
+    *out_count = count;
+    return places;
+}
+
+void omap_order(struct omap *m, struct bytes prefix)
+{
+    uint64_t first = lane_number(m, prefix);
+    uint64_t last = prefix.size < sizeof first ? first | UINT64_MAX >> 8 * prefix.size : first;
+    size_t at = lane_seek(m, first);
+    size_t end = at;
+    while (end < m->lane_count && m->lanes[end].number <= last) {
+        end++;
+    }
+    if (at == end) {
         return;
     }
-    size_t count = m->waiting_count;
-    struct place *places = mem_alloc(count * sizeof places[0]);
-    for (size_t i = 0; i < count; i++) {
-        places[i] = place_of(m->waiting);
-        wait_remove(m, m->waiting);
-    }
-    ensure(m->waiting == NULL);
+    size_t count = 0;
+    struct place *places = take_lanes(m, at, end, &count);
     qsort(places, count, sizeof places[0], compare_places);
-    if (m->count / count < REBUILD_PART) {
+    if (ordered_count(m) / count < REBUILD_PART) {
         rebuild(m, places, count);
     } else {
         insert(m, places, count);
@@ -376,7 +467,7 @@ void omap_init(struct omap *m)
 /* Returns an arbitrary node, preferring waiting ones, or NULL if the map is empty. */
 static struct omap_node *any(struct omap *m)
 {
-    return m->waiting != NULL ? m->waiting : RB_MIN(tree, tree_of(m));
+    return m->lane_count > 0 ? m->lanes[m->lane_count - 1].first : RB_MIN(tree, tree_of(m));
 }
 
 void omap_deinit(struct omap *m)
@@ -389,6 +480,9 @@ void omap_deinit(struct omap *m)
         node_destroy(n);
     }
     ensure(m->count == 0 && m->bytes == 0);
+    mem_free(m->lanes);
+    m->lanes = NULL;
+    m->lane_capacity = 0;
 }
 
 /* Takes over the reference to value. */
@@ -403,10 +497,8 @@ static void replace_value(struct omap *m, struct omap_node *n, struct blob *valu
 /* Takes ownership of n, whose key must not be in the map. */
 static void add_node(struct omap *m, struct omap_node *n, bool may_wait)
 {
-    n->is_waiting = false;
-    if (may_wait && m->bucket_count > 0) {
-        wait_add(m, n);
-    } else {
+    n->is_waiting = may_wait && m->bucket_count > 0 && wait_add(m, n);
+    if (!n->is_waiting) {
         struct omap_node *there = RB_INSERT(tree, tree_of(m), n);
         ensure(there == NULL);
     }
@@ -531,7 +623,7 @@ uint64_t omap_memory(const struct omap *m)
 
 bool omap_last(const struct omap *m, struct omap_item *out_item)
 {
-    ensure(m->waiting == NULL);
+    ensure(m->waiting_count == 0);
     struct tree tree = {.rbh_root = m->root};
     const struct omap_node *n = RB_MAX(tree, &tree);
     if (n != NULL) {
@@ -545,7 +637,7 @@ bool omap_next(const struct omap *m, const struct omap_node **at, struct omap_it
     /* The tree macros do not accept const, but RB_MIN and RB_NEXT only read. */
     struct omap_node *n = (struct omap_node *)(uintptr_t)*at;
     struct tree tree = {.rbh_root = m->root};
-    ensure(n != NULL || m->waiting == NULL);
+    ensure(n != NULL || m->waiting_count == 0);
     n = n == NULL ? RB_MIN(tree, &tree) : RB_NEXT(tree, &tree, n);
     if (n == NULL) {
         return false;
@@ -605,15 +697,26 @@ static void remove_node(struct omap *m, struct omap_node *n)
 }
 
 /* Waiting rows are checked one by one, which is cheaper than inserting them into the tree. */
+static void remove_waiting(struct omap *m, struct bytes from, struct bytes to)
+{
+    size_t first = lane_seek(m, lane_number(m, from));
+    size_t end = lane_seek(m, lane_number(m, to));
+    end += is_lane_at(m, end, lane_number(m, to)) ? 1 : 0;
+    while (end > first) { /* This goes backwards, because a lane goes with its last row. */
+        struct omap_node *next = NULL;
+        for (struct omap_node *n = m->lanes[--end].first; n != NULL; n = next) {
+            next = n->beside.next;
+            if (bytes_compare(from, key_of(n)) <= 0 && bytes_compare(key_of(n), to) < 0) {
+                remove_node(m, n);
+            }
+        }
+    }
+}
+
 void omap_remove_range(struct omap *m, struct bytes from, struct bytes to)
 {
     struct omap_node *next = NULL;
-    for (struct omap_node *n = m->waiting; n != NULL; n = next) {
-        next = n->beside.next;
-        if (bytes_compare(from, key_of(n)) <= 0 && bytes_compare(key_of(n), to) < 0) {
-            remove_node(m, n);
-        }
-    }
+    remove_waiting(m, from, to);
     for (struct omap_node *n = seek(m, from); n != NULL && bytes_compare(key_of(n), to) < 0;
          n = next) {
         next = RB_NEXT(tree, tree_of(m), n);

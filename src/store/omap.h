@@ -7,25 +7,34 @@
  * Descending a large tree costs more than the rest of a write, and few rows are ever visited in
  * order. So omap_put_later may leave a row *waiting*: in the hash table, but not in the tree yet.
  * Call omap_order before any operation that depends on key order.
+ *
+ * With has_lanes, rows wait in *lanes*, one for each value of their first eight key bytes. Ordering
+ * or removing a range then costs nothing for the rows of other lanes.
  */
 #ifndef STORE_OMAP_H
 #define STORE_OMAP_H
 
 #include "store/blob.h"
 
+/* A row that would need a further lane does not wait. */
+#define OMAP_LANES_MAX 4096u
+
 struct omap_node;
+struct omap_lane;
 
 struct omap {
     struct omap_node *root;
     uint64_t count;
     uint64_t bytes; /* keys and values, without the overhead of nodes */
     uint64_t seed;  /* hash seed; set it while the map is empty */
+    bool has_lanes; /* set it while the map is empty */
     /* private */
     struct omap_node **buckets; /* none while there are few rows */
     size_t bucket_count;
-    struct omap_node *waiting; /* not in the tree yet */
+    struct omap_lane *lanes; /* sorted; none is empty */
+    uint32_t lane_count;
+    uint32_t lane_capacity;
     uint64_t waiting_count;
-    uint64_t waiting_last; /* upper bound of the first eight key bytes of waiting rows */
 };
 
 struct omap_item {
@@ -47,10 +56,10 @@ void omap_put(struct omap *m, struct bytes key, struct blob *value);
 /* Works like omap_put, but may leave a new row waiting. */
 void omap_put_later(struct omap *m, struct bytes key, struct blob *value);
 /*
- * Makes all rows with a key >= from visible to omap_seek and omap_next, until the next
- * omap_put_later. An empty `from` covers all rows.
+ * Makes all rows whose key begins with `prefix` visible to omap_seek and omap_next, until the next
+ * omap_put_later. An empty prefix covers all rows.
  */
-void omap_order(struct omap *m, struct bytes from);
+void omap_order(struct omap *m, struct bytes prefix);
 /*
  * Returns a sorted array of all m->count items, including waiting rows; the caller frees it with
  * mem_free. This is safe while another thread runs omap_order.

@@ -26,6 +26,8 @@ void store_init(struct store *s,
     omap_init(&s->pinned);
     s->active.seed = s->seed;
     s->writing_back.seed = s->seed;
+    s->active.has_lanes = true;
+    s->writing_back.has_lanes = true;
     row_cache_init(&s->cache, options->cache_bytes);
     s->cache.seed = s->seed;
     buf_init(&s->drops, BUF_MAX);
@@ -139,9 +141,29 @@ void store_retract(struct store *s, struct bytes key)
     omap_remove(&s->active, key);
 }
 
+/*
+ * Reads check each drop, and so does RocksDB. So successive flushes of a database, whose ranges
+ * adjoin, become one drop.
+ */
+static bool extend_drop(struct buf *drops, struct bytes from, struct bytes to)
+{
+    struct bytes start;
+    struct bytes end;
+    for (size_t at = 0; store_drops_next(buf_bytes(drops), &at, &start, &end);) {
+        if (end.size == to.size && bytes_equal(end, from)) {
+            memcpy(drops->data + at - end.size, to.data, to.size);
+            return true;
+        }
+    }
+    return false;
+}
+
 void store_drop(struct store *s, struct bytes from, struct bytes to)
 {
-    store_drops_append(&s->drops, from, to);
+    ensure(bytes_compare(from, to) < 0);
+    if (!extend_drop(&s->drops, from, to)) {
+        store_drops_append(&s->drops, from, to);
+    }
     omap_remove_range(&s->active, from, to);
 }
 

@@ -173,6 +173,7 @@ static void next_behind(struct store *s, struct bytes name, struct behind *b)
 struct before {
     const struct omap *rows;
     const struct buf *drops; /* ranges that hide rows of this map */
+    struct bytes name;       /* Only the rows with this prefix are in order. */
     const struct omap_node *at;
     struct omap_item item;
     bool is_end;
@@ -182,7 +183,7 @@ static void seek_before(struct before *b, struct bytes from)
 {
     b->is_end = !omap_seek_at(b->rows, from, &b->at, &b->item);
     while (!b->is_end && store_is_dropped(b->drops, b->item.key, &from)) {
-        b->is_end = !omap_seek_at(b->rows, from, &b->at, &b->item);
+        b->is_end = !begins_with(from, b->name) || !omap_seek_at(b->rows, from, &b->at, &b->item);
     }
 }
 
@@ -193,9 +194,9 @@ static bool pass_before(struct before *b, struct bytes key)
     if (b->is_end || !bytes_equal(b->item.key, key)) {
         return false;
     }
-    b->is_end = !omap_next(b->rows, &b->at, &b->item);
+    b->is_end = !omap_next(b->rows, &b->at, &b->item) || !begins_with(b->item.key, b->name);
     if (!b->is_end && store_is_dropped(b->drops, b->item.key, &from)) {
-        seek_before(b, from);
+        seek_before(b, b->item.key);
     }
     return true;
 }
@@ -206,15 +207,18 @@ struct write_buffer {
     struct before writing_back;
 };
 
-static void seek_write_buffer(struct store *s, struct bytes from, struct write_buffer *o)
+static void seek_write_buffer(struct store *s,
+                              struct bytes from,
+                              struct bytes name,
+                              struct write_buffer *o)
 {
     static const struct buf no_drops = {0};
     *o = (struct write_buffer){
-        .active = {.rows = &s->active, .drops = &no_drops},
-        .writing_back = {.rows = &s->writing_back, .drops = &s->drops},
+        .active = {.rows = &s->active, .drops = &no_drops, .name = name},
+        .writing_back = {.rows = &s->writing_back, .drops = &s->drops, .name = name},
     };
-    omap_order(&s->active, from);
-    omap_order(&s->writing_back, from);
+    omap_order(&s->active, name);
+    omap_order(&s->writing_back, name);
     seek_before(&o->active, from);
     seek_before(&o->writing_back, from);
 }
@@ -251,7 +255,7 @@ enum status store_step(struct store *s,
     struct write_buffer write_buffer;
     struct behind behind = {0};
     ensure(same_bytes <= from.size);
-    seek_write_buffer(s, from, &write_buffer);
+    seek_write_buffer(s, from, name, &write_buffer);
     seek_behind(s, from, name, &behind);
     for (uint64_t passed = 0; behind.status == STATUS_OK || behind.status == STATUS_NOT_FOUND;) {
         struct omap_item first = first_of(&write_buffer);
@@ -285,7 +289,7 @@ void store_append_hidden(struct store *s,
     uint64_t left = keys_max > 0 ? keys_max : UINT64_MAX;
     struct bytes name = bytes_of(from.data, same_bytes);
     struct write_buffer write_buffer;
-    seek_write_buffer(s, from, &write_buffer);
+    seek_write_buffer(s, from, name, &write_buffer);
     for (; left > 0 && keys->size < HIDDEN_BYTES_MAX; left--) {
         struct omap_item first = first_of(&write_buffer);
         if (first.key.data == NULL || first.value != NULL || !begins_with(first.key, name)) {

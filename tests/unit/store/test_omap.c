@@ -223,12 +223,13 @@ TEST(rows_that_wait_agree_with_the_others)
     omap_deinit(&now);
 }
 
-/* A seek that starts after all waiting rows leaves them waiting. */
+/* A seek leaves the rows of other lanes waiting, whether they come before or after it. */
 TEST(only_rows_that_matter_are_ordered)
 {
     struct omap m;
     struct omap_item item;
     omap_init(&m);
+    m.has_lanes = true;
     for (unsigned i = 0; i < 100; i++) {
         char key[24];
         (void)snprintf(key, sizeof key, "object:%u", i);
@@ -242,7 +243,28 @@ TEST(only_rows_that_matter_are_ordered)
     CHECK(omap_seek(&m, bytes_of_text("z"), &item));
     CHECK_BYTES(item.key, bytes_of_text("zzzz"));
     omap_order(&m, bytes_of_text("object:50"));
-    CHECK_EQ(m.waiting_count, 0u);
+    CHECK_EQ(m.waiting_count, waiting - 10);
     check_seek(&m, "object:50", "object:50", "object:50");
+    omap_order(&m, bytes_of_text("object"));
+    CHECK_EQ(m.waiting_count, 0u);
+    omap_deinit(&m);
+}
+
+TEST(rows_beyond_the_last_lane_do_not_wait)
+{
+    struct omap m;
+    char key[24];
+    omap_init(&m);
+    m.has_lanes = true;
+    for (unsigned i = 0; i < OMAP_LANES_MAX + 100; i++) {
+        (void)snprintf(key, sizeof key, "%08u", i);
+        omap_put_later(&m, bytes_of_text(key), blob_of(key));
+    }
+    CHECK_EQ(m.waiting_count, OMAP_LANES_MAX);
+    check_seek(&m, key, key, key);
+    omap_remove_range(&m, bytes_of_text("00000100"), bytes_of_text("00000200"));
+    CHECK_EQ(m.count, OMAP_LANES_MAX);
+    omap_order(&m, bytes_of_text(""));
+    check_seek(&m, "00000100", "00000200", "00000200");
     omap_deinit(&m);
 }

@@ -7,58 +7,7 @@
 #include "harness.h"
 #include "store/store.h"
 #include "store/store_internal.h"
-
-#define KEYS_MAX 64u
-#define KEY_BYTES 15u
-
-/* ---- the naive twin -------------------------------------------------------------------------- */
-
-struct twin_row {
-    char key[KEY_BYTES + 1];
-    uint64_t value;
-};
-
-struct twin {
-    struct twin_row rows[KEYS_MAX];
-    size_t count;
-};
-
-/* Where the first key >= key stands. */
-static size_t twin_seek(const struct twin *t, const char *key)
-{
-    size_t i = 0;
-    while (i < t->count && strcmp(t->rows[i].key, key) < 0) {
-        i++;
-    }
-    return i;
-}
-
-static bool twin_has(const struct twin *t, const char *key)
-{
-    size_t i = twin_seek(t, key);
-    return i < t->count && strcmp(t->rows[i].key, key) == 0;
-}
-
-static void twin_put(struct twin *t, const char *key, uint64_t value)
-{
-    size_t i = twin_seek(t, key);
-    if (!twin_has(t, key)) {
-        CHECK(t->count < KEYS_MAX);
-        memmove(t->rows + i + 1, t->rows + i, (t->count - i) * sizeof t->rows[0]);
-        t->count++;
-        (void)snprintf(t->rows[i].key, sizeof t->rows[i].key, "%s", key);
-    }
-    t->rows[i].value = value;
-}
-
-static void twin_delete(struct twin *t, const char *key)
-{
-    if (twin_has(t, key)) {
-        size_t i = twin_seek(t, key);
-        t->count--;
-        memmove(t->rows + i, t->rows + i + 1, (t->count - i) * sizeof t->rows[0]);
-    }
-}
+#include "twin.h"
 
 /* ---- one store and its twin ------------------------------------------------------------------ */
 
@@ -584,6 +533,42 @@ TEST(dropped_rows_do_not_survive_a_write_back_in_flight)
     store_medium_crash(medium, store_medium_pending(medium));
     CHECK_EQ(store_medium_bytes(medium), 1u + 8u + 1u + 8u + 4u + 8u); /* b, c, mark */
     store_medium_destroy(medium);
+}
+
+TEST(a_seek_sorts_no_rows_outside_its_prefix)
+{
+    struct world w;
+    struct omap_item item;
+    char key[KEY_BYTES + 1];
+    world_init(&w, 1000);
+    for (unsigned i = 0; i < KEYS_MAX; i++) {
+        (void)snprintf(key, sizeof key, "group-%u:%u", i < KEYS_MAX - 1 ? 2u : 1u, i);
+        put(&w, key, i);
+    }
+    uint64_t waiting = w.store.active.waiting_count;
+    CHECK(waiting > 1);
+    CHECK_EQ(store_seek(&w.store, bytes_of_text("group-1:"), 8, &item), STATUS_OK);
+    CHECK_BYTES(item.key, bytes_of_text(key));
+    CHECK_EQ(w.store.active.waiting_count, waiting - 1);
+    world_deinit(&w);
+}
+
+TEST(drops_that_adjoin_become_one)
+{
+    struct world w;
+    world_init(&w, 1000);
+    put(&w, "a3", 1);
+    store_drop(&w.store, bytes_of_text("a0"), bytes_of_text("a1"));
+    store_drop(&w.store, bytes_of_text("b0"), bytes_of_text("b1"));
+    size_t size = w.store.drops.size;
+    store_drop(&w.store, bytes_of_text("a1"), bytes_of_text("a2"));
+    store_drop(&w.store, bytes_of_text("a2"), bytes_of_text("a3"));
+    CHECK_EQ(w.store.drops.size, size);
+    struct bytes to;
+    CHECK(store_is_dropped(&w.store.drops, bytes_of_text("a0"), &to));
+    CHECK_BYTES(to, bytes_of_text("a3"));
+    check_get(&w, "a3");
+    world_deinit(&w);
 }
 
 /* ---- direct writes --------------------------------------------------------------------------- */
