@@ -5,12 +5,11 @@
 
 #define COMMANDS_MAX 5u
 #define BRIEF_KEYS 3u
-#define SHELF_DATABASE "14" /* used by no other client */
 #define BRIEF_PX_MS_MAX 30u
-#define SORT_PER_MILLE 500    /* share of the transactions that may write */
-#define SCRIPTS_PER_MILLE 290 /* share of all deals */
-#define SCRIPT_PER_MILLE 300  /* share of the transactions that a script could replace */
-#define TRIO 3u
+#define SORT_PER_MILLE 500     /* share of the transactions that may write */
+#define SCRIPTS_PER_MILLE 290  /* share of all deals */
+#define SCRIPT_PER_MILLE 300   /* share of the transactions that a script could replace */
+#define LISTINGS_PER_MILLE 400 /* share of all deals */
 #define AMOUNT_MAX 100u
 #define FINAL_LISTS 12u    /* lists per MGET of the final reader */
 #define EXPIRE_PX_MS "300" /* long enough for the key to exist at WATCH */
@@ -518,14 +517,14 @@ static void ask_trio_write(struct dealer *c, struct buf *out)
 {
     uint64_t way = prng_below(&c->prng, 4);
     if (way == 0) {
-        put_all(c, out, "DEL", "trio", TRIO);
+        put_all(c, out, "DEL", "trio", DEALS_TRIO);
         expect(&c->direct, ITEM_TRIO_COUNT)->is_write = true;
         return;
     }
     struct words w = {0};
     add(&w, way == 1 ? "MSETNX" : "MSET");
     int64_t value = c->deals->value_next++;
-    for (unsigned i = 0; i < TRIO; i++) {
+    for (unsigned i = 0; i < DEALS_TRIO; i++) {
         add_key(c, &w, "trio", i);
         add_number(&w, value);
     }
@@ -536,8 +535,8 @@ static void ask_trio_write(struct dealer *c, struct buf *out)
 static void ask_trio_read(struct dealer *c, struct buf *out)
 {
     bool is_count = prng_chance(&c->prng, 300);
-    put_all(c, out, is_count ? "EXISTS" : "MGET", "trio", TRIO);
-    expect(&c->direct, is_count ? ITEM_TRIO_COUNT : ITEM_TRIO)->count = TRIO;
+    put_all(c, out, is_count ? "EXISTS" : "MGET", "trio", DEALS_TRIO);
+    expect(&c->direct, is_count ? ITEM_TRIO_COUNT : ITEM_TRIO)->count = DEALS_TRIO;
 }
 
 /* ---- shelf ----------------------------------------------------------------------------------- */
@@ -566,7 +565,7 @@ static void ask_shelf(struct dealer *c, struct buf *out)
     bool is_filling = is_write && prng_chance(&c->prng, 800);
     uint32_t deal = dealer_begin(c);
     put_multi(c, out, false);
-    put_inside(c, out, ITEM_OK, "SELECT", SHELF_DATABASE);
+    put_inside(c, out, ITEM_OK, "SELECT", DEALS_SHELF_DATABASE);
     if (is_write) {
         put_inside(c, out, ITEM_OK, "FLUSHDB", NULL);
     }
@@ -624,8 +623,8 @@ static void ask_final(struct dealer *c, struct buf *out)
         expect(&c->direct, ITEM_ACCOUNTS)->count = d->options.accounts;
         put_all(c, out, "MGET", "place", DEALS_PLACES);
         expect(&c->direct, ITEM_PLACES)->count = DEALS_PLACES;
-        put_all(c, out, "MGET", "trio", TRIO);
-        expect(&c->direct, ITEM_TRIO)->count = TRIO;
+        put_all(c, out, "MGET", "trio", DEALS_TRIO);
+        expect(&c->direct, ITEM_TRIO)->count = DEALS_TRIO;
         deal_ask_loaded(c, out);
     }
 }
@@ -635,6 +634,10 @@ static void begin_deal(struct dealer *c)
     c->kind = c->is_final ? DEAL_FINAL : dealer_pick_kind(&c->prng);
     if (!c->is_final && deal_script_chance(c, SCRIPTS_PER_MILLE)) {
         c->kind = DEAL_SCRIPTS;
+    }
+    if (!c->is_final && c->deals->options.has_listings &&
+        deal_script_chance(c, LISTINGS_PER_MILLE)) {
+        c->kind = DEAL_LISTING;
     }
     if (c->kind == DEAL_MGET && dealer_shape(c, c->deals->lists[0]) != SHAPE_STRING) {
         c->kind = DEAL_READS; /* No single command reads several real lists. */
@@ -678,7 +681,8 @@ uint64_t deal_pause_us(struct dealer *c)
     return next_us + (us > most_us / 2 ? beat_us : 0) + prng_below(&c->prng, BEAT_SPREAD_US);
 }
 
-void deal_ask(struct dealer *c, struct buf *out)
+/* Goes on with the second round of the deal, or begins another. */
+static void pick_round(struct dealer *c, struct buf *out)
 {
     bool goes_on = c->round == 1 && has_second_round(c) && !c->has_trouble && !is_too_slow(c);
     if (c->round == 1 && has_second_round(c) && !goes_on) {
@@ -689,6 +693,11 @@ void deal_ask(struct dealer *c, struct buf *out)
         c->round = 0;
         begin_deal(c);
     }
+}
+
+void deal_ask(struct dealer *c, struct buf *out)
+{
+    pick_round(c, out);
     switch (c->kind) {
     case DEAL_SINGLE:
         ask_single(c, out);
@@ -743,6 +752,9 @@ void deal_ask(struct dealer *c, struct buf *out)
         break;
     case DEAL_SCRIPTS:
         deal_ask_scripts(c, out);
+        break;
+    case DEAL_LISTING:
+        deal_ask_listing(c, out);
         break;
     case DEAL_FINAL:
         ask_final(c, out);

@@ -345,6 +345,7 @@ enum fate deal_take_script(struct dealer *c,
     if (item->kind == ITEM_RAISED || !deal_take_value(c, item, v, &rest)) {
         return FATE_BAD;
     }
+    tally_add(&c->deals->listings, c->deals->world, c->kind == DEAL_LISTING ? 1 : 0);
     c->deals->done += item->deal != DEALER_NO_DEAL ? 1 : 0;
     return FATE_TOLD;
 }

@@ -25,6 +25,8 @@ void deal_script_send(struct dealer *c,
 
 /* Writes a load, or a pipeline of scripts that do what no MULTI can. */
 void deal_ask_scripts(struct dealer *c, struct buf *out);
+/* Writes a script on a whole database (deal_listing.c). */
+void deal_ask_listing(struct dealer *c, struct buf *out);
 /* Writes the auditor's next script. */
 void deal_ask_audit(struct dealer *c, struct buf *out);
 /* Writes a call of each acknowledged load. */

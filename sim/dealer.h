@@ -34,6 +34,7 @@ enum deal_kind {
     DEAL_KIND_COUNT,
     DEAL_FINAL = DEAL_KIND_COUNT, /* reads everything */
     DEAL_SCRIPTS,                 /* deal_scripts.h */
+    DEAL_LISTING,
 };
 
 /* How a list is stored (deals.h). */

@@ -28,7 +28,9 @@
 #define DEALS_ACCOUNTS_MAX 6u
 #define DEALS_PLACES 4u
 #define DEALS_GROUPS_MAX 8u
-#define DEALS_SHELF 3u /* keys in the shelf's database when it is not empty */
+#define DEALS_TRIO 3u
+#define DEALS_SHELF_DATABASE "14" /* used by no other client */
+#define DEALS_SHELF 3u            /* keys in the shelf's database when it is not empty */
 
 struct deals_options {
     unsigned clients; /* 0 disables transactions */
@@ -39,6 +41,7 @@ struct deals_options {
     bool has_auditor;    /* The last of the clients is the auditor (dealer.h). */
     bool has_real_lists; /* Lists replace the strings of tags as soon as the level allows it. */
     bool has_sets;       /* Sets and sorted sets take turns with those lists. */
+    bool has_listings;   /* Scripts list, count and flush keys (deal_listing.c). */
 };
 
 struct dealer; /* defined in dealer.h */
@@ -61,9 +64,10 @@ struct deals {
     struct tally on_sets; /* This and the next count acknowledged appends and reads. */
     struct tally on_sorted_sets;
     struct tally sorts;
-    struct tally notes; /* This and the next two count scripts (deal_scripts.h). */
+    struct tally notes; /* This and the next three count scripts (deal_scripts.h). */
     struct tally transfers;
     struct tally loaded;
+    struct tally listings;
     /* If set, this is called when EXEC or a multi-group command has been sent to a node. */
     void (*sent)(void *owner, unsigned node, const uint32_t *groups, unsigned group_count);
     void *owner;

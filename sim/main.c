@@ -453,6 +453,8 @@ static void summary_print_contents(const struct summary *s)
         [RUN_NOTES] = "\nruns with scripts: chance",
         [RUN_TRANSFERS] = " transfers",
         [RUN_LOADED] = " loaded",
+        [RUN_LISTINGS_IN_ONE] = "\nruns with listings: one_group",
+        [RUN_LISTINGS_IN_SIXTEEN] = " sixteen_groups",
         [RUN_SERVED] = "\nruns with waiters: served",
         [RUN_VANISHED] = " vanished",
         [RUN_ORDERED] = " ordered",

@@ -35,10 +35,11 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",    "calm",     "failover",  "leaders",  "mixed",  "network",     "pauses",
-        "crashes", "wipe",     "snapshots", "garbage",  "full",   "rot",         "expiry",
-        "deals",   "gateways", "waiters",   "locks",    "users",  "subscribers", "copies",
-        "members", "rejoins",  "heirs",     "learners", "spread", "leases",      "restarts",
+        "sole",   "calm",        "failover", "leaders",   "mixed",    "network",
+        "pauses", "crashes",     "wipe",     "snapshots", "garbage",  "full",
+        "rot",    "expiry",      "deals",    "gateways",  "waiters",  "locks",
+        "users",  "subscribers", "large",    "copies",    "members",  "rejoins",
+        "heirs",  "learners",    "spread",   "leases",    "restarts",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -661,6 +662,7 @@ static const struct weight_list {
     [PLAN_EXPIRY] = {LIST(at_clocks)},
     [PLAN_DEALS] = {LIST(at_deals)},
     [PLAN_WAITERS] = {LIST(at_waiters)},
+    [PLAN_LARGE] = {LIST(at_deals)},
     [PLAN_LOCKS] = {LIST(at_locks)},
     [PLAN_USERS] = {LIST(at_users)},
     [PLAN_SUBSCRIBERS] = {LIST(at_subscribers)},
@@ -695,6 +697,25 @@ static void pick_faults(struct plan *plan, struct prng *p)
         plan->faults.weight[SIM_FAULT_FILL] > 0 || plan->kind == PLAN_FAILOVER;
 }
 
+static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
+{
+    if (plan->kind == PLAN_WAITERS) {
+        pick_for_waiters(plan, p);
+    } else if (plan->kind == PLAN_LOCKS) {
+        plan_pick_locks(plan, p);
+    } else if (plan->kind == PLAN_USERS) {
+        plan_pick_users(plan, p);
+    } else if (plan->kind == PLAN_SUBSCRIBERS) {
+        plan_pick_subscribers(plan, p);
+    } else if (plan->kind == PLAN_LARGE) {
+        plan_pick_large(plan, seed, p);
+    } else if (plan->kind == PLAN_COPIES) {
+        plan_pick_copies(plan, seed, p);
+    } else {
+        plan_pick_members(plan, p);
+    }
+}
+
 void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind forced)
 {
     *plan = (struct plan){0};
@@ -711,28 +732,8 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     pick_cluster(plan, p);
     pick_workload(plan, p);
     pick_faults(plan, p);
-    if (plan->kind == PLAN_WAITERS) {
-        pick_for_waiters(plan, p);
-        return;
-    }
-    if (plan->kind == PLAN_LOCKS) {
-        plan_pick_locks(plan, p);
-        return;
-    }
-    if (plan->kind == PLAN_USERS) {
-        plan_pick_users(plan, p);
-        return;
-    }
-    if (plan->kind == PLAN_SUBSCRIBERS) {
-        plan_pick_subscribers(plan, p);
-        return;
-    }
-    if (plan->kind == PLAN_COPIES) {
-        plan_pick_copies(plan, seed, p);
-        return;
-    }
-    if (plan->kind >= PLAN_MEMBERS) {
-        plan_pick_members(plan, p);
+    if (plan_is_short(plan)) {
+        pick_short(plan, seed, p);
         return;
     }
     bool is_hard_start = prng_chance(p, 300);

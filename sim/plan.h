@@ -46,6 +46,7 @@ enum plan_kind {
     PLAN_LOCKS,       /* the same for named locks */
     PLAN_USERS,       /* the same for users and passwords */
     PLAN_SUBSCRIBERS, /* the same for pub/sub and key events */
+    PLAN_LARGE,       /* the same for scripts that list keys, and for transactions in pieces */
     PLAN_COPIES,      /* the same for the stories of run_copies.c */
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,     /* This and the next two are the scenarios of scenarios.h. */
@@ -123,6 +124,8 @@ void plan_set_founders(struct plan *plan, unsigned count);
 void plan_pick_members(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_COPIES (plan_copies.c). */
 void plan_pick_copies(struct plan *plan, uint64_t seed, struct prng *p);
+/* Turns a plan into PLAN_LARGE (plan_large.c). */
+void plan_pick_large(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_LOCKS (plan_locks.c). */
 void plan_pick_locks(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_USERS (plan_users.c). */

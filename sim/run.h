@@ -32,7 +32,9 @@ enum run_content {
     RUN_SORTS,      /* SORT has read contended keys that it found through a pattern. */
     RUN_NOTES,      /* Scripts have stored what the clock and chance gave them. */
     RUN_TRANSFERS,
-    RUN_LOADED, /* The dealers have called loaded scripts and functions. */
+    RUN_LOADED,          /* The dealers have called loaded scripts and functions. */
+    RUN_LISTINGS_IN_ONE, /* Scripts have used whole databases, with one group or with sixteen. */
+    RUN_LISTINGS_IN_SIXTEEN,
     RUN_SERVED, /* Blocking pops have got elements. The next three count only beside this. */
     RUN_VANISHED,
     RUN_ORDERED,

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "node/bootstrap.h"
 #include "sim/run_internal.h"
 
 #define PURPOSE_OPTIONS 1u
@@ -137,6 +138,9 @@ static void note_contents(const struct run *r, bool out_contains[RUN_CONTENT_COU
     out_contains[RUN_NOTES] = tally_is_contained(&r->deals.notes);
     out_contains[RUN_TRANSFERS] = tally_is_contained(&r->deals.transfers);
     out_contains[RUN_LOADED] = tally_is_contained(&r->deals.loaded);
+    bool has_listings = tally_is_contained(&r->deals.listings);
+    out_contains[RUN_LISTINGS_IN_ONE] = has_listings && r->plan.env.groups == 1;
+    out_contains[RUN_LISTINGS_IN_SIXTEEN] = has_listings && r->plan.env.groups == BOOTSTRAP_GROUPS;
     bool has_served = out_contains[RUN_SERVED] = tally_is_contained(&r->waiters.handouts.served);
     out_contains[RUN_VANISHED] = has_served && tally_is_contained(&r->waiters.handouts.vanished);
     out_contains[RUN_ORDERED] = has_served && tally_is_contained(&r->waiters.lines.ordered);

@@ -40,12 +40,41 @@ static const char even[] = "(key, command, unit)\n"
                            "  local length = redis.call(command, key) / unit\n"
                            "  if length % 2 == 1 then return length, true end\n";
 
+/* This is an MGET to which a key is absent unless KEYS, or a loop of SCANs, has shown it. */
+static const char listed[] =
+    "(pattern, ...)\n"
+    "  local shown, values, cursor = {}, {}, '0'\n"
+    "  local by_scan = math.random(2) == 1\n"
+    "  repeat\n"
+    "    local step = by_scan and redis.call('SCAN', cursor, 'MATCH', pattern, 'COUNT', 2)\n"
+    "      or {'0', redis.call('KEYS', pattern)}\n"
+    "    for _, key in ipairs(step[2]) do\n"
+    "      assert(not shown[key], 'a key is listed twice')\n"
+    "      shown[key] = true\n"
+    "    end\n"
+    "    cursor = step[1]\n"
+    "  until cursor == '0'\n"
+    "  for i, key in ipairs({...}) do\n"
+    "    values[i] = shown[key] and assert(redis.call('GET', key), 'a listed key is absent') or "
+    "false\n"
+    "  end\n"
+    "  return values\n";
+
+static const char drop[] =
+    "(pattern)\n"
+    "  local keys, before = redis.call('KEYS', pattern), redis.call('DBSIZE')\n"
+    "  for _, key in ipairs(keys) do redis.call('DEL', key) end\n"
+    "  assert(#redis.call('KEYS', pattern) == 0, 'a deleted key is listed')\n"
+    "  return before - redis.call('DBSIZE')\n";
+
 const struct script_verb script_verbs[SCRIPT_VERB_COUNT] = {
     {.name = "@note", .key_count = 2, .is_write = true, .text = note},
     {.name = "@move", .key_count = 2, .is_write = true, .text = move},
     {.name = "@even", .key_count = 1, .text = even},
     {.name = "@raise", .text = "() error('" SCRIPTS_RAISED "')\n"},
     {.name = "@spin", .text = "(rounds) for _ = 1, tonumber(rounds) do end\n"},
+    {.name = "@listed", .text = listed},
+    {.name = "@drop", .is_write = true, .text = drop},
 };
 
 static const char loop[] = "local replies, at = {}, 2\n"

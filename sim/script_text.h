@@ -5,8 +5,9 @@
 #include "base/bytes.h"
 
 /* A set of verbs has the bit 1 << i for script_verbs[i]. */
-#define SCRIPT_VERB_COUNT 5u
-#define SCRIPT_VERBS_ALL ((1u << SCRIPT_VERB_COUNT) - 1)
+#define SCRIPT_VERB_COUNT 7u
+/* Loaded scripts know the first five. The others list keys, which only one plan does. */
+#define SCRIPT_VERBS_LOADED ((1u << 5) - 1)
 
 struct script_verb {
     const char *name;

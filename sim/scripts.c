@@ -157,7 +157,7 @@ static bool put_call(const struct scripts *s,
                      const struct call *call,
                      struct buf *out)
 {
-    const struct script_load *load = pick_load(s, p);
+    const struct script_load *load = call->verbs > SCRIPT_VERBS_LOADED ? NULL : pick_load(s, p);
     bool is_read_only = !call->is_write && prng_chance(p, 500);
     /* A node learns of the other keys only when the script uses them. */
     size_t declared = prng_chance(p, 750) ? call->key_count : prng_below(p, call->key_count + 1);
@@ -238,7 +238,7 @@ void scripts_wrap_some(struct scripts *s, struct prng *p, struct buf *out)
 static void print_library(unsigned number, struct buf *out)
 {
     buf_printf(out, "#!lua name=library%u\nlocal function run(KEYS, ARGV)\n", number);
-    script_text_print(SCRIPT_VERBS_ALL, out);
+    script_text_print(SCRIPT_VERBS_LOADED, out);
     buf_printf(out,
                "end\n"
                "redis.register_function('run%u', run)\n"
@@ -258,7 +258,7 @@ unsigned scripts_put_load(struct scripts *s, struct buf *out)
         print_library(number, &text);
     } else {
         buf_printf(&text, "-- load %u\n", number);
-        script_text_print(SCRIPT_VERBS_ALL, &text);
+        script_text_print(SCRIPT_VERBS_LOADED, &text);
     }
     resp_write_array(out, 3);
     resp_put_text(out, is_library(number) ? "FUNCTION" : "SCRIPT");

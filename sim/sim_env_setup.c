@@ -64,6 +64,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .is_expiry_off = o->is_expiry_off,
         .levels_unknown = e->is_older ? LEVEL_NEWEST - e->options.older_level : 0,
         .step_work = o->has_small_steps ? pick_step_work(e) : 0,
+        .piece_keys = o->piece_keys,
         .lock_seen = on_lock_seen,
     };
 }

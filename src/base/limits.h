@@ -7,8 +7,11 @@
 
 #define LIMIT_VALUE_BYTES (64u * MIB)
 #define LIMIT_KEY_BYTES (64u * KIB)
-#define LIMIT_ARGUMENTS 1048576u
-#define LIMIT_COMMAND_KEYS 65536u
+#define LIMIT_ARGUMENTS 2097152u
+#define LIMIT_COMMAND_KEYS 1048576u
+/* Builds below LEVEL_LARGE take no more than these from a peer or a log. */
+#define LIMIT_OLD_ARGUMENTS 1048576u
+#define LIMIT_OLD_KEYS 65536u
 /* SORT and GEORADIUS have fewer, because their options are searched for keys again and again. */
 #define LIMIT_OPTION_ARGUMENTS 4096u
 /* Limits the total size of a command's arguments: the largest value, plus keys and options. */
@@ -56,11 +59,9 @@
 #define LIMIT_BUFFER_MEMORY_BYTES ((uint64_t)1024u * MIB)
 /* A connection is paused once this many of its commands are waiting for a reply. */
 #define LIMIT_PIPELINE_COMMANDS 16384u
-/*
- * These limit the number of commands in one MULTI … EXEC and the total size of their arguments,
- * because a transaction may become a single entry.
- */
-#define LIMIT_MULTI_COMMANDS 65536u
+/* These limit the commands of one MULTI … EXEC, and the number and size of their arguments. */
+#define LIMIT_MULTI_COMMANDS 1048576u
+#define LIMIT_MULTI_ARGUMENTS 8388608u
 #define LIMIT_MULTI_BYTES (LIMIT_COMMAND_BYTES - MIB)
 /*
  * Limits the keys visited by all KEYS, SCAN and RANDOMKEY commands of one transaction. Their entry
@@ -73,8 +74,19 @@
  * These limit the number and total size of the keys that a connection watches, because each EXEC
  * sends all of them.
  */
-#define LIMIT_WATCH_KEYS 1024u
-#define LIMIT_WATCH_BYTES (1u * MIB)
+#define LIMIT_WATCH_KEYS 32768u
+#define LIMIT_WATCH_BYTES (8u * MIB)
+/*
+ * A transaction with more keys than this is large: it runs at its gateway and goes to the groups in
+ * pieces, because one entry with all of it would stall every replica.
+ */
+#define LIMIT_DIRECT_KEYS 32768u
+/* These limit the keys that a large transaction reads one by one, and all that it fetches. */
+#define LIMIT_LARGE_KEYS 2097152u
+#define LIMIT_LARGE_FETCHED_BYTES ((uint64_t)1024u * MIB)
+/* Limits the keys and values in the pieces of a large transaction, which replicas hold in memory.
+ */
+#define LIMIT_LARGE_PIECES_BYTES (256u * MIB)
 #define LIMIT_DATABASES 16u
 /*
  * An entry collects writes up to this size, unless a single command is larger. This much can be

@@ -217,6 +217,7 @@ enum command_id {
     COMMAND_ID_FENCE = 193,
     COMMAND_ID_FENCEMIN = 194,
     COMMAND_ID_OBJECT_VERSION = 195,
+    COMMAND_ID_TXNREAD = 196, /* internal: reads a database that a transaction has locked */
     COMMAND_ID_COUNT
 };
 
@@ -467,6 +468,13 @@ struct command {
     const char *hint; /* the error reply of a refused command */
     const struct command *subcommands;
 };
+
+/* Returns true if the command works on whole databases, and therefore on all groups. */
+static inline bool command_is_of_databases(const struct command *command)
+{
+    return command->policy == COMMAND_ALL_GROUPS || command->policy == COMMAND_BY_CURSOR ||
+           command->policy == COMMAND_CLUSTER_SCAN;
+}
 
 /* Each family of commands has its own table, which ends with a NULL name. */
 extern const struct command command_table_string[];

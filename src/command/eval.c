@@ -146,9 +146,9 @@ static const char *problem_of(const struct evaluation *e,
                    : "ERR This Redis command is not allowed from script, which "
                      "may run on any node; call it outside the script";
     }
-    return command->keys.first != 0 ? NULL
-                                    : "ERR This Redis command is not allowed from script, because "
-                                      "whole databases have no version; call it outside the script";
+    return command->keys.first != 0 || command_is_of_databases(command)
+               ? NULL
+               : "ERR This Redis command is not allowed from script";
 }
 
 /* The arguments of a client are checked as they are parsed; those of a script are checked here. */
@@ -341,6 +341,8 @@ static enum command_result run(struct command_call *call,
         bool is_first = runner->started_us == 0;
         runner->started_us = is_first ? e.script.started_us : runner->started_us;
         e.script.started_us = runner->started_us;
+        e.script.time_limit_ms = runner->time_limit_ms;
+        e.script.granted_us = &runner->granted_us;
         e.script.function = input->program.function;
         e.script.args = call->args;
         e.script.arg_count = call->arg_count - 1;
@@ -351,6 +353,7 @@ static enum command_result run(struct command_call *call,
         }
     }
     runner->end = script_end(&e.script, result, call->reply);
+    runner->is_out_of_time = runner->end == SCRIPT_KILLED && !e.script.is_killed;
     if (runner->end == SCRIPT_STOPPED && e.fenced.size > 0) {
         runner->end = SCRIPT_FENCED;
         buf_append_bytes(call->reply, buf_bytes(&e.fenced));

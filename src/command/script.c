@@ -133,8 +133,9 @@ static bool on_spend(struct sandbox_host *host, uint64_t work)
         script->step_cost = 0;
     }
     script->counted_work = e->work;
-    script->is_out_of_time =
-        script->counted_us - script->started_us > (uint64_t)s->time_limit_ms * MS_US;
+    uint64_t granted_us = script->granted_us != NULL ? *script->granted_us : 0;
+    script->is_out_of_time = script->counted_us - script->started_us >
+                             (uint64_t)script->time_limit_ms * MS_US + granted_us;
     return !script->is_killed && !script->is_out_of_time;
 }
 
@@ -162,6 +163,7 @@ bool script_begin(struct script *script, struct scripts *scripts, struct view *v
     *script = (struct script){
         .host = {.spend = on_spend, .log = on_log},
         .scripts = scripts,
+        .time_limit_ms = scripts->time_limit_ms,
         .view = view,
     };
     list_init(&script->link);
@@ -193,9 +195,9 @@ enum script_end script_end(struct script *script, enum sandbox_result result, st
                           script->function.size > 0 ? "FUNCTION" : "SCRIPT");
     } else if (script->is_out_of_time) {
         resp_write_errorf(reply,
-                          "ERR the script ran for more than %u ms, which is half of "
-                          "--request-timeout; nothing was changed",
-                          (unsigned)script->scripts->time_limit_ms);
+                          "ERR the script ran for more than %u ms (see busy-reply-threshold); "
+                          "nothing was changed",
+                          (unsigned)script->time_limit_ms);
     }
     return script->is_killed || script->is_out_of_time ? SCRIPT_KILLED : SCRIPT_STOPPED;
 }

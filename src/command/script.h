@@ -31,7 +31,8 @@ struct scripts {
     uint64_t turn_cost; /* of all scripts in this turn, in nanoseconds */
 };
 
-/* A script may run for half of the request timeout, so that its error arrives in time. */
+/* Within one request a script may run for half of its timeout, so that the answer arrives in time.
+ */
 void scripts_init(struct scripts *s, struct env *env, uint32_t request_timeout_ms);
 /* No script may be running. The struct may be all zeros. */
 void scripts_deinit(struct scripts *s);
@@ -59,6 +60,9 @@ struct script {
     struct sandbox_host host; /* script_begin sets the callbacks that name no command. */
     struct scripts *scripts;
     uint64_t started_us; /* The owner may set this back, to share a time limit. */
+    /* The owner may set another limit, and lend a count of the time that comes on top of it. */
+    uint32_t time_limit_ms;
+    const uint64_t *granted_us;
     /* For FUNCTION STATS, the owner may borrow the function's name and the command to these. */
     struct bytes function;
     const struct bytes *args;
@@ -92,6 +96,9 @@ struct script_runner {
      * from the time is then the same in the run that has fetched it.
      */
     uint64_t first_time_ms;
+    uint32_t time_limit_ms;   /* of all its scripts together */
+    uint64_t granted_us;      /* This comes on top, and may grow while they run. */
+    bool is_out_of_time;      /* That is why the last script was killed. */
     bool is_strict;           /* An error undoes the transaction, and so also its messages. */
     uint64_t published_steps; /* of all its scripts, for LIMIT_PUBLISH_STEPS */
     struct trace_budget traces;

@@ -65,6 +65,8 @@ static void show_password(const struct command_admin *admin, struct buf *out);
 
 const struct setting setting_table[] = {
     /* Settings that can be changed at run time. */
+    LIVE("busy-reply-threshold", script_time_ms, 0, INT64_MAX, 0, NULL),
+    LIVE("lua-time-limit", script_time_ms, 0, INT64_MAX, 0, NULL),
     LIVE("latency-monitor-threshold", latency_threshold_ms, 0, INT64_MAX, 0, NULL),
     LIVE("maxclients", max_clients, 1, CLIENTS_MAX, LIMIT_CONNECTIONS,
          "this server takes no more connections than it does now"),

@@ -31,6 +31,7 @@ struct settings {
     uint64_t latency_threshold_ms; /* 0 turns latency monitoring off */
     uint64_t client_timeout_s;     /* idle time before a connection is closed; 0 for never */
     uint64_t max_clients;          /* at most LIMIT_CONNECTIONS */
+    uint64_t script_time_ms;       /* busy-reply-threshold; 0 for no limit */
     uint64_t event_flags;          /* notify-keyspace-events, as in notify/event.h */
     bool is_expiring;              /* background expiry is on (DEBUG SET-ACTIVE-EXPIRE) */
     struct settings_thresholds thresholds;

@@ -31,6 +31,7 @@ const struct command command_table_transact[] = {
     TRANSACT("txnclose", COMMAND_ID_TXNCLOSE, COMMAND_WRITE, "Give no first yes to the dead"),
     TRANSACT("txnend", COMMAND_ID_TXNEND, COMMAND_WRITE, "Forget dead incarnations"),
     TRANSACT_SINCE(LEVEL_PAGES, "txnreserve", COMMAND_ID_TXNRESERVE, COMMAND_WRITE, "Reserve keys"),
+    TRANSACT_SINCE(LEVEL_LARGE, "txnread", COMMAND_ID_TXNREAD, COMMAND_READ, "Read under a lock"),
     TRANSACT_SINCE(LEVEL_DELETIONS, "level", COMMAND_ID_LEVEL, COMMAND_WRITE, "Raise the level"),
     TRANSACT_SINCE(LEVEL_PAGES, "chore", COMMAND_ID_CHORE, COMMAND_WRITE, "Remove or move pages"),
     TRANSACT_SINCE(LEVEL_PAGES, "band", COMMAND_ID_BAND, COMMAND_WRITE, "Sort keys into bands"),

@@ -62,6 +62,7 @@ struct options {
     uint32_t spread_after_ms;
     uint32_t groups; /* 0 if not given */
     uint32_t request_timeout_ms;
+    uint32_t script_time_ms;
     uint32_t election_timeout_ms;
     uint64_t buffer_memory; /* bytes; 0 means an eighth of the machine's memory */
     uint64_t cache_memory;  /* bytes; 0 means an eighth of the machine's memory */

@@ -120,6 +120,15 @@ const struct option options_server_table[] = {
         .help = "how long a command may wait for a leader before an error answers it",
     },
     {
+        .name = "--busy-reply-threshold",
+        .value = "MS",
+        .type = OPTION_MILLISECONDS,
+        .min = 1,
+        .max = 86400000,
+        .offset = offsetof(struct options, script_time_ms),
+        .help = "how long a script may run (default: half of --request-timeout)",
+    },
+    {
         .name = "--election-timeout",
         .value = "MS",
         .type = OPTION_MILLISECONDS,

@@ -1,5 +1,7 @@
 #include "keyspace/view.h"
 
+#include "store/omap.h"
+
 #define COPY_PIECE_BYTES (256u * KIB)
 
 bool view_pause(struct view *v)
@@ -13,6 +15,18 @@ bool view_pause(struct view *v)
         return false;
     }
     return e->pause(e);
+}
+
+void view_empty_map(struct view *v, struct omap *map)
+{
+    struct buf key;
+    buf_init(&key, SIZE_MAX / 2);
+    for (struct blob *value = NULL; view_spend(v, WORK_SEEK) && omap_take(map, &key, &value);) {
+        blob_unref(value);
+        key.size = 0;
+    }
+    buf_deinit(&key);
+    omap_deinit(map);
 }
 
 bool view_copy(struct view *v, uint8_t *to, struct bytes from)

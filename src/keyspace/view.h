@@ -44,6 +44,7 @@ struct execution {
     bool must_pause;
 };
 
+struct omap;
 struct view;
 
 /* Counts the keys of one database in this view. Expired keys count until they are deleted. */
@@ -230,6 +231,8 @@ MUST_CHECK static inline bool view_spend(struct view *v, uint64_t work)
     return e == NULL || (e->work += work) <= e->work_max || view_pause(v);
 }
 
+/* Empties a large map in steps. It does so at once if the command cannot pause. */
+void view_empty_map(struct view *v, struct omap *map);
 /* Copies bytes and spends the work for it, piece by piece. */
 MUST_CHECK bool view_copy(struct view *v, uint8_t *to, struct bytes from);
 /* Appends bytes in the same way, or all at once if v is NULL. */

@@ -30,10 +30,10 @@ static struct bytes name_of(struct view_recorded *v, uint8_t database, struct by
     return buf_bytes(&v->name);
 }
 
-static enum status find(struct view_recorded *v,
-                        uint8_t database,
-                        struct bytes key,
-                        struct object *out_object)
+enum status view_recorded_find(struct view_recorded *v,
+                               uint8_t database,
+                               struct bytes key,
+                               struct object *out_object)
 {
     struct omap_item item;
     if (!omap_get(&v->rows, name_of(v, database, key), &item)) {
@@ -56,7 +56,14 @@ static enum status find(struct view_recorded *v,
 static enum status recorded_get(struct view *view, struct bytes key, struct object *out_object)
 {
     struct view_recorded *v = recorded_of(view);
-    enum status status = find(v, v->database, key, out_object);
+    /* One command may have a million keys. It may have written, so it cannot end here. */
+    bool may_fetch = v->source != NULL && view_spend(view, WORK_PAGE);
+    enum status status = view_recorded_find(v, v->database, key, out_object);
+    /* Once a run guesses it fetches no row, as a key must not change within a command. */
+    if (status == STATUS_NOT_CACHED && may_fetch && !v->has_missed) {
+        v->source->fetch_key(v, v->database, key);
+        status = view_recorded_find(v, v->database, key, out_object);
+    }
     if (status == STATUS_NOT_CACHED) {
         v->has_missed = true;
         if (v->missed_keys.count <= LIMIT_COMMAND_KEYS &&
@@ -64,7 +71,17 @@ static enum status recorded_get(struct view *view, struct bytes key, struct obje
             omap_put(&v->missed_keys, name_of(v, v->database, key), NULL);
         }
     }
-    return status == STATUS_NOT_CACHED && v->guesses ? STATUS_NOT_FOUND : status;
+    if (status != STATUS_NOT_CACHED || !v->guesses) {
+        return status;
+    }
+    bool is_alike = v->guesses_alike && v->sample != NULL && v->database < LIMIT_DATABASES;
+    return is_alike ? object_decode(blob_bytes(v->sample), out_object) : STATUS_NOT_FOUND;
+}
+
+static void recorded_count(struct view *view, struct view_counts *out_counts)
+{
+    const struct view_recorded *v = recorded_of(view);
+    *out_counts = (struct view_counts){.keys = v->counts[v->database]};
 }
 
 static void recorded_select(struct view *view, uint8_t database)
@@ -82,11 +99,20 @@ static struct bytes page_key(struct view_recorded *v, const struct page_name *na
     return buf_bytes(&v->name);
 }
 
+bool view_recorded_has_page(struct view_recorded *v, const struct page_name *name)
+{
+    struct omap_item item;
+    return omap_get(&v->pages, page_key(v, name), &item);
+}
+
 static enum status recorded_get_page(struct view *view,
                                      const struct page_name *name,
                                      struct blob **out_page)
 {
     struct view_recorded *v = recorded_of(view);
+    if (v->source != NULL && !view_recorded_has_page(v, name)) {
+        v->source->fetch_page(v, name);
+    }
     struct bytes key = page_key(v, name);
     struct omap_item item;
     if (omap_get(&v->pages, key, &item)) {
@@ -113,8 +139,9 @@ static void recorded_expect_all(struct view *view, const struct extent *extent)
 }
 
 static const struct view_ops recorded_ops = {
-    /* Ranges, counts and flushes never run at the gateway, and writes go to the write set. */
+    /* The gateway lists keys by itself, and writes and flushes go to the write set. */
     .get = recorded_get,
+    .count = recorded_count,
     .select = recorded_select,
     .get_page = recorded_get_page,
     .damaged = recorded_damaged,
@@ -131,6 +158,7 @@ void view_recorded_init(struct view_recorded *v)
     omap_init(&v->wanted);
     omap_init(&v->missed);
     omap_init(&v->missed_keys);
+    omap_init(&v->owners);
     buf_init(&v->name, 1 + LIMIT_KEY_BYTES);
 }
 
@@ -141,7 +169,56 @@ void view_recorded_deinit(struct view_recorded *v)
     omap_deinit(&v->wanted);
     omap_deinit(&v->missed);
     omap_deinit(&v->missed_keys);
+    omap_deinit(&v->owners);
+    blob_unref(v->sample);
     buf_deinit(&v->name);
+}
+
+void view_recorded_empty(struct view_recorded *v)
+{
+    view_empty_map(&v->base, &v->rows);
+    view_empty_map(&v->base, &v->pages);
+    view_empty_map(&v->base, &v->missed_keys);
+    view_empty_map(&v->base, &v->owners);
+    omap_deinit(&v->wanted);
+    v->whole_pages = 0;
+}
+
+uint64_t view_recorded_memory(const struct view_recorded *v)
+{
+    return omap_memory(&v->rows) + omap_memory(&v->pages) + omap_memory(&v->owners);
+}
+
+static void split_name(struct bytes name, uint8_t *out_database, struct bytes *out_key)
+{
+    *out_database = name.data[0];
+    *out_key = bytes_of(name.data + 1, name.size - 1);
+}
+
+bool view_recorded_owner(struct view_recorded *v,
+                         const struct extent_id *extent,
+                         uint8_t *out_database,
+                         struct bytes *out_key)
+{
+    struct omap_item item;
+    bool is_there = omap_get(&v->owners, extent_id_bytes(extent), &item);
+    if (is_there) {
+        split_name(blob_bytes(item.value), out_database, out_key);
+    }
+    return is_there;
+}
+
+bool view_recorded_next(const struct view_recorded *v,
+                        const struct omap_node **at,
+                        uint8_t *out_database,
+                        struct bytes *out_key)
+{
+    struct omap_item item;
+    bool is_there = omap_next(&v->rows, at, &item);
+    if (is_there) {
+        split_name(item.key, out_database, out_key);
+    }
+    return is_there;
 }
 
 void view_recorded_begin(struct view_recorded *v, uint64_t now_ms)
@@ -170,17 +247,29 @@ bool view_recorded_add(struct view_recorded *v,
     if (!view_spend(&v->base, WORK_PAGE)) {
         return false;
     }
+    bool is_known = omap_get(&v->rows, name_of(v, database, key), &before);
     bool is_other =
-        omap_get(&v->rows, name_of(v, database, key), &before) &&
+        is_known &&
         !bytes_equal(before.value != NULL ? blob_bytes(before.value) : (struct bytes){0}, row);
     v->has_any_changed = v->has_any_changed || is_other;
-    if (object_decode(row, &object) == STATUS_OK) {
+    if (is_known && v->source != NULL) {
+        return true; /* The paused run may be using the first copy. */
+    }
+    bool is_object = object_decode(row, &object) == STATUS_OK;
+    if (is_object) {
         v->has_changed = v->has_changed || (is_other && object_has_pages(&object));
         v->has_pages = v->has_pages || !object_is_plain(&object);
         v->is_unsettled = v->is_unsettled || !extent_is_settled(&object.extent, key);
     }
     struct blob *copy = row.size > 0 ? view_copy_blob(&v->base, row) : NULL;
     omap_put(&v->rows, name_of(v, database, key), copy);
+    v->databases |= 1u << database;
+    if (copy != NULL && is_object && v->source != NULL && object_has_pages(&object)) {
+        omap_put(&v->owners, extent_id_bytes(&object.extent.id), blob_copy(buf_bytes(&v->name)));
+    } else if (copy != NULL && is_object && v->source != NULL && database < LIMIT_DATABASES) {
+        blob_unref(v->sample);
+        v->sample = blob_ref(copy);
+    }
     return row.size == 0 || copy != NULL;
 }
 
@@ -188,6 +277,9 @@ bool view_recorded_add_page(struct view_recorded *v,
                             const struct page_name *name,
                             struct bytes page)
 {
+    if (v->source != NULL && v->has_any_changed) {
+        return false; /* The page may not fit the row that the paused run has. */
+    }
     struct blob *copy = view_spend(&v->base, WORK_PAGE) ? view_copy_blob(&v->base, page) : NULL;
     if (copy != NULL) {
         omap_put(&v->pages, page_key(v, name), copy);
@@ -211,7 +303,7 @@ bool view_recorded_wants(struct view_recorded *v,
     const struct omap_node *at = NULL;
     struct omap_item item;
     struct object object;
-    if (v->wanted.count == 0 || find(v, database, key, &object) != STATUS_OK) {
+    if (v->wanted.count == 0 || view_recorded_find(v, database, key, &object) != STATUS_OK) {
         return false;
     }
     struct bytes id = extent_id_bytes(&object.extent.id);
@@ -232,7 +324,7 @@ bool view_recorded_wants(struct view_recorded *v,
 uint64_t view_recorded_version(struct view_recorded *v, uint8_t database, struct bytes key)
 {
     struct object object;
-    enum status status = find(v, database, key, &object);
+    enum status status = view_recorded_find(v, database, key, &object);
     ensure(status != STATUS_NOT_CACHED);
     return status == STATUS_OK ? object.version : 0;
 }

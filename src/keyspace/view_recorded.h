@@ -9,6 +9,18 @@
 #include "keyspace/view.h"
 #include "store/omap.h"
 
+struct view_recorded;
+
+/*
+ * With a source, rows are not all added before a run: the view asks for what it lacks, and the run
+ * may pause meanwhile. Rows and pages then stay until view_recorded_empty.
+ */
+struct view_source {
+    /* These add the row or the page if they can. */
+    void (*fetch_key)(struct view_recorded *v, uint8_t database, struct bytes key);
+    void (*fetch_page)(struct view_recorded *v, const struct page_name *name);
+};
+
 struct view_recorded {
     struct view base;
     bool has_missed;      /* A command has needed a key or a page that was not added. */
@@ -21,6 +33,11 @@ struct view_recorded {
      * If the owner sets this, a missed key seems absent, so that a script goes on to further keys.
      */
     bool guesses;
+    bool guesses_alike; /* It seems to have the value of the key added last instead. */
+    const struct view_source *source; /* may be NULL */
+    uint64_t
+        counts[LIMIT_DATABASES]; /* The owner sets the number of keys before a run counts them. */
+    uint32_t databases;          /* bit mask of the databases that rows were added from */
     /* These are the missed keys, each behind a byte with its database, up to just beyond the limit.
      */
     struct omap missed_keys;
@@ -29,6 +46,8 @@ struct view_recorded {
     struct omap pages;      /* (extent, number) → page */
     struct omap wanted;     /* (extent, number) of each page ever missed; an extent alone for all */
     struct omap missed;     /* the extents that have lacked a page in this run */
+    struct omap owners;     /* with a source: extent → (database, key) of its object */
+    struct blob *sample;    /* with a source: the last row without pages that was added */
     unsigned runs;          /* consecutive runs that have missed a page */
     unsigned quiet_runs;    /* the latest of them, between which no object has changed */
     uint64_t whole_pages;   /* pages of the extents that are wanted whole */
@@ -54,6 +73,29 @@ MUST_CHECK bool view_recorded_add(struct view_recorded *v,
 MUST_CHECK bool view_recorded_add_page(struct view_recorded *v,
                                        const struct page_name *name,
                                        struct bytes page);
+/* Forgets, in steps, all that was added or missed. */
+void view_recorded_empty(struct view_recorded *v);
+/* Looks up an added row without fetching it. Returns NOT_CACHED if it has not been added. */
+MUST_CHECK enum status view_recorded_find(struct view_recorded *v,
+                                          uint8_t database,
+                                          struct bytes key,
+                                          struct object *out_object);
+bool view_recorded_has_page(struct view_recorded *v, const struct page_name *name);
+/* Finds the key whose added object has this extent. The view must have a source. */
+bool view_recorded_owner(struct view_recorded *v,
+                         const struct extent_id *extent,
+                         uint8_t *out_database,
+                         struct bytes *out_key);
+/* Walks over the added keys in order. *at is NULL before the first. */
+bool view_recorded_next(const struct view_recorded *v,
+                        const struct omap_node **at,
+                        uint8_t *out_database,
+                        struct bytes *out_key);
+static inline uint64_t view_recorded_key_count(const struct view_recorded *v)
+{
+    return v->rows.count;
+}
+uint64_t view_recorded_memory(const struct view_recorded *v);
 /*
  * Says which pages to fetch with a key for the next run. Returns true for all, and otherwise
  * appends their numbers as u32.

@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/list.h"
-#include "data/slot.h"
 
 static struct write_set *write_set_of(struct view *v)
 {
@@ -19,7 +18,7 @@ static struct bytes row_key(struct write_set *v, struct bytes key)
 
 static bool is_flushed(const struct write_set *v)
 {
-    return (v->flushed & 1u << v->database) != 0;
+    return write_set_has_flushed(v, v->database);
 }
 
 static struct object decode(const struct blob *blob)
@@ -258,24 +257,43 @@ struct walk {
     struct write_set *v;
     view_range_fn fn;
     void *ctx;
+    uint64_t from; /* a place */
     bool is_stopped;
 };
+
+bool write_set_has(struct write_set *v, struct bytes key)
+{
+    struct omap_item item;
+    return omap_get(&v->rows, row_key(v, key), &item);
+}
+
+void write_set_each_key(struct write_set *v, view_range_fn fn, void *ctx)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    bool goes_on = omap_seek_at(&v->rows, bytes_of(&v->database, 1), &at, &item);
+    while (goes_on && item.key.data[0] == v->database) {
+        struct object object = item.value != NULL ? decode(item.value) : (struct object){0};
+        struct bytes key = bytes_of(item.key.data + 1, item.key.size - 1);
+        goes_on =
+            fn(ctx, key, item.value != NULL ? &object : NULL) && omap_next(&v->rows, &at, &item);
+    }
+}
 
 /* Passes on a key of the underlying view, unless the write set has changed it. */
 static bool on_below(void *ctx, struct bytes key, const struct object *object)
 {
     struct walk *w = ctx;
-    struct omap_item item;
-    if (!omap_get(&w->v->rows, row_key(w->v, key), &item)) {
+    if (!write_set_has(w->v, key)) {
         w->is_stopped = !w->fn(w->ctx, key, object);
     }
     return !w->is_stopped;
 }
 
-static bool is_from(struct bytes key, uint16_t slot, uint32_t hash)
+static bool on_own(void *ctx, struct bytes key, const struct object *object)
 {
-    uint16_t own = slot_of_key(key);
-    return own > slot || (own == slot && row_key_hash(key) >= hash);
+    const struct walk *w = ctx;
+    return object == NULL || place_of_key(key) < w->from || w->fn(w->ctx, key, object);
 }
 
 /*
@@ -289,21 +307,13 @@ static enum status write_set_range(struct view *view,
                                    void *ctx)
 {
     struct write_set *v = write_set_of(view);
-    struct walk w = {.v = v, .fn = fn, .ctx = ctx};
-    const struct omap_node *at = NULL;
-    struct omap_item item;
+    struct walk w = {.v = v, .fn = fn, .ctx = ctx, .from = (uint64_t)slot << 32 | hash};
     enum status status = STATUS_OK;
     if (!is_flushed(v)) {
         status = view_range(v->below, slot, hash, on_below, &w);
     }
-    bool is_there = omap_seek_at(&v->rows, bytes_of(&v->database, 1), &at, &item);
-    while (status == STATUS_OK && !w.is_stopped && is_there && item.key.data[0] == v->database) {
-        struct bytes key = bytes_of(item.key.data + 1, item.key.size - 1);
-        if (item.value != NULL && is_from(key, slot, hash)) {
-            struct object object = decode(item.value);
-            w.is_stopped = !fn(ctx, key, &object);
-        }
-        is_there = omap_next(&v->rows, &at, &item);
+    if (status == STATUS_OK && !w.is_stopped) {
+        write_set_each_key(v, on_own, &w);
     }
     return status;
 }
@@ -347,6 +357,12 @@ void write_set_clear(struct write_set *v)
     v->flushed = 0;
     v->written_bytes = 0;
     memset(v->added, 0, sizeof v->added);
+}
+
+void write_set_empty(struct write_set *v)
+{
+    view_empty_map(&v->base, &v->rows);
+    view_empty_map(&v->base, &v->recreated);
 }
 
 void write_set_assume_absent(struct write_set *v, uint8_t database, struct bytes key)

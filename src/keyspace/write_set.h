@@ -54,6 +54,16 @@ void write_set_init(struct write_set *v, struct view *below);
 void write_set_deinit(struct write_set *v);
 /* Forgets all changes. */
 void write_set_clear(struct write_set *v);
+/* Frees the changed keys in steps, before write_set_deinit. */
+void write_set_empty(struct write_set *v);
+/* Returns true if the key of the selected database has been put or deleted. */
+bool write_set_has(struct write_set *v, struct bytes key);
+static inline bool write_set_has_flushed(const struct write_set *v, uint8_t database)
+{
+    return (v->flushed & 1u << database) != 0;
+}
+/* Visits the changed keys of the selected database until fn returns false. NULL means deleted. */
+void write_set_each_key(struct write_set *v, view_range_fn fn, void *ctx);
 /*
  * Hides a key of the underlying view without reading it. The write set must then never be
  * committed.

@@ -151,6 +151,7 @@ static struct node_options node_options_of(const struct options *options, struct
         .groups = options->groups,
         .election_timeout_ms = options->election_timeout_ms,
         .request_timeout_ms = options->request_timeout_ms,
+        .script_time_ms = options->script_time_ms,
         .requirepass = options->requirepass,
         .resets_default_user = options->resets_default_user,
         .describe_process = process_describe,

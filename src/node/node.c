@@ -348,6 +348,8 @@ static void create_txn(struct node *node)
         .request_timeout_ms = node->options.request_timeout_ms,
         .level = &node->level,
         .scripts = &node->scripts,
+        .script_time_ms = &node->settings.script_time_ms,
+        .piece_keys = node->options.piece_keys,
     };
     node->txn = txn_create(node->env, node->router, &node->stats, &options);
 }
@@ -365,6 +367,9 @@ static void create_catalog(struct node *node)
         .owner = node,
     };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
+    uint32_t script_time_ms = node->options.script_time_ms;
+    node->settings.script_time_ms =
+        script_time_ms > 0 ? script_time_ms : node->scripts.time_limit_ms;
     node->catalog = catalog_create(&options);
 }
 

@@ -79,6 +79,7 @@ struct node_options {
     uint32_t groups;              /* data groups, at the first start; 0: the default */
     uint32_t election_timeout_ms; /* 0: the default; a follower waits 1 to 2 times this long */
     uint32_t request_timeout_ms;  /* 0: the default */
+    uint32_t script_time_ms;      /* 0: half of that */
     const char *requirepass;      /* may be NULL or empty */
     bool resets_default_user;     /* It gets requirepass and all rights, and is turned on. */
     uint8_t password_cost;        /* acl/password.h; 0: the default */
@@ -96,8 +97,9 @@ struct node_options {
     bool is_expiry_off; /* Expired keys are removed only when they are accessed. */
     /* Tests imitate an older build by hiding this many of the newest levels from the node. */
     uint32_t levels_unknown;
-    uint32_t down_ms;   /* Tests let a node count as down after this absence; 0: the default */
-    uint32_t step_work; /* Tests make commands pause after this little work; 0: the default */
+    uint32_t down_ms;    /* Tests let a node count as down after this absence; 0: the default */
+    uint32_t piece_keys; /* Tests make transactions large from so few keys on; 0: the default */
+    uint32_t step_work;  /* Tests make commands pause after this little work; 0: the default */
     /* Tests are shown what each replica does to named locks. It must not call the node. */
     void (*lock_seen)(struct env *env, uint32_t group, const struct lock_notice *notice);
 };

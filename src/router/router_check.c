@@ -5,6 +5,7 @@
 #include "base/endian.h"
 #include "data/slot.h"
 #include "keyspace/effects.h"
+#include "notify/event.h"
 #include "router/router_internal.h"
 #include "shard/script_message.h"
 
@@ -115,12 +116,19 @@ static bool are_commands_good(struct router *r,
     return true;
 }
 
-static bool are_effects_good(const struct router *r, uint32_t group, struct bytes effects)
+/* A flush belongs to every group, and so does its event. The shard checks who may send one. */
+static bool are_effects_good(const struct router *r, uint32_t group, const struct txn_work *work)
 {
+    struct bytes effects = work->body;
     while (effects.size > 0) {
         struct effect e;
-        if (effect_take(&effects, &e) != STATUS_OK || e.kind == EFFECT_FLUSH ||
-            router_group_of_slot(r, effect_slot(&e)) != group) {
+        if (effect_take(&effects, &e) != STATUS_OK) {
+            return false;
+        }
+        bool is_flush =
+            e.kind == EFFECT_FLUSH || (e.kind == EFFECT_EVENT && e.event == EVENT_FLUSHED);
+        if (is_flush ? (work->flags & TXN_IS_LARGE) == 0
+                     : router_group_of_slot(r, effect_slot(&e)) != group) {
             return false;
         }
     }
@@ -172,15 +180,15 @@ static bool is_work_good(struct router *r,
     if (txn_work_read(argument, &work) != STATUS_OK) {
         return false;
     }
-    bool is_good = is_prepare ? is_of_peer(peer, &work.id) && work.watermark < work.id.sequence &&
-                                    work.id.sequence <= TXN_SEQUENCE_MAX &&
-                                    are_participants_good(r, group, work.participants)
-                              : is_empty_id(&work.id) && work.watermark == 0 &&
-                                    work.participant_count == 0 &&
-                                    (work.flags & (TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS)) == 0;
+    bool is_good =
+        is_prepare ? is_of_peer(peer, &work.id) && work.watermark < work.id.sequence - work.piece &&
+                         work.id.sequence <= TXN_SEQUENCE_MAX &&
+                         are_participants_good(r, group, work.participants)
+                   : is_empty_id(&work.id) && work.watermark == 0 && work.participant_count == 0 &&
+                         (work.flags & (TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_IS_LARGE)) == 0;
     bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
     return is_good && are_compares_good(r, group, &work) &&
-           (is_effects ? are_effects_good(r, group, work.body)
+           (is_effects ? are_effects_good(r, group, &work)
                        : are_commands_good(r, group, &work, false));
 }
 
@@ -201,6 +209,13 @@ static bool are_keys_good(const struct router *r, uint32_t group, struct bytes k
         }
     }
     return true;
+}
+
+static bool is_look_good(const struct router *r, uint32_t group, struct bytes argument)
+{
+    struct txn_look look;
+    return txn_look_read(argument, &look) == STATUS_OK &&
+           (look.is_scan || are_keys_good(r, group, look.body));
 }
 
 /*
@@ -268,6 +283,8 @@ static bool is_transact_good(struct router *r,
     case COMMAND_ID_ROWS:
     case COMMAND_ID_TXNRESERVE:
         return are_keys_good(r, group, argument);
+    case COMMAND_ID_TXNREAD:
+        return is_look_good(r, group, argument);
     case COMMAND_ID_TXNCHECK:
     case COMMAND_ID_TXNCOMMIT:
     case COMMAND_ID_TXNABORT:

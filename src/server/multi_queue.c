@@ -5,7 +5,7 @@
 /* This capacity fits a queue that reaches all limits at once. */
 #define QUEUE_BYTES_MAX                                                                            \
     (LIMIT_MULTI_BYTES + LIMIT_MULTI_COMMANDS * sizeof(struct queued) +                            \
-     LIMIT_ARGUMENTS * sizeof(uint32_t))
+     LIMIT_MULTI_ARGUMENTS * sizeof(uint32_t))
 #define QUEUE_BYTES_KEPT (1u * KIB)
 
 /* A command is stored as this header, then one u32 size per argument, then the arguments. */
@@ -40,7 +40,8 @@ uint64_t multi_queue_memory(const struct multi_queue *q)
 
 static bool fits(const struct multi_queue *q, const struct txn_command *c, size_t arg_bytes)
 {
-    return q->count < LIMIT_MULTI_COMMANDS && q->arg_count + c->arg_count <= LIMIT_ARGUMENTS &&
+    return q->count < LIMIT_MULTI_COMMANDS &&
+           q->arg_count + c->arg_count <= LIMIT_MULTI_ARGUMENTS &&
            q->bytes.size + arg_bytes <= LIMIT_MULTI_BYTES;
 }
 

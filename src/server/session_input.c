@@ -1,6 +1,7 @@
 /* This file parses a connection's input and starts its commands, unless they have to wait. */
 #include "acl/rights.h"
 #include "base/assert.h"
+#include "base/level.h"
 #include "command/admin.h"
 #include "command/client_tracking.h"
 #include "command/login.h"
@@ -429,6 +430,14 @@ static enum admission admit(struct session_request *r,
     }
     if (!command_fits_subscriber(command, &session->client, &r->reply) ||
         !server_level_permits(session->server, level_of, listens, &r->reply)) {
+        return ADMISSION_REFUSED;
+    }
+    if (arg_count > LIMIT_OLD_ARGUMENTS && session->server->level < LEVEL_LARGE) {
+        resp_write_errorf(&r->reply,
+                          "ERR a command has at most %u arguments until all nodes are upgraded "
+                          "to level %u",
+                          LIMIT_OLD_ARGUMENTS,
+                          (unsigned)LEVEL_LARGE);
         return ADMISSION_REFUSED;
     }
     if ((command->flags & COMMAND_GUARDS) != 0 && !session->client.is_multi) {

@@ -144,10 +144,12 @@ void session_multi_add(struct session *session,
     }
     if (!session->client.is_aborted && multi_queue_add(&multi->queue, &queued) != STATUS_OK) {
         abort_multi(session);
-        resp_write_errorf(reply,
-                          "ERR a transaction has at most %u commands, and %u bytes of arguments",
-                          (unsigned)LIMIT_MULTI_COMMANDS,
-                          (unsigned)LIMIT_MULTI_BYTES);
+        resp_write_errorf(
+            reply,
+            "ERR a transaction has at most %u commands, with %u arguments of %u bytes together",
+            (unsigned)LIMIT_MULTI_COMMANDS,
+            (unsigned)LIMIT_MULTI_ARGUMENTS,
+            (unsigned)LIMIT_MULTI_BYTES);
         return;
     }
     mind_select(multi, command, args);

@@ -1,89 +1,63 @@
 #include "server/watch_list.h"
 
 #include "base/assert.h"
-
-struct watch_row {
-    uint64_t version;
-    size_t offset; /* position of the key in watch_list.keys */
-    uint32_t size;
-    uint32_t database;
-};
+#include "base/endian.h"
 
 void watch_list_init(struct watch_list *w)
 {
     *w = (struct watch_list){0};
-    buf_init(&w->keys, LIMIT_WATCH_BYTES);
-    buf_init(&w->rows, LIMIT_WATCH_KEYS * sizeof(struct watch_row));
+    omap_init(&w->versions);
 }
 
 void watch_list_deinit(struct watch_list *w)
 {
-    buf_deinit(&w->keys);
-    buf_deinit(&w->rows);
+    omap_deinit(&w->versions);
 }
 
 void watch_list_clear(struct watch_list *w)
 {
-    w->count = 0;
-    buf_clear(&w->keys, 0);
-    buf_clear(&w->rows, 0);
+    watch_list_deinit(w);
+    watch_list_init(w);
 }
 
 uint64_t watch_list_memory(const struct watch_list *w)
 {
-    return w->keys.capacity + w->rows.capacity;
+    return omap_memory(&w->versions);
 }
 
 size_t watch_list_bytes(const struct watch_list *w)
 {
-    return w->keys.size;
-}
-
-static struct watch_row row_at(const struct watch_list *w, size_t i)
-{
-    struct watch_row row;
-    memcpy(&row, w->rows.data + i * sizeof row, sizeof row);
-    return row;
-}
-
-static bool has(const struct watch_list *w, const struct txn_key *key)
-{
-    for (size_t i = 0; i < w->count; i++) {
-        struct watch_row row = row_at(w, i);
-        if (row.database == key->database &&
-            bytes_equal(bytes_of(w->keys.data + row.offset, row.size), key->key)) {
-            return true;
-        }
-    }
-    return false;
+    return w->key_bytes;
 }
 
 void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t version)
 {
-    if (has(w, key)) {
+    struct omap_item item;
+    struct buf name;
+    buf_init(&name, 1 + LIMIT_KEY_BYTES);
+    buf_append(&name, &key->database, 1);
+    buf_append_bytes(&name, key->key);
+    if (omap_get(&w->versions, buf_bytes(&name), &item)) {
         reached("server: watched a second time");
-        return;
+    } else {
+        struct blob *value = blob_create(sizeof version);
+        put_u64_le(value->data, version);
+        omap_put(&w->versions, buf_bytes(&name), value);
+        w->key_bytes += key->key.size;
+        w->count++;
     }
-    struct watch_row row = {
-        .version = version,
-        .offset = w->keys.size,
-        .size = (uint32_t)key->key.size,
-        .database = key->database,
-    };
-    buf_append_bytes(&w->keys, key->key);
-    buf_append(&w->rows, &row, sizeof row);
-    w->count++;
+    buf_deinit(&name);
 }
 
 void watch_list_compares(const struct watch_list *w, struct txn_compare *out)
 {
-    for (size_t i = 0; i < w->count; i++) {
-        struct watch_row row = row_at(w, i);
-        out[i] = (struct txn_compare){
-            .database = (uint8_t)row.database,
+    const struct omap_node *at = NULL;
+    for (struct omap_item item; omap_next(&w->versions, &at, &item);) {
+        *out++ = (struct txn_compare){
+            .database = item.key.data[0],
             .is_watched = true,
-            .version = row.version,
-            .key = bytes_of(w->keys.data + row.offset, row.size),
+            .version = get_u64_le(item.value->data),
+            .key = bytes_of(item.key.data + 1, item.key.size - 1),
         };
     }
 }

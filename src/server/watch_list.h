@@ -9,8 +9,8 @@
 struct watch_list {
     size_t count;
     /* private */
-    struct buf keys; /* all keys, concatenated */
-    struct buf rows; /* struct watch_row */
+    struct omap versions; /* (database, key) → version */
+    size_t key_bytes;
 };
 
 void watch_list_init(struct watch_list *w);
@@ -22,7 +22,7 @@ size_t watch_list_bytes(const struct watch_list *w);
 
 /* Adds a key. A key that is already watched keeps its first version, which the client relies on. */
 void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t version);
-/* Fills out[w->count] in the order added. The keys are valid until the list changes. */
+/* Fills out[w->count] by database and key. The keys are valid until the list changes. */
 void watch_list_compares(const struct watch_list *w, struct txn_compare *out);
 
 #endif

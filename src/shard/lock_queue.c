@@ -230,6 +230,32 @@ static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_w
            !script_key_is_held(ctx, database, key, h->ticket);
 }
 
+/* Returns the flags of the command in s->args, if it is a PREPARE. */
+static unsigned flags_of(const struct shard *s, const struct command *command)
+{
+    struct txn_work work;
+    bool is_prepare =
+        command->id == COMMAND_ID_TXNPREPARE && txn_work_read(s->args.list[1], &work) == STATUS_OK;
+    return is_prepare ? work.flags : 0;
+}
+
+static bool would_overtake(struct shard *s,
+                           const struct command *command,
+                           const struct entry_command *c,
+                           uint32_t databases)
+{
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((databases & 1u << i) != 0 && has_any_of(&s->lock_queue, &s->lock_queue.names, i)) {
+            reached("shard: others wait for a key of a database that is to be locked");
+            return true;
+        }
+    }
+    bool is_contended = s->lock_queue.write_count > 0 || s->lock_queue.reserved.names.count > 0 ||
+                        s->script_queue.held.count > 0;
+    return is_contended && !take_reservation(s, c) &&
+           !shard_each_key(s, command, c, is_unwanted, s);
+}
+
 bool lock_queue_expect(struct shard *s,
                        struct proposal *p,
                        const struct command *command,
@@ -237,15 +263,10 @@ bool lock_queue_expect(struct shard *s,
 {
     struct expecting e = {.shard = s, .proposal = p};
     uint32_t databases = shard_any_database(shard_databases(s, command, c));
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        if ((databases & 1u << i) != 0 && has_any_of(&s->lock_queue, &s->lock_queue.names, i)) {
-            reached("shard: others wait for a key of a database that is to be locked");
-            return false;
-        }
-    }
-    bool is_contended = s->lock_queue.write_count > 0 || s->lock_queue.reserved.names.count > 0 ||
-                        s->script_queue.held.count > 0;
-    if (is_contended && !take_reservation(s, c) && !shard_each_key(s, command, c, is_unwanted, s)) {
+    /* The writes that a piece would give way to may be waiting for its own transaction (PIECE-2).
+     */
+    if (would_overtake(s, command, c, databases) &&
+        (flags_of(s, command) & (TXN_IS_LARGE | TXN_WAITS_FOR_LOCKS)) != TXN_IS_LARGE) {
         return false;
     }
     if (p->prepare_count++ == 0) {
@@ -346,6 +367,22 @@ static bool are_databases_free(struct shard *s, uint32_t databases)
     return true;
 }
 
+/*
+ * Scripts may lock a database time after time. Each lock therefore lets the reservations and the
+ * waiting scripts that it finds have their turn (PIECE-6).
+ */
+static bool are_databases_wanted(struct shard *s, uint32_t databases)
+{
+    struct lock_queue *h = &s->lock_queue;
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((databases & 1u << i) != 0 &&
+            (has_any_of(h, &h->reserved.names, i) || script_database_is_awaited(s, i, h->ticket))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool must_wait(struct shard *s,
                       const struct shard_request *r,
                       const struct command *command,
@@ -360,7 +397,9 @@ static bool must_wait(struct shard *s,
         (r->order_token != 0 && has(&h->names, order_token_name(h, r->order_token)))) {
         return true;
     }
-    return !are_databases_free(s, shard_any_database(shard_databases(s, command, c))) ||
+    uint32_t databases = shard_any_database(shard_databases(s, command, c));
+    return !are_databases_free(s, databases) ||
+           (are_databases_wanted(s, databases) && (flags_of(s, command) & TXN_IS_LARGE) != 0) ||
            !shard_each_key(s, command, c, is_free, s);
 }
 

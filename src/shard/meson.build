@@ -29,6 +29,7 @@ shard_lib = static_library(
         'shard_level.c',
         'shard_locks.c',
         'shard_place.c',
+        'shard_prepared.c',
         'shard_readers.c',
         'shard_reads.c',
         'shard_space.c',

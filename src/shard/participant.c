@@ -1,7 +1,7 @@
 /*
  * The map `rows` mirrors the stored rows and has the same keys: node, start number, sequence.
- * `unsaved` lists the rows that changed since the last save. `locks` and `prepared` are indexes
- * over the records and are rebuilt on load.
+ * `unsaved` lists the rows that changed since the last save. `locks`, `prepared` and `pieces` are
+ * indexes over the records and are rebuilt on load.
  */
 #include "shard/participant.h"
 
@@ -15,6 +15,7 @@
 #include "store/omap.h"
 
 #define ROW_KEY_BYTES 16u
+#define PIECE_KEY_BYTES (ROW_KEY_BYTES + 8u) /* the row key of the head, then the own sequence */
 #define WATERMARK_ROW_BYTES 8u
 #define NODE_ROW_BYTES 8u
 /* In the lock map, a whole database is named by its number with this bit set, and no key. */
@@ -33,6 +34,7 @@ struct participant {
     struct blob *fresh;      /* empty marker value */
     struct omap locks;       /* database, key → holders */
     struct omap prepared;    /* row keys of the prepared transactions; no values */
+    struct omap pieces;      /* the prepared pieces, by their heads; no values */
     struct buf *lock_key;    /* scratch */
     uint64_t prepared_bytes; /* total size of the prepared records */
     uint32_t database_locks[DATABASE_COUNT];
@@ -47,6 +49,15 @@ static struct bytes row_key(const struct txn_id *id, uint8_t out_key[ROW_KEY_BYT
     put_u32_be(out_key + 4, id->start_number);
     put_u64_be(out_key + 8, id->sequence);
     return bytes_of(out_key, ROW_KEY_BYTES);
+}
+
+static struct bytes piece_key(const struct txn_id *head,
+                              uint64_t sequence,
+                              uint8_t out_key[PIECE_KEY_BYTES])
+{
+    (void)row_key(head, out_key);
+    put_u64_be(out_key + ROW_KEY_BYTES, sequence);
+    return bytes_of(out_key, PIECE_KEY_BYTES);
 }
 
 static struct txn_id row_id(struct bytes key)
@@ -180,14 +191,15 @@ static bool is_exclusive(struct bytes holders)
     return holders.size > 0 && holders.data[ROW_KEY_BYTES] == 1;
 }
 
+/* An exclusive holder stands first. Only a head shares such a lock, with its own piece. */
 static void lock(struct participant *p, const struct txn_id *id, const struct txn_lock *l)
 {
     struct bytes before = holders_of(p, l);
-    ensure(before.size == 0 || (!l->is_exclusive && !is_exclusive(before)));
+    ensure(before.size == 0 || l->is_database || (!l->is_exclusive && !is_exclusive(before)));
     struct blob *after = blob_create(before.size + HOLDER_BYTES);
-    uint8_t *added = after->data + before.size;
+    uint8_t *added = after->data + (l->is_exclusive ? 0 : before.size);
     if (before.size > 0) {
-        memcpy(after->data, before.data, before.size);
+        memcpy(after->data + (l->is_exclusive ? HOLDER_BYTES : 0), before.data, before.size);
     }
     (void)row_key(id, added);
     added[ROW_KEY_BYTES] = l->is_exclusive ? 1 : 0;
@@ -202,8 +214,8 @@ static void unlock(struct participant *p, const struct txn_id *id, const struct 
     struct bytes before = holders_of(p, l);
     (void)row_key(id, own);
     p->database_locks[l->database]--;
-    p->whole_databases &= l->is_database ? ~(1u << l->database) : ~0u;
     if (before.size == HOLDER_BYTES) {
+        p->whole_databases &= l->is_database ? ~(1u << l->database) : ~0u;
         ensure(memcmp(before.data, own, sizeof own) == 0);
         omap_remove(&p->locks, lock_key(p->lock_key, l));
         return;
@@ -242,8 +254,12 @@ static void take_locks(struct participant *p,
                        const struct txn_id *id,
                        const struct txn_record *record)
 {
-    uint8_t key[ROW_KEY_BYTES];
+    uint8_t key[PIECE_KEY_BYTES];
+    struct txn_id head = txn_head_of(id, record->piece);
     each_lock(p, id, record, lock);
+    if (record->piece > 0) {
+        omap_put(&p->pieces, piece_key(&head, id->sequence, key), NULL);
+    }
     omap_put(&p->prepared, row_key(id, key), NULL);
     p->prepared_bytes += txn_record_size(record);
 }
@@ -253,8 +269,10 @@ static void give_locks_back(struct participant *p,
                             const struct txn_id *id,
                             const struct txn_record *record)
 {
-    uint8_t key[ROW_KEY_BYTES];
+    uint8_t key[PIECE_KEY_BYTES];
+    struct txn_id head = txn_head_of(id, record->piece);
     each_lock(p, id, record, unlock);
+    omap_remove(&p->pieces, piece_key(&head, id->sequence, key));
     omap_remove(&p->prepared, row_key(id, key));
     p->prepared_bytes -= txn_record_size(record);
 }
@@ -263,23 +281,31 @@ static void give_locks_back(struct participant *p,
  * A database lock conflicts with every other lock in that database, even if both are shared. Few
  * transactions take one.
  */
-static bool conflicts(const struct participant *p, const struct txn_lock *l)
+static bool conflicts(const struct participant *p, const struct txn_lock *l, bool is_own)
 {
     if (l->is_database) {
-        return participant_has_locks(p, l->database);
+        return !is_own && participant_has_locks(p, l->database);
     }
     struct bytes holders = holders_of(p, l);
-    return holder_of_database(p, l->database).size > 0 ||
+    return (!is_own && holder_of_database(p, l->database).size > 0) ||
            (holders.size > 0 && (l->is_exclusive || is_exclusive(holders)));
 }
 
 bool participant_conflicts(const struct participant *p, struct bytes locks, uint32_t lock_count)
 {
+    return participant_conflicts_beside(p, locks, lock_count, 0);
+}
+
+bool participant_conflicts_beside(const struct participant *p,
+                                  struct bytes locks,
+                                  uint32_t lock_count,
+                                  uint32_t own_databases)
+{
     for (uint32_t i = 0; i < lock_count; i++) {
         struct txn_lock l;
         enum status status = txn_lock_take(&locks, &l);
         ensure(status == STATUS_OK);
-        if (conflicts(p, &l)) {
+        if (conflicts(p, &l, (own_databases & 1u << l.database) != 0)) {
             return true;
         }
     }
@@ -294,8 +320,9 @@ bool participant_find_lock(const struct participant *p,
 {
     struct txn_lock of_key = {.database = database, .key = key};
     struct bytes holders = holders_of(p, &of_key);
-    if (holders.size == 0) {
-        holders = holder_of_database(p, database);
+    struct bytes of_database = holder_of_database(p, database);
+    if (holders.size == 0 || is_exclusive(of_database)) {
+        holders = of_database;
     }
     if (holders.size == 0) {
         return false;
@@ -464,6 +491,42 @@ void participant_settle(struct participant *p, const struct txn_id *id, bool is_
     put_record(p, id, &record);
 }
 
+/* ---- pieces of large transactions ------------------------------------------------------------ */
+
+bool participant_next_piece(const struct participant *p,
+                            const struct txn_id *head,
+                            uint64_t after,
+                            struct txn_id *out_id)
+{
+    uint8_t key[PIECE_KEY_BYTES];
+    struct omap_item item;
+    if (!omap_seek(&p->pieces, piece_key(head, after + 1, key), &item) ||
+        memcmp(item.key.data, key, ROW_KEY_BYTES) != 0) {
+        return false;
+    }
+    *out_id = *head;
+    out_id->sequence = get_u64_be(item.key.data + ROW_KEY_BYTES);
+    return true;
+}
+
+uint32_t participant_own_databases(const struct participant *p, const struct txn_id *head)
+{
+    uint32_t databases = 0;
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        struct bytes holders = holder_of_database(p, i);
+        uint8_t key[PIECE_KEY_BYTES];
+        struct omap_item item;
+        if (holders.size == 0) {
+            continue;
+        }
+        struct txn_id id = row_id(bytes_of(holders.data, ROW_KEY_BYTES));
+        bool is_own = id.node == head->node && id.start_number == head->start_number &&
+                      omap_get(&p->pieces, piece_key(head, id.sequence, key), &item);
+        databases |= is_own ? 1u << i : 0;
+    }
+    return databases;
+}
+
 /* ---- finished watermarks --------------------------------------------------------------------- */
 
 /* Counts the prepared transactions from first to last, inclusive. */
@@ -610,11 +673,17 @@ void participant_save(struct participant *p,
     omap_init(&p->unsaved);
 }
 
-/* Returns true unless the record is prepared and conflicts with a lock already loaded. */
+/*
+ * Returns true unless the record is prepared and conflicts with a lock already loaded. A piece may
+ * share a database with its head and the other pieces.
+ */
 static bool can_lock(const struct participant *p, const struct txn_record *record)
 {
     return record->state != TXN_STATE_YES ||
-           !participant_conflicts(p, record->locks, record->lock_count);
+           !participant_conflicts_beside(p,
+                                         record->locks,
+                                         record->lock_count,
+                                         record->piece > 0 ? UINT32_MAX : 0);
 }
 
 static enum status check_row(const struct participant *p,
@@ -646,8 +715,8 @@ static enum status check_row(const struct participant *p,
     if (status != STATUS_OK) {
         return status == STATUS_UNSUPPORTED ? status : STATUS_CORRUPT;
     }
-    bool is_good =
-        id->sequence > watermark_of(p, id->node, id->start_number) && can_lock(p, out_record);
+    bool is_good = id->sequence > watermark_of(p, id->node, id->start_number) + out_record->piece &&
+                   can_lock(p, out_record);
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
@@ -680,6 +749,7 @@ struct participant *participant_create(void)
     p->fresh = blob_create(0);
     omap_init(&p->locks);
     omap_init(&p->prepared);
+    omap_init(&p->pieces);
     p->lock_key = mem_alloc(sizeof *p->lock_key);
     buf_init(p->lock_key, 1 + LIMIT_KEY_BYTES);
     return p;
@@ -695,6 +765,7 @@ void participant_destroy(struct participant *p)
     blob_unref(p->fresh);
     omap_deinit(&p->locks);
     omap_deinit(&p->prepared);
+    omap_deinit(&p->pieces);
     buf_deinit(p->lock_key);
     mem_free(p->lock_key);
     mem_free(p);
@@ -708,7 +779,7 @@ uint64_t participant_rows(const struct participant *p)
 uint64_t participant_memory(const struct participant *p)
 {
     return sizeof *p + omap_memory(&p->rows) + omap_memory(&p->unsaved) + omap_memory(&p->locks) +
-           omap_memory(&p->prepared);
+           omap_memory(&p->prepared) + omap_memory(&p->pieces);
 }
 
 uint64_t participant_hash(const struct participant *p)

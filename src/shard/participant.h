@@ -29,6 +29,11 @@ bool participant_find(const struct participant *p,
 bool participant_is_closed(const struct participant *p, const struct txn_id *id);
 /* Returns true if any of these locks, encoded as in a record, conflicts with a granted lock. */
 bool participant_conflicts(const struct participant *p, struct bytes locks, uint32_t lock_count);
+/* Does the same, but ignores the locks on these whole databases, which the asker holds itself. */
+bool participant_conflicts_beside(const struct participant *p,
+                                  struct bytes locks,
+                                  uint32_t lock_count,
+                                  uint32_t own_databases);
 /*
  * Records the vote on a transaction whose state is NONE. A yes takes its locks; it requires that
  * none of them conflicts, no key appears twice, and the coordinator is not closed.
@@ -58,6 +63,16 @@ enum participant_outcome participant_judge(const struct participant *p,
 void participant_settle(struct participant *p, const struct txn_id *id, bool is_commit);
 /* Drops the reply of a committed transaction, once its coordinator has all replies. */
 void participant_drop_reply(struct participant *p, const struct txn_id *id);
+
+/* ---- pieces of large transactions ------------------------------------------------------------ */
+
+/* Finds the first prepared piece of a head whose sequence is above `after`. */
+bool participant_next_piece(const struct participant *p,
+                            const struct txn_id *head,
+                            uint64_t after,
+                            struct txn_id *out_id);
+/* Returns the bit mask of the databases that the pieces of a head have locked as a whole. */
+uint32_t participant_own_databases(const struct participant *p, const struct txn_id *head);
 
 /* ---- finished watermarks --------------------------------------------------------------------- */
 

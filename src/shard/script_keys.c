@@ -89,6 +89,20 @@ bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uin
            get_u64_le(item.value->data) <= ticket;
 }
 
+bool script_database_is_awaited(const struct shard *s, uint8_t database, uint64_t ticket)
+{
+    const struct omap *held = &s->script_queue.held;
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    bool is_there = omap_seek_at(held, bytes_of(&database, 1), &at, &item);
+    for (; is_there && item.key.data[0] == database; is_there = omap_next(held, &at, &item)) {
+        if (get_u64_le(item.value->data) != 0 && get_u64_le(item.value->data) <= ticket) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void script_keys_hold(struct shard *s, const struct script_job *job)
 {
     struct script_queue *q = &s->script_queue;

@@ -3,6 +3,7 @@
  * It notes the version of each key that is used and each command that writes, which together are
  * the outcome that replicas apply (SCRIPT-1, SCRIPT-2).
  */
+#include "base/level.h"
 #include "base/prng.h"
 #include "data/slot.h"
 #include "protocol/resp_reply.h"
@@ -267,7 +268,8 @@ static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_wri
         return true;
     }
     uint16_t slot = slot_of_key(key);
-    if (slot < o->slot_first || slot >= o->slot_end || r->job->key_count >= LIMIT_COMMAND_KEYS ||
+    uint32_t keys_max = r->batch->shard->level >= LEVEL_LARGE ? LIMIT_DIRECT_KEYS : LIMIT_OLD_KEYS;
+    if (slot < o->slot_first || slot >= o->slot_end || r->job->key_count >= keys_max ||
         r->job->keys.size > SCRIPT_LOGGED_BYTES) {
         return stop(r, STOP_GATEWAY);
     }
@@ -325,7 +327,8 @@ enum status script_read_command(struct shard *s,
 
 static bool can_log(const struct run *r, const struct command_call *call)
 {
-    if (command_needs_gateway(call->command, call->args, call->arg_count)) {
+    if (command_needs_gateway(call->command, call->args, call->arg_count) ||
+        command_is_of_databases(call->command)) {
         return false;
     }
     return (call->command->flags & COMMAND_WRITE) == 0 ||
@@ -444,12 +447,20 @@ static bool run_body(struct run *r, const struct txn_work *work)
     struct entry_reader reader;
     entry_reader_of(work->body, &reader);
     r->runner.is_strict = (work->flags & TXN_STRICT) != 0;
+    /* The request has the gateway's limit. Only there can a script outlast a request. */
+    uint32_t own_ms = r->runner.scripts->time_limit_ms;
+    r->runner.time_limit_ms =
+        work->time_ms > 0 && work->time_ms < own_ms ? (uint32_t)work->time_ms : own_ms;
     for (uint32_t i = 0; i < work->command_count; i++) {
         size_t before = replies->size;
         r->runner.published_steps = r->job->is_joined ? 0 : r->runner.published_steps;
         enum command_result result = run_next(r, &reader, i);
         if (result == COMMAND_NOT_CACHED) {
             return false;
+        }
+        if (r->runner.is_out_of_time && work->time_ms > own_ms) {
+            r->runner.end = SCRIPT_STOPPED;
+            return stop(r, STOP_GATEWAY);
         }
         if (r->runner.end != SCRIPT_RETURNED) {
             return refuse(r, before);

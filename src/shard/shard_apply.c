@@ -348,6 +348,14 @@ static enum status apply_command(struct shard *s,
     e->has_pages = s->level >= LEVEL_PAGES;
     e->work = 0;
     e->work_max = may_pause(s) ? shard_work(s, WORK_STEP) : UINT64_MAX;
+    /* An earlier COMMIT of this entry may have changed which piece is next. */
+    struct txn_order order;
+    struct txn_id piece;
+    if (command->id == COMMAND_ID_TXNCOMMIT &&
+        txn_order_read(s->args.list[1], &order) == STATUS_OK &&
+        participant_next_piece(s->participant, &order.id, 0, &piece)) {
+        is_prefetched = false;
+    }
     status = is_prefetched || shard_each_key(s, command, &c, is_cached, s)
                  ? execute(s, command, &c, reply, &s->progress.is_blocked)
                  : STATUS_NOT_CACHED;

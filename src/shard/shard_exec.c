@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/level.h"
+#include "command/scan.h"
 #include "keyspace/pages.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_txn.h"
@@ -316,10 +317,10 @@ static bool add_pages(struct view *view,
 }
 
 /* Versions come first, because they are only right before the read has paused. */
-static bool read_rows(struct shard *s, struct versions *versions, struct buf *reply)
+static bool read_rows(struct bytes asked, struct versions *versions, struct buf *reply)
 {
     struct view *view = &versions->view->base;
-    struct bytes keys = s->args.list[1];
+    struct bytes keys = asked;
     struct buf rows;
     struct txn_key key;
     bool is_done = true;
@@ -327,12 +328,12 @@ static bool read_rows(struct shard *s, struct versions *versions, struct buf *re
     while (is_done && txn_key_take(&keys, &key) == STATUS_OK) {
         is_done = add_version(versions, key.database, key.key, false);
     }
-    keys = s->args.list[1];
+    keys = asked;
     while (is_done && rows.size <= SHARD_TXN_ROWS_BYTES && txn_key_take(&keys, &key) == STATUS_OK) {
         is_done = add_row(view, &key, &rows);
     }
     size_t objects_bytes = rows.size;
-    keys = s->args.list[1];
+    keys = asked;
     while (is_done && rows.size <= SHARD_TXN_ROWS_BYTES && txn_key_take(&keys, &key) == STATUS_OK) {
         is_done = !txn_key_wants_pages(&key) || add_pages(view, &key, SHARD_TXN_ROWS_BYTES, &rows);
     }
@@ -357,6 +358,50 @@ static bool read_rows(struct shard *s, struct versions *versions, struct buf *re
     return is_done;
 }
 
+static bool read_scan(struct shard *s,
+                      const struct txn_look *look,
+                      struct view *view,
+                      struct buf *reply)
+{
+    struct entry_command c;
+    struct buf keys;
+    enum status status = shard_read_scan(s, look, &c);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    buf_init(&keys, SIZE_MAX / 2);
+    struct command_call call = shard_call(s, scan_command(), &c, view, &keys);
+    call.args = s->body_args.list;
+    view_select(view, c.database);
+    bool is_done = call.command->handler(&call) != COMMAND_NOT_CACHED;
+    if (is_done) {
+        exec_answer(reply,
+                    &(struct txn_answer){.state = TXN_STATE_COMMITTED,
+                                         .reply_count = 1,
+                                         .replies = buf_bytes(&keys)});
+    }
+    buf_deinit(&keys);
+    return is_done;
+}
+
+/* No key of a locked database expires, so the read can go back to the time of the lock (PIECE-4).
+ */
+static bool read_locked(struct shard *s, struct versions *versions, struct buf *reply)
+{
+    struct view_local *v = versions->view;
+    struct txn_look look;
+    struct txn_record lock;
+    enum status status = txn_look_read(s->args.list[1], &look);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    if (!participant_find(s->participant, &look.lock, &lock) || lock.state != TXN_STATE_YES) {
+        reached("shard: a transaction has lost the lock on its database");
+        exec_answer(reply, &(struct txn_answer){.state = TXN_STATE_NO_VOTE});
+        return true;
+    }
+    v->now_ms = lock.time_ms > look.time_ms ? lock.time_ms : look.time_ms;
+    v->wall_ms = 0;
+    return look.is_scan ? read_scan(s, &look, &v->base, reply)
+                        : read_rows(look.body, versions, reply);
+}
+
 static enum command_result read_internal(struct shard *s,
                                          struct view_local *view,
                                          const struct command *command,
@@ -374,7 +419,10 @@ static enum command_result read_internal(struct shard *s,
         is_done = read_versions(s, &versions, reply);
         break;
     case COMMAND_ID_ROWS:
-        is_done = read_rows(s, &versions, reply);
+        is_done = read_rows(s->args.list[1], &versions, reply);
+        break;
+    case COMMAND_ID_TXNREAD:
+        is_done = read_locked(s, &versions, reply);
         break;
     default:
         unreachable("no other read is the shard's own");
@@ -423,6 +471,7 @@ enum command_result shard_run_read(struct shard *s,
 {
     struct view_local *v = &s->read_view;
     v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
+    v->has_lock = command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
     s->gaps.count = 0;
     enum command_result result = shard_read_on(s, v, command, c, wall_ms, reply);
     s->read_work += v->execution.work;
@@ -431,5 +480,6 @@ enum command_result shard_run_read(struct shard *s,
         v->execution.must_pause =
             v->damage == STATUS_OK && shard_each_key(s, command, c, is_readable, &v->base);
     }
+    v->has_lock = shard_has_lock;
     return result;
 }

@@ -127,7 +127,7 @@ static uint64_t transact_rows_bytes(struct shard *s, const struct command *comma
     case COMMAND_ID_TXNCOMMIT:
         status = txn_order_read(s->args.list[1], &order);
         ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        return participant_find(s->participant, &order.id, &record) ? record.effects.size : 0;
+        return shard_txn_next_record(s, &order.id, &record) ? record.effects.size : 0;
     default:
         return 0;
     }

@@ -769,6 +769,8 @@ void script_queue_refuse(struct shard *s);
 void script_keys_note_write(struct shard *s, struct bytes write, uint64_t proposal);
 /* Returns true if a script with this ticket or an earlier one waits for the key, or runs on it. */
 bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uint64_t ticket);
+/* Returns true if such a script waits for some key of the database. */
+bool script_database_is_awaited(const struct shard *s, uint8_t database, uint64_t ticket);
 /* Hands the old version of a page to the scripts that run alone. */
 void script_page_changes(struct shard *s, const struct page_name *name, struct bytes row_key);
 /* Applies the validated SCRIPTED in s->args. Errors are those of shard_apply_stopped. */

@@ -4,6 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
+#include "command/scan.h"
 #include "keyspace/effects.h"
 #include "shard/script_internal.h"
 
@@ -49,18 +50,34 @@ static enum status check_body(struct shard *s, const struct txn_work *work, bool
     return status;
 }
 
-/* Rejects a flush in effects from a gateway, which never runs whole-database commands itself. */
-static enum status check_effects(struct bytes effects)
+/* Returns the bit mask of the databases that effects flush. */
+static uint32_t flushed_by(struct bytes effects)
 {
-    struct effect e;
-    while (effects.size > 0) {
-        enum status status = effect_take(&effects, &e);
-        ensure(status == STATUS_OK); /* txn_work_read has validated the effects. */
-        if (e.kind == EFFECT_FLUSH) {
-            return STATUS_CORRUPT;
-        }
+    uint32_t databases = 0;
+    for (struct effect e; effect_take(&effects, &e) == STATUS_OK;) {
+        databases |= e.kind == EFFECT_FLUSH ? 1u << e.database : 0;
     }
-    return STATUS_OK;
+    return databases;
+}
+
+/* A gateway flushes only in the head of a large transaction, and only the databases of clients. */
+static enum status check_effects(const struct txn_work *work)
+{
+    bool is_head = (work->flags & TXN_IS_LARGE) != 0 && work->piece == 0;
+    return flushed_by(work->body) >> (is_head ? LIMIT_DATABASES : 0) == 0 ? STATUS_OK
+                                                                          : STATUS_CORRUPT;
+}
+
+enum status shard_read_scan(struct shard *s,
+                            const struct txn_look *look,
+                            struct entry_command *out_decoded)
+{
+    struct entry_reader reader;
+    entry_reader_of(look->body, &reader);
+    if (entry_next(&reader, out_decoded) != STATUS_OK || out_decoded->id != COMMAND_ID_SCAN) {
+        return STATUS_CORRUPT;
+    }
+    return shard_read_args(&s->body_args, &reader, scan_command(), out_decoded);
 }
 
 /* ---- arguments ------------------------------------------------------------------------------- */
@@ -91,7 +108,7 @@ static enum status check_work(struct shard *s, const struct command *command, st
         }
     }
     if ((w.flags & TXN_IS_EFFECTS) != 0) {
-        return is_prepare ? check_effects(w.body) : STATUS_CORRUPT;
+        return is_prepare ? check_effects(&w) : STATUS_CORRUPT;
     }
     return check_body(s, &w, command->id != COMMAND_ID_EXECREAD);
 }
@@ -138,6 +155,16 @@ static enum status check_keys(struct bytes keys)
     return STATUS_OK;
 }
 
+static enum status check_look(struct shard *s, struct bytes argument)
+{
+    struct txn_look look;
+    struct entry_command c;
+    if (txn_look_read(argument, &look) != STATUS_OK) {
+        return STATUS_CORRUPT;
+    }
+    return look.is_scan ? shard_read_scan(s, &look, &c) : check_keys(look.body);
+}
+
 static enum status check_order(struct bytes argument, bool is_of_one)
 {
     struct txn_order order;
@@ -157,6 +184,8 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
     case COMMAND_ID_ROWS:
     case COMMAND_ID_TXNRESERVE:
         return check_keys(argument);
+    case COMMAND_ID_TXNREAD:
+        return check_look(s, argument);
     case COMMAND_ID_TXNCHECK:
     case COMMAND_ID_TXNCOMMIT:
     case COMMAND_ID_TXNABORT:
@@ -250,7 +279,7 @@ static bool each_prepared(struct shard *s, struct bytes argument, command_key_fn
     struct txn_order order;
     struct txn_record record;
     if (txn_order_read(argument, &order) != STATUS_OK || order.id.sequence == 0 ||
-        !participant_find(s->participant, &order.id, &record)) {
+        !shard_txn_next_record(s, &order.id, &record)) {
         return true;
     }
     return each_effect(record.effects, fn, ctx);
@@ -279,6 +308,7 @@ bool shard_each_key(struct shard *s,
     }
     struct bytes argument = s->args.list[1];
     struct txn_work work;
+    struct txn_look look;
     switch ((int)command->id) {
     case COMMAND_ID_EXEC:
     case COMMAND_ID_EXECREAD:
@@ -289,6 +319,9 @@ bool shard_each_key(struct shard *s,
     case COMMAND_ID_ROWS:
     case COMMAND_ID_TXNRESERVE:
         return each_asked(argument, fn, ctx);
+    case COMMAND_ID_TXNREAD:
+        return txn_look_read(argument, &look) != STATUS_OK || look.is_scan ||
+               each_asked(look.body, fn, ctx);
     case COMMAND_ID_TXNCOMMIT:
         return each_prepared(s, argument, fn, ctx);
     case COMMAND_ID_SCRIPTED:
@@ -326,6 +359,9 @@ struct shard_databases shard_work_databases(struct shard *s, const struct txn_wo
     struct entry_reader reader;
     struct entry_command c;
     const struct command *command = NULL;
+    if ((work->flags & TXN_IS_EFFECTS) != 0 && (work->flags & TXN_IS_LARGE) != 0) {
+        databases.written = flushed_by(work->body);
+    }
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {
         if (shard_read_body(s, &reader, &c, &command) != STATUS_OK) {
@@ -347,7 +383,7 @@ struct shard_databases shard_databases(struct shard *s,
     if (!has_body) {
         add_databases(command, c->database, &databases);
     } else if (txn_work_read(s->args.list[1], &work) == STATUS_OK) {
-        databases = shard_work_databases(s, &work); /* A body of effects yields none. */
+        databases = shard_work_databases(s, &work);
     }
     return databases;
 }

@@ -42,9 +42,19 @@ static bool only_frees(struct shard *s,
     return frees;
 }
 
+static bool effects_only_free(struct bytes effects)
+{
+    for (struct effect e; effect_take(&effects, &e) == STATUS_OK;) {
+        if (e.kind == EFFECT_PUT || e.kind == EFFECT_PAGE) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /*
- * Returns true if only_frees holds for every command of a transaction. Effects never qualify,
- * because they come from commands that write out data read elsewhere.
+ * Returns true if only_frees holds for every command of a transaction. Only the effects of a large
+ * one can qualify; others come from commands that write out data read elsewhere.
  */
 static bool work_only_frees(struct shard *s, const struct txn_work *work)
 {
@@ -52,7 +62,7 @@ static bool work_only_frees(struct shard *s, const struct txn_work *work)
     struct entry_command c;
     const struct command *command = NULL;
     if ((work->flags & TXN_IS_EFFECTS) != 0) {
-        return false;
+        return (work->flags & TXN_IS_LARGE) != 0 && effects_only_free(work->body);
     }
     entry_reader_of(work->body, &reader);
     for (uint32_t i = 0; i < work->command_count; i++) {

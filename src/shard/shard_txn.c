@@ -12,98 +12,12 @@
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
-#define SINCE_KEY_BYTES 16u
-#define SINCE_BYTES 16u /* time of the vote in microseconds, then its number */
-#define SINCE_NUMBER 8u
 /*
  * A transaction on plain strings within these sizes runs in one step and needs no write set. That
  * changes the order of its versions, so the numbers are part of LEVEL_PAGES.
  */
 #define LIGHT_COMMANDS 256u
 #define LIGHT_VALUE_BYTES (64u * KIB)
-
-/* ---- age of votes ---------------------------------------------------------------------------- */
-
-static struct bytes since_key(const struct txn_id *id, uint8_t out_key[SINCE_KEY_BYTES])
-{
-    put_u32_be(out_key, id->node);
-    put_u32_be(out_key + 4, id->start_number);
-    put_u64_be(out_key + 8, id->sequence);
-    return bytes_of(out_key, SINCE_KEY_BYTES);
-}
-
-static void set_since(struct shard *s, const struct txn_id *id)
-{
-    uint8_t key[SINCE_KEY_BYTES];
-    struct blob *value = blob_create(SINCE_BYTES);
-    put_u64_le(value->data, env_now_us(s->env));
-    put_u64_le(value->data + SINCE_NUMBER, ++s->vote_last);
-    omap_put(&s->prepared_since, since_key(id, key), value);
-}
-
-uint64_t shard_txn_oldest_vote(const struct shard *s)
-{
-    const struct omap_node *at = NULL;
-    struct omap_item item;
-    uint64_t oldest = UINT64_MAX;
-    if (s->prepared_since.count < participant_prepared_count(s->participant)) {
-        return 0;
-    }
-    while (omap_next(&s->prepared_since, &at, &item)) {
-        uint64_t number = get_u64_le(item.value->data + SINCE_NUMBER);
-        oldest = number < oldest ? number : oldest;
-    }
-    return oldest;
-}
-
-struct each_prepared {
-    struct shard *shard;
-    void (*fn)(void *ctx,
-               const struct txn_id *id,
-               const struct txn_record *record,
-               uint64_t since_us);
-    void *ctx;
-};
-
-static bool tell_prepared(void *ctx, const struct txn_id *id, const struct txn_record *record)
-{
-    struct each_prepared *e = ctx;
-    uint8_t key[SINCE_KEY_BYTES];
-    struct omap_item item;
-    uint64_t since_us = e->shard->led_since_us;
-    if (omap_get(&e->shard->prepared_since, since_key(id, key), &item)) {
-        uint64_t voted_us = get_u64_le(item.value->data);
-        since_us = voted_us > since_us ? voted_us : since_us;
-    }
-    e->fn(e->ctx, id, record, since_us);
-    return true;
-}
-
-void shard_each_prepared(struct shard *s,
-                         void (*fn)(void *ctx,
-                                    const struct txn_id *id,
-                                    const struct txn_record *record,
-                                    uint64_t since_us),
-                         void *ctx)
-{
-    struct each_prepared e = {.shard = s, .fn = fn, .ctx = ctx};
-    if (replica_is_leader(s->replica)) {
-        participant_each_prepared(s->participant, tell_prepared, &e);
-    }
-}
-
-struct shard_txn_counts shard_txn_counts(const struct shard *s)
-{
-    return (struct shard_txn_counts){
-        .prepared = participant_prepared_count(s->participant),
-        .records = participant_record_count(s->participant),
-    };
-}
-
-enum txn_state shard_txn_state(const struct shard *s, const struct txn_id *id)
-{
-    return participant_state(s->participant, id);
-}
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
@@ -428,14 +342,18 @@ bool shard_has_lock(const void *shard, uint8_t database, struct bytes key)
  * Reports whether any of these keys has expired while locked by a transaction that saw it. Until
  * that transaction is decided, the key may be reported neither as present nor as gone.
  */
-static enum status meets_locked_expiry(struct shard *s, struct bytes locks, bool *out_meets)
+static enum status meets_locked_expiry(struct shard *s,
+                                       struct bytes locks,
+                                       uint32_t own_databases,
+                                       bool *out_meets)
 {
     struct txn_lock lock;
     *out_meets = false;
     while (locks.size > 0 && !*out_meets) {
         enum status status = txn_lock_take(&locks, &lock);
         ensure(status == STATUS_OK);
-        if (lock.is_database || !shard_has_lock(s, lock.database, lock.key)) {
+        if (lock.is_database || (own_databases & 1u << lock.database) != 0 ||
+            !shard_has_lock(s, lock.database, lock.key)) {
             continue; /* A database lock conflicts with any other lock in it anyway. */
         }
         view_select(&s->apply_view.base, lock.database);
@@ -485,6 +403,8 @@ static enum status record_yes(struct shard *s,
         return shard_apply_stopped(s);
     }
     struct txn_record record = record_of(v, TXN_STATE_YES, reply);
+    record.piece = v->work->piece;
+    record.time_ms = record.piece > 0 ? s->time_ms : record.time_ms; /* for TXNREAD */
     record.participant_count = v->work->participant_count;
     record.participants = v->work->participants;
     record.lock_count = v->lock_count;
@@ -494,9 +414,10 @@ static enum status record_yes(struct shard *s,
     if (row == NULL) {
         return shard_apply_stopped(s);
     }
-    set_since(s, &v->work->id);
+    shard_prepared_add(s, &v->work->id);
     shard_changes_prepare(s, v->work);
     participant_vote_row(s->participant, &v->work->id, row);
+    s->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
     return STATUS_OK;
 }
 
@@ -507,9 +428,11 @@ static enum status give_yes(struct shard *s, struct vote *v, const struct exec *
     struct bytes effects = is_effects ? v->work->body : buf_bytes(&v->effects);
     uint64_t size = effects.size + e->replies.size + v->locks.size;
     uint64_t prepared = participant_prepared_bytes(s->participant);
+    bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
+    uint64_t prepared_max = is_large ? SHARD_TXN_PIECES_BYTES : SHARD_TXN_PREPARED_BYTES;
     if (e->is_too_large || size > SHARD_TXN_RECORD_BYTES) {
         v->is_too_large = true;
-    } else if (prepared > 0 && prepared + size > SHARD_TXN_PREPARED_BYTES) {
+    } else if (prepared > 0 && prepared + size > prepared_max) {
         reached("shard: too much is prepared already");
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
     } else {
@@ -554,18 +477,27 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
         return STATUS_OK;
     }
+    struct txn_id head = txn_head_of(&v->work->id, v->work->piece);
+    if (v->work->piece > 0 && participant_state(s->participant, &head) != TXN_STATE_NONE) {
+        reached("shard: a piece comes after its head");
+        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* PIECE-2 */
+        return STATUS_OK;
+    }
+    bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
+    uint32_t own = is_large ? participant_own_databases(s->participant, &head) : 0;
     v->lock_count = collect_locks(s, v->work, &v->locks);
     if (v->lock_count > SHARD_TXN_LOCKS) {
         v->is_too_large = true;
         return STATUS_OK;
     }
     shard_txn_begin_view(s);
-    enum status status = meets_locked_expiry(s, buf_bytes(&v->locks), &meets);
+    enum status status = meets_locked_expiry(s, buf_bytes(&v->locks), own, &meets);
     if (status != STATUS_OK) {
         return status;
     }
     /* Conflicts come first, because a compare on a locked key is not conclusive (TXN-17). */
-    if (meets || participant_conflicts(s->participant, buf_bytes(&v->locks), v->lock_count)) {
+    if (meets ||
+        participant_conflicts_beside(s->participant, buf_bytes(&v->locks), v->lock_count, own)) {
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
         return STATUS_OK;
     }
@@ -652,11 +584,46 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
 
 static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
 {
-    uint8_t key[SINCE_KEY_BYTES];
     participant_settle(s->participant, id, is_commit);
-    omap_remove(&s->prepared_since, since_key(id, key));
+    shard_prepared_remove(s, id);
     shard_changes_forget(s, id);
     s->lock_queue.has_changed = true;
+}
+
+bool shard_txn_next_record(const struct shard *s,
+                           const struct txn_id *id,
+                           struct txn_record *out_record)
+{
+    struct txn_id piece;
+    bool is_of_piece = participant_state(s->participant, id) != TXN_STATE_YES &&
+                       participant_next_piece(s->participant, id, 0, &piece);
+    return participant_find(s->participant, is_of_piece ? &piece : id, out_record);
+}
+
+/*
+ * Gives the head's outcome to its next piece, if `is_first`, and to those behind that which only
+ * lock databases or renew. So one COMMIT writes the effects of one record at most (PIECE-3).
+ */
+static enum status settle_pieces(struct shard *s,
+                                 const struct txn_id *head,
+                                 bool is_commit,
+                                 bool is_first)
+{
+    struct txn_id id;
+    struct txn_record record;
+    while (participant_next_piece(s->participant, head, 0, &id) &&
+           participant_find(s->participant, &id, &record) &&
+           (is_first || (record.effects.size == 0 && record.lock_count <= LIMIT_DATABASES))) {
+        bool writes = is_commit && record.effects.size > 0;
+        enum status status = writes ? apply_effects(s, &id) : STATUS_OK;
+        if (status != STATUS_OK) {
+            return status;
+        }
+        s->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
+        settle(s, &id, is_commit);
+        is_first = false;
+    }
+    return STATUS_OK;
 }
 
 static enum status apply_outcome(struct shard *s,
@@ -665,7 +632,9 @@ static enum status apply_outcome(struct shard *s,
                                  struct buf *reply)
 {
     enum status status = STATUS_OK;
-    switch (participant_judge(s->participant, id, is_commit)) {
+    enum participant_outcome outcome = participant_judge(s->participant, id, is_commit);
+    struct txn_id piece;
+    switch (outcome) {
     case PARTICIPANT_APPLIES:
         status = is_commit ? apply_effects(s, id) : STATUS_OK;
         if (status == STATUS_OK) {
@@ -684,8 +653,11 @@ static enum status apply_outcome(struct shard *s,
                         is_commit ? "COMMIT where the vote was no, or none (TXN-7)"
                                   : "ABORT where it was committed (TXN-7)");
     }
+    status = status == STATUS_OK ? settle_pieces(s, id, is_commit, outcome != PARTICIPANT_APPLIES)
+                                 : status;
     if (status == STATUS_OK) {
-        answer_state(participant_state(s->participant, id), reply);
+        bool has_more = participant_next_piece(s->participant, id, 0, &piece);
+        answer_state(has_more ? TXN_STATE_YES : participant_state(s->participant, id), reply);
     }
     return status;
 }

@@ -17,12 +17,14 @@
  * keeps them in memory, and they may arrive faster than their outcomes.
  */
 #define SHARD_TXN_PREPARED_BYTES (2u * LIMIT_COMMAND_BYTES)
+/* A large transaction may raise that total to this, which has room for its locks as well. */
+#define SHARD_TXN_PIECES_BYTES (3u * LIMIT_LARGE_PIECES_BYTES)
 /* Limits the encoded size of one transaction command in an entry. */
 #define SHARD_TXN_REQUEST_BYTES (LIMIT_COMMAND_BYTES + MIB)
 /* Limits the reply of ROWS, which must fit into a message between nodes. */
 #define SHARD_TXN_ROWS_BYTES (LIMIT_COMMAND_BYTES + LIMIT_VALUE_BYTES / 2u)
-/* Limits the number of keys that one transaction locks in a group. */
-#define SHARD_TXN_LOCKS LIMIT_COMMAND_KEYS
+/* Limits the number of keys that one PREPARE locks. */
+#define SHARD_TXN_LOCKS LIMIT_OLD_KEYS
 
 /* ---- shard_keys.c ---------------------------------------------------------------------------- */
 
@@ -44,8 +46,23 @@ bool shard_each_work_key(struct shard *s,
                          void *ctx);
 struct shard_databases shard_work_databases(struct shard *s, const struct txn_work *work);
 
+/* Decodes the SCAN in a TXNREAD, with its arguments into s->body_args. */
+MUST_CHECK enum status shard_read_scan(struct shard *s,
+                                       const struct txn_look *look,
+                                       struct entry_command *out_decoded);
+
+/* ---- shard_prepared.c ------------------------------------------------------------------------ */
+
+/* These note that a yes vote, or its outcome, has been applied just now. */
+void shard_prepared_add(struct shard *s, const struct txn_id *id);
+void shard_prepared_remove(struct shard *s, const struct txn_id *id);
+
 /* ---- shard_txn.c ----------------------------------------------------------------------------- */
 
+/* Finds the record whose effects the next COMMIT of this id writes: its own, or that of a piece. */
+bool shard_txn_next_record(const struct shard *s,
+                           const struct txn_id *id,
+                           struct txn_record *out_record);
 /* Readies the apply view for a transaction, at group time. */
 void shard_txn_begin_view(struct shard *s);
 /*

@@ -12,6 +12,9 @@
 #define WORK_BYTES 56u /* followed by participants, compares, body */
 #define COMPARE_BYTES 16u
 #define ORDER_BYTES 24u
+#define LOOK_BYTES 28u /* id, time, and 1 for a scan; followed by the body */
+#define LOOK_TIME 16u
+#define LOOK_IS_SCAN 24u
 #define KEY_BYTES 8u
 #define ANSWER_BYTES 32u /* followed by replies, versions, rows */
 #define ROW_BYTES 4u
@@ -19,7 +22,7 @@
 #define PARTICIPANT_BYTES 2u
 #define FLAGS_ALL                                                                                  \
     ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_MUST_NOT_OVERTAKE |        \
-                TXN_HAS_RESERVED))
+                TXN_HAS_RESERVED | TXN_IS_LARGE))
 
 enum work_field {
     WORK_ID = 0,
@@ -30,7 +33,7 @@ enum work_field {
     WORK_COMPARES = 40,
     WORK_COMPARES_BYTES = 44,
     WORK_COMMANDS = 48,
-    WORK_ZEROS = 52,
+    WORK_PIECE = 52,
 };
 
 enum compare_field {
@@ -158,6 +161,7 @@ void txn_work_append(struct buf *out, const struct txn_work *w)
     put_u32_le(p + WORK_COMPARES, w->compare_count);
     put_u32_le(p + WORK_COMPARES_BYTES, (uint32_t)w->compares.size);
     put_u32_le(p + WORK_COMMANDS, w->command_count);
+    put_u32_le(p + WORK_PIECE, w->piece);
     buf_extend(out, WORK_BYTES);
     buf_append_bytes(out, w->participants);
     buf_append_bytes(out, w->compares);
@@ -203,14 +207,17 @@ enum status txn_work_read(struct bytes argument, struct txn_work *out_work)
         return STATUS_MALFORMED;
     }
     const uint8_t *p = head.data;
-    if ((get_u32_le(p + WORK_FLAGS) & ~FLAGS_ALL) != 0 || get_u32_le(p + WORK_ZEROS) != 0) {
+    unsigned flags = get_u32_le(p + WORK_FLAGS);
+    uint32_t piece = get_u32_le(p + WORK_PIECE);
+    if ((flags & ~FLAGS_ALL) != 0 || (piece != 0 && (flags & TXN_IS_LARGE) == 0)) {
         return STATUS_UNSUPPORTED;
     }
     struct txn_work w = {
         .id = get_id(p + WORK_ID),
         .watermark = get_u64_le(p + WORK_WATERMARK),
         .time_ms = get_u64_le(p + WORK_TIME),
-        .flags = get_u32_le(p + WORK_FLAGS),
+        .flags = flags,
+        .piece = piece,
         .participant_count = get_u32_le(p + WORK_PARTICIPANTS),
         .compare_count = get_u32_le(p + WORK_COMPARES),
         .command_count = get_u32_le(p + WORK_COMMANDS),
@@ -219,7 +226,8 @@ enum status txn_work_read(struct bytes argument, struct txn_work *out_work)
     bool is_good =
         take(&rest, (uint64_t)w.participant_count * PARTICIPANT_BYTES, &w.participants) &&
         take(&rest, get_u32_le(p + WORK_COMPARES_BYTES), &w.compares);
-    if (!is_good || !are_participants(w.participants) || (is_effects && w.command_count > 0)) {
+    if (!is_good || !are_participants(w.participants) || (is_effects && w.command_count > 0) ||
+        (piece > 0 && piece >= w.id.sequence)) {
         return STATUS_MALFORMED;
     }
     w.body = rest;
@@ -277,6 +285,36 @@ enum status txn_order_read(struct bytes argument, struct txn_order *out_order)
         return STATUS_MALFORMED;
     }
     *out_order = order;
+    return STATUS_OK;
+}
+
+void txn_look_append(struct buf *out, const struct txn_look *look)
+{
+    uint8_t *p = buf_reserve(out, LOOK_BYTES);
+    put_id(p, &look->lock);
+    put_u64_le(p + LOOK_TIME, look->time_ms);
+    put_u32_le(p + LOOK_IS_SCAN, look->is_scan ? 1 : 0);
+    buf_extend(out, LOOK_BYTES);
+    buf_append_bytes(out, look->body);
+}
+
+enum status txn_look_read(struct bytes argument, struct txn_look *out_look)
+{
+    struct bytes head;
+    if (!take(&argument, LOOK_BYTES, &head)) {
+        return STATUS_MALFORMED;
+    }
+    struct txn_id id = get_id(head.data);
+    if (id.start_number == 0 || id.sequence == 0 || id.sequence > TXN_SEQUENCE_MAX ||
+        get_u32_le(head.data + LOOK_IS_SCAN) > 1) {
+        return STATUS_MALFORMED;
+    }
+    *out_look = (struct txn_look){
+        .lock = id,
+        .time_ms = get_u64_le(head.data + LOOK_TIME),
+        .is_scan = get_u32_le(head.data + LOOK_IS_SCAN) == 1,
+        .body = argument,
+    };
     return STATUS_OK;
 }
 

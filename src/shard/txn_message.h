@@ -25,6 +25,8 @@ enum txn_flags {
     TXN_MUST_NOT_OVERTAKE = 1u << 3,
     /* The gateway has reserved the keys, so the PREPARE goes before the writes that wait. */
     TXN_HAS_RESERVED = 1u << 4,
+    /* The PREPARE is the head of a large transaction, or one of its pieces (LEVEL_LARGE). */
+    TXN_IS_LARGE = 1u << 5,
 };
 
 /* ---- EXEC, EXECREAD, PREPARE ----------------------------------------------------------------- */
@@ -71,6 +73,7 @@ struct txn_work {
     uint64_t watermark; /* finished watermark of the coordinator's process */
     uint64_t time_ms;
     unsigned flags;
+    uint32_t piece; /* with TXN_IS_LARGE: how far the sequence is above that of the head */
     uint32_t participant_count;
     uint32_t compare_count;
     uint32_t command_count;    /* 0 with TXN_IS_EFFECTS */
@@ -129,11 +132,24 @@ uint64_t txn_key_bytes(size_t key_size);
 /* Takes the next key off the front of *keys. */
 MUST_CHECK enum status txn_key_take(struct bytes *keys, struct txn_key *out_key);
 
+/* ---- TXNREAD --------------------------------------------------------------------------------- */
+
+/* This reads a database that a piece has locked, as it was when that piece voted (PIECE-4). */
+struct txn_look {
+    struct txn_id lock; /* the id of that piece */
+    uint64_t time_ms;   /* Keys that expire by this time count as gone, too. */
+    bool is_scan;
+    struct bytes body; /* a SCAN as entry_append writes it, or keys as for ROWS */
+};
+void txn_look_append(struct buf *out, const struct txn_look *look);
+/* Validates everything but the body. */
+MUST_CHECK enum status txn_look_read(struct bytes argument, struct txn_look *out_look);
+
 /* ---- replies --------------------------------------------------------------------------------- */
 
 /*
  * This is the reply to an internal transaction command. For EXEC the state is COMMITTED if it took
- * effect, and otherwise NO_COMPARE or NO_ERROR.
+ * effect, and otherwise NO_COMPARE or NO_ERROR. COMMIT and ABORT answer YES while pieces are left.
  */
 struct txn_answer {
     enum txn_state state;

@@ -9,7 +9,8 @@
 
 enum record_field {
     RECORD_STATE = 0,
-    RECORD_ZEROS = 1, /* seven bytes */
+    RECORD_ZEROS = 1, /* three bytes */
+    RECORD_PIECE = 4, /* 0 below LEVEL_LARGE */
     RECORD_CONTENT = 8,
     RECORD_TIME = 16,
     RECORD_PARTICIPANTS = 24,
@@ -124,7 +125,7 @@ static bool is_consistent(const struct txn_record *r)
     bool is_good =
         is_stored && r->participants.size == (size_t)r->participant_count * PARTICIPANT_BYTES;
     if (!is_prepared) {
-        is_good = is_good && r->lock_count == 0 && r->effects.size == 0;
+        is_good = is_good && r->lock_count == 0 && r->effects.size == 0 && r->piece == 0;
     }
     if (r->state == TXN_STATE_NO_VOTE) {
         is_good = is_good && r->reply.size == 0 && r->participant_count == 0;
@@ -140,6 +141,7 @@ static uint8_t *encode_head(const struct txn_record *r, uint8_t *out_bytes)
     ensure(txn_record_size(r) <= UINT32_MAX);
     memset(out_bytes, 0, RECORD_BYTES);
     out_bytes[RECORD_STATE] = (uint8_t)r->state;
+    put_u32_le(out_bytes + RECORD_PIECE, r->piece);
     put_u64_le(out_bytes + RECORD_CONTENT, r->content_hash);
     put_u64_le(out_bytes + RECORD_TIME, r->time_ms);
     put_u32_le(out_bytes + RECORD_PARTICIPANTS, r->participant_count);
@@ -179,7 +181,7 @@ static bool take(struct bytes *rest, uint64_t size, struct bytes *out_bytes)
 
 enum status txn_record_decode(struct bytes bytes, struct txn_record *out_record)
 {
-    static const uint8_t zeros[RECORD_CONTENT - RECORD_ZEROS];
+    static const uint8_t zeros[RECORD_PIECE - RECORD_ZEROS];
     const uint8_t *p = bytes.data;
     if (bytes.size < RECORD_BYTES) {
         return STATUS_CORRUPT;
@@ -190,6 +192,7 @@ enum status txn_record_decode(struct bytes bytes, struct txn_record *out_record)
     }
     struct txn_record r = {
         .state = (enum txn_state)p[RECORD_STATE],
+        .piece = get_u32_le(p + RECORD_PIECE),
         .content_hash = get_u64_le(p + RECORD_CONTENT),
         .time_ms = get_u64_le(p + RECORD_TIME),
         .participant_count = get_u32_le(p + RECORD_PARTICIPANTS),

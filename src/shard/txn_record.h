@@ -47,9 +47,16 @@ struct txn_lock {
     struct bytes key;
 };
 
+/* Returns the id of the transaction that a piece belongs to, its head (PIECE-1). */
+static inline struct txn_id txn_head_of(const struct txn_id *id, uint32_t piece)
+{
+    return (struct txn_id){id->node, id->start_number, id->sequence - piece};
+}
+
 /* A decoded record borrows from its encoded bytes. */
 struct txn_record {
     enum txn_state state;
+    uint32_t piece;        /* in a prepared piece: how far its sequence is above its head's */
     uint64_t content_hash; /* A repeated PREPARE must have the same txn_work_hash. */
     uint64_t time_ms;      /* transaction time; keys due by then count as expired (ORD-6) */
     uint32_t participant_count;

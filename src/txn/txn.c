@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "txn/txn_internal.h"
+#include "txn/txn_large.h"
 
 static void on_timer(struct env_timer *timer);
 
@@ -57,6 +57,7 @@ void txn_stop(struct txn_manager *m)
 static void txn_free(struct txn *t)
 {
     fiber_destroy(t->fiber);
+    txn_large_destroy(t);
     txn_due_clear(&t->pause);
     list_remove(&t->link);
     list_remove(&t->join_link);
@@ -330,6 +331,7 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     struct txn_manager *m = t->m;
     struct txn_request *request = t->request;
     struct txn_watch_request *watch = t->watch;
+    txn_large_give_up(t);
     ensure(t->phase != TXN_PHASE_ANSWERED && t->attempt == NULL);
     t->phase = TXN_PHASE_ANSWERED;
     t->request = NULL;
@@ -393,7 +395,9 @@ static void deadline_passed(struct txn *t)
         t->attempt = NULL;
         is_certain = txn_attempt_leave(attempt);
     }
-    if (is_certain) {
+    if (t->phase == TXN_PHASE_APPLYING) {
+        txn_finish(t, t->outcome);
+    } else if (is_certain) {
         reached("txn: no result in time, and none to come");
         txn_finish_text(t,
                         TXN_NOT_EXECUTED,
@@ -410,20 +414,42 @@ static void deadline_passed(struct txn *t)
 
 /* ---- submitting ------------------------------------------------------------------------------ */
 
+static void set_deadline(struct txn *t)
+{
+    struct txn_manager *m = t->m;
+    uint64_t timeout_us = ((uint64_t)m->options.request_timeout_ms + TXN_GRACE_MS) * 1000;
+    t->deadline_us = env_now_us(m->env) + timeout_us;
+    list_remove(&t->deadline_link);
+    list_append(&m->deadlines, &t->deadline_link);
+    wake_at(m, t->deadline_us);
+}
+
+void txn_extend_deadline(struct txn *t)
+{
+    if (t->phase != TXN_PHASE_ANSWERED && t->attempts < TXN_PATIENT_ATTEMPTS) {
+        set_deadline(t);
+    }
+}
+
+uint32_t txn_script_time_ms(const struct txn_manager *m)
+{
+    if (m->options.script_time_ms == NULL) {
+        return m->options.scripts != NULL ? m->options.scripts->time_limit_ms : 0;
+    }
+    uint64_t time_ms = *m->options.script_time_ms;
+    return time_ms == 0 || time_ms > UINT32_MAX ? UINT32_MAX : (uint32_t)time_ms;
+}
+
 static void on_barrier(struct router_request *request)
 {
     struct txn *t = container_of(request, struct txn, barrier);
-    struct txn_manager *m = t->m;
     if (request->outcome == ROUTER_REFUSED) {
         /* The client went away before the stream reached the barrier. */
         txn_finish(t, TXN_NOT_EXECUTED);
         return;
     }
-    uint64_t timeout_us = ((uint64_t)m->options.request_timeout_ms + TXN_GRACE_MS) * 1000;
     t->is_barrier_up = true;
-    t->deadline_us = env_now_us(m->env) + timeout_us;
-    list_append(&m->deadlines, &t->deadline_link);
-    wake_at(m, t->deadline_us);
+    set_deadline(t);
     txn_begin(t);
 }
 
@@ -441,7 +467,9 @@ static bool goes_in_line(const struct txn *t)
 void txn_again(struct txn *t)
 {
     uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
+    txn_large_mind_failure(t);
     t->phase = TXN_PHASE_PAUSING;
+    t->steps = 0;
     t->attempts++;
     t->reserved = 0;
     t->pause.fn = pause_over;
@@ -479,7 +507,7 @@ void txn_begin(struct txn *t)
         txn_vote(t);
         return;
     case TXN_WAY_GATEWAY:
-        txn_read_rows(t);
+        (t->plan.is_large ? txn_large_begin : txn_read_rows)(t);
         return;
     case TXN_WAY_SCRIPT:
         txn_read_one(t, NULL);

@@ -10,8 +10,8 @@
 #include "shard/txn_message.h"
 
 #define TXN_PARTICIPANTS_MAX LIMIT_GROUPS
-/* A transaction may name as many keys, watched ones included, as a single command may. */
-#define TXN_KEYS_MAX LIMIT_COMMAND_KEYS
+/* Below LEVEL_LARGE, a transaction names at most this many keys, watched ones included. */
+#define TXN_KEYS_MAX LIMIT_OLD_KEYS
 /* This bounds commands and watched keys together, so that they fit into one internal command. */
 #define TXN_BYTES_MAX (LIMIT_COMMAND_BYTES - MIB)
 /*
@@ -41,6 +41,10 @@ struct txn_options {
     /* This is borrowed. It is the level that all nodes have confirmed; NULL means the first. */
     const uint32_t *level;
     struct scripts *scripts; /* borrowed; NULL if no script is ever submitted */
+    /* This is borrowed. It is the time of a script, where 0 is no limit; NULL means the default. */
+    const uint64_t *script_time_ms;
+    /* If not 0, a piece has about this many keys, and a transaction with more is large. */
+    uint32_t piece_keys;
 };
 
 struct txn_manager *txn_create(struct env *env,

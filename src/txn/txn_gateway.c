@@ -12,14 +12,15 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "command/events.h"
-#include "keyspace/write_set.h"
 #include "protocol/resp_writer.h"
-#include "txn/txn_internal.h"
+#include "txn/txn_large.h"
 
 /* A run may create this many extents, which is more than its limit on written bytes allows. */
 #define RUN_EXTENTS (UINT64_C(1) << 20)
 /* A script goes on for this many steps with guesses, to find more of its keys in one run. */
 #define GUESSED_STEPS_MAX 4u
+/* A script that still finds keys after so many runs may be naming them after INFO or TIME. */
+#define FINDING_RUNS_MAX 32u
 /* A long run goes on after this time. */
 #define RUN_PAUSE_MS 1u
 /*
@@ -32,39 +33,40 @@
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-/* Returns false unless the group's answer has one row and one version per key. */
-static bool record_rows(struct txn *t, uint32_t place)
+bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *answer)
 {
-    struct txn_answer answer;
-    struct bytes keys = buf_bytes(&t->plan.groups[place].keys);
-    struct buf *expected = &t->readings[place].expected;
-    buf_clear(expected, TXN_SCRATCH_BYTES_KEPT);
-    if (keys.size == 0) {
-        buf_append_bytes(expected, buf_bytes(&t->plan.groups[place].watch_versions));
-        return true;
-    }
-    if (!txn_exchange_answer(&t->readings[place].exchange, &answer)) {
-        return false;
-    }
     while (keys.size > 0) {
         struct txn_key key;
         struct bytes row;
         enum status status = txn_key_take(&keys, &key);
         ensure(status == STATUS_OK);
-        if (answer.rows.size == 0 || txn_row_take(&answer.rows, &row) != STATUS_OK ||
+        if (answer->rows.size == 0 || txn_row_take(&answer->rows, &row) != STATUS_OK ||
             !view_recorded_add(&t->recorded, key.database, key.key, row)) {
             return false;
         }
     }
-    for (struct effect e; effect_take(&answer.pages, &e) == STATUS_OK;) {
+    for (struct effect e; effect_take(&answer->pages, &e) == STATUS_OK;) {
         if (e.kind != EFFECT_PAGE || !view_recorded_add_page(&t->recorded, &e.name, e.page)) {
             return false;
         }
     }
+    return answer->rows.size == 0;
+}
+
+/* Returns false unless the group's answer has one row and one version per key. */
+static bool record_rows(struct txn *t, uint32_t place)
+{
+    struct txn_answer answer = {0};
+    struct bytes keys = buf_bytes(&t->plan.groups[place].keys);
+    struct buf *expected = &t->readings[place].expected;
+    buf_clear(expected, TXN_SCRATCH_BYTES_KEPT);
+    if (keys.size > 0 && (!txn_exchange_answer(&t->readings[place].exchange, &answer) ||
+                          !txn_gateway_record(t, keys, &answer))) {
+        return false;
+    }
     buf_append_bytes(expected, answer.versions); /* needed for validation */
     buf_append_bytes(expected, buf_bytes(&t->plan.groups[place].watch_versions));
-    return answer.rows.size == 0 &&
-           answer.versions.size == t->plan.groups[place].key_count * sizeof(uint64_t);
+    return answer.versions.size == t->plan.groups[place].key_count * sizeof(uint64_t);
 }
 
 static bool record_all(struct txn *t)
@@ -86,11 +88,17 @@ static bool writes_fit(const struct view *view)
            LIMIT_TRANSACTION_ROWS_BYTES;
 }
 
+static enum command_result run_command(struct txn *t, struct command_call *call)
+{
+    return command_is_of_databases(call->command) ? txn_listing_run(t, call)
+                                                  : command_run_named(call);
+}
+
 static enum command_result run_for_script(struct script_runner *runner, struct command_call *call)
 {
-    enum command_result result = command_run_named(call);
-    (void)runner;
-    return writes_fit(call->view) ? result : COMMAND_NOT_CACHED;
+    struct txn *t = container_of(runner, struct txn, runner);
+    enum command_result result = run_command(t, call);
+    return writes_fit(call->view) && !txn_large_is_stopped(t) ? result : COMMAND_NOT_CACHED;
 }
 
 /* Runs one command and appends its reply. Returns true if it failed. */
@@ -98,12 +106,13 @@ static bool run_one(struct txn *t,
                     struct view *view,
                     const struct entry_command *c,
                     const struct bytes *args,
+                    size_t arg_count,
                     uint64_t seed)
 {
     struct command_call call = {
-        .command = command_by_id(c->id),
+        .command = c->id != COMMAND_ID_NONE ? command_by_id(c->id) : command_find(args, arg_count),
         .args = args,
-        .arg_count = (size_t)c->arg_count + 1,
+        .arg_count = arg_count,
         .resp = c->resp,
         .reply = &t->replies,
         .view = view,
@@ -116,7 +125,7 @@ static bool run_one(struct txn *t,
         .level = txn_has_level(t->m, LEVEL_PAGES) ? *t->m->options.level : LEVEL_PAGES,
     };
     view_select(view, c->database);
-    enum command_result result = command_run_named(&call);
+    enum command_result result = run_command(t, &call);
     script_runner_mind_guard(&t->runner, call.command, result);
     return result == COMMAND_ERROR;
 }
@@ -141,20 +150,25 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
         enum status status = entry_next(&reader, &c);
         ensure(status == STATUS_OK);
         struct bytes *args = mem_alloc(((size_t)c.arg_count + 1) * sizeof args[0]);
-        args[0] = bytes_of_text(command_by_id(c.id)->name);
-        for (uint32_t i = 1; i <= c.arg_count; i++) {
-            status = entry_next_arg(&reader, &args[i]);
+        size_t arg_count = 0;
+        if (c.id != COMMAND_ID_NONE) {
+            args[arg_count++] = bytes_of_text(command_by_id(c.id)->name);
+        }
+        for (uint32_t i = 0; i < c.arg_count; i++) {
+            status = entry_next_arg(&reader, &args[arg_count++]);
             ensure(status == STATUS_OK);
         }
         size_t before = t->replies.size;
-        bool has_failed = run_one(t, &write_set->base, &c, args, seed++);
+        bool has_failed = run_one(t, &write_set->base, &c, args, arg_count, seed++);
         mem_free(args);
-        if (t->runner.end == SCRIPT_STOPPED || !writes_fit(&write_set->base) ||
-            t->replies.size > LIMIT_TRANSACTION_REPLIES_BYTES) {
+        if (t->runner.end == SCRIPT_STOPPED || txn_large_is_stopped(t) ||
+            !writes_fit(&write_set->base) || t->replies.size > LIMIT_TRANSACTION_REPLIES_BYTES) {
             reached("txn: a run at the gateway becomes too large");
             return false;
         }
-        if (has_failed && (t->is_strict || t->runner.end != SCRIPT_RETURNED)) {
+        /* An error may come from a guess, and the further commands have keys to be found. */
+        bool is_guessing = t->plan.is_large && t->recorded.has_missed;
+        if (has_failed && ((t->is_strict && !is_guessing) || t->runner.end != SCRIPT_RETURNED)) {
             t->has_error = true;
             buf_drop_front(&t->replies, before);
         }
@@ -164,30 +178,36 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
 
 /* ---- effects and compares -------------------------------------------------------------------- */
 
-static struct plan_group *group_of_slot(struct txn *t, uint16_t slot)
+/* A body leaves room for all that precedes it in an entry, so that it is never copied again. */
+bool txn_gateway_keep(struct txn *t, struct plan_group *share, const struct effect *e)
 {
-    uint32_t group = router_group_of_slot(t->m->router, slot);
-    return &t->plan.groups[plan_place(&t->plan, group)];
+    if (share->body.size == 0) {
+        txn_leave_room(&share->body,
+                       txn_work_head_bytes(t->plan.group_count, share->compares.size));
+    }
+    t->has_effects = true;
+    return effect_write(&t->recorded.base, &share->body, e);
 }
 
-/* A body leaves room for all that precedes it in an entry, so that it is never copied again. */
 static bool keep_effect(void *ctx, const struct effect *e)
 {
     struct txn *t = ctx;
     ensure(e->kind != EFFECT_FLUSH);
-    struct plan_group *group = group_of_slot(t, effect_slot(e));
-    if (group->body.size == 0) {
-        txn_leave_room(&group->body,
-                       txn_work_head_bytes(t->plan.group_count, group->compares.size));
-    }
-    t->has_effects = true;
-    return effect_write(&t->recorded.base, &group->body, e);
+    uint32_t group = router_group_of_slot(t->m->router, effect_slot(e));
+    return txn_gateway_keep(t, &t->plan.groups[plan_place(&t->plan, group)], e);
 }
 
 /* Replicas see only rows, so they are told the events. Without any, they report a gap. */
-static bool keep_events(struct txn *t, const struct changes *events)
+bool txn_gateway_each_effect(struct txn *t,
+                             const struct write_set *write_set,
+                             const struct changes *events,
+                             write_set_effect_fn fn,
+                             void *ctx)
 {
     struct bytes rest = events->has_gap ? (struct bytes){0} : buf_bytes(&events->records);
+    if (!write_set_each_effect(write_set, fn, ctx)) {
+        return false;
+    }
     for (struct key_change c; t->has_effects && change_take(&rest, &c);) {
         struct effect e = {
             .kind = EFFECT_EVENT,
@@ -195,15 +215,14 @@ static bool keep_events(struct txn *t, const struct changes *events)
             .key = c.key,
             .event = (uint8_t)c.event,
         };
-        if (!view_spend(&t->recorded.base, WORK_SEEK + c.key.size) || !keep_effect(t, &e)) {
+        if (!view_spend(&t->recorded.base, WORK_SEEK + c.key.size) || !fn(ctx, &e)) {
             return false;
         }
     }
     return true;
 }
 
-/* Collects the names of the keys that the client watches. */
-static void collect_watched(struct txn *t, struct omap *out_watched)
+void txn_gateway_watched(struct txn *t, struct omap *out_watched)
 {
     omap_init(out_watched);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
@@ -244,7 +263,7 @@ static void add_compares(struct txn *t, uint32_t place, const struct omap *watch
 static void add_all_compares(struct txn *t)
 {
     struct omap watched;
-    collect_watched(t, &watched);
+    txn_gateway_watched(t, &watched);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         add_compares(t, i, &watched);
     }
@@ -274,44 +293,64 @@ static bool is_too_large(const struct txn *t)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
+/* A script in a large transaction guesses for as long as it finds keys, up to a bound. */
+static bool has_guessed_enough(struct txn *t)
+{
+    uint64_t missed = t->recorded.missed_keys.count;
+    if (!t->is_in_commands || !t->plan.has_script || !t->recorded.has_missed) {
+        return false;
+    }
+    if (t->plan.is_large && missed > t->guessed_keys && missed < txn_fetch_guesses_max(t)) {
+        t->runner.granted_us += (missed - t->guessed_keys) * TXN_KEY_US;
+        t->guessed_keys = missed;
+        t->guessed_steps = 0;
+    }
+    return ++t->guessed_steps > GUESSED_STEPS_MAX;
+}
+
 /* A missed page ends only its command, so that one run finds the missing pages of all. */
 static bool on_pause(struct execution *e)
 {
     struct txn *t = e->owner;
-    if (t->recorded.guesses && t->recorded.has_missed && ++t->guessed_steps > GUESSED_STEPS_MAX) {
-        return false;
-    }
-    if (e->work <= e->work_max || !fiber_pause(t->fiber)) {
+    if (has_guessed_enough(t) || (t->is_in_commands && txn_large_is_stopped(t)) ||
+        e->work <= e->work_max || !txn_large_pause(t)) {
         return false;
     }
     e->work = 0;
     return true;
 }
 
-static void run(void *ctx)
+static bool keep_outcome(struct txn *t, struct write_set *write_set, const struct changes *events)
 {
-    struct txn *t = ctx;
+    if (t->plan.is_large) {
+        return txn_pieces_send(t, t->has_error ? NULL : write_set, events);
+    }
+    add_all_compares(t);
+    return t->has_error || txn_gateway_each_effect(t, write_set, events, keep_effect, t);
+}
+
+void txn_gateway_run_once(struct txn *t)
+{
     const struct txn_options *o = &t->m->options;
+    struct execution *execution = t->recorded.base.execution;
     struct write_set write_set;
     struct changes events;
     struct event_namer namer;
-    struct execution execution = {
-        .extent_next.origin = EXTENT_ORIGIN_GATEWAY | (uint64_t)o->node << 32 | o->start_number,
-        .extent_next.serial = o->sequence_base + t->m->runs++ * RUN_EXTENTS,
-        .work_max = WORK_STEP,
-        .pause = on_pause,
-        .owner = t,
+    execution->extent_next = (struct extent_id){
+        .origin = EXTENT_ORIGIN_GATEWAY | (uint64_t)o->node << 32 | o->start_number,
+        .serial = o->sequence_base + t->m->runs++ * RUN_EXTENTS,
     };
-    t->recorded.base.execution = &execution;
-    t->recorded.guesses = t->plan.has_script;
+    execution->has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
+    t->recorded.guesses = t->plan.has_script || t->plan.is_large;
     t->guessed_steps = 0;
-    t->recorded.is_damaged = !record_all(t);
-    execution.has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
+    t->guessed_keys = 0;
     forget_last_run(t);
     t->runner = (struct script_runner){
         .is_strict = t->is_strict,
         .scripts = o->scripts,
         .run = run_for_script,
+        .time_limit_ms = txn_script_time_ms(t->m),
+        .granted_us = t->large != NULL ? t->large->granted_us : 0,
         /* Whoever has changed a key meanwhile may have stored a later time in it. */
         .first_time_ms = t->recorded.has_any_changed ? 0 : t->runner.first_time_ms,
     };
@@ -322,16 +361,30 @@ static void run(void *ctx)
     changes_init(&events);
     event_namer_init(&namer, &events);
     write_set.base.observer = txn_has_level(t->m, LEVEL_CHANGES) ? &namer.observer : NULL;
+    t->is_in_commands = true;
     t->fits =
         !t->recorded.is_damaged && run_commands(t, &write_set) && view_spend(&write_set.base, 0);
+    t->is_in_commands = false;
     t->has_effects = false;
     if (t->fits && !t->recorded.has_missed) {
-        add_all_compares(t);
-        t->fits = t->has_error ||
-                  (write_set_each_effect(&write_set, keep_effect, t) && keep_events(t, &events));
+        t->fits = keep_outcome(t, &write_set, &events);
     }
     changes_deinit(&events);
+    write_set_empty(&write_set);
     write_set_deinit(&write_set);
+}
+
+static void run(void *ctx)
+{
+    struct txn *t = ctx;
+    struct execution execution = {.work_max = WORK_STEP, .pause = on_pause, .owner = t};
+    t->recorded.base.execution = &execution;
+    if (t->plan.is_large) {
+        txn_large_run(t);
+    } else {
+        t->recorded.is_damaged = !record_all(t);
+        txn_gateway_run_once(t);
+    }
     t->recorded.base.execution = NULL;
 }
 
@@ -355,7 +408,7 @@ static void conclude(struct txn *t)
         /* No compare would notice that the pages have moved on before the vote (PAGE-4). */
         reached("txn: a run at the gateway waits for pages to move");
         txn_again(t);
-    } else if (t->has_effects || t->reserved > 0 || t->plan.watches_absent ||
+    } else if (t->has_effects || t->plan.is_large || t->reserved > 0 || t->plan.watches_absent ||
                view_recorded_has_expired(&t->recorded)) {
         /* A vote also ends reservations, and makes the groups log an expiry before the client sees
          * it (ORD-5). */
@@ -368,6 +421,15 @@ static void conclude(struct txn *t)
     }
 }
 
+/* Fetching all rows again for each run is too slow for a script that keeps finding keys. */
+static bool has_outgrown(const struct txn *t)
+{
+    uint64_t missed = t->recorded.missed_keys.count;
+    uint32_t keys_max = t->plan.has_script ? TXN_PIECE_KEYS : LIMIT_DIRECT_KEYS;
+    bool is_endless = t->finding_runs >= FINDING_RUNS_MAX && txn_has_level(t->m, LEVEL_LARGE);
+    return missed > 0 && (is_endless || txn_is_many(t->m, t->plan.key_count + missed, keys_max));
+}
+
 /* Returns false if the keys that the run has missed are too many. */
 static bool add_missed_keys(struct txn *t)
 {
@@ -377,6 +439,7 @@ static bool add_missed_keys(struct txn *t)
     reached("txn: a run at the gateway needs more keys");
     /* A script may need a run for each of its keys, without any of them being busy. */
     t->key_runs += !t->plan.has_script || t->recorded.has_any_changed ? 1 : 0;
+    t->finding_runs += t->plan.has_script && !t->recorded.has_any_changed ? 1 : 0;
     txn_forget_reads(t);
     bool fits = plan_add_keys(&t->plan, t->m, &t->recorded.missed_keys);
     /* Reserving keys for a second time would wait for the first reservation. */
@@ -416,19 +479,27 @@ void txn_gateway_run(struct txn *t)
     t->fiber = t->fiber != NULL ? t->fiber
                                 : (t->plan.has_script ? fiber_create_deep : fiber_create)(run, t);
     if (!fiber_resume(t->fiber)) {
-        t->pause.fn = on_step;
-        txn_due_set(t->m, &t->pause, RUN_PAUSE_MS);
+        t->steps++;
+        if (!txn_large_is_waiting(t)) {
+            txn_extend_deadline(t);
+            t->pause.fn = on_step;
+            txn_due_set(t->m, &t->pause, RUN_PAUSE_MS);
+        }
         return;
     }
     fiber_destroy(t->fiber);
     t->fiber = NULL;
-    if (t->recorded.is_damaged) {
+    if (txn_large_is_stopped(t)) {
+        txn_large_end(t);
+    } else if (t->recorded.is_damaged) {
         txn_finish_text(t,
                         TXN_NOT_EXECUTED,
                         "ERR the rows of these keys are too large, or make no sense; nothing was "
                         "executed");
     } else if (t->runner.end == SCRIPT_KILLED) {
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->replies));
+    } else if (has_outgrown(t)) {
+        txn_large_begin(t);
     } else if (!add_missed_keys(t)) {
         resp_write_errorf(t->request->replies,
                           "ERR the transaction reads more than %u keys, or %u bytes of them; "

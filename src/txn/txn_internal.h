@@ -9,6 +9,8 @@
 #include "base/prng.h"
 #include "command/script.h"
 #include "keyspace/view_recorded.h"
+#include "keyspace/write_set.h"
+#include "notify/changes.h"
 #include "router/fan_out_plan.h"
 #include "txn/txn.h"
 
@@ -47,6 +49,15 @@
 #define TXN_RECOVERIES_AT_ONCE 2048u
 /* A group with records to forget is sent MARK after this long without a watermark (TXN-10). */
 #define TXN_WATERMARK_MS 1000u
+/* A piece has about this many keys and bytes, and so many pieces of one txn are in flight. */
+#define TXN_PIECE_KEYS 2048u
+#define TXN_PIECE_BYTES (2u * MIB)
+#define TXN_PIECES_AT_ONCE 2u
+/* Progress moves the deadline of a txn, unless so many of its attempts have failed. */
+#define TXN_PATIENT_ATTEMPTS 8u
+#define TXN_TOO_MANY_OPEN                                                                          \
+    "TRYAGAIN too many transactions of this node wait for groups without a leader; the "           \
+    "transaction was not executed"
 #define TXN_SCRATCH_BYTES_KEPT (64u * KIB)
 
 /* ---- time ------------------------------------------------------------------------------------ */
@@ -121,6 +132,7 @@ struct txn_plan {
     bool has_whole;  /* some command works on whole databases */
     bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
     bool has_script;
+    bool is_large; /* GATEWAY over all groups, with rows that are fetched as they are needed */
     uint8_t resp;
     uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
     uint32_t group_count;
@@ -160,6 +172,7 @@ struct txn_part {
     bool is_refused;      /* PREPARE never took effect, and never will */
     bool is_untouched;    /* no log has or will have the PREPARE, so it needs no ABORT */
     bool is_watched;      /* the NO_COMPARE vote was caused by a watched key */
+    bool has_pieces;      /* it was sent a piece, or has answered that some are not settled yet */
     unsigned failures;
     uint64_t watermark; /* the finished watermark sent with the command in flight */
 };
@@ -212,6 +225,7 @@ enum txn_phase {
     TXN_PHASE_READING,    /* reading with EXECREAD, ROWS or, for WATCH, VERSIONS */
     TXN_PHASE_VALIDATING, /* validating with VERSIONS */
     TXN_PHASE_VOTING,     /* an attempt is open */
+    TXN_PHASE_APPLYING,   /* committed, and the groups are writing the pieces */
     TXN_PHASE_PAUSING,    /* backing off before the next attempt */
     TXN_PHASE_ANSWERED,   /* the client has its answer, but reads are still in the router */
 };
@@ -253,11 +267,18 @@ struct txn {
     bool cannot_reserve;
     uint64_t fetched_pages; /* for GATEWAY: its pages, if they are many; otherwise 0 */
     unsigned key_runs;      /* for GATEWAY: runs that have missed keys since it last reserved */
+    unsigned finding_runs;  /* for GATEWAY: runs that have missed keys while none had changed */
     bool fits;              /* for GATEWAY: the run stayed within the limits */
     /* For GATEWAY: unless its last script has returned, `replies` has only the error. */
     struct script_runner runner;
-    unsigned guessed_steps; /* for GATEWAY: steps of the run since it first missed something */
-    struct fiber *fiber;    /* for GATEWAY: runs the commands in steps, or NULL */
+    unsigned guessed_steps;   /* for GATEWAY: steps of the run since it first missed something */
+    struct fiber *fiber;      /* for GATEWAY: runs the commands in steps, or NULL */
+    bool is_in_commands;      /* for GATEWAY: the fiber is running them */
+    uint64_t guessed_keys;    /* for GATEWAY: the keys that it had missed at its last pause */
+    unsigned steps;           /* for GATEWAY: pauses of this attempt */
+    uint32_t databases;       /* for GATEWAY: bit mask of those that it must lock before it runs */
+    struct txn_large *large;  /* if the plan is large: the state of this attempt */
+    enum txn_outcome outcome; /* while APPLYING */
 };
 
 /* ---- the manager ----------------------------------------------------------------------------- */
@@ -304,6 +325,7 @@ struct txn_manager {
     uint64_t runs; /* runs of commands at this gateway, which number their extents by it */
     uint64_t memory;
     uint64_t fetched_pages; /* the sum of that field over all txns */
+    uint64_t large_bytes;   /* what all large txns have fetched */
     struct env_timer timer;
     uint64_t timer_us; /* when the timer fires; 0 if it is not running */
     bool is_stopped;
@@ -319,6 +341,19 @@ struct txn_manager {
 static inline bool txn_has_level(const struct txn_manager *m, enum level level)
 {
     return m->options.level != NULL && *m->options.level >= (uint32_t)level;
+}
+
+static inline uint32_t txn_piece_keys(const struct txn_manager *m)
+{
+    return m->options.piece_keys > 0 ? m->options.piece_keys : TXN_PIECE_KEYS;
+}
+
+/* Returns true if a transaction with this many keys is to be large. `usual_max` may be overridden.
+ */
+static inline bool txn_is_many(const struct txn_manager *m, uint64_t keys, uint32_t usual_max)
+{
+    return txn_has_level(m, LEVEL_LARGE) &&
+           keys > (m->options.piece_keys > 0 ? m->options.piece_keys : usual_max);
 }
 
 static inline bool txn_only_reads(const struct txn *t)
@@ -375,6 +410,10 @@ void txn_begin(struct txn *t);
  * freed. Nothing of the transaction may be in flight.
  */
 bool txn_is_dropped(struct txn *t);
+/* Gives a transaction that is making progress the whole request timeout anew. */
+void txn_extend_deadline(struct txn *t);
+/* Returns the time that the scripts of a transaction may take. */
+uint32_t txn_script_time_ms(const struct txn_manager *m);
 /* Restarts the transaction after a back-off. */
 void txn_again(struct txn *t);
 
@@ -390,6 +429,10 @@ void plan_make_watch(struct txn_plan *plan,
 MUST_CHECK bool plan_add_keys(struct txn_plan *plan,
                               struct txn_manager *m,
                               const struct omap *names);
+/* Turns a GATEWAY plan into a large one. That changes the places of its groups. */
+void plan_make_large(struct txn_plan *plan, struct txn_manager *m);
+void plan_group_init(struct plan_group *group, uint32_t number);
+void plan_group_deinit(struct plan_group *group);
 void plan_deinit(struct txn_plan *plan);
 uint64_t plan_bytes(const struct txn_plan *plan);
 /* Returns the index of a group in plan->groups. The group must be in the plan. */
@@ -403,8 +446,6 @@ void plan_key_name(struct buf *out, uint8_t database, struct bytes key);
 MUST_CHECK bool plan_merge(const struct txn_plan *plan, struct bytes *replies, struct buf *out);
 
 /* txn_whole.c */
-/* Returns whether the command works on whole databases, and therefore on all groups. */
-bool whole_is(const struct command *command);
 /* Returns whether the command iterates over a database's keys, bounded by LIMIT_MULTI_WALK_…. */
 bool whole_walks(const struct command *command);
 /* Each group is sent this in place of the client's command. `args` excludes the command name. */
@@ -433,7 +474,15 @@ MUST_CHECK bool whole_merge_walk(struct whole_walks *walks,
                                  struct buf *out);
 
 /* txn_prepare.c */
+/* Gives the transaction an attempt that has sent nothing. Returns false if too many are open. */
+MUST_CHECK bool txn_attempt_open(struct txn *t);
+/* Asks for the votes, on the attempt that is open or on a new one. */
 void txn_vote(struct txn *t);
+/* Sends a PREPARE for `share`, whose effects it may take over. `work` has id, time and flags. */
+void txn_send_prepare(struct txn_exchange *e,
+                      const struct txn_attempt *attempt,
+                      struct plan_group *share,
+                      struct txn_work work);
 struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_count);
 void txn_attempt_destroy(struct txn_attempt *attempt);
 /*
@@ -441,7 +490,7 @@ void txn_attempt_destroy(struct txn_attempt *attempt);
  * The caller must have set each part's group.
  */
 void txn_attempt_recover(struct txn_attempt *attempt);
-/* Detaches the attempt from its client. Returns true if it certainly will have no effect. */
+/* Detaches the attempt from its client, and may free it. Returns true if it will have no effect. */
 bool txn_attempt_leave(struct txn_attempt *attempt);
 /*
  * Returns the group's finished watermark. All attempts of this node up to that sequence in which
@@ -466,6 +515,8 @@ void txn_validate(struct txn *t);
  * needs a barrier instead, because it may run again or come back, and so be overtaken.
  */
 void txn_read_one(struct txn *t, struct router_stream *stream);
+/* Gives the transaction its readings, unless it has them. */
+void txn_create_reads(struct txn *t);
 /* Frees the readings, none of which may be busy. */
 void txn_forget_reads(struct txn *t);
 
@@ -481,6 +532,20 @@ void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes rep
 /* txn_gateway.c */
 /* Runs the commands on the fetched rows, then starts a vote or a validation. */
 void txn_gateway_run(struct txn *t);
+/* On the fiber: runs the commands once, and keeps the effects if no row was missing. */
+void txn_gateway_run_once(struct txn *t);
+/* On the fiber: adds the rows and pages of an answer about these keys to the recorded view. */
+MUST_CHECK bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *answer);
+/* On the fiber: appends an effect to a share, whose compares must be complete. */
+MUST_CHECK bool txn_gateway_keep(struct txn *t, struct plan_group *share, const struct effect *e);
+/* On the fiber: calls fn for each effect of a run, and then for each of its events. */
+MUST_CHECK bool txn_gateway_each_effect(struct txn *t,
+                                        const struct write_set *write_set,
+                                        const struct changes *events,
+                                        write_set_effect_fn fn,
+                                        void *ctx);
+/* Collects the names of the keys that the client watches. */
+void txn_gateway_watched(struct txn *t, struct omap *out_watched);
 /* Answers the client after validation has succeeded. */
 void txn_gateway_answer(struct txn *t);
 

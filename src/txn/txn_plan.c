@@ -54,6 +54,7 @@ bool txn_needs(const struct router *router,
                size_t arg_count)
 {
     return command_needs_gateway(command, args, arg_count) ||
+           (is_keyed(command) && command_key_count(command, args, arg_count) > TXN_KEYS_MAX) ||
            spans_groups(router, command, args, arg_count);
 }
 
@@ -119,7 +120,7 @@ static void include_key(struct txn_plan *plan, struct txn_manager *m, struct byt
     include_group(plan, m, group_of(m, key));
 }
 
-static void init_group(struct plan_group *group, uint32_t number)
+void plan_group_init(struct plan_group *group, uint32_t number)
 {
     *group = (struct plan_group){.group = number};
     buf_init(&group->body, SIZE_MAX / 2);
@@ -127,6 +128,15 @@ static void init_group(struct plan_group *group, uint32_t number)
     buf_init(&group->compares, SIZE_MAX / 2);
     buf_init(&group->watched, SIZE_MAX / 2);
     buf_init(&group->watch_versions, SIZE_MAX / 2);
+}
+
+void plan_group_deinit(struct plan_group *group)
+{
+    buf_deinit(&group->body);
+    buf_deinit(&group->keys);
+    buf_deinit(&group->compares);
+    buf_deinit(&group->watched);
+    buf_deinit(&group->watch_versions);
 }
 
 /*
@@ -143,7 +153,7 @@ static void create_groups(struct txn_plan *plan, struct txn_manager *m, uint32_t
         if (kept < old_count && old[kept].group == g) {
             plan->groups[place++] = old[kept++];
         } else if (m->place_of_group[g] != 0) {
-            init_group(&plan->groups[place++], g);
+            plan_group_init(&plan->groups[place++], g);
         }
         m->place_of_group[g] = 0;
     }
@@ -249,7 +259,7 @@ static void add_command(struct txn_plan *plan,
 {
     struct plan_command *p = &plan->commands[plan->command_count++];
     *p = (struct plan_command){.command = c->command};
-    if (whole_is(c->command)) {
+    if (command_is_of_databases(c->command)) {
         add_whole(plan, p, c);
         return;
     }
@@ -295,9 +305,12 @@ static void add_flat(struct txn_plan *plan, struct txn_manager *m, const struct 
     omap_init(&seen);
     for (size_t i = 0; i < r->command_count; i++) {
         const struct txn_command *c = &r->commands[i];
-        append_command(&plan->flat, c, r->resp, c->args + 1, c->arg_count - 1);
+        /* KEYS and RANDOMKEY have no id, so they keep their names. They never leave the gateway. */
+        size_t skipped = c->command->id == COMMAND_ID_NONE ? 0 : 1;
+        ensure(skipped > 0 || plan->is_large);
+        append_command(&plan->flat, c, r->resp, c->args + skipped, c->arg_count - skipped);
         plan->command_count++;
-        for (size_t k = 0; k < key_count(c); k++) {
+        for (size_t k = 0; !plan->is_large && k < key_count(c); k++) {
             struct txn_key key = key_of(c, k);
             struct txn_key here = {command_database(c->command, c->database), .key = key.key};
             add_once(plan, m, &seen, &key);
@@ -433,8 +446,12 @@ static bool check_limits(struct txn_plan *plan,
                         (plan->way != TXN_WAY_ONE && plan->key_bytes > TXN_BYTES_MAX);
     if (is_too_large) {
         resp_write_errorf(&plan->error, "ERR transaction of more than %u bytes", TXN_BYTES_MAX);
-    } else if (plan->key_count > TXN_KEYS_MAX) {
-        resp_write_errorf(&plan->error, "ERR more than %u keys in a transaction", TXN_KEYS_MAX);
+    } else if (plan->key_count > TXN_KEYS_MAX || r->command_count > TXN_KEYS_MAX) {
+        resp_write_errorf(
+            &plan->error,
+            "ERR more than %u keys in a transaction, until all nodes are upgraded to level %u",
+            TXN_KEYS_MAX,
+            (unsigned)LEVEL_LARGE);
     }
     return plan->error.size == 0;
 }
@@ -453,12 +470,38 @@ static bool is_reading(const struct txn_request *r)
 static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     for (size_t i = 0; i < r->command_count; i++) {
-        plan->has_whole = plan->has_whole || whole_is(r->commands[i].command);
+        plan->has_whole = plan->has_whole || command_is_of_databases(r->commands[i].command);
         plan->has_walk = plan->has_walk || whole_walks(r->commands[i].command);
         plan->has_script =
             plan->has_script || (r->commands[i].command->flags & COMMAND_SCRIPT) != 0;
     }
     plan->seed = plan->has_walk ? env_random(m->env) : 0;
+}
+
+/* One entry cannot have many keys, and only the gateway can let scripts see whole databases. */
+static bool is_large(const struct txn_plan *plan,
+                     const struct txn_manager *m,
+                     const struct txn_request *r)
+{
+    uint64_t keys = r->watch_count;
+    for (size_t i = 0; i < r->command_count; i++) {
+        size_t count = key_count(&r->commands[i]);
+        keys += count > 0 ? count : 1;
+    }
+    return txn_is_many(m, keys, LIMIT_DIRECT_KEYS) ||
+           (plan->has_script && plan->has_whole && txn_has_level(m, LEVEL_LARGE));
+}
+
+void plan_make_large(struct txn_plan *plan, struct txn_manager *m)
+{
+    uint32_t old_count = plan->group_count;
+    for (uint32_t g = 1; g <= m->options.group_count; g++) {
+        m->place_of_group[g] = 1;
+    }
+    plan->group_count = m->options.group_count;
+    create_groups(plan, m, old_count);
+    plan->way = TXN_WAY_GATEWAY;
+    plan->is_large = true;
 }
 
 void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
@@ -468,6 +511,12 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
     buf_init(&plan->flat, SIZE_MAX / 2);
     buf_init(&plan->error, SIZE_MAX / 2);
     find_kinds(plan, m, r);
+    if (is_large(plan, m, r)) {
+        plan_make_large(plan, m);
+        add_flat(plan, m, r);
+        add_watches(plan, m, r);
+        return;
+    }
     find_groups(plan, m, r);
     for (size_t i = 0; i < r->watch_count; i++) {
         plan->watches_absent = plan->watches_absent || txn_version(r->watches[i].version) == 0;
@@ -532,11 +581,7 @@ void plan_make_watch(struct txn_plan *plan,
 void plan_deinit(struct txn_plan *plan)
 {
     for (uint32_t i = 0; i < plan->group_count; i++) {
-        buf_deinit(&plan->groups[i].body);
-        buf_deinit(&plan->groups[i].keys);
-        buf_deinit(&plan->groups[i].compares);
-        buf_deinit(&plan->groups[i].watched);
-        buf_deinit(&plan->groups[i].watch_versions);
+        plan_group_deinit(&plan->groups[i]);
     }
     for (size_t i = 0; plan->commands != NULL && i < plan->command_count; i++) {
         fan_out_plan_deinit(&plan->commands[i].fan_out);

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
-#include "txn/txn_internal.h"
+#include "txn/txn_large.h"
 
 #define BIT(phase) (1u << (phase))
 
@@ -17,7 +17,7 @@ static const struct {
     enum command_id command;
     unsigned next;
 } phases[] = {
-    [PART_NEW] = {.next = BIT(PART_PREPARE) | BIT(PART_CHECK) | BIT(PART_DONE)},
+    [PART_NEW] = {.next = BIT(PART_PREPARE) | BIT(PART_CHECK) | BIT(PART_ABORT) | BIT(PART_DONE)},
     [PART_PREPARE] = {.command = COMMAND_ID_TXNPREPARE,
                       .next = BIT(PART_VOTED) | BIT(PART_CHECK) | BIT(PART_ABORT)},
     [PART_CHECK] = {.command = COMMAND_ID_TXNCHECK,
@@ -93,31 +93,32 @@ const char *txn_attempt_state(const struct txn_attempt *attempt)
 /* ---- sending --------------------------------------------------------------------------------- */
 
 /* Effects serve only one attempt, so the router may take over their memory. */
-static struct bytes encode_prepare(struct txn_part *part, struct buf *scratch)
+void txn_send_prepare(struct txn_exchange *e,
+                      const struct txn_attempt *attempt,
+                      struct plan_group *share,
+                      struct txn_work work)
 {
-    const struct txn_attempt *attempt = part->attempt;
-    const struct txn_plan *plan = &attempt->txn->plan;
-    struct plan_group *group = &plan->groups[plan_place(plan, part->group)];
-    bool is_effects = plan->way == TXN_WAY_GATEWAY;
-    struct txn_work work = {
-        .id = attempt->id,
-        .watermark = part->watermark,
-        .time_ms = attempt->time_ms,
-        .flags = attempt->flags,
-        .participant_count = attempt->part_count,
-        .compare_count = group->compare_count,
-        .command_count = is_effects ? 0 : group->command_count,
-        .participants = buf_bytes(&attempt->participants),
-        .compares = buf_bytes(&group->compares),
-        .body = is_effects ? (struct bytes){0} : buf_bytes(&group->body),
-    };
-    txn_append_work(scratch, &work);
-    if (!is_effects || group->body.size == 0) {
-        return txn_exchange_lend(&part->exchange, scratch);
+    struct buf *argument = txn_scratch(attempt->m);
+    bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
+    work.participant_count = attempt->part_count;
+    work.participants = buf_bytes(&attempt->participants);
+    work.compare_count = share->compare_count;
+    work.compares = buf_bytes(&share->compares);
+    work.command_count = is_effects ? 0 : share->command_count;
+    work.body = is_effects ? (struct bytes){0} : buf_bytes(&share->body);
+    txn_append_work(argument, &work);
+    if (is_effects && share->body.size > 0) {
+        buf_unskip_front(&share->body, argument->size);
+        memcpy(share->body.data, argument->data, argument->size);
+        argument = &share->body;
     }
-    buf_unskip_front(&group->body, scratch->size);
-    memcpy(group->body.data, scratch->data, scratch->size);
-    return txn_exchange_lend(&part->exchange, &group->body);
+    e->stream.writer = attempt->txn->writer;
+    txn_exchange_start(e,
+                       COMMAND_ID_TXNPREPARE,
+                       share->group,
+                       attempt->txn->resp,
+                       txn_exchange_lend(e, argument),
+                       NULL);
 }
 
 static void move(struct txn_part *part, enum part_phase phase)
@@ -132,18 +133,31 @@ static void part_send(struct txn_part *part, enum part_phase phase)
     struct txn_manager *m = attempt->m;
     move(part, phase);
     part->watermark = attempt->is_recovery ? 0 : txn_watermark(m, part->group);
-    struct buf *scratch = txn_scratch(m);
-    struct bytes argument;
     if (phase == PART_PREPARE) {
-        argument = encode_prepare(part, scratch);
-    } else {
-        struct txn_order order = {.id = attempt->id, .watermark = part->watermark};
-        txn_order_append(scratch, &order);
-        argument = buf_bytes(scratch);
+        const struct txn_plan *plan = &attempt->txn->plan;
+        struct txn_work work = {
+            .id = attempt->id,
+            .watermark = part->watermark,
+            .time_ms = attempt->time_ms,
+            .flags = attempt->flags,
+        };
+        txn_send_prepare(&part->exchange,
+                         attempt,
+                         &plan->groups[plan_place(plan, part->group)],
+                         work);
+        return;
     }
+    struct buf *argument = txn_scratch(m);
+    txn_order_append(argument,
+                     &(struct txn_order){.id = attempt->id, .watermark = part->watermark});
     uint8_t resp = attempt->txn != NULL ? attempt->txn->resp : 2;
     part->exchange.stream.writer = attempt->txn != NULL ? attempt->txn->writer : 0;
-    txn_exchange_start(&part->exchange, phases[phase].command, part->group, resp, argument, NULL);
+    txn_exchange_start(&part->exchange,
+                       phases[phase].command,
+                       part->group,
+                       resp,
+                       buf_bytes(argument),
+                       NULL);
 }
 
 static bool is_waiting(const struct txn_part *part)
@@ -353,12 +367,18 @@ static void ask_parts(struct txn_attempt *attempt)
  */
 static bool is_untouched(const struct txn_part *part)
 {
-    return !part->attempt->is_recovery && (part->phase == PART_NEW || part->is_untouched);
+    return !part->attempt->is_recovery && !part->has_pieces &&
+           (part->phase == PART_NEW || part->is_untouched);
 }
 
+/* Groups settle only a few pieces at a time, because a node may have replicas of them all. */
 static void tell_parts(struct txn_attempt *attempt)
 {
     enum part_phase phase = attempt->decision == TXN_COMMITS ? PART_COMMIT : PART_ABORT;
+    uint32_t busy = 0;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        busy += attempt->parts[i].exchange.is_busy ? 1 : 0;
+    }
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         struct txn_part *part = &attempt->parts[i];
         if (part->phase != PART_DONE && is_untouched(part)) {
@@ -367,8 +387,10 @@ static void tell_parts(struct txn_attempt *attempt)
         if (part->phase == PART_CHECK) {
             txn_due_clear(&part->again); /* the vote no longer matters */
         }
-        if (part->phase != PART_DONE && is_idle(part)) {
+        bool is_put_off = part->phase == phase && part->has_pieces && busy >= TXN_PIECES_AT_ONCE;
+        if (part->phase != PART_DONE && is_idle(part) && !is_put_off) {
             part_send(part, phase);
+            busy++;
         }
     }
 }
@@ -388,7 +410,12 @@ static void end(struct txn_attempt *attempt)
     struct txn_manager *m = attempt->m;
     bool is_recovery = attempt->is_recovery;
     struct txn_id id = attempt->id;
+    struct txn *t = attempt->txn;
     txn_attempt_destroy(attempt);
+    if (t != NULL) {
+        t->attempt = NULL;
+        txn_finish(t, t->outcome);
+    }
     if (is_recovery) {
         txn_recover_forget(m, &id);
     } else {
@@ -430,11 +457,21 @@ static void decided(struct txn_attempt *attempt)
     if (t != NULL) {
         verdict = attempt->decision == TXN_COMMITS ? answer_commit(t, attempt, &outcome)
                                                    : answer_abort(t, attempt, &outcome);
+    }
+    if (t != NULL && attempt->decision == TXN_COMMITS && txn_large_has_pieces(t)) {
+        /* The client's next command would wait for the pieces anyway, and might time out. */
+        t->phase = TXN_PHASE_APPLYING;
+        t->outcome = outcome;
+        tell_parts(attempt);
+        return;
+    }
+    if (t != NULL) {
         t->attempt = NULL;
         attempt->txn = NULL;
     }
-    if (attempt->decision == TXN_COMMITS && !attempt->is_recovery && !attempt->is_pessimistic) {
-        /* Pessimistic attempts skip this delay because others are waiting for their keys. */
+    if (attempt->decision == TXN_COMMITS && !attempt->is_recovery && !attempt->is_pessimistic &&
+        (attempt->flags & TXN_IS_LARGE) == 0) {
+        /* Pessimistic and large attempts skip this delay because others wait for their keys. */
         commit_soon(attempt);
     } else {
         tell_parts(attempt);
@@ -573,6 +610,13 @@ static void settled(struct txn_part *part, enum txn_result result, const struct 
     }
     if (is_confirmed) {
         move(part, PART_DONE);
+    } else if (result == TXN_RESULT_ANSWER && answer->state == TXN_STATE_YES) {
+        reached("txn: an outcome is told again for the next piece");
+        part->has_pieces = true;
+        part->failures = 0;
+        if (part->attempt->txn != NULL) {
+            txn_extend_deadline(part->attempt->txn);
+        }
     } else {
         reached("txn: an outcome is told again");
         part_failed(part);
@@ -646,16 +690,12 @@ static void open_attempt(struct txn_attempt *attempt)
     }
 }
 
-void txn_vote(struct txn *t)
+bool txn_attempt_open(struct txn *t)
 {
     struct txn_manager *m = t->m;
     if (is_too_much_open(t)) {
         reached("txn: too many transactions are open");
-        txn_finish_text(t,
-                        TXN_NOT_EXECUTED,
-                        "TRYAGAIN too many transactions of this node wait for groups without a "
-                        "leader; the transaction was not executed");
-        return;
+        return false;
     }
     struct txn_attempt *attempt = txn_attempt_create(m, t->plan.group_count);
     ensure(t->attempt == NULL && m->sequence_last < TXN_SEQUENCE_MAX);
@@ -667,14 +707,27 @@ void txn_vote(struct txn *t)
     };
     name_participants(attempt, &t->plan);
     open_attempt(attempt);
+    t->attempt = attempt;
+    return true;
+}
+
+void txn_vote(struct txn *t)
+{
+    struct txn_manager *m = t->m;
+    if (t->attempt == NULL && !txn_attempt_open(t)) {
+        txn_finish_text(t, TXN_NOT_EXECUTED, TXN_TOO_MANY_OPEN);
+        return;
+    }
+    struct txn_attempt *attempt = t->attempt;
     bool is_gateway = t->plan.way == TXN_WAY_GATEWAY;
-    attempt->is_pessimistic = t->conflicts >= TXN_CONFLICTS_MAX && t->reserved == 0;
+    attempt->is_pessimistic =
+        t->conflicts >= TXN_CONFLICTS_MAX && t->reserved == 0 && !t->plan.is_large;
     m->counts.pessimistic += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
     attempt->time_ms = is_gateway ? t->recorded.now_ms : env_wall_ms(m->env);
-    attempt->flags = (t->is_strict ? TXN_STRICT : 0u) |
-                     (attempt->is_pessimistic ? TXN_WAITS_FOR_LOCKS : 0u) |
-                     (is_gateway ? TXN_IS_EFFECTS : 0u) | (t->reserved > 0 ? TXN_HAS_RESERVED : 0u);
-    t->attempt = attempt;
+    attempt->flags =
+        (t->is_strict ? TXN_STRICT : 0u) | (attempt->is_pessimistic ? TXN_WAITS_FOR_LOCKS : 0u) |
+        (is_gateway ? TXN_IS_EFFECTS : 0u) | (t->reserved > 0 ? TXN_HAS_RESERVED : 0u) |
+        (t->plan.is_large ? TXN_IS_LARGE : 0u);
     t->phase = TXN_PHASE_VOTING;
     ask_parts(attempt);
 }
@@ -687,7 +740,7 @@ void txn_attempt_recover(struct txn_attempt *attempt)
 bool txn_attempt_leave(struct txn_attempt *attempt)
 {
     bool is_certain = false;
-    ensure(attempt->decision == TXN_OPEN && !attempt->is_recovery);
+    ensure(!attempt->is_recovery);
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         is_certain = is_certain || attempt->parts[i].phase == PART_NEW;
     }
@@ -697,6 +750,9 @@ bool txn_attempt_leave(struct txn_attempt *attempt)
         /* The remaining participants will never be asked, so the vote cannot be unanimous. */
         attempt->decision = TXN_ABORTS;
         tell_parts(attempt);
+    }
+    if (is_certain && are_all_done(attempt)) {
+        end(attempt);
     }
     return is_certain;
 }

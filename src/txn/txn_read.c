@@ -15,7 +15,7 @@ static void on_read(struct txn_exchange *e,
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-static void create_reads(struct txn *t)
+void txn_create_reads(struct txn *t)
 {
     if (t->readings != NULL) {
         return;
@@ -82,6 +82,7 @@ static void append_work(struct txn *t,
     buf_init(&body, SIZE_MAX / 2);
     work.command_count = (uint32_t)t->plan.command_count + txn_join(t, &body);
     work.body = buf_bytes(&body);
+    work.time_ms = txn_script_time_ms(t->m);
     script_request_append(out,
                           &(struct script_request){.is_joined = t->joined_count > 0, .work = work});
     buf_deinit(&body);
@@ -91,7 +92,7 @@ static void check_reads(struct txn *t);
 
 void txn_read(struct txn *t)
 {
-    create_reads(t);
+    txn_create_reads(t);
     t->phase = TXN_PHASE_READING;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         const struct plan_group *group = &t->plan.groups[i];
@@ -145,7 +146,7 @@ static bool should_reserve(const struct txn *t)
 
 void txn_read_rows(struct txn *t)
 {
-    create_reads(t);
+    txn_create_reads(t);
     if (t->reserved < t->plan.group_count && should_reserve(t)) {
         /* The groups are in the order of pessimistic PREPAREs, so nobody waits in a circle. */
         reached("txn: a gateway reserves busy keys");
@@ -496,7 +497,7 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
     const struct plan_group *group = &t->plan.groups[0];
     struct buf *argument = txn_scratch(t->m);
     enum command_id command = COMMAND_ID_VERSIONS;
-    create_reads(t);
+    txn_create_reads(t);
     t->phase = TXN_PHASE_READING;
     if (t->plan.way == TXN_WAY_WATCH) {
         buf_append_bytes(argument, buf_bytes(&group->keys));

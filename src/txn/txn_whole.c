@@ -8,15 +8,9 @@
 #include "protocol/resp_writer.h"
 #include "txn/txn_internal.h"
 
-bool whole_is(const struct command *command)
-{
-    return command->policy == COMMAND_ALL_GROUPS || command->policy == COMMAND_BY_CURSOR ||
-           command->policy == COMMAND_CLUSTER_SCAN;
-}
-
 bool whole_walks(const struct command *command)
 {
-    return whole_is(command) && command->policy != COMMAND_ALL_GROUPS;
+    return command_is_of_databases(command) && command->policy != COMMAND_ALL_GROUPS;
 }
 
 static bool is_keys(const struct command *command)

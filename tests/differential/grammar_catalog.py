@@ -64,10 +64,9 @@ SUBCOMMANDS = {
     b"SCRIPT": b"LOAD EXISTS FLUSH KILL DEBUG NOSUCH".split(),
     b"FUNCTION": b"LOAD DELETE FLUSH KILL RESTORE STATS NOSUCH".split(),
 }
-REFUSED = [b"'DBSIZE'", b"'KEYS', 'x'", b"'SCAN', 0", b"'COMMAND', 'COUNT'"]
 # The productions avoid these known differences.
 MEANT_TO_DIFFER = [
-    *([b"EVAL", b"return redis.call(%s) and 'ran'" % words, b"0"] for words in REFUSED),
+    [b"EVAL", b"return redis.call('COMMAND', 'COUNT') and 'ran'", b"0"],
     [b"EVAL_RO", b"return redis.pcall('PFCOUNT', 'absent')", b"0"],
     [b"EVAL", b"return (pcall(redis.acl_check_cmd, 'nosuch')) and 'allowed' or 'unknown'", b"0"],
     [b"EVAL", b"return {big_number='letters'}", b"0"],

@@ -18,7 +18,7 @@ MIB = 1 << 20
 VALUE_BYTES_MAX = 64 * MIB  # src/base/limits.h, as all of these
 COMMAND_BYTES_MAX = VALUE_BYTES_MAX + 16 * MIB
 OUTPUT_BYTES_MAX = 64 * MIB
-ARGUMENTS_MAX = 1048576
+ARGUMENTS_MAX = 2097152
 KEY_BYTES_MAX = 64 * 1024
 
 IDLE_MEMORY_GROWTH_MAX = 64 * MIB  # for clients that only claim to send much

@@ -122,6 +122,24 @@ def test_scripts_read_info() -> None:
             check_eq(client.call("EVAL_RO", "return redis.call('info', 'no')", 0), b"", "nothing")
 
 
+def test_keys_may_differ_in_each_run() -> None:
+    node = shared_cluster(16).nodes[0]
+
+    def count_runs() -> int:
+        with open(node.output, "rb") as log:
+            return log.read().count(b"naming keys")
+
+    for name in ("redis.sha1hex(redis.call('info'))", "table.concat(redis.call('time'))"):
+        script = f"""redis.log(redis.LOG_WARNING, 'naming keys') redis.call('time')
+            for i = 1, 8 do redis.call('set', i .. {name}, 1) end"""
+        with node.client() as client:
+            keys, runs = client.call("DBSIZE"), count_runs()
+            check_eq(client.call("EVAL", script, 0), None, f"keys named by {name}")
+            check_eq(client.call("DBSIZE"), keys + 8, "the keys of the last run")
+        runs = count_runs() - runs
+        check(0 < runs < 50, f"{runs} runs")
+
+
 def test_info_in_a_script_needs_the_right() -> None:
     node = Server().start()
     with node.client() as client:

@@ -33,7 +33,7 @@ MARK = "for _, key in ipairs(KEYS) do redis.call('SET', key, 'changed') end "
 ENDLESS = "while true do pcall(function() while true do end end) end"
 ADD_ONE = """for _, key in ipairs(KEYS) do
     redis.call('SET', key, (redis.call('GET', key) or 0) + 1) end return 1"""
-TIME, MEMORY, STEPS = "request-timeout", "memory", "pattern"
+TIME, MEMORY, STEPS = "busy-reply-threshold", "memory", "pattern"
 # Each has the words of which its error must have one. On a busy machine the time may end first.
 HOSTILE = {
     "a loop inside pcall": (ENDLESS, TIME),

@@ -259,7 +259,7 @@ TEST(key_limits)
     buf_clear(&reply, 0);
     CHECK(command_resolve(args, LIMIT_COMMAND_KEYS + 1, &reply) != NULL);
     CHECK(command_resolve(args, LIMIT_COMMAND_KEYS + 2, &reply) == NULL);
-    CHECK_BYTES(buf_bytes(&reply), bytes_of_text("-ERR more than 65536 keys in one command\r\n"));
+    CHECK_BYTES(buf_bytes(&reply), bytes_of_text("-ERR more than 1048576 keys in one command\r\n"));
     buf_deinit(&reply);
 }
 

@@ -231,7 +231,7 @@ TEST(too_many_commands)
     buf_deinit(&lines);
     (void)heard(&o.a);
     say(&o.a, "GET a\r\n");
-    CHECK(strncmp(heard(&o.a), "-ERR a transaction has at most 65536 commands", 45) == 0);
+    CHECK(strncmp(heard(&o.a), "-ERR a transaction has at most 1048576 commands", 47) == 0);
     CHECK_SAYS(&o.a, "EXEC\r\n", ABORTED);
     CHECK_TOLD(&o, "");
     one_stop(&o);
@@ -608,7 +608,7 @@ TEST(watched_versions_go_with_exec)
     (void)heard(&o.a);
     (void)fake_txn_told(&o.s.txn);
     say_apart(&o.a, "MULTI\r\nGET a\r\nEXEC\r\nMULTI\r\nGET b\r\nEXEC\r\n");
-    CHECK_TOLD(&o, "txn 0 GET a; k@0=5; l@0=5; k@1=6; m@0=7\ntxn 0 GET b\n");
+    CHECK_TOLD(&o, "txn 0 GET a; k@0=5; l@0=5; m@0=7; k@1=6\ntxn 0 GET b\n");
     end(&o, TXN_CHANGED, "");
     end(&o, TXN_COMMITTED, "$-1\r\n");
     CHECK_TEXT(heard(&o.a), "+OK\r\n" Q "*-1\r\n+OK\r\n" Q "*1\r\n$-1\r\n");
@@ -715,18 +715,18 @@ TEST(too_many_watched)
     one_start(&o);
     struct buf line;
     buf_init(&line, SIZE_MAX / 2);
-    buf_append_text(&line, "WATCH");
+    buf_printf(&line, "*%u\r\n$5\r\nWATCH\r\n", LIMIT_WATCH_KEYS + 1);
     for (unsigned i = 0; i < LIMIT_WATCH_KEYS; i++) {
-        buf_printf(&line, " %u", i);
+        buf_printf(&line, "$5\r\n%05u\r\n", i);
     }
-    buf_append(&line, "\r\n", 3);
+    buf_append(&line, "", 1);
     say(&o.a, (const char *)line.data);
     buf_deinit(&line);
     (void)fake_txn_told(&o.s.txn);
     say(&o.a, "WATCH k\r\n");
     watched(&o, 1);
     const char *text = heard(&o.a);
-    CHECK(strncmp(text, "+OK\r\n-ERR a connection watches at most 1024 keys", 48) == 0);
+    CHECK(strncmp(text, "+OK\r\n-ERR a connection watches at most 32768 keys", 49) == 0);
     say_apart(&o.a, "WATCH k\r\nMULTI\r\nEXEC\r\n");
     text = heard(&o.a);
     CHECK(strstr(text, "-EXECABORT Transaction discarded because of: a WATCH") != NULL);

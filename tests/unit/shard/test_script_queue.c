@@ -347,9 +347,8 @@ TEST(a_script_that_is_killed_or_out_of_time_changes_nothing)
     expect_error(w, &a, "SCRIPT KILL");
     eval_as(w, &a, "redis.call('incr', KEYS[1]) while true do end", "1 k", a.id);
     expect_error(w, &a, "SCRIPT KILL");
-    eval(w, &a, "redis.call('incr', KEYS[1]) while true do end", "1 k");
-    run_until_alone(w);
     sw.scripts.time_limit_ms = 5;
+    eval(w, &a, "redis.call('incr', KEYS[1]) while true do end", "1 k");
     expect_error(w, &a, "more than 5 ms");
     expect(w, "GET k", NIL);
     stop(&sw);

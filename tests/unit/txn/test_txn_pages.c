@@ -110,7 +110,7 @@ TEST(a_write_waits_until_the_pages_have_moved)
     finish(&f, 3);
 }
 
-TEST(the_deadline_ends_a_paused_run)
+TEST(a_run_that_makes_progress_outlasts_the_timeout)
 {
     struct fixture f;
     start(&f);
@@ -130,7 +130,7 @@ TEST(the_deadline_ends_a_paused_run)
     deliver_all(&f.world);
     CHECK(!session_is_idle(&f.session));
     world_pass(&f.world, TIMEOUT_MS + TXN_GRACE_MS);
-    CHECK(strstr(await(&f), "TRYAGAIN") != NULL);
-    CHECK_TEXT(say(&f, "EXISTS c;DEL f"), "0 1");
+    CHECK(strstr(await(&f), "TRYAGAIN") == NULL);
+    CHECK_TEXT(say(&f, "EXISTS f;DEL c"), "0 1");
     finish(&f, 3);
 }

@@ -407,7 +407,10 @@ static void submit_too_many(const char *form)
     mem_free(args);
     mem_free(keys);
     raise_barrier(&w);
-    CHECK_EVENTS(&w, "barrier ends\nnot executed: -ERR more than 65536 keys in a transaction\n");
+    CHECK_EVENTS(
+        &w,
+        "barrier ends\nnot executed: -ERR more than 65536 keys in a transaction, until all "
+        "nodes are upgraded to level 10\n");
     deal_end(&d);
     world_end(&w);
 }
