@@ -11,12 +11,14 @@ static enum command_result refuse_run(struct command_call *call);
 static enum command_result module_list_run(struct command_call *call);
 static enum command_result module_help_run(struct command_call *call);
 
-#define REFUSED(name_, container_, min, max, group_, since_, summary_, hint_)                      \
+#define ROW(flags_, name_, container_, min, max, group_, since_, summary_, hint_)                  \
     {                                                                                              \
         .name = (name_), .container = (container_), .handler = refuse_run, .arity_min = (min),     \
-        .arity_max = (max), .flags = COMMAND_REFUSED | COMMAND_STALE_OK, .group = (group_),        \
-        .since = (since_), .summary = (summary_), .acl = "@slow", .hint = (hint_),                 \
+        .arity_max = (max), .flags = COMMAND_REFUSED | COMMAND_STALE_OK | (flags_),                \
+        .group = (group_), .since = (since_), .summary = (summary_), .acl = "@slow",               \
+        .hint = (hint_),                                                                           \
     }
+#define REFUSED(...) ROW(0, __VA_ARGS__)
 
 #define HINT_REPLICAS                                                                              \
     "ERR replicas follow their leaders by themselves here; see DOUGONG NODES and DOUGONG GROUPS"
@@ -29,8 +31,11 @@ static enum command_result module_help_run(struct command_call *call);
 
 #define SERVER_ROW(name_, min, max, since_, summary_, hint_)                                       \
     REFUSED(name_, NULL, min, max, "server", since_, summary_, hint_)
+/* Redis aborts a transaction for these, and for MODULE with enable-module-command no. */
+#define NO_MULTI_ROW(name_, min, max, since_, summary_, hint_)                                     \
+    ROW(COMMAND_NO_MULTI, name_, NULL, min, max, "server", since_, summary_, hint_)
 #define MODULE_ROW(name_, min, max, since_, summary_)                                              \
-    REFUSED(name_, "module", min, max, "server", since_, summary_, HINT_MODULES)
+    ROW(COMMAND_NO_MULTI, name_, "module", min, max, "server", since_, summary_, HINT_MODULES)
 #define CLUSTER_ROW(name_, min, max, since_, summary_)                                             \
     REFUSED(name_, "cluster", min, max, "cluster", since_, summary_, HINT_CLUSTER)
 
@@ -129,7 +134,7 @@ const struct command command_table_refused[] = {
                "6.2.0",
                "Start a coordinated failover between this server and one of its replicas.",
                "ERR groups elect their leaders by themselves here; see DOUGONG GROUPS"),
-    SERVER_ROW("save", 1, 1, "1.0.0", "Synchronously save the dataset to disk", HINT_SAVE),
+    NO_MULTI_ROW("save", 1, 1, "1.0.0", "Synchronously save the dataset to disk", HINT_SAVE),
     SERVER_ROW("bgsave", 1, -1, "1.0.0", "Asynchronously save the dataset to disk", HINT_SAVE),
     SERVER_ROW("bgrewriteaof",
                1,
@@ -137,8 +142,8 @@ const struct command command_table_refused[] = {
                "1.0.0",
                "Asynchronously rewrite the append-only file",
                "ERR the log is freed by itself here, see --log-size"),
-    SERVER_ROW("sync", 1, 1, "1.0.0", "Internal command used for replication", HINT_STREAM),
-    SERVER_ROW("psync", 3, -1, "2.8.0", "Internal command used for replication", HINT_STREAM),
+    NO_MULTI_ROW("sync", 1, 1, "1.0.0", "Internal command used for replication", HINT_STREAM),
+    NO_MULTI_ROW("psync", 3, -1, "2.8.0", "Internal command used for replication", HINT_STREAM),
     SERVER_ROW("replconf",
                1,
                -1,

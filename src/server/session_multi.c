@@ -101,7 +101,8 @@ static const char *refuse(const struct session *session,
         ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command))) {
         return "ERR Command not allowed inside a transaction";
     }
-    if ((command->flags & COMMAND_REFUSED) != 0) {
+    /* It would fail only after the commit, too late to undo a strict transaction. */
+    if ((command->flags & COMMAND_REFUSED) != 0 && session->client.is_strict) {
         return command->hint;
     }
     if (is_sub(command, "client", "reply") &&

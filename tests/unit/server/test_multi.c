@@ -70,7 +70,24 @@ TEST(words_out_of_place)
 }
 
 /* What is never done is said when it comes, not by EXEC. */
-TEST(refused_commands)
+TEST(refused_commands_fail_alone_unless_redis_aborts)
+{
+    static const char *const lines[] = {"SAVE\r\n", "SYNC\r\n", "PSYNC ? -1\r\n"};
+    struct one o;
+    one_start(&o);
+    CHECK_SAYS(&o.a, "MULTI\r\nCLUSTER INFO\r\nPING\r\n", "+OK\r\n" Q Q);
+    CHECK_SAYS(&o.a,
+               "EXEC\r\n",
+               "*2\r\n-ERR This instance has cluster support disabled\r\n+PONG\r\n");
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        CHECK_SAYS(&o.a, "MULTI\r\nGET a\r\n", "+OK\r\n" Q);
+        CHECK_SAYS(&o.a, lines[i], "-ERR Command not allowed inside a transaction\r\n");
+        CHECK_SAYS(&o.a, "EXEC\r\n", ABORTED);
+    }
+    one_stop(&o);
+}
+
+TEST(refused_commands_abort_a_strict_transaction)
 {
     static const char *const lines[] = {"SAVE\r\n",
                                         "BGSAVE\r\n",
@@ -80,7 +97,7 @@ TEST(refused_commands)
     struct one o;
     one_start(&o);
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
-        CHECK_SAYS(&o.a, "MULTI\r\nGET a\r\n", "+OK\r\n" Q);
+        CHECK_SAYS(&o.a, "MULTI STRICT\r\nGET a\r\n", "+OK\r\n" Q);
         say(&o.a, lines[i]);
         CHECK(strncmp(heard(&o.a), "-ERR ", 5) == 0);
         CHECK_SAYS(&o.a, "EXEC\r\n", ABORTED);
