@@ -486,6 +486,13 @@ static void halt(struct env *env, const char *reason)
     }
 }
 
+/* The simulated network draws the time of each keepalive from the seed. */
+static void keep_alive(struct env_conn *conn, uint32_t silence_s)
+{
+    (void)conn;
+    (void)silence_s;
+}
+
 static const struct env_ops sim_ops = {
     .now_us = now_us,
     .wall_ms = wall_ms,
@@ -497,6 +504,7 @@ static const struct env_ops sim_ops = {
     .connect = sim_net_connect,
     .conn_write = sim_net_write,
     .conn_unsent = sim_net_unsent,
+    .conn_keep_alive = keep_alive,
     .conn_pause = sim_net_pause,
     .conn_resume = sim_net_resume,
     .conn_close = sim_net_close,

@@ -312,6 +312,7 @@ static const struct env_ops ops = {
     .connect = uv_net_connect,
     .conn_write = uv_net_write,
     .conn_unsent = uv_net_unsent,
+    .conn_keep_alive = uv_net_keep_alive,
     .conn_pause = uv_net_pause,
     .conn_resume = uv_net_resume,
     .conn_close = uv_net_close,

@@ -87,6 +87,7 @@ struct env_conn *uv_net_connect(struct env *env,
                                 void *owner);
 bool uv_net_write(struct env_conn *conn, struct bytes bytes);
 size_t uv_net_unsent(struct env_conn *conn);
+void uv_net_keep_alive(struct env_conn *conn, uint32_t silence_s);
 void uv_net_pause(struct env_conn *conn);
 void uv_net_resume(struct env_conn *conn);
 void uv_net_close(struct env_conn *conn);

@@ -22,7 +22,6 @@
 #define ACCEPT_BATCH 64
 #define ACCEPT_PAUSE_MS 100u
 #define ACCEPT_LOG_INTERVAL_US (60u * 1000000u)
-#define KEEPALIVE_INTERVAL_S 100
 #define KEEPALIVE_PROBES 3
 /* A closing connection has this long to send its remaining output and shut down. */
 #define CLOSE_LIMIT_MS 2000u
@@ -390,13 +389,30 @@ static void set_option(struct uv_env *env, int fd, int level, int name, int valu
     }
 }
 
+/* As in Redis, the probes take as long again as the silence before them. */
+static void keep_alive(struct uv_env *env, int fd, uint32_t silence_s)
+{
+    int interval_s = (int)silence_s / KEEPALIVE_PROBES;
+    set_option(env, fd, SOL_SOCKET, SO_KEEPALIVE, silence_s > 0 ? 1 : 0);
+    if (silence_s > 0) {
+        set_option(env, fd, IPPROTO_TCP, TCP_KEEPIDLE, (int)silence_s);
+        set_option(env, fd, IPPROTO_TCP, TCP_KEEPINTVL, interval_s > 0 ? interval_s : 1);
+        set_option(env, fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
+    }
+}
+
+void uv_net_keep_alive(struct env_conn *port, uint32_t silence_s)
+{
+    uv_os_fd_t fd = -1;
+    if (uv_fileno((uv_handle_t *)&conn_of(port)->tcp, &fd) == 0) {
+        keep_alive(uv_env_of(port->env), fd, silence_s);
+    }
+}
+
 static void set_options(struct uv_env *env, int fd)
 {
     set_option(env, fd, IPPROTO_TCP, TCP_NODELAY, 1);
-    set_option(env, fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-    set_option(env, fd, IPPROTO_TCP, TCP_KEEPIDLE, (int)LIMIT_SILENCE_S);
-    set_option(env, fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S);
-    set_option(env, fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
+    keep_alive(env, fd, LIMIT_SILENCE_S);
 }
 
 /* Creates a connection that has no socket yet. */

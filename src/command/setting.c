@@ -8,12 +8,14 @@
 
 #include "acl/acl.h"
 #include "base/assert.h"
+#include "command/words.h"
 #include "notify/event.h"
 
 #define VALUE_BYTES 1024u
 #define NUMBER_BYTES 32u
 #define INT_MAX_32 2147483647
 #define BULK_BYTES_MIN (1024 * 1024)
+#define KEEPALIVE_S_MAX 32767
 #define CLIENTS_MAX 4294967295
 
 static void show_hosts(const struct command_admin *admin, struct buf *out);
@@ -24,7 +26,6 @@ static void show_value_limit(const struct command_admin *admin, struct buf *out)
 static void show_query_limit(const struct command_admin *admin, struct buf *out);
 static void show_output_limit(const struct command_admin *admin, struct buf *out);
 static void show_databases(const struct command_admin *admin, struct buf *out);
-static void show_silence(const struct command_admin *admin, struct buf *out);
 static void show_password(const struct command_admin *admin, struct buf *out);
 
 #define HINT_ADDRESS "addresses are given at the start, see --listen"
@@ -135,13 +136,14 @@ const struct setting setting_table[] = {
     FIXED_CHOICE("loglevel", "notice", "debug, verbose, notice, warning", NULL),
 
     /* Limits. */
-    {.name = "client-output-buffer-limit", .show = show_output_limit, .hint = HINT_LIMIT},
+    {.name = "client-output-buffer-limit", .type = SETTING_OUTPUT, .change = SETTING_LIVE,
+     .show = show_output_limit, .offset = offsetof(struct settings, subscriber_bytes)},
     {.name = "client-query-buffer-limit", .type = SETTING_MEMORY, .show = show_query_limit,
      .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT},
     {.name = "proto-max-bulk-len", .type = SETTING_MEMORY, .show = show_value_limit,
      .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT},
-    {.name = "tcp-keepalive", .type = SETTING_NUMBER, .show = show_silence, .max = INT_MAX_32,
-     .hint = HINT_LIMIT},
+    LIVE("tcp-keepalive", keepalive_s, 0, INT_MAX_32, KEEPALIVE_S_MAX,
+         "Linux takes at most 32767 seconds"),
 
     /* Memory. */
     FIXED_MEMORY("maxmemory", "0", 0, HINT_EVICTION),
@@ -247,9 +249,8 @@ static void show_query_limit(const struct command_admin *admin, struct buf *out)
 
 static void show_output_limit(const struct command_admin *admin, struct buf *out)
 {
-    (void)admin;
     buf_printf(out, "normal %u 0 0 slave 0 0 0 pubsub ", LIMIT_OUTPUT_BYTES);
-    buf_printf(out, "%u 0 0", LIMIT_SUBSCRIBER_BYTES);
+    buf_printf(out, "%" PRIu64 " 0 0", admin->settings->subscriber_bytes);
 }
 
 static void show_password(const struct command_admin *admin, struct buf *out)
@@ -261,12 +262,6 @@ static void show_databases(const struct command_admin *admin, struct buf *out)
 {
     (void)admin;
     buf_printf(out, "%u", LIMIT_DATABASES);
-}
-
-static void show_silence(const struct command_admin *admin, struct buf *out)
-{
-    (void)admin;
-    buf_printf(out, "%u", LIMIT_SILENCE_S);
 }
 
 /* ---- showing --------------------------------------------------------------------------------- */
@@ -292,12 +287,12 @@ void setting_show(const struct setting *s, const struct command_admin *admin, st
 {
     if (s->type == SETTING_EVENTS) {
         event_flags_append(out, (unsigned)live_value(s, admin));
+    } else if (s->show != NULL) {
+        s->show(admin, out);
     } else if (s->change == SETTING_LIVE) {
         buf_printf(out, "%" PRId64, live_value(s, admin));
     } else if (s->change == SETTING_TLS) {
         buf_append_text(out, tls_settings_show(admin->tls, s->tls));
-    } else if (s->show != NULL) {
-        s->show(admin, out);
     } else {
         buf_append_text(out, s->value);
     }
@@ -409,6 +404,50 @@ static bool parse_events(struct bytes text, int64_t *out_value, char problem[SET
     return true;
 }
 
+/* Takes a class with its three limits from the text. Only pubsub changes the value. */
+static bool parse_class(struct bytes *text, int64_t *value, char problem[SETTING_PROBLEM_BYTES])
+{
+    enum {
+        NORMAL,
+        PUBSUB
+    };
+    struct bytes words[4];
+    int64_t hard = 0;
+    int64_t soft = 0;
+    int64_t seconds = 0;
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (!words_next(text, &words[i])) {
+            return fail(problem, "Wrong number of arguments in buffer limit configuration.");
+        }
+    }
+    int64_t kind = choice_of("normal, pubsub, slave, replica", words[0]);
+    if (kind < 0) {
+        return fail(problem, "Invalid client class specified in buffer limit configuration.");
+    }
+    if (!parse_memory(words[1], &hard) || !parse_memory(words[2], &soft) ||
+        !bytes_to_i64(words[3], &seconds) || seconds < 0) {
+        return fail(problem,
+                    "Error in hard, soft or soft_seconds setting in buffer limit configuration.");
+    }
+    int64_t most = (int64_t)LIMIT_OUTPUT_BYTES;
+    bool is_possible =
+        kind == PUBSUB ? hard > 0 && hard <= most : hard == (kind == NORMAL ? most : 0);
+    if (!is_possible || soft != 0 || seconds != 0) {
+        return fail(problem, "only the hard limit of pubsub can change, from 1 to that of normal");
+    }
+    *value = kind == PUBSUB ? hard : *value;
+    return true;
+}
+
+static bool parse_output(struct bytes text, int64_t *value, char problem[SETTING_PROBLEM_BYTES])
+{
+    bool is_good = text.size <= VALUE_BYTES || fail(problem, "argument is too long");
+    while (is_good && text.size > 0) {
+        is_good = parse_class(&text, value, problem);
+    }
+    return is_good;
+}
+
 /* Parses text according to the setting's type. For SETTING_TEXT, *out_value is meaningless. */
 static bool parse(const struct setting *s,
                   struct bytes text,
@@ -435,6 +474,8 @@ static bool parse(const struct setting *s,
         return parse_choice(s, text, out_value, problem);
     case SETTING_EVENTS:
         return parse_events(text, out_value, problem);
+    case SETTING_OUTPUT:
+        return parse_output(text, out_value, problem);
     }
     unreachable("every type of setting is parsed");
 }
@@ -465,6 +506,8 @@ bool setting_accepts(const struct setting *s,
                      char problem[SETTING_PROBLEM_BYTES])
 {
     ensure(s->change == SETTING_FIXED || s->change == SETTING_LIVE);
+    /* A text may name only a part of its setting, and the rest then stays as it is. */
+    *out_value = s->change == SETTING_LIVE ? live_value(s, admin) : 0;
     if (!parse(s, text, out_value, problem)) {
         return false;
     }

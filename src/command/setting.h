@@ -18,6 +18,7 @@ enum setting_type {
     SETTING_YES_NO,
     SETTING_CHOICE, /* one of the words of .choices */
     SETTING_EVENTS, /* letters for classes of keyspace notifications */
+    SETTING_OUTPUT, /* classes of clients with their limits; the value is that of subscribers */
 };
 
 enum setting_change {

@@ -30,6 +30,8 @@ struct settings {
     uint64_t acllog_max_len;
     uint64_t latency_threshold_ms; /* 0 turns latency monitoring off */
     uint64_t client_timeout_s;     /* idle time before a connection is closed; 0 for never */
+    uint64_t keepalive_s;          /* tcp-keepalive of new connections; 0 for none */
+    uint64_t subscriber_bytes;     /* unread output beyond which a subscriber is closed */
     uint64_t max_clients;          /* at most LIMIT_CONNECTIONS */
     uint64_t script_time_ms;       /* busy-reply-threshold; 0 for no limit */
     uint64_t event_flags;          /* notify-keyspace-events, as in notify/event.h */
@@ -40,7 +42,8 @@ struct settings {
 #define SETTINGS_DEFAULT                                                                           \
     {                                                                                              \
         .slowlog_slower_than_us = 10000, .slowlog_max_len = 128, .max_clients = LIMIT_CONNECTIONS, \
-        .acllog_max_len = 128, .is_expiring = true,                                                \
+        .acllog_max_len = 128, .is_expiring = true, .keepalive_s = LIMIT_SILENCE_S,                \
+        .subscriber_bytes = LIMIT_SUBSCRIBER_BYTES,                                                \
         .thresholds = {.hash_entries = 512,                                                        \
                        .hash_value = 64,                                                           \
                        .list_size = -2,                                                            \

@@ -150,6 +150,7 @@ struct env_ops {
                                 void *owner);
     bool (*conn_write)(struct env_conn *conn, struct bytes bytes);
     size_t (*conn_unsent)(struct env_conn *conn);
+    void (*conn_keep_alive)(struct env_conn *conn, uint32_t silence_s);
     void (*conn_pause)(struct env_conn *conn);
     void (*conn_resume)(struct env_conn *conn);
     void (*conn_close)(struct env_conn *conn);
@@ -282,6 +283,12 @@ static inline void env_conn_pause(struct env_conn *conn)
 static inline void env_conn_resume(struct env_conn *conn)
 {
     conn->env->ops->conn_resume(conn);
+}
+
+/* TCP probes a connection after LIMIT_SILENCE_S. accepted() may choose another time; 0 is never. */
+static inline void env_conn_keep_alive(struct env_conn *conn, uint32_t silence_s)
+{
+    conn->env->ops->conn_keep_alive(conn, silence_s);
 }
 
 /*

@@ -68,6 +68,9 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
         return;
     }
     s->stats->connections_received++;
+    if (server_settings(s)->keepalive_s != LIMIT_SILENCE_S) {
+        env_conn_keep_alive(conn, (uint32_t)server_settings(s)->keepalive_s);
+    }
     session_accept(s, conn, peer, container_of(listener, struct server_listener, port)->address);
 }
 

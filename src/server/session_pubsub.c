@@ -4,6 +4,7 @@
  */
 #include "base/assert.h"
 #include "command/pubsub.h"
+#include "command/settings.h"
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
 
@@ -141,7 +142,8 @@ static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
     session_mark_dirty(session);
     uint64_t unread = unread_bytes(session) + frame->size;
     /* A client that only tracks may be reading a reply that exceeds a subscriber's limit. */
-    uint64_t most = subscriber_is_active(subscriber) ? LIMIT_SUBSCRIBER_BYTES : LIMIT_OUTPUT_BYTES;
+    uint64_t most = subscriber_is_active(subscriber) ? server_settings(s)->subscriber_bytes
+                                                     : LIMIT_OUTPUT_BYTES;
     /* One message may go to thousands, so the hard limit on memory is checked for each copy. */
     if (unread > most || s->memory + frame->size > server_memory_max(s)) {
         s->stats->output_overflows++;

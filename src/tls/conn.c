@@ -201,6 +201,11 @@ static void on_resume_due(struct env_timer *timer)
     tls_conn_go_on(container_of(timer, struct tls_conn, timer));
 }
 
+static void conn_keep_alive(struct env_conn *outer, uint32_t silence_s)
+{
+    env_conn_keep_alive(conn_of(outer)->inner, silence_s);
+}
+
 static void conn_pause(struct env_conn *outer)
 {
     struct tls_conn *c = conn_of(outer);
@@ -282,6 +287,7 @@ static void on_closed(struct env_conn *inner)
 const struct env_ops tls_conn_ops = {
     .conn_write = conn_write,
     .conn_unsent = conn_unsent,
+    .conn_keep_alive = conn_keep_alive,
     .conn_pause = conn_pause,
     .conn_resume = conn_resume,
     .conn_close = conn_close,

@@ -448,6 +448,13 @@ void fake_env_forget(struct fake_env *f)
     buf_clear(&f->events, SIZE_MAX);
 }
 
+/* No fake connection is lost in silence. */
+static void keep_alive(struct env_conn *conn, uint32_t silence_s)
+{
+    (void)conn;
+    (void)silence_s;
+}
+
 static const struct env_ops fake_ops = {
     .now_us = fake_now_us,
     .wall_ms = fake_wall_ms,
@@ -459,6 +466,7 @@ static const struct env_ops fake_ops = {
     .connect = fake_net_connect,
     .conn_write = fake_net_write,
     .conn_unsent = fake_net_unsent,
+    .conn_keep_alive = keep_alive,
     .conn_pause = fake_net_pause,
     .conn_resume = fake_net_resume,
     .conn_close = fake_net_close,

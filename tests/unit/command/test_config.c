@@ -160,13 +160,41 @@ TEST(set_what_is_fixed)
          FAILED("bind") "addresses are given at the start, see --listen\r\n"},
         {"CONFIG SET tls-port 1",
          FAILED("tls-port") "addresses are given at the start, see --tls-port\r\n"},
-        {"CONFIG SET tcp-keepalive 0",
-         FAILED("tcp-keepalive") "limits are part of the program\r\n"},
+        {"CONFIG SET tcp-keepalive 32768",
+         FAILED("tcp-keepalive") "Linux takes at most 32767 seconds\r\n"},
         {"CONFIG SET dir /x", FAILED("dir") "can't set protected config\r\n"},
         {"CONFIG SET loglevel debug", FAILED("loglevel") "it cannot be changed in this server\r\n"},
     };
     struct fake_server *f = begin();
     CHECK_CASES(f, cases);
+    fake_server_deinit(f);
+}
+
+TEST(set_the_limit_of_subscribers)
+{
+    static const struct {
+        const char *text;
+        bool is_taken;
+    } cases[] = {
+        {"PUBSUB 1mb 0 0", true},
+        {"normal 128mb 0 0 replica 0 0 0", true},
+        {"pubsub 2mb 0 0 normal 0 0 0", false},
+        {"pubsub 134217729 0 0", false},
+        {"pubsub 0 0 0", false},
+        {"pubsub 2mb 1mb 60", false},
+        {"pubsub 2mb 0", false},
+        {"pubsub x 0 0", false},
+        {"master 0 0 0", false},
+    };
+    struct fake_server *f = begin();
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct bytes args[] = {bytes_of_text("config"),
+                               bytes_of_text("set"),
+                               bytes_of_text("client-output-buffer-limit"),
+                               bytes_of_text(cases[i].text)};
+        CHECK_EQ(ask_args(f, args, 4)[0] == '+', cases[i].is_taken);
+        CHECK_EQ(f->settings.subscriber_bytes, MIB);
+    }
     fake_server_deinit(f);
 }
 
