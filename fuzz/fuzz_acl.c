@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "acl/patches.h"
 #include "acl/rights.h"
 #include "acl/rules.h"
 #include "base/assert.h"
@@ -118,11 +119,33 @@ static void check_round_trip(struct users *users, const struct user *user)
     buf_deinit(&line);
 }
 
+/* Patches that decode leave users whose stored form and size are as predicted. */
+static void check_patches(struct bytes stored, int64_t version)
+{
+    struct users users = {0};
+    struct users patch = {0};
+    struct buf out;
+    buf_init(&out, SIZE_MAX / 2);
+    (void)users_add(&users, bytes_of_text(USER_DEFAULT), 0, (struct salt){.cost = 1});
+    if (patches_decode(stored, version, 0, &patch)) {
+        struct users_size size = users_size_patched(&users, users_bytes(&users), &patch);
+        users_encode_patched(&users, &patch, &out);
+        users_patch(&users, &patch);
+        ensure(size.count == users.count && size.bytes == users_bytes(&users));
+        ensure(size.bytes == out.size);
+        check_stored(buf_bytes(&out), size.count <= LIMIT_USERS);
+    }
+    buf_deinit(&out);
+    users_clear(&patch);
+    users_clear(&users);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct users users = {0};
     struct user *user = users_add(&users, bytes_of_text(USER_DEFAULT), 0, (struct salt){.cost = 1});
     check_stored(bytes_of(data, size), false);
+    check_patches(bytes_of(data, size), 3);
     judge(bytes_of(data, size));
     if (apply(user, bytes_of(data, size), '\n')) {
         judge(buf_bytes(&user->rights));

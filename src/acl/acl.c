@@ -30,6 +30,7 @@ void acl_init(struct acl *acl, struct env *env, const struct acl_options *option
     if (options->requirepass != NULL && options->requirepass[0] != '\0') {
         seed(acl, user, options->requirepass);
     }
+    acl->users_bytes = users_bytes(&acl->users);
 }
 
 void acl_deinit(struct acl *acl)
@@ -46,22 +47,44 @@ static void keep_memory(struct user *user, struct user *old)
     }
 }
 
+static void keep_memories(const struct acl *acl, struct users *users)
+{
+    for (size_t i = 0; i < users->count; i++) {
+        keep_memory(users->all[i], users_find(&acl->users, buf_bytes(&users->all[i]->name)));
+    }
+}
+
+static void announce(struct acl *acl, int64_t version)
+{
+    acl->version = version;
+    if (acl->changed != NULL) {
+        acl->changed(acl->owner);
+    }
+    acl->has_missed_them = false;
+}
+
 void acl_install(struct acl *acl, struct users *users, int64_t version)
 {
     if (version > acl->version) {
         struct users old = acl->users;
-        for (size_t i = 0; i < users->count; i++) {
-            keep_memory(users->all[i], users_find(&old, buf_bytes(&users->all[i]->name)));
-        }
+        keep_memories(acl, users);
+        acl->users_bytes = users_bytes(users);
         acl->users = *users;
-        acl->version = version;
         *users = old;
-        if (acl->changed != NULL) {
-            acl->changed(acl->owner);
-        }
-        acl->has_missed_them = false;
+        announce(acl, version);
     }
     users_clear(users);
+}
+
+void acl_install_patch(struct acl *acl, struct users *patch, int64_t version)
+{
+    if (version > acl->version) {
+        keep_memories(acl, patch);
+        acl->users_bytes = users_size_patched(&acl->users, acl->users_bytes, patch).bytes;
+        users_patch(&acl->users, patch);
+        announce(acl, version);
+    }
+    users_clear(patch);
 }
 
 /* ---- the seed -------------------------------------------------------------------------------- */
@@ -92,7 +115,7 @@ static void reset_default(const struct acl *acl, struct user *user, const struct
 void acl_apply_seed(const struct acl *acl, struct users *users, const struct digest *hash)
 {
     struct user *user = users_default(users);
-    bool is_locked_out = !can_anybody_log_in(users);
+    bool is_locked_out = !can_anybody_log_in(&acl->users);
     bool is_valid = user_find_password(user, hash) != NULL;
     bool is_known = users_have_seed(users, hash);
     bool is_taken =

@@ -38,6 +38,7 @@ struct acl {
     struct env *env;
     enum acl_state state;
     struct users users;
+    size_t users_bytes;    /* of their stored form */
     int64_t version;       /* of those users; at 0 they are only the default user */
     int64_t version_heard; /* Another node has said that this one is stored. */
     uint64_t lease_until_us;
@@ -75,8 +76,10 @@ static inline const char *acl_shown_password(const struct acl *acl)
 
 /* Takes the users over if their version is newer. They are cleared in any case. */
 void acl_install(struct acl *acl, struct users *users, int64_t version);
+/* Does the same with a patch that holds all changes between this node's version and that one. */
+void acl_install_patch(struct acl *acl, struct users *patch, int64_t version);
 
-/* Edits a copy of the users for the seed, whose hash has the salt of their default user. */
+/* Edits a patch with the default user and the seeds. The seed's hash has that user's salt. */
 void acl_apply_seed(const struct acl *acl, struct users *users, const struct digest *hash);
 /* Returns NULL if a node may join whose --requirepass has this hash, and otherwise why not. */
 const char *acl_objection_to_seed(const struct acl *acl, const struct digest *hash);

@@ -5,6 +5,7 @@ acl_lib = static_library(
         'denials.c',
         'hasher.c',
         'password.c',
+        'patches.c',
         'rights.c',
         'rules.c',
         'user_text.c',

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 
 #define FORMAT 1u
+#define SET_HEAD_BYTES 2u
 
 enum user_field {
     AT_BORN = 0,
@@ -57,21 +58,54 @@ struct user *users_find(const struct users *u, struct bytes name)
     return at < u->count && bytes_equal(buf_bytes(&u->all[at]->name), name) ? u->all[at] : NULL;
 }
 
+/* Takes the user over, and returns the namesake that it displaces, or NULL. */
+static struct user *put(struct users *u, struct user *user)
+{
+    struct bytes name = buf_bytes(&user->name);
+    size_t at = place_of(u, name);
+    struct user *old = NULL;
+    if (at < u->count && bytes_equal(buf_bytes(&u->all[at]->name), name)) {
+        old = u->all[at];
+    } else {
+        u->all =
+            (struct user **)mem_realloc((void *)u->all, (u->count + 1) * sizeof(struct user *));
+        memmove((void *)&u->all[at + 1],
+                (void *)&u->all[at],
+                (u->count - at) * sizeof(struct user *));
+        u->count++;
+    }
+    u->all[at] = user;
+    return old;
+}
+
 struct user *users_add(struct users *u, struct bytes name, uint64_t born, struct salt salt)
 {
     struct user *user = mem_alloc_zero(sizeof *user);
-    size_t at = place_of(u, name);
     user->born = born;
     user->salt = salt;
     buf_init(&user->name, LIMIT_USER_NAME_BYTES);
     buf_init(&user->rights, SIZE_MAX / 2);
     buf_append_bytes(&user->name, name);
     buf_append_text(&user->rights, RIGHTS_NONE);
-    u->all = (struct user **)mem_realloc((void *)u->all, (u->count + 1) * sizeof(struct user *));
-    memmove((void *)&u->all[at + 1], (void *)&u->all[at], (u->count - at) * sizeof(struct user *));
-    u->all[at] = user;
-    u->count++;
+    const struct user *namesake = put(u, user);
+    ensure(namesake == NULL);
     return user;
+}
+
+struct user *users_add_copy(struct users *u, const struct user *user)
+{
+    struct user *copy = users_add(u, buf_bytes(&user->name), user->born, user->salt);
+    copy->flags = user->flags;
+    copy->password_count = user->password_count;
+    memcpy(copy->passwords, user->passwords, sizeof copy->passwords);
+    copy->rights.size = 0;
+    buf_append_bytes(&copy->rights, buf_bytes(&user->rights));
+    return copy;
+}
+
+static bool is_removed(const struct user *user)
+{
+    return (user->flags & USER_REMOVED) != 0;
 }
 
 bool users_remove(struct users *u, struct bytes name)
@@ -106,6 +140,14 @@ bool users_add_seed(struct users *u, const struct digest *hash)
     }
     u->seeds[u->seed_count++] = *hash;
     return true;
+}
+
+void users_copy_seeds(struct users *u, const struct users *from)
+{
+    if (from->seed_count > 0) {
+        u->seed_count = from->seed_count;
+        memcpy(u->seeds, from->seeds, sizeof u->seeds);
+    }
 }
 
 void user_set_only_password(struct user *user, const struct digest *hash)
@@ -146,14 +188,49 @@ static void encode_user(const struct user *user, struct buf *out)
     }
 }
 
-void users_encode(const struct users *u, struct buf *out)
+static void encode_seeds(const struct users *u, struct buf *out)
 {
-    uint8_t head[] = {FORMAT, (uint8_t)u->seed_count};
+    uint8_t head[SET_HEAD_BYTES] = {FORMAT, (uint8_t)u->seed_count};
     buf_append(out, head, sizeof head);
     buf_append(out, u->seeds, u->seed_count * DIGEST_BYTES);
-    for (size_t i = 0; i < u->count; i++) {
-        encode_user(u->all[i], out);
+}
+
+void users_encode(const struct users *u, struct buf *out)
+{
+    users_encode_patched(u, &(struct users){0}, out);
+}
+
+void users_encode_patched(const struct users *u, const struct users *patch, struct buf *out)
+{
+    size_t at = 0;
+    encode_seeds(patch->seed_count > 0 ? patch : u, out);
+    for (size_t i = 0; i < patch->count; i++) {
+        struct bytes name = buf_bytes(&patch->all[i]->name);
+        for (size_t end = place_of(u, name); at < end; at++) {
+            encode_user(u->all[at], out);
+        }
+        at += users_find(u, name) != NULL ? 1 : 0;
+        if (!is_removed(patch->all[i])) {
+            encode_user(patch->all[i], out);
+        }
     }
+    for (; at < u->count; at++) {
+        encode_user(u->all[at], out);
+    }
+}
+
+static size_t user_bytes(const struct user *user)
+{
+    return HEAD_BYTES + user->name.size + user->rights.size + user->password_count * DIGEST_BYTES;
+}
+
+size_t users_bytes(const struct users *u)
+{
+    size_t bytes = SET_HEAD_BYTES + u->seed_count * DIGEST_BYTES;
+    for (size_t i = 0; i < u->count; i++) {
+        bytes += user_bytes(u->all[i]);
+    }
+    return bytes;
 }
 
 static bool take(struct bytes *rest, size_t size, size_t size_max, struct bytes *out)
@@ -196,12 +273,12 @@ static bool decode_user(struct users *u, struct bytes *rest)
     return true;
 }
 
-bool users_decode(struct users *u, struct bytes rest)
+static bool decode(struct users *u, struct bytes rest)
 {
     struct bytes head;
     struct bytes seeds;
     ensure(u->count == 0);
-    if (!take(&rest, 2, 2, &head) || head.data[0] != FORMAT ||
+    if (!take(&rest, SET_HEAD_BYTES, SET_HEAD_BYTES, &head) || head.data[0] != FORMAT ||
         !take(&rest, (size_t)head.data[1] * DIGEST_BYTES, sizeof u->seeds, &seeds)) {
         return false;
     }
@@ -211,5 +288,89 @@ bool users_decode(struct users *u, struct bytes rest)
             return false;
         }
     }
-    return users_default(u) != NULL;
+    return true;
+}
+
+bool users_decode(struct users *u, struct bytes stored)
+{
+    bool is_good = decode(u, stored) && users_default(u) != NULL;
+    for (size_t i = 0; is_good && i < u->count; i++) {
+        is_good = !is_removed(u->all[i]);
+    }
+    return is_good;
+}
+
+/* ---- patches --------------------------------------------------------------------------------- */
+
+/* Leaves the patch with what it displaces. Unless `u` is whole, it keeps the marks of removal. */
+static void exchange(struct users *u, struct users *patch, bool is_whole)
+{
+    size_t displaced = 0;
+    users_copy_seeds(u, patch);
+    for (size_t i = 0; i < patch->count; i++) {
+        struct user *user = patch->all[i];
+        struct user *old = put(u, user);
+        if (is_whole && is_removed(user)) {
+            (void)users_remove(u, buf_bytes(&user->name));
+        }
+        if (old != NULL) {
+            patch->all[displaced++] = old;
+        }
+    }
+    patch->count = displaced;
+}
+
+bool users_decode_patch(struct users *patch, struct bytes stored)
+{
+    struct users next = {0};
+    bool is_good = decode(&next, stored);
+    exchange(patch, &next, false);
+    users_clear(&next);
+    const struct user *user = users_default(patch);
+    return is_good && (user == NULL || !is_removed(user));
+}
+
+void users_patch(struct users *u, struct users *patch)
+{
+    exchange(u, patch, true);
+}
+
+bool users_would_change(const struct users *u, const struct users *patch)
+{
+    struct buf before;
+    struct buf after;
+    buf_init(&before, SIZE_MAX / 2);
+    buf_init(&after, SIZE_MAX / 2);
+    encode_seeds(patch->seed_count > 0 ? u : patch, &before);
+    for (size_t i = 0; i < patch->count; i++) {
+        const struct user *old = users_find(u, buf_bytes(&patch->all[i]->name));
+        if (old != NULL) {
+            encode_user(old, &before);
+        }
+    }
+    users_encode(patch, &after);
+    bool is_same = bytes_equal(buf_bytes(&before), buf_bytes(&after));
+    buf_deinit(&before);
+    buf_deinit(&after);
+    return !is_same;
+}
+
+struct users_size users_size_patched(const struct users *u, size_t bytes, const struct users *patch)
+{
+    struct users_size size = {.count = u->count, .bytes = bytes};
+    if (patch->seed_count > 0) {
+        size.bytes = bytes - u->seed_count * DIGEST_BYTES + patch->seed_count * DIGEST_BYTES;
+    }
+    for (size_t i = 0; i < patch->count; i++) {
+        const struct user *old = users_find(u, buf_bytes(&patch->all[i]->name));
+        if (old != NULL) {
+            size.count--;
+            size.bytes -= user_bytes(old);
+        }
+        if (!is_removed(patch->all[i])) {
+            size.count++;
+            size.bytes += user_bytes(patch->all[i]);
+        }
+    }
+    return size;
 }

@@ -16,6 +16,7 @@ enum user_flags {
     /* These two are only shown, because RESTORE checks every payload. */
     USER_SKIPS_SANITIZING = 1u << 2,
     USER_SANITIZES = 1u << 3,
+    USER_REMOVED = 1u << 4, /* Only a patch has such users. */
 };
 
 struct password {
@@ -60,6 +61,31 @@ bool users_add_seed(struct users *u, const struct digest *hash);
 void users_encode(const struct users *u, struct buf *out);
 /* Fills an empty struct. After false it must be cleared. */
 MUST_CHECK bool users_decode(struct users *u, struct bytes stored);
+
+/*
+ * A patch is a struct users with only those that a change adds, replaces or removes. If it has
+ * seeds, they replace all earlier ones.
+ */
+/* Adds a copy of the user, whose name must be new. */
+struct user *users_add_copy(struct users *u, const struct user *user);
+void users_copy_seeds(struct users *u, const struct users *from);
+/* Works like users_decode, but adds to the patch, whose namesakes are replaced. */
+MUST_CHECK bool users_decode_patch(struct users *patch, struct bytes stored);
+/* Encodes the users as they would be with the patch. */
+void users_encode_patched(const struct users *u, const struct users *patch, struct buf *out);
+bool users_would_change(const struct users *u, const struct users *patch);
+/* Afterwards the patch holds the users that it has displaced, and can only be cleared. */
+void users_patch(struct users *u, struct users *patch);
+
+struct users_size {
+    size_t count;
+    size_t bytes; /* of the stored form */
+};
+size_t users_bytes(const struct users *u);
+/* Returns the size with the patch. `bytes` is users_bytes(u), which would take a walk over all. */
+struct users_size users_size_patched(const struct users *u,
+                                     size_t bytes,
+                                     const struct users *patch);
 
 struct password *user_find_password(struct user *user, const struct digest *hash);
 void user_set_only_password(struct user *user, const struct digest *hash);

@@ -67,6 +67,7 @@ enum level {
     /* A script's reply may tell its gateway what it has called, and may nest deeply. */
     LEVEL_TRACES = 10,
     LEVEL_JOIN_PASSWORD = 10, /* A member checks the password of a node that asks to join. */
+    LEVEL_USER_PATCHES = 10,  /* A version of the users may hold only what has changed. */
     LEVEL_NEWEST = LEVEL_LARGE,
 };
 

@@ -76,6 +76,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
     texts_init(&c->loaded);
     omap_init(&c->fetching);
     libraries_init(&c->libraries);
+    buf_init(&c->user_patches, SIZE_MAX / 2);
     return c;
 }
 
@@ -113,6 +114,7 @@ void catalog_destroy(struct catalog *c)
     texts_clear(&c->loaded);
     omap_deinit(&c->fetching);
     libraries_deinit(&c->libraries);
+    buf_deinit(&c->user_patches);
     mem_free(c);
 }
 

@@ -26,6 +26,7 @@ struct catalog {
     struct omap fetching; /* names of what jobs are fetching, see job_claim */
     struct libraries libraries;
     int64_t libraries_version;
+    struct buf user_patches;     /* this node's version of the users; empty if it is stored whole */
     struct catalog_job *renewer; /* NULL while the users need no lease */
     bool is_renewer_asleep;
     enum notice_debt debts[LIMIT_NODES];
@@ -120,7 +121,12 @@ MUST_CHECK bool job_extend_series(struct catalog_job *job,
                                   const struct series *series,
                                   int64_t version,
                                   struct bytes value);
-/* Empties the version before this one. */
+/* Reads one version, which is empty if it has been trimmed. It borrows from job->answer. */
+MUST_CHECK bool job_read_version(struct catalog_job *job,
+                                 const struct series *series,
+                                 int64_t version,
+                                 struct bytes *out_stored);
+/* Empties a version that the newest does not need. Version 0 is not stored, and is left alone. */
 void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version);
 
 /* catalog_users.c */

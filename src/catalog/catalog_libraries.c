@@ -113,7 +113,7 @@ static bool store(struct catalog_job *job, struct libraries *set)
     buf_deinit(&value);
     if (is_stored) {
         install(job->catalog, set, version);
-        job_trim_series(job, &series, version);
+        job_trim_series(job, &series, version - 1);
     }
     return is_stored;
 }

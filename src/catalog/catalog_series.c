@@ -1,7 +1,7 @@
 /*
- * A series is a hash in the metadata group whose field n has a whole value after its n-th change.
+ * A series is a hash in the metadata group whose field n has a value after its n-th change.
  * So HLEN tells the newest version, and HSETNX of the next field succeeds only if nobody else has
- * changed that. Older fields are emptied.
+ * changed that. Older fields are emptied, unless the newest builds on them.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,15 +23,26 @@ static bool ask(struct catalog_job *job,
     return job_ask_metadata(job, id, series->key, args, out_value);
 }
 
+bool job_read_version(struct catalog_job *job,
+                      const struct series *series,
+                      int64_t version,
+                      struct bytes *out_stored)
+{
+    struct resp_value stored = {0};
+    bool is_good = ask(job, series, COMMAND_ID_HGET, version, (struct bytes){0}, &stored);
+    *out_stored = stored.text;
+    return is_good;
+}
+
 /* Returns false only after an error. A version that has been emptied meanwhile is skipped. */
 static bool fetch(struct catalog_job *job, const struct series *series, int64_t version)
 {
-    struct resp_value stored;
+    struct bytes stored;
     if (!job_claim(job, bytes_of_text(series->key))) {
         return true;
     }
-    bool is_good = ask(job, series, COMMAND_ID_HGET, version, (struct bytes){0}, &stored) &&
-                   (stored.text.size == 0 || series->take(job, stored.text, version));
+    bool is_good = job_read_version(job, series, version, &stored) &&
+                   (stored.size == 0 || series->take(job, stored, version));
     job_release(job, bytes_of_text(series->key));
     return is_good;
 }
@@ -61,8 +72,8 @@ bool job_extend_series(struct catalog_job *job,
 void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version)
 {
     struct resp_value ignored;
-    if (version > 1 &&
-        !ask(job, series, COMMAND_ID_HSET, version - 1, bytes_of_text(""), &ignored)) {
+    if (version > 0 && !job->catalog->is_stopped &&
+        !ask(job, series, COMMAND_ID_HSET, version, bytes_of_text(""), &ignored)) {
         buf_clear(&job->out, 0); /* The old version only wastes its space. */
     }
 }

@@ -1,12 +1,16 @@
 /* This file changes the users, which are a series in the metadata group. */
+#include "acl/patches.h"
 #include "acl/rules.h"
 #include "base/endian.h"
+#include "base/level.h"
 #include "catalog/catalog_internal.h"
 
 /* Changes of one node take turns under this name, so that they do not undo each other's work. */
 #define CHANGE_CLAIM "change of users"
 /* Rules that go through so many bytes take about 3 ms. */
 #define STEP_BYTES (256u * KIB)
+/* Looking a user up takes as long as so many bytes of rules. */
+#define LOOKUP_BYTES 32u
 #define STEP_PAUSE_MS 1u
 #define READ_AWAITED_US 500000u
 
@@ -15,13 +19,66 @@ static int64_t known(const struct catalog *c)
     return c->options.acl->version;
 }
 
+static void keep_patches(struct catalog *c, struct bytes patches)
+{
+    buf_clear(&c->user_patches, 0);
+    buf_append_bytes(&c->user_patches, patches);
+}
+
+/*
+ * Either part may be empty. Connections see only the result: by the base alone, one that was let in
+ * while this node was away might seem to have needed no password.
+ */
+static bool install(struct catalog_job *job,
+                    struct bytes whole,
+                    struct bytes patches,
+                    int64_t version)
+{
+    struct catalog *c = job->catalog;
+    struct users users = {0};
+    struct users patch = {0};
+    if (version <= known(c)) {
+        return true;
+    }
+    bool is_good = (whole.size == 0 || users_decode(&users, whole)) &&
+                   (patches.size == 0 ||
+                    patches_decode(patches, version, whole.size > 0 ? 0 : known(c), &patch));
+    if (is_good) {
+        keep_patches(c, patches);
+        if (whole.size > 0) {
+            users_patch(&users, &patch);
+            acl_install(c->options.acl, &users, version);
+        } else {
+            acl_install_patch(c->options.acl, &patch, version);
+        }
+    }
+    users_clear(&users);
+    users_clear(&patch);
+    return is_good || job_fail(job, "ERR the stored users make no sense");
+}
+
+/* A base is emptied only when there is a newer one, which the series then goes on to read. */
+static bool take_with_base(struct catalog_job *job, struct bytes stored, int64_t version)
+{
+    struct bytes whole;
+    struct buf patches;
+    buf_init(&patches, SIZE_MAX / 2);
+    buf_append_bytes(&patches, stored);
+    bool is_good = job_read_version(job, &catalog_users, patches_base(stored), &whole) &&
+                   (whole.size == 0 || install(job, whole, buf_bytes(&patches), version));
+    buf_deinit(&patches);
+    return is_good;
+}
+
 static bool take(struct catalog_job *job, struct bytes stored, int64_t version)
 {
-    struct users users = {0};
-    bool is_good = users_decode(&users, stored);
+    struct bytes none = bytes_of_text("");
+    int64_t base = patches_base(stored);
     catalog_guard(job->catalog, version, true);
-    acl_install(job->catalog->options.acl, &users, is_good ? version : 0);
-    return is_good || job_fail(job, "ERR the stored users make no sense");
+    if (base > known(job->catalog)) {
+        return take_with_base(job, stored, version);
+    }
+    return base > 0 ? install(job, none, stored, version) : install(job, stored, none, version);
 }
 
 const struct series catalog_users = {.key = "users", .known = known, .take = take};
@@ -31,7 +88,7 @@ const struct series catalog_users = {.key = "users", .known = known, .take = tak
 struct change {
     struct rules_host host;
     struct catalog_job *job;
-    struct users users; /* a copy, which becomes the next version */
+    struct users patch; /* which leads to the next version */
     int64_t version;    /* that it will have */
     struct salt salt;   /* for a new user */
     struct buf hashed;  /* struct hashing, which a further attempt need not repeat */
@@ -133,43 +190,62 @@ static bool await_nodes(struct catalog_job *job, int64_t version)
 static bool store(struct change *change, struct bytes value)
 {
     struct catalog_job *job = change->job;
-    if (change->users.count > LIMIT_USERS || value.size > LIMIT_USERS_BYTES) {
-        resp_write_errorf(&job->out,
+    struct catalog *c = job->catalog;
+    int64_t old_base = patches_base(buf_bytes(&c->user_patches));
+    int64_t base = patches_base(value);
+    if ((change->version == 1 && !tell_nodes(job, 0)) ||
+        !job_extend_series(job, &catalog_users, change->version, value)) {
+        return false;
+    }
+    if (change->version > known(c)) {
+        keep_patches(c, base > 0 ? value : bytes_of_text(""));
+        acl_install_patch(c->options.acl, &change->patch, change->version);
+    }
+    if (await_nodes(job, change->version)) {
+        job_trim_series(job, &catalog_users, base != old_base ? old_base : 0);
+        job_trim_series(job, &catalog_users, base != change->version - 1 ? change->version - 1 : 0);
+    }
+    return true;
+}
+
+/* Writes the stored form of the next version. Returns false after writing an error reply. */
+static bool encode(struct change *change, struct buf *out)
+{
+    const struct catalog *c = change->job->catalog;
+    const struct acl *acl = c->options.acl;
+    struct users_size size = users_size_patched(&acl->users, acl->users_bytes, &change->patch);
+    if (size.count > LIMIT_USERS || size.bytes > LIMIT_USERS_BYTES) {
+        resp_write_errorf(&change->job->out,
                           "ERR a cluster has at most %u users, of %u bytes together",
                           LIMIT_USERS,
                           LIMIT_USERS_BYTES);
         return false;
     }
-    if ((change->version == 1 && !tell_nodes(job, 0)) ||
-        !job_extend_series(job, &catalog_users, change->version, value)) {
-        return false;
-    }
-    acl_install(job->catalog->options.acl, &change->users, change->version);
-    if (await_nodes(job, change->version)) {
-        job_trim_series(job, &catalog_users, change->version);
+    buf_append_bytes(out, buf_bytes(&c->user_patches));
+    patches_append(out, change->version, &change->patch);
+    if (*c->options.level < LEVEL_USER_PATCHES ||
+        !patches_pay_off(buf_bytes(out), change->version, size.bytes)) {
+        buf_clear(out, 0);
+        users_encode_patched(&acl->users, &change->patch, out);
     }
     return true;
 }
 
-/* An edit changes change->users. It returns false after writing an error reply. */
+/* An edit fills change->patch. It returns false after writing an error reply. */
 typedef bool (*edit_fn)(struct change *change);
 
 static bool attempt(struct change *change, edit_fn edit)
 {
     const struct acl *acl = change->job->catalog->options.acl;
-    struct buf before;
-    struct buf after;
-    buf_init(&before, SIZE_MAX / 2);
-    buf_init(&after, SIZE_MAX / 2);
-    users_encode(&acl->users, &before);
+    struct buf value;
+    buf_init(&value, SIZE_MAX / 2);
     change->version = acl->version + 1;
-    bool is_done = users_decode(&change->users, buf_bytes(&before)) && edit(change);
-    users_encode(&change->users, &after);
-    is_done = is_done && (bytes_equal(buf_bytes(&before), buf_bytes(&after)) ||
-                          store(change, buf_bytes(&after)));
-    users_clear(&change->users);
-    buf_deinit(&before);
-    buf_deinit(&after);
+    /* An edit may wait, and its patch does not fit a version that has come meanwhile. */
+    bool is_done = edit(change) && change->version == acl->version + 1 &&
+                   (!users_would_change(&acl->users, &change->patch) ||
+                    (encode(change, &value) && store(change, buf_bytes(&value))));
+    users_clear(&change->patch);
+    buf_deinit(&value);
     return is_done;
 }
 
@@ -210,13 +286,18 @@ static void change_and_confirm(struct catalog_job *job, edit_fn edit)
 
 /* ---- the commands ---------------------------------------------------------------------------- */
 
+/* Puts a copy of the user into the patch, or a new user if there is none of that name. */
+static struct user *edit_user(struct change *change, struct bytes name)
+{
+    const struct user *user = users_find(&change->job->catalog->options.acl->users, name);
+    return user != NULL ? users_add_copy(&change->patch, user)
+                        : users_add(&change->patch, name, (uint64_t)change->version, change->salt);
+}
+
 static bool set_user(struct change *change)
 {
     struct catalog_job *job = change->job;
-    struct user *user = users_find(&change->users, job->args[2]);
-    if (user == NULL) {
-        user = users_add(&change->users, job->args[2], (uint64_t)change->version, change->salt);
-    }
+    struct user *user = edit_user(change, job->args[2]);
     return rules_apply(user, job->args + 3, job->arg_count - 3, &change->host, &job->out);
 }
 
@@ -236,13 +317,20 @@ void catalog_set_user(struct catalog_job *job)
 static bool remove_users(struct change *change)
 {
     struct catalog_job *job = change->job;
-    change->removed = 0;
+    const struct users *users = &job->catalog->options.acl->users;
     for (size_t i = 2; i < job->arg_count; i++) {
         if (bytes_equal_text(job->args[i], USER_DEFAULT)) {
             return job_fail(job, "ERR The 'default' user cannot be removed");
         }
-        change->removed += users_remove(&change->users, job->args[i]) ? 1 : 0;
+        if (users_find(users, job->args[i]) != NULL &&
+            users_find(&change->patch, job->args[i]) == NULL) {
+            users_add(&change->patch, job->args[i], 0, change->salt)->flags = USER_REMOVED;
+        }
+        if (!spend(&change->host, LOOKUP_BYTES)) {
+            return job_fail(job, "ERR the node stops");
+        }
     }
+    change->removed = (int64_t)change->patch.count;
     return true;
 }
 
@@ -256,7 +344,7 @@ void catalog_remove_users(struct catalog_job *job)
 
 static bool set_password(struct change *change)
 {
-    struct user *user = users_default(&change->users);
+    struct user *user = edit_user(change, bytes_of_text(USER_DEFAULT));
     struct digest digest = password_digest(change->job->args[3]);
     struct digest stored;
     if (change->job->args[3].size == 0) {
@@ -286,15 +374,16 @@ void catalog_set_password(struct catalog_job *job)
 static bool bring_seed(struct change *change)
 {
     struct acl *acl = change->job->catalog->options.acl;
-    struct user *user = users_default(&change->users);
+    struct user *user = edit_user(change, bytes_of_text(USER_DEFAULT));
     struct digest stored;
     if (!acl->has_seed) {
         return true; /* Another job has had its turn first. */
     }
+    users_copy_seeds(&change->patch, &acl->users);
     if (!hash(&change->host, &user->salt, &acl->seed, &stored)) {
         return job_fail(change->job, "ERR the node stops");
     }
-    acl_apply_seed(acl, &change->users, &stored);
+    acl_apply_seed(acl, &change->patch, &stored);
     acl_remember(acl, user, &acl->seed, &stored);
     acl_remember(acl, users_default(&acl->users), &acl->seed, &stored);
     return true;

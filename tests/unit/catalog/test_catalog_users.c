@@ -2,13 +2,14 @@
 #include <stdio.h>
 
 #include "acl/acl_world.h"
+#include "acl/patches.h"
 #include "base/level.h"
 #include "catalog/catalog_internal.h"
 #include "fake_env.h"
 #include "router/router_internal.h"
 
 #define TIMEOUT_MS 1000u
-#define VERSIONS_MAX 8u
+#define VERSIONS_MAX 256u
 #define AT_QUESTION 1u
 
 static struct world {
@@ -507,5 +508,135 @@ TEST(a_new_value_turns_default_on_only_if_nobody_can_log_in)
     CHECK(!is_default_on());
     restart("d");
     CHECK(is_default_on() && has_password("d"));
+    stop();
+}
+
+/* ---- patches --------------------------------------------------------------------------------- */
+
+static void check_users(const struct buf *wanted)
+{
+    struct buf own;
+    buf_init(&own, SIZE_MAX / 2);
+    users_encode(&w.acl.users, &own);
+    CHECK_BYTES(buf_bytes(&own), buf_bytes(wanted));
+    CHECK_EQ(w.acl.users_bytes, own.size);
+    buf_deinit(&own);
+}
+
+/* Names come and go, so that the patches of one version add, replace and remove the same user. */
+static void change_a_user(unsigned i)
+{
+    char line[64];
+    (void)snprintf(line,
+                   sizeof line,
+                   "ACL %s u%u ~%u",
+                   i % 4 == 3 ? "DELUSER" : "SETUSER",
+                   i < 30 ? i : i % 3,
+                   i);
+    CHECK(ask(line)[0] != '-');
+}
+
+TEST(patches_need_their_level_and_leave_at_most_two_values)
+{
+    unsigned patched = 0;
+    start(ACL_OPEN, NULL);
+    for (unsigned i = 0; i < 100; i++) {
+        w.level = i < 40 ? LEVEL_USER_PATCHES - 1 : LEVEL_USER_PATCHES;
+        change_a_user(i);
+        int64_t base = patches_base(buf_bytes(&w.fields[w.newest]));
+        CHECK(base == 0 || i >= 40);
+        patched += base > 0 ? 1 : 0;
+        for (int64_t version = 1; version < w.newest; version++) {
+            CHECK_EQ(w.fields[version].size > 0, version == base);
+        }
+    }
+    CHECK(patched > 40 && patched < 60);
+    stop();
+}
+
+static void count_change(void *owner)
+{
+    ++*(unsigned *)owner;
+}
+
+TEST(a_node_comes_from_any_version_to_the_newest_in_one_change)
+{
+    struct buf states[VERSIONS_MAX];
+    int64_t versions[VERSIONS_MAX];
+    static unsigned changes;
+    start(ACL_OPEN, "a");
+    w.level = LEVEL_USER_PATCHES;
+    pass(200);
+    for (unsigned i = 0; i < 60; i++) {
+        change_a_user(i);
+        buf_init(&states[i], SIZE_MAX / 2);
+        users_encode(&w.acl.users, &states[i]);
+        versions[i] = w.newest;
+        for (unsigned old = i > 12 ? i - 12 : 0; versions[old] < w.newest; old++) {
+            struct users users = {0};
+            crash();
+            boot(ACL_GUARDED, NULL);
+            CHECK(users_decode(&users, buf_bytes(&states[old])));
+            acl_install(&w.acl, &users, versions[old]);
+            changes = 0;
+            w.acl.changed = count_change;
+            w.acl.owner = &changes;
+            pass(1);
+            CHECK(is_current() && changes == 1);
+            check_users(&states[i]);
+        }
+    }
+    for (unsigned i = 0; i < 60; i++) {
+        buf_deinit(&states[i]);
+    }
+    stop();
+}
+
+static void start_with_patches(void)
+{
+    start(ACL_OPEN, "a");
+    pass(200);
+    for (unsigned i = 0; i < 30; i++) {
+        change_a_user(i);
+    }
+    w.level = LEVEL_USER_PATCHES;
+    restart("b");
+    CHECK_TEXT(ask("CONFIG SET requirepass c"), "+OK\r\n");
+    CHECK_EQ(patches_base(buf_bytes(&w.fields[w.newest])), w.newest - 2);
+}
+
+TEST(patches_keep_the_values_of_the_option)
+{
+    start_with_patches();
+    restart("a");
+    restart("b");
+    CHECK(has_password("c"));
+    stop();
+}
+
+TEST(a_base_may_go_while_its_patches_are_read)
+{
+    start_with_patches();
+    crash();
+    boot(ACL_GUARDED, NULL);
+    fake_env_advance(&w.env, 0);
+    CHECK(step());
+    buf_clear(&w.fields[w.newest - 2], 0);
+    store_default("on >d");
+    CHECK(step() && step() && !is_current());
+    pass(1);
+    CHECK(is_current() && has_password("d"));
+    stop();
+}
+
+TEST(damaged_patches_give_no_lease)
+{
+    start_with_patches();
+    while (--w.fields[w.newest].size > 0) {
+        crash();
+        boot(ACL_GUARDED, NULL);
+        pass(1);
+        CHECK(!is_current() && w.acl.version == 0);
+    }
     stop();
 }
