@@ -1,6 +1,6 @@
 /*
- * A mark says that a client may have cached a key. It is made before the read starts, so that no
- * change can slip in between (NOTIFY-4), and goes with the invalidation.
+ * A mark says that a client may have cached a key. It is made before any change is passed on that
+ * comes after the start of the read (NOTIFY-4), and goes with the invalidation.
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -8,11 +8,13 @@
 #include "notify/notify_internal.h"
 #include "protocol/resp_writer.h"
 
-/* A tick frees at most this many void marks. */
-#define SWEEP_MARKS 8192u
+/* A turn frees at most this many void marks. */
+#define SWEEP_MARKS 1024u
 /* Each new mark frees this many, newest first, so that short-lived clients pile none up on a key.
  */
 #define SWEEP_MARKS_EACH 2u
+/* In a full table, a new mark and the removal of the oldest take about this many steps. */
+#define NEW_MARK_STEPS 5000u
 /* Keys that share one of these stamps cause needless invalidations for each other. */
 #define STAMPS 16384u
 
@@ -33,6 +35,14 @@ struct mark {
     uint64_t read;    /* the read that has made it */
     uint64_t seen;    /* That read has seen the entries up to this one. */
     uint64_t changed; /* the last entry that has changed the key while the mark was fresh */
+};
+
+/* In tracking.owed, this precedes each key. */
+struct owed {
+    uint64_t client_id;
+    uint64_t read;
+    uint32_t key_size;
+    bool is_late;
 };
 
 static struct mark *mark_of(const struct omap_item *item)
@@ -95,6 +105,7 @@ static struct mark *add_mark(struct notify *n, struct bytes key, uint64_t client
 {
     struct tracking *k = &n->tracking;
     struct omap_item item;
+    k->marking_steps += NEW_MARK_STEPS;
     sweep(n, SWEEP_MARKS_EACH);
     while (k->marks.count >= LIMIT_TRACKED_KEYS ||
            k->mark_key_bytes + key.size > LIMIT_TRACKED_KEYS_BYTES) {
@@ -131,11 +142,6 @@ static struct mark *mark_key(struct tracker *t, uint64_t read, struct bytes key)
     return m;
 }
 
-void tracker_mark(struct tracker *t, struct bytes key)
-{
-    (void)mark_key(t, t->read_last, key);
-}
-
 static struct stamp *stamp_of(const struct tracking *k, struct bytes key)
 {
     return &k->stamps[omap_hash(key, k->marks.seed) % STAMPS];
@@ -158,11 +164,8 @@ void tracker_expect_late_marks(struct tracker *t)
 }
 
 /* Which entries the read has seen is not known, so no other read may vouch for the mark. */
-void tracker_mark_late(struct tracker *t, uint64_t read, struct bytes key)
+static void mark_late(struct tracker *t, uint64_t read, struct bytes key)
 {
-    if (read < t->marks_from) {
-        return; /* Everything has been invalidated since, or tracking was turned off. */
-    }
     const struct stamp *s = stamp_of(&t->notify->tracking, key);
     struct mark *m = mark_key(t, read, key);
     bool is_pending = !list_is_empty(&m->fresh_link) && m->changed > 0;
@@ -171,6 +174,53 @@ void tracker_mark_late(struct tracker *t, uint64_t read, struct bytes key)
     if (is_pending || (tracker_is_writer(t, s->writer) ? s->read_of_others : s->read) >= read) {
         remove_mark(t->notify, m);
     }
+}
+
+/* `t` is NULL if the client has left. */
+static void make_mark(struct tracking *k, struct tracker *t, struct owed mark, struct bytes key)
+{
+    k->marking_steps += NOTIFY_MARK_STEPS + key.size;
+    if (t == NULL || mark.read < t->marks_from) {
+        return; /* Everything has been invalidated since, or tracking was turned off. */
+    }
+    if (mark.is_late) {
+        mark_late(t, mark.read, key);
+        return;
+    }
+    (void)mark_key(t, mark.read, key);
+    if (mark.read <= t->read_ended) {
+        marks_end_read(t, mark.read, 0); /* What the read has seen is not known any more. */
+    }
+}
+
+static void make_or_owe(struct tracker *t, uint64_t read, struct bytes key, bool is_late)
+{
+    struct tracking *k = &t->notify->tracking;
+    struct owed mark = {t->client.id, read, (uint32_t)key.size, is_late};
+    if (k->owed.size == 0 && k->marking_steps < NOTIFY_TURN_STEPS) {
+        make_mark(k, t, mark, key);
+    } else if (sizeof mark + key.size <= buf_room(&k->owed)) {
+        buf_append(&k->owed, &mark, sizeof mark);
+        buf_append_bytes(&k->owed, key);
+    } else if (read >= t->marks_from) {
+        tracker_invalidate_all(t);
+    }
+}
+
+void tracker_mark(struct tracker *t, struct bytes key)
+{
+    make_or_owe(t, t->read_last, key, false);
+}
+
+void tracker_mark_late(struct tracker *t, uint64_t read, struct bytes key)
+{
+    make_or_owe(t, read, key, true);
+}
+
+bool tracker_must_wait(const struct tracker *t)
+{
+    return tracker_has(t, TRACKING_ON) && !tracker_has(t, TRACKING_BCAST) &&
+           t->notify->tracking.owed.size > 0;
 }
 
 /*
@@ -232,7 +282,22 @@ void marks_forget(struct tracker *t)
     }
 }
 
-void marks_sweep(struct notify *n)
+bool marks_catch_up(struct notify *n)
 {
+    struct tracking *k = &n->tracking;
+    k->marking_steps = 0;
+    while (k->owed_at < k->owed.size && k->marking_steps < NOTIFY_TURN_STEPS) {
+        struct owed mark;
+        memcpy(&mark, k->owed.data + k->owed_at, sizeof mark);
+        struct bytes key = bytes_of(k->owed.data + k->owed_at + sizeof mark, mark.key_size);
+        make_mark(k, tracker_find(k, mark.client_id), mark, key);
+        k->owed_at += sizeof mark + key.size;
+    }
+    if (k->owed_at < k->owed.size) {
+        return false;
+    }
+    k->owed_at = 0;
+    buf_clear(&k->owed, NOTIFY_BYTES_KEPT);
     sweep(n, SWEEP_MARKS);
+    return list_is_empty(&k->void_marks);
 }

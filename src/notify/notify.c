@@ -133,7 +133,6 @@ static void tick_due(struct env_timer *timer)
     n->is_ticking = false;
     n->asked_ticks -= n->asked_ticks > 0 && n->is_ready ? 1 : 0;
     feeds_tick(n);
-    marks_sweep(n);
 }
 
 static void haste_due(struct env_timer *timer)
@@ -157,7 +156,10 @@ static void pass_on(struct notify *n)
     if (n->queue.has_gap) {
         announce_gap(n);
     }
-    drain(n);
+    /* A change would miss the marks that are owed (NOTIFY-4). */
+    if (n->tracking.owed.size == 0) {
+        drain(n);
+    }
     if (!feeds_await_commit(n, false)) {
         n->warm_rounds = 0;
     } else if (!n->is_hasting) {
@@ -176,12 +178,15 @@ void notify_flush(struct notify *n)
         return;
     }
     update(n);
+    if (!marks_catch_up(n)) {
+        env_timer_start(n->options.env, &n->again, 0);
+    }
     if (n->is_active) {
         pass_on(n);
     } else {
         changes_clear(&n->queue);
     }
-    if (!n->is_ticking && (n->is_active || !list_is_empty(&n->tracking.void_marks))) {
+    if (!n->is_ticking && n->is_active) {
         n->is_ticking = true;
         env_timer_start(n->options.env, &n->tick, NOTIFY_TICK_MS);
     }

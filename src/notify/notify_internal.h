@@ -10,7 +10,7 @@
 #define NOTIFY_BYTES_KEPT (4u * KIB)
 /* Work is counted in the steps of src/pubsub. A turn starts nothing more after this many. */
 #define NOTIFY_TURN_STEPS 2000000u
-/* Finding, adding or removing a mark takes about this many. */
+/* Finding or removing a mark takes about this many. */
 #define NOTIFY_MARK_STEPS 200u
 
 /*
@@ -75,7 +75,10 @@ struct tracking {
     struct list marks_by_age; /* struct mark, least recently read first */
     struct list void_marks;
     uint64_t mark_key_bytes;
-    struct list prefixes; /* struct prefix */
+    uint64_t marking_steps; /* since the last marks_catch_up */
+    struct buf owed;        /* the marks for which there were no steps left, oldest first */
+    size_t owed_at;         /* The bytes before this are done. */
+    struct list prefixes;   /* struct prefix */
     uint64_t prefix_count;
     struct list due;        /* struct prefix */
     struct writer *writers; /* NULL until a client with NOLOOP writes */
@@ -145,8 +148,8 @@ void marks_change(struct notify *n, const struct key_change *change, uint32_t wr
 void marks_end_read(struct tracker *t, uint64_t number, uint64_t index);
 /* Makes all marks of the tracker void. */
 void marks_forget(struct tracker *t);
-/* Frees a bounded number of void marks. */
-void marks_sweep(struct notify *n);
+/* Makes some owed marks and frees some void ones. Returns false if any are left. */
+bool marks_catch_up(struct notify *n);
 
 /* prefixes.c */
 void prefixes_change(struct notify *n, struct bytes key, uint32_t writer);

@@ -32,6 +32,7 @@ void tracking_init(struct tracking *k, uint64_t hash_seed)
     list_init(&k->void_marks);
     list_init(&k->prefixes);
     list_init(&k->due);
+    buf_init(&k->owed, LIMIT_TRACKED_KEYS_BYTES);
     buf_init(&k->name, SIZE_MAX / 2);
     buf_init(&k->keys, SIZE_MAX / 2);
     buf_init(&k->frame, SIZE_MAX / 2);
@@ -44,6 +45,7 @@ void tracking_deinit(struct tracking *k)
     omap_deinit(&k->marks);
     mem_free(k->writers);
     mem_free(k->stamps);
+    buf_deinit(&k->owed);
     buf_deinit(&k->name);
     buf_deinit(&k->keys);
     buf_deinit(&k->frame);

@@ -75,6 +75,8 @@ bool tracker_has_room(const struct tracker *t, size_t count);
 /* Copies the name. Nothing happens if the tracker has that prefix already. */
 void tracker_add_prefix(struct tracker *t, struct bytes name);
 
+/* Returns whether the client should start no more reads, because marks are owed. Accepts NULL. */
+bool tracker_must_wait(const struct tracker *t);
 /* Announces a read before it starts, and returns its number, which is never 0. */
 uint64_t tracker_begin_read(struct tracker *t);
 /* Remembers a key of the latest read. */

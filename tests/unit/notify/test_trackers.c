@@ -137,6 +137,85 @@ TEST(a_key_is_tracked_again_after_everything_was_invalidated)
     world_stop(w);
 }
 
+#define MANY_KEYS 5000u
+#define MARKS_IN_A_TURN 1024u
+
+static void mark_many(struct user *u)
+{
+    for (uint32_t i = 0; i < MANY_KEYS; i++) {
+        tracker_mark(u->tracker, bytes_of(&i, sizeof i));
+    }
+}
+
+/* Takes the turns that the node asks for, and checks how much each of them does. */
+static void check_marks_come_to(struct member *m, uint64_t count)
+{
+    uint64_t before = tracking_counts(m->notify).marks;
+    do {
+        fake_env_advance(&m->env, 0);
+        notify_flush(m->notify);
+        uint64_t now = tracking_counts(m->notify).marks;
+        CHECK(now <= before + MARKS_IN_A_TURN && before <= now + MARKS_IN_A_TURN);
+        before = now;
+    } while (timers_next_due_us(&m->env.timers) <= m->env.now_us);
+    CHECK_EQ(before, count);
+}
+
+TEST(many_marks_come_and_go_over_several_turns)
+{
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->near, 0);
+    (void)tracker_begin_read(u.tracker);
+    mark_many(&u);
+    CHECK(tracking_counts(w->near.notify).marks <= MARKS_IN_A_TURN && tracker_must_wait(u.tracker));
+    check_marks_come_to(&w->near, MANY_KEYS);
+    CHECK(!tracker_must_wait(u.tracker));
+    while (!tracker_must_wait(u.tracker)) {
+        mark_many(&u);
+    }
+    leave(&u);
+    check_marks_come_to(&w->near, 0);
+    world_stop(w);
+}
+
+TEST(an_owed_mark_misses_no_change)
+{
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->near, 0);
+    uint64_t number = tracker_begin_read(u.tracker);
+    tracker_expect_late_marks(u.tracker);
+    set(w, "b");
+    mark_many(&u);
+    tracker_mark(u.tracker, bytes_of_text("a"));
+    tracker_mark_late(u.tracker, number, bytes_of_text("b"));
+    tracker_end_read(u.tracker, number, 0);
+    set(w, "a");
+    CHECK(tracker_must_wait(u.tracker));
+    check_marks_come_to(&w->near, MANY_KEYS);
+    check_got(&u, INVALIDATE("b") INVALIDATE("a"));
+    leave(&u);
+    world_stop(w);
+}
+
+TEST(too_many_owed_marks_invalidate_everything)
+{
+    static const uint8_t key[LIMIT_KEY_BYTES] = {0};
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->near, 0);
+    uint64_t number = tracker_begin_read(u.tracker);
+    for (size_t i = 0; i < 2 * (LIMIT_TRACKED_KEYS_BYTES / sizeof key); i++) {
+        tracker_mark(u.tracker, bytes_of(key, sizeof key));
+    }
+    tracker_end_read(u.tracker, number, 0);
+    check_got(&u, EVERYTHING);
+    check_marks_come_to(&w->near, 0);
+    leave(&u);
+    world_stop(w);
+}
+
 static void check_oldest_goes(size_t count, size_t key_bytes)
 {
     static uint8_t key[LIMIT_KEY_BYTES];
@@ -148,6 +227,7 @@ static void check_oldest_goes(size_t count, size_t key_bytes)
     for (uint32_t i = 1; i < count; i++) {
         put_u32_be(key, i);
         tracker_mark(u.tracker, bytes_of(key, key_bytes - (i == 1 ? 1 : 0)));
+        notify_flush(w->near.notify);
     }
     tracker_end_read(u.tracker, number, 0);
     check_got(&u, "");
