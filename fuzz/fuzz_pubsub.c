@@ -93,6 +93,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     pubsub_disconnected(p, 2);
     pubsub_leave(p, &s);
+    while (!pubsub_has_reached(p, pubsub_ticket(p))) {
+        pubsub_flush(p);
+    }
     for (enum topic_kind kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
         ensure(pubsub_topic_count(p, kind) == 0);
     }

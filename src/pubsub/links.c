@@ -74,10 +74,29 @@ static void append_own(struct pubsub *p, bool has_level, struct buf *out)
     buf_deinit(&messages);
 }
 
-/* A greeting has all tallies and all of this node's interest, so it stands for the outbox too. */
+/* The receiver can take one such piece in a turn. */
+static void append_untold(struct pubsub *p, struct link *l, struct buf *out)
+{
+    for (uint64_t steps = 0; l->untold != NULL && steps < PUBSUB_TURN_STEPS;) {
+        struct pubsub_record record = {
+            .type = PUBSUB_INTEREST,
+            .topic = l->untold->id,
+            .count = topic_count_at(l->untold, p->options.node),
+        };
+        steps += PUBSUB_VISIT_STEPS;
+        if (record.count > 0) {
+            steps += PUBSUB_INTEREST_STEPS + record.topic.name.size;
+            pubsub_record_append(out, &record);
+        }
+        l->untold = topic_after(p, l->untold);
+    }
+}
+
+/* A greeting has all tallies and tells all interest anew, so it stands for the outbox too. */
 static void greet(struct pubsub *p, uint32_t node)
 {
-    bool has_level = links_of(p, node)->level >= LEVEL_FAREWELL;
+    struct link *l = links_of(p, node);
+    bool has_level = l->level >= LEVEL_FAREWELL;
     struct buf records;
     buf_init(&records, SIZE_MAX / 2);
     for (uint32_t other = 1; other <= p->link_count; other++) {
@@ -91,18 +110,8 @@ static void greet(struct pubsub *p, uint32_t node)
     if (p->setting.count > 0) {
         pubsub_record_append(&records, &p->setting);
     }
-    for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
-        list_each(link, &p->by_kind[kind]) {
-            struct pubsub_record record = {
-                .type = PUBSUB_INTEREST,
-                .topic = topic_of(link)->id,
-                .count = topic_count_at(topic_of(link), p->options.node),
-            };
-            if (record.count > 0) {
-                pubsub_record_append(&records, &record);
-            }
-        }
-    }
+    l->untold = topic_after(p, NULL);
+    append_untold(p, l, &records);
     send_to(p, node, buf_bytes(&records));
     buf_deinit(&records);
     witnesses_forget_polls(p); /* That node will acknowledge them without having seen them. */
@@ -127,11 +136,27 @@ void links_send(struct pubsub *p)
     buf_clear(&p->outbox, PUBSUB_BYTES_KEPT);
 }
 
+bool links_send_untold(struct pubsub *p)
+{
+    for (uint32_t node = 1; node <= p->link_count && !p->is_stopped; node++) {
+        struct link *l = links_of(p, node);
+        if (l->untold != NULL && l->is_connected && !l->must_greet &&
+            p->options.has_room(p->options.owner, node, l->acked < l->late_until)) {
+            ensure(p->outbox.size == 0); /* The position that is sent along includes the outbox. */
+            append_untold(p, l, &p->outbox);
+            send_to(p, node, buf_bytes(&p->outbox));
+            buf_clear(&p->outbox, PUBSUB_BYTES_KEPT);
+            return true;
+        }
+    }
+    return false;
+}
+
 bool links_have_work(const struct pubsub *p)
 {
     for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
         if (tallies_have_work(l) || witnesses_need_poll(p, l) ||
-            (l->is_connected && (l->must_greet || l->must_ack))) {
+            (l->is_connected && (l->must_greet || l->must_ack || l->untold != NULL))) {
             return true;
         }
     }
@@ -151,34 +176,32 @@ void links_lose(struct pubsub *p, uint32_t node)
     l->linked = NULL;
     l->is_witness = false;
     l->poll = 0;
-    topics_forget_node(p, node);
+    backlog_add(p, (struct job){.type = JOB_FORGET, .node = node});
     if (!pubsub_has_level(p)) {
         subscribers_drop_all(p);
     }
 }
 
-/* No node that keeps to its limits can fill the table, but a broken one must not fill memory. */
-static bool has_room_for_topics(const struct pubsub *p)
+/* The next connection may be with another process, whose positions begin anew. */
+void links_acknowledge(struct pubsub *p, const struct job *job)
 {
-    uint64_t each = (uint64_t)LIMIT_SUBSCRIPTIONS * (sizeof(struct topic) + 1) +
-                    (uint64_t)LIMIT_SUBSCRIPTIONS_BYTES;
-    return p->topics.bytes < each * p->link_count;
+    struct link *l = links_of(p, job->node);
+    if (job->connection == l->connection) {
+        l->must_ack = l->must_ack || job->position != l->received;
+        l->received = job->position;
+    }
 }
 
 static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_record *r)
 {
-    struct topic *t = NULL;
     switch (r->type) {
     case PUBSUB_MESSAGE:
         if (tallies_count_message(links_of(p, sender))) {
-            subscribers_deliver(p, r->topic, r->text);
+            backlog_add_record(p, sender, r);
         }
         return;
     case PUBSUB_INTEREST:
-        t = has_room_for_topics(p) ? topic_find_or_add(p, r->topic) : topic_find(p, r->topic);
-        if (t != NULL) {
-            topic_set_count(p, t, sender, (uint32_t)r->count);
-        }
+        backlog_add_record(p, sender, r);
         return;
     case PUBSUB_TALLY:
     case PUBSUB_NONCE_TALLY:
@@ -240,8 +263,13 @@ enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
         take_record(p, node, &record);
     }
     ensure(l->linked != NULL);
-    l->must_ack = l->must_ack || position != l->received;
-    l->received = position;
+    struct job acknowledgement = {
+        .type = JOB_ACKNOWLEDGE,
+        .node = node,
+        .position = position,
+        .connection = l->connection,
+    };
+    backlog_add(p, acknowledgement);
     l->acked = acked > l->acked ? acked : l->acked;
     return STATUS_OK;
 }

@@ -2,6 +2,7 @@ pubsub_needs = [consensus_dep, store_dep]
 pubsub_lib = static_library(
     'room_pubsub',
     files(
+        'backlog.c',
         'links.c',
         'pubsub.c',
         'recent.c',

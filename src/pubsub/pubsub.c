@@ -58,11 +58,12 @@ bool pubsub_has_majority(const struct pubsub *p)
 
 void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text)
 {
-    links_tell(p, &(struct pubsub_record){.type = PUBSUB_MESSAGE, .topic = channel, .text = text});
+    struct pubsub_record message = {.type = PUBSUB_MESSAGE, .topic = channel, .text = text};
+    links_tell(p, &message);
     if (p->outbox.size >= OUTBOX_BYTES_MAX) {
         links_send(p);
     }
-    subscribers_deliver(p, channel, text);
+    backlog_add_record(p, p->options.node, &message);
 }
 
 /* The clock orders this after settings that this node has not heard of, such as before a restart.
@@ -105,14 +106,20 @@ static struct pubsub_waiter *first_waiter(const struct pubsub *p)
                                       : container_of(p->waiters.next, struct pubsub_waiter, link);
 }
 
-bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w)
+void pubsub_await_others(struct pubsub *p, struct pubsub_waiter *w)
 {
     w->position = p->position;
     w->started_us = env_now_us(p->options.env);
-    if (first_waiter(p) == NULL && is_settled(p, w)) {
+    list_append(&p->waiters, &w->link);
+}
+
+bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w)
+{
+    w->position = p->position;
+    if (backlog_is_empty(&p->backlog) && first_waiter(p) == NULL && is_settled(p, w)) {
         return false;
     }
-    list_append(&p->waiters, &w->link);
+    backlog_add(p, (struct job){.type = JOB_WAIT, .waiter = w});
     return true;
 }
 
@@ -164,15 +171,29 @@ static void tick_due(struct env_timer *timer)
     finish_waiters(p);
 }
 
+static void again_due(struct env_timer *timer)
+{
+    (void)timer; /* The turn that follows does the work. */
+}
+
 /* ---- calls from the node --------------------------------------------------------------------- */
 
 void pubsub_flush(struct pubsub *p)
 {
+    bool has_backlog = !backlog_is_empty(&p->backlog) && !p->is_stopped;
+    if (has_backlog) {
+        backlog_work(p);
+        finish_waiters(p);
+    }
+    p->backlog.steps = 0;
     if (!list_is_empty(&p->subscribers)) {
         tallies_settle(p, false);
         witnesses_check(p);
     }
     links_send(p);
+    if (links_send_untold(p) || has_backlog) {
+        env_timer_start(p->options.env, &p->again, 0);
+    }
     if (!p->is_ticking && !p->is_stopped && (first_waiter(p) != NULL || links_have_work(p))) {
         p->is_ticking = true;
         env_timer_start(p->options.env, &p->tick, PUBSUB_TICK_MS);
@@ -183,6 +204,7 @@ void pubsub_connected(struct pubsub *p, uint32_t node, uint32_t level)
 {
     struct link *l = links_of(p, node);
     l->level = level;
+    l->connection++;
     l->is_connected = true;
     l->must_greet = true;
     l->received = 0;
@@ -227,10 +249,12 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
     }
     list_init(&p->subscribers);
     list_init(&p->waiters);
+    list_init(&p->backlog.jobs);
     buf_init(&p->key, 1 + LIMIT_CHANNEL_BYTES);
     buf_init(&p->frame, SIZE_MAX / 2);
     buf_init(&p->outbox, SIZE_MAX / 2);
     p->tick.cb = tick_due;
+    p->again.cb = again_due;
     return p;
 }
 
@@ -240,11 +264,13 @@ void pubsub_stop(struct pubsub *p)
     links_send(p);
     p->is_stopped = true;
     env_timer_stop(p->options.env, &p->tick);
+    env_timer_stop(p->options.env, &p->again);
 }
 
 void pubsub_destroy(struct pubsub *p)
 {
     if (p != NULL) {
+        backlog_deinit(p);
         ensure(p->subscriptions.count == 0);
         topics_deinit(p);
         recent_deinit(&p->recent);

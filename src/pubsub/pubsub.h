@@ -69,10 +69,15 @@ void pubsub_destroy(struct pubsub *p);
 bool pubsub_has_majority(const struct pubsub *p);
 /* Returns whether this node can take that many more subscriptions, with names of that size. */
 bool pubsub_has_room(const struct pubsub *p, size_t count, size_t name_bytes);
+/* Keeps such room for an active subscriber, until the next call or until it leaves. */
+void pubsub_reserve(struct pubsub *p, struct subscriber *s, size_t count, size_t name_bytes);
 /* Nothing happens if the subscription exists already, or does not exist. */
 void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic);
 void pubsub_unsubscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic);
-/* Ends all subscriptions, without calling the env. `p` may be NULL if there are none. */
+/*
+ * Ends all subscriptions, without calling the env. They are counted until the backlog has come to
+ * them, but `s` is free at once. `p` may be NULL if there are none.
+ */
 void pubsub_leave(struct pubsub *p, struct subscriber *s);
 
 static inline bool subscriber_is_active(const struct subscriber *s)
@@ -99,7 +104,10 @@ static inline uint64_t pubsub_steps_for(struct pubsub_audience audience)
 {
     return audience.steps + audience.receivers * PUBSUB_DELIVERY_STEPS;
 }
-/* Delivers a message here, and sends it to the other nodes. Name and text must fit their limits. */
+/*
+ * Sends a message to the other nodes, and delivers it here, now or from the backlog. Name and text
+ * must fit their limits.
+ */
 void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text);
 
 /* The caller owns the waiter, and keeps it alive until done() or the end of the node. */
@@ -113,10 +121,18 @@ struct pubsub_waiter {
     uint64_t started_us;
 };
 /*
- * Waits until the other nodes have all that this one has sent so far, except those that are late.
- * Waiters finish in order. Returns false, and never calls done(), if there is nothing to wait for.
+ * Waits for the present backlog, and then until the other nodes have all that this one has sent,
+ * except those that are late. Waiters finish in order. Returns false, and never calls done(), if
+ * there is nothing to wait for.
  */
 MUST_CHECK bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w);
+
+/* ---- the backlog ----------------------------------------------------------------------------- */
+
+/* A ticket stands for all work that has been put off so far. Later tickets are not lower. */
+uint64_t pubsub_ticket(const struct pubsub *p);
+/* Returns whether that work is done. Another turn follows the one in which this becomes true. */
+bool pubsub_has_reached(const struct pubsub *p, uint64_t ticket);
 
 /* ---- keyspace notifications ------------------------------------------------------------------ */
 
@@ -154,7 +170,8 @@ void pubsub_connected(struct pubsub *p, uint32_t node, uint32_t level);
 void pubsub_disconnected(struct pubsub *p, uint32_t node);
 /* Handles a MESSAGE_PUBSUB. On MALFORMED no part of it is used, and subscribers are dropped. */
 MUST_CHECK enum status pubsub_received(struct pubsub *p, uint32_t node, struct bytes message);
-/* Sends what this turn has gathered. Call before the peers are flushed. */
+/* Works on the backlog, and sends what this turn has gathered. Call before the peers are flushed.
+ */
 void pubsub_flush(struct pubsub *p);
 
 #endif

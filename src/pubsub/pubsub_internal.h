@@ -11,6 +11,14 @@
 #define PUBSUB_BYTES_KEPT (64u * KIB)
 /* The tallies of so many processes are kept for each node, because word of them may come late. */
 #define PUBSUB_TALLIES 3u
+/* After this many steps, which take 1 to 3 ms, a turn leaves its work to the backlog. */
+#define PUBSUB_TURN_STEPS 500000u
+/* Looking at a topic or a message takes about this many steps. */
+#define PUBSUB_VISIT_STEPS 50u
+/* Changing the count of a topic takes about this many, and one for each byte of its name. */
+#define PUBSUB_INTEREST_STEPS 400u
+/* What the backlog has beyond this size is done at once, however long that takes. */
+#define PUBSUB_BACKLOG_BYTES (64u * MIB)
 
 /* A topic exists while it has a subscriber on any node. It is the value of a row in `topics`. */
 struct topic {
@@ -38,13 +46,15 @@ struct link {
     struct tally tallies[PUBSUB_TALLIES];
     /* This is the process whose greeting has come, so that its later messages arrive, or NULL. */
     struct tally *linked;
-    uint64_t messages;   /* of that process, up to the last one that has arrived over this link */
-    uint64_t received;   /* the other node's position, as far as it has arrived here */
-    uint64_t acked;      /* our position, as far as it has arrived there */
-    uint64_t late_until; /* It is not waited for until it has acknowledged this position. */
-    uint64_t poll;       /* our position after the poll that will make it a witness, or 0 */
-    uint32_t level;      /* the highest that both builds understand */
-    bool is_counted;     /* It is another node, and counts for majorities. */
+    struct topic *untold; /* It has yet to hear of our interest from this topic on; may be NULL. */
+    uint64_t connection;  /* counts the connections with that node */
+    uint64_t messages;    /* of that process, up to the last one that has arrived over this link */
+    uint64_t received;    /* the other node's position, as far as it has taken effect here */
+    uint64_t acked;       /* our position, as far as it has arrived there */
+    uint64_t late_until;  /* It is not waited for until it has acknowledged this position. */
+    uint64_t poll;        /* our position after the poll that will make it a witness, or 0 */
+    uint32_t level;       /* the highest that both builds understand */
+    bool is_counted;      /* It is another node, and counts for majorities. */
     bool is_voter;
     bool is_witness; /* It is linked, and tells of all that it has acknowledged for subscribers. */
     bool is_connected;
@@ -63,13 +73,43 @@ struct recent {
     struct recent_batch newer;
 };
 
+enum job_type {
+    JOB_RECORDS,     /* Deliver the messages of `node`, and note its interest. */
+    JOB_FORGET,      /* Forget all interest of `node`. */
+    JOB_LEAVE,       /* End the subscriptions of `leaver`, and free it. */
+    JOB_ACKNOWLEDGE, /* Acknowledge `position` to `node`, if `connection` still stands. */
+    JOB_WAIT,        /* Let `waiter` begin to wait for the other nodes. */
+};
+
+struct job {
+    struct list link;
+    enum job_type type;
+    uint32_t node;
+    struct buf records;
+    size_t taken; /* bytes of `records` that are done */
+    struct subscriptions *leaver;
+    struct pubsub_waiter *waiter;
+    uint64_t position;
+    uint64_t connection;
+};
+
+struct backlog {
+    struct list jobs; /* oldest first */
+    uint64_t bytes;
+    uint64_t added; /* These two count jobs. */
+    uint64_t done;
+    uint64_t steps; /* of this turn */
+};
+
 struct pubsub {
     struct pubsub_options options;
     struct omap topics;                    /* by kind and name */
     struct list by_kind[TOPIC_KIND_COUNT]; /* struct topic, oldest first */
     uint64_t topic_counts[TOPIC_KIND_COUNT];
-    struct omap subscriptions;    /* by the addresses of subscriber and topic */
-    uint64_t name_bytes;          /* of all subscriptions */
+    struct omap subscriptions; /* by the addresses of subscriber and topic */
+    uint64_t name_bytes;       /* of all subscriptions */
+    uint64_t reserved_count;   /* see pubsub_reserve */
+    uint64_t reserved_bytes;
     uint64_t key_count;           /* subscriptions that keyspace notifications may reach */
     struct pubsub_record setting; /* the latest known; its count is 0 if there is none */
     struct list subscribers;      /* struct subscriptions that have not been dropped */
@@ -80,6 +120,9 @@ struct pubsub {
     struct tally own;
     struct recent recent;
     struct list waiters;
+    struct backlog backlog;
+    struct topic *unforgotten; /* A JOB_FORGET that has begun goes on here. Otherwise it is NULL. */
+    struct env_timer again;    /* forces another turn */
     struct env_timer tick;
     bool is_ticking;
     bool is_stopped;
@@ -103,13 +146,31 @@ static inline bool pubsub_votes(const struct pubsub *p)
 /* pubsub.c */
 /* Makes the messages that wait for a majority need new acknowledgements (PUBSUB-8). */
 void pubsub_renew_waiters(struct pubsub *p);
+void pubsub_await_others(struct pubsub *p, struct pubsub_waiter *w);
+
+/* backlog.c */
+/* These two do the work at once, as far as nothing waits and the turn has steps left. */
+void backlog_add(struct pubsub *p, struct job job);
+void backlog_add_record(struct pubsub *p, uint32_t node, const struct pubsub_record *r);
+/* Spends the remaining steps of this turn. */
+void backlog_work(struct pubsub *p);
+void backlog_deinit(struct pubsub *p);
+
+static inline bool backlog_is_empty(const struct backlog *b)
+{
+    return list_is_empty(&b->jobs);
+}
 
 /* topics.c */
+/* Walks the topics of all kinds. NULL stands before the first and after the last. */
+struct topic *topic_after(const struct pubsub *p, const struct topic *t);
 struct topic *topic_find(struct pubsub *p, struct topic_name id);
 struct topic *topic_find_or_add(struct pubsub *p, struct topic_name id);
 /* Sets the number of a node's subscribers. The topic is freed if it has none left anywhere. */
 void topic_set_count(struct pubsub *p, struct topic *t, uint32_t node, uint32_t count);
-void topics_forget_node(struct pubsub *p, uint32_t node);
+void topics_take_interest(struct pubsub *p, uint32_t node, const struct pubsub_record *r);
+/* Forgets the node's interest in one topic. Returns false after the last. */
+bool topics_forget_next(struct pubsub *p, uint32_t node);
 void topics_deinit(struct pubsub *p);
 /* Adds to *steps. Beyond LIMIT_MATCH_STEPS nothing matches any more. */
 bool topic_matches(const struct topic *pattern, struct bytes channel, uint64_t *steps);
@@ -125,7 +186,10 @@ static inline uint32_t topic_count_at(const struct topic *t, uint32_t node)
 }
 
 /* subscribers.c */
-void subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
+/* Ends one subscription of a subscriber that has left. Returns false after the last. */
+bool subscribers_end_next(struct pubsub *p, struct subscriptions *all);
+/* Returns the steps that it has taken. */
+uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
 void subscribers_drop_all(struct pubsub *p);
 
 /* links.c */
@@ -136,6 +200,9 @@ void links_tell(struct pubsub *p, const struct pubsub_record *record);
 void links_take_setting(struct pubsub *p, const struct pubsub_record *setting);
 /* Sends the outbox, and the greetings and acknowledgements that are due. */
 void links_send(struct pubsub *p);
+/* Sends one piece of the interest that greetings have left out, after links_send. False: none. */
+bool links_send_untold(struct pubsub *p);
+void links_acknowledge(struct pubsub *p, const struct job *job);
 /* Returns whether there is something to send that no event would bring up again. */
 bool links_have_work(const struct pubsub *p);
 void links_lose(struct pubsub *p, uint32_t node);

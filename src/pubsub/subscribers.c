@@ -5,12 +5,14 @@
 #include "pubsub/pubsub_internal.h"
 
 struct subscriptions {
-    struct list link; /* in pubsub.subscribers; unlinked once it is dropped */
+    struct list link; /* in pubsub.subscribers; unlinked once it is dropped or has left */
     struct subscriber *subscriber;
     struct list by_kind[TOPIC_KIND_COUNT]; /* struct subscription, oldest first */
     size_t counts[TOPIC_KIND_COUNT];
     size_t total;
     size_t key_count; /* those that keyspace notifications may reach */
+    size_t reserved_count;
+    size_t reserved_bytes;
 };
 
 struct pair {
@@ -62,8 +64,16 @@ static struct subscriptions *subscriptions_of(struct pubsub *p, struct subscribe
 
 bool pubsub_has_room(const struct pubsub *p, size_t count, size_t name_bytes)
 {
-    return p->subscriptions.count + count <= LIMIT_SUBSCRIPTIONS &&
-           p->name_bytes + name_bytes <= LIMIT_SUBSCRIPTIONS_BYTES;
+    return p->subscriptions.count + p->reserved_count + count <= LIMIT_SUBSCRIPTIONS &&
+           p->name_bytes + p->reserved_bytes + name_bytes <= LIMIT_SUBSCRIPTIONS_BYTES;
+}
+
+void pubsub_reserve(struct pubsub *p, struct subscriber *s, size_t count, size_t name_bytes)
+{
+    p->reserved_count = p->reserved_count - s->all->reserved_count + count;
+    p->reserved_bytes = p->reserved_bytes - s->all->reserved_bytes + name_bytes;
+    s->all->reserved_count = count;
+    s->all->reserved_bytes = name_bytes;
 }
 
 void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic)
@@ -77,7 +87,7 @@ void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name 
     subscription->pair = pair;
     list_append(&pair.owner->by_kind[topic.kind], &subscription->owner_link);
     list_append(&pair.topic->subscriptions, &subscription->topic_link);
-    omap_put(&p->subscriptions, bytes_of(&pair, sizeof pair), blob);
+    omap_put_later(&p->subscriptions, bytes_of(&pair, sizeof pair), blob);
     pair.owner->counts[topic.kind]++;
     pair.owner->total++;
     p->name_bytes += topic.name.size;
@@ -86,35 +96,56 @@ void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name 
     change_interest(p, pair.topic, true);
 }
 
+/* Returns whether its owner has others. If not, the owner is freed too. */
+static bool end(struct pubsub *p, struct subscription *subscription)
+{
+    struct pair pair = subscription->pair;
+    struct topic_name topic = pair.topic->id;
+    list_remove(&subscription->owner_link);
+    list_remove(&subscription->topic_link);
+    omap_remove(&p->subscriptions, bytes_of(&pair, sizeof pair));
+    pair.owner->counts[topic.kind]--;
+    p->name_bytes -= topic.name.size;
+    pair.owner->key_count -= topic_is_of_keys(topic) ? 1 : 0;
+    p->key_count -= topic_is_of_keys(topic) ? 1 : 0;
+    change_interest(p, pair.topic, false);
+    if (--pair.owner->total > 0) {
+        return true;
+    }
+    list_remove(&pair.owner->link);
+    mem_free(pair.owner);
+    return false;
+}
+
 void pubsub_unsubscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic)
 {
     struct pair pair = {s->all, topic_find(p, topic)};
     struct subscription *subscription = s->all != NULL && pair.topic != NULL ? find(p, pair) : NULL;
-    if (subscription == NULL) {
-        return;
-    }
-    list_remove(&subscription->owner_link);
-    list_remove(&subscription->topic_link);
-    omap_remove(&p->subscriptions, bytes_of(&pair, sizeof pair));
-    s->all->counts[topic.kind]--;
-    p->name_bytes -= topic.name.size;
-    s->all->key_count -= topic_is_of_keys(topic) ? 1 : 0;
-    p->key_count -= topic_is_of_keys(topic) ? 1 : 0;
-    change_interest(p, pair.topic, false);
-    if (--s->all->total == 0) {
-        list_remove(&s->all->link);
-        mem_free(s->all);
+    if (subscription != NULL && !end(p, subscription)) {
         s->all = NULL;
     }
 }
 
 void pubsub_leave(struct pubsub *p, struct subscriber *s)
 {
-    for (enum topic_kind kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
-        while (subscriber_count(s, kind) > 0) {
-            pubsub_unsubscribe(p, s, subscriber_oldest(s, kind));
-        }
+    if (s->all != NULL) {
+        pubsub_reserve(p, s, 0, 0);
+        list_remove(&s->all->link);
+        s->all->subscriber = NULL;
+        backlog_add(p, (struct job){.type = JOB_LEAVE, .leaver = s->all});
+        s->all = NULL;
     }
+}
+
+bool subscribers_end_next(struct pubsub *p, struct subscriptions *all)
+{
+    const struct list *head = all->by_kind;
+    while (list_is_empty(head)) {
+        head++;
+    }
+    struct subscription *oldest = container_of(head->next, struct subscription, owner_link);
+    p->backlog.steps += PUBSUB_INTEREST_STEPS + oldest->pair.topic->id.name.size;
+    return end(p, oldest);
 }
 
 size_t subscriber_count(const struct subscriber *s, enum topic_kind kind)
@@ -204,13 +235,14 @@ static uint64_t deliver(struct pubsub *p, struct topic *t, struct bytes channel,
     uint64_t steps = 0;
     list_each(link, &t->subscriptions) {
         struct subscriptions *all = owner_of(link);
+        steps += PUBSUB_DELIVERY_STEPS;
         if (list_is_empty(&all->link)) {
             continue;
         }
         if (p->frame.size == 0) {
             write_frame(&p->frame, t, channel, text);
         }
-        steps += PUBSUB_DELIVERY_STEPS + p->frame.size;
+        steps += p->frame.size;
         if (!p->options.events->deliver(all->subscriber, &p->frame)) {
             list_remove(&all->link);
         }
@@ -248,9 +280,9 @@ static uint64_t deliver_to_all(struct pubsub *p,
     return delivered + steps + p->topic_counts[TOPIC_PATTERN] * PUBSUB_DELIVERY_STEPS;
 }
 
-void subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text)
+uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text)
 {
-    (void)deliver_to_all(p, channel, text, false);
+    return deliver_to_all(p, channel, text, false);
 }
 
 uint64_t pubsub_deliver_here(struct pubsub *p, struct bytes channel, struct bytes text)

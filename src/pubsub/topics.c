@@ -35,7 +35,7 @@ struct topic *topic_find_or_add(struct pubsub *p, struct topic_name id)
     size_t size = sizeof *t;
     struct bytes key = key_of(p, id);
     struct omap_item item;
-    omap_put(&p->topics, key, blob_create(size));
+    omap_put_later(&p->topics, key, blob_create(size));
     bool is_there = omap_get(&p->topics, key, &item);
     ensure(is_there);
     t = memset(item.value->data, 0, size);
@@ -44,6 +44,29 @@ struct topic *topic_find_or_add(struct pubsub *p, struct topic_name id)
     list_append(&p->by_kind[id.kind], &t->link);
     p->topic_counts[id.kind]++;
     return t;
+}
+
+struct topic *topic_after(const struct pubsub *p, const struct topic *t)
+{
+    size_t kind = t != NULL ? t->id.kind : 0;
+    struct list *next = t != NULL ? t->link.next : p->by_kind[0].next;
+    while (next == &p->by_kind[kind]) {
+        if (++kind == TOPIC_KIND_COUNT) {
+            return NULL;
+        }
+        next = p->by_kind[kind].next;
+    }
+    return topic_of(next);
+}
+
+/* Walks that take several turns must not be left standing on a topic that is freed. */
+static void move_walks_past(struct pubsub *p, const struct topic *t)
+{
+    struct topic *next = topic_after(p, t);
+    p->unforgotten = p->unforgotten == t ? next : p->unforgotten;
+    for (struct link *l = p->links; l < p->links + p->link_count; l++) {
+        l->untold = l->untold == t ? next : l->untold;
+    }
 }
 
 void topic_set_count(struct pubsub *p, struct topic *t, uint32_t node, uint32_t count)
@@ -56,6 +79,7 @@ void topic_set_count(struct pubsub *p, struct topic *t, uint32_t node, uint32_t 
     t->total = t->total - t->counts[node - 1] + count;
     t->counts[node - 1] = count;
     if (t->total == 0) {
+        move_walks_past(p, t);
         mem_free(t->counts);
         p->topic_counts[t->id.kind]--;
         list_remove(&t->link);
@@ -63,15 +87,34 @@ void topic_set_count(struct pubsub *p, struct topic *t, uint32_t node, uint32_t 
     }
 }
 
-void topics_forget_node(struct pubsub *p, uint32_t node)
+/* No node that keeps to its limits can fill the table, but a broken one must not fill memory. */
+static bool has_room_for_topics(const struct pubsub *p)
 {
-    for (struct list *head = p->by_kind; head < p->by_kind + TOPIC_KIND_COUNT; head++) {
-        struct list *next = NULL;
-        for (struct list *link = head->next; link != head; link = next) {
-            next = link->next;
-            topic_set_count(p, topic_of(link), node, 0);
-        }
+    uint64_t each = (uint64_t)LIMIT_SUBSCRIPTIONS * (sizeof(struct topic) + 1) +
+                    (uint64_t)LIMIT_SUBSCRIPTIONS_BYTES;
+    return p->topics.bytes < each * p->link_count;
+}
+
+void topics_take_interest(struct pubsub *p, uint32_t node, const struct pubsub_record *r)
+{
+    struct topic *t =
+        has_room_for_topics(p) ? topic_find_or_add(p, r->topic) : topic_find(p, r->topic);
+    p->backlog.steps += PUBSUB_INTEREST_STEPS + r->topic.name.size;
+    if (t != NULL) {
+        topic_set_count(p, t, node, (uint32_t)r->count);
     }
+}
+
+/* If the last topics are freed under the walk, it begins again, which does no harm. */
+bool topics_forget_next(struct pubsub *p, uint32_t node)
+{
+    struct topic *t = p->unforgotten != NULL ? p->unforgotten : topic_after(p, NULL);
+    p->unforgotten = topic_after(p, t);
+    if (t != NULL && topic_count_at(t, node) > 0) {
+        p->backlog.steps += PUBSUB_INTEREST_STEPS + t->id.name.size;
+        topic_set_count(p, t, node, 0);
+    }
+    return p->unforgotten != NULL;
 }
 
 void topics_deinit(struct pubsub *p)

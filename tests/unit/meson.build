@@ -56,7 +56,7 @@ unit_tests = {
     'placement': ['histories', 'leaders', 'map_edit', 'map_text', 'moves', 'planner'],
     'data': ['row', 'slot'],
     'lock': ['leases', 'limits', 'notice', 'request', 'rows', 'table', 'table_random'],
-    'pubsub': ['links', 'pubsub', 'pubsub_random'],
+    'pubsub': ['backlog', 'links', 'pubsub', 'pubsub_random'],
     'wait': ['waits'],
     'notify': ['feeds', 'merge', 'trackers'],
     'sandbox': [

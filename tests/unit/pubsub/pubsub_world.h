@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "fake_env.h"
 #include "harness.h"
-#include "pubsub/pubsub.h"
+#include "pubsub/pubsub_internal.h"
 
 #define NODES_MAX 5u
 #define MESSAGES_MAX 256u
@@ -31,6 +31,7 @@ struct member {
     struct pubsub *pubsub; /* NULL while the node is down */
     uint32_t start_number;
     uint64_t event_flags;
+    bool is_busy; /* Its next turns have no steps left. */
     struct end ends[NODES_MAX + 1];
 };
 
@@ -164,6 +165,12 @@ static inline void dial(struct world *w, uint32_t node, uint32_t other)
     open_end(w, node, other, ++w->connections);
 }
 
+static inline void end_turn(struct member *m)
+{
+    pubsub_flush(m->pubsub);
+    m->pubsub->backlog.steps += m->is_busy ? PUBSUB_TURN_STEPS : 0;
+}
+
 /* Lets the oldest message from one node reach another, or get lost. False: there is none. */
 static inline bool carry(struct world *w, uint32_t from, uint32_t to)
 {
@@ -177,7 +184,7 @@ static inline bool carry(struct world *w, uint32_t from, uint32_t to)
     if (w->members[to].ends[from].connection == connection) {
         enum status status = pubsub_received(w->members[to].pubsub, from, message);
         ensure(status == STATUS_OK);
-        pubsub_flush(w->members[to].pubsub);
+        end_turn(&w->members[to]);
     }
     buf_drop_front(sent, 8 + message.size);
     return true;
@@ -187,9 +194,9 @@ static inline void pass_time(struct world *w, uint64_t ms)
 {
     for (struct member *m = w->members + 1; m <= w->members + w->count; m++) {
         if (m->pubsub != NULL) {
-            pubsub_flush(m->pubsub);
+            end_turn(m);
             fake_env_advance(&m->env, ms);
-            pubsub_flush(m->pubsub);
+            end_turn(m);
         }
     }
 }

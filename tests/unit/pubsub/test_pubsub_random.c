@@ -6,12 +6,15 @@
 #include "pubsub/pubsub_world.h"
 
 #define SEEDS 6000u
+/* In these further runs, work often stays in the backlogs. */
+#define BUSY_SEEDS 2000u
 #define STEPS 250u
 #define LISTENERS 10u
 
 struct run {
     struct world *w;
     struct prng prng;
+    bool has_busy_nodes;
     struct listener listeners[LISTENERS];
 };
 
@@ -57,6 +60,7 @@ static void step(struct run *r, unsigned faults_per_mille)
     struct listener *l = &r->listeners[prng_below(&r->prng, LISTENERS)];
     struct pubsub *pubsub = w->members[node].pubsub;
     uint64_t way = prng_below(&r->prng, 100);
+    w->members[node].is_busy = r->has_busy_nodes && prng_chance(&r->prng, 400);
     if (prng_chance(&r->prng, faults_per_mille)) {
         break_something(r, node, other);
     } else if (way < 10 && pubsub != NULL) {
@@ -78,6 +82,9 @@ static void step(struct run *r, unsigned faults_per_mille)
 /* Windows drain, and each end notices if the other has closed. No new connection is made. */
 static void come_to_rest(struct world *w)
 {
+    for (uint32_t node = 1; node <= w->count; node++) {
+        w->members[node].is_busy = false;
+    }
     for (unsigned round = 0; round < 3; round++) {
         carry_all(w, 0);
         for (uint32_t i = 0; i < w->count * w->count; i++) {
@@ -146,7 +153,8 @@ static bool are_counts_right(struct run *r)
 static bool run_seed(uint64_t seed, uint64_t *inout_owed)
 {
     uint32_t level = seed % 5 == 0 ? LEVEL_FAREWELL - 1 : LEVEL_NEWEST;
-    struct run r = {.w = world_start_at(seed % 3 == 0 ? 5 : 3, level)};
+    struct run r = {.w = world_start_at(seed % 3 == 0 ? 5 : 3, level),
+                    .has_busy_nodes = seed > SEEDS};
     bool is_right = true;
     prng_init(&r.prng, seed);
     for (unsigned i = 0; i < STEPS; i++) {
@@ -170,7 +178,7 @@ TEST(no_gap_is_silent)
 {
     uint64_t owed = 0;
     uint64_t failed_seed = 0;
-    for (uint64_t seed = 1; seed <= SEEDS && failed_seed == 0; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS + BUSY_SEEDS && failed_seed == 0; seed++) {
         failed_seed = run_seed(seed, &owed) ? 0 : seed;
     }
     CHECK_EQ(failed_seed, 0u);
