@@ -9,6 +9,8 @@
 
 /* PUBSUB CHANNELS looks at all channels, so it may match for longer than a message. */
 #define LISTING_STEPS_MAX (4u * (uint64_t)LIMIT_MATCH_STEPS)
+/* A change of subscriptions pauses after confirmations of this size (client.names_done). */
+#define PIECE_BYTES (64u * KIB)
 
 static enum command_result subscribe_run(struct command_call *call);
 static enum command_result unsubscribe_run(struct command_call *call);
@@ -218,37 +220,56 @@ static void write_count(struct command_call *call, enum topic_kind kind)
     resp_write_integer(call->reply, (int64_t)count);
 }
 
-static enum command_result subscribe_run(struct command_call *call)
+static size_t name_bytes_after(const struct command_call *call, size_t done)
 {
-    struct pubsub *pubsub = call->server->pubsub;
-    enum topic_kind kind = command_topic_kind(call->command);
-    size_t name_bytes = 0;
+    size_t bytes = 0;
+    for (size_t i = 1 + done; i < call->arg_count; i++) {
+        bytes += call->args[i].size;
+    }
+    return bytes;
+}
+
+/* Returns false after writing the error. */
+static bool names_fit(struct command_call *call, enum topic_kind kind)
+{
     if (call->arg_count - 1 > LIMIT_SUBSCRIBE_NAMES) {
         resp_write_errorf(call->reply,
                           "ERR more than %u names in one command",
                           LIMIT_SUBSCRIBE_NAMES);
-        return COMMAND_ERROR;
+        return false;
     }
     for (size_t i = 1; i < call->arg_count; i++) {
         if (!name_fits(call, (struct topic_name){kind, call->args[i]})) {
-            return COMMAND_ERROR;
+            return false;
         }
-        name_bytes += call->args[i].size;
     }
-    if (!pubsub_has_room(pubsub, call->arg_count - 1, name_bytes)) {
+    if (!pubsub_has_room(call->server->pubsub, call->arg_count - 1, name_bytes_after(call, 0))) {
         resp_write_errorf(call->reply,
                           "ERR a node has at most %u subscriptions, with %u bytes of names",
                           LIMIT_SUBSCRIPTIONS,
                           LIMIT_SUBSCRIPTIONS_BYTES);
+        return false;
+    }
+    return true;
+}
+
+static enum command_result subscribe_run(struct command_call *call)
+{
+    struct pubsub *pubsub = call->server->pubsub;
+    struct subscriber *s = &call->client->subscriber;
+    enum topic_kind kind = command_topic_kind(call->command);
+    size_t count = call->arg_count - 1;
+    size_t done = call->client->names_done;
+    if (done == 0 && !names_fit(call, kind)) {
         return COMMAND_ERROR;
     }
-    for (size_t i = 1; i < call->arg_count; i++) {
-        confirm(call, &call->args[i]);
-        pubsub_subscribe(pubsub,
-                         &call->client->subscriber,
-                         (struct topic_name){kind, call->args[i]});
+    for (; done < count && call->reply->size < PIECE_BYTES; done++) {
+        confirm(call, &call->args[1 + done]);
+        pubsub_subscribe(pubsub, s, (struct topic_name){kind, call->args[1 + done]});
         write_count(call, kind);
     }
+    pubsub_reserve(pubsub, s, count - done, name_bytes_after(call, done));
+    call->client->names_done = done < count ? done : 0;
     return COMMAND_DONE;
 }
 
@@ -263,16 +284,19 @@ static enum command_result unsubscribe_run(struct command_call *call)
 {
     const struct subscriber *s = &call->client->subscriber;
     enum topic_kind kind = command_topic_kind(call->command);
-    if (call->arg_count == 1 && subscriber_count(s, kind) == 0) {
+    bool is_all = call->arg_count == 1;
+    size_t done = call->client->names_done;
+    size_t count = is_all ? done + subscriber_count(s, kind) : call->arg_count - 1;
+    if (count == 0) {
         confirm(call, NULL);
         write_count(call, kind);
     }
-    while (call->arg_count == 1 && subscriber_count(s, kind) > 0) {
-        unsubscribe(call, subscriber_oldest(s, kind));
+    for (; done < count && call->reply->size < PIECE_BYTES; done++) {
+        unsubscribe(call,
+                    is_all ? subscriber_oldest(s, kind)
+                           : (struct topic_name){kind, call->args[1 + done]});
     }
-    for (size_t i = 1; i < call->arg_count; i++) {
-        unsubscribe(call, (struct topic_name){kind, call->args[i]});
-    }
+    call->client->names_done = done < count ? done : 0;
     return COMMAND_DONE;
 }
 

@@ -26,7 +26,8 @@ bool session_may_read_ahead(const struct session *session)
          * all. */
         return true;
     }
-    bool is_little = session->input.size < LIMIT_INPUT_AHEAD_BYTES;
+    /* While the node cannot keep up, reading more would only lengthen its turns. */
+    bool is_little = session->input.size < LIMIT_INPUT_AHEAD_BYTES && !session_is_queued(session);
     bool is_welcome = (is_little || session_is_waiting(session)) &&
                       server_memory(s) <= s->options.buffer_memory / 2;
     /* A blocked client is read like an idle one, or its end would go unnoticed (WAIT-6). */

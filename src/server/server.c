@@ -121,6 +121,9 @@ void server_init(struct server *s,
     }
     list_init(&s->sessions);
     list_init(&s->dirty);
+    list_init(&s->unflushed);
+    list_init(&s->deferred);
+    list_init(&s->ticketed);
     omap_init(&s->claimants);
     list_init(&s->free_requests);
     hot_keys_init(&s->hot_keys, 0, env_now_us(env) / 1000);
@@ -501,34 +504,72 @@ static void mind_memory(struct server *s)
 
 /* ---- turns ----------------------------------------------------------------------------------- */
 
+static void resume(struct session *session)
+{
+    session_mark_dirty(session); /* server_flush must visit it too */
+    if (is_open(session)) {
+        session_take_input(session);
+    }
+}
+
+/*
+ * New input has had the first claim on the steps, so that a client with few commands does not wait
+ * behind all bursts. It cannot starve those, because the turn of the timer `again` reads nothing.
+ */
+static void resume_deferred(struct server *s)
+{
+    struct list turn;
+    struct list passed;
+    struct list *link = NULL;
+    list_init(&passed);
+    list_init(&turn);
+    list_move_all(&turn, &s->deferred);
+    while (s->steps < SERVER_TURN_STEPS && (link = list_take_first(&turn)) != NULL) {
+        struct session *session = session_of_queue(link);
+        if (tracker_must_wait(session->client.tracker)) {
+            list_append(&passed, link);
+        } else {
+            resume(session);
+        }
+    }
+    /* Those that have run and are deferred again go to the back. */
+    list_move_all(&passed, &turn);
+    list_move_all(&passed, &s->deferred);
+    list_move_all(&s->deferred, &passed);
+}
+
 void server_resume(struct server *s)
 {
     struct list turn;
     server_mind_links(s);
+    server_mind_backlog(s);
+    resume_deferred(s);
     list_init(&turn);
     list_move_all(&turn, &s->dirty);
     struct list *link = NULL;
     while ((link = list_take_first(&turn)) != NULL) {
-        struct session *session = dirty_of(link);
-        list_append(&s->dirty, &session->dirty_link); /* server_flush must visit it too */
-        if (session->conn != NULL && !session->is_closing) {
-            session_take_input(session);
-        }
+        resume(dirty_of(link));
     }
 }
 
 void server_flush(struct server *s)
 {
-    struct list turn;
     struct list flushed;
-    list_init(&turn);
     list_init(&flushed);
-    list_move_all(&turn, &s->dirty);
+    list_move_all(&s->unflushed, &s->dirty);
     struct list *link = NULL;
-    while ((link = list_take_first(&turn)) != NULL) {
+    unsigned writes = 0;
+    while (writes < SERVER_TURN_WRITES && (link = list_take_first(&s->unflushed)) != NULL) {
+        struct session *session = dirty_of(link);
         list_append(&flushed, link); /* link first, since flushing may mark it dirty */
-        session_flush(dirty_of(link));
+        bool may_close = session->has_ended || session->client.must_close;
+        writes += session->output.size > 0 || may_close ? 1 : 0;
+        session_flush(session);
     }
+    if (!list_is_empty(&s->unflushed) || !list_is_empty(&s->deferred)) {
+        env_timer_start(s->env, &s->again, 0);
+    }
+    s->steps = 0;
     mind_memory(s);
     server_mind_idle(s);
     /* The users may have become current since server_resume. */

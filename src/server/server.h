@@ -65,10 +65,14 @@ struct server {
     struct slowlog slowlog;
     struct latency latency;
     struct command_stats command_stats;
-    struct list sessions;      /* struct session */
-    struct list dirty;         /* connections with input or output to handle in this turn */
-    struct list monitors;      /* connections in MONITOR mode */
-    struct omap claimants;     /* by id, the RESP3 connections that have asked for a named lock */
+    struct list sessions;  /* struct session */
+    struct list dirty;     /* connections with input or output to handle in this turn */
+    struct list unflushed; /* dirty connections for which earlier turns had no write left */
+    struct list deferred;  /* connections whose input waits for a turn with steps left, in order */
+    struct list ticketed;  /* connections that wait for the backlog of pub/sub, in order */
+    uint64_t steps;        /* that the commands of this turn have taken (SERVER-24) */
+    struct list monitors;  /* connections in MONITOR mode */
+    struct omap claimants; /* by id, the RESP3 connections that have asked for a named lock */
     struct buf monitor_line;   /* scratch for the next MONITOR line */
     struct list free_requests; /* struct session_request, for reuse */
     uint64_t free_request_count;

@@ -133,8 +133,8 @@ static bool keeps_us_waiting(const struct session *session)
 static bool is_idle(const struct session *session, uint64_t now_us, uint64_t timeout_us)
 {
     return is_open(session) && (session->request_count == 0 || keeps_us_waiting(session)) &&
-           !session_is_waiting(session) && !session->client.is_monitor &&
-           !subscriber_is_active(&session->client.subscriber) &&
+           !session_is_waiting(session) && !session_is_queued(session) &&
+           !session->client.is_monitor && !subscriber_is_active(&session->client.subscriber) &&
            now_us > session->client.active_us && now_us - session->client.active_us > timeout_us;
 }
 

@@ -42,6 +42,7 @@ void session_accept(struct server *s, struct env_conn *conn, const char *peer, c
     session_multi_init(&session->multi);
     list_init(&session->requests);
     list_init(&session->dirty_link);
+    list_init(&session->queue_link);
     list_init(&session->monitor_link);
     session->sleep_timer.cb = session_sleep_due;
     list_append(&s->sessions, &session->link);
@@ -61,6 +62,7 @@ void session_destroy(struct session *session)
     s->session_count--;
     list_remove(&session->link);
     list_remove(&session->dirty_link);
+    list_remove(&session->queue_link);
     list_remove(&session->monitor_link);
     pubsub_leave(s->facts.pubsub, &session->client.subscriber);
     client_deinit(&session->client);

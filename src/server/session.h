@@ -51,7 +51,7 @@ struct session_pubsub {
     struct session_request *confirmation; /* the last request that has changed subscriptions */
     uint64_t held_bytes;                  /* the sum over all requests */
     uint64_t unsettled_cost;
-    uint64_t turn_cost;
+    uint64_t ticket;    /* The next command waits, or has waited, for this much backlog; 0: none. */
     uint32_t unsettled; /* requests that wait only for the acknowledgements of other nodes */
     bool awaits_place;  /* The next command must follow the earlier ones. */
     bool is_overrun;    /* The client has left too many messages unread. */
@@ -59,7 +59,8 @@ struct session_pubsub {
 
 struct session {
     struct list link;         /* server.sessions */
-    struct list dirty_link;   /* server.dirty */
+    struct list dirty_link;   /* server.dirty or server.unflushed */
+    struct list queue_link;   /* server.deferred or server.ticketed */
     struct list monitor_link; /* server.monitors */
     struct server *server;
     struct env_conn *conn; /* NULL once closed() was called */
@@ -67,6 +68,9 @@ struct session {
     struct resp_parser parser;
     struct input input;
     size_t command_bytes; /* size of the current command in the input */
+    /* While client.names_done is not 0, these are its arguments, which stay in the input. */
+    const struct bytes *args;
+    size_t arg_count;
     struct output output;
     struct router_stream stream;
     struct session_multi multi;

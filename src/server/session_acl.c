@@ -243,10 +243,23 @@ static bool is_topic_allowed(void *ctx, struct topic_name topic)
     return rights_allow_topic(rights_of(ctx), topic);
 }
 
+/* The names that a SUBSCRIBE has yet to confirm count like those that it has. */
+static bool may_finish_command(struct session *session)
+{
+    const struct client *c = &session->client;
+    if (c->names_done == 0 || c->must_close || session->is_gone) {
+        return true; /* Nothing more will run, and the arguments may be gone. */
+    }
+    struct verdict v =
+        command_may(rights_of(session), c->last_command, session->args, session->arg_count);
+    return v.reason == DENIAL_NONE;
+}
+
 static bool may_go_on_listening(struct session *session)
 {
     struct bytes name = bytes_of_text("monitor");
     return subscriber_all(&session->client.subscriber, is_topic_allowed, session) &&
+           may_finish_command(session) &&
            (!session->client.is_monitor ||
             command_may(rights_of(session), command_find(&name, 1), &name, 1).reason ==
                 DENIAL_NONE);

@@ -12,6 +12,9 @@
 #include "server/session_internal.h"
 
 #define MS_US 1000u
+/* Starting a command takes about this many steps, and so many more for each argument. */
+#define COMMAND_STEPS 200u
+#define ARGUMENT_STEPS 100u
 
 /* ---- sleeping -------------------------------------------------------------------------------- */
 
@@ -394,19 +397,25 @@ static bool set_password(struct session_request *r,
     return true;
 }
 
+/* HELLO, RESET and QUIT change what a subscriber gets, so they wait like commands of pub/sub. */
+static bool is_of_pubsub(const struct session *session, const struct command *command)
+{
+    return !is_queued(session, command) && ((command->flags & COMMAND_PUBSUB) != 0 ||
+                                            (command->policy == COMMAND_LOCAL &&
+                                             subscriber_is_active(&session->client.subscriber)));
+}
+
 /*
- * HELLO, RESET and QUIT change what a subscriber gets, so they wait like commands of pub/sub. So
- * does a blocking pop, whose keys the earlier commands may change. A restricted user stays logged
- * in until its scripts are answered, because only then do their refusals reach ACL LOG.
+ * A blocking pop waits too, because the earlier commands may change its keys. A restricted user
+ * stays logged in until its scripts are answered, because only then do their refusals reach ACL
+ * LOG.
  */
 static bool needs_place(const struct session *session, const struct command *command)
 {
     if (is_queued(session, command)) {
         return false;
     }
-    return (command->flags & (COMMAND_PUBSUB | COMMAND_BLOCKING)) != 0 ||
-           (command->policy == COMMAND_LOCAL &&
-            subscriber_is_active(&session->client.subscriber)) ||
+    return is_of_pubsub(session, command) || (command->flags & COMMAND_BLOCKING) != 0 ||
            ((command->flags & COMMAND_NO_AUTH) != 0 &&
             !bytes_equal_text(buf_bytes(&session->client.user->rights), RIGHTS_ALL));
 }
@@ -452,7 +461,8 @@ static enum admission admit(struct session_request *r,
         session->is_postponed = true;
         return ADMISSION_WAITS;
     }
-    if (session_awaits_password(session, command, args, arg_count)) {
+    if (session_awaits_password(session, command, args, arg_count) ||
+        (is_of_pubsub(session, command) && session_pubsub_awaits_backlog(session))) {
         return ADMISSION_WAITS;
     }
     session_audit(session, command, args, arg_count);
@@ -487,6 +497,7 @@ static bool run_command(struct session *session, const struct bytes *args, size_
             return false;
         case ADMISSION_REFUSED:
             session_forget_password(session);
+            session->pubsub.ticket = 0;
             return reject(r, args, arg_count);
         case ADMISSION_GRANTED:
             break;
@@ -527,7 +538,7 @@ static bool can_take_more(const struct session *session)
            !s->is_over_budget && !session_is_waiting(session) && !session->awaits_txn &&
            !session_pubsub_waits(session) && session->request_count < LIMIT_PIPELINE_COMMANDS &&
            output_waiting(&session->output) + session->reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES &&
-           server_memory(s) <= s->options.buffer_memory;
+           server_memory(s) <= s->options.buffer_memory && !session_is_queued(session);
 }
 
 bool session_has_unrun_input(const struct session *session)
@@ -565,9 +576,35 @@ void session_pause_or_resume(struct session *session)
     }
 }
 
+static void pass_command(struct session *session)
+{
+    if (!session->is_closing && session->client.names_done == 0) {
+        input_take(&session->input, session->command_bytes); /* 0 after input_give */
+    }
+}
+
+/* The request names no command, because statistics and monitors have had the first piece. */
+static void run_next_piece(struct session *session)
+{
+    struct session_request *r = session_request_create(session);
+    const struct command *command = session->client.last_command;
+    session_run_handler(session, command, session->args, session->arg_count, &r->reply);
+    session_finish_local(r);
+    pass_command(session);
+}
+
 /* Returns false if no more commands can run in this turn. */
 static bool take_next(struct session *session)
 {
+    struct server *s = session->server;
+    if (s->steps >= SERVER_TURN_STEPS || tracker_must_wait(session->client.tracker)) {
+        list_append(&s->deferred, &session->queue_link);
+        return false;
+    }
+    if (session->client.names_done > 0) {
+        run_next_piece(session);
+        return true;
+    }
     struct input *in = &session->input;
     const struct bytes *args = NULL;
     size_t arg_count = 0;
@@ -584,8 +621,11 @@ static bool take_next(struct session *session)
         return false;
     case RESP_PARSE_COMMAND:
         session->command_bytes = used;
-        if ((arg_count == 0 || run_command(session, args, arg_count)) && !session->is_closing) {
-            input_take(in, session->command_bytes); /* 0 after input_give */
+        session->args = args;
+        session->arg_count = arg_count;
+        s->steps += COMMAND_STEPS + arg_count * ARGUMENT_STEPS;
+        if (arg_count == 0 || run_command(session, args, arg_count)) {
+            pass_command(session);
         }
         return true;
     }

@@ -11,6 +11,21 @@
 /* An unanswered command is charged this overhead: its request and a small reply. */
 #define REQUEST_BYTES (sizeof(struct session_request) + REPLY_BYTES_KEPT)
 
+/* Work is counted in the steps of src/pubsub. A turn starts no command after this many. */
+#define SERVER_TURN_STEPS 2000000u
+/* A turn writes to, or closes, the sockets of at most this many connections. */
+#define SERVER_TURN_WRITES 64u
+
+static inline struct session *session_of_queue(struct list *link)
+{
+    return container_of(link, struct session, queue_link);
+}
+
+static inline bool session_is_queued(const struct session *session)
+{
+    return !list_is_empty(&session->queue_link);
+}
+
 /* session.c */
 void session_mark_dirty(struct session *session);
 void session_count_memory(struct session *session);
@@ -147,6 +162,10 @@ bool session_prepare_has_effect(const struct session *session);
 /* Returns true if the newest request has to wait for earlier ones, and must be run again. */
 bool session_pubsub_awaits_place(struct session *session);
 bool session_pubsub_waits(const struct session *session);
+/* Returns true if the next command has to wait for the backlog, and must be run again. */
+bool session_pubsub_awaits_backlog(struct session *session);
+/* Lets the connections go on whose part of the backlog is done. */
+void server_mind_backlog(struct server *s);
 /* Passes on the refusals and messages that have come with a script's reply, and returns the reply
  * alone. */
 struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply);

@@ -10,11 +10,11 @@
 
 /*
  * The cost of a message is its bytes plus its steps. A connection publishes no more once this much
- * is not acknowledged, or was published in this turn, so that no node's loop is held for long.
+ * is not acknowledged, so that it does not outrun the other nodes.
  */
 #define COST_MAX (1u * MIB)
-/* A change of subscriptions costs this much for each byte of its confirmation. */
-#define CONFIRMATION_COST 4u
+/* A change of subscriptions takes this many steps for each byte of its confirmation. */
+#define CONFIRMATION_STEPS 32u
 
 static struct session *session_of(struct subscriber *subscriber)
 {
@@ -27,7 +27,7 @@ static struct session *session_of(struct subscriber *subscriber)
 static bool is_in_place(const struct session *session, uint64_t own_requests)
 {
     return session->request_count == session->pubsub.unsettled + own_requests &&
-           session->pubsub.unsettled_cost <= COST_MAX && session->pubsub.turn_cost <= COST_MAX;
+           session->pubsub.unsettled_cost <= COST_MAX;
 }
 
 bool session_pubsub_awaits_place(struct session *session)
@@ -39,6 +39,31 @@ bool session_pubsub_awaits_place(struct session *session)
 bool session_pubsub_waits(const struct session *session)
 {
     return session->pubsub.awaits_place && !is_in_place(session, 0);
+}
+
+/* The ticket is drawn once, because under steady load the backlog may never be empty. */
+bool session_pubsub_awaits_backlog(struct session *session)
+{
+    struct server *s = session->server;
+    if (session->pubsub.ticket == 0) {
+        session->pubsub.ticket = pubsub_ticket(s->facts.pubsub);
+    }
+    if (pubsub_has_reached(s->facts.pubsub, session->pubsub.ticket)) {
+        session->pubsub.ticket = 0;
+        return false;
+    }
+    list_append(&s->ticketed, &session->queue_link);
+    return true;
+}
+
+void server_mind_backlog(struct server *s)
+{
+    while (!list_is_empty(&s->ticketed) &&
+           pubsub_has_reached(s->facts.pubsub, session_of_queue(s->ticketed.next)->pubsub.ticket)) {
+        struct list *link = s->ticketed.next;
+        list_remove(link);
+        list_append(&s->deferred, link);
+    }
 }
 
 /* ---- replies --------------------------------------------------------------------------------- */
@@ -84,10 +109,10 @@ void session_pubsub_note(struct session_request *r)
     struct session *session = r->session;
     struct published published = session->client.published;
     r->published_cost = published.bytes > 0 ? published.bytes + published.steps : 0;
-    session->pubsub.turn_cost += published.bytes + published.steps;
+    session->server->steps += published.bytes + published.steps;
     if (session->client.has_subscribed) {
         session->pubsub.confirmation = r;
-        session->pubsub.turn_cost += r->reply.size * CONFIRMATION_COST;
+        session->server->steps += r->reply.size * CONFIRMATION_STEPS;
         /* As in Redis, CLIENT REPLY applies neither to confirmations nor to messages behind. */
         if (r->is_silent && (r->command->flags & COMMAND_PUSHES) == 0) {
             buf_clear(&r->reply, REPLY_BYTES_KEPT);
@@ -115,7 +140,6 @@ void session_pubsub_finish(struct session_request *r)
 
 void session_pubsub_flush(struct session *session)
 {
-    session->pubsub.turn_cost = 0;
     if (session->pubsub.is_overrun) {
         session_close(session);
     } else if (session->client.must_close) {
@@ -167,7 +191,7 @@ static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
     return true;
 }
 
-/* The client still gets what has arrived, and the replies to commands that have started. */
+/* The client still gets what was delivered, and the replies to commands that have started. */
 static void on_drop(struct subscriber *subscriber)
 {
     struct session *session = session_of(subscriber);

@@ -200,6 +200,7 @@ unit_tests = {
         'output',
         'read_ahead',
         'session',
+        'turns',
         'watch_list',
     ],
     'node': [
