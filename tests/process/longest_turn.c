@@ -1,7 +1,7 @@
 /*
  * Preloaded into a node (LD_PRELOAD), this measures the CPU time that the loop's thread uses
- * between two polls. It keeps the maximum, in nanoseconds, in the eight bytes of the file that
- * LONGEST_TURN names. A client cannot measure this, because a reply may take many turns.
+ * between two polls. It keeps a struct longest in the file that LONGEST_TURN names. A client cannot
+ * measure this, because a reply may take many turns.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -12,25 +12,46 @@
 #include <sys/mman.h>
 #include <time.h>
 
+struct longest {
+    int64_t turn_ns;
+    int64_t delay_ns; /* The loop was due for so long, and did not run. */
+};
+
 int epoll_wait(int fd, struct epoll_event *events, int count, int timeout)
 {
     return epoll_pwait(fd, events, count, timeout, NULL);
 }
 
-static void end_turn(void)
+static int64_t read_ns(clockid_t clock)
 {
-    static _Thread_local volatile int64_t *longest_ns;
-    static _Thread_local int64_t before_ns;
     struct timespec now;
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-    int64_t now_ns = (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
-    if (longest_ns == NULL) {
-        int file = open(getenv("LONGEST_TURN"), O_RDWR);
-        longest_ns = mmap(NULL, sizeof *longest_ns, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-    } else if (now_ns - before_ns > *longest_ns) {
-        *longest_ns = now_ns - before_ns;
+    clock_gettime(clock, &now);
+    return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+static void keep_most(volatile int64_t *most, int64_t value)
+{
+    if (value > *most) {
+        *most = value;
     }
-    before_ns = now_ns;
+}
+
+static void end_turn(int timeout_ms)
+{
+    static _Thread_local volatile struct longest *longest;
+    static _Thread_local int64_t cpu_before_ns;
+    static _Thread_local int64_t due_ns;
+    int64_t cpu_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
+    int64_t now_ns = read_ns(CLOCK_MONOTONIC);
+    if (longest == NULL) {
+        int file = open(getenv("LONGEST_TURN"), O_RDWR);
+        longest = mmap(NULL, sizeof *longest, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    } else {
+        keep_most(&longest->turn_ns, cpu_ns - cpu_before_ns);
+        keep_most(&longest->delay_ns, now_ns - due_ns - (cpu_ns - cpu_before_ns));
+    }
+    cpu_before_ns = cpu_ns;
+    due_ns = now_ns + (int64_t)(timeout_ms >= 0 ? timeout_ms : INT32_MAX) * 1000000;
 }
 
 int epoll_pwait(int fd, struct epoll_event *events, int count, int timeout, const sigset_t *mask)
@@ -39,6 +60,6 @@ int epoll_pwait(int fd, struct epoll_event *events, int count, int timeout, cons
     if (next == NULL) {
         *(void **)&next = dlsym(RTLD_NEXT, "epoll_pwait");
     }
-    end_turn();
+    end_turn(timeout);
     return next(fd, events, count, timeout, mask);
 }

@@ -1,6 +1,7 @@
 """Three nodes whose loops are timed, for the tests of huge objects and of hostile scripts."""
 
 import contextlib
+import mmap
 import struct
 import subprocess
 import time
@@ -16,6 +17,11 @@ ELEMENTS = 1_000_000
 BULK = b"$20\r\n%020d\r\n"  # an element as it is sent
 TURN_MS_MAX = 50
 LOADED_TURN_MS_MAX = 150  # This is half an election timeout, for turns that serve many clients.
+DELAY_MS_MAX = 30
+LONGEST = struct.Struct("qq")
+# The bounds on turns are for a machine that touches so much new memory in so much CPU time.
+REFERENCE_BYTES = 16 << 20
+REFERENCE_SECONDS = 0.01
 IDLE_SECONDS = 0.3
 WAIT_SECONDS = 60
 
@@ -24,6 +30,18 @@ Command = tuple[object, ...]
 
 def element(number: int) -> bytes:
     return b"%020d" % number
+
+
+def slowness() -> float:
+    """Returns how many times slower than the reference this machine is now, and at least 1.
+
+    CPU time is no fixed measure: in a virtual machine it includes page faults of the host, and
+    depends on what other guests do to the core and its caches.
+    """
+    with mmap.mmap(-1, REFERENCE_BYTES, flags=mmap.MAP_PRIVATE) as memory:
+        before = time.thread_time()
+        memory[::4096] = bytes(REFERENCE_BYTES // 4096)
+        return max(1.0, (time.thread_time() - before) / REFERENCE_SECONDS)
 
 
 class TimedCluster(Cluster):
@@ -37,7 +55,7 @@ class TimedCluster(Cluster):
         subprocess.run(words, check=True, stdin=subprocess.DEVNULL)
         self.records = [folder / str(node.number) for node in self.nodes]
         for node, record in zip(self.nodes, self.records):
-            record.write_bytes(bytes(8))
+            record.write_bytes(bytes(LONGEST.size))
             node.environment = [f"LD_PRELOAD={library}", f"LONGEST_TURN={record}"]
 
     def leader(self) -> Node:
@@ -74,21 +92,37 @@ class TimedCluster(Cluster):
     def settle(self) -> None:
         wait_until(self.is_idle, WAIT_SECONDS, "all is applied, and no chore is left")
 
+    def elections(self) -> int:
+        """Counts the terms that no leader has begun by handing over."""
+        terms = sum(self.terms().values())
+        logs = b"".join(Path(node.output).read_bytes() for node in self.nodes)
+        return terms - logs.count(b"leadership handed over")
+
     @contextlib.contextmanager
     def in_short_turns(self, what: str, most_ms: int = TURN_MS_MAX) -> Iterator[None]:
         """Judges the commands of the block and the chores that they leave.
 
-        Elections are not judged: on a busy machine even a short turn outlasts their timeout.
+        With the usual bound an election fails too, unless the machine has kept a loop waiting.
         """
         self.settle()
+        slow = slowness()
         for record in self.records:
             with record.open("r+b") as file:
-                file.write(bytes(8))
+                file.write(bytes(LONGEST.size))
+        elections = self.elections()
         yield
         self.settle()
-        turns = [struct.unpack("q", record.read_bytes())[0] / 1e6 for record in self.records]
-        print(f"    {what}: longest turns {', '.join(f'{ms:.0f}' for ms in turns)} ms")
-        check(all(0 < ms <= most_ms for ms in turns), f"{what}: turns of {turns} ms")
+        elections = self.elections() - elections
+        longest = [LONGEST.unpack(record.read_bytes()) for record in self.records]
+        turns, delay_ms = [ns / 1e6 for ns, _ in longest], max(ns for _, ns in longest) / 1e6
+        slow = max(slow, slowness())
+        found = (
+            f"{what}: longest turns {', '.join(f'{ms:.0f}' for ms in turns)} ms, "
+            f"{max(0, elections)} elections (slowness {slow:.1f}, delay {delay_ms:.0f} ms)"
+        )
+        print(f"    {found}")
+        check(all(0 < ms <= most_ms * slow for ms in turns), found)
+        check(elections <= 0 or delay_ms > DELAY_MS_MAX or most_ms > TURN_MS_MAX, found)
 
 
 def check_cost(cluster: TimedCluster, commands: list[Command], counter: str, most: int) -> Any:

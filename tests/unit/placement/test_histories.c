@@ -1,6 +1,7 @@
 /* These tests run the planner through random histories of clusters, and print what it has copied.
  */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <time.h>
 
 #include "base/prng.h"
@@ -8,7 +9,8 @@
 #include "placement/optimum.h"
 
 #define EVENTS 8u
-#define PLAN_MS_MAX 50
+/* A plan may take as long as so many sorts of one number for each pair of a node and a group. */
+#define PLAN_SORTS_MAX 1
 
 struct tally {
     uint64_t events;
@@ -299,20 +301,40 @@ static double cpu_ms(void)
     return (double)now.tv_sec * 1e3 + (double)now.tv_nsec / 1e6;
 }
 
-/* Returns the best time of three for one plan, and then carries it out. */
+static int compare_numbers(const void *a, const void *b)
+{
+    return (*(const uint64_t *)a > *(const uint64_t *)b) -
+           (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+/* CPU time differs threefold on one virtual machine, so this work is the measure. */
+static double sort_ms(void)
+{
+    static uint64_t numbers[LIMIT_NODES * LIMIT_GROUPS];
+    size_t count = sizeof numbers / sizeof numbers[0];
+    for (size_t i = 0; i < count; i++) {
+        numbers[i] = prng_mix(i);
+    }
+    double start = cpu_ms();
+    qsort(numbers, count, sizeof numbers[0], compare_numbers);
+    return cpu_ms() - start;
+}
+
+/* Returns the best time of three for one plan, in sorts, and then carries it out. */
 static double time_plan(struct history *h)
 {
-    double ms = INFINITY;
+    double sorts = INFINITY;
     for (unsigned i = 0; i < 3; i++) {
         struct map *draft = map_draft(h->map);
         double start = cpu_ms();
         CHECK(planner_run(draft));
-        ms = fmin(ms, cpu_ms() - start);
+        double ms = cpu_ms() - start;
+        sorts = fmin(sorts, ms / sort_ms());
         map_destroy(draft);
     }
     (void)carry_out(h);
     check_rest(h->map);
-    return ms;
+    return sorts;
 }
 
 TEST(the_largest_cluster_is_planned_in_time)
@@ -330,20 +352,20 @@ TEST(the_largest_cluster_is_planned_in_time)
             uint32_t node = join(h.map);
             place(&h, &map_node(h.map, node)->profile);
         }
-        double all_ms = time_plan(&h);
+        double all_sorts = time_plan(&h);
         uint32_t node = join(h.map);
         place(&h, &map_node(h.map, node)->profile);
-        double join_ms = time_plan(&h);
+        double join_sorts = time_plan(&h);
         map_node(h.map, draw_node(&h))->health = MAP_OUT;
-        double death_ms = time_plan(&h);
-        (void)printf("%" PRIu32
-                     " zones: 252 joins at once %.1f ms, a join %.1f ms, a death %.1f ms\n",
+        double death_sorts = time_plan(&h);
+        (void)printf("%" PRIu32 " zones: 252 joins at once %.2f sorts, a join %.2f, a death %.2f\n",
                      h.zones,
-                     all_ms,
-                     join_ms,
-                     death_ms);
+                     all_sorts,
+                     join_sorts,
+                     death_sorts);
         /* The first plan moves nearly every copy, and the sanitizers take most of its time. */
-        CHECK(all_ms <= 10 * PLAN_MS_MAX && join_ms <= PLAN_MS_MAX && death_ms <= PLAN_MS_MAX);
+        CHECK(all_sorts <= 10 * PLAN_SORTS_MAX && join_sorts <= PLAN_SORTS_MAX &&
+              death_sorts <= PLAN_SORTS_MAX);
         map_destroy(h.map);
     }
 }
