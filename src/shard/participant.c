@@ -32,7 +32,7 @@ struct participant {
     struct omap rows;
     struct omap unsaved;     /* changed row keys → `fresh` if never saved, else NULL */
     struct blob *fresh;      /* empty marker value */
-    struct omap locks;       /* database, key → holders */
+    struct omap locks;       /* database, key → holders; never ordered */
     struct omap prepared;    /* row keys of the prepared transactions; no values */
     struct omap pieces;      /* the prepared pieces, by their heads; no values */
     struct buf *lock_key;    /* scratch */
@@ -203,7 +203,7 @@ static void lock(struct participant *p, const struct txn_id *id, const struct tx
     }
     (void)row_key(id, added);
     added[ROW_KEY_BYTES] = l->is_exclusive ? 1 : 0;
-    omap_put(&p->locks, lock_key(p->lock_key, l), after);
+    omap_put_later(&p->locks, lock_key(p->lock_key, l), after);
     p->database_locks[l->database]++;
     p->whole_databases |= l->is_database ? 1u << l->database : 0;
 }
@@ -230,7 +230,7 @@ static void unlock(struct participant *p, const struct txn_id *id, const struct 
             size += HOLDER_BYTES;
         }
     }
-    omap_put(&p->locks, lock_key(p->lock_key, l), after);
+    omap_put_later(&p->locks, lock_key(p->lock_key, l), after);
 }
 
 static void each_lock(struct participant *p,

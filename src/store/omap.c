@@ -11,7 +11,8 @@
 
 /* The hash table is built above this many rows. With fewer, the tree is shallow enough. */
 #define INDEX_ROWS_MIN 16u
-#define BUCKETS_FIRST 32u
+/* It starts with this many buckets, and grows by as many. This must be a power of two. */
+#define BUCKETS_AT_ONCE 32u
 /* If more than 1/REBUILD_PART of the rows are waiting, omap_order rebuilds the whole tree. */
 #define REBUILD_PART 8u
 /* This exceeds the depth of any tree that build() can produce. */
@@ -80,7 +81,8 @@ uint64_t omap_hash(struct bytes key, uint64_t seed)
 static struct omap_node **bucket_of(const struct omap *m, uint64_t hash)
 {
     ensure(m->bucket_count > 0);
-    return &m->buckets[hash & (m->bucket_count - 1)];
+    size_t at = hash & (m->bucket_capacity - 1);
+    return &m->buckets[at < m->bucket_count ? at : at - m->bucket_capacity / 2];
 }
 
 static void chain_add(struct omap *m, struct omap_node *n)
@@ -90,27 +92,34 @@ static void chain_add(struct omap *m, struct omap_node *n)
     *bucket = n;
 }
 
+/*
+ * The table grows by linear hashing: each new bucket takes its nodes from one old bucket. Rehashing
+ * all nodes of a large map at once would stall the loop.
+ */
 static void index_grow(struct omap *m)
 {
-    struct omap_node **old = m->buckets;
-    size_t old_count = m->bucket_count;
-    m->bucket_count = old_count > 0 ? old_count * 2 : BUCKETS_FIRST;
-    m->buckets = mem_alloc_zero(m->bucket_count * sizeof(void *));
-    for (size_t i = 0; i < old_count; i++) {
-        struct omap_node *next = NULL;
-        for (struct omap_node *n = old[i]; n != NULL; n = next) {
+    if (m->bucket_count == m->bucket_capacity) {
+        m->bucket_capacity *= 2;
+        m->buckets = mem_realloc(m->buckets, m->bucket_capacity * sizeof(void *));
+    }
+    struct omap_node **old = m->buckets + m->bucket_count - m->bucket_capacity / 2;
+    for (size_t i = 0; i < BUCKETS_AT_ONCE; i++) {
+        m->buckets[m->bucket_count++] = NULL;
+        struct omap_node *n = old[i];
+        old[i] = NULL;
+        for (struct omap_node *next = NULL; n != NULL; n = next) {
             next = n->chain;
             chain_add(m, n);
         }
     }
-    mem_free(old);
 }
 
 /* Builds the hash table from the tree, which holds all nodes as long as there is no table. */
 static void index_begin(struct omap *m)
 {
     ensure(m->waiting_count == 0);
-    index_grow(m);
+    m->bucket_count = m->bucket_capacity = BUCKETS_AT_ONCE;
+    m->buckets = mem_alloc_zero(m->bucket_capacity * sizeof(void *));
     for (struct omap_node *n = RB_MIN(tree, tree_of(m)); n != NULL;
          n = RB_NEXT(tree, tree_of(m), n)) {
         chain_add(m, n);
@@ -121,7 +130,7 @@ static void index_begin(struct omap *m)
 static void index_add(struct omap *m, struct omap_node *n)
 {
     if (m->bucket_count > 0) {
-        if (m->count > m->bucket_count) {
+        if (m->count + m->count / 2 > m->bucket_count) {
             index_grow(m);
         }
         chain_add(m, n);
@@ -199,10 +208,9 @@ static void lane_add(struct omap *m, size_t at, uint64_t number)
     m->lanes[at] = (struct omap_lane){.number = number};
 }
 
-static void lanes_remove(struct omap *m, size_t at, size_t end)
+static void lane_remove(struct omap *m, size_t at)
 {
-    memmove(m->lanes + at, m->lanes + end, (m->lane_count - end) * sizeof m->lanes[0]);
-    m->lane_count -= (uint32_t)(end - at);
+    memmove(m->lanes + at, m->lanes + at + 1, (--m->lane_count - at) * sizeof m->lanes[0]);
 }
 
 /* Returns false if there is no lane for the row. */
@@ -238,7 +246,7 @@ static void wait_remove(struct omap *m, struct omap_node *n)
         size_t at = lane_seek(m, lane_number(m, key_of(n)));
         m->lanes[at].first = beside.next;
         if (beside.next == NULL) {
-            lanes_remove(m, at, at + 1);
+            lane_remove(m, at);
         }
     }
     m->waiting_count--;
@@ -354,50 +362,41 @@ static void insert(struct omap *m, const struct place *places, size_t count)
     }
 }
 
-/* Empties the lanes from `at` to `end`. The caller frees the places of their rows. */
-static struct place *take_lanes(struct omap *m, size_t at, size_t end, size_t *out_count)
+/* Returns a waiting row of the last lane that may have keys with the prefix, or NULL. */
+static struct omap_node *waiting_with(const struct omap *m, struct bytes prefix)
+{
+    uint64_t first = lane_number(m, prefix);
+    uint64_t last = prefix.size < sizeof first ? first | UINT64_MAX >> 8 * prefix.size : first;
+    size_t end = lane_seek(m, last);
+    end += is_lane_at(m, end, last) ? 1 : 0;
+    return end > 0 && m->lanes[end - 1].number >= first ? m->lanes[end - 1].first : NULL;
+}
+
+bool omap_order_some(struct omap *m, struct bytes prefix, size_t rows_max)
 {
     struct place *places = NULL;
     size_t count = 0;
     size_t capacity = 0;
-    for (const struct omap_lane *lane = m->lanes + at; lane < m->lanes + end; lane++) {
-        for (struct omap_node *n = lane->first; n != NULL; n = n->beside.next) {
-            if (count == capacity) {
-                capacity = 2 * capacity + 1;
-                places = mem_realloc(places, capacity * sizeof places[0]);
-            }
-            places[count++] = place_of(n);
-            n->is_waiting = false;
+    struct omap_node *n = waiting_with(m, prefix);
+    for (; n != NULL && count < rows_max; n = waiting_with(m, prefix)) {
+        if (count == capacity) {
+            capacity = 2 * capacity + 1;
+            places = mem_realloc(places, capacity * sizeof places[0]);
         }
+        places[count++] = place_of(n);
+        wait_remove(m, n);
     }
-    ensure(count > 0);
-    lanes_remove(m, at, end);
-    m->waiting_count -= count;
-    *out_count = count;
-    return places;
+    if (count > 0) {
+        qsort(places, count, sizeof places[0], compare_places);
+        (ordered_count(m) / count < REBUILD_PART ? rebuild : insert)(m, places, count);
+        mem_free(places);
+    }
+    return n == NULL;
 }
 
 void omap_order(struct omap *m, struct bytes prefix)
 {
-    uint64_t first = lane_number(m, prefix);
-    uint64_t last = prefix.size < sizeof first ? first | UINT64_MAX >> 8 * prefix.size : first;
-    size_t at = lane_seek(m, first);
-    size_t end = at;
-    while (end < m->lane_count && m->lanes[end].number <= last) {
-        end++;
-    }
-    if (at == end) {
-        return;
-    }
-    size_t count = 0;
-    struct place *places = take_lanes(m, at, end, &count);
-    qsort(places, count, sizeof places[0], compare_places);
-    if (ordered_count(m) / count < REBUILD_PART) {
-        rebuild(m, places, count);
-    } else {
-        insert(m, places, count);
-    }
-    mem_free(places);
+    (void)omap_order_some(m, prefix, SIZE_MAX);
 }
 
 /* ---- nodes ----------------------------------------------------------------------------------- */

@@ -31,6 +31,7 @@ struct omap {
     /* private */
     struct omap_node **buckets; /* none while there are few rows */
     size_t bucket_count;
+    size_t bucket_capacity;  /* the least power of two that is not below bucket_count */
     struct omap_lane *lanes; /* sorted; none is empty */
     uint32_t lane_count;
     uint32_t lane_capacity;
@@ -60,6 +61,8 @@ void omap_put_later(struct omap *m, struct bytes key, struct blob *value);
  * omap_put_later. An empty prefix covers all rows.
  */
 void omap_order(struct omap *m, struct bytes prefix);
+/* Does that for at most rows_max waiting rows. Returns true if no others are left. */
+bool omap_order_some(struct omap *m, struct bytes prefix, size_t rows_max);
 /*
  * Returns a sorted array of all m->count items, including waiting rows; the caller frees it with
  * mem_free. This is safe while another thread runs omap_order.

@@ -13,6 +13,8 @@
 #define ROWS_AHEAD_MIN 64u
 #define ROWS_AHEAD_MAX 4096u
 #define ROWS_AHEAD_GROWTH 32u
+/* Sorting a full write buffer at once would stall the loop, so a step takes this many rows. */
+#define ORDERED_ROWS_MAX 8192u
 
 void store_fetch_add(struct store_fetch *f, struct bytes key)
 {
@@ -230,6 +232,20 @@ static void enqueue(struct store_fetch *f)
 
 /* ---- results --------------------------------------------------------------------------------- */
 
+/* Returns false if rows are left. The fetch then comes back, after a job with nothing to do. */
+static bool order_write_buffer(struct store_fetch *f)
+{
+    struct store *s = f->store;
+    size_t at = 0;
+    bool is_done = true;
+    for (size_t i = 0; i < f->count && is_done; i++) {
+        struct bytes name = bytes_of(next_key(f, &at).data, f->same_bytes);
+        is_done = omap_order_some(&s->writing_back, name, ORDERED_ROWS_MAX) &&
+                  omap_order_some(&s->active, name, ORDERED_ROWS_MAX);
+    }
+    return is_done;
+}
+
 static bool is_complete(struct store_fetch *f)
 {
     if (f->is_once) {
@@ -249,7 +265,7 @@ static bool is_complete(struct store_fetch *f)
         list_remove(&f->link);
         return false;
     }
-    return keep_seen(f);
+    return order_write_buffer(f) && keep_seen(f);
 }
 
 static void fetch_done(struct env_work *w)

@@ -255,8 +255,11 @@ enum status store_step(struct store *s,
     struct write_buffer write_buffer;
     struct behind behind = {0};
     ensure(same_bytes <= from.size);
-    seek_write_buffer(s, from, name, &write_buffer);
     seek_behind(s, from, name, &behind);
+    if (behind.status == STATUS_NOT_CACHED) {
+        return behind.status; /* The fetch orders the write buffer, in steps. */
+    }
+    seek_write_buffer(s, from, name, &write_buffer);
     for (uint64_t passed = 0; behind.status == STATUS_OK || behind.status == STATUS_NOT_FOUND;) {
         struct omap_item first = first_of(&write_buffer);
         take_first(&behind.item, behind.status == STATUS_OK, &first);

@@ -1,5 +1,6 @@
 #include <stdio.h>
 
+#include "base/endian.h"
 #include "base/mem.h"
 #include "harness.h"
 #include "store/omap.h"
@@ -266,5 +267,27 @@ TEST(rows_beyond_the_last_lane_do_not_wait)
     CHECK_EQ(m.count, OMAP_LANES_MAX);
     omap_order(&m, bytes_of_text(""));
     check_seek(&m, "00000100", "00000200", "00000200");
+    omap_deinit(&m);
+}
+
+TEST(waiting_rows_are_ordered_in_steps)
+{
+    struct omap m;
+    struct omap_item item;
+    const struct omap_node *at = NULL;
+    uint8_t key[4];
+    unsigned steps = 1;
+    omap_init(&m);
+    for (uint32_t i = 0; i < 2000; i++) {
+        put_u32_be(key, i * 7 % 2000);
+        omap_put_later(&m, bytes_of(key, sizeof key), NULL);
+    }
+    while (!omap_order_some(&m, (struct bytes){0}, 100)) {
+        steps++;
+    }
+    CHECK_EQ(steps, 20u);
+    for (uint32_t i = 0; i < 2000; i++) {
+        CHECK(omap_next(&m, &at, &item) && get_u32_be(item.key.data) == i);
+    }
     omap_deinit(&m);
 }
