@@ -45,6 +45,9 @@
 #define SHARED_BYTES_MAX (4u * 1024u * 1024u)
 #define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
 
+#define UNSORTED_MAX 1024u
+#define UNCACHED_BYTES ((size_t)3000)
+
 /* glibc exports its allocator under these names for programs that replace malloc. */
 void *__libc_malloc(size_t size);
 void *__libc_calloc(size_t count, size_t size);
@@ -287,12 +290,26 @@ EXPORTED void *malloc(size_t size)
     return memory;
 }
 
+/*
+ * glibc sorts freed blocks into its bins only when a later malloc finds none that fits. After a
+ * large map was freed in many short steps, that would all be left to one turn. A request that is
+ * too large for glibc's caches makes it sort now. The size varies, since an exact fit ends that.
+ */
+static void sort_freed(void)
+{
+    static _Thread_local unsigned frees;
+    if (++frees % UNSORTED_MAX == 0) {
+        __libc_free(__libc_malloc(UNCACHED_BYTES + frees / UNSORTED_MAX % 2 * UNCACHED_BYTES));
+    }
+}
+
 EXPORTED void free(void *memory)
 {
     if (large_size(memory) > 0) {
         large_free(memory);
     } else {
         __libc_free(memory);
+        sort_freed();
     }
 }
 
