@@ -6,6 +6,7 @@
 #include "sim/deal_scripts.h"
 
 #define APPEND_PER_MILLE 600
+#define COUNT_PER_MILLE 300
 
 static void put_words(struct dealer *c,
                       struct buf *out,
@@ -68,8 +69,23 @@ static void put_shelf(struct dealer *c, struct buf *out)
     put_words(c, out, ITEM_OK, "SELECT", "0");
 }
 
+/* With one group, even a DBSIZE outside any transaction must not fall between two pieces. */
+static void ask_shelf_count(struct dealer *c, struct buf *out)
+{
+    put(c, out, &(struct words){.count = 2, .text = {"SELECT", DEALS_SHELF_DATABASE}});
+    (void)expect(&c->direct, ITEM_OK);
+    put(c, out, &(struct words){.count = 1, .text = {"DBSIZE"}});
+    (void)expect(&c->direct, ITEM_SHELF_COUNT);
+    put(c, out, &(struct words){.count = 2, .text = {"SELECT", "0"}});
+    (void)expect(&c->direct, ITEM_OK);
+}
+
 void deal_ask_listing(struct dealer *c, struct buf *out)
 {
+    if (c->deals->options.groups == 1 && prng_chance(&c->prng, COUNT_PER_MILLE)) {
+        ask_shelf_count(c, out);
+        return;
+    }
     uint32_t deal = dealer_begin(c);
     c->inside = (struct items){0};
     struct deal_script script = deal_script_begin(c, out);

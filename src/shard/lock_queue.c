@@ -549,7 +549,7 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
 /*
  * A whole-database read must not show an acknowledged transaction as half done. It need not show
  * transactions prepared later, so it waits only for those that were prepared when it first got
- * here.
+ * here, and for any whose pieces are being committed (PIECE-3).
  */
 static bool are_databases_readable(struct shard *s, struct shard_request *r, uint32_t databases)
 {
@@ -562,7 +562,7 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
         return true;
     }
     r->vote = r->vote == 0 ? s->vote_last : r->vote;
-    return shard_txn_oldest_vote(s) > r->vote;
+    return shard_txn_oldest_vote(s) > r->vote && !shard_txn_is_between_pieces(s);
 }
 
 bool lock_queue_permits(struct shard *s,

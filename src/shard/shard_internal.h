@@ -692,6 +692,8 @@ bool shard_txn_blocks(struct shard *s,
  * rows, UINT64_MAX if there is none.
  */
 uint64_t shard_txn_oldest_vote(const struct shard *s);
+/* Returns true if a head is committed, and some of its pieces are not yet. */
+bool shard_txn_is_between_pieces(const struct shard *s);
 
 /* ---- lock_queue.c ---------------------------------------------------------------------------- */
 void lock_queue_init(struct shard *s);

@@ -44,6 +44,27 @@ uint64_t shard_txn_oldest_vote(const struct shard *s)
     return oldest;
 }
 
+struct piece_search {
+    const struct shard *shard;
+    bool is_found;
+};
+
+static bool find_committed_head(void *ctx, const struct txn_id *id, const struct txn_record *record)
+{
+    struct piece_search *search = ctx;
+    struct txn_id head = txn_head_of(id, record->piece);
+    search->is_found =
+        search->is_found || shard_txn_state(search->shard, &head) == TXN_STATE_COMMITTED;
+    return !search->is_found;
+}
+
+bool shard_txn_is_between_pieces(const struct shard *s)
+{
+    struct piece_search search = {.shard = s};
+    participant_each_prepared(s->participant, find_committed_head, &search);
+    return search.is_found;
+}
+
 struct each_prepared {
     struct shard *shard;
     void (*fn)(void *ctx,
