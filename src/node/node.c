@@ -103,6 +103,7 @@ static void turn(void *owner)
     server_flush(&node->server);
     waits_end_turn(node->waits);
     scripts_end_turn(&node->scripts);
+    shard_turn_end(&node->shard_turn);
     node_note_rates(node);
     node_admin_flush(node);
     node_users_flush(node);
@@ -219,6 +220,7 @@ struct node *node_create(struct env *env, const struct node_options *options)
 {
     command_table_check();
     struct node *node = mem_alloc_zero(sizeof *node);
+    shard_turn_init(&node->shard_turn);
     node->env = env;
     node->options = *options;
     node->settings = (struct settings)SETTINGS_DEFAULT;

@@ -84,6 +84,7 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .hash_seed = get_u64_le(node->identity.node),
         .snapshots = node->snapshots,
         .scripts = &node->scripts,
+        .turn = &node->shard_turn,
         .level_newest = node_level_newest(node),
         .step_work = node->options.step_work,
         .is_expiring = &node->settings.is_expiring,

@@ -346,6 +346,7 @@ struct node {
     struct router *router;
     struct txn_manager *txn;
     struct scripts scripts;
+    struct shard_turn shard_turn;
     struct catalog *catalog;
     struct pubsub *pubsub;
     struct waits *waits;

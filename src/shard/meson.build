@@ -35,6 +35,7 @@ shard_lib = static_library(
         'shard_space.c',
         'shard_state.c',
         'shard_stock.c',
+        'shard_turn.c',
         'shard_txn.c',
         'shard_walk.c',
         'snapshot_message.c',

@@ -4,6 +4,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
+#include "shard/shard_turn.h"
 #include "shard/shard_txn.h"
 #include "shard/snapshots.h"
 #include "shard/task.h"
@@ -50,6 +51,9 @@ struct shard *shard_create(struct env *env,
     s->store = store;
     s->stats = stats;
     s->options = *options;
+    s->turn = options->turn != NULL ? options->turn : &s->own_turn;
+    shard_turn_init(&s->own_turn);
+    list_init(&s->turn_link);
     s->client_sessions = client_sessions_create();
     s->participant = participant_create();
     s->participant_empty_bytes = participant_memory(s->participant);
@@ -93,6 +97,7 @@ void shard_attach(struct shard *s, struct replica *replica)
 void shard_stop(struct shard *s)
 {
     s->is_stopped = true;
+    list_remove(&s->turn_link);
     env_timer_stop(s->env, &s->expiry_timer);
     env_timer_stop(s->env, &s->resume_timer);
     env_timer_stop(s->env, &s->follow.timer);
@@ -119,6 +124,7 @@ void shard_destroy(struct shard *s)
         return;
     }
     s->is_stopped = true; /* The env may be gone, so no timer is touched. */
+    list_remove(&s->turn_link);
     shard_apply_cancel(s);
     shard_readers_deinit(s);
     script_queue_deinit(s);
@@ -206,7 +212,7 @@ static struct proposal *filling(struct shard *s, size_t size, uint64_t rows_byte
         reached("shard: entry full of large rows");
         return start_proposal(s);
     }
-    if (p->bytes.size + size > LIMIT_ENTRY_BYTES) {
+    if (p->bytes.size + size > LIMIT_ENTRY_BYTES || p->count + p->arg_count >= SHARD_ENTRY_WORDS) {
         reached("shard: entry full within a turn");
         return start_proposal(s);
     }
@@ -249,6 +255,7 @@ void shard_gather_write(struct shard *s,
         buf_append_bytes(&p->bytes, r->bytes);
     }
     p->count++;
+    p->arg_count += c->arg_count;
     s->gathered_bytes += r->bytes.size;
     if (!r->is_own) {
         list_append(&p->writes, &r->link);
@@ -280,6 +287,7 @@ static uint64_t gather_own(struct shard *s,
     c.resp = 2;
     entry_append(&p->bytes, &c, args);
     p->count++;
+    p->arg_count += c.arg_count;
     p->rows_bytes += rows_bytes;
     s->gathered_bytes += size;
     return p->number;

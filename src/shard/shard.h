@@ -94,6 +94,18 @@ struct shard_request {
     uint64_t ticket;          /* write: the last script that arrived before it */
 };
 
+/* The shards of a node share this account of the current turn. Its fields are private. */
+struct shard_turn {
+    uint64_t apply_work;
+    uint64_t apply_us;
+    uint64_t ahead_us;
+    struct list waiting;  /* Each of these shards has its resume timer running. */
+    struct shard *served; /* It has just left `waiting`, and so goes before those still there. */
+};
+
+void shard_turn_init(struct shard_turn *turn);
+void shard_turn_end(struct shard_turn *turn);
+
 struct shard_options {
     uint16_t group;
     /* The group owns the keys with slot_first <= slot < slot_end. */
@@ -123,6 +135,7 @@ struct shard_options {
     uint64_t expiry_scan_us;
     struct snapshots *snapshots; /* NULL if snapshots are neither sent nor received */
     struct scripts *scripts;     /* NULL if no script is ever submitted */
+    struct shard_turn *turn;     /* NULL if the shard has the loop to itself */
     /*
      * This is the highest level (base/level.h) that the node understands: LEVEL_NEWEST, or less to
      * act like an older build. Data of a higher level stops the node with a hint to upgrade.

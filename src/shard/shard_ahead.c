@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "shard/script_message.h"
+#include "shard/shard_turn.h"
 #include "shard/shard_txn.h"
 
 struct ahead_fetch {
@@ -138,12 +139,10 @@ static void rehearse_inside(struct shard *s, const struct command *command, stru
     }
 }
 
-void shard_entry_arrived(void *owner, struct bytes entry)
+static void read_entry_ahead(struct shard *s, struct bytes entry)
 {
-    struct shard *s = owner;
     struct entry_reader reader;
-    if (s->ahead_commands == 0 || !store_may_miss(s->store) ||
-        entry_read(entry, &reader) != STATUS_OK) {
+    if (entry_read(entry, &reader) != STATUS_OK) {
         return;
     }
     for (uint32_t i = 0; i < reader.header.count && s->ahead_commands > 0; i++) {
@@ -162,6 +161,16 @@ void shard_entry_arrived(void *owner, struct bytes entry)
         } else {
             shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), command, &c, s->args.list);
         }
+    }
+}
+
+void shard_entry_arrived(void *owner, struct bytes entry)
+{
+    struct shard *s = owner;
+    if (s->ahead_commands > 0 && store_may_miss(s->store) && s->turn->ahead_us < SHARD_AHEAD_US) {
+        uint64_t since_us = env_now_us(s->env);
+        read_entry_ahead(s, entry);
+        s->turn->ahead_us += env_now_us(s->env) - since_us;
     }
 }
 

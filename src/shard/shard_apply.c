@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "command/locks.h"
 #include "protocol/resp_writer.h"
+#include "shard/shard_turn.h"
 #include "shard/shard_txn.h"
 #include "shard/task.h"
 
@@ -257,6 +258,9 @@ static void start_task(struct shard *s, struct bytes command)
     reached("shard: a write goes on in steps");
     s->stats->commands_paused++;
     s->progress.task = task_create(s, &options);
+    /* The list has room for this command. A new one for a million arguments would take long. */
+    s->progress.task->args = s->args;
+    s->args = (struct shard_args){0};
 }
 
 void shard_apply_cancel(struct shard *s)
@@ -272,7 +276,7 @@ static enum status step_task(struct shard *s, struct proposal *p)
 {
     struct task *t = s->progress.task;
     bool has_ended = task_resume(t, shard_work(s, WORK_STEP));
-    s->apply_work += s->apply_view.execution.work;
+    s->turn->apply_work += s->apply_view.execution.work;
     if (!has_ended) {
         if (t->is_fetching) {
             shard_ahead_begin(s);
@@ -290,16 +294,6 @@ static enum status step_task(struct shard *s, struct proposal *p)
 }
 
 /* ---- the next command ------------------------------------------------------------------------ */
-
-/*
- * Only a group row can say that an entry is half done. It cannot below LEVEL_PAGES, and none is
- * written for a group's very first entries. Replay has no turns.
- */
-static bool may_pause(const struct shard *s)
-{
-    return s->level >= LEVEL_PAGES && !s->store->is_starting &&
-           replica_applied(s->replica) >= ENGINE_SNAPSHOT_INDEX_MIN;
-}
 
 static bool is_cached(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
@@ -347,7 +341,7 @@ static enum status apply_command(struct shard *s,
     s->lookups = (struct command_lookups){0};
     e->has_pages = s->level >= LEVEL_PAGES;
     e->work = 0;
-    e->work_max = may_pause(s) ? shard_work(s, WORK_STEP) : UINT64_MAX;
+    e->work_max = shard_may_pause(s) ? shard_work(s, WORK_STEP) : UINT64_MAX;
     /* An earlier COMMIT of this entry may have changed which piece is next. */
     struct txn_order order;
     struct txn_id piece;
@@ -359,7 +353,7 @@ static enum status apply_command(struct shard *s,
     status = is_prefetched || shard_each_key(s, command, &c, is_cached, s)
                  ? execute(s, command, &c, reply, &s->progress.is_blocked)
                  : STATUS_NOT_CACHED;
-    s->apply_work += e->work;
+    s->turn->apply_work += e->work;
     if (status != STATUS_NOT_CACHED) {
         return conclude(s, r, before, status);
     }
@@ -400,38 +394,6 @@ static void finish_proposal(struct shard *s, struct proposal *p)
     mem_free(p);
 }
 
-/* Returns true if the store must write back first, or if other events or a reader need a turn. */
-static bool must_wait(const struct shard *s)
-{
-    return store_is_pressed(s->store) ||
-           (may_pause(s) &&
-            (s->apply_work > shard_work(s, SHARD_TURN_WORK) || s->holding_count > 0));
-}
-
-static void on_resume(struct env_timer *timer)
-{
-    struct shard *s = container_of(timer, struct shard, resume_timer);
-    if (must_wait(s)) {
-        env_timer_start(s->env, timer, SHARD_RESUME_MS);
-    } else {
-        replica_resume(s->replica);
-    }
-}
-
-/* Returns NOT_CACHED if must_wait holds. A timer then calls replica_resume. */
-static enum status wait_for_room(struct shard *s)
-{
-    if (!must_wait(s)) {
-        return STATUS_OK;
-    }
-    reached("shard: apply waits for room in the store");
-    if (!s->is_stopped) {
-        s->resume_timer.cb = on_resume;
-        env_timer_start(s->env, &s->resume_timer, SHARD_RESUME_MS);
-    }
-    return STATUS_NOT_CACHED;
-}
-
 /* Places the reader behind the commands that have run, here or before the state was restored. */
 static enum status open_entry(struct shard *s, struct bytes entry, struct entry_reader *out_reader)
 {
@@ -449,17 +411,29 @@ static enum status open_entry(struct shard *s, struct bytes entry, struct entry_
     return status;
 }
 
+/* Charges the turn with the time since *inout_us, which then is now. */
+static void charge_time(struct shard *s, uint64_t *inout_us)
+{
+    uint64_t now_us = env_now_us(s->env);
+    s->turn->apply_us += now_us - *inout_us;
+    *inout_us = now_us;
+}
+
 /* Returns NOT_CACHED if the entry is left unfinished, and replica_resume will be called. */
-static enum status apply_commands(struct shard *s, struct entry_reader *reader, struct proposal *p)
+static enum status apply_commands(struct shard *s,
+                                  struct entry_reader *reader,
+                                  struct proposal *p,
+                                  uint64_t *inout_us)
 {
     bool is_prefetched = s->progress.offset == 0;
     enum status status = STATUS_OK;
     while (s->progress.commands < reader->header.count && status == STATUS_OK) {
-        status = may_pause(s) ? wait_for_room(s) : STATUS_OK;
+        status = shard_may_pause(s) ? shard_await_turn(s) : STATUS_OK;
         if (status == STATUS_OK) {
             s->apply_steps++;
             status = s->progress.task != NULL ? step_task(s, p)
                                               : apply_command(s, reader, p, is_prefetched);
+            charge_time(s, inout_us);
         }
     }
     return status == STATUS_OK && !entry_is_read(reader) ? STATUS_CORRUPT : status;
@@ -481,13 +455,17 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
 {
     struct shard *s = owner;
     uint64_t started_us = env_now_us(s->env);
+    uint64_t charged_us = started_us;
     struct entry_reader reader;
     if (s->progress.task != NULL && s->progress.task->is_asleep) {
         return STATUS_NOT_CACHED;
     }
-    enum status status = wait_for_room(s);
+    /* An entry whose rows have just been fetched must begin now, or they may be evicted again. */
+    enum status status = s->admitted_index == index ? shard_await_room(s) : shard_await_turn(s);
     if (status == STATUS_OK && s->progress.offset == 0) {
+        s->admitted_index = index;
         status = shard_prefetch_entry(s, index, entry);
+        charge_time(s, &charged_us);
     }
     if (status == STATUS_OK) {
         status = open_entry(s, entry, &reader);
@@ -506,7 +484,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     s->apply_view.execution.extent_next.origin =
         (uint64_t)s->options.group << EXTENT_ORIGIN_GROUP_SHIFT | index;
     s->apply_view.memory = replica_entry_memory(s->replica, index);
-    status = apply_commands(s, &reader, p);
+    status = apply_commands(s, &reader, p, &charged_us);
     s->apply_view.memory = NULL;
     shard_save_deletions(s);
     if (status == STATUS_OK) {
@@ -516,7 +494,8 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
         s->progress.offset = (size_t)(reader.at - entry.data);
     }
     lock_queue_update(s);
-    stat_stage_add(&s->stats->stage_apply, env_now_us(s->env) - started_us);
+    charge_time(s, &charged_us);
+    stat_stage_add(&s->stats->stage_apply, charged_us - started_us);
     return status;
 }
 

@@ -11,6 +11,12 @@
 #include "keyspace/bands.h"
 #include "shard/shard_internal.h"
 
+/*
+ * While more keys are due than fit into an entry, the next scan follows once that entry is applied.
+ * To leave the loop to other work, it first rests for this multiple of the last scan's duration.
+ */
+#define SHARD_EXPIRY_REST 6u
+
 /* A scan visits the bands of one database. The due keys that it finds become one EXPIREDUE. */
 struct scan {
     struct keyspace space;

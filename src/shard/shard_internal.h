@@ -14,11 +14,6 @@
 /* One entry expires at most this many keys of one database, and about this many bytes of keys. */
 #define SHARD_EXPIRY_KEYS 1000u
 #define SHARD_EXPIRY_BYTES (256u * KIB)
-/*
- * While more keys are due than fit into an entry, the next scan follows once that entry is applied.
- * To leave the loop to other work, it first rests for this multiple of the last scan's duration.
- */
-#define SHARD_EXPIRY_REST 6u
 /* At most this many read-ahead fetches are running or queued at a time. */
 #define SHARD_AHEAD_MAX 256u
 /* The hash table of read-ahead fetches has this many buckets. */
@@ -41,6 +36,7 @@ struct proposal {
     uint64_t number;     /* increases with each proposal of this shard */
     uint64_t index;      /* log index, once proposed */
     uint32_t count;      /* number of commands */
+    uint32_t arg_count;  /* of all commands */
     uint64_t rows_bytes; /* estimate of what the commands write beyond their own size */
     uint64_t since_us;
     struct buf bytes;      /* the entry until it is proposed, unless `memory` is set */
@@ -279,7 +275,6 @@ struct shard {
     uint32_t reader_count;
     uint32_t rehearsal_count;
     uint32_t holding_count; /* readers that apply waits for */
-    uint64_t apply_work;    /* in this turn */
     uint64_t apply_steps;   /* commands and steps of tasks that this process has applied */
     uint64_t read_work;
     uint64_t read_seed;
@@ -292,7 +287,11 @@ struct shard {
     struct shard_changes changes;
 
     /* These fields drive the resumption of apply, and active expiry. */
-    struct env_timer resume_timer; /* runs while apply waits for the store to catch up */
+    struct shard_turn *turn; /* that of the options, or own_turn */
+    struct shard_turn own_turn;
+    struct list turn_link;         /* in turn->waiting */
+    uint64_t admitted_index;       /* the last entry that has got a turn */
+    struct env_timer resume_timer; /* runs while apply waits for room or for a turn */
     struct env_timer expiry_timer;
     uint8_t expiry_database;  /* database where the next expiry scan starts */
     uint64_t expiry_proposal; /* last active expiry proposal; only one is in flight */

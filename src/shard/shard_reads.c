@@ -362,7 +362,7 @@ void shard_end_turn(struct shard *s)
 {
     s->reply_bytes = 0;
     s->read_work = 0;
-    s->apply_work = 0;
+    shard_turn_end(&s->own_turn);
     run_expired(s); /* If space has run out, reads would wait for an expiry in vain. */
 }
 

@@ -417,7 +417,7 @@ static enum status record_yes(struct shard *s,
     shard_prepared_add(s, &v->work->id);
     shard_changes_prepare(s, v->work);
     participant_vote_row(s->participant, &v->work->id, row);
-    s->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
+    s->turn->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
     return STATUS_OK;
 }
 
@@ -619,7 +619,7 @@ static enum status settle_pieces(struct shard *s,
         if (status != STATUS_OK) {
             return status;
         }
-        s->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
+        s->turn->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
         settle(s, &id, is_commit);
         is_first = false;
     }

@@ -129,6 +129,7 @@ unit_tests = {
         'script_queue',
         'shard',
         'shard_active',
+        'shard_turn',
         'shard_apply',
         'shard_bands',
         'shard_changes',

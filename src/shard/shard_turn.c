@@ -1,0 +1,94 @@
+/*
+ * This file decides when apply must wait: for the store, for a reader, or for a later turn. All
+ * shards of a node share one budget for each turn, and get it in the order in which they ask
+ * (STEP-5).
+ */
+#include "shard/shard_turn.h"
+
+#include "base/assert.h"
+#include "base/level.h"
+
+/*
+ * Work is only an estimate. A row that is not in the processor's cache, or a busy machine, makes a
+ * command many times slower, so the clock ends a turn too.
+ */
+#define APPLY_US 6000u
+
+void shard_turn_init(struct shard_turn *turn)
+{
+    *turn = (struct shard_turn){0};
+    list_init(&turn->waiting);
+}
+
+void shard_turn_end(struct shard_turn *turn)
+{
+    turn->apply_work = 0;
+    turn->apply_us = 0;
+    turn->ahead_us = 0;
+}
+
+bool shard_may_pause(const struct shard *s)
+{
+    return s->level >= LEVEL_PAGES && !s->store->is_starting &&
+           replica_applied(s->replica) >= ENGINE_SNAPSHOT_INDEX_MIN;
+}
+
+static bool is_spent(const struct shard *s)
+{
+    return s->turn->apply_work > shard_work(s, SHARD_TURN_WORK) || s->turn->apply_us > APPLY_US;
+}
+
+/* Returns true if the store must write back first, or if a reader must end. */
+static bool is_held(const struct shard *s)
+{
+    return store_is_pressed(s->store) || (shard_may_pause(s) && s->holding_count > 0);
+}
+
+/* The timer of any waiting shard serves the whole queue, so the order of timers does not matter. */
+static void on_resume(struct env_timer *timer)
+{
+    struct shard *s = container_of(timer, struct shard, resume_timer);
+    struct shard_turn *turn = s->turn;
+    if (list_is_empty(&s->turn_link) && !is_held(s)) {
+        list_append(&turn->waiting, &s->turn_link);
+    }
+    env_timer_start(s->env, timer, SHARD_RESUME_MS);
+    while (!list_is_empty(&turn->waiting) && !is_spent(s) && !s->env->is_halted) {
+        turn->served = container_of(list_take_first(&turn->waiting), struct shard, turn_link);
+        env_timer_stop(s->env, &turn->served->resume_timer);
+        replica_resume(turn->served->replica);
+    }
+    turn->served = NULL;
+}
+
+static enum status resume_later(struct shard *s)
+{
+    if (!s->is_stopped) {
+        s->resume_timer.cb = on_resume;
+        env_timer_start(s->env, &s->resume_timer, SHARD_RESUME_MS);
+    }
+    return STATUS_NOT_CACHED;
+}
+
+enum status shard_await_room(struct shard *s)
+{
+    if (!is_held(s)) {
+        return STATUS_OK;
+    }
+    reached("shard: apply waits for room in the store");
+    return resume_later(s);
+}
+
+enum status shard_await_turn(struct shard *s)
+{
+    struct shard_turn *turn = s->turn;
+    bool is_next = turn->served == s || list_is_empty(&turn->waiting);
+    if ((is_next && !is_spent(s)) || !shard_may_pause(s)) {
+        return shard_await_room(s);
+    }
+    reached("shard: apply waits for a later turn");
+    if (!s->is_stopped && list_is_empty(&s->turn_link)) {
+        list_append(&turn->waiting, &s->turn_link);
+    }
+    return resume_later(s);
+}

@@ -1,0 +1,26 @@
+/* These bound what apply does in one turn (STEP-5). Only the files of src/shard include this. */
+#ifndef SHARD_SHARD_TURN_H
+#define SHARD_SHARD_TURN_H
+
+#include "shard/shard_internal.h"
+
+/* The shards of a node read no further ahead in a turn after this time. */
+#define SHARD_AHEAD_US 3000u
+/*
+ * An entry collects commands up to this many names and arguments, because the rows of all its keys
+ * are looked up in one step.
+ */
+#define SHARD_ENTRY_WORDS 4096u
+
+/*
+ * Returns true if apply may stop inside an entry. Only a group row can say that one is half done.
+ * It cannot below LEVEL_PAGES, and none is written for a group's very first entries. Replay has no
+ * turns.
+ */
+bool shard_may_pause(const struct shard *s);
+/* Returns NOT_CACHED if apply must wait for the store or a reader. replica_resume then follows. */
+MUST_CHECK enum status shard_await_room(struct shard *s);
+/* Works like shard_await_room, and also waits if this turn has nothing left for the shard. */
+MUST_CHECK enum status shard_await_turn(struct shard *s);
+
+#endif
