@@ -199,6 +199,7 @@ struct router_task *router_task_create(struct router *r,
     t->next_part = NULL;
     t->route = route;
     t->sequence = 0;
+    t->resends = 0;
     t->is_write = (command->flags & COMMAND_WRITE) != 0;
     t->has_place = false;
     t->is_freeing = (command->flags & COMMAND_FREES) != 0;

@@ -47,7 +47,6 @@ struct router_batch *router_batch_create(struct router *r, struct route *route)
     b->is_turned_away = false;
     b->is_following = false;
     b->is_for_leader = false;
-    b->resends = 0;
     return b;
 }
 
@@ -415,8 +414,9 @@ static void resend_at(struct router *r, struct router_batch *b, uint64_t due_us)
 
 static void fly(struct router *r, struct router_batch *b, uint64_t now_us)
 {
+    unsigned resends = task_of(b->tasks.next)->resends;
     unsigned doublings =
-        b->resends < ROUTER_RESEND_DOUBLINGS_MAX ? b->resends : ROUTER_RESEND_DOUBLINGS_MAX;
+        resends < ROUTER_RESEND_DOUBLINGS_MAX ? resends : ROUTER_RESEND_DOUBLINGS_MAX;
     uint64_t travel_ms = task_of(b->tasks.next)->command.size / ROUTER_BYTES_PER_MS;
     b->state = BATCH_STATE_REMOTE;
     resend_at(r, b, now_us + (((uint64_t)ROUTER_RESEND_MS << doublings) + travel_ms) * 1000);
@@ -656,7 +656,9 @@ void router_resend_overdue(struct router *r, uint64_t now_us)
             return;
         }
         reached("router: no answer, sent again");
-        b->resends++;
+        list_each(link, &b->tasks) {
+            task_of(link)->resends++;
+        }
         r->stats->requests_overdue++;
         wait_for_leader(r, b);
     }

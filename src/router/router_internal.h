@@ -89,7 +89,12 @@ struct router_task {
     struct fan_out *fan_out;           /* set only on the first part of a fan-out */
     struct cluster_scan *cluster_scan; /* set only on a step of KEYS or RANDOMKEY */
     struct route *route;
-    uint64_t sequence;      /* assigned to a write when its run starts */
+    uint64_t sequence; /* assigned to a write when its run starts */
+    /*
+     * This counts the attempts that nobody answered in time. It outlasts the batch, or a long read
+     * that is put back would never get the time that it needs.
+     */
+    unsigned resends;
     uint32_t item;          /* index within the current attempt */
     bool is_write;          /* the command goes into the log */
     bool has_place;         /* a read logged among writes; is_write is set too */
@@ -137,7 +142,6 @@ struct router_batch {
     uint64_t attempt;     /* ticket of the remote attempt; other tickets are ignored */
     uint32_t target;      /* the node to which the attempt goes */
     uint32_t in_shard;    /* tasks in the local shard */
-    unsigned resends;     /* attempts that nobody answered in time */
     uint64_t due_us;      /* when a remote batch is resent */
 };
 

@@ -18,6 +18,8 @@ SAMPLES = 200
 CHANGE_BYTES_MAX = 16 * 1024
 LINDEX_PAGES_MAX = 8
 MEMORY_BYTES_MAX = 64 * MIB
+# After half a second a follower leaves the read to the leader, and its heap keeps some of the start.
+ABANDONED_BYTES_MAX = 16 * MIB
 STRING_BYTES = 64 * MIB
 WATCHDOG_SECONDS = 280
 
@@ -98,9 +100,12 @@ def hgetall(cluster: TimedCluster, gateway: Node) -> tuple[bytes, list[int]]:
 
 
 def check_hgetall(cluster: TimedCluster, gateway: Node, where: str) -> bytes:
+    before = info(gateway)["reads_followed"]
     body, more = hgetall(cluster, gateway)
+    has_abandoned = gateway is not cluster.leader() and info(gateway)["reads_followed"] == before
+    most = MEMORY_BYTES_MAX + (ABANDONED_BYTES_MAX if has_abandoned else 0)
     print(f"    HGETALL through {where}: {[size // MIB for size in more]} MiB more")
-    check(max(more) <= MEMORY_BYTES_MAX, f"HGETALL through {where} took {more} bytes")
+    check(max(more) <= most, f"HGETALL through {where} took {more} bytes")
     return body
 
 

@@ -328,6 +328,26 @@ TEST(full_reads_run_again)
     world_stop(&w);
 }
 
+/* The late reply to the first copy makes the leader turn the second away. */
+TEST(a_long_read_keeps_its_time_when_it_is_put_back)
+{
+    struct world w;
+    struct ask a = {0};
+    world_start(&w);
+    submit(&w, &a, 0, "get c");
+    turn(&w);
+    advance(&w, 1020);
+    CHECK_EVENTS(&w, "to 2: t1 g2 get c\nto 2: t2 g2 get c\n");
+    receive(&w, 2, &(struct answer){.ticket = 2, .verdict = FORWARD_FULL}, 1);
+    turn(&w);
+    advance(&w, 0);
+    advance(&w, 1500);
+    done(&w, 2, 3, 0, "$-1\r\n");
+    CHECK_EVENTS(&w, "to 2: t3 g2 get c\ndone get c: $-1\n");
+    ask_end(&a, 1);
+    world_stop(&w);
+}
+
 /* Of writes an answer is an answer, whatever became of those before it. */
 TEST(writes_left_over_go_again_in_order)
 {
