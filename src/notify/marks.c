@@ -220,7 +220,7 @@ void tracker_mark_late(struct tracker *t, uint64_t read, struct bytes key)
 bool tracker_must_wait(const struct tracker *t)
 {
     return tracker_has(t, TRACKING_ON) && !tracker_has(t, TRACKING_BCAST) &&
-           t->notify->tracking.owed.size > 0;
+           (t->notify->tracking.owed.size > 0 || t->notify->delayed_bytes > 0);
 }
 
 /*

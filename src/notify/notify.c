@@ -53,10 +53,16 @@ static void announce(struct notify *n, const struct key_change *c)
     }
 }
 
+static void clear_queue(struct notify *n)
+{
+    changes_clear(&n->queue);
+    n->delayed_bytes = 0;
+}
+
 /* Afterwards no client has a use for the queued changes (NOTIFY-3). */
 static void announce_gap(struct notify *n)
 {
-    changes_clear(&n->queue);
+    clear_queue(n);
     tracking_invalidate_all(n);
     if (is_announcing(n)) {
         pubsub_drop_key_subscribers(n->options.pubsub);
@@ -91,7 +97,7 @@ static void drain(struct notify *n)
         buf_drop_front(&n->queue.records, n->queue.records.size - rest.size);
         env_timer_start(n->options.env, &n->again, 0);
     } else {
-        changes_clear(&n->queue);
+        clear_queue(n);
     }
 }
 
@@ -156,9 +162,15 @@ static void pass_on(struct notify *n)
     if (n->queue.has_gap) {
         announce_gap(n);
     }
+    ensure(n->delayed_bytes <= n->queue.records.size);
     /* A change would miss the marks that are owed (NOTIFY-4). */
     if (n->tracking.owed.size == 0) {
+        size_t later_bytes = n->queue.records.size - n->delayed_bytes;
         drain(n);
+        n->delayed_bytes =
+            n->queue.records.size > later_bytes ? n->queue.records.size - later_bytes : 0;
+    } else {
+        n->delayed_bytes = n->queue.records.size;
     }
     if (!feeds_await_commit(n, false)) {
         n->warm_rounds = 0;
@@ -184,7 +196,7 @@ void notify_flush(struct notify *n)
     if (n->is_active) {
         pass_on(n);
     } else {
-        changes_clear(&n->queue);
+        clear_queue(n);
     }
     if (!n->is_ticking && n->is_active) {
         n->is_ticking = true;

@@ -92,8 +92,10 @@ struct notify {
     struct notify_options options;
     struct tracking tracking;
     struct changes queue; /* of all groups, for this node's clients */
-    struct buf channel;   /* scratch */
-    uint64_t steps;       /* of this turn */
+    /* So much of the queue has waited for owed marks. It goes before further tracked reads. */
+    size_t delayed_bytes;
+    struct buf channel; /* scratch */
+    uint64_t steps;     /* of this turn */
     uint64_t token_last;
     uint32_t listener_count; /* over all feeds */
     uint32_t node_last;      /* the highest number of a node that has listened */

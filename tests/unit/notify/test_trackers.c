@@ -1,4 +1,5 @@
 /* Tests the races of reads and changes (NOTIFY-4, NOTIFY-5), and the limits of tracking. */
+#include "notify/notify_internal.h"
 #include "notify/notify_world.h"
 
 static uint64_t begin_read(struct user *u, const char *key)
@@ -195,6 +196,26 @@ TEST(an_owed_mark_misses_no_change)
     CHECK(tracker_must_wait(u.tracker));
     check_marks_come_to(&w->near, MANY_KEYS);
     check_got(&u, INVALIDATE("b") INVALIDATE("a"));
+    leave(&u);
+    world_stop(w);
+}
+
+TEST(changes_that_have_waited_for_marks_go_before_further_reads)
+{
+    static const uint8_t key[KIB] = {0};
+    struct world *w = world_start();
+    struct notify *n = w->near.notify;
+    struct user u;
+    track(w, &u, &w->near, 0);
+    (void)tracker_begin_read(u.tracker);
+    mark_many(&u);
+    while (n->queue.records.size < 3 * (size_t)NOTIFY_TURN_STEPS) {
+        changes_add(&n->queue, &(struct key_change){.event = EVENT_SET, .key = bytes_of(key, KIB)});
+    }
+    while (tracker_must_wait(u.tracker)) {
+        notify_flush(n);
+    }
+    CHECK_EQ(n->queue.records.size, 0u);
     leave(&u);
     world_stop(w);
 }
