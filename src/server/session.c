@@ -91,6 +91,15 @@ void session_mark_dirty(struct session *session)
     }
 }
 
+void session_mark_pushed(struct session *session)
+{
+    session_mark_dirty(session);
+    if (session->output.size >= OUTPUT_PIECE_BYTES && !session->is_sending) {
+        list_remove(&session->dirty_link);
+        list_insert_before(session->server->unflushed.next, &session->dirty_link);
+    }
+}
+
 void session_count_memory(struct session *session)
 {
     uint64_t now = session->input.memory + session->output.memory + session->reply_bytes +
@@ -238,11 +247,19 @@ static bool is_owed_reply(const struct session *session)
     return session->request_count > (has_silent ? 1 : 0);
 }
 
+/* A node that stops still delivers its backlog, because the publishers are told of success. */
+static bool is_owed_messages(const struct session *session)
+{
+    const struct pubsub *pubsub = session->server->facts.pubsub;
+    return subscriber_is_active(&session->client.subscriber) &&
+           !pubsub_has_reached(pubsub, pubsub_ticket(pubsub));
+}
+
 bool session_is_answered(const struct session *session)
 {
     bool is_silent = session->conn == NULL || session->is_closing;
-    return is_silent ||
-           (!is_owed_reply(session) && session->output.size == 0 && !session->is_sending);
+    return is_silent || (!is_owed_reply(session) && !is_owed_messages(session) &&
+                         session->output.size == 0 && !session->is_sending);
 }
 
 /*
@@ -258,7 +275,7 @@ static bool is_finished(const struct session *session)
     }
     bool has_no_more = !session_has_unrun_input(session) || session->is_postponed;
     bool takes_no_more = session->client.must_close || (session->has_ended && has_no_more) ||
-                         session->server->is_stopping;
+                         (session->server->is_stopping && !is_owed_messages(session));
     return takes_no_more && (!is_owed_reply(session) || session->is_cut) &&
            session->output.size == 0 && !session->is_sending;
 }

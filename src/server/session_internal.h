@@ -28,6 +28,11 @@ static inline bool session_is_queued(const struct session *session)
 
 /* session.c */
 void session_mark_dirty(struct session *session);
+/*
+ * Does the same for output that the client has not asked for. Much of that is written first, or it
+ * could exceed its limit without ever having been offered to the socket.
+ */
+void session_mark_pushed(struct session *session);
 void session_count_memory(struct session *session);
 /* Frees the connection if it is closed and has no requests left. */
 void session_destroy_if_unused(struct session *session);

@@ -42,7 +42,7 @@ static void give_line(struct session *monitor, struct bytes line, bool may_close
     }
     output_append(&monitor->output, line);
     session_count_memory(monitor);
-    session_mark_dirty(monitor);
+    session_mark_pushed(monitor);
     if (monitor->output.size + monitor->sending_bytes > LIMIT_MONITOR_BYTES) {
         reached("server: monitor does not read");
         s->stats->output_overflows++;

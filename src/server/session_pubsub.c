@@ -163,7 +163,7 @@ static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
     if (session->client.must_close) {
         return false;
     }
-    session_mark_dirty(session);
+    session_mark_pushed(session);
     uint64_t unread = unread_bytes(session) + frame->size;
     /* A client that only tracks may be reading a reply that exceeds a subscriber's limit. */
     uint64_t most = subscriber_is_active(subscriber) ? server_settings(s)->subscriber_bytes

@@ -136,6 +136,49 @@ TEST(a_turn_writes_to_a_bounded_number_of_clients)
     stop();
 }
 
+TEST(a_subscriber_with_much_output_is_written_to_first)
+{
+    static struct caller callers[SERVER_TURN_WRITES];
+    static const uint8_t text[256 * KIB] = {0};
+    struct topic_name channel = {TOPIC_CHANNEL, bytes_of_text("c")};
+    start();
+    say(&a, "SUBSCRIBE c\r\n");
+    for (size_t i = 0; i < SERVER_TURN_WRITES; i++) {
+        caller_start(&callers[i], &s);
+    }
+    for (struct list *link = s.server.sessions.prev; link != &session->link; link = link->prev) {
+        feed(container_of(link, struct session, link), "PING\r\n");
+    }
+    pubsub_publish(pubsub, channel, bytes_of(text, sizeof text));
+    pubsub_publish(pubsub, channel, channel.name);
+    take_turn(NULL);
+    CHECK(s.below.stats.output_bytes >= sizeof text);
+    rest();
+    for (size_t i = 0; i < SERVER_TURN_WRITES; i++) {
+        caller_leave(&callers[i]);
+    }
+    stop();
+}
+
+TEST(a_stopping_node_delivers_its_backlog)
+{
+    const char *frame = "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nc\r\n";
+    struct topic_name channel = {TOPIC_CHANNEL, bytes_of_text("c")};
+    const size_t count = 100000;
+    start();
+    say(&a, "SUBSCRIBE c\r\n");
+    (void)heard(&a);
+    for (size_t i = 0; i < count; i++) {
+        pubsub_publish(pubsub, channel, channel.name);
+    }
+    CHECK(!pubsub_has_reached(pubsub, pubsub_ticket(pubsub)));
+    server_stop(&s.server);
+    rest();
+    CHECK_EQ(a.got.size, count * strlen(frame));
+    CHECK(server_is_stopped(&s.server));
+    stop();
+}
+
 TEST(subscriptions_change_in_pieces)
 {
     start();
