@@ -59,6 +59,7 @@ static enum status recorded_get(struct view *view, struct bytes key, struct obje
     /* One command may have a million keys. It may have written, so it cannot end here. */
     bool may_fetch = v->source != NULL && view_spend(view, WORK_PAGE);
     enum status status = view_recorded_find(v, v->database, key, out_object);
+    v->sure_gets += v->has_missed ? 0 : 1;
     /* Once a run guesses it fetches no row, as a key must not change within a command. */
     if (status == STATUS_NOT_CACHED && may_fetch && !v->has_missed) {
         v->source->fetch_key(v, v->database, key);

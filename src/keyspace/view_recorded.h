@@ -23,6 +23,7 @@ struct view_source {
 
 struct view_recorded {
     struct view base;
+    uint64_t sure_gets;   /* This counts the keys that were looked up while nothing was missed. */
     bool has_missed;      /* A command has needed a key or a page that was not added. */
     bool has_pages;       /* Some object is not a plain string. */
     bool is_unsettled;    /* The pages of some object are being moved. */

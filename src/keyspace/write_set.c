@@ -363,6 +363,7 @@ void write_set_empty(struct write_set *v)
 {
     view_empty_map(&v->base, &v->rows);
     view_empty_map(&v->base, &v->recreated);
+    view_empty_map(&v->base, &v->pages);
 }
 
 void write_set_assume_absent(struct write_set *v, uint8_t database, struct bytes key)

@@ -75,27 +75,34 @@ enum status multi_queue_add(struct multi_queue *q, const struct txn_command *c)
     return STATUS_OK;
 }
 
+void multi_queue_next(const struct multi_queue *q,
+                      struct multi_cursor *cursor,
+                      struct txn_command *commands,
+                      struct bytes *args)
+{
+    struct queued queued;
+    ensure(cursor->command < q->count);
+    memcpy(&queued, q->bytes.data + cursor->byte, sizeof queued);
+    const uint8_t *sizes = q->bytes.data + cursor->byte + sizeof queued;
+    cursor->byte += sizeof queued + queued.arg_count * sizeof(uint32_t);
+    commands[cursor->command++] = (struct txn_command){
+        .command = queued.command,
+        .args = args + cursor->arg,
+        .arg_count = queued.arg_count,
+        .database = (uint8_t)queued.database,
+    };
+    for (uint32_t i = 0; i < queued.arg_count; i++) {
+        uint32_t size = 0;
+        memcpy(&size, sizes + i * sizeof size, sizeof size);
+        args[cursor->arg++] = bytes_of(q->bytes.data + cursor->byte, size);
+        cursor->byte += size;
+    }
+    ensure(cursor->command < q->count || cursor->byte == q->bytes.size);
+}
+
 void multi_queue_list(const struct multi_queue *q, struct txn_command *commands, struct bytes *args)
 {
-    const uint8_t *at = q->bytes.data;
-    for (size_t i = 0; i < q->count; i++) {
-        struct queued queued;
-        memcpy(&queued, at, sizeof queued);
-        const uint8_t *sizes = at + sizeof queued;
-        at = sizes + queued.arg_count * sizeof(uint32_t);
-        for (uint32_t j = 0; j < queued.arg_count; j++) {
-            uint32_t size = 0;
-            memcpy(&size, sizes + j * sizeof size, sizeof size);
-            args[j] = bytes_of(at, size);
-            at += size;
-        }
-        commands[i] = (struct txn_command){
-            .command = queued.command,
-            .args = args,
-            .arg_count = queued.arg_count,
-            .database = (uint8_t)queued.database,
-        };
-        args += queued.arg_count;
+    for (struct multi_cursor cursor = {0}; cursor.command < q->count;) {
+        multi_queue_next(q, &cursor, commands, args);
     }
-    ensure(q->count == 0 || at == q->bytes.data + q->bytes.size);
 }

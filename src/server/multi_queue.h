@@ -24,6 +24,18 @@ uint64_t multi_queue_memory(const struct multi_queue *q);
 /* Copies a command in. Returns TOO_LARGE and adds nothing if it exceeds a LIMIT_MULTI_… limit. */
 MUST_CHECK enum status multi_queue_add(struct multi_queue *q, const struct txn_command *command);
 
+/* This is a place in a queue. All zeros is its start. */
+struct multi_cursor {
+    size_t command;
+    size_t arg;
+    size_t byte;
+};
+
+/* Does the work of multi_queue_list for the command at the cursor only, and passes it. */
+void multi_queue_next(const struct multi_queue *q,
+                      struct multi_cursor *cursor,
+                      struct txn_command *commands,
+                      struct bytes *args);
 /*
  * Fills commands[q->count] in order, with their arguments in args[q->arg_count]. The arguments
  * point into the queue and are valid until it changes.

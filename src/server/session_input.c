@@ -156,11 +156,33 @@ static bool run_locker(struct session_request *r, const struct bytes *args, size
     return true;
 }
 
-/* A large command takes its input buffer along, unless monitors still need its arguments. */
-static bool may_give(const struct session *session)
+/* A large command takes its input buffer along, unless monitors or the catalog have its arguments.
+ */
+static bool may_give(const struct session *session, const struct command *command)
 {
-    return session->command_bytes >= ROUTER_LARGE_BYTES &&
+    return session->command_bytes >= ROUTER_LARGE_BYTES && (command->flags & COMMAND_SCRIPT) == 0 &&
            list_is_empty(&session->server->monitors);
+}
+
+static void route(struct session_request *r,
+                  const struct command *command,
+                  const struct bytes *args,
+                  size_t arg_count,
+                  struct buf *memory)
+{
+    struct session *session = r->session;
+    r->route = (struct router_request){
+        .command = command,
+        .args = args,
+        .arg_count = arg_count,
+        .resp = session->client.resp,
+        .database = session->client.database,
+        .stream = &session->stream,
+        .reply = &r->reply,
+        .memory = memory,
+        .done = on_routed,
+    };
+    router_submit(session->server->router, &r->route);
 }
 
 static void submit(struct session_request *r,
@@ -175,28 +197,19 @@ static void submit(struct session_request *r,
         return;
     }
     command = command_variant(command, args, arg_count);
-    if (txn_needs(session->server->router, command, args, arg_count)) {
-        session_multi_submit(r, command, args, arg_count);
-        return;
-    }
-    r->route = (struct router_request){
-        .command = command,
-        .args = args,
-        .arg_count = arg_count,
-        .resp = session->client.resp,
-        .database = session->client.database,
-        .stream = &session->stream,
-        .reply = &r->reply,
-        .done = on_routed,
-    };
     struct buf memory;
+    struct buf *given = NULL;
     buf_init(&memory, SIZE_MAX / 2);
-    if (may_give(session)) {
+    if (may_give(session, command)) {
         input_give(&session->input, session->command_bytes, &memory);
         session->command_bytes = 0;
-        r->route.memory = &memory;
+        given = &memory;
     }
-    router_submit(session->server->router, &r->route);
+    if (txn_needs(session->server->router, command, args, arg_count)) {
+        session_multi_submit(r, command, args, arg_count, given);
+    } else {
+        route(r, command, args, arg_count, given);
+    }
     buf_deinit(&memory);
 }
 

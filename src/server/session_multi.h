@@ -53,11 +53,15 @@ enum session_multi_next session_multi_mind(struct session_request *r,
                                            const struct bytes *args,
                                            size_t arg_count);
 
-/* Runs one command whose keys span groups as a transaction. session_finish is called later. */
+/*
+ * Runs one command as a transaction (txn_needs). session_finish is called later. `memory` is that
+ * of struct txn_request.
+ */
 void session_multi_submit(struct session_request *r,
                           const struct command *command,
                           const struct bytes *args,
-                          size_t arg_count);
+                          size_t arg_count,
+                          struct buf *memory);
 
 /* These free a request's transaction or WATCH state. They accept NULL. */
 void session_exec_destroy(struct session_exec *exec);

@@ -15,6 +15,9 @@ struct session_exec {
     struct watch_list watches;
     struct txn_command *commands; /* all queued commands; NULL for a command outside MULTI */
     struct bytes *args;
+    struct multi_cursor listed;  /* The portions have filled `commands` and `args` up to here. */
+    struct txn_command *portion; /* the commands that the request has now */
+    size_t portion_max;
     size_t count;
     size_t keyed;
     uint64_t *versions; /* current versions of the watched keys */
@@ -144,6 +147,7 @@ void session_exec_destroy(struct session_exec *e)
         watch_list_deinit(&e->watches);
         mem_free(e->commands);
         mem_free(e->args);
+        mem_free(e->portion);
         mem_free(e->versions);
         mem_free(e);
     }
@@ -158,7 +162,10 @@ static void trim(struct session_exec *e)
         mem_free(e->args);
         e->args = NULL;
     }
+    mem_free(e->portion);
+    e->portion = NULL;
     watch_list_clear(&e->watches);
+    count_memory(e);
 }
 
 /* ---- replies --------------------------------------------------------------------------------- */
@@ -360,29 +367,43 @@ static void look(struct session_exec *e)
     mem_free(compares);
 }
 
-static void submit(struct session_exec *e)
+/* Lists further commands, and gives the request those that are not LOCAL. */
+static bool next_portion(struct txn_request *request)
 {
-    size_t watch_count = e->watches.count;
-    struct txn_command *keyed = mem_alloc(e->keyed * sizeof *keyed);
-    struct txn_compare *watches = mem_alloc((watch_count + 1) * sizeof *watches);
+    struct session_exec *e = container_of(request, struct session_exec, request);
     size_t count = 0;
-    for (size_t i = 0; i < e->count; i++) {
-        struct txn_command c = e->commands[i];
+    while (e->listed.command < e->count && count < e->portion_max) {
+        multi_queue_next(&e->queue, &e->listed, e->commands, e->args);
+        struct txn_command c = e->commands[e->listed.command - 1];
         if (c.command->policy != COMMAND_LOCAL) {
             c.command = command_variant(c.command, c.args, c.arg_count);
-            keyed[count++] = c;
+            e->portion[count++] = c;
         }
     }
-    ensure(count == e->keyed);
+    request->commands = e->portion;
+    request->command_count = count;
+    if (count == 0) {
+        trim(e);
+    }
+    return count > 0;
+}
+
+static void submit(struct session_exec *e)
+{
+    struct txn_compare *watches = mem_alloc((e->watches.count + 1) * sizeof *watches);
     watch_list_compares(&e->watches, watches);
-    e->request.commands = keyed;
-    e->request.command_count = count;
     e->request.watches = watches;
-    e->request.watch_count = watch_count;
+    e->request.watch_count = e->watches.count;
+    e->portion_max = txn_portion(manager_of(e->owner), e->keyed);
+    e->portion = mem_alloc(e->portion_max * sizeof *e->portion);
+    e->request.next_portion = e->portion_max < e->keyed ? next_portion : NULL;
+    (void)next_portion(&e->request);
     txn_submit(manager_of(e->owner), &e->request);
-    mem_free(keyed);
     mem_free(watches);
-    trim(e);
+    if (e->request.next_portion == NULL) {
+        bool has_more = next_portion(&e->request);
+        ensure(!has_more); /* Only LOCAL commands can have been left. */
+    }
 }
 
 /* Shows the queued commands to monitors before EXEC itself. May close this connection. */
@@ -409,7 +430,6 @@ static void take_over(struct session_exec *e, struct session_multi *multi)
     e->keyed = e->queue.keyed;
     e->commands = mem_alloc((e->count + 1) * sizeof *e->commands);
     e->args = mem_alloc((e->queue.arg_count + 1) * sizeof *e->args);
-    multi_queue_list(&e->queue, e->commands, e->args);
 }
 
 enum session_multi_next session_exec_start(struct session_request *r)
@@ -423,12 +443,16 @@ enum session_multi_next session_exec_start(struct session_request *r)
     e->request.done = on_done;
     take_over(e, &session->multi);
     session_multi_forget(session);
-    show_to_monitors(e);
+    bool is_tracking = tracker_has(session->client.tracker, TRACKING_ON);
+    if (e->keyed == 0 || is_tracking || !list_is_empty(&session->server->monitors)) {
+        multi_queue_list(&e->queue, e->commands, e->args); /* These cannot wait for the portions. */
+        show_to_monitors(e);
+    }
     if (session->is_closing) {
         /* The connection was a monitor, and these lines overflowed its output. */
         return SESSION_MULTI_ANSWERED;
     }
-    if (tracker_has(session->client.tracker, TRACKING_ON)) {
+    if (is_tracking) {
         session_tracking_read(r, e->commands, e->count);
     }
     bool needs_watches = e->watches.count > 0;
@@ -452,7 +476,8 @@ enum session_multi_next session_exec_start(struct session_request *r)
 void session_multi_submit(struct session_request *r,
                           const struct command *command,
                           const struct bytes *args,
-                          size_t arg_count)
+                          size_t arg_count,
+                          struct buf *memory)
 {
     struct session *session = r->session;
     struct session_exec *e = create(r);
@@ -460,6 +485,7 @@ void session_multi_submit(struct session_request *r,
     e->request = (struct txn_request){
         .commands = &one,
         .command_count = 1,
+        .memory = memory,
         .resp = session->client.resp,
         .stream = &session->stream,
         .replies = &e->replies,
@@ -467,4 +493,5 @@ void session_multi_submit(struct session_request *r,
     };
     txn_submit(manager_of(r), &e->request);
     e->request.commands = NULL;
+    e->request.memory = NULL;
 }

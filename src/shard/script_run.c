@@ -13,6 +13,9 @@
 #define SCRATCH_BYTES_KEPT (64u * KIB)
 /* After this many runs with guesses, a job runs alone and waits for its rows. */
 #define GUESSED_RUNS_MAX 3u
+/* A script that finds more keys goes to its gateway, because an outcome takes effect in one step.
+ */
+#define FOUND_KEYS_MAX 8192u
 
 /* A batch keeps this for each key that one of its runs has used. */
 struct key_use {
@@ -268,7 +271,7 @@ static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_wri
         return true;
     }
     uint16_t slot = slot_of_key(key);
-    uint32_t keys_max = r->batch->shard->level >= LEVEL_LARGE ? LIMIT_DIRECT_KEYS : LIMIT_OLD_KEYS;
+    uint32_t keys_max = r->batch->shard->level >= LEVEL_LARGE ? FOUND_KEYS_MAX : LIMIT_OLD_KEYS;
     if (slot < o->slot_first || slot >= o->slot_end || r->job->key_count >= keys_max ||
         r->job->keys.size > SCRIPT_LOGGED_BYTES) {
         return stop(r, STOP_GATEWAY);

@@ -486,9 +486,36 @@ bool txn_is_dropped(struct txn *t)
     return true;
 }
 
+static void count_memory(struct txn *t)
+{
+    t->m->memory -= t->charged;
+    t->charged = sizeof *t + plan_bytes(&t->plan);
+    t->m->memory += t->charged;
+}
+
+/* Returns true if the request had further commands. The transaction then begins in a later turn. */
+static bool take_portion(struct txn *t)
+{
+    struct txn_request *r = t->request;
+    if (r == NULL || r->next_portion == NULL) {
+        return false;
+    }
+    if (!r->next_portion(r)) {
+        r->next_portion = NULL;
+        return false;
+    }
+    reached("txn: commands come in portions");
+    plan_add_portion(&t->plan, t->m, r);
+    count_memory(t);
+    txn_extend_deadline(t);
+    t->pause.fn = pause_over;
+    txn_due_set(t->m, &t->pause, TXN_STEP_PAUSE_MS);
+    return true;
+}
+
 void txn_begin(struct txn *t)
 {
-    if (txn_is_dropped(t)) {
+    if (txn_is_dropped(t) || take_portion(t)) {
         return;
     }
     switch (t->plan.way) {
@@ -538,8 +565,7 @@ static struct txn *txn_new(struct txn_manager *m)
 /* Enters the client's stream: as a plain request if one group runs it, otherwise as a barrier. */
 static void start(struct txn *t, struct router_stream *stream)
 {
-    t->charged = sizeof *t + plan_bytes(&t->plan);
-    t->m->memory += t->charged;
+    count_memory(t);
     t->writer = stream->writer;
     bool is_watch_of_one = t->plan.way == TXN_WAY_WATCH && t->plan.group_count == 1;
     if (t->plan.way == TXN_WAY_ONE || is_watch_of_one) {

@@ -79,6 +79,8 @@ struct txn_request {
     /* Set by the caller: */
     const struct txn_command *commands; /* borrowed until txn_submit returns */
     size_t command_count;
+    /* If not NULL, this has the arguments of the only command, and txn_submit may take it over. */
+    struct buf *memory;
     const struct txn_compare *watches; /* borrowed until txn_submit returns */
     size_t watch_count;
     bool is_strict;
@@ -86,6 +88,12 @@ struct txn_request {
     struct router_stream *stream; /* orders it among the connection's other commands */
     struct buf *replies;          /* appended to before done() */
     void (*done)(struct txn_request *r, enum txn_outcome outcome);
+    /*
+     * If this is not NULL, `commands` is only a portion (txn_portion). Each call replaces it with
+     * the next one, which is borrowed until the following call. The call after the last portion
+     * returns false.
+     */
+    bool (*next_portion)(struct txn_request *r);
     /* private */
     struct txn *txn;
 };
@@ -96,11 +104,16 @@ struct txn_request {
  */
 void txn_submit(struct txn_manager *m, struct txn_request *r);
 /*
+ * Returns how many of a transaction's commands its request may bring at a time. Copying all those
+ * of a large one in a single turn would stall the loop.
+ */
+size_t txn_portion(const struct txn_manager *m, size_t command_count);
+/*
  * Returns whether a transaction may contain the command at this cluster level (base/level.h). If
  * not, *out_error points to a static error text.
  */
 bool txn_allows(const struct command *command, unsigned level, const char **out_error);
-/* Returns whether no single group can run the command, so that it needs a transaction. */
+/* Returns whether no single group can or should run the command, so that it needs a transaction. */
 bool txn_needs(const struct router *router,
                const struct command *command,
                const struct bytes *args,

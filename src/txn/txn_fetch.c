@@ -14,11 +14,11 @@
 
 /* A guess that leads to fewer keys than this has not been worth its run. */
 #define GOOD_GUESS_KEYS 64u
-#define PATIENCE_MIN 16u
 /* A wrong guess may lead to keys without end, so the guesses of a run grow within these bounds. */
 #define GUESSES_MIN 8192u
 #define GUESSES_MAX 262144u
 #define GROWTH 4u
+#define BATCH_DIVISOR 32u
 /* Each fetch of an object's pages brings twice as many as the one before, up to this number. */
 #define PAGES_AT_ONCE 256u
 /* All large transactions of a node together may have fetched this much. */
@@ -96,8 +96,7 @@ static bool record(struct txn *t, uint32_t place)
     return true;
 }
 
-/* Fetches the gathered keys, which are all of this database. A guess that has gone on long enough
- * must not end it. */
+/* Fetches the gathered keys, which are all of this database. */
 static bool fetch(struct txn *t, uint8_t database)
 {
     struct txn_large *l = t->large;
@@ -111,7 +110,7 @@ static bool fetch(struct txn *t, uint8_t database)
         }
     }
     bool goes_on = txn_large_wait(t);
-    t->is_in_commands = false;
+    t->is_in_commands = false; /* A guess that has gone on long enough must not end this. */
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         goes_on = goes_on && (l->groups[i].keys.size == 0 || record(t, i));
         buf_clear(&l->groups[i].keys, TXN_SCRATCH_BYTES_KEPT);
@@ -130,28 +129,59 @@ static bool count_needed(struct txn *t, uint64_t keys)
            txn_large_refuse(t, "keys", LIMIT_LARGE_KEYS);
 }
 
+/*
+ * A group refuses a batch whose values do not fit into one answer. Returns true if the attempt goes
+ * on with smaller batches. A run then misses those keys again.
+ */
+static bool shrink_batch(struct txn *t)
+{
+    struct txn_large *l = t->large;
+    if (l->stop != LARGE_ERROR || !l->is_error_of_group || l->batch_keys == 1) {
+        return false;
+    }
+    l->batch_keys = (l->batch_keys + BATCH_DIVISOR - 1) / BATCH_DIVISOR;
+    l->stop = LARGE_GOES_ON;
+    l->is_error_of_group = false;
+    buf_clear(&l->error, 0);
+    txn_extend_deadline(t);
+    return true;
+}
+
 static void fetch_key(struct view_recorded *v, uint8_t database, struct bytes key)
 {
     struct txn *t = container_of(v, struct txn, recorded);
     struct txn_large *l = t->large;
     if (txn_listing_each_from(t, database, key, gather_key)) {
         reached("txn: keys that were listed are fetched together");
-        (void)fetch(t, database);
+        (void)(fetch(t, database) || shrink_batch(t));
     } else if (l->fetched_keys++ < l->patience && count_needed(t, 1)) {
         gather_key(t, database, key);
         (void)fetch(t, database);
     }
 }
 
+/* Decides how the next run guesses. */
+static void judge_guess(struct txn *t)
+{
+    struct txn_large *l = t->large;
+    bool was_good = t->recorded.missed_keys.count >= GOOD_GUESS_KEYS;
+    uint64_t patience = l->patience > 0 ? GROWTH * l->patience : TXN_PATIENCE_MIN;
+    /* The other kind of guess gets its turn, as the script may have failed on a missing value. */
+    t->recorded.guesses_alike = t->recorded.guesses_alike == was_good;
+    l->patience = was_good ? 0 : patience < LIMIT_LARGE_KEYS ? patience : LIMIT_LARGE_KEYS;
+    /* A run that gets no further with the fetched keys has named others, as after TIME or INFO. */
+    if (t->recorded.sure_gets <= l->sure_gets && l->patience_min < LIMIT_LARGE_KEYS) {
+        l->patience_min = (l->patience_min + 1) * TXN_PATIENCE_MIN;
+    }
+    l->sure_gets = t->recorded.sure_gets;
+    l->patience = l->patience > l->patience_min ? l->patience : l->patience_min;
+}
+
 bool txn_fetch_missed(struct txn *t)
 {
     struct txn_large *l = t->large;
     struct omap *missed = &t->recorded.missed_keys;
-    bool was_good = missed->count >= GOOD_GUESS_KEYS;
-    uint64_t patience = l->patience > 0 ? GROWTH * l->patience : PATIENCE_MIN;
-    /* The other kind of guess gets its turn, as the script may have failed on a missing value. */
-    t->recorded.guesses_alike = t->recorded.guesses_alike == was_good;
-    l->patience = was_good ? 0 : patience < LIMIT_LARGE_KEYS ? patience : LIMIT_LARGE_KEYS;
+    judge_guess(t);
     bool goes_on = count_needed(t, missed->count);
     struct omap_item first;
     struct buf name;
@@ -160,7 +190,7 @@ bool txn_fetch_missed(struct txn *t)
         uint8_t database = first.key.data[0];
         size_t bytes = 0;
         for (uint32_t i = 0;
-             i < txn_piece_keys(t->m) && bytes < TXN_PIECE_BYTES &&
+             i < l->batch_keys && bytes < TXN_PIECE_BYTES &&
              omap_seek(missed, (struct bytes){0}, &first) && first.key.data[0] == database;
              i++) {
             buf_clear(&name, SIZE_MAX);
@@ -169,7 +199,7 @@ bool txn_fetch_missed(struct txn *t)
             gather_key(t, database, bytes_of(name.data + 1, name.size - 1));
             bytes += name.size;
         }
-        goes_on = fetch(t, database);
+        goes_on = fetch(t, database) || shrink_batch(t);
     }
     buf_deinit(&name);
     return goes_on;

@@ -21,8 +21,8 @@
 #define GUESSED_STEPS_MAX 4u
 /* A script that still finds keys after so many runs may be naming them after INFO or TIME. */
 #define FINDING_RUNS_MAX 32u
-/* A long run goes on after this time. */
-#define RUN_PAUSE_MS 1u
+/* A script that has found more keys than this goes on as a large transaction. */
+#define FOUND_KEYS_MAX 2048u
 /*
  * The memory of a run grows with its pages. So transactions with many pages wait for each other
  * once they have more than FETCHED_PAGES_MAX together, and ask again after FETCH_PAUSE_MS.
@@ -102,18 +102,13 @@ static enum command_result run_for_script(struct script_runner *runner, struct c
 }
 
 /* Runs one command and appends its reply. Returns true if it failed. */
-static bool run_one(struct txn *t,
-                    struct view *view,
-                    const struct entry_command *c,
-                    const struct bytes *args,
-                    size_t arg_count,
-                    uint64_t seed)
+static bool run_one(struct txn *t, struct view *view, const struct txn_command *c, uint64_t seed)
 {
     struct command_call call = {
-        .command = c->id != COMMAND_ID_NONE ? command_by_id(c->id) : command_find(args, arg_count),
-        .args = args,
-        .arg_count = arg_count,
-        .resp = c->resp,
+        .command = c->command,
+        .args = c->args,
+        .arg_count = c->arg_count,
+        .resp = t->plan.resp,
         .reply = &t->replies,
         .view = view,
         .database = c->database,
@@ -143,24 +138,14 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
     t->has_error = false;
     t->lookups = (struct command_lookups){0};
     while (!entry_is_read(&reader) && !t->has_error) {
-        struct entry_command c;
-        if (!view_spend(&write_set->base, WORK_PAGE)) {
+        struct txn_command c;
+        if (!view_spend(&write_set->base, WORK_PAGE) ||
+            !plan_read_command(&reader, &write_set->base, &c)) {
             return false;
         }
-        enum status status = entry_next(&reader, &c);
-        ensure(status == STATUS_OK);
-        struct bytes *args = mem_alloc(((size_t)c.arg_count + 1) * sizeof args[0]);
-        size_t arg_count = 0;
-        if (c.id != COMMAND_ID_NONE) {
-            args[arg_count++] = bytes_of_text(command_by_id(c.id)->name);
-        }
-        for (uint32_t i = 0; i < c.arg_count; i++) {
-            status = entry_next_arg(&reader, &args[arg_count++]);
-            ensure(status == STATUS_OK);
-        }
         size_t before = t->replies.size;
-        bool has_failed = run_one(t, &write_set->base, &c, args, arg_count, seed++);
-        mem_free(args);
+        bool has_failed = run_one(t, &write_set->base, &c, seed++);
+        plan_free_command(&c);
         if (t->runner.end == SCRIPT_STOPPED || txn_large_is_stopped(t) ||
             !writes_fit(&write_set->base) || t->replies.size > LIMIT_TRANSACTION_REPLIES_BYTES) {
             reached("txn: a run at the gateway becomes too large");
@@ -390,6 +375,9 @@ static void run(void *ctx)
 
 static void refuse_size(struct txn *t)
 {
+    if (txn_fall_back(t)) {
+        return;
+    }
     resp_write_errorf(t->request->replies,
                       "ERR the transaction is too large: over several groups it may write at most "
                       "%u bytes, %u in one group, and answer at most %u; nothing was executed",
@@ -425,7 +413,7 @@ static void conclude(struct txn *t)
 static bool has_outgrown(const struct txn *t)
 {
     uint64_t missed = t->recorded.missed_keys.count;
-    uint32_t keys_max = t->plan.has_script ? TXN_PIECE_KEYS : LIMIT_DIRECT_KEYS;
+    uint32_t keys_max = t->plan.has_script ? FOUND_KEYS_MAX : LIMIT_DIRECT_KEYS;
     bool is_endless = t->finding_runs >= FINDING_RUNS_MAX && txn_has_level(t->m, LEVEL_LARGE);
     return missed > 0 && (is_endless || txn_is_many(t->m, t->plan.key_count + missed, keys_max));
 }
@@ -483,7 +471,7 @@ void txn_gateway_run(struct txn *t)
         if (!txn_large_is_waiting(t)) {
             txn_extend_deadline(t);
             t->pause.fn = on_step;
-            txn_due_set(t->m, &t->pause, RUN_PAUSE_MS);
+            txn_due_set(t->m, &t->pause, TXN_STEP_PAUSE_MS);
         }
         return;
     }

@@ -49,8 +49,10 @@
 #define TXN_RECOVERIES_AT_ONCE 2048u
 /* A group with records to forget is sent MARK after this long without a watermark (TXN-10). */
 #define TXN_WATERMARK_MS 1000u
+/* Long work goes on after this time. */
+#define TXN_STEP_PAUSE_MS 1u
 /* A piece has about this many keys and bytes, and so many pieces of one txn are in flight. */
-#define TXN_PIECE_KEYS 2048u
+#define TXN_PIECE_KEYS 1024u
 #define TXN_PIECE_BYTES (2u * MIB)
 #define TXN_PIECES_AT_ONCE 2u
 /* Progress moves the deadline of a txn, unless so many of its attempts have failed. */
@@ -133,17 +135,19 @@ struct txn_plan {
     bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
     bool has_script;
     bool is_large; /* GATEWAY over all groups, with rows that are fetched as they are needed */
+    bool is_bulk;  /* It is large only because of a bulk write. */
     uint8_t resp;
     uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
     uint32_t group_count;
     struct plan_group *groups; /* sorted by group number */
     size_t command_count;
     struct plan_command *commands;
-    size_t key_count;   /* keys of the commands plus watched keys */
-    uint64_t key_bytes; /* encoded size of those keys */
-    struct buf flat;    /* for GATEWAY and SCRIPT: all commands, concatenated */
-    struct buf error;   /* for ERROR: the reply */
-    uint32_t *place_of; /* for WATCH: each key's index into `groups` */
+    size_t key_count;    /* keys of the commands plus watched keys */
+    uint64_t named_keys; /* what plan_make has counted, if it has made the plan large; else 0 */
+    uint64_t key_bytes;  /* encoded size of those keys */
+    struct buf flat;     /* for GATEWAY and SCRIPT: all commands, concatenated */
+    struct buf error;    /* for ERROR: the reply */
+    uint32_t *place_of;  /* for WATCH: each key's index into `groups` */
 };
 
 /* ---- attempts -------------------------------------------------------------------------------- */
@@ -417,8 +421,27 @@ uint32_t txn_script_time_ms(const struct txn_manager *m);
 /* Restarts the transaction after a back-off. */
 void txn_again(struct txn *t);
 
+/* txn_direct.c */
+/*
+ * Returns true if a transaction that is too large for the gateway goes on with a direct plan. No
+ * group may have been asked about its head.
+ */
+bool txn_fall_back(struct txn *t);
+
 /* txn_plan.c */
 void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
+/* Works like plan_make, but the plan is never large. */
+void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
+/*
+ * Decodes the next command of plan->flat, for plan_free_command. It spends the work on `view`,
+ * unless that is NULL, and returns false with nothing to free if the run must end.
+ */
+MUST_CHECK bool plan_read_command(struct entry_reader *flat,
+                                  struct view *view,
+                                  struct txn_command *out);
+void plan_free_command(struct txn_command *c);
+/* Adds the request's current portion of commands to a large plan. */
+void plan_add_portion(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
 void plan_make_watch(struct txn_plan *plan,
                      struct txn_manager *m,
                      const struct txn_watch_request *r);
@@ -439,6 +462,8 @@ uint64_t plan_bytes(const struct txn_plan *plan);
 uint32_t plan_place(const struct txn_plan *plan, uint32_t group);
 /* Replaces the contents of out with a name that identifies the key across databases. */
 void plan_key_name(struct buf *out, uint8_t database, struct bytes key);
+
+/* txn_merge.c */
 /*
  * Merges the groups' replies, consuming them, into one reply per command, in command order. Returns
  * false and writes nothing if the replies do not match the commands.

@@ -68,6 +68,7 @@ static void judge_answer(struct txn *t,
     if (result == TXN_RESULT_REFUSED && l->stop == LARGE_GOES_ON) {
         buf_append_bytes(&l->error, buf_bytes(&e->reply));
         l->stop = LARGE_ERROR;
+        l->is_error_of_group = e->request.outcome != ROUTER_REFUSED;
     } else if (result != TXN_RESULT_ANSWER ||
                (answer->state != TXN_STATE_YES && answer->state != TXN_STATE_COMMITTED)) {
         reached("txn: a large transaction meets a conflict");
@@ -248,6 +249,8 @@ static void create(struct txn *t)
     struct txn_large *l = mem_alloc_zero(sizeof *l + t->plan.group_count * sizeof l->groups[0]);
     l->t = t;
     l->renewal_due.fn = renew;
+    l->batch_keys = txn_piece_keys(t->m);
+    l->patience = t->plan.is_bulk ? TXN_PATIENCE_MIN : 0; /* A run on a guess would take long. */
     buf_init(&l->error, SIZE_MAX / 2);
     buf_init(&l->filter, SIZE_MAX / 2);
     omap_init(&l->page_runs);
@@ -306,6 +309,8 @@ static void forget_rows(struct txn *t)
     view_empty_map(&t->recorded.base, &l->page_runs);
     l->granted_us = 0;
     l->needed_keys = 0;
+    l->sure_gets = 0;
+    l->scanned_slots = 0;
     t->m->large_bytes -= l->charged;
     l->charged = 0;
 }
@@ -325,6 +330,7 @@ void txn_large_run(struct txn *t)
     v->now_ms = env_wall_ms(t->m->env);
     do {
         v->has_missed = false;
+        v->sure_gets = 0;
         t->large->fetched_keys = 0;
         txn_gateway_run_once(t);
     } while (v->has_missed && !v->is_damaged && !txn_large_is_stopped(t) &&
@@ -344,7 +350,9 @@ void txn_large_end(struct txn *t)
         txn_again(t);
         return;
     case LARGE_ERROR:
-        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->large->error));
+        if (!txn_fall_back(t)) {
+            txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->large->error));
+        }
         return;
     case LARGE_GIVEN_UP:
         break;

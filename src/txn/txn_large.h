@@ -11,6 +11,8 @@
 
 /* A script gets this much more time for each key that it has needed or listed. */
 #define TXN_KEY_US 50u
+/* A run that should not guess fetches at least so many keys one by one. */
+#define TXN_PATIENCE_MIN 16u
 
 /* An attempt ends before its vote for the first of these reasons that it meets. */
 enum large_stop {
@@ -30,20 +32,25 @@ struct txn_large {
     struct txn *t;
     enum large_stop stop;
     struct buf error;
-    uint32_t locked;  /* bit mask of the databases that all groups have locked */
-    uint32_t awaited; /* readings that the fiber waits for */
-    bool has_pieces;  /* Some piece with keys has been sent. */
+    uint32_t locked;        /* bit mask of the databases that all groups have locked */
+    uint32_t awaited;       /* readings that the fiber waits for */
+    bool has_pieces;        /* Some piece with keys has been sent. */
+    bool is_error_of_group; /* A group has answered with `error`. */
     struct txn_due renewal_due;
     uint64_t charged; /* its part of manager.large_bytes */
     /* txn_fetch.c keeps these. */
     uint64_t patience;     /* So many keys of a run are fetched one by one, before it guesses. */
+    uint64_t patience_min; /* It grows when a run names other keys than the one before. */
+    uint64_t sure_gets;    /* that of `recorded` after the run before */
+    uint32_t batch_keys;   /* A fetch asks for at most so many. */
     uint64_t fetched_keys; /* one by one, in this run */
     uint64_t granted_us;   /* what each run of a script gets on top of its time */
     uint64_t needed_keys;  /* one by one or after a guess, in all runs */
     struct omap page_runs; /* extent → how many pages its next fetch brings */
     /* txn_listing.c keeps these. */
     struct omap chunks;
-    struct buf filter; /* of the last listing */
+    struct buf filter;      /* of the last listing */
+    uint64_t scanned_slots; /* by all listings of this attempt */
     uint8_t listed_database;
     struct large_group groups[];
 };

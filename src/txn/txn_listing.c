@@ -17,8 +17,8 @@
 #define PLACE_END ((uint64_t)SLOT_COUNT << SCAN_CURSOR_SLOT_SHIFT)
 /* RANDOMKEY chooses among this many keys from a random place on. */
 #define RANDOM_AMONG 32u
-/* With a listed key that a run needs, the rows of about this many that follow are fetched. */
-#define ROWS_AHEAD 1024u
+/* After so many passes over a database, the groups' scans count as a script's own time. */
+#define FREE_PASSES 8u
 
 struct listed {
     uint64_t place;
@@ -177,6 +177,7 @@ static bool fetch_chunk(struct txn *t,
     txn_fetch_look(t, place, true, buf_bytes(&scan));
     buf_deinit(&scan);
     buf_deinit(&cursor);
+    uint64_t granted_us = t->runner.granted_us;
     if (!txn_large_wait(t) || !txn_exchange_answer(&t->readings[place].exchange, &answer)) {
         return txn_large_stop(t, LARGE_CONFLICT);
     }
@@ -190,7 +191,12 @@ static bool fetch_chunk(struct txn *t,
     omap_remove_range(&t->large->chunks, blob_bytes(first), chunk_name(t, header.end));
     blob_unref(first);
     omap_put(&t->large->chunks, chunk_name(t, header.end - 1), chunk);
-    txn_fetch_grant(t, header.count);
+    t->large->scanned_slots += (header.end >> SCAN_CURSOR_SLOT_SHIFT) - place_slot(from);
+    if (t->large->scanned_slots <= (uint64_t)FREE_PASSES * SLOT_COUNT) {
+        txn_fetch_grant(t, header.count);
+    } else {
+        t->runner.granted_us = granted_us;
+    }
     return txn_fetch_fits(t);
 }
 
@@ -214,8 +220,8 @@ bool txn_listing_each_from(struct txn *t,
         return false;
     }
     /* The batches are aligned, so a script that goes backwards fetches each of them once, too. */
-    size_t first = i / ROWS_AHEAD * ROWS_AHEAD;
-    for (i = first; i < count && i < first + ROWS_AHEAD; i++) {
+    size_t first = i - i % t->large->batch_keys;
+    for (i = first; i < count && i < first + t->large->batch_keys; i++) {
         fn(t, database, key_at(chunk, i));
     }
     return true;

@@ -1,4 +1,4 @@
-/* A plan chooses how a transaction runs, divides it among the groups and merges their replies. */
+/* A plan chooses how a transaction runs, and divides it among the groups. */
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -6,9 +6,11 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "data/slot.h"
-#include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "txn/txn_internal.h"
+
+/* A write with more arguments than this is a bulk write. */
+#define BULK_ARGUMENTS 262144u
 
 /* ---- what a transaction may contain ---------------------------------------------------------- */
 
@@ -48,13 +50,24 @@ static bool spans_groups(const struct router *router,
     return false;
 }
 
+/*
+ * A bulk write, such as a ZADD of a million members, would hold back its group for seconds, on each
+ * replica. So it runs at the gateway as a large transaction, and the group only stores its pages.
+ */
+static bool is_bulk_write(const struct command *command, const struct bytes *args, size_t arg_count)
+{
+    return arg_count > BULK_ARGUMENTS && (command->flags & COMMAND_WRITE) != 0 &&
+           entry_command_size(args, arg_count) <= TXN_BYTES_MAX;
+}
+
 bool txn_needs(const struct router *router,
                const struct command *command,
                const struct bytes *args,
                size_t arg_count)
 {
     return command_needs_gateway(command, args, arg_count) ||
-           (is_keyed(command) && command_key_count(command, args, arg_count) > TXN_KEYS_MAX) ||
+           (is_keyed(command) && (command_key_count(command, args, arg_count) > TXN_KEYS_MAX ||
+                                  is_bulk_write(command, args, arg_count))) ||
            spans_groups(router, command, args, arg_count);
 }
 
@@ -182,21 +195,18 @@ static void find_groups(struct txn_plan *plan, struct txn_manager *m, const stru
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-static void append_encoded(struct buf *out,
-                           const struct command *command,
-                           uint8_t database,
-                           uint8_t resp,
-                           const struct bytes *args,
-                           size_t arg_count)
+static struct entry_command header_of(const struct command *command,
+                                      uint8_t database,
+                                      uint8_t resp,
+                                      size_t arg_count)
 {
-    struct entry_command e = {
+    return (struct entry_command){
         .id = (uint16_t)command->id,
         .semantics = command->semantics,
         .resp = resp,
         .database = database,
         .arg_count = (uint32_t)arg_count,
     };
-    entry_append(out, &e, args);
 }
 
 static void append_command(struct buf *out,
@@ -205,7 +215,8 @@ static void append_command(struct buf *out,
                            const struct bytes *args,
                            size_t arg_count)
 {
-    append_encoded(out, c->command, c->database, resp, args, arg_count);
+    struct entry_command header = header_of(c->command, c->database, resp, arg_count);
+    entry_append(out, &header, args);
 }
 
 /* An MSET with a missing value is not fanned out, so that its handler reports the error. */
@@ -244,10 +255,11 @@ static void add_whole(struct txn_plan *plan, struct plan_command *p, const struc
 {
     struct whole_question q;
     whole_ask(c, &q);
+    struct entry_command header = header_of(q.command, c->database, plan->resp, q.arg_count);
     p->fan_out.part_count = plan->group_count;
     for (uint32_t i = 0; i < plan->group_count; i++) {
         struct plan_group *group = &plan->groups[i];
-        append_encoded(&group->body, q.command, c->database, plan->resp, q.args, q.arg_count);
+        entry_append(&group->body, &header, q.args);
         group->command_count++;
     }
 }
@@ -318,6 +330,52 @@ static void add_flat(struct txn_plan *plan, struct txn_manager *m, const struct 
         }
     }
     omap_deinit(&seen);
+}
+
+/* Encodes the only command where it was read. Returns false if it must be copied instead. */
+static bool take_flat(struct txn_plan *plan, const struct txn_request *r)
+{
+    const struct txn_command *c = r->commands;
+    struct entry_command header = header_of(c->command, c->database, r->resp, c->arg_count - 1);
+    struct bytes encoded;
+    if (r->memory == NULL || !entry_join(r->memory, &header, c->args + 1, &encoded)) {
+        return false;
+    }
+    ensure(r->command_count == 1 && header.id != COMMAND_ID_NONE);
+    buf_move(&plan->flat, r->memory);
+    buf_skip_front(&plan->flat, (size_t)(encoded.data - plan->flat.data));
+    plan->flat.size = encoded.size;
+    plan->command_count = 1;
+    return true;
+}
+
+bool plan_read_command(struct entry_reader *flat, struct view *view, struct txn_command *out)
+{
+    struct entry_command c;
+    enum status status = entry_next(flat, &c);
+    ensure(status == STATUS_OK);
+    const struct command *command = c.id != COMMAND_ID_NONE ? command_by_id(c.id) : NULL;
+    struct bytes *args = mem_alloc(((size_t)c.arg_count + 1) * sizeof args[0]);
+    size_t count = 0;
+    if (command != NULL) {
+        args[count++] = bytes_of_text(command->name);
+    }
+    for (uint32_t i = 0; i < c.arg_count; i++) {
+        status = entry_next_arg(flat, &args[count++]);
+        ensure(status == STATUS_OK);
+        if (view != NULL && !view_spend(view, WORK_ITEM)) {
+            mem_free(args);
+            return false;
+        }
+    }
+    command = command != NULL ? command : command_find(args, count);
+    *out = (struct txn_command){command, args, count, c.database};
+    return true;
+}
+
+void plan_free_command(struct txn_command *c)
+{
+    mem_free((void *)(uintptr_t)c->args);
 }
 
 static void add_watches(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
@@ -478,18 +536,36 @@ static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struc
     plan->seed = plan->has_walk ? env_random(m->env) : 0;
 }
 
+/* A command without keys counts as one. */
+static uint64_t count_keys(const struct txn_request *r)
+{
+    uint64_t keys = 0;
+    for (size_t i = 0; i < r->command_count; i++) {
+        size_t count = key_count(&r->commands[i]);
+        keys += count > 0 ? count : 1;
+    }
+    return keys;
+}
+
 /* One entry cannot have many keys, and only the gateway can let scripts see whole databases. */
 static bool is_large(const struct txn_plan *plan,
                      const struct txn_manager *m,
                      const struct txn_request *r)
 {
-    uint64_t keys = r->watch_count;
-    for (size_t i = 0; i < r->command_count; i++) {
-        size_t count = key_count(&r->commands[i]);
-        keys += count > 0 ? count : 1;
-    }
-    return txn_is_many(m, keys, LIMIT_DIRECT_KEYS) ||
+    uint64_t keys = r->watch_count + count_keys(r);
+    return r->next_portion != NULL || txn_is_many(m, keys, LIMIT_DIRECT_KEYS) ||
            (plan->has_script && plan->has_whole && txn_has_level(m, LEVEL_LARGE));
+}
+
+static bool is_bulk(const struct txn_plan *plan,
+                    const struct txn_manager *m,
+                    const struct txn_request *r)
+{
+    bool has_bulk = false;
+    for (const struct txn_command *c = r->commands; c < r->commands + r->command_count; c++) {
+        has_bulk = has_bulk || is_bulk_write(c->command, c->args, c->arg_count);
+    }
+    return has_bulk && !plan->has_script && !plan->has_whole && txn_has_level(m, LEVEL_LARGE);
 }
 
 void plan_make_large(struct txn_plan *plan, struct txn_manager *m)
@@ -504,19 +580,31 @@ void plan_make_large(struct txn_plan *plan, struct txn_manager *m)
     plan->is_large = true;
 }
 
-void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+size_t txn_portion(const struct txn_manager *m, size_t command_count)
+{
+    return txn_is_many(m, command_count, LIMIT_DIRECT_KEYS) ? txn_piece_keys(m) : command_count;
+}
+
+void plan_add_portion(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    ensure(plan->is_large && !plan->is_reading);
+    plan->named_keys += count_keys(r);
+    find_kinds(plan, m, r);
+    add_flat(plan, m, r);
+}
+
+static void plan_init(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     ensure(r->command_count > 0);
-    *plan = (struct txn_plan){.is_reading = is_reading(r), .resp = r->resp};
+    *plan =
+        (struct txn_plan){.is_reading = r->next_portion == NULL && is_reading(r), .resp = r->resp};
     buf_init(&plan->flat, SIZE_MAX / 2);
     buf_init(&plan->error, SIZE_MAX / 2);
     find_kinds(plan, m, r);
-    if (is_large(plan, m, r)) {
-        plan_make_large(plan, m);
-        add_flat(plan, m, r);
-        add_watches(plan, m, r);
-        return;
-    }
+}
+
+static void divide(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
     find_groups(plan, m, r);
     for (size_t i = 0; i < r->watch_count; i++) {
         plan->watches_absent = plan->watches_absent || txn_version(r->watches[i].version) == 0;
@@ -531,6 +619,29 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
     } else {
         plan->commands = mem_alloc_zero(r->command_count * sizeof plan->commands[0]);
         add_commands(plan, m, r);
+    }
+    add_watches(plan, m, r);
+}
+
+void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    plan_init(plan, m, r);
+    divide(plan, m, r);
+}
+
+void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    plan_init(plan, m, r);
+    bool must_be_large = is_large(plan, m, r);
+    plan->is_bulk = !must_be_large && is_bulk(plan, m, r);
+    if (!must_be_large && !plan->is_bulk) {
+        divide(plan, m, r);
+        return;
+    }
+    plan_make_large(plan, m);
+    plan->named_keys = r->watch_count + count_keys(r);
+    if (!take_flat(plan, r)) {
+        add_flat(plan, m, r);
     }
     add_watches(plan, m, r);
 }
@@ -601,88 +712,4 @@ uint64_t plan_bytes(const struct txn_plan *plan)
         bytes += sizeof *g + g->body.size + g->keys.size + g->compares.size + g->watched.size;
     }
     return bytes;
-}
-
-/* ---- replies --------------------------------------------------------------------------------- */
-
-/* Takes the next reply off the front. Returns false if there is none. */
-static bool take_reply(struct bytes *replies, struct bytes *out_reply)
-{
-    size_t size = 0;
-    if (replies->size == 0 || resp_reply_size(*replies, &size) != STATUS_OK) {
-        return false;
-    }
-    *out_reply = bytes_of(replies->data, size);
-    *replies = bytes_of(replies->data + size, replies->size - size);
-    return true;
-}
-
-static void write_merged(const struct plan_command *p,
-                         struct bytes *parts,
-                         struct whole_walks *walks,
-                         struct buf *out)
-{
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < p->fan_out.part_count; i++) {
-        bytes += parts[i].size;
-        if (parts[i].data[0] == '-') {
-            buf_append_bytes(out, parts[i]);
-            return;
-        }
-    }
-    if (p->command->merge == COMMAND_MERGE_ARRAY && fan_out_plan_is_too_large(&p->fan_out, bytes)) {
-        resp_write_errorf(out,
-                          "ERR values of more than %u bytes in one reply",
-                          LIMIT_REPLY_VALUES_BYTES);
-    } else if (whole_walks(p->command)
-                   ? !whole_merge_walk(walks, p->command, parts, p->fan_out.part_count, out)
-                   : !fan_out_plan_merge(&p->fan_out, p->command->merge, parts, out)) {
-        reached("txn: replies that cannot be merged");
-        resp_write_error(out, "ERR the groups of these keys answered in different ways");
-    }
-}
-
-static bool merge_one(const struct txn_plan *plan,
-                      const struct plan_command *p,
-                      struct bytes *replies,
-                      struct whole_walks *walks,
-                      struct buf *out)
-{
-    if (p->fan_out.part_count == 0) {
-        struct bytes reply;
-        bool is_good = take_reply(&replies[p->place], &reply);
-        if (is_good) {
-            buf_append_bytes(out, reply);
-        }
-        return is_good;
-    }
-    struct bytes *parts = mem_alloc(p->fan_out.part_count * sizeof parts[0]);
-    bool is_good = true;
-    for (uint32_t i = 0; i < p->fan_out.part_count && is_good; i++) {
-        uint32_t place = p->fan_out.groups != NULL ? plan_place(plan, p->fan_out.groups[i]) : i;
-        is_good = take_reply(&replies[place], &parts[i]);
-    }
-    if (is_good) {
-        write_merged(p, parts, walks, out);
-    }
-    mem_free(parts);
-    return is_good;
-}
-
-bool plan_merge(const struct txn_plan *plan, struct bytes *replies, struct buf *out)
-{
-    size_t before = out->size;
-    bool is_good = true;
-    struct whole_walks walks = {.resp = plan->resp};
-    prng_init(&walks.random, plan->seed);
-    for (size_t i = 0; i < plan->command_count && is_good; i++) {
-        is_good = merge_one(plan, &plan->commands[i], replies, &walks, out);
-    }
-    for (uint32_t i = 0; i < plan->group_count && is_good; i++) {
-        is_good = replies[i].size == 0;
-    }
-    if (!is_good) {
-        out->size = before;
-    }
-    return is_good;
 }

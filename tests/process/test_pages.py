@@ -33,6 +33,7 @@ def fill(cluster: TimedCluster, command: str) -> None:
             client.send(b"*%d\r\n" % (2 + BATCH * repeats) + head)
             client.send(b"".join([BULK % n * repeats for n in range(first, first + BATCH)]))
             check_eq(client.read(), BATCH if command == "HSET" else first + BATCH, command)
+        client.call("EXISTS", "key")  # A bulk write is answered before its pages are stored.
 
 
 def check_changes(cluster: TimedCluster, commands: list[Command], wanted: list[Any]) -> None:

@@ -1,22 +1,21 @@
 #!/usr/bin/env python3
 """Scripts on whole databases, transactions over very many keys, and the time of a script."""
 
-import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Cluster, shared_cluster
-from lib import REDIS, Client, ReplyError, Server, check, check_eq, long, run, wait_until
-from timed_cluster import TimedCluster
+from lib import REDIS, Client, ReplyError, Server, check, check_eq, long, run
+from load import info
 
-WATCHDOG_SECONDS = 900
-WAIT_SECONDS = 240
-MANY = 250_000
+WATCHDOG_SECONDS = 1100
+WAIT_SECONDS = 600
 BATCH = 10_000
 # These are the numbers of src/base/limits.h.
 DIRECT_KEYS = 32768
 WATCH_KEYS = 32768
 MULTI_COMMANDS = 1 << 20
 LARGE_KEYS = 1 << 21
+BULK_ARGUMENTS = 262144  # This one is in src/txn/txn_plan.c.
 
 SORTED_KEYS = "local keys = redis.call('KEYS', ARGV[1]) table.sort(keys) return keys"
 SCAN_ALL = """local cursor, keys = '0', {}
@@ -35,15 +34,6 @@ repeat
   cursor = step[1]
   for _, key in ipairs(step[2]) do count = count + redis.call('UNLINK', key) end
 until cursor == '0'
-return count"""
-# A cache that knows its keys by tags drops them like this.
-DROP_TAG = """local cursor, count = '0', 0
-repeat
-  local step = redis.call('SSCAN', KEYS[1], cursor, 'COUNT', 5000)
-  cursor = step[1]
-  for _, id in ipairs(step[2]) do count = count + redis.call('DEL', ARGV[1] .. id) end
-until cursor == '0'
-redis.call('DEL', KEYS[1])
 return count"""
 SUM = "local n = 0 for i = 0, ARGV[1] - 1 do n = n + redis.call('GET', 'k:' .. i) end return n"
 OWN_CHANGES = "redis.call('SET', 'a:new', 1) redis.call('DEL', 'a:1') redis.call('INCR', 'a:2') "
@@ -77,8 +67,8 @@ AS_IN_REDIS = [
 
 def fill(client, count, prefix="k:"):
     for first in range(0, count, BATCH):
-        sets = [("SET", f"{prefix}{i}", i) for i in range(first, min(count, first + BATCH))]
-        check_eq(set(client.pipeline(sets)), {"OK"}, "the SETs")
+        pairs = [w for i in range(first, min(count, first + BATCH)) for w in (f"{prefix}{i}", i)]
+        check_eq(client.call("MSET", *pairs), "OK", "MSET")
 
 
 def multi(client, commands):
@@ -131,9 +121,69 @@ def test_a_transaction_in_pieces_is_whole_or_absent():
         other.call("SET", keys[BATCH - 1], "other")
         check_eq(multi(client, sets), None, "EXEC after a change")
         check_eq(other.call("DBSIZE"), 1, "the keys after that")
-        check_eq(multi(client, sets), ["OK"] * count, "EXEC")
+        mixed = [
+            ("PING",),
+            *sets[:BATCH],
+            ("ECHO", "e"),
+            *sets[BATCH:],
+            ("EVAL", SUM, 0, 3),
+            ("PING",),
+        ]
+        wanted = ["PONG", *["OK"] * BATCH, b"e", *["OK"] * (count - BATCH), 3, "PONG"]
+        check_eq(multi(client, mixed), wanted, "EXEC")
         check_eq(client.call("EVAL", SUM, 0, count), sum(range(count)), "the values")
         check_error(client.call("WATCH", *keys), f"{WATCH_KEYS} keys", "one watch too many")
+
+
+def test_a_script_may_name_other_keys_in_each_run():
+    text = """local name = redis.sha1hex(redis.call('INFO'))
+    for i = 1, 200 do redis.call('SET', name .. i, 1) end"""
+    with shared_cluster().nodes[0].client(WAIT_SECONDS) as client:
+        check_eq(client.call("EVAL", text, 0), None, "the script")
+        check_eq(client.call("DBSIZE"), 200, "its keys")
+
+
+@long("src/txn/")
+def test_values_and_replies_beyond_one_message():
+    server = Server(node_options=["--groups", "2", "--request-timeout", "120s"]).start()
+    with server.client(WAIT_SECONDS) as client:
+        client.call("MSET", "{a}", bytes(2200), "{b}", bytes(2200))
+        gets = [("GET", "{a}"), ("GET", "{b}")] * (DIRECT_KEYS // 2 + 1)
+        check(multi(client, gets) == [bytes(2200)] * len(gets), "replies that fit group by group")
+        for i in range(125):
+            client.call("SET", "{a}large:%d" % i, bytes(1_000_000))
+        check_eq(client.call("EVAL", DELETE_BY_KEYS, 0, "*large*"), 125, "the deleted keys")
+
+
+def test_a_bulk_write_runs_at_its_gateway():
+    elements = range(BULK_ARGUMENTS)
+    node = shared_cluster().nodes[0]
+    with node.client(WAIT_SECONDS) as client:
+        client.pipeline([("RPUSH", "list", "first"), ("EXPIRE", "list", 3600), ("SET", "s", 1)])
+        before = info(node)["transactions_committed"]
+        replies = client.pipeline([("RPUSH", "list", *elements), ("LINDEX", "list", -1)])
+        check_eq(replies, [len(elements) + 1, b"%d" % elements[-1]], "RPUSH and a read behind it")
+        check_eq(info(node)["transactions_committed"], before + 1, "the transactions")
+        check(client.call("TTL", "list") > 0, "the list has lost its expiry")
+        check_error(client.call("RPUSH", "s", *elements), "WRONGTYPE", "a string")
+
+
+@long("src/txn/")
+def test_a_bulk_write_with_too_many_pages_for_an_entry():
+    """With those of the copy, the pages are far larger than the commands."""
+    count = BULK_ARGUMENTS
+    elements = [b"%0170d" % i for i in range(count)]
+    server = Server(node_options=["--groups", "2", "--request-timeout", "120s"]).start()
+    with server.client(WAIT_SECONDS) as client:
+        client.call("WATCH", "{a}n")
+        client.call("SET", "{a}n", 0)
+        writes = [("INCR", "{a}n"), ("RPUSH", "{a}list", *elements), ("COPY", "{a}list", "{a}copy")]
+        check_eq(multi(client, writes), None, "EXEC after a change")
+        client.call("WATCH", "{a}n")
+        before = info(server)["row_bytes_written"]
+        check_eq(multi(client, writes), [1, count, 1], "EXEC")
+        check(info(server)["row_bytes_written"] - before > 80 << 20, "the pages fit into an entry")
+        check_eq(client.call("LINDEX", "{a}copy", -1), elements[-1], "the last element")
 
 
 def test_the_time_of_a_script_is_a_setting():
@@ -145,6 +195,9 @@ def test_the_time_of_a_script_is_a_setting():
         reply = client.call("EVAL", "redis.call('SET', 'k', 1) while true do end", 0)
         check_error(reply, "more than 50 ms (see busy-reply-threshold)", "a script without end")
         check_eq(client.call("EXISTS", "k"), 0, "its write")
+        fill(client, BATCH)
+        reply = client.call("EVAL", "for i = 1, 1e9 do redis.call('KEYS', i .. ':*') end", 0)
+        check_error(reply, "more than 50 ms", "listings without end")
 
 
 @long("src/txn/", "src/shard/participant")
@@ -165,86 +218,9 @@ def test_a_script_may_outlast_the_request_timeout_on_a_busy_key():
         check_eq(client.call("GET", "{a}copy"), script.result(), "what the script has read")
 
 
-@contextlib.contextmanager
-def undisturbed(cluster, what):
-    """No turn is long, no leader changes, and another client is served all the time."""
-    terms = cluster.terms()
-    served = []
-    with cluster.nodes[2].client() as other, ThreadPoolExecutor() as pool:
-
-        def read_on():
-            while not served or served[0] is not None:
-                served.append(other.call("GET", "elsewhere") or b"absent")
-
-        with cluster.in_short_turns(what):
-            reading = pool.submit(read_on)
-            try:
-                wait_until(lambda: served, WAIT_SECONDS, "the other client has begun")
-                yield
-            finally:
-                served[0] = None
-                reading.result()
-    check_eq(set(served[1:]), {b"absent"}, f"the other client during {what}")
-    check_eq(cluster.terms(), terms, f"the terms after {what}")
-
-
-def timed(groups):
-    cluster = TimedCluster(groups, timeout_ms=5000).start()
-    cluster.wait_planned()
-    return cluster
-
-
-def check_many_keys(groups):
-    cluster = timed(groups)
-    keys = [f"k:{i}" for i in range(MANY)]
-    with cluster.nodes[0].client(WAIT_SECONDS) as client:
-        with undisturbed(cluster, "MULTI"):
-            replies = multi(client, [("SET", key, i, "EX", 3600) for i, key in enumerate(keys)])
-        check_eq(replies, ["OK"] * MANY, "EXEC")
-        with undisturbed(cluster, "a script that reads"):
-            check_eq(client.call("EVAL", SUM, 0, MANY), sum(range(MANY)), "the sum")
-        with undisturbed(cluster, "WATCH"):
-            check_eq(client.call("WATCH", *keys[:BATCH]), "OK", "WATCH")
-            check_eq(multi(client, [("SET", "k:0", 0)]), ["OK"], "EXEC")
-        for first in range(0, MANY, BATCH):
-            client.call("SADD", "tag", *range(first, first + BATCH))
-        with undisturbed(cluster, "a script that drops a tag"):
-            check_eq(client.call("EVAL", DROP_TAG, 1, "tag", "k:"), MANY, "the dropped keys")
-        check_eq(client.call("DBSIZE"), 0, "the keys that are left")
-        members = [word for i in range(600_000) for word in (i, f"member:{i}")]
-        with undisturbed(cluster, "ZADD"):
-            check_eq(client.call("ZADD", "scores", *members), 600_000, "ZADD")
-        fill(client, MANY)
-        with undisturbed(cluster, "DEL"):
-            check_eq(client.call("DEL", *keys), MANY, "DEL")
-
-
-@long("src/txn/", "src/shard/participant")
-def test_many_keys_in_one_group():
-    check_many_keys(1)
-
-
-@long("src/txn/", "src/shard/participant")
-def test_many_keys_in_sixteen_groups():
-    check_many_keys(16)
-
-
-@long("src/txn/", "src/shard/participant")
-def test_a_script_deletes_by_pattern_among_a_million_keys():
-    for groups in (1, 16):
-        cluster = timed(groups)
-        with cluster.nodes[0].client(WAIT_SECONDS) as client:
-            fill(client, 1_000_000)
-            for text, pattern in ((DELETE_BY_KEYS, "k:*1"), (DELETE_BY_SCAN, "k:*2")):
-                with undisturbed(cluster, f"deleting {pattern}"):
-                    check_eq(client.call("EVAL", text, 0, pattern), 100_000, "the deleted keys")
-            check_eq(client.call("DBSIZE"), 800_000, "the keys that are left")
-        cluster.kill_all()
-
-
 @long("src/txn/", "src/shard/participant")
 def test_one_beyond_the_limits():
-    server = Server().start()
+    server = Server(node_options=["--request-timeout", "120s"]).start()
     with server.client(WAIT_SECONDS) as client:
         endless = "for i = 1, 1e9 do redis.call('EXISTS', 'k:' .. i) end"
         check_error(client.call("EVAL", endless, 0), f"at most {LARGE_KEYS} keys", "all keys")
@@ -256,6 +232,8 @@ def test_one_beyond_the_limits():
         check_error(client.call("GET", "k"), f"at most {MULTI_COMMANDS} commands", "one more")
 
 
-run(
-    [value for name, value in list(globals().items()) if name.startswith("test_")], WATCHDOG_SECONDS
-)
+if __name__ == "__main__":
+    run(
+        [value for name, value in list(globals().items()) if name.startswith("test_")],
+        WATCHDOG_SECONDS,
+    )

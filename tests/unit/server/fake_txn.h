@@ -97,6 +97,12 @@ bool txn_allows(const struct command *command, unsigned level, const char **out_
 }
 
 /* Of MSET alone, and only if the first letters of its keys differ. */
+size_t txn_portion(const struct txn_manager *m, size_t command_count)
+{
+    (void)m;
+    return command_count;
+}
+
 bool txn_needs(const struct router *router,
                const struct command *command,
                const struct bytes *args,
