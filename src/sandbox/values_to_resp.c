@@ -20,9 +20,9 @@
 
 /* An aggregate that is being written. Its table is on the stack, and above it the last key. */
 struct level {
-    enum resp_type type;
     size_t count;
     size_t done;
+    enum resp_type type;
     unsigned weight; /* of the levels around it */
 };
 
