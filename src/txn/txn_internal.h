@@ -267,8 +267,8 @@ struct txn {
     struct command_lookups lookups; /* for GATEWAY: keyspace hits and misses */
     bool has_error;                 /* for strict GATEWAY: `replies` has only the error */
     bool has_effects;
-    uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
     bool cannot_reserve;
+    uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
     uint64_t fetched_pages; /* for GATEWAY: its pages, if they are many; otherwise 0 */
     unsigned key_runs;      /* for GATEWAY: runs that have missed keys since it last reserved */
     unsigned finding_runs;  /* for GATEWAY: runs that have missed keys while none had changed */
@@ -276,8 +276,8 @@ struct txn {
     /* For GATEWAY: unless its last script has returned, `replies` has only the error. */
     struct script_runner runner;
     unsigned guessed_steps;   /* for GATEWAY: steps of the run since it first missed something */
-    struct fiber *fiber;      /* for GATEWAY: runs the commands in steps, or NULL */
     bool is_in_commands;      /* for GATEWAY: the fiber is running them */
+    struct fiber *fiber;      /* for GATEWAY: runs the commands in steps, or NULL */
     uint64_t guessed_keys;    /* for GATEWAY: the keys that it had missed at its last pause */
     unsigned steps;           /* for GATEWAY: pauses of this attempt */
     uint32_t databases;       /* for GATEWAY: bit mask of those that it must lock before it runs */
