@@ -320,7 +320,7 @@ static bool collect(struct listing *l)
 static void write_one_of(struct listing *l, struct prng *random)
 {
     struct bytes keys = buf_bytes(&l->keys);
-    struct resp_value key;
+    struct resp_value key = {0};
     if (l->count == 0) {
         resp_write_null(l->call->reply, l->call->resp);
         return;
