@@ -9,10 +9,10 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/limits.h"
+#include "base/omap.h"
 #include "data/slot.h"
 #include "lock/table.h"
 #include "protocol/resp_reply.h"
-#include "store/omap.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

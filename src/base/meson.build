@@ -2,21 +2,23 @@ base_lib = static_library(
     'room_base',
     files(
         'assert.c',
+        'blob.c',
         'bytes.c',
         'crc.c',
         'fiber.c',
         'glob.c',
         'mem.c',
+        'omap.c',
         'prng.c',
         'shared.c',
         'stat.c',
         'status.c',
     ),
     include_directories: root_inc,
-    dependencies: [isal_dep],
+    dependencies: [isal_dep, xxhash_dep],
 )
 base_dep = declare_dependency(
     link_with: base_lib,
     include_directories: root_inc,
-    dependencies: [isal_dep],
+    dependencies: [isal_dep, xxhash_dep],
 )

@@ -7,9 +7,9 @@
 #ifndef CATALOG_LIBRARIES_H
 #define CATALOG_LIBRARIES_H
 
+#include "base/omap.h"
 #include "base/status.h"
 #include "sandbox/sandbox.h"
-#include "store/omap.h"
 
 /* A library borrows from its encoded bytes. */
 struct library {

@@ -3,9 +3,9 @@
 #define CATALOG_TEXTS_H
 
 #include "base/list.h"
+#include "base/omap.h"
 #include "base/status.h"
 #include "sandbox/sandbox.h"
-#include "store/omap.h"
 
 struct texts {
     struct omap by_digest; /* at most LIMIT_SCRIPT_TEXTS, of LIMIT_SCRIPT_TEXTS_BYTES together */

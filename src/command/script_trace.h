@@ -5,8 +5,8 @@
 #ifndef COMMAND_SCRIPT_TRACE_H
 #define COMMAND_SCRIPT_TRACE_H
 
+#include "base/omap.h"
 #include "command/command.h"
-#include "store/omap.h"
 
 /* The gateway asks for the parts of a trace by these flags of a program. They are on the wire. */
 enum trace_part {

@@ -10,12 +10,12 @@
 #ifndef DATA_ROW_H
 #define DATA_ROW_H
 
+#include "base/blob.h"
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/status.h"
 #include "data/extent.h"
 #include "data/slot.h"
-#include "store/blob.h"
 
 enum row_kind {
     /* Head rows save the group state that a replica keeps in memory, as of the last write-back. */

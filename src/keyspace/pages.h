@@ -8,8 +8,8 @@
 #ifndef KEYSPACE_PAGES_H
 #define KEYSPACE_PAGES_H
 
+#include "base/omap.h"
 #include "keyspace/view.h"
-#include "store/omap.h"
 
 /* A command that misses a page has at most this many of the following ones fetched with it. */
 #define PAGES_AHEAD_MAX 64u

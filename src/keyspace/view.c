@@ -1,6 +1,6 @@
 #include "keyspace/view.h"
 
-#include "store/omap.h"
+#include "base/omap.h"
 
 #define COPY_PIECE_BYTES (256u * KIB)
 

@@ -6,8 +6,8 @@
 #define KEYSPACE_VIEW_RECORDED_H
 
 #include "base/limits.h"
+#include "base/omap.h"
 #include "keyspace/view.h"
-#include "store/omap.h"
 
 struct view_recorded;
 

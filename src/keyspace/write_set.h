@@ -7,8 +7,8 @@
 #define KEYSPACE_WRITE_SET_H
 
 #include "base/limits.h"
+#include "base/omap.h"
 #include "keyspace/effects.h"
-#include "store/omap.h"
 
 /* This stands for a version, or a created version, that only the commit will assign. */
 #define WRITE_SET_UNASSIGNED UINT64_MAX

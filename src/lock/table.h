@@ -6,9 +6,9 @@
 #ifndef LOCK_TABLE_H
 #define LOCK_TABLE_H
 
+#include "base/blob.h"
 #include "lock/notice.h"
 #include "lock/request.h"
-#include "store/blob.h"
 
 /* A waiter or a provisional grant lasts this long after its gateway has last looked at it. */
 #define LOCK_PLACE_MS 4000u

@@ -4,8 +4,8 @@
 
 #include "base/limits.h"
 #include "base/list.h"
+#include "base/omap.h"
 #include "lock/table.h"
-#include "store/omap.h"
 
 #define MS_US 1000u
 

@@ -2,7 +2,7 @@
 
 #include "base/endian.h"
 #include "base/limits.h"
-#include "store/omap.h"
+#include "base/omap.h"
 
 #define BYTES_KEPT (16u * KIB)
 

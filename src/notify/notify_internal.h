@@ -3,8 +3,8 @@
 #define NOTIFY_NOTIFY_INTERNAL_H
 
 #include "base/limits.h"
+#include "base/omap.h"
 #include "notify/tracking.h"
-#include "store/omap.h"
 
 /* Buffers that have grown larger than this are freed after use. */
 #define NOTIFY_BYTES_KEPT (4u * KIB)

@@ -4,8 +4,8 @@
 
 #include "base/level.h"
 #include "base/limits.h"
+#include "base/omap.h"
 #include "pubsub/pubsub.h"
-#include "store/omap.h"
 
 /* Buffers that have grown larger than this are freed after use. */
 #define PUBSUB_BYTES_KEPT (64u * KIB)

@@ -10,9 +10,9 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
+#include "base/omap.h"
 #include "keyspace/effects.h"
 #include "shard/client_sessions.h"
-#include "store/omap.h"
 
 #define ROW_KEY_BYTES 16u
 #define PIECE_KEY_BYTES (ROW_KEY_BYTES + 8u) /* the row key of the head, then the own sequence */

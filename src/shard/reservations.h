@@ -6,7 +6,7 @@
 #ifndef SHARD_RESERVATIONS_H
 #define SHARD_RESERVATIONS_H
 
-#include "store/omap.h"
+#include "base/omap.h"
 
 /* A reservation lapses after this time without its PREPARE. */
 #define RESERVATION_MS 200u

@@ -12,8 +12,8 @@
 #define STORE_ENGINE_H
 
 #include "base/limits.h"
+#include "base/omap.h"
 #include "base/status.h"
-#include "store/omap.h"
 
 struct store_engine;
 struct store_engine_snapshot;

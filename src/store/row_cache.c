@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "store/omap.h"
+#include "base/omap.h"
 
 /*
  * The table is sized up front for a cache full of rows of this size, because rehashing hundreds of

@@ -7,8 +7,8 @@
 #ifndef STORE_ROW_CACHE_H
 #define STORE_ROW_CACHE_H
 
+#include "base/blob.h"
 #include "base/list.h"
-#include "store/blob.h"
 
 struct row_cache_entry;
 

@@ -19,9 +19,9 @@
 #define STORE_STORE_H
 
 #include "base/limits.h"
+#include "base/omap.h"
 #include "env/env.h"
 #include "store/engine.h"
-#include "store/omap.h"
 #include "store/row_cache.h"
 
 /* The mem engine merges a write-back on the loop. This many rows take less than a millisecond. */

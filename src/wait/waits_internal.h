@@ -2,8 +2,8 @@
 #ifndef WAIT_WAITS_INTERNAL_H
 #define WAIT_WAITS_INTERNAL_H
 
+#include "base/omap.h"
 #include "peer/peers.h"
-#include "store/omap.h"
 #include "wait/record.h"
 #include "wait/waits.h"
 

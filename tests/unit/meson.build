@@ -2,18 +2,16 @@
 # those below. Run one by hand: build/check/tests/unit/test_base_bytes [part of a test's name].
 unit_tests = {
     'ring': ['errors', 'ketama', 'schemes', 'score'],
-    'base': ['bytes', 'crc', 'fiber', 'glob', 'list', 'prng', 'shared', 'status'],
+    'base': ['blob', 'bytes', 'crc', 'fiber', 'glob', 'list', 'omap', 'prng', 'shared', 'status'],
     'env': ['timers'],
     'adapters': ['uv_connect', 'uv_env', 'uv_net'],
     'config': ['amount', 'options', 'options_access', 'options_ports', 'parser'],
     'protocol': ['resp_parser', 'resp_reply', 'resp_writer'],
     'acl': ['denials', 'hasher', 'rights', 'rules', 'users'],
     'store': [
-        'blob',
         'damaged_tables',
         'engine',
         'engine_rocks',
-        'omap',
         'row_cache',
         'store',
         'store_fetch',
@@ -73,14 +71,7 @@ unit_tests = {
         'values',
         'vm',
     ],
-    'keyspace': [
-        'deletions',
-        'effects',
-        'page_formats',
-        'pages',
-        'string',
-        'tree',
-    ],
+    'keyspace': ['deletions', 'effects', 'page_formats', 'pages', 'string', 'tree'],
     'command': [
         'bitfield',
         'bitmap',

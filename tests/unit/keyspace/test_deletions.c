@@ -1,9 +1,9 @@
 /* Tests that the deletions table never reports too early a version, and survives save and load. */
 #include "base/endian.h"
+#include "base/omap.h"
 #include "base/prng.h"
 #include "harness.h"
 #include "keyspace/deletions.h"
-#include "store/omap.h"
 
 #define ROW_BYTES 136u
 

@@ -1,10 +1,10 @@
 /* Tests which rows a save of the client session table writes, and that a load restores it all. */
 #include "base/endian.h"
 #include "base/mem.h"
+#include "base/omap.h"
 #include "base/prng.h"
 #include "harness.h"
 #include "shard/client_sessions.h"
-#include "store/omap.h"
 
 #define W CLIENT_SESSION_WINDOW
 #define KEY_BYTES 12u

@@ -3,10 +3,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/omap.h"
 #include "base/prng.h"
 #include "harness.h"
 #include "shard/participant.h"
-#include "store/omap.h"
 
 static const uint8_t groups[] = {1, 0, 2, 0};
 /* An effect: "k" is deleted. */

@@ -3,8 +3,8 @@
  * it while the loop holds a reference. To avoid a copy, a large blob may be *joined*: it stores
  * only its head, and the rest points into shared memory.
  */
-#ifndef STORE_BLOB_H
-#define STORE_BLOB_H
+#ifndef BASE_BLOB_H
+#define BASE_BLOB_H
 
 #include "base/assert.h"
 #include "base/shared.h"

@@ -11,10 +11,10 @@
  * With has_lanes, rows wait in *lanes*, one for each value of their first eight key bytes. Ordering
  * or removing a range then costs nothing for the rows of other lanes.
  */
-#ifndef STORE_OMAP_H
-#define STORE_OMAP_H
+#ifndef BASE_OMAP_H
+#define BASE_OMAP_H
 
-#include "store/blob.h"
+#include "base/blob.h"
 
 /* A row that would need a further lane does not wait. */
 #define OMAP_LANES_MAX 4096u

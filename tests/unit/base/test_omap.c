@@ -2,8 +2,8 @@
 
 #include "base/endian.h"
 #include "base/mem.h"
+#include "base/omap.h"
 #include "harness.h"
-#include "store/omap.h"
 
 static struct blob *blob_of(const char *text)
 {

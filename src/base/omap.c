@@ -1,4 +1,4 @@
-#include "store/omap.h"
+#include "base/omap.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* These tests cover contiguous and joined blobs. */
+#include "base/blob.h"
 #include "harness.h"
-#include "store/blob.h"
 
 /* "head" in the blob, "rest" in memory that others share. */
 static struct blob *joined(struct shared **out_memory)

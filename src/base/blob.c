@@ -1,4 +1,4 @@
-#include "store/blob.h"
+#include "base/blob.h"
 
 #include "base/mem.h"
 
