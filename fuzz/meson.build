@@ -2,7 +2,7 @@
 fuzz_targets = {
     'acl': 'command',
     'dump': 'command',
-    'entry': 'shard',
+    'entry': 'format',
     'forward': 'router',
     'libraries': 'sandbox',
     'lineage': 'node',
@@ -16,7 +16,7 @@ fuzz_targets = {
     'pubsub': 'pubsub',
     'resp': 'protocol',
     'script': 'sandbox',
-    'snapshot': 'shard',
+    'snapshot': 'snapshot',
     'tls': 'tls',
     'tree': 'keyspace',
     'waits': 'wait',

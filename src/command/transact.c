@@ -1,7 +1,7 @@
 /*
  * Internal commands that the shard runs itself, without a handler. Most are sent by a transaction's
  * coordinator to its groups (docs/transactions.md). Each of those has one argument, encoded by
- * shard/txn_message.h. It contains the keys, so there is no key spec. A leader proposes LEVEL,
+ * format/txn_message.h. It contains the keys, so there is no key spec. A leader proposes LEVEL,
  * CHORE, BAND and SCRIPTED by itself. The last three carry the requests of lock/request.h.
  */
 #include "base/level.h"

@@ -62,7 +62,7 @@ struct view_local {
     uint32_t flushed;
     /*
      * Apply cannot wait for rows, so the databases that an entry walks over are collected
-     * beforehand (shard_walk.c). The entry's own changes keep the collection up to date.
+     * beforehand (shard/txn/walk.c). The entry's own changes keep the collection up to date.
      */
     bool is_walking;
     uint32_t walked;         /* bit mask of the databases that are complete in walked_rows */

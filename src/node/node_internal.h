@@ -24,7 +24,7 @@
 #include "router/router.h"
 #include "server/server.h"
 #include "shard/shard.h"
-#include "shard/snapshots.h"
+#include "snapshot/snapshots.h"
 #include "store/store.h"
 #include "txn/txn.h"
 

@@ -4,9 +4,9 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "format/script_message.h"
 #include "protocol/resp_writer.h"
 #include "router/router_internal.h"
-#include "shard/script_message.h"
 
 #define REQUESTS_BYTES_KEPT (64u * KIB)
 /* A replaced leader that is still heard has this long to answer the writes that it has. */

@@ -4,10 +4,10 @@
  */
 #include "base/endian.h"
 #include "data/slot.h"
+#include "format/script_message.h"
 #include "keyspace/effects.h"
 #include "notify/event.h"
 #include "router/router_internal.h"
-#include "shard/script_message.h"
 
 static bool is_script(const struct command *command)
 {

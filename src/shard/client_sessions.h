@@ -14,12 +14,10 @@
 #define SHARD_CLIENT_SESSIONS_H
 
 #include "base/bytes.h"
-#include "shard/entry.h"
+#include "format/entry.h"
 
 /* In each group, a gateway's newest sequence is less than this far above its acked watermark. */
 #define CLIENT_SESSION_WINDOW 65536u
-/* Larger replies are remembered as "done, reply lost" (DUP-8). */
-#define CLIENT_SESSION_REPLY_BYTES_MAX (16u * 1024u)
 
 struct client_sessions;
 

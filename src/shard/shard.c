@@ -5,9 +5,9 @@
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_turn.h"
-#include "shard/shard_txn.h"
-#include "shard/snapshots.h"
 #include "shard/task.h"
+#include "shard/txn/internal.h"
+#include "snapshot/snapshots.h"
 
 static struct shard_request *request_of(struct list *link)
 {

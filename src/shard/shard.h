@@ -15,12 +15,12 @@
 #include "command/command.h"
 #include "consensus/replica.h"
 #include "env/env.h"
+#include "format/entry.h"
+#include "format/txn_record.h"
 #include "keyspace/view_local.h"
 #include "lock/table.h"
 #include "notify/changes.h"
 #include "shard/client_sessions.h"
-#include "shard/entry.h"
-#include "shard/txn_record.h"
 
 enum shard_verdict {
     SHARD_DONE, /* The reply is complete. */

@@ -9,9 +9,9 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "shard/script_message.h"
+#include "format/script_message.h"
 #include "shard/shard_turn.h"
-#include "shard/shard_txn.h"
+#include "shard/txn/internal.h"
 
 struct ahead_fetch {
     struct store_fetch fetch;

@@ -5,8 +5,8 @@
 #include "command/locks.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_turn.h"
-#include "shard/shard_txn.h"
 #include "shard/task.h"
+#include "shard/txn/internal.h"
 
 #define SCRATCH_BYTES_KEPT 4096u
 

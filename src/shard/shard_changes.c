@@ -3,7 +3,7 @@
  * write set wait for its commit, and those of a vote for COMMIT. Nothing here is part of the
  * group's state, and no reply depends on it.
  */
-#include "shard/shard_txn.h"
+#include "shard/txn/internal.h"
 
 void shard_changes_init(struct shard *s)
 {

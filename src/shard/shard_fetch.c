@@ -8,7 +8,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "shard/shard_txn.h"
+#include "shard/txn/internal.h"
 
 #define ROW_KEYS_BYTES_KEPT (64u * KIB)
 

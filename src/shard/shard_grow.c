@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "keyspace/string.h"
-#include "shard/shard_txn.h"
+#include "shard/txn/internal.h"
 
 /* A row that is not cached is charged so that this many of them fill an entry's budget. */
 #define ENTRY_COLD_ROWS_MAX 8u

@@ -4,10 +4,10 @@
 
 #include "command/events.h"
 #include "keyspace/write_set.h"
-#include "shard/participant.h"
-#include "shard/reservations.h"
 #include "shard/shard.h"
 #include "shard/shard_locks.h"
+#include "shard/txn/participant.h"
+#include "shard/txn/reservations.h"
 
 /* The leader scans for due keys at this interval. */
 #define SHARD_EXPIRY_TICK_MS 100u
@@ -44,7 +44,8 @@ struct proposal {
     size_t entry_at;
     size_t entry_size;
     struct list writes; /* struct shard_request, in entry order */
-    /* These describe the entry's PREPAREs and the keys they may lock, named as in lock_queue.c. */
+    /* These describe the entry's PREPAREs and the keys they may lock, named as in txn/lock_queue.c.
+     */
     uint32_t prepare_count;
     struct buf lock_names;
 };
@@ -105,7 +106,7 @@ struct shard_args {
     size_t capacity;
 };
 
-/* Holds the requests that wait for key locks, and the reasons to wait (lock_queue.c). */
+/* Holds the requests that wait for key locks, and the reasons to wait (txn/lock_queue.c). */
 struct lock_queue {
     struct list writes;       /* struct shard_request, in the order they will be served */
     struct list reads;        /* struct shard_request, in arrival order */
@@ -127,7 +128,7 @@ struct lock_queue {
     struct buf name;       /* scratch */
 };
 
-/* Holds the scripts that the leader has been asked to run (script_queue.c). */
+/* Holds the scripts that the leader has been asked to run (script/queue.c). */
 struct script_queue {
     /* These are lists of struct script_job. */
     struct list arrived; /* in this turn */
@@ -162,7 +163,7 @@ struct follow {
     uint64_t resume_us; /* After a timeout, all reads go to the leader until this time. */
 };
 
-/* Tracks the collection of the keys that the next entry walks over (shard_walk.c). */
+/* Tracks the collection of the keys that the next entry walks over (txn/walk.c). */
 struct walk {
     uint64_t index;   /* index of that entry, or 0 */
     uint8_t database; /* current database; lower ones are done */
@@ -567,7 +568,7 @@ MUST_CHECK bool shard_ahead_await(struct shard *s, struct bytes row_key);
 /* Frees memory only; no request is answered. */
 void shard_ahead_deinit(struct shard *s);
 
-/* ---- shard_walk.c ---------------------------------------------------------------------------- */
+/* ---- txn/walk.c ---------------------------------------------------------------------------- */
 /*
  * Collects the keys of these databases into apply_view, as far as the entry may walk over them;
  * they stay until shard_walk_end. On NOT_CACHED, run the fetch that shard_walk_fetch sets up and
@@ -652,7 +653,8 @@ static inline uint32_t shard_any_database(struct shard_databases databases)
  */
 uint64_t shard_rows_bytes(struct shard *s, struct bytes write);
 
-/* ---- shard_exec.c ---------------------------------------------------------------------------- */
+/* ---- txn/execute.c ----------------------------------------------------------------------------
+ */
 /* Runs the read in s->args on a view. wall_ms is the leader's clock. */
 enum command_result shard_read_on(struct shard *s,
                                   struct view_local *v,
@@ -670,7 +672,7 @@ enum command_result shard_run_read(struct shard *s,
                                    uint64_t wall_ms,
                                    struct buf *reply);
 
-/* ---- shard_txn.c ----------------------------------------------------------------------------- */
+/* ---- txn/votes.c ----------------------------------------------------------------------------- */
 /*
  * Applies the validated transaction command in s->args and appends its reply. Errors are those of
  * shard_apply_stopped.
@@ -694,7 +696,8 @@ uint64_t shard_txn_oldest_vote(const struct shard *s);
 /* Returns true if a head is committed, and some of its pieces are not yet. */
 bool shard_txn_is_between_pieces(const struct shard *s);
 
-/* ---- lock_queue.c ---------------------------------------------------------------------------- */
+/* ---- txn/lock_queue.c
+ * ---------------------------------------------------------------------------- */
 void lock_queue_init(struct shard *s);
 /* Frees memory only; no request is answered. */
 void lock_queue_deinit(struct shard *s);

@@ -6,7 +6,7 @@
 #include "base/endian.h"
 #include "command/scan.h"
 #include "keyspace/effects.h"
-#include "shard/script_internal.h"
+#include "shard/script/internal.h"
 
 /* ---- commands of a body ---------------------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "protocol/resp_writer.h"
-#include "shard/shard_txn.h"
+#include "shard/txn/internal.h"
 
 #define LEVEL_BYTES 4u /* size of the argument of LEVEL */
 /* The operation counter is raised to this multiple of the time in ms (LOCK-12, LOCK-18). */

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "protocol/resp_writer.h"
-#include "shard/shard_txn.h"
+#include "shard/txn/internal.h"
 
 /*
  * Limits the total size of the rows of a placed read. Every replica builds the reply, and a long

@@ -5,7 +5,7 @@
  */
 #include "base/assert.h"
 #include "command/locks.h"
-#include "shard/shard_txn.h"
+#include "shard/txn/internal.h"
 
 /* ---- space for writes ------------------------------------------------------------------------ */
 

@@ -7,10 +7,10 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "format/state_row.h"
 #include "keyspace/bands.h"
 #include "shard/shard_internal.h"
-#include "shard/snapshots.h"
-#include "shard/state_row.h"
+#include "snapshot/snapshots.h"
 
 /* Head rows are read in pieces of this size. */
 #define HEAD_BYTES (1u * MIB)

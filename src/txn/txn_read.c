@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
+#include "format/script_message.h"
 #include "protocol/resp_writer.h"
-#include "shard/script_message.h"
 #include "txn/txn_internal.h"
 
 static void on_read(struct txn_exchange *e,

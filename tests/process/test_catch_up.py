@@ -43,7 +43,7 @@ def applied(cluster, node):
     return {row["group"]: row["applied"] for row in cluster.rows(node, "GROUPS")}
 
 
-@long("src/consensus/", "src/shard/snapshot")
+@long("src/consensus/", "src/snapshot/")
 def test_a_node_that_missed_much_catches_up():
     cluster = Cluster(more=["--log-size", f"{LOG_MIB}mb", "--buffer-memory", "64mb"]).start()
     first, second, away = cluster.nodes

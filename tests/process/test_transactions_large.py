@@ -200,7 +200,7 @@ def test_the_time_of_a_script_is_a_setting():
         check_error(reply, "more than 50 ms", "listings without end")
 
 
-@long("src/txn/", "src/shard/participant")
+@long("src/txn/", "src/shard/txn/participant")
 def test_a_script_may_outlast_the_request_timeout_on_a_busy_key():
     """It also outlasts the patience of recovery, so its lock on the database must be renewed."""
     text = """local n, since = redis.call('GET', KEYS[1]), redis.call('TIME')[1]
@@ -218,7 +218,7 @@ def test_a_script_may_outlast_the_request_timeout_on_a_busy_key():
         check_eq(client.call("GET", "{a}copy"), script.result(), "what the script has read")
 
 
-@long("src/txn/", "src/shard/participant")
+@long("src/txn/", "src/shard/txn/participant")
 def test_one_beyond_the_limits():
     server = Server(node_options=["--request-timeout", "120s"]).start()
     with server.client(WAIT_SECONDS) as client:

@@ -1,10 +1,10 @@
 /* A peer's internal command reaches a shard only if a coordinator there could have sent it. */
 #include "base/endian.h"
 #include "command/locks.h"
+#include "format/txn_message.h"
 #include "keyspace/effects.h"
 #include "router/router_internal.h"
 #include "router_world.h"
-#include "shard/txn_message.h"
 
 #define PEER 2u
 #define PEER_START_NUMBER 5u

@@ -2,9 +2,9 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "format/entry.h"
 #include "harness.h"
 #include "router/router_forward.h"
-#include "shard/entry.h"
 
 static const char golden_requests[] =
     "0400000004030201050000000200000088776655443322113800000001000102"

@@ -5,7 +5,7 @@
 #ifndef SHARD_SCRIPT_WORLD_H
 #define SHARD_SCRIPT_WORLD_H
 
-#include "shard/script_internal.h"
+#include "shard/script/internal.h"
 #include "txn_world.h"
 
 #define TIMEOUT_MS 2000u

@@ -11,7 +11,7 @@
 #include "fake_replica.h"
 #include "harness.h"
 #include "shard/shard_internal.h"
-#include "shard/snapshots.h"
+#include "snapshot/snapshots.h"
 
 #define GROUP 3u
 #define NODE 7u

@@ -6,7 +6,7 @@
 #include "base/omap.h"
 #include "base/prng.h"
 #include "harness.h"
-#include "shard/participant.h"
+#include "shard/txn/participant.h"
 
 static const uint8_t groups[] = {1, 0, 2, 0};
 /* An effect: "k" is deleted. */

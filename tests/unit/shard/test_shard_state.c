@@ -2,7 +2,7 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "command/locks.h"
-#include "shard/state_row.h"
+#include "format/state_row.h"
 #include "shard_random.h"
 
 #define OK "+OK\r\n"

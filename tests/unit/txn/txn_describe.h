@@ -7,8 +7,8 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "command/command.h"
+#include "format/txn_message.h"
 #include "keyspace/effects.h"
-#include "shard/txn_message.h"
 
 static inline void describe_id(struct buf *out, const struct txn_id *id, uint64_t watermark)
 {

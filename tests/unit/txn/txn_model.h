@@ -20,7 +20,7 @@
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "router/router_internal.h"
-#include "shard/participant.h"
+#include "shard/txn/participant.h"
 #include "txn/txn.h"
 
 #define KEYS_MAX 32u

@@ -23,7 +23,7 @@
 #include "protocol/resp_writer.h"
 #include "router/router_internal.h"
 #include "shard/fake_replica.h"
-#include "shard/snapshots.h"
+#include "snapshot/snapshots.h"
 #include "txn/txn.h"
 #include "txn_describe.h"
 

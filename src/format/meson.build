@@ -1,0 +1,11 @@
+format_lib = static_library(
+    'room_format',
+    files('entry.c', 'script_message.c', 'state_row.c', 'txn_message.c', 'txn_record.c'),
+    include_directories: root_inc,
+    dependencies: [keyspace_dep],
+)
+format_dep = declare_dependency(
+    link_with: format_lib,
+    include_directories: root_inc,
+    dependencies: [keyspace_dep],
+)

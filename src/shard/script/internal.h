@@ -1,0 +1,129 @@
+/* The shard's files about scripts share these definitions. Include this only within src/shard. */
+#ifndef SHARD_SCRIPT_INTERNAL_H
+#define SHARD_SCRIPT_INTERNAL_H
+
+#include "command/script.h"
+#include "format/script_message.h"
+#include "shard/txn/internal.h"
+
+/*
+ * A run whose keys or write commands are larger than this is left to the gateway, which copies them
+ * in steps.
+ */
+#define SCRIPT_LOGGED_BYTES (16u * MIB)
+
+/* A job is a SCRIPTRUN at the leader, from its arrival to its answer, over all its runs. */
+struct script_job {
+    struct list link; /* in one of the lists of script_queue */
+    struct shard *shard;
+    struct shard_request *request;
+    struct request_id id;
+    uint64_t watermark;
+    struct txn_work work; /* borrowed from the request */
+    uint64_t ticket;      /* its place in the order of arrival */
+    uint64_t deadline_us; /* Its gateway has given up by then. */
+    uint64_t index;       /* read index */
+    uint64_t round;       /* An answer that is not logged waits for this read round. */
+    uint64_t proposal;    /* has its outcome, once that is logged */
+    struct buf keys;      /* as txn_key_append writes them: declared, then found by earlier runs */
+    uint32_t key_count;
+    unsigned guessed_runs; /* runs that have taken a key to be absent without reading it */
+    struct buf reply;      /* of the last run */
+    struct command_lookups lookups;
+    struct script_solo *solo; /* NULL unless it is running alone */
+    bool is_repeated;
+    bool is_joined;
+    bool is_reading; /* No command of the body can write. */
+    bool needs_task; /* A run has had to pause. */
+};
+
+/* A batch runs jobs one after the other on one write set, and collects their outcomes. */
+struct script_batch {
+    struct shard *shard;
+    struct view_local view;
+    struct write_set write_set;
+    struct omap keys; /* name → struct key_use (run.c) */
+    uint64_t now_ms;
+    uint64_t operations; /* the group's counter at the start */
+    uint64_t work;       /* 0 before the first run */
+    uint64_t runs;
+    struct buf outcomes;
+    /* The rest is scratch for a run. */
+    struct buf name;
+    struct buf compares;
+    struct buf commands;
+    struct buf replies;
+};
+
+enum script_verdict {
+    SCRIPT_IS_READ,   /* The reply stands once the leadership is confirmed. */
+    SCRIPT_IS_LOGGED, /* The reply stands if the outcome, which the batch has now, applies. */
+    SCRIPT_MUST_WAIT, /* A key is not free, or not cached. The job knows it now. */
+    SCRIPT_MUST_PAUSE,
+    SCRIPT_HAS_NO_SPACE,
+};
+
+/* Replaces the contents of out with the name of a key, as the lock queue has it. */
+static inline struct bytes script_key_name(struct buf *out, uint8_t database, struct bytes key)
+{
+    buf_clear(out, SIZE_MAX);
+    buf_append(out, &database, 1);
+    buf_append_bytes(out, key);
+    return buf_bytes(out);
+}
+
+/* ---- run.c ---------------------------------------------------------------------------- */
+
+void script_batch_init(struct script_batch *b, struct shard *s);
+void script_batch_deinit(struct script_batch *b);
+/* Starts from the applied state, at the current time. */
+void script_batch_begin(struct script_batch *b);
+/* Forgets the runs and their outcomes. */
+void script_batch_clear(struct script_batch *b);
+/* Runs the work of a job. Unless the verdict is IS_LOGGED, no later run sees what it has written.
+ */
+enum script_verdict script_run(struct script_batch *b,
+                               struct script_job *job,
+                               const struct txn_work *work);
+/* Decodes the next command of a SCRIPTRUN, with its arguments into s->body_args. */
+MUST_CHECK enum status script_read_command(struct shard *s,
+                                           struct entry_reader *reader,
+                                           struct entry_command *out_decoded,
+                                           const struct command **out_command);
+void script_job_add_key(struct script_job *job, uint8_t database, struct bytes key);
+
+/* ---- keys.c --------------------------------------------------------------------------- */
+
+/* Returns true if the job may use the key now: nobody has locked it, is writing it or is ahead. */
+bool script_key_is_free(struct shard *s,
+                        const struct script_job *job,
+                        uint8_t database,
+                        struct bytes key);
+bool script_keys_are_free(struct shard *s, const struct script_job *job);
+/* Keeps later jobs and writes away from the job's keys or, while it runs alone, all others. */
+void script_keys_hold(struct shard *s, const struct script_job *job);
+/* Has the keys of writes noted from now on. That ends by itself when scripts no longer come. */
+void script_keys_follow_writes(struct shard *s);
+/* Notes the keys that outcomes write, which have joined this proposal. */
+void script_keys_note_outcomes(struct shard *s, struct bytes outcomes, uint64_t proposal);
+
+/* ---- solo.c --------------------------------------------------------------------------- */
+
+/* Runs the job as a task. script_queue_ran is called when it ends, possibly from inside this call.
+ */
+void script_solo_start(struct shard *s, struct script_job *job);
+/* Cancels the job's task, if it has one. */
+void script_solo_cancel(struct script_job *job);
+
+/* ---- queue.c -------------------------------------------------------------------------- */
+
+/* Takes back a job that has run alone, in a batch of its own. */
+void script_queue_ran(struct script_batch *b, struct script_job *job, enum script_verdict verdict);
+/*
+ * These report an applied outcome to its job, if that waits here. `reply` is NULL if the outcome
+ * has taken effect; otherwise it is what the client session table says about the request.
+ */
+void script_queue_answer(struct shard *s, const struct request_id *id, const struct bytes *reply);
+void script_queue_run_again(struct shard *s, const struct request_id *id);
+
+#endif

@@ -1,0 +1,514 @@
+/*
+ * This file takes a SCRIPTRUN through the leader. At the end of a turn, all jobs whose keys are
+ * free run as one batch, and their outcomes join the next entry as one SCRIPTED.
+ *
+ *   arrived ─► waiting ─┬─► in the batch ─┬─► logged ───► answered (once it has applied)
+ *                 ▲     └─► alone ────────┼─────────────► answered (after its read round)
+ *                 └───────────────────────┴─ a key is not free, it must pause, or a compare fails
+ */
+#include "base/level.h"
+#include "base/mem.h"
+#include "shard/script/internal.h"
+
+/* At most this many scripts of a group run alone at a time. */
+#define ALONE_MAX 64u
+/* No script starts while the replies that wait for the log or a read round are larger than this. */
+#define REPLY_BYTES_MAX SHARD_COPY_BYTES
+
+static struct script_job *job_of(struct list *link)
+{
+    return container_of(link, struct script_job, link);
+}
+
+static bool is_same_request(const struct request_id *a, const struct request_id *b)
+{
+    return a->node == b->node && a->start_number == b->start_number && a->sequence == b->sequence;
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+static void on_timer(struct env_timer *timer)
+{
+    struct script_queue *q = container_of(timer, struct script_queue, timer);
+    q->is_timed = false;
+    q->has_changed = true;
+}
+
+/* Looks at the waiting jobs in the next turn, because no event may announce that they can run. */
+static void look_again(struct shard *s)
+{
+    struct script_queue *q = &s->script_queue;
+    if (!q->is_timed && !s->is_stopped) {
+        q->is_timed = true;
+        env_timer_start(s->env, &q->timer, SHARD_RESUME_MS);
+    }
+}
+
+void script_queue_init(struct shard *s)
+{
+    struct script_queue *q = &s->script_queue;
+    list_init(&q->arrived);
+    list_init(&q->failed);
+    list_init(&q->waiting);
+    list_init(&q->alone);
+    list_init(&q->logged);
+    list_init(&q->answered);
+    omap_init(&q->by_id);
+    omap_init(&q->held);
+    buf_init(&q->name, 1 + LIMIT_KEY_BYTES);
+    q->timer.cb = on_timer;
+}
+
+static struct bytes name_of(const struct request_id *id)
+{
+    return bytes_of(id, sizeof *id);
+}
+
+static struct script_job *find_job(const struct script_queue *q, const struct request_id *id)
+{
+    struct omap_item item;
+    void *job = NULL;
+    if (omap_get(&q->by_id, name_of(id), &item)) {
+        memcpy(&job, item.value->data, sizeof job);
+    }
+    return job;
+}
+
+static void forget_id(struct script_job *job)
+{
+    struct script_queue *q = &job->shard->script_queue;
+    if (find_job(q, &job->id) == job) {
+        omap_remove(&q->by_id, name_of(&job->id));
+    }
+}
+
+static void job_destroy(struct script_job *job)
+{
+    script_solo_cancel(job);
+    list_remove(&job->link);
+    buf_deinit(&job->keys);
+    buf_deinit(&job->reply);
+    mem_free(job);
+}
+
+static void finish(struct script_job *job, enum shard_verdict verdict)
+{
+    struct shard_request *r = job->request;
+    shard_forget_fetch(r);
+    forget_id(job);
+    job_destroy(job);
+    r->done(r, verdict);
+}
+
+static void finish_all(struct list *jobs, enum shard_verdict verdict)
+{
+    struct list *link = NULL;
+    while ((link = list_take_first(jobs)) != NULL) {
+        finish(job_of(link), verdict);
+    }
+}
+
+void script_queue_refuse(struct shard *s)
+{
+    struct script_queue *q = &s->script_queue;
+    finish_all(&q->logged, SHARD_LOST);
+    finish_all(&q->answered, SHARD_LOST);
+    finish_all(&q->alone, SHARD_REFUSED);
+    finish_all(&q->failed, SHARD_REFUSED);
+    finish_all(&q->waiting, SHARD_REFUSED);
+    finish_all(&q->arrived, SHARD_REFUSED);
+    omap_deinit(&q->held);
+    q->alone_count = 0;
+    q->reply_bytes = 0;
+}
+
+void script_queue_deinit(struct shard *s)
+{
+    struct script_queue *q = &s->script_queue;
+    struct list *lists[] =
+        {&q->arrived, &q->failed, &q->waiting, &q->alone, &q->logged, &q->answered};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        struct list *link = NULL;
+        while ((link = list_take_first(lists[i])) != NULL) {
+            job_destroy(job_of(link));
+        }
+    }
+    if (q->batch != NULL) {
+        script_batch_deinit(q->batch);
+    }
+    mem_free(q->batch);
+    mem_free(q->flights);
+    omap_deinit(&q->by_id);
+    omap_deinit(&q->held);
+    buf_deinit(&q->name);
+}
+
+static void write_remembered(struct buf *reply, struct bytes remembered)
+{
+    buf_append_bytes(reply, remembered);
+    if (remembered.size == 0) {
+        shard_write_lost(reply, command_by_id(COMMAND_ID_SCRIPTRUN), "has no reply any more");
+    }
+}
+
+/* ---- arrival --------------------------------------------------------------------------------- */
+
+static bool declare_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    (void)is_written;
+    script_job_add_key(ctx, database, key);
+    return true;
+}
+
+static void declare_keys(struct shard *s, struct script_job *job)
+{
+    struct txn_work watches = {.compares = job->work.compares};
+    struct entry_reader reader;
+    (void)shard_each_work_key(s, &watches, declare_key, job);
+    job->is_reading = true;
+    entry_reader_of(job->work.body, &reader);
+    for (uint32_t i = 0; i < job->work.command_count; i++) {
+        struct entry_command c;
+        const struct command *command = NULL;
+        enum status status = script_read_command(s, &reader, &c, &command);
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+        job->is_reading = job->is_reading && (command->flags & COMMAND_WRITE) == 0;
+        (void)command_each_key(command,
+                               s->body_args.list,
+                               (size_t)c.arg_count + 1,
+                               c.database,
+                               declare_key,
+                               job);
+    }
+}
+
+static struct script_job *job_create(struct shard *s, const struct request_id *id)
+{
+    struct script_queue *q = &s->script_queue;
+    struct script_job *job = mem_alloc_zero(sizeof *job);
+    uint64_t timeout_ms = 2 * (uint64_t)s->options.scripts->time_limit_ms;
+    const void *address = job;
+    omap_put_later(&q->by_id, name_of(id), blob_copy(bytes_of(&address, sizeof address)));
+    job->shard = s;
+    job->id = *id;
+    job->index = replica_read_index(s->replica);
+    job->ticket = ++q->ticket_last;
+    job->deadline_us = env_now_us(s->env) + timeout_ms * 1000;
+    buf_init(&job->keys, SIZE_MAX / 2);
+    buf_init(&job->reply, SIZE_MAX / 2);
+    list_append(&q->arrived, &job->link);
+    script_keys_follow_writes(s);
+    return job;
+}
+
+/*
+ * A gateway repeats a request that takes long, and then ignores the answer to the earlier copy. So
+ * the new copy takes over its job, which may have run for a second already.
+ */
+void script_queue_submit(struct shard *s, struct shard_request *r, const struct entry_command *c)
+{
+    struct script_request request;
+    enum status status = script_request_read(s->args.list[1], &request);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    struct script_job *job = request.is_repeated ? find_job(&s->script_queue, &c->request) : NULL;
+    struct bytes remembered;
+    if (job == NULL && client_sessions_find(s->client_sessions, &c->request, &remembered)) {
+        write_remembered(r->reply, remembered);
+        r->done(r, SHARD_DONE);
+        return;
+    }
+    job = job != NULL ? job : job_create(s, &c->request);
+    struct shard_request *earlier = job->request;
+    job->request = r;
+    job->watermark = c->watermark;
+    job->work = request.work;
+    job->is_repeated = request.is_repeated;
+    job->is_joined = request.is_joined;
+    if (earlier == NULL) {
+        declare_keys(s, job);
+        shard_fetch_script(s, r, buf_bytes(&job->keys));
+    } else {
+        reached("shard: a script is asked for again");
+        shard_forget_fetch(earlier);
+        s->script_queue.has_changed = true;
+        earlier->done(earlier, SHARD_LOST);
+    }
+}
+
+/* ---- after a run ----------------------------------------------------------------------------- */
+
+static void make_wait(struct shard *s, struct script_job *job)
+{
+    struct list *at = &s->script_queue.waiting;
+    while (at->prev != &s->script_queue.waiting && job_of(at->prev)->ticket > job->ticket) {
+        at = at->prev;
+    }
+    list_insert_before(at, &job->link);
+    if (job->request->fetch == NULL) {
+        script_keys_hold(s, job); /* A row on disk must delay only the job that needs it. */
+    }
+}
+
+/* Most scripts write, so the read round is asked for only when one has not. */
+static void answer_as_read(struct shard *s, struct script_job *job)
+{
+    uint64_t index = 0;
+    forget_id(job);
+    if (!replica_read_begin(s->replica, &index, &job->round)) {
+        finish(job, SHARD_REFUSED);
+        return;
+    }
+    s->script_queue.reply_bytes += job->reply.size;
+    list_append(&s->script_queue.answered, &job->link);
+}
+
+static void follow_verdict(struct script_batch *b,
+                           struct script_job *job,
+                           enum script_verdict verdict)
+{
+    struct shard *s = b->shard;
+    struct script_queue *q = &s->script_queue;
+    if (b->view.damage != STATUS_OK) {
+        shard_halt_damaged(s, b->view.damage);
+    }
+    switch (verdict) {
+    case SCRIPT_IS_READ:
+        answer_as_read(s, job);
+        return;
+    case SCRIPT_IS_LOGGED:
+        job->proposal = 0;
+        q->reply_bytes += job->reply.size;
+        list_append(&q->logged, &job->link);
+        return;
+    case SCRIPT_MUST_WAIT:
+    case SCRIPT_MUST_PAUSE:
+        job->needs_task = job->needs_task || verdict == SCRIPT_MUST_PAUSE;
+        buf_clear(&job->reply, 0);
+        shard_fetch_script(s, job->request, buf_bytes(&job->keys));
+        make_wait(s, job);
+        look_again(s);
+        return;
+    case SCRIPT_HAS_NO_SPACE:
+        finish(job, shard_no_space_verdict(s));
+        return;
+    }
+    unreachable("every verdict is followed");
+}
+
+/* Adds the batch's outcomes to the next entry. Their jobs are the last logged ones. */
+static void gather(struct script_batch *b)
+{
+    struct shard *s = b->shard;
+    struct list *logged = &s->script_queue.logged;
+    struct bytes outcomes = buf_bytes(&b->outcomes);
+    if (outcomes.size == 0) {
+        return;
+    }
+    uint64_t proposal = shard_gather_outcomes(s, outcomes, b->write_set.written_bytes);
+    script_keys_note_outcomes(s, outcomes, proposal);
+    for (struct list *l = logged->prev; l != logged && job_of(l)->proposal == 0; l = l->prev) {
+        job_of(l)->proposal = proposal;
+    }
+}
+
+void script_queue_ran(struct script_batch *b, struct script_job *job, enum script_verdict verdict)
+{
+    struct script_queue *q = &b->shard->script_queue;
+    list_remove(&job->link);
+    q->alone_count--;
+    follow_verdict(b, job, verdict);
+    gather(b);
+    q->has_changed = true;
+}
+
+/* Takes the job that waits for this outcome of the entry being applied, if there is one. */
+static struct script_job *take_logged(struct shard *s, const struct request_id *id)
+{
+    struct script_queue *q = &s->script_queue;
+    if (list_is_empty(&q->logged) || list_is_empty(&s->proposed)) {
+        return NULL;
+    }
+    struct script_job *job = job_of(q->logged.next);
+    if (job->proposal != container_of(s->proposed.next, struct proposal, link)->number) {
+        return NULL;
+    }
+    ensure(is_same_request(&job->id, id)); /* The entry must be the one we proposed. */
+    list_remove(&job->link);
+    return job;
+}
+
+void script_queue_answer(struct shard *s, const struct request_id *id, const struct bytes *reply)
+{
+    struct script_queue *q = &s->script_queue;
+    struct script_job *job = take_logged(s, id);
+    if (job == NULL) {
+        return;
+    }
+    if (reply != NULL) {
+        q->reply_bytes -= job->reply.size;
+        buf_clear(&job->reply, 0);
+        write_remembered(&job->reply, *reply);
+        q->reply_bytes += job->reply.size;
+    }
+    forget_id(job);
+    list_append(&q->answered, &job->link);
+}
+
+void script_queue_run_again(struct shard *s, const struct request_id *id)
+{
+    struct script_job *job = take_logged(s, id);
+    if (job != NULL) {
+        s->script_queue.reply_bytes -= job->reply.size;
+        buf_clear(&job->reply, 0);
+        list_append(&s->script_queue.failed, &job->link);
+        script_keys_hold(s, job);
+        s->script_queue.has_changed = true;
+    }
+}
+
+void script_queue_deliver(struct shard *s)
+{
+    struct script_queue *q = &s->script_queue;
+    struct list *next = NULL;
+    for (struct list *link = q->answered.next; link != &q->answered; link = next) {
+        struct script_job *job = job_of(link);
+        next = link->next;
+        if (job->round <= replica_confirmed(s->replica)) {
+            q->reply_bytes -= job->reply.size;
+            s->stats->keyspace_hits += job->lookups.hits;
+            s->stats->keyspace_misses += job->lookups.misses;
+            buf_take(job->request->reply, &job->reply);
+            shard_count_load(s, job->request, job->proposal != 0, job->work.command_count);
+            finish(job, SHARD_DONE);
+        }
+    }
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+/* Commands must be applied at the level at which they have run. */
+static bool is_ready(struct shard *s, const struct script_job *job)
+{
+    return s->level >= LEVEL_SCRIPTS && s->level_proposal <= s->proposal_applied &&
+           job->index <= replica_applied(s->replica) && job->request->fetch == NULL &&
+           script_keys_are_free(s, job);
+}
+
+/* Each group runs at least one script in a turn, so that none starves. */
+static bool is_full(const struct script_batch *b)
+{
+    return (b->work > 0 && scripts_are_spent(b->shard->options.scripts)) ||
+           b->work > shard_work(b->shard, SHARD_TURN_WORK) ||
+           b->outcomes.size > LIMIT_ENTRY_BYTES ||
+           b->write_set.written_bytes > LIMIT_ENTRY_ROWS_BYTES ||
+           b->shard->script_queue.reply_bytes > REPLY_BYTES_MAX;
+}
+
+static void run_in_batch(struct script_batch *b, struct script_job *job)
+{
+    struct execution *e = &b->view.execution;
+    e->work = 0;
+    e->work_max = shard_work(b->shard, WORK_STEP);
+    enum script_verdict verdict = script_run(b, job, &job->work);
+    b->work += e->work;
+    follow_verdict(b, job, verdict);
+}
+
+/* Runs those of the jobs that can, in order. Returns true if one that needs a task has to wait. */
+static bool run_batch(struct script_batch *b, struct list *jobs)
+{
+    struct shard *s = b->shard;
+    uint64_t now_us = env_now_us(s->env);
+    bool has_solo = false;
+    struct list *link = NULL;
+    script_batch_begin(b);
+    while ((link = list_take_first(jobs)) != NULL) {
+        struct script_job *job = job_of(link);
+        if (now_us > job->deadline_us) {
+            reached("shard: a script has waited too long");
+            finish(job, SHARD_REFUSED);
+        } else if (job->needs_task || !is_ready(s, job)) {
+            has_solo = has_solo || job->needs_task;
+            make_wait(s, job);
+        } else if (is_full(b)) {
+            make_wait(s, job);
+            look_again(s);
+        } else {
+            run_in_batch(b, job);
+        }
+    }
+    gather(b);
+    script_batch_clear(b);
+    return has_solo;
+}
+
+static void start_solos(struct shard *s)
+{
+    struct script_queue *q = &s->script_queue;
+    struct list ready;
+    struct list *link = NULL;
+    struct list *next = NULL;
+    if (q->reply_bytes > REPLY_BYTES_MAX) {
+        look_again(s);
+        return;
+    }
+    list_init(&ready);
+    for (link = q->waiting.next; link != &q->waiting && q->alone_count < ALONE_MAX; link = next) {
+        next = link->next;
+        if (job_of(link)->needs_task && is_ready(s, job_of(link))) {
+            list_remove(link);
+            list_append(&ready, link);
+            q->alone_count++;
+        }
+    }
+    while ((link = list_take_first(&ready)) != NULL) {
+        list_append(&q->alone, link);
+        script_solo_start(s, job_of(link));
+    }
+    if (q->has_changed) {
+        look_again(s); /* One has ended at once, and its keys are still held. */
+    }
+}
+
+/* Takes all waiting jobs, which hold their keys anew if they have to go on waiting. */
+static void take_waiting(struct shard *s, struct list *out_jobs)
+{
+    struct script_queue *q = &s->script_queue;
+    q->has_changed = false;
+    q->seen_index = replica_applied(s->replica);
+    list_move_all(out_jobs, &q->failed);
+    list_move_all(out_jobs, &q->waiting);
+    omap_deinit(&q->held);
+    list_each(link, &q->alone) {
+        script_keys_hold(s, job_of(link));
+    }
+}
+
+void script_queue_flush(struct shard *s)
+{
+    struct script_queue *q = &s->script_queue;
+    struct list jobs;
+    bool has_changed = q->has_changed || (!list_is_empty(&q->waiting) &&
+                                          q->seen_index != replica_applied(s->replica));
+    if ((!has_changed && list_is_empty(&q->arrived)) || s->is_stopped || s->env->is_halted) {
+        return;
+    }
+    if (q->batch == NULL) {
+        q->batch = mem_alloc(sizeof *q->batch);
+        script_batch_init(q->batch, s);
+    }
+    list_init(&jobs);
+    if (has_changed) {
+        take_waiting(s, &jobs);
+    }
+    list_move_all(&jobs, &q->arrived);
+    if (run_batch(q->batch, &jobs)) {
+        start_solos(s);
+    }
+    if (has_changed) {
+        s->lock_queue.has_changed = true;
+        lock_queue_release(s);
+        shard_run_reads(s);
+    }
+    script_queue_deliver(s);
+}

@@ -1,0 +1,635 @@
+/*
+ * This file runs a transaction with scripts at the leader, on a write set over the applied state.
+ * It notes the version of each key that is used and each command that writes, which together are
+ * the outcome that replicas apply (SCRIPT-1, SCRIPT-2).
+ */
+#include "base/level.h"
+#include "base/prng.h"
+#include "data/slot.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+#include "shard/script/internal.h"
+
+#define SCRATCH_BYTES_KEPT (64u * KIB)
+/* After this many runs with guesses, a job runs alone and waits for its rows. */
+#define GUESSED_RUNS_MAX 3u
+/* A script that finds more keys goes to its gateway, because an outcome takes effect in one step.
+ */
+#define FOUND_KEYS_MAX 8192u
+
+/* A batch keeps this for each key that one of its runs has used. */
+struct key_use {
+    uint64_t version; /* in the applied state; 0 if absent */
+    uint64_t user;    /* the last run that has used the key */
+    uint64_t writer;  /* the last run that has written it, or 0 */
+    bool is_unsure;   /* What was read is not known to be of the moment when the batch began. */
+    bool is_guessed;  /* Its row is not cached, and is taken to be absent. */
+    bool is_spoiled;  /* The write set has changes of a run that was given up. */
+};
+
+enum stop {
+    STOP_NONE,
+    STOP_BUSY,    /* A key is not free. */
+    STOP_GATEWAY, /* Only the gateway can run this. */
+};
+
+struct run {
+    struct script_runner runner;
+    struct script_batch *batch;
+    struct script_job *job;
+    uint64_t number;
+    uint64_t seed;
+    uint32_t compare_count;
+    uint32_t command_count;
+    bool needs_check; /* It has read something that only the log can confirm. */
+    bool has_guessed;
+    enum stop stop;
+    struct txn_answer answer; /* is in the job's reply, unless that is a refusal */
+};
+
+/* ---- the batch ------------------------------------------------------------------------------- */
+
+void script_batch_init(struct script_batch *b, struct shard *s)
+{
+    *b = (struct script_batch){.shard = s};
+    shard_view_init(s, &b->view, s->databases);
+    b->view.has_lock = NULL; /* A run checks the lock of a key when it first uses it. */
+    b->view.execution.has_pages = true;
+    /* No node has the number 0, so no stored extent has such an id. */
+    b->view.execution.extent_next.origin = EXTENT_ORIGIN_GATEWAY;
+    write_set_init(&b->write_set, &b->view.base);
+    b->write_set.says_due = true;
+    omap_init(&b->keys);
+    buf_init(&b->outcomes, SIZE_MAX / 2);
+    buf_init(&b->name, 1 + LIMIT_KEY_BYTES);
+    buf_init(&b->compares, SIZE_MAX / 2);
+    buf_init(&b->commands, SIZE_MAX / 2);
+    buf_init(&b->replies, SIZE_MAX / 2);
+}
+
+void script_batch_deinit(struct script_batch *b)
+{
+    write_set_deinit(&b->write_set);
+    view_local_deinit(&b->view);
+    omap_deinit(&b->keys);
+    buf_deinit(&b->outcomes);
+    buf_deinit(&b->name);
+    buf_deinit(&b->compares);
+    buf_deinit(&b->commands);
+    buf_deinit(&b->replies);
+}
+
+static void begin_view(struct script_batch *b)
+{
+    struct keyspace space = shard_keyspace(b->shard, 0);
+    view_local_begin(&b->view, &space, b->now_ms, 0);
+}
+
+void script_batch_begin(struct script_batch *b)
+{
+    const struct shard *s = b->shard;
+    uint64_t wall_ms = env_wall_ms(s->env);
+    b->now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
+    b->operations = s->operations;
+    b->work = 0;
+    b->write_set.now_ms = b->now_ms;
+    b->view.deletions = s->deletions;
+}
+
+void script_batch_clear(struct script_batch *b)
+{
+    write_set_clear(&b->write_set);
+    omap_deinit(&b->keys);
+    buf_clear(&b->outcomes, SCRATCH_BYTES_KEPT);
+    begin_view(b); /* This releases the large rows that the view has pinned. */
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+void script_job_add_key(struct script_job *job, uint8_t database, struct bytes key)
+{
+    txn_key_append(&job->keys, &(struct txn_key){.database = database, .key = key});
+    job->key_count++;
+}
+
+static bool stop(struct run *r, enum stop why)
+{
+    r->stop = why;
+    return false;
+}
+
+static struct key_use *find_use(struct script_batch *b, uint8_t database, struct bytes key)
+{
+    struct omap_item item;
+    bool is_there = omap_get(&b->keys, script_key_name(&b->name, database, key), &item);
+    return is_there ? (struct key_use *)(void *)item.value->data : NULL;
+}
+
+static struct key_use *add_use(struct script_batch *b,
+                               uint8_t database,
+                               struct bytes key,
+                               struct key_use use)
+{
+    struct blob *blob = blob_copy(bytes_of(&use, sizeof use));
+    omap_put(&b->keys, script_key_name(&b->name, database, key), blob);
+    return (struct key_use *)(void *)blob->data;
+}
+
+/* Reads a key whose row is cached or kept. Returns NULL if it is not. */
+static struct key_use *load(struct script_batch *b,
+                            uint8_t database,
+                            struct bytes key,
+                            bool is_unsure)
+{
+    struct object object;
+    bool has_expired = false;
+    view_select(&b->view.base, database);
+    enum status status = view_get(&b->view.base, key, &object);
+    if (status == STATUS_NOT_CACHED ||
+        view_local_has_expired(&b->view, key, &has_expired) != STATUS_OK) {
+        return NULL;
+    }
+    struct key_use use = {
+        .version = status == STATUS_OK ? object.version : 0,
+        .is_unsure = is_unsure || has_expired, /* Only the log decides about an expiry (ORD-5). */
+    };
+    return add_use(b, database, key, use);
+}
+
+/* Returns true if an entry has changed something since the batch began. */
+static bool is_late(const struct script_batch *b)
+{
+    return b->shard->operations != b->operations;
+}
+
+/* Makes a key part of what the run has read. Its use is NULL if it could not be loaded. */
+static bool use_key(struct run *r, struct key_use *use, uint8_t database, struct bytes key)
+{
+    struct script_batch *b = r->batch;
+    if (use == NULL || use->user == r->number) {
+        return use != NULL;
+    }
+    if (use->is_spoiled) {
+        return stop(r, STOP_BUSY);
+    }
+    struct txn_compare compare = {.database = database, .version = use->version, .key = key};
+    txn_compare_append(&b->compares, &compare);
+    r->compare_count++;
+    r->needs_check = r->needs_check || use->is_unsure || use->writer != 0;
+    r->has_guessed = r->has_guessed || use->is_guessed;
+    use->user = r->number;
+    return (b->compares.size <= SCRIPT_LOGGED_BYTES || stop(r, STOP_GATEWAY)) &&
+           view_spend(&b->view.base, WORK_SEEK + key.size);
+}
+
+/* Waits until the rows of all known keys are kept, which takes as few fetches as possible. */
+static bool keep_known_keys(struct run *r)
+{
+    struct view_local *v = &r->batch->view;
+    bool is_complete = true;
+    do {
+        struct bytes keys = buf_bytes(&r->job->keys);
+        struct txn_key k;
+        is_complete = true;
+        while (keys.size > 0 && txn_key_take(&keys, &k) == STATUS_OK) {
+            is_complete = view_local_keep(v, k.database, k.key) && is_complete;
+        }
+    } while (!is_complete && view_pause(&v->base));
+    return is_complete;
+}
+
+static bool use_known_keys(struct run *r)
+{
+    struct script_batch *b = r->batch;
+    struct bytes keys = buf_bytes(&r->job->keys);
+    struct txn_key k;
+    bool goes_on = r->job->solo == NULL || keep_known_keys(r);
+    bool are_late = is_late(b);
+    while (goes_on && keys.size > 0 && txn_key_take(&keys, &k) == STATUS_OK) {
+        struct key_use *use = find_use(b, k.database, k.key);
+        use = use != NULL ? use : load(b, k.database, k.key, are_late);
+        goes_on = use_key(r, use, k.database, k.key);
+    }
+    return goes_on;
+}
+
+/*
+ * A key that a script builds is often a new one. Guessing so keeps the script in the batch, and its
+ * compare finds out if the guess was wrong.
+ */
+static struct key_use *find_in_batch(struct run *r, uint8_t database, struct bytes key)
+{
+    struct script_batch *b = r->batch;
+    if (!script_key_is_free(b->shard, r->job, database, key)) {
+        (void)stop(r, STOP_BUSY);
+        return NULL;
+    }
+    struct key_use *use = find_use(b, database, key);
+    use = use != NULL ? use : load(b, database, key, false);
+    if (use != NULL || b->view.damage != STATUS_OK || r->job->guessed_runs >= GUESSED_RUNS_MAX) {
+        return use;
+    }
+    reached("shard: a script guesses that a key is absent");
+    write_set_assume_absent(&b->write_set, database, key);
+    return add_use(b, database, key, (struct key_use){.is_unsure = true, .is_guessed = true});
+}
+
+/*
+ * Only a lock stops a run that goes on alone, so that it finds all its keys at once. The lock
+ * counts at the moment when the row is read (READ-4).
+ */
+static struct key_use *find_alone(struct run *r, uint8_t database, struct bytes key)
+{
+    struct script_batch *b = r->batch;
+    struct view_local *v = &b->view;
+    struct object object;
+    uint64_t extents = v->kept_extents.count;
+    while (!view_local_keep(v, database, key)) {
+        if (!view_pause(&v->base)) {
+            return NULL;
+        }
+    }
+    if (shard_has_lock(b->shard, database, key)) {
+        (void)stop(r, STOP_BUSY);
+        return NULL;
+    }
+    if (v->kept_extents.count == extents && view_get(&v->base, key, &object) == STATUS_OK &&
+        object_has_pages(&object)) {
+        reached("shard: a script meets an object again under another key");
+        return NULL; /* The kept pages are those from before it was renamed. */
+    }
+    return load(b, database, key, is_late(b));
+}
+
+static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct run *r = ctx;
+    const struct shard_options *o = &r->batch->shard->options;
+    const struct key_use *use = find_use(r->batch, database, key);
+    (void)is_written;
+    if (use != NULL && use->user == r->number) {
+        return true;
+    }
+    uint16_t slot = slot_of_key(key);
+    uint32_t keys_max = r->batch->shard->level >= LEVEL_LARGE ? FOUND_KEYS_MAX : LIMIT_OLD_KEYS;
+    if (slot < o->slot_first || slot >= o->slot_end || r->job->key_count >= keys_max ||
+        r->job->keys.size > SCRIPT_LOGGED_BYTES) {
+        return stop(r, STOP_GATEWAY);
+    }
+    reached("shard: a script uses a key that it has not declared");
+    script_job_add_key(r->job, database, key);
+    return use_key(r,
+                   (r->job->solo != NULL ? find_alone : find_in_batch)(r, database, key),
+                   database,
+                   key);
+}
+
+static bool note_written(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    const struct run *r = ctx;
+    (void)is_written;
+    find_use(r->batch, database, key)->writer = r->number;
+    return true;
+}
+
+/* The write set cannot undo a run, so later ones must keep away from what it has written. */
+static void drop_writes(struct run *r)
+{
+    struct bytes compares = buf_bytes(&r->batch->compares);
+    struct txn_compare c;
+    while (r->command_count > 0 && compares.size > 0 &&
+           txn_compare_take(&compares, &c) == STATUS_OK) {
+        struct key_use *use = find_use(r->batch, c.database, c.key);
+        use->is_spoiled = use->is_spoiled || use->writer == r->number;
+    }
+    r->command_count = 0;
+    r->batch->commands.size = 0;
+}
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
+enum status script_read_command(struct shard *s,
+                                struct entry_reader *reader,
+                                struct entry_command *out_decoded,
+                                const struct command **out_command)
+{
+    enum status status = entry_next(reader, out_decoded);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    const struct command *command = shard_command(s, out_decoded);
+    if (command == NULL) {
+        return STATUS_UNSUPPORTED;
+    }
+    *out_command = command;
+    bool is_allowed = (command->flags & COMMAND_SCRIPT) != 0 ||
+                      (command_is_of_body(command) && command->keys.first != 0);
+    return is_allowed ? shard_read_args(&s->body_args, reader, command, out_decoded)
+                      : STATUS_CORRUPT;
+}
+
+static bool can_log(const struct run *r, const struct command_call *call)
+{
+    if (command_needs_gateway(call->command, call->args, call->arg_count) ||
+        command_is_of_databases(call->command)) {
+        return false;
+    }
+    return (call->command->flags & COMMAND_WRITE) == 0 ||
+           r->batch->commands.size + entry_command_size(call->args, call->arg_count) <=
+               SCRIPT_LOGGED_BYTES;
+}
+
+static bool each_key(struct run *r, const struct command_call *call, command_key_fn fn)
+{
+    return command_each_key(call->command, call->args, call->arg_count, call->database, fn, r);
+}
+
+static void log_command(struct run *r, const struct command_call *call)
+{
+    struct entry_command c = {
+        .id = (uint16_t)call->command->id,
+        .semantics = call->command->semantics,
+        .resp = call->resp,
+        .database = call->database,
+        .arg_count = (uint32_t)call->arg_count - 1,
+    };
+    entry_append(&r->batch->commands, &c, call->args + 1);
+    r->command_count++;
+    (void)each_key(r, call, note_written);
+}
+
+/* A key that an earlier run of the batch has created has no version yet. */
+static bool is_settled(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct run *r = ctx;
+    const struct key_use *use = find_use(r->batch, database, key);
+    (void)is_written;
+    return use == NULL || use->writer == 0 || use->writer == r->number || stop(r, STOP_BUSY);
+}
+
+/* Runs a command that is no script, and logs it if it has changed something. */
+static enum command_result run_command(struct script_runner *runner, struct command_call *call)
+{
+    struct run *r = container_of(runner, struct run, runner);
+    struct write_set *w = &r->batch->write_set;
+    uint64_t changes = w->changes;
+    if (!(can_log(r, call) || stop(r, STOP_GATEWAY)) || !each_key(r, call, admit_key) ||
+        (call->command->id == COMMAND_ID_OBJECT_VERSION && !each_key(r, call, is_settled))) {
+        return COMMAND_NOT_CACHED;
+    }
+    if ((call->command->flags & COMMAND_WRITE) != 0) {
+        call->seed = r->seed + r->command_count; /* as exec_run counts when it is applied */
+    }
+    view_select(call->view, call->database);
+    enum command_result result = call->command->handler(call);
+    if (w->changes != changes) {
+        log_command(r, call);
+    }
+    bool fits = w->written_bytes <= LIMIT_TRANSACTION_ROWS_BYTES || stop(r, STOP_GATEWAY);
+    return fits ? result : COMMAND_NOT_CACHED;
+}
+
+static enum command_result run_next(struct run *r, struct entry_reader *reader, uint32_t position)
+{
+    struct script_batch *b = r->batch;
+    struct shard *s = b->shard;
+    struct entry_command c;
+    const struct command *command = NULL;
+    enum status status = script_read_command(s, reader, &c, &command);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    struct command_call call = shard_call(s, command, &c, &b->write_set.base, &b->replies);
+    call.args = s->body_args.list;
+    call.now_ms = b->now_ms;
+    call.seed = prng_mix(r->seed + position);
+    call.lookups = &r->job->lookups;
+    call.runner = &r->runner;
+    if (!view_spend(call.view, WORK_PAGE)) {
+        return COMMAND_NOT_CACHED;
+    }
+    enum command_result result = (command->flags & COMMAND_SCRIPT) != 0
+                                     ? command->handler(&call)
+                                     : run_command(&r->runner, &call);
+    script_runner_mind_guard(&r->runner, command, result);
+    return result;
+}
+
+/* ---- the transaction ------------------------------------------------------------------------- */
+
+static bool answer(struct run *r, enum txn_state state, uint32_t reply_count, size_t from)
+{
+    const struct buf *replies = &r->batch->replies;
+    struct txn_answer a = {
+        .state = state,
+        .is_watched = state == TXN_STATE_NO_COMPARE,
+        .reply_count = reply_count,
+    };
+    if (reply_count > 0) {
+        a.replies = bytes_of(replies->data + from, replies->size - from);
+    }
+    bool is_done = txn_answer_reply(&r->batch->view.base, &r->job->reply, &a);
+    r->answer = is_done ? a : r->answer;
+    return is_done;
+}
+
+/* Ends the transaction without effect, with the error that the replies have from `from` on. */
+static bool refuse(struct run *r, size_t from)
+{
+    const struct buf *replies = &r->batch->replies;
+    if (r->job->is_joined) {
+        return stop(r, STOP_GATEWAY);
+    }
+    drop_writes(r);
+    buf_append(&r->job->reply, replies->data + from, replies->size - from);
+    return true;
+}
+
+/* Runs the commands and writes the job's reply. Returns false if the run has stopped. */
+static bool run_body(struct run *r, const struct txn_work *work)
+{
+    struct buf *replies = &r->batch->replies;
+    struct entry_reader reader;
+    entry_reader_of(work->body, &reader);
+    r->runner.is_strict = (work->flags & TXN_STRICT) != 0;
+    /* The request has the gateway's limit. Only there can a script outlast a request. */
+    uint32_t own_ms = r->runner.scripts->time_limit_ms;
+    r->runner.time_limit_ms =
+        work->time_ms > 0 && work->time_ms < own_ms ? (uint32_t)work->time_ms : own_ms;
+    for (uint32_t i = 0; i < work->command_count; i++) {
+        size_t before = replies->size;
+        r->runner.published_steps = r->job->is_joined ? 0 : r->runner.published_steps;
+        enum command_result result = run_next(r, &reader, i);
+        if (result == COMMAND_NOT_CACHED) {
+            return false;
+        }
+        if (r->runner.is_out_of_time && work->time_ms > own_ms) {
+            r->runner.end = SCRIPT_STOPPED;
+            return stop(r, STOP_GATEWAY);
+        }
+        if (r->runner.end != SCRIPT_RETURNED) {
+            return refuse(r, before);
+        }
+        if (replies->size > LIMIT_TRANSACTION_REPLIES_BYTES) {
+            replies->size = 0;
+            resp_write_errorf(
+                replies,
+                "ERR the transaction answers more than %u bytes; nothing was executed",
+                LIMIT_TRANSACTION_REPLIES_BYTES);
+            return refuse(r, 0);
+        }
+        if (result == COMMAND_ERROR && r->runner.is_strict) {
+            drop_writes(r);
+            return answer(r, TXN_STATE_NO_ERROR, 1, before);
+        }
+    }
+    return answer(r, TXN_STATE_COMMITTED, work->command_count, 0);
+}
+
+/* A key that the batch has written has no version yet that a watched one could be compared with. */
+static bool are_watches_settled(struct run *r, struct bytes compares)
+{
+    struct txn_compare c;
+    while (compares.size > 0 && txn_compare_take(&compares, &c) == STATUS_OK) {
+        if (find_use(r->batch, c.database, c.key)->writer != 0) {
+            return stop(r, STOP_BUSY);
+        }
+    }
+    return true;
+}
+
+static bool run_work(struct run *r, const struct txn_work *work)
+{
+    struct script_batch *b = r->batch;
+    bool differs = false;
+    bool is_watched = false;
+    if (!use_known_keys(r) || !are_watches_settled(r, work->compares) ||
+        !exec_compare(b->shard, &b->view, work, &differs, &is_watched)) {
+        return false;
+    }
+    if (differs) {
+        return answer(r, TXN_STATE_NO_COMPARE, 0, 0);
+    }
+    buf_append_bytes(&b->compares, work->compares);
+    r->compare_count += work->compare_count;
+    return run_body(r, work);
+}
+
+/* Drops the compares, for a reply that is true whatever the run has read. */
+static void drop_reads(struct run *r)
+{
+    r->batch->compares.size = 0;
+    r->compare_count = 0;
+    r->needs_check = false;
+}
+
+/*
+ * Only the client session table can keep another copy of the request from writing after this
+ * answer, or from running a killed script anew.
+ */
+static bool must_log(const struct run *r)
+{
+    return r->command_count > 0 || r->needs_check || (r->job->is_repeated && !r->job->is_reading) ||
+           (r->runner.end == SCRIPT_KILLED && !shard_is_out_of_space(r->batch->shard));
+}
+
+/*
+ * Returns the reply for the client session table, which is empty if it is too large. Traces are
+ * left out, so that watching a script neither loses its reply nor makes the log grow.
+ */
+static struct bytes reply_to_remember(const struct run *r, struct buf *scratch)
+{
+    struct txn_answer a = r->answer;
+    struct bytes reply = buf_bytes(&r->job->reply);
+    size_t traces = a.state == TXN_STATE_COMMITTED ? r->runner.traces.envelope_bytes : 0;
+    if (traces > 0 && reply.size - traces <= 2 * (size_t)CLIENT_SESSION_REPLY_BYTES_MAX) {
+        struct buf plain;
+        buf_init(&plain, SIZE_MAX / 2);
+        while (a.replies.size > 0) {
+            size_t size = 0;
+            (void)script_trace_unwrap(&a.replies);
+            enum status status = resp_reply_size(a.replies, &size);
+            ensure(status == STATUS_OK); /* Our own handlers wrote the replies. */
+            buf_append(&plain, a.replies.data, size);
+            a.replies = bytes_of(a.replies.data + size, a.replies.size - size);
+        }
+        a.replies = buf_bytes(&plain);
+        exec_answer(scratch, &a);
+        buf_deinit(&plain);
+        reply = buf_bytes(scratch);
+    }
+    return reply.size <= (size_t)CLIENT_SESSION_REPLY_BYTES_MAX ? reply : (struct bytes){0};
+}
+
+static enum script_verdict log_outcome(const struct run *r)
+{
+    struct script_batch *b = r->batch;
+    const struct script_job *job = r->job;
+    struct script_outcome outcome = {
+        .request = job->id,
+        .watermark = job->watermark,
+        .seed = r->seed,
+        .work = {.time_ms = b->now_ms,
+                 .compare_count = r->compare_count,
+                 .command_count = r->command_count,
+                 .compares = buf_bytes(&b->compares),
+                 .body = buf_bytes(&b->commands)},
+    };
+    if (!shard_has_space_for_work(b->shard, &outcome.work)) {
+        return SCRIPT_HAS_NO_SPACE;
+    }
+    struct buf scratch;
+    buf_init(&scratch, SIZE_MAX / 2);
+    outcome.reply = reply_to_remember(r, &scratch);
+    script_outcome_append(&b->outcomes, &outcome);
+    buf_deinit(&scratch);
+    return SCRIPT_IS_LOGGED;
+}
+
+static enum script_verdict run_and_judge(struct run *r, const struct txn_work *work)
+{
+    struct script_job *job = r->job;
+    bool has_reply = run_work(r, work);
+    bool goes_back = r->stop == STOP_GATEWAY || (r->stop == STOP_NONE && job->is_joined);
+    if (!has_reply && !goes_back) {
+        return r->stop == STOP_BUSY ? SCRIPT_MUST_WAIT : SCRIPT_MUST_PAUSE;
+    }
+    if (r->has_guessed && (!has_reply || r->command_count == 0)) {
+        return SCRIPT_MUST_WAIT; /* Fetching the rows costs less than finding out otherwise. */
+    }
+    if (!has_reply) {
+        reached("shard: a script is left to the gateway");
+        drop_writes(r);
+        buf_clear(&job->reply, 0);
+        exec_answer(&job->reply, &(struct txn_answer){.state = TXN_STATE_NONE});
+    }
+    if (!has_reply || r->runner.end == SCRIPT_KILLED) {
+        drop_reads(r);
+    }
+    return must_log(r) ? log_outcome(r) : SCRIPT_IS_READ;
+}
+
+enum script_verdict script_run(struct script_batch *b,
+                               struct script_job *job,
+                               const struct txn_work *work)
+{
+    struct run r = {
+        .runner = {.scripts = b->shard->options.scripts, .run = run_command},
+        .batch = b,
+        .job = job,
+        .number = ++b->runs,
+        .seed = env_random(b->shard->env),
+    };
+    job->lookups = (struct command_lookups){0};
+    begin_view(b);
+    enum script_verdict verdict = run_and_judge(&r, work);
+    job->guessed_runs += r.has_guessed ? 1 : 0;
+    if (verdict != SCRIPT_IS_LOGGED) {
+        drop_writes(&r);
+    }
+    if (verdict != SCRIPT_IS_LOGGED && verdict != SCRIPT_IS_READ) {
+        buf_clear(&job->reply, 0);
+    }
+    buf_clear(&b->compares, SCRATCH_BYTES_KEPT);
+    buf_clear(&b->commands, SCRATCH_BYTES_KEPT);
+    buf_clear(&b->replies, SCRATCH_BYTES_KEPT);
+    return verdict;
+}

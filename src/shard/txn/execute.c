@@ -1,0 +1,485 @@
+/* This file runs the commands in a transaction's body, and the reads that coordinators ask for. */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/level.h"
+#include "command/scan.h"
+#include "keyspace/pages.h"
+#include "protocol/resp_writer.h"
+#include "shard/txn/internal.h"
+
+#define VERSION_BYTES 8u
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
+void exec_init(struct exec *e, struct view *view, uint64_t now_ms, uint64_t seed)
+{
+    *e = (struct exec){.view = view, .now_ms = now_ms, .seed = seed};
+    buf_init(&e->replies, SIZE_MAX / 2);
+}
+
+void exec_deinit(struct exec *e)
+{
+    buf_deinit(&e->replies);
+}
+
+/* Accounts for the reply that starts at offset `before`. */
+static void take_reply(struct exec *e, size_t before, bool is_error)
+{
+    e->reply_count++;
+    if (e->replies.size > LIMIT_TRANSACTION_REPLIES_BYTES) {
+        reached("shard: replies of a transaction are too large");
+        e->replies.size = before;
+        e->is_too_large = true;
+        resp_write_errorf(&e->replies,
+                          "%s the command was executed; the replies of its transaction are too "
+                          "large",
+                          status_prefix(STATUS_OUTCOME_UNKNOWN));
+    }
+    if (e->is_fenced || (is_error && !e->has_failed)) {
+        e->has_failed = true;
+        e->error_at = before;
+        e->error_bytes = e->replies.size - before;
+    }
+}
+
+static enum command_result run_one(struct shard *s,
+                                   struct exec *e,
+                                   const struct command *command,
+                                   const struct entry_command *c)
+{
+    struct command_call call = shard_call(s, command, c, e->view, &e->replies);
+    call.args = s->body_args.list;
+    call.now_ms = e->now_ms;
+    call.seed = e->seed + e->reply_count;
+    call.walked = &e->walked;
+    if (!view_spend(e->view, WORK_PAGE)) {
+        return COMMAND_NOT_CACHED;
+    }
+    view_select(e->view, c->database);
+    return command_run_named(&call);
+}
+
+bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
+{
+    struct entry_reader reader;
+    struct entry_command c;
+    const struct command *command = NULL;
+    entry_reader_of(work->body, &reader);
+    for (uint32_t i = 0; i < work->command_count && !e->is_fenced; i++) {
+        enum status status = shard_read_body(s, &reader, &c, &command);
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+        size_t before = e->replies.size;
+        enum command_result result = run_one(s, e, command, &c);
+        if (result == COMMAND_NOT_CACHED) {
+            return false;
+        }
+        ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
+        e->is_fenced = result == COMMAND_ERROR && (command->flags & COMMAND_GUARDS) != 0;
+        take_reply(e, before, result == COMMAND_ERROR);
+        if (e->write_set != NULL && e->write_set->written_bytes > LIMIT_TRANSACTION_ROWS_BYTES) {
+            reached("shard: a transaction writes too much");
+            e->writes_too_much = true;
+            break;
+        }
+    }
+    return true;
+}
+
+/* ---- versions -------------------------------------------------------------------------------- */
+
+/*
+ * Returns an absent key's version, which grows whenever the key may have existed. Below
+ * LEVEL_DELETIONS it is local to this replica, which is enough to validate reads (TXN-14) but not
+ * to vote.
+ */
+static uint64_t absent_version(const struct shard *s, struct view_local *view, struct bytes key)
+{
+    uint64_t agreed = s->level >= LEVEL_DELETIONS ? TXN_VERSION_AGREED : 0;
+    return TXN_VERSION_ABSENT | agreed | view_local_last_version(view, key);
+}
+
+/* Returns false if the view reports NOT_CACHED. */
+static bool version_of(const struct shard *s,
+                       struct view_local *view,
+                       uint8_t database,
+                       struct bytes key,
+                       uint64_t *out_version)
+{
+    struct object object;
+    view_select(&view->base, database);
+    enum status status = view_get(&view->base, key, &object);
+    if (status == STATUS_NOT_CACHED) {
+        return false;
+    }
+    *out_version = status == STATUS_OK ? object.version : absent_version(s, view, key);
+    return true;
+}
+
+/*
+ * Version 0 only requires absence, which is enough for a gateway to validate what it computed. A
+ * client, however, may have acted on a value that came and went (TXN-22). A watched key has version
+ * 0 only if WATCH ran below LEVEL_DELETIONS. While the group stays below that level, absence
+ * passes; once the level has risen, the compare fails.
+ */
+static bool differs(const struct shard *s, const struct txn_compare *c, uint64_t version)
+{
+    if (c->version != 0) {
+        return txn_version(version) != c->version;
+    }
+    return (version & TXN_VERSION_ABSENT) == 0 || (c->is_watched && s->level >= LEVEL_DELETIONS);
+}
+
+bool exec_compare(struct shard *s,
+                  struct view_local *view,
+                  const struct txn_work *work,
+                  bool *out_differs,
+                  bool *out_is_watched)
+{
+    struct bytes compares = work->compares;
+    *out_differs = false;
+    *out_is_watched = false;
+    for (uint32_t i = 0; i < work->compare_count; i++) {
+        struct txn_compare c;
+        uint64_t version = 0;
+        enum status status = txn_compare_take(&compares, &c);
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+        if (!version_of(s, view, c.database, c.key, &version)) {
+            return false;
+        }
+        if (differs(s, &c, version)) {
+            *out_differs = true;
+            *out_is_watched = *out_is_watched || c.is_watched;
+        }
+    }
+    return true;
+}
+
+/* ---- answers --------------------------------------------------------------------------------- */
+
+void exec_answer(struct buf *reply, const struct txn_answer *answer)
+{
+    bool is_done = txn_answer_reply(NULL, reply, answer);
+    ensure(is_done);
+}
+
+/* ---- reads ----------------------------------------------------------------------------------- */
+
+/* The seed of a read only has to differ from those of other reads. */
+static uint64_t next_seed(struct shard *s)
+{
+    s->read_seed += LIMIT_MULTI_COMMANDS;
+    return s->read_seed + s->time_ms;
+}
+
+struct versions {
+    struct shard *shard;
+    struct view_local *view;
+    struct buf out;
+    bool is_missing;
+};
+
+static bool add_version(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct versions *v = ctx;
+    uint64_t version = 0;
+    (void)is_written;
+    if (!version_of(v->shard, v->view, database, key, &version)) {
+        v->is_missing = true;
+        return false;
+    }
+    put_u64_le(buf_reserve(&v->out, VERSION_BYTES), version);
+    buf_extend(&v->out, VERSION_BYTES);
+    return true;
+}
+
+/* Writes the replies of the commands, or the reason why there are none. It may pause. */
+static bool answer_exec(const struct exec *e,
+                        const struct txn_work *work,
+                        struct bytes versions,
+                        struct buf *reply)
+{
+    struct txn_answer answer = {.state = TXN_STATE_COMMITTED, .versions = versions};
+    if (e->is_too_large) {
+        resp_write_error(reply, "ERR the replies of the transaction are too large");
+        return true;
+    }
+    if (exec_is_undone(e, work)) {
+        answer.state = TXN_STATE_NO_ERROR;
+        answer.reply_count = 1;
+        answer.replies = exec_error(e);
+    } else {
+        answer.reply_count = e->reply_count;
+        answer.replies = buf_bytes(&e->replies);
+    }
+    return txn_answer_reply(e->view, reply, &answer);
+}
+
+/* Adds the versions of the commands' keys only; compares already carry theirs. */
+static bool add_versions(struct shard *s, const struct txn_work *work, struct versions *versions)
+{
+    struct txn_work commands = *work;
+    commands.compare_count = 0;
+    commands.compares = (struct bytes){0};
+    (void)shard_each_work_key(s, &commands, add_version, versions);
+    return !versions->is_missing;
+}
+
+static bool read_exec(struct shard *s,
+                      uint64_t now_ms,
+                      struct versions *versions,
+                      struct buf *reply)
+{
+    struct txn_work work;
+    struct exec e;
+    bool differs = false;
+    bool is_watched = false;
+    enum status status = txn_work_read(s->args.list[1], &work);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    if (!exec_compare(s, versions->view, &work, &differs, &is_watched)) {
+        return false;
+    }
+    if (differs) {
+        struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
+        exec_answer(reply, &answer);
+        return true;
+    }
+    exec_init(&e, &versions->view->base, now_ms, next_seed(s));
+    bool is_done = add_versions(s, &work, versions) && exec_run(s, &e, &work) &&
+                   answer_exec(&e, &work, buf_bytes(&versions->out), reply);
+    /* The request itself counts as one read when it is answered. */
+    s->load.reads += is_done && work.command_count > 0 ? work.command_count - 1 : 0;
+    exec_deinit(&e);
+    return is_done;
+}
+
+static bool read_versions(struct shard *s, struct versions *versions, struct buf *reply)
+{
+    struct bytes keys = s->args.list[1];
+    struct txn_key key;
+    while (keys.size > 0) {
+        enum status status = txn_key_take(&keys, &key);
+        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+        if (!add_version(versions, key.database, key.key, false)) {
+            return false;
+        }
+    }
+    struct txn_answer answer = {
+        .state = TXN_STATE_COMMITTED,
+        .versions = buf_bytes(&versions->out),
+    };
+    exec_answer(reply, &answer);
+    return true;
+}
+
+/* Appends the key's object, or an empty one if absent. Returns false on NOT_CACHED. */
+static bool add_row(struct view *view, const struct txn_key *key, struct buf *rows)
+{
+    struct object object;
+    view_select(view, key->database);
+    enum status status = view_get(view, key->key, &object);
+    return status != STATUS_NOT_CACHED &&
+           txn_row_write(view, rows, status == STATUS_OK ? &object : NULL);
+}
+
+/* Appends, as effects, the pages that are asked for and exist, until `out` has passed bytes_max. */
+static bool add_pages(struct view *view,
+                      const struct txn_key *key,
+                      size_t bytes_max,
+                      struct buf *out)
+{
+    struct object object;
+    struct pages p;
+    view_select(view, key->database);
+    if (view_get(view, key->key, &object) != STATUS_OK) {
+        return true; /* The key is absent, as add_row has found its row cached. */
+    }
+    size_t count = key->wants_all ? object.extent.count : key->pages.size / sizeof(uint32_t);
+    pages_open(&p, view, key->key, &object.extent);
+    for (size_t i = 0; i < count && p.status == STATUS_OK && out->size <= bytes_max; i++) {
+        uint32_t number =
+            key->wants_all ? (uint32_t)i : get_u32_le(key->pages.data + i * sizeof number);
+        uint32_t last = key->wants_all ? object.extent.count - 1 : number;
+        struct blob *page =
+            number < object.extent.count ? pages_get_towards(&p, number, last) : NULL;
+        if (page != NULL) {
+            struct effect e = {
+                .kind = EFFECT_PAGE,
+                .database = key->database,
+                .name = extent_page(&object.extent, number),
+                .page = blob_bytes(page),
+            };
+            p.status = effect_write(view, out, &e) ? STATUS_OK : STATUS_NOT_CACHED;
+        }
+        blob_unref(page);
+    }
+    pages_close(&p);
+    return p.status == STATUS_OK;
+}
+
+/* Versions come first, because they are only right before the read has paused. */
+static bool read_rows(struct bytes asked, struct versions *versions, struct buf *reply)
+{
+    struct view *view = &versions->view->base;
+    struct bytes keys = asked;
+    struct buf rows;
+    struct txn_key key;
+    bool is_done = true;
+    buf_init(&rows, SIZE_MAX / 2);
+    while (is_done && txn_key_take(&keys, &key) == STATUS_OK) {
+        is_done = add_version(versions, key.database, key.key, false);
+    }
+    keys = asked;
+    while (is_done && rows.size <= SHARD_TXN_ROWS_BYTES && txn_key_take(&keys, &key) == STATUS_OK) {
+        is_done = add_row(view, &key, &rows);
+    }
+    size_t objects_bytes = rows.size;
+    keys = asked;
+    while (is_done && rows.size <= SHARD_TXN_ROWS_BYTES && txn_key_take(&keys, &key) == STATUS_OK) {
+        is_done = !txn_key_wants_pages(&key) || add_pages(view, &key, SHARD_TXN_ROWS_BYTES, &rows);
+    }
+    if (is_done && rows.size > SHARD_TXN_ROWS_BYTES) {
+        resp_write_errorf(
+            reply,
+            "ERR the values that the transaction reads are too large: over several groups, "
+            "at most %u bytes from each",
+            SHARD_TXN_ROWS_BYTES);
+    } else if (is_done) {
+        struct txn_answer answer = {
+            .state = TXN_STATE_COMMITTED,
+            .versions = buf_bytes(&versions->out),
+            .rows = bytes_of(rows.data, objects_bytes),
+        };
+        if (rows.size > objects_bytes) {
+            answer.pages = bytes_of(rows.data + objects_bytes, rows.size - objects_bytes);
+        }
+        is_done = txn_answer_reply(view, reply, &answer);
+    }
+    buf_deinit(&rows);
+    return is_done;
+}
+
+static bool read_scan(struct shard *s,
+                      const struct txn_look *look,
+                      struct view *view,
+                      struct buf *reply)
+{
+    struct entry_command c;
+    struct buf keys;
+    enum status status = shard_read_scan(s, look, &c);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    buf_init(&keys, SIZE_MAX / 2);
+    struct command_call call = shard_call(s, scan_command(), &c, view, &keys);
+    call.args = s->body_args.list;
+    view_select(view, c.database);
+    bool is_done = call.command->handler(&call) != COMMAND_NOT_CACHED;
+    if (is_done) {
+        exec_answer(reply,
+                    &(struct txn_answer){.state = TXN_STATE_COMMITTED,
+                                         .reply_count = 1,
+                                         .replies = buf_bytes(&keys)});
+    }
+    buf_deinit(&keys);
+    return is_done;
+}
+
+/* No key of a locked database expires, so the read can go back to the time of the lock (PIECE-4).
+ */
+static bool read_locked(struct shard *s, struct versions *versions, struct buf *reply)
+{
+    struct view_local *v = versions->view;
+    struct txn_look look;
+    struct txn_record lock;
+    enum status status = txn_look_read(s->args.list[1], &look);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    if (!participant_find(s->participant, &look.lock, &lock) || lock.state != TXN_STATE_YES) {
+        reached("shard: a transaction has lost the lock on its database");
+        exec_answer(reply, &(struct txn_answer){.state = TXN_STATE_NO_VOTE});
+        return true;
+    }
+    v->now_ms = lock.time_ms > look.time_ms ? lock.time_ms : look.time_ms;
+    v->wall_ms = 0;
+    return look.is_scan ? read_scan(s, &look, &v->base, reply)
+                        : read_rows(look.body, versions, reply);
+}
+
+static enum command_result read_internal(struct shard *s,
+                                         struct view_local *view,
+                                         const struct command *command,
+                                         uint64_t now_ms,
+                                         struct buf *reply)
+{
+    struct versions versions = {.shard = s, .view = view};
+    bool is_done = false;
+    buf_init(&versions.out, SIZE_MAX / 2);
+    switch ((int)command->id) {
+    case COMMAND_ID_EXECREAD:
+        is_done = read_exec(s, now_ms, &versions, reply);
+        break;
+    case COMMAND_ID_VERSIONS:
+        is_done = read_versions(s, &versions, reply);
+        break;
+    case COMMAND_ID_ROWS:
+        is_done = read_rows(s->args.list[1], &versions, reply);
+        break;
+    case COMMAND_ID_TXNREAD:
+        is_done = read_locked(s, &versions, reply);
+        break;
+    default:
+        unreachable("no other read is the shard's own");
+    }
+    buf_deinit(&versions.out);
+    return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
+}
+
+enum command_result shard_read_on(struct shard *s,
+                                  struct view_local *v,
+                                  const struct command *command,
+                                  const struct entry_command *c,
+                                  uint64_t wall_ms,
+                                  struct buf *reply)
+{
+    struct keyspace space = shard_keyspace(s, c->database);
+    view_local_begin(v, &space, s->time_ms, wall_ms);
+    struct command_call call = shard_call(s, command, c, &v->base, reply);
+    call.gaps = v == &s->read_view ? &s->gaps : NULL;
+    call.now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
+    call.seed = next_seed(s);
+    s->lookups = (struct command_lookups){0};
+    size_t reply_before = reply->size;
+    enum command_result result = command->handler != NULL
+                                     ? command->handler(&call)
+                                     : read_internal(s, v, command, call.now_ms, reply);
+    if (result == COMMAND_NOT_CACHED) {
+        reply->size = reply_before;
+    }
+    return result;
+}
+
+static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct object object;
+    (void)is_written;
+    view_select(ctx, database);
+    return view_get(ctx, key, &object) != STATUS_NOT_CACHED;
+}
+
+enum command_result shard_run_read(struct shard *s,
+                                   const struct command *command,
+                                   const struct entry_command *c,
+                                   uint64_t wall_ms,
+                                   struct buf *reply)
+{
+    struct view_local *v = &s->read_view;
+    v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
+    v->has_lock = command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
+    s->gaps.count = 0;
+    enum command_result result = shard_read_on(s, v, command, c, wall_ms, reply);
+    s->read_work += v->execution.work;
+    if (v->execution.must_pause) {
+        ensure(result == COMMAND_NOT_CACHED);
+        v->execution.must_pause =
+            v->damage == STATUS_OK && shard_each_key(s, command, c, is_readable, &v->base);
+    }
+    v->has_lock = shard_has_lock;
+    return result;
+}

@@ -1,0 +1,151 @@
+/* The shard's transaction code shares these definitions. Include this only within src/shard. */
+#ifndef SHARD_TXN_INTERNAL_H
+#define SHARD_TXN_INTERNAL_H
+
+#include "format/txn_message.h"
+#include "shard/shard_internal.h"
+
+/* A gateway's clock may be at most this far ahead of the leader's (ORD-4). */
+#define SHARD_CLOCK_AHEAD_MS 500u
+/*
+ * Limits the effects, replies and locks of a prepared transaction, whose row must fit into a
+ * snapshot chunk.
+ */
+#define SHARD_TXN_RECORD_BYTES LIMIT_COMMAND_BYTES
+/*
+ * Limits the total size of a group's prepared transactions, unless there is only one. Every replica
+ * keeps them in memory, and they may arrive faster than their outcomes.
+ */
+#define SHARD_TXN_PREPARED_BYTES (2u * LIMIT_COMMAND_BYTES)
+/* A large transaction may raise that total to this, which has room for its locks as well. */
+#define SHARD_TXN_PIECES_BYTES (3u * LIMIT_LARGE_PIECES_BYTES)
+/* Limits the encoded size of one transaction command in an entry. */
+#define SHARD_TXN_REQUEST_BYTES (LIMIT_COMMAND_BYTES + MIB)
+/* Limits the reply of ROWS, which must fit into a message between nodes. */
+#define SHARD_TXN_ROWS_BYTES (LIMIT_COMMAND_BYTES + LIMIT_VALUE_BYTES / 2u)
+/* Limits the number of keys that one PREPARE locks. */
+#define SHARD_TXN_LOCKS LIMIT_OLD_KEYS
+
+/* ---- shard_keys.c ---------------------------------------------------------------------------- */
+
+/*
+ * Validates the argument of an internal command. Returns CORRUPT if it is invalid and UNSUPPORTED
+ * if a newer build wrote it. After OK, decoding its parts cannot fail.
+ */
+MUST_CHECK enum status shard_txn_check(struct shard *s,
+                                       const struct command *command,
+                                       struct bytes argument);
+/* Decodes the next command of a transaction's body, with its arguments into s->body_args. */
+MUST_CHECK enum status shard_read_body(struct shard *s,
+                                       struct entry_reader *reader,
+                                       struct entry_command *out_decoded,
+                                       const struct command **out_command);
+bool shard_each_work_key(struct shard *s,
+                         const struct txn_work *work,
+                         command_key_fn fn,
+                         void *ctx);
+struct shard_databases shard_work_databases(struct shard *s, const struct txn_work *work);
+
+/* Decodes the SCAN in a TXNREAD, with its arguments into s->body_args. */
+MUST_CHECK enum status shard_read_scan(struct shard *s,
+                                       const struct txn_look *look,
+                                       struct entry_command *out_decoded);
+
+/* ---- prepared.c ------------------------------------------------------------------------ */
+
+/* These note that a yes vote, or its outcome, has been applied just now. */
+void shard_prepared_add(struct shard *s, const struct txn_id *id);
+void shard_prepared_remove(struct shard *s, const struct txn_id *id);
+
+/* ---- votes.c ----------------------------------------------------------------------------- */
+
+/* Finds the record whose effects the next COMMIT of this id writes: its own, or that of a piece. */
+bool shard_txn_next_record(const struct shard *s,
+                           const struct txn_id *id,
+                           struct txn_record *out_record);
+/* Readies the apply view for a transaction, at group time. */
+void shard_txn_begin_view(struct shard *s);
+/*
+ * Deletes the transaction's expired keys before anything is compared or counted. A replica that
+ * starts the transaction again would otherwise find fewer of them than one that does not (STEP-4).
+ * Reports whether the transaction may have to pause, and returns false on NOT_CACHED.
+ */
+MUST_CHECK bool shard_txn_settle_keys(struct shard *s,
+                                      const struct txn_work *work,
+                                      bool *out_is_heavy);
+/*
+ * Applies effects, or without them the write set, to the rows. Every key that they delete counts as
+ * having existed (TXN-22). It may pause before it writes.
+ */
+MUST_CHECK enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects);
+
+/* ---- shard_space.c --------------------------------------------------------------------------- */
+
+/* Returns true if the disks have space for these commands. */
+bool shard_has_space_for_work(struct shard *s, const struct txn_work *work);
+
+/* ---- shard_grow.c ---------------------------------------------------------------------------- */
+
+/* Returns true if some command may write more than its own size. All replicas agree on this. */
+bool shard_work_grows(struct shard *s, const struct txn_work *work);
+
+/* ---- execute.c ---------------------------------------------------------------------------- */
+
+/* Holds the state for running the commands of one body in order. exec_init initializes it. */
+struct exec {
+    /* The caller sets these inputs. */
+    struct view *view;
+    uint64_t now_ms;
+    uint64_t seed;
+    struct write_set *write_set; /* set if the view is a write set; its size is then limited */
+    /* exec_run sets these results. */
+    struct command_walked walked;
+    struct buf replies;
+    uint32_t reply_count;
+    bool is_too_large;    /* Some replies were replaced by errors because of their size. */
+    bool writes_too_much; /* The run stopped early, and its writes must be discarded. */
+    bool is_fenced;       /* A guard has failed and ended the run. Its error counts as the first. */
+    bool has_failed;      /* A handler failed; the next two fields locate the first error. */
+    size_t error_at;
+    size_t error_bytes;
+};
+
+void exec_init(struct exec *e, struct view *view, uint64_t now_ms, uint64_t seed);
+void exec_deinit(struct exec *e);
+/* Runs the commands of the body. Returns false if the view reports NOT_CACHED. */
+MUST_CHECK bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work);
+/*
+ * Evaluates the compares: reports whether any version differs, and whether that of a watched key
+ * does. Returns false if the view reports NOT_CACHED.
+ */
+MUST_CHECK bool exec_compare(struct shard *s,
+                             struct view_local *view,
+                             const struct txn_work *work,
+                             bool *out_differs,
+                             bool *out_is_watched);
+/* Returns true if the transaction must have no effect, and answer with exec_error. */
+static inline bool exec_is_undone(const struct exec *e, const struct txn_work *work)
+{
+    return e->is_fenced || (e->has_failed && (work->flags & TXN_STRICT) != 0);
+}
+static inline struct bytes exec_error(const struct exec *e)
+{
+    return bytes_of(e->replies.data + e->error_at, e->error_bytes);
+}
+/* Writes the answer as one RESP bulk. */
+void exec_answer(struct buf *reply, const struct txn_answer *answer);
+
+/* ---- shard_changes.c ------------------------------------------------------------------------- */
+
+/* Call this before each run of a logged command. */
+void shard_changes_begin(struct shard *s, const struct command *command);
+/* Says which request makes the following changes, if not that of the command. */
+void shard_changes_origin(struct shard *s, const struct request_id *id);
+/* Reports the changes of the write set, which has been committed. */
+void shard_changes_commit(struct shard *s);
+/* These keep the changes of a yes vote, report them at COMMIT, and free them at either outcome. */
+void shard_changes_prepare(struct shard *s, const struct txn_work *work);
+void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects);
+void shard_changes_forget(struct shard *s, const struct txn_id *id);
+
+#endif

@@ -1,0 +1,685 @@
+/*
+ * The lock queue holds the requests that wait for key locks (TXN-3). It lives only in the leader's
+ * memory and decides only what is not proposed yet (ORD-1).
+ *
+ * A write is not proposed while one of its keys is locked in the applied state or may be locked by
+ * an unapplied PREPARE, nor before all entries of earlier leaders are applied. In log order,
+ * therefore, no write finds one of its keys locked. A queued write delays later writes that share
+ * its order token or one of its keys. A queued read delays later reads with its order token. A
+ * script that waits for its keys delays later writes to them too (script/keys.c).
+ */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/mem.h"
+#include "command/locks.h"
+#include "shard/txn/internal.h"
+
+/* Requests beyond these limits are refused, except that a single write may have any size. */
+#define LOCK_QUEUE_WRITES_MAX 4096u
+#define LOCK_QUEUE_READS_MAX 4096u
+#define LOCK_QUEUE_BYTES_MAX (16u * MIB)
+/* A name is a database number followed by a key, or one of these tags followed by its value. */
+#define NAME_ORDER_TOKEN 0xffu
+#define NAME_DATABASE 0xfeu /* a whole database */
+#define NAME_SIZE_BYTES 4u
+/*
+ * A PREPARE may claim to be at most this much older than its arrival, so that a gateway with a slow
+ * clock cannot jump the queue.
+ */
+#define LINE_MS 1000u
+/* Reservations are checked for their age at this interval. */
+#define LAPSE_TICK_MS (RESERVATION_MS / 4u)
+
+static struct shard_request *request_of(struct list *link)
+{
+    return container_of(link, struct shard_request, link);
+}
+
+/* ---- names ----------------------------------------------------------------------------------- */
+
+static struct bytes key_name(struct lock_queue *h, uint8_t database, struct bytes key)
+{
+    buf_clear(&h->name, SIZE_MAX);
+    buf_append(&h->name, &database, 1);
+    buf_append_bytes(&h->name, key);
+    return buf_bytes(&h->name);
+}
+
+static struct bytes order_token_name(struct lock_queue *h, uint64_t order_token)
+{
+    uint8_t tag = NAME_ORDER_TOKEN;
+    buf_clear(&h->name, SIZE_MAX);
+    buf_append(&h->name, &tag, 1);
+    put_u64_le(buf_reserve(&h->name, sizeof order_token), order_token);
+    buf_extend(&h->name, sizeof order_token);
+    return buf_bytes(&h->name);
+}
+
+static struct bytes database_name(struct lock_queue *h, uint8_t database)
+{
+    uint8_t tag = NAME_DATABASE;
+    return key_name(h, tag, bytes_of(&database, 1));
+}
+
+static bool has(const struct omap *names, struct bytes name)
+{
+    struct omap_item item;
+    return omap_get(names, name, &item);
+}
+
+static void forget_names(struct omap *names)
+{
+    omap_deinit(names);
+    omap_init(names);
+}
+
+void lock_queue_init(struct shard *s)
+{
+    struct lock_queue *h = &s->lock_queue;
+    list_init(&h->writes);
+    list_init(&h->reads);
+    omap_init(&h->names);
+    omap_init(&h->order_tokens);
+    omap_init(&h->tail);
+    reservations_init(&h->reserved);
+    buf_init(&h->name, 1 + LIMIT_KEY_BYTES);
+}
+
+void lock_queue_deinit(struct shard *s)
+{
+    struct lock_queue *h = &s->lock_queue;
+    omap_deinit(&h->names);
+    omap_deinit(&h->order_tokens);
+    omap_deinit(&h->tail);
+    reservations_clear(&h->reserved);
+    buf_deinit(&h->name);
+}
+
+void lock_queue_update(struct shard *s)
+{
+    struct lock_queue *h = &s->lock_queue;
+    h->is_needed = h->is_inheriting || h->tail_count > 0 || h->write_count > 0 ||
+                   h->reserved.names.count > 0 || s->script_queue.held.count > 0 ||
+                   participant_prepared_count(s->participant) > 0;
+}
+
+bool shard_may_queue(const struct shard *s)
+{
+    return s->lock_queue.is_needed;
+}
+
+/* ---- reservations ---------------------------------------------------------------------------- */
+
+static void watch_lapses(struct shard *s);
+
+static void on_lapse_tick(struct env_timer *timer)
+{
+    struct shard *s = container_of(timer, struct shard, lock_queue.lapse_timer);
+    s->lock_queue.is_lapse_watched = false;
+    if (reservations_lapse(&s->lock_queue.reserved, env_now_us(s->env))) {
+        reached("shard: a reservation lapses");
+        s->lock_queue.has_changed = true;
+        s->script_queue.has_changed = true;
+        lock_queue_release(s);
+        shard_run_reads(s);
+    }
+    watch_lapses(s);
+}
+
+static void watch_lapses(struct shard *s)
+{
+    struct lock_queue *h = &s->lock_queue;
+    if (!h->is_lapse_watched && !s->is_stopped && h->reserved.names.count > 0) {
+        h->is_lapse_watched = true;
+        h->lapse_timer.cb = on_lapse_tick;
+        env_timer_start(s->env, &h->lapse_timer, LAPSE_TICK_MS);
+    }
+}
+
+struct reserving {
+    struct shard *shard;
+    uint32_t node;
+    bool had_any;
+};
+
+static bool reserve_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    const struct reserving *r = ctx;
+    struct lock_queue *h = &r->shard->lock_queue;
+    (void)is_written;
+    reservations_add(&h->reserved, key_name(h, database, key), r->node, env_now_us(r->shard->env));
+    return true;
+}
+
+void lock_queue_reserve(struct shard *s,
+                        const struct command *command,
+                        const struct entry_command *c)
+{
+    struct reserving r = {.shard = s, .node = c->request.node};
+    (void)shard_each_key(s, command, c, reserve_key, &r);
+    s->lock_queue.is_needed = true;
+    watch_lapses(s);
+}
+
+static bool release_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct reserving *r = ctx;
+    struct lock_queue *h = &r->shard->lock_queue;
+    (void)is_written;
+    r->had_any =
+        reservations_release(&h->reserved, key_name(h, database, key), r->node) || r->had_any;
+    return true;
+}
+
+/* Ends the reservation that the PREPARE in s->args has waited for. Returns false if there is none.
+ */
+static bool take_reservation(struct shard *s, const struct entry_command *c)
+{
+    struct reserving r = {.shard = s, .node = c->request.node};
+    struct txn_work work;
+    if (s->lock_queue.reserved.names.count > 0 &&
+        txn_work_read(s->args.list[1], &work) == STATUS_OK &&
+        (work.flags & TXN_HAS_RESERVED) != 0) {
+        (void)shard_each_work_key(s, &work, release_key, &r);
+    }
+    return r.had_any;
+}
+
+/* ---- PREPAREs in flight ---------------------------------------------------------------------- */
+
+struct expecting {
+    struct shard *shard;
+    struct proposal *proposal;
+};
+
+static void expect_name(const struct expecting *e, struct bytes name)
+{
+    struct proposal *p = e->proposal;
+    struct blob *number = blob_create(sizeof(uint64_t));
+    put_u64_le(number->data, p->number);
+    omap_put(&e->shard->lock_queue.tail, name, number);
+    put_u32_le(buf_reserve(&p->lock_names, NAME_SIZE_BYTES), (uint32_t)name.size);
+    buf_extend(&p->lock_names, NAME_SIZE_BYTES);
+    buf_append_bytes(&p->lock_names, name);
+}
+
+static bool expect_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    const struct expecting *e = ctx;
+    (void)is_written;
+    expect_name(e, key_name(&e->shard->lock_queue, database, key));
+    return true;
+}
+
+/* Returns true if `names` contains the database or any key in it. */
+static bool has_any_of(struct lock_queue *h, const struct omap *names, uint8_t database)
+{
+    struct omap_item item;
+    return has(names, database_name(h, database)) ||
+           (omap_seek(names, bytes_of(&database, 1), &item) && item.key.data[0] == database);
+}
+
+/* Returns true if the key is not reserved, and no queued write or script waits for it. */
+static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct lock_queue *h = &((struct shard *)ctx)->lock_queue;
+    (void)is_written;
+    return !has(&h->names, database_name(h, database)) &&
+           !has(&h->names, key_name(h, database, key)) &&
+           !has(&h->reserved.names, key_name(h, database, key)) &&
+           !script_key_is_held(ctx, database, key, h->ticket);
+}
+
+/* Returns the flags of the command in s->args, if it is a PREPARE. */
+static unsigned flags_of(const struct shard *s, const struct command *command)
+{
+    struct txn_work work;
+    bool is_prepare =
+        command->id == COMMAND_ID_TXNPREPARE && txn_work_read(s->args.list[1], &work) == STATUS_OK;
+    return is_prepare ? work.flags : 0;
+}
+
+static bool would_overtake(struct shard *s,
+                           const struct command *command,
+                           const struct entry_command *c,
+                           uint32_t databases)
+{
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((databases & 1u << i) != 0 && has_any_of(&s->lock_queue, &s->lock_queue.names, i)) {
+            reached("shard: others wait for a key of a database that is to be locked");
+            return true;
+        }
+    }
+    bool is_contended = s->lock_queue.write_count > 0 || s->lock_queue.reserved.names.count > 0 ||
+                        s->script_queue.held.count > 0;
+    return is_contended && !take_reservation(s, c) &&
+           !shard_each_key(s, command, c, is_unwanted, s);
+}
+
+bool lock_queue_expect(struct shard *s,
+                       struct proposal *p,
+                       const struct command *command,
+                       const struct entry_command *c)
+{
+    struct expecting e = {.shard = s, .proposal = p};
+    uint32_t databases = shard_any_database(shard_databases(s, command, c));
+    /* The writes that a piece would give way to may be waiting for its own transaction (PIECE-2).
+     */
+    if (would_overtake(s, command, c, databases) &&
+        (flags_of(s, command) & (TXN_IS_LARGE | TXN_WAITS_FOR_LOCKS)) != TXN_IS_LARGE) {
+        return false;
+    }
+    if (p->prepare_count++ == 0) {
+        buf_init(&p->lock_names, SIZE_MAX / 2);
+    }
+    s->lock_queue.tail_count++;
+    s->lock_queue.is_needed = true;
+    (void)shard_each_key(s, command, c, expect_key, &e);
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((databases & 1u << i) != 0) {
+            expect_name(&e, database_name(&s->lock_queue, i));
+        }
+    }
+    return true;
+}
+
+void lock_queue_settle(struct shard *s, struct proposal *p)
+{
+    struct lock_queue *h = &s->lock_queue;
+    struct bytes names = buf_bytes(&p->lock_names);
+    if (p->prepare_count == 0) {
+        return;
+    }
+    while (names.size > 0) {
+        size_t size = get_u32_le(names.data);
+        struct bytes name = bytes_of(names.data + NAME_SIZE_BYTES, size);
+        struct omap_item item;
+        if (omap_get(&h->tail, name, &item) && get_u64_le(item.value->data) == p->number) {
+            omap_remove(&h->tail, name);
+        }
+        names = bytes_of(name.data + size, names.size - NAME_SIZE_BYTES - size);
+    }
+    buf_deinit(&p->lock_names);
+    ensure(h->tail_count >= p->prepare_count);
+    h->tail_count -= p->prepare_count;
+    h->has_changed = true;
+}
+
+/* ---- writes ---------------------------------------------------------------------------------- */
+
+/*
+ * Only ordinary commands, requests for named locks, EXEC, TXNRESERVE and pessimistic PREPAREs wait
+ * for locks. Other PREPAREs risk a no vote, and the remaining internal commands need no free keys
+ * (TXN-16).
+ */
+static bool may_wait(struct shard *s, const struct command *command)
+{
+    struct txn_work work;
+    if (command->handler != NULL || command->id == COMMAND_ID_EXEC ||
+        command->id == COMMAND_ID_TXNRESERVE || command_is_lock_carrier(command)) {
+        return true;
+    }
+    if (command->id != COMMAND_ID_TXNPREPARE) {
+        return false;
+    }
+    enum status status = txn_work_read(s->args.list[1], &work);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    /* A repeated PREPARE must not wait for its own locks. */
+    return (work.flags & TXN_WAITS_FOR_LOCKS) != 0 &&
+           participant_state(s->participant, &work.id) == TXN_STATE_NONE;
+}
+
+bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key)
+{
+    struct lock_queue *h = &s->lock_queue;
+    if (shard_has_lock(s, database, key)) {
+        return true;
+    }
+    return (h->tail_count > 0 && (has(&h->tail, database_name(h, database)) ||
+                                  has(&h->tail, key_name(h, database, key)))) ||
+           (h->reserved.names.count > 0 && has(&h->reserved.names, key_name(h, database, key)));
+}
+
+static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct shard *s = ctx;
+    struct lock_queue *h = &s->lock_queue;
+    (void)is_written;
+    if (lock_queue_is_taken(s, database, key) || script_key_is_held(s, database, key, h->ticket)) {
+        return false;
+    }
+    return h->write_count == 0 || (!has(&h->names, database_name(h, database)) &&
+                                   !has(&h->names, key_name(h, database, key)));
+}
+
+/*
+ * Returns true if no key of these databases is locked or may be locked by a PREPARE in flight.
+ * Other databases are ignored, because they might never be free.
+ */
+static bool are_databases_free(struct shard *s, uint32_t databases)
+{
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((databases & 1u << i) != 0 && (participant_has_locks(s->participant, i) ||
+                                           has_any_of(&s->lock_queue, &s->lock_queue.tail, i))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/*
+ * Scripts may lock a database time after time. Each lock therefore lets the reservations and the
+ * waiting scripts that it finds have their turn (PIECE-6).
+ */
+static bool are_databases_wanted(struct shard *s, uint32_t databases)
+{
+    struct lock_queue *h = &s->lock_queue;
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((databases & 1u << i) != 0 &&
+            (has_any_of(h, &h->reserved.names, i) || script_database_is_awaited(s, i, h->ticket))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool must_wait(struct shard *s,
+                      const struct shard_request *r,
+                      const struct command *command,
+                      const struct entry_command *c)
+{
+    struct lock_queue *h = &s->lock_queue;
+    h->ticket = r->ticket;
+    if (!h->is_needed || !may_wait(s, command)) {
+        return false;
+    }
+    if (h->is_inheriting ||
+        (r->order_token != 0 && has(&h->names, order_token_name(h, r->order_token)))) {
+        return true;
+    }
+    uint32_t databases = shard_any_database(shard_databases(s, command, c));
+    return !are_databases_free(s, databases) ||
+           (are_databases_wanted(s, databases) && (flags_of(s, command) & TXN_IS_LARGE) != 0) ||
+           !shard_each_key(s, command, c, is_free, s);
+}
+
+static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct shard *s = ctx;
+    (void)is_written;
+    omap_put(&s->lock_queue.names, key_name(&s->lock_queue, database, key), NULL);
+    return true;
+}
+
+/*
+ * Returns a PREPARE's transaction time, or 0 for any other command. The time is clamped to at most
+ * LINE_MS ago, so that a gateway with a slow clock cannot overtake everything.
+ */
+static uint64_t age_of(struct shard *s, const struct command *command)
+{
+    struct txn_work work;
+    if (command->id != COMMAND_ID_TXNPREPARE) {
+        return 0;
+    }
+    enum status status = txn_work_read(s->args.list[1], &work);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    uint64_t wall_ms = env_wall_ms(s->env);
+    uint64_t oldest_ms = wall_ms > LINE_MS ? wall_ms - LINE_MS : 1;
+    return work.time_ms > oldest_ms ? work.time_ms : oldest_ms;
+}
+
+/*
+ * Adjacent PREPAREs are sorted oldest first, because an old transaction has already waited for keys
+ * in other groups and holds them. In arrival order it would wait for every transaction that wants
+ * only this key, and so would all that wait for its other keys. A PREPARE overtakes only PREPAREs,
+ * and shares its order token with no other request.
+ */
+static void stand_in_line(struct lock_queue *h, struct shard_request *r)
+{
+    struct list *at = &h->writes;
+    while (r->age_ms != 0 && at->prev != &h->writes && request_of(at->prev)->age_ms > r->age_ms) {
+        at = at->prev;
+    }
+    list_insert_before(at, &r->link);
+}
+
+static void enqueue_write(struct shard *s,
+                          struct shard_request *r,
+                          const struct command *command,
+                          const struct entry_command *c)
+{
+    struct lock_queue *h = &s->lock_queue;
+    if (r->order_token != 0) {
+        omap_put(&h->names, order_token_name(h, r->order_token), NULL);
+    }
+    uint32_t databases = shard_any_database(shard_databases(s, command, c));
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((databases & 1u << i) != 0) {
+            omap_put(&h->names, database_name(h, i), NULL);
+        }
+    }
+    r->age_ms = age_of(s, command);
+    (void)shard_each_key(s, command, c, add_name, s);
+    stand_in_line(h, r);
+    h->write_count++;
+    h->write_bytes += r->bytes.size;
+}
+
+bool lock_queue_write(struct shard *s,
+                      struct shard_request *r,
+                      const struct command *command,
+                      const struct entry_command *c)
+{
+    struct lock_queue *h = &s->lock_queue;
+    if (!must_wait(s, r, command, c)) {
+        return false;
+    }
+    s->stats->lock_waits++;
+    bool is_too_much = h->write_count >= LOCK_QUEUE_WRITES_MAX ||
+                       h->write_bytes + r->bytes.size > LOCK_QUEUE_BYTES_MAX;
+    if (h->write_count > 0 && is_too_much) {
+        reached("shard: too many writes wait for locks");
+        r->done(r, SHARD_REFUSED);
+        return true;
+    }
+    reached("shard: a write waits for a lock");
+    enqueue_write(s, r, command, c);
+    return true;
+}
+
+/* Decodes a queued request into s->args again. */
+static const struct command *read_request(struct shard *s,
+                                          const struct shard_request *r,
+                                          struct entry_command *out_command)
+{
+    struct entry_reader reader;
+    const struct command *command = NULL;
+    entry_reader_of(r->bytes, &reader);
+    enum status status = shard_read_command(s, &reader, out_command, &command);
+    ensure(status == STATUS_OK); /* It was decoded when it arrived. */
+    return command;
+}
+
+/* Rechecks the writes in order. Each is queued again if a lock or an earlier write blocks it. */
+static void release_writes(struct shard *s)
+{
+    struct lock_queue *h = &s->lock_queue;
+    struct list waiting;
+    struct list *link = NULL;
+    list_init(&waiting);
+    list_move_all(&waiting, &h->writes);
+    forget_names(&h->names);
+    h->write_count = 0;
+    h->write_bytes = 0;
+    bool is_refusing = false;
+    while ((link = list_take_first(&waiting)) != NULL) {
+        struct shard_request *r = request_of(link);
+        struct entry_command c;
+        const struct command *command = read_request(s, r, &c);
+        h->is_needed = true; /* This is conservative; lock_queue_update corrects it later. */
+        bool has_room = shard_has_space_for(s, r);
+        is_refusing = is_refusing || !has_room;
+        if (is_refusing) {
+            /*
+             * All later writes are refused too. The refused write may be retried, and a write left
+             * in the queue could then overtake it (ORD-7).
+             */
+            reached("shard: queued write refused, disks are full");
+            r->done(r, has_room ? SHARD_REFUSED : shard_no_space_verdict(s));
+        } else if (must_wait(s, r, command, &c)) {
+            enqueue_write(s, r, command, &c);
+        } else {
+            shard_gather_write(s, r, command, &c);
+        }
+    }
+}
+
+/* ---- reads ----------------------------------------------------------------------------------- */
+
+static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct shard *s = ctx;
+    struct txn_id holder;
+    bool is_exclusive = false;
+    (void)is_written;
+    return !participant_find_lock(s->participant, database, key, &holder, &is_exclusive) ||
+           !is_exclusive;
+}
+
+/*
+ * A whole-database read must not show an acknowledged transaction as half done. It need not show
+ * transactions prepared later, so it waits only for those that were prepared when it first got
+ * here, and for any whose pieces are being committed (PIECE-3).
+ */
+static bool are_databases_readable(struct shard *s, struct shard_request *r, uint32_t databases)
+{
+    bool has_locks = false;
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        has_locks =
+            has_locks || ((databases & 1u << i) != 0 && participant_has_locks(s->participant, i));
+    }
+    if (!has_locks) {
+        return true;
+    }
+    r->vote = r->vote == 0 ? s->vote_last : r->vote;
+    return shard_txn_oldest_vote(s) > r->vote && !shard_txn_is_between_pieces(s);
+}
+
+bool lock_queue_permits(struct shard *s,
+                        const struct command *command,
+                        const struct entry_command *c)
+{
+    return participant_prepared_count(s->participant) == 0 ||
+           shard_each_key(s, command, c, is_readable, s);
+}
+
+static bool is_read_free(struct shard *s,
+                         struct shard_request *r,
+                         const struct command *command,
+                         const struct entry_command *c)
+{
+    return are_databases_readable(s, r, shard_databases(s, command, c).read) &&
+           shard_each_key(s, command, c, is_readable, s);
+}
+
+bool lock_queue_has_order_token(struct shard *s, uint64_t order_token)
+{
+    struct lock_queue *h = &s->lock_queue;
+    return h->read_count > 0 && order_token != 0 &&
+           has(&h->order_tokens, order_token_name(h, order_token));
+}
+
+bool lock_queue_read(struct shard *s,
+                     struct shard_request *r,
+                     const struct command *command,
+                     const struct entry_command *c,
+                     bool is_locked)
+{
+    struct lock_queue *h = &s->lock_queue;
+    bool is_behind = lock_queue_has_order_token(s, r->order_token);
+    bool is_looked_at = participant_prepared_count(s->participant) > 0;
+    if (!is_locked && !is_behind && (!is_looked_at || is_read_free(s, r, command, c))) {
+        return false;
+    }
+    s->stats->lock_waits++;
+    if (h->read_count >= LOCK_QUEUE_READS_MAX) {
+        reached("shard: too many reads wait for locks");
+        r->done(r, SHARD_REFUSED);
+        return true;
+    }
+    reached("shard: a read waits for a lock");
+    if (r->order_token != 0) {
+        omap_put(&h->order_tokens, order_token_name(h, r->order_token), NULL);
+    }
+    list_append(&h->reads, &r->link);
+    h->read_count++;
+    return true;
+}
+
+/* Moves the queued reads to the front of s->reads, because they arrived before the others. */
+static void release_reads(struct shard *s)
+{
+    struct lock_queue *h = &s->lock_queue;
+    struct list rest;
+    list_init(&rest);
+    list_move_all(&rest, &s->reads);
+    list_move_all(&s->reads, &h->reads);
+    list_move_all(&s->reads, &rest);
+    forget_names(&h->order_tokens);
+    h->read_count = 0;
+}
+
+/* ---- writes and reads ------------------------------------------------------------------------ */
+
+void lock_queue_release(struct shard *s)
+{
+    struct lock_queue *h = &s->lock_queue;
+    if (h->is_inheriting && replica_is_settled(s->replica)) {
+        h->is_inheriting = false;
+        h->has_changed = true;
+    }
+    if (!h->has_changed) {
+        return;
+    }
+    h->has_changed = false;
+    if (h->write_count > 0) {
+        release_writes(s);
+    }
+    if (h->read_count > 0) {
+        release_reads(s);
+    }
+    lock_queue_update(s);
+}
+
+static void refuse(struct list *requests)
+{
+    struct list refused;
+    struct list *link = NULL;
+    list_init(&refused);
+    list_move_all(&refused, requests);
+    while ((link = list_take_first(&refused)) != NULL) {
+        struct shard_request *r = request_of(link);
+        r->done(r, SHARD_REFUSED);
+    }
+}
+
+void lock_queue_refuse(struct shard *s)
+{
+    struct lock_queue *h = &s->lock_queue;
+    forget_names(&h->names);
+    forget_names(&h->order_tokens);
+    h->write_count = 0;
+    h->write_bytes = 0;
+    h->read_count = 0;
+    reservations_clear(&h->reserved);
+    refuse(&h->writes);
+    refuse(&h->reads);
+    lock_queue_update(s);
+}
+
+void lock_queue_inherit(struct shard *s)
+{
+    s->lock_queue.is_inheriting = replica_is_leader(s->replica) && !replica_is_settled(s->replica);
+    s->led_since_us = env_now_us(s->env);
+    lock_queue_update(s);
+}

@@ -1,0 +1,796 @@
+/*
+ * The map `rows` mirrors the stored rows and has the same keys: node, start number, sequence.
+ * `unsaved` lists the rows that changed since the last save. `locks`, `prepared` and `pieces` are
+ * indexes over the records and are rebuilt on load.
+ */
+#include "shard/txn/participant.h"
+
+#include <xxhash.h>
+
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/mem.h"
+#include "base/omap.h"
+#include "keyspace/effects.h"
+#include "shard/client_sessions.h"
+
+#define ROW_KEY_BYTES 16u
+#define PIECE_KEY_BYTES (ROW_KEY_BYTES + 8u) /* the row key of the head, then the own sequence */
+#define WATERMARK_ROW_BYTES 8u
+#define NODE_ROW_BYTES 8u
+/* In the lock map, a whole database is named by its number with this bit set, and no key. */
+#define LOCK_OF_DATABASE 0x80u
+/* A lock holder is stored as the key of its row and one byte that is 1 for an exclusive lock. */
+#define HOLDER_BYTES (ROW_KEY_BYTES + 1u)
+
+enum node_field {
+    NODE_CLOSED = 0, /* Start numbers up to this one get no new yes vote. */
+    NODE_ENDED = 4,  /* Start numbers up to this one are finished. */
+};
+
+struct participant {
+    struct omap rows;
+    struct omap unsaved;     /* changed row keys → `fresh` if never saved, else NULL */
+    struct blob *fresh;      /* empty marker value */
+    struct omap locks;       /* database, key → holders; never ordered */
+    struct omap prepared;    /* row keys of the prepared transactions; no values */
+    struct omap pieces;      /* the prepared pieces, by their heads; no values */
+    struct buf *lock_key;    /* scratch */
+    uint64_t prepared_bytes; /* total size of the prepared records */
+    uint32_t database_locks[DATABASE_COUNT];
+    uint32_t whole_databases; /* bit mask of the databases locked as a whole */
+};
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+static struct bytes row_key(const struct txn_id *id, uint8_t out_key[ROW_KEY_BYTES])
+{
+    put_u32_be(out_key, id->node);
+    put_u32_be(out_key + 4, id->start_number);
+    put_u64_be(out_key + 8, id->sequence);
+    return bytes_of(out_key, ROW_KEY_BYTES);
+}
+
+static struct bytes piece_key(const struct txn_id *head,
+                              uint64_t sequence,
+                              uint8_t out_key[PIECE_KEY_BYTES])
+{
+    (void)row_key(head, out_key);
+    put_u64_be(out_key + ROW_KEY_BYTES, sequence);
+    return bytes_of(out_key, PIECE_KEY_BYTES);
+}
+
+static struct txn_id row_id(struct bytes key)
+{
+    ensure(key.size == ROW_KEY_BYTES);
+    return (struct txn_id){
+        .node = get_u32_be(key.data),
+        .start_number = get_u32_be(key.data + 4),
+        .sequence = get_u64_be(key.data + 8),
+    };
+}
+
+static bool row_get(const struct participant *p, const struct txn_id *id, struct bytes *out_value)
+{
+    uint8_t key[ROW_KEY_BYTES];
+    struct omap_item item;
+    if (!omap_get(&p->rows, row_key(id, key), &item)) {
+        return false;
+    }
+    *out_value = blob_bytes(item.value);
+    return true;
+}
+
+static void row_put(struct participant *p, const struct txn_id *id, struct blob *value)
+{
+    uint8_t key[ROW_KEY_BYTES];
+    struct bytes name = row_key(id, key);
+    struct omap_item item;
+    if (!omap_get(&p->unsaved, name, &item)) {
+        bool is_saved = omap_get(&p->rows, name, &item);
+        omap_put(&p->unsaved, name, is_saved ? NULL : blob_ref(p->fresh));
+    }
+    omap_put(&p->rows, name, value);
+}
+
+/* Most rows are created and dropped between two saves. They leave nothing in `unsaved`. */
+static void row_drop(struct participant *p, struct bytes name)
+{
+    struct omap_item item;
+    if (omap_get(&p->unsaved, name, &item) && item.value != NULL) {
+        omap_remove(&p->unsaved, name);
+    } else {
+        omap_put(&p->unsaved, name, NULL);
+    }
+    omap_remove(&p->rows, name);
+}
+
+/* Removes all rows from first to last, inclusive. None of them may be prepared. */
+static void rows_drop(struct participant *p, const struct txn_id *first, const struct txn_id *last)
+{
+    uint8_t key[ROW_KEY_BYTES];
+    uint8_t end[ROW_KEY_BYTES];
+    struct omap_item item;
+    (void)row_key(last, end);
+    while (omap_seek(&p->rows, row_key(first, key), &item) &&
+           bytes_compare(item.key, bytes_of(end, sizeof end)) <= 0) {
+        memcpy(key, item.key.data, sizeof key);
+        row_drop(p, bytes_of(key, sizeof key));
+    }
+}
+
+static bool is_record(const struct txn_id *id)
+{
+    return id->sequence > 0;
+}
+
+/* Decoding cannot fail, because records are validated when they enter the table. */
+static struct txn_record record_of(struct bytes value)
+{
+    struct txn_record record;
+    enum status status = txn_record_decode(value, &record);
+    ensure(status == STATUS_OK);
+    return record;
+}
+
+static uint64_t watermark_of(const struct participant *p, uint32_t node, uint32_t start_number)
+{
+    struct bytes value;
+    struct txn_id id = {.node = node, .start_number = start_number};
+    return row_get(p, &id, &value) ? get_u64_le(value.data) : 0;
+}
+
+static void node_get(const struct participant *p,
+                     uint32_t node,
+                     uint32_t *out_closed,
+                     uint32_t *out_ended)
+{
+    struct bytes value;
+    struct txn_id id = {.node = node};
+    bool is_there = row_get(p, &id, &value);
+    *out_closed = is_there ? get_u32_le(value.data + NODE_CLOSED) : 0;
+    *out_ended = is_there ? get_u32_le(value.data + NODE_ENDED) : 0;
+}
+
+static void node_put(struct participant *p, uint32_t node, uint32_t closed, uint32_t ended)
+{
+    struct blob *value = blob_create(NODE_ROW_BYTES);
+    put_u32_le(value->data + NODE_CLOSED, closed);
+    put_u32_le(value->data + NODE_ENDED, ended);
+    row_put(p, &(struct txn_id){.node = node}, value);
+}
+
+/* ---- locks ----------------------------------------------------------------------------------- */
+
+static struct bytes lock_key(struct buf *scratch, const struct txn_lock *l)
+{
+    uint8_t first = (uint8_t)(l->database | (l->is_database ? LOCK_OF_DATABASE : 0u));
+    buf_clear(scratch, SIZE_MAX);
+    buf_append(scratch, &first, 1);
+    buf_append_bytes(scratch, l->key);
+    return buf_bytes(scratch);
+}
+
+/* Returns the holders of exactly this lock, HOLDER_BYTES each, or nothing if it is free. */
+static struct bytes holders_of(const struct participant *p, const struct txn_lock *l)
+{
+    struct omap_item item;
+    bool is_locked = omap_get(&p->locks, lock_key(p->lock_key, l), &item);
+    return is_locked ? blob_bytes(item.value) : (struct bytes){0};
+}
+
+static struct bytes holder_of_database(const struct participant *p, uint8_t database)
+{
+    struct txn_lock all = {.database = database, .is_database = true};
+    bool is_locked = (p->whole_databases & 1u << database) != 0;
+    return is_locked ? holders_of(p, &all) : (struct bytes){0};
+}
+
+static bool is_exclusive(struct bytes holders)
+{
+    return holders.size > 0 && holders.data[ROW_KEY_BYTES] == 1;
+}
+
+/* An exclusive holder stands first. Only a head shares such a lock, with its own piece. */
+static void lock(struct participant *p, const struct txn_id *id, const struct txn_lock *l)
+{
+    struct bytes before = holders_of(p, l);
+    ensure(before.size == 0 || l->is_database || (!l->is_exclusive && !is_exclusive(before)));
+    struct blob *after = blob_create(before.size + HOLDER_BYTES);
+    uint8_t *added = after->data + (l->is_exclusive ? 0 : before.size);
+    if (before.size > 0) {
+        memcpy(after->data + (l->is_exclusive ? HOLDER_BYTES : 0), before.data, before.size);
+    }
+    (void)row_key(id, added);
+    added[ROW_KEY_BYTES] = l->is_exclusive ? 1 : 0;
+    omap_put_later(&p->locks, lock_key(p->lock_key, l), after);
+    p->database_locks[l->database]++;
+    p->whole_databases |= l->is_database ? 1u << l->database : 0;
+}
+
+static void unlock(struct participant *p, const struct txn_id *id, const struct txn_lock *l)
+{
+    uint8_t own[ROW_KEY_BYTES];
+    struct bytes before = holders_of(p, l);
+    (void)row_key(id, own);
+    p->database_locks[l->database]--;
+    if (before.size == HOLDER_BYTES) {
+        p->whole_databases &= l->is_database ? ~(1u << l->database) : ~0u;
+        ensure(memcmp(before.data, own, sizeof own) == 0);
+        omap_remove(&p->locks, lock_key(p->lock_key, l));
+        return;
+    }
+    ensure(before.size > HOLDER_BYTES);
+    struct blob *after = blob_create(before.size - HOLDER_BYTES);
+    size_t size = 0;
+    for (size_t i = 0; i < before.size; i += HOLDER_BYTES) {
+        if (memcmp(before.data + i, own, sizeof own) != 0) {
+            ensure(size < after->size); /* The transaction must be among the holders. */
+            memcpy(after->data + size, before.data + i, HOLDER_BYTES);
+            size += HOLDER_BYTES;
+        }
+    }
+    omap_put_later(&p->locks, lock_key(p->lock_key, l), after);
+}
+
+static void each_lock(struct participant *p,
+                      const struct txn_id *id,
+                      const struct txn_record *record,
+                      void (*fn)(struct participant *,
+                                 const struct txn_id *,
+                                 const struct txn_lock *))
+{
+    struct bytes locks = record->locks;
+    for (uint32_t i = 0; i < record->lock_count; i++) {
+        struct txn_lock l;
+        enum status status = txn_lock_take(&locks, &l);
+        ensure(status == STATUS_OK);
+        fn(p, id, &l);
+    }
+}
+
+/* Takes the transaction's locks and registers it as prepared. */
+static void take_locks(struct participant *p,
+                       const struct txn_id *id,
+                       const struct txn_record *record)
+{
+    uint8_t key[PIECE_KEY_BYTES];
+    struct txn_id head = txn_head_of(id, record->piece);
+    each_lock(p, id, record, lock);
+    if (record->piece > 0) {
+        omap_put(&p->pieces, piece_key(&head, id->sequence, key), NULL);
+    }
+    omap_put(&p->prepared, row_key(id, key), NULL);
+    p->prepared_bytes += txn_record_size(record);
+}
+
+/* Undoes take_locks. */
+static void give_locks_back(struct participant *p,
+                            const struct txn_id *id,
+                            const struct txn_record *record)
+{
+    uint8_t key[PIECE_KEY_BYTES];
+    struct txn_id head = txn_head_of(id, record->piece);
+    each_lock(p, id, record, unlock);
+    omap_remove(&p->pieces, piece_key(&head, id->sequence, key));
+    omap_remove(&p->prepared, row_key(id, key));
+    p->prepared_bytes -= txn_record_size(record);
+}
+
+/*
+ * A database lock conflicts with every other lock in that database, even if both are shared. Few
+ * transactions take one.
+ */
+static bool conflicts(const struct participant *p, const struct txn_lock *l, bool is_own)
+{
+    if (l->is_database) {
+        return !is_own && participant_has_locks(p, l->database);
+    }
+    struct bytes holders = holders_of(p, l);
+    return (!is_own && holder_of_database(p, l->database).size > 0) ||
+           (holders.size > 0 && (l->is_exclusive || is_exclusive(holders)));
+}
+
+bool participant_conflicts(const struct participant *p, struct bytes locks, uint32_t lock_count)
+{
+    return participant_conflicts_beside(p, locks, lock_count, 0);
+}
+
+bool participant_conflicts_beside(const struct participant *p,
+                                  struct bytes locks,
+                                  uint32_t lock_count,
+                                  uint32_t own_databases)
+{
+    for (uint32_t i = 0; i < lock_count; i++) {
+        struct txn_lock l;
+        enum status status = txn_lock_take(&locks, &l);
+        ensure(status == STATUS_OK);
+        if (conflicts(p, &l, (own_databases & 1u << l.database) != 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool participant_find_lock(const struct participant *p,
+                           uint8_t database,
+                           struct bytes key,
+                           struct txn_id *out_id,
+                           bool *out_is_exclusive)
+{
+    struct txn_lock of_key = {.database = database, .key = key};
+    struct bytes holders = holders_of(p, &of_key);
+    struct bytes of_database = holder_of_database(p, database);
+    if (holders.size == 0 || is_exclusive(of_database)) {
+        holders = of_database;
+    }
+    if (holders.size == 0) {
+        return false;
+    }
+    *out_id = row_id(bytes_of(holders.data, ROW_KEY_BYTES));
+    *out_is_exclusive = is_exclusive(holders);
+    return true;
+}
+
+bool participant_has_locks(const struct participant *p, uint8_t database)
+{
+    return p->database_locks[database] > 0;
+}
+
+/* ---- votes ----------------------------------------------------------------------------------- */
+
+enum txn_state participant_state(const struct participant *p, const struct txn_id *id)
+{
+    struct bytes value;
+    uint32_t closed = 0;
+    uint32_t ended = 0;
+    ensure(is_record(id) && id->sequence <= TXN_SEQUENCE_MAX && id->start_number > 0);
+    if (row_get(p, id, &value)) {
+        return record_of(value).state;
+    }
+    node_get(p, id->node, &closed, &ended);
+    bool is_over =
+        id->start_number <= ended || id->sequence <= watermark_of(p, id->node, id->start_number);
+    return is_over ? TXN_STATE_FINISHED : TXN_STATE_NONE;
+}
+
+bool participant_find(const struct participant *p,
+                      const struct txn_id *id,
+                      struct txn_record *out_record)
+{
+    struct bytes value;
+    bool is_there = row_get(p, id, &value);
+    if (is_there) {
+        *out_record = record_of(value);
+    }
+    return is_there;
+}
+
+bool participant_is_closed(const struct participant *p, const struct txn_id *id)
+{
+    uint32_t closed = 0;
+    uint32_t ended = 0;
+    node_get(p, id->node, &closed, &ended);
+    return id->start_number <= closed;
+}
+
+static struct blob *row_of(const struct txn_record *record)
+{
+    struct blob *value = blob_create(txn_record_size(record));
+    txn_record_encode(record, value->data);
+    return value;
+}
+
+static void put_record(struct participant *p,
+                       const struct txn_id *id,
+                       const struct txn_record *record)
+{
+    row_put(p, id, row_of(record));
+}
+
+void participant_vote_row(struct participant *p, const struct txn_id *id, struct blob *row)
+{
+    struct txn_record record = record_of(blob_bytes(row));
+    bool is_yes = record.state == TXN_STATE_YES;
+    ensure(is_yes || txn_state_is_no(record.state));
+    ensure(participant_state(p, id) == TXN_STATE_NONE);
+    if (is_yes) {
+        ensure(!participant_is_closed(p, id));
+        take_locks(p, id, &record);
+    }
+    row_put(p, id, row);
+}
+
+void participant_vote(struct participant *p,
+                      const struct txn_id *id,
+                      const struct txn_record *record)
+{
+    participant_vote_row(p, id, row_of(record));
+}
+
+static void put_tombstone(struct participant *p, const struct txn_id *id)
+{
+    struct txn_record record = {.state = TXN_STATE_NO_VOTE};
+    put_record(p, id, &record);
+}
+
+enum txn_state participant_check_or_abort(struct participant *p, const struct txn_id *id)
+{
+    enum txn_state state = participant_state(p, id);
+    if (state != TXN_STATE_NONE) {
+        return state;
+    }
+    reached("participant: asked before the vote");
+    put_tombstone(p, id);
+    return TXN_STATE_NO_VOTE;
+}
+
+/* ---- outcomes -------------------------------------------------------------------------------- */
+
+enum participant_outcome participant_judge(const struct participant *p,
+                                           const struct txn_id *id,
+                                           bool is_commit)
+{
+    static const struct {
+        enum participant_outcome abort;
+        enum participant_outcome commit;
+    } outcomes[] = {
+        [TXN_STATE_NONE] = {PARTICIPANT_EARLY_ABORT, PARTICIPANT_VIOLATED},
+        [TXN_STATE_YES] = {PARTICIPANT_APPLIES, PARTICIPANT_APPLIES},
+        [TXN_STATE_NO_CONFLICT] = {PARTICIPANT_REPEATED, PARTICIPANT_VIOLATED},
+        [TXN_STATE_NO_COMPARE] = {PARTICIPANT_REPEATED, PARTICIPANT_VIOLATED},
+        [TXN_STATE_NO_ERROR] = {PARTICIPANT_REPEATED, PARTICIPANT_VIOLATED},
+        [TXN_STATE_NO_VOTE] = {PARTICIPANT_REPEATED, PARTICIPANT_VIOLATED},
+        [TXN_STATE_COMMITTED] = {PARTICIPANT_VIOLATED, PARTICIPANT_REPEATED},
+        [TXN_STATE_ABORTED] = {PARTICIPANT_REPEATED, PARTICIPANT_VIOLATED},
+        [TXN_STATE_FINISHED] = {PARTICIPANT_REPEATED, PARTICIPANT_REPEATED},
+    };
+    enum txn_state state = participant_state(p, id);
+    return is_commit ? outcomes[state].commit : outcomes[state].abort;
+}
+
+void participant_drop_reply(struct participant *p, const struct txn_id *id)
+{
+    struct txn_record record;
+    if (participant_find(p, id, &record) && record.state == TXN_STATE_COMMITTED &&
+        record.reply.size > 0) {
+        record.reply = (struct bytes){0};
+        put_record(p, id, &record); /* Nothing else is borrowed from the record being replaced. */
+    }
+}
+
+/*
+ * A committed transaction's reply is kept, for a gateway that missed the vote, until the finished
+ * watermark passes it. A large reply is dropped as for any command (DUP-8), because there may be
+ * many, and those of a dead gateway linger.
+ */
+static struct bytes kept_reply(struct bytes reply)
+{
+    bool is_kept = reply.size <= CLIENT_SESSION_REPLY_BYTES_MAX;
+    return is_kept ? reply : (struct bytes){0};
+}
+
+void participant_settle(struct participant *p, const struct txn_id *id, bool is_commit)
+{
+    struct txn_record prepared;
+    if (participant_state(p, id) == TXN_STATE_NONE) {
+        ensure(!is_commit);
+        reached("participant: abort before the vote");
+        put_tombstone(p, id);
+        return;
+    }
+    bool is_there = participant_find(p, id, &prepared);
+    ensure(is_there && prepared.state == TXN_STATE_YES);
+    give_locks_back(p, id, &prepared);
+    struct txn_record record = {
+        .state = is_commit ? TXN_STATE_COMMITTED : TXN_STATE_ABORTED,
+        .content_hash = prepared.content_hash,
+        .time_ms = prepared.time_ms,
+        .reply = is_commit ? kept_reply(prepared.reply) : (struct bytes){0},
+    };
+    put_record(p, id, &record);
+}
+
+/* ---- pieces of large transactions ------------------------------------------------------------ */
+
+bool participant_next_piece(const struct participant *p,
+                            const struct txn_id *head,
+                            uint64_t after,
+                            struct txn_id *out_id)
+{
+    uint8_t key[PIECE_KEY_BYTES];
+    struct omap_item item;
+    if (!omap_seek(&p->pieces, piece_key(head, after + 1, key), &item) ||
+        memcmp(item.key.data, key, ROW_KEY_BYTES) != 0) {
+        return false;
+    }
+    *out_id = *head;
+    out_id->sequence = get_u64_be(item.key.data + ROW_KEY_BYTES);
+    return true;
+}
+
+uint32_t participant_own_databases(const struct participant *p, const struct txn_id *head)
+{
+    uint32_t databases = 0;
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        struct bytes holders = holder_of_database(p, i);
+        uint8_t key[PIECE_KEY_BYTES];
+        struct omap_item item;
+        if (holders.size == 0) {
+            continue;
+        }
+        struct txn_id id = row_id(bytes_of(holders.data, ROW_KEY_BYTES));
+        bool is_own = id.node == head->node && id.start_number == head->start_number &&
+                      omap_get(&p->pieces, piece_key(head, id.sequence, key), &item);
+        databases |= is_own ? 1u << i : 0;
+    }
+    return databases;
+}
+
+/* ---- finished watermarks --------------------------------------------------------------------- */
+
+/* Counts the prepared transactions from first to last, inclusive. */
+static uint64_t count_prepared(const struct participant *p,
+                               const struct txn_id *first,
+                               const struct txn_id *last)
+{
+    uint8_t key[ROW_KEY_BYTES];
+    uint8_t end[ROW_KEY_BYTES];
+    struct omap_item item;
+    uint64_t count = 0;
+    struct txn_id id = *first;
+    (void)row_key(last, end);
+    while (omap_seek(&p->prepared, row_key(&id, key), &item) &&
+           bytes_compare(item.key, bytes_of(end, sizeof end)) <= 0) {
+        id = row_id(item.key);
+        id.sequence++; /* TXN_SEQUENCE_MAX rules out an overflow. */
+        count++;
+    }
+    return count;
+}
+
+bool participant_raise(struct participant *p,
+                       uint32_t node,
+                       uint32_t start_number,
+                       uint64_t watermark)
+{
+    uint32_t closed = 0;
+    uint32_t ended = 0;
+    ensure(start_number > 0 && watermark <= TXN_SEQUENCE_MAX);
+    node_get(p, node, &closed, &ended);
+    uint64_t before = watermark_of(p, node, start_number);
+    if (start_number <= ended || watermark <= before) {
+        return true;
+    }
+    struct txn_id first = {.node = node, .start_number = start_number, .sequence = before + 1};
+    struct txn_id last = {.node = node, .start_number = start_number, .sequence = watermark};
+    if (count_prepared(p, &first, &last) > 0) {
+        return false;
+    }
+    rows_drop(p, &first, &last);
+    struct blob *value = blob_create(WATERMARK_ROW_BYTES);
+    put_u64_le(value->data, watermark);
+    row_put(p, &(struct txn_id){.node = node, .start_number = start_number}, value);
+    return true;
+}
+
+static uint64_t count_prepared_until(const struct participant *p,
+                                     uint32_t node,
+                                     uint32_t start_number)
+{
+    struct txn_id first = {.node = node, .start_number = 1};
+    struct txn_id last = {.node = node, .start_number = start_number, .sequence = UINT64_MAX};
+    return count_prepared(p, &first, &last);
+}
+
+uint64_t participant_close(struct participant *p, uint32_t node, uint32_t start_number)
+{
+    uint32_t closed = 0;
+    uint32_t ended = 0;
+    node_get(p, node, &closed, &ended);
+    if (start_number > closed) {
+        node_put(p, node, start_number, ended);
+    }
+    return count_prepared_until(p, node, start_number);
+}
+
+bool participant_end(struct participant *p, uint32_t node, uint32_t start_number)
+{
+    uint32_t closed = 0;
+    uint32_t ended = 0;
+    node_get(p, node, &closed, &ended);
+    if (start_number <= ended) {
+        return true;
+    }
+    if (start_number > closed || count_prepared_until(p, node, start_number) > 0) {
+        return false;
+    }
+    struct txn_id first = {.node = node, .start_number = 1};
+    struct txn_id last = {.node = node, .start_number = start_number, .sequence = UINT64_MAX};
+    rows_drop(p, &first, &last);
+    node_put(p, node, closed, start_number);
+    return true;
+}
+
+/* ---- prepared transactions ------------------------------------------------------------------- */
+
+uint64_t participant_prepared_count(const struct participant *p)
+{
+    return p->prepared.count;
+}
+
+uint64_t participant_prepared_bytes(const struct participant *p)
+{
+    return p->prepared_bytes;
+}
+
+uint64_t participant_record_count(const struct participant *p)
+{
+    uint64_t count = 0;
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    while (omap_next(&p->rows, &at, &item)) {
+        struct txn_id id = row_id(item.key);
+        count += is_record(&id) ? 1 : 0;
+    }
+    return count;
+}
+
+void participant_each_prepared(const struct participant *p,
+                               bool (*fn)(void *ctx,
+                                          const struct txn_id *id,
+                                          const struct txn_record *record),
+                               void *ctx)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    while (omap_next(&p->prepared, &at, &item)) {
+        struct txn_id id = row_id(item.key);
+        struct bytes value;
+        bool is_there = row_get(p, &id, &value);
+        ensure(is_there);
+        struct txn_record record = record_of(value);
+        if (!fn(ctx, &id, &record)) {
+            return;
+        }
+    }
+}
+
+/* ---- saving ---------------------------------------------------------------------------------- */
+
+void participant_save(struct participant *p,
+                      void (*row)(void *ctx, const struct txn_id *id, struct blob *value),
+                      void *ctx)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    while (omap_next(&p->unsaved, &at, &item)) {
+        struct txn_id id = row_id(item.key);
+        struct omap_item found;
+        row(ctx, &id, omap_get(&p->rows, item.key, &found) ? found.value : NULL);
+    }
+    omap_deinit(&p->unsaved);
+    omap_init(&p->unsaved);
+}
+
+/*
+ * Returns true unless the record is prepared and conflicts with a lock already loaded. A piece may
+ * share a database with its head and the other pieces.
+ */
+static bool can_lock(const struct participant *p, const struct txn_record *record)
+{
+    return record->state != TXN_STATE_YES ||
+           !participant_conflicts_beside(p,
+                                         record->locks,
+                                         record->lock_count,
+                                         record->piece > 0 ? UINT32_MAX : 0);
+}
+
+static enum status check_row(const struct participant *p,
+                             const struct txn_id *id,
+                             struct bytes value,
+                             struct txn_record *out_record)
+{
+    uint32_t closed = 0;
+    uint32_t ended = 0;
+    if (id->start_number == 0) {
+        bool is_good = id->sequence == 0 && value.size == NODE_ROW_BYTES &&
+                       get_u32_le(value.data + NODE_ENDED) <= get_u32_le(value.data + NODE_CLOSED);
+        return is_good ? STATUS_OK : STATUS_CORRUPT;
+    }
+    node_get(p, id->node, &closed, &ended);
+    if (id->start_number <= ended) {
+        return STATUS_CORRUPT;
+    }
+    if (id->sequence > TXN_SEQUENCE_MAX) {
+        return STATUS_CORRUPT;
+    }
+    if (id->sequence == 0) {
+        return value.size == WATERMARK_ROW_BYTES ? STATUS_OK : STATUS_CORRUPT;
+    }
+    enum status status = txn_record_decode(value, out_record);
+    if (status == STATUS_OK) {
+        status = effects_check(out_record->effects);
+    }
+    if (status != STATUS_OK) {
+        return status == STATUS_UNSUPPORTED ? status : STATUS_CORRUPT;
+    }
+    bool is_good = id->sequence > watermark_of(p, id->node, id->start_number) + out_record->piece &&
+                   can_lock(p, out_record);
+    return is_good ? STATUS_OK : STATUS_CORRUPT;
+}
+
+enum status participant_load(struct participant *p, const struct txn_id *id, struct bytes value)
+{
+    struct txn_record record = {0};
+    struct omap_item last;
+    uint8_t key[ROW_KEY_BYTES];
+    bool is_next = !omap_last(&p->rows, &last) || bytes_compare(last.key, row_key(id, key)) < 0;
+    enum status status = is_next ? check_row(p, id, value, &record) : STATUS_CORRUPT;
+    if (status != STATUS_OK) {
+        return status;
+    }
+    struct blob *copy = blob_create(value.size);
+    memcpy(copy->data, value.data, value.size);
+    omap_put(&p->rows, row_key(id, key), copy);
+    if (record.state == TXN_STATE_YES) {
+        take_locks(p, id, &record);
+    }
+    return STATUS_OK;
+}
+
+/* ---- the table ------------------------------------------------------------------------------- */
+
+struct participant *participant_create(void)
+{
+    struct participant *p = mem_alloc_zero(sizeof *p);
+    omap_init(&p->rows);
+    omap_init(&p->unsaved);
+    p->fresh = blob_create(0);
+    omap_init(&p->locks);
+    omap_init(&p->prepared);
+    omap_init(&p->pieces);
+    p->lock_key = mem_alloc(sizeof *p->lock_key);
+    buf_init(p->lock_key, 1 + LIMIT_KEY_BYTES);
+    return p;
+}
+
+void participant_destroy(struct participant *p)
+{
+    if (p == NULL) {
+        return;
+    }
+    omap_deinit(&p->rows);
+    omap_deinit(&p->unsaved);
+    blob_unref(p->fresh);
+    omap_deinit(&p->locks);
+    omap_deinit(&p->prepared);
+    omap_deinit(&p->pieces);
+    buf_deinit(p->lock_key);
+    mem_free(p->lock_key);
+    mem_free(p);
+}
+
+uint64_t participant_rows(const struct participant *p)
+{
+    return p->rows.count;
+}
+
+uint64_t participant_memory(const struct participant *p)
+{
+    return sizeof *p + omap_memory(&p->rows) + omap_memory(&p->unsaved) + omap_memory(&p->locks) +
+           omap_memory(&p->prepared) + omap_memory(&p->pieces);
+}
+
+uint64_t participant_hash(const struct participant *p)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    uint64_t hash = p->rows.count;
+    while (omap_next(&p->rows, &at, &item)) {
+        struct bytes value = blob_bytes(item.value);
+        hash = XXH3_64bits_withSeed(item.key.data, item.key.size, hash);
+        hash = XXH3_64bits_withSeed(value.data, value.size, hash);
+    }
+    return hash;
+}

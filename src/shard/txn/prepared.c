@@ -1,0 +1,123 @@
+/* This file knows since when each transaction is prepared here, and shows them to recovery. */
+#include "base/endian.h"
+#include "shard/txn/internal.h"
+
+#define SINCE_KEY_BYTES 16u
+#define SINCE_BYTES 16u /* time of the vote in microseconds, then its number */
+#define SINCE_NUMBER 8u
+
+static struct bytes since_key(const struct txn_id *id, uint8_t out_key[SINCE_KEY_BYTES])
+{
+    put_u32_be(out_key, id->node);
+    put_u32_be(out_key + 4, id->start_number);
+    put_u64_be(out_key + 8, id->sequence);
+    return bytes_of(out_key, SINCE_KEY_BYTES);
+}
+
+void shard_prepared_add(struct shard *s, const struct txn_id *id)
+{
+    uint8_t key[SINCE_KEY_BYTES];
+    struct blob *value = blob_create(SINCE_BYTES);
+    put_u64_le(value->data, env_now_us(s->env));
+    put_u64_le(value->data + SINCE_NUMBER, ++s->vote_last);
+    omap_put(&s->prepared_since, since_key(id, key), value);
+}
+
+void shard_prepared_remove(struct shard *s, const struct txn_id *id)
+{
+    uint8_t key[SINCE_KEY_BYTES];
+    omap_remove(&s->prepared_since, since_key(id, key));
+}
+
+uint64_t shard_txn_oldest_vote(const struct shard *s)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    uint64_t oldest = UINT64_MAX;
+    if (s->prepared_since.count < participant_prepared_count(s->participant)) {
+        return 0;
+    }
+    while (omap_next(&s->prepared_since, &at, &item)) {
+        uint64_t number = get_u64_le(item.value->data + SINCE_NUMBER);
+        oldest = number < oldest ? number : oldest;
+    }
+    return oldest;
+}
+
+struct piece_search {
+    const struct shard *shard;
+    bool is_found;
+};
+
+static bool find_committed_head(void *ctx, const struct txn_id *id, const struct txn_record *record)
+{
+    struct piece_search *search = ctx;
+    struct txn_id head = txn_head_of(id, record->piece);
+    search->is_found =
+        search->is_found || shard_txn_state(search->shard, &head) == TXN_STATE_COMMITTED;
+    return !search->is_found;
+}
+
+bool shard_txn_is_between_pieces(const struct shard *s)
+{
+    struct piece_search search = {.shard = s};
+    participant_each_prepared(s->participant, find_committed_head, &search);
+    return search.is_found;
+}
+
+struct each_prepared {
+    struct shard *shard;
+    void (*fn)(void *ctx,
+               const struct txn_id *id,
+               const struct txn_record *record,
+               uint64_t since_us);
+    void *ctx;
+};
+
+/* A head that has not voted, or is settled, is as old as its latest piece (PIECE-5). */
+static bool tell_prepared(void *ctx, const struct txn_id *id, const struct txn_record *record)
+{
+    struct each_prepared *e = ctx;
+    uint8_t key[SINCE_KEY_BYTES];
+    struct omap_item item;
+    struct txn_id head = txn_head_of(id, record->piece);
+    struct txn_id later;
+    uint64_t since_us = e->shard->led_since_us;
+    if (record->piece > 0 &&
+        (participant_next_piece(e->shard->participant, &head, id->sequence, &later) ||
+         shard_txn_state(e->shard, &head) == TXN_STATE_YES)) {
+        return true;
+    }
+    if (omap_get(&e->shard->prepared_since, since_key(id, key), &item)) {
+        uint64_t voted_us = get_u64_le(item.value->data);
+        since_us = voted_us > since_us ? voted_us : since_us;
+    }
+    e->fn(e->ctx, &head, record, since_us);
+    return true;
+}
+
+void shard_each_prepared(struct shard *s,
+                         void (*fn)(void *ctx,
+                                    const struct txn_id *id,
+                                    const struct txn_record *record,
+                                    uint64_t since_us),
+                         void *ctx)
+{
+    struct each_prepared e = {.shard = s, .fn = fn, .ctx = ctx};
+    if (replica_is_leader(s->replica)) {
+        participant_each_prepared(s->participant, tell_prepared, &e);
+    }
+}
+
+struct shard_txn_counts shard_txn_counts(const struct shard *s)
+{
+    return (struct shard_txn_counts){
+        .prepared = participant_prepared_count(s->participant),
+        .records = participant_record_count(s->participant),
+    };
+}
+
+enum txn_state shard_txn_state(const struct shard *s, const struct txn_id *id)
+{
+    return participant_state(s->participant, id);
+}

@@ -1,0 +1,72 @@
+#include "shard/txn/reservations.h"
+
+struct claim {
+    uint64_t node;
+    uint64_t end_us;
+};
+
+static void put_claim(struct omap *map, struct bytes name, uint64_t node, uint64_t end_us)
+{
+    struct claim claim = {.node = node, .end_us = end_us};
+    omap_put(map, name, blob_copy(bytes_of(&claim, sizeof claim)));
+}
+
+static struct claim claim_of(const struct omap_item *item)
+{
+    struct claim claim;
+    memcpy(&claim, item->value->data, sizeof claim);
+    return claim;
+}
+
+void reservations_init(struct reservations *r)
+{
+    omap_init(&r->names);
+    omap_init(&r->bans);
+}
+
+void reservations_clear(struct reservations *r)
+{
+    omap_deinit(&r->names);
+    omap_deinit(&r->bans);
+}
+
+void reservations_add(struct reservations *r, struct bytes name, uint32_t node, uint64_t now_us)
+{
+    struct omap_item ban;
+    if (!omap_get(&r->bans, bytes_of(&node, sizeof node), &ban) ||
+        claim_of(&ban).end_us <= now_us) {
+        put_claim(&r->names, name, node, now_us + (uint64_t)RESERVATION_MS * 1000);
+    }
+}
+
+bool reservations_release(struct reservations *r, struct bytes name, uint32_t node)
+{
+    struct omap_item item;
+    bool is_own = omap_get(&r->names, name, &item) && claim_of(&item).node == node;
+    if (is_own) {
+        omap_remove(&r->names, name);
+    }
+    return is_own;
+}
+
+bool reservations_lapse(struct reservations *r, uint64_t now_us)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    struct omap lapsed;
+    omap_init(&lapsed);
+    while (omap_next(&r->names, &at, &item)) {
+        uint32_t node = (uint32_t)claim_of(&item).node;
+        if (claim_of(&item).end_us <= now_us) {
+            omap_put(&lapsed, item.key, NULL);
+            put_claim(&r->bans,
+                      bytes_of(&node, sizeof node),
+                      node,
+                      now_us + (uint64_t)RESERVATION_BAN_MS * 1000);
+        }
+    }
+    bool is_any = lapsed.count > 0;
+    omap_merge(&r->names, &lapsed);
+    omap_deinit(&lapsed);
+    return is_any;
+}

@@ -1,0 +1,33 @@
+/*
+ * A reservation keeps writes away from some keys between a gateway's reading them and its PREPARE,
+ * which would otherwise never find a busy key unchanged (HOLD-3). Only the leader knows it, and no
+ * result depends on it. The names are those of lock_queue.c.
+ */
+#ifndef SHARD_TXN_RESERVATIONS_H
+#define SHARD_TXN_RESERVATIONS_H
+
+#include "base/omap.h"
+
+/* A reservation lapses after this time without its PREPARE. */
+#define RESERVATION_MS 200u
+/* Its node then gets none for this long: if it is dead, more of its requests may be in the queue.
+ */
+#define RESERVATION_BAN_MS 500u
+
+struct reservations {
+    struct omap names; /* name → holder and end */
+    /* private */
+    struct omap bans; /* node → the same */
+};
+
+void reservations_init(struct reservations *r);
+/* Forgets everything and frees the memory. */
+void reservations_clear(struct reservations *r);
+/* Reserves a free name, unless the node is banned. */
+void reservations_add(struct reservations *r, struct bytes name, uint32_t node, uint64_t now_us);
+/* Frees a name if this node has reserved it. Returns false otherwise. */
+bool reservations_release(struct reservations *r, struct bytes name, uint32_t node);
+/* Frees the names whose time is up. Returns true if there were any. */
+bool reservations_lapse(struct reservations *r, uint64_t now_us);
+
+#endif

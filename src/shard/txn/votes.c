@@ -1,0 +1,753 @@
+/*
+ * This file applies the internal commands of transactions: votes, outcomes and finished watermarks
+ * (TXN-1 to TXN-12, docs/transactions.md). The table of votes and locks is in participant.c.
+ */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/level.h"
+#include "base/mem.h"
+#include "command/locks.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+#include "shard/txn/internal.h"
+
+/*
+ * A transaction on plain strings within these sizes runs in one step and needs no write set. That
+ * changes the order of its versions, so the numbers are part of LEVEL_PAGES.
+ */
+#define LIGHT_COMMANDS 256u
+#define LIGHT_VALUE_BYTES (64u * KIB)
+
+/* ---- answers --------------------------------------------------------------------------------- */
+
+static uint32_t count_replies(struct bytes replies)
+{
+    uint32_t count = 0;
+    while (replies.size > 0) {
+        size_t size = 0;
+        enum status status = resp_reply_size(replies, &size);
+        ensure(status == STATUS_OK); /* Our own handlers wrote the replies. */
+        replies = bytes_of(replies.data + size, replies.size - size);
+        count++;
+    }
+    return count;
+}
+
+static void answer_state(enum txn_state state, struct buf *reply)
+{
+    struct txn_answer answer = {.state = state};
+    exec_answer(reply, &answer);
+}
+
+static void answer_count(uint64_t prepared, struct buf *reply)
+{
+    struct txn_answer answer = {.prepared = prepared};
+    exec_answer(reply, &answer);
+}
+
+/* Answers with the recorded state and replies, or with NONE or FINISHED if there is no record. */
+static void answer_recorded(struct shard *s, const struct txn_id *id, struct buf *reply)
+{
+    struct txn_answer answer = {.state = participant_state(s->participant, id)};
+    struct txn_record record;
+    if (participant_find(s->participant, id, &record)) {
+        if (record.state == TXN_STATE_NO_COMPARE) {
+            answer.is_watched = record.reply.size > 0;
+        } else {
+            answer.replies = record.reply;
+            answer.reply_count = count_replies(record.reply);
+        }
+    }
+    exec_answer(reply, &answer);
+}
+
+/* Answers a transaction that is too large. Nothing was executed, and no vote is recorded. */
+static void refuse_size(struct buf *reply)
+{
+    resp_write_errorf(reply,
+                      "ERR the transaction is too large: in one group it may write at most %u "
+                      "bytes, and until it is decided keep at most %u bytes of keys, values and "
+                      "replies; nothing was executed",
+                      LIMIT_TRANSACTION_ROWS_BYTES,
+                      SHARD_TXN_RECORD_BYTES);
+}
+
+/* Halts on a protocol violation: the state of this replica, or of another, cannot be trusted. */
+static enum status violated(struct shard *s, const struct txn_id *id, const char *rule)
+{
+    env_halt(s->env,
+             "group %u: transaction %u.%u.%llu: %s; the data of some node is damaged or came from "
+             "an older copy: keep all of it, and report this",
+             (unsigned)s->options.group,
+             (unsigned)id->node,
+             (unsigned)id->start_number,
+             (unsigned long long)id->sequence,
+             rule);
+    return STATUS_CORRUPT;
+}
+
+static enum status raise_watermark(struct shard *s, const struct txn_id *id, uint64_t watermark)
+{
+    if (participant_raise(s->participant, id->node, id->start_number, watermark)) {
+        return STATUS_OK;
+    }
+    return violated(s, id, "its coordinator's mark passed one that is prepared (TXN-10)");
+}
+
+/*
+ * Raises group time to the transaction's time (ORD-4). If that is too far ahead of the leader's
+ * clock, writes an error reply and returns false. The bound is not relative to group time, which
+ * gateways could then push arbitrarily far in small steps.
+ */
+static bool take_time(struct shard *s, uint64_t time_ms, struct buf *reply)
+{
+    if (time_ms > s->time_ms && time_ms > s->stamp_ms + SHARD_CLOCK_AHEAD_MS) {
+        reached("shard: a gateway's clock is ahead");
+        resp_write_error(reply,
+                         "ERR the clock of the node this client talks to is ahead of the others'");
+        return false;
+    }
+    shard_advance_time(s, time_ms);
+    return true;
+}
+
+struct settling {
+    struct view *view;
+    bool is_heavy;
+};
+
+static bool settle_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct settling *keys = ctx;
+    struct object object;
+    (void)is_written;
+    view_select(keys->view, database);
+    enum status status = view_get(keys->view, key, &object);
+    if (status == STATUS_OK &&
+        (!object_is_plain(&object) || object.value.size > LIGHT_VALUE_BYTES)) {
+        keys->is_heavy = true;
+    }
+    return status != STATUS_NOT_CACHED;
+}
+
+bool shard_txn_settle_keys(struct shard *s, const struct txn_work *work, bool *out_is_heavy)
+{
+    struct settling keys = {
+        .view = &s->apply_view.base,
+        .is_heavy = work->command_count > LIGHT_COMMANDS || work->body.size > LIMIT_ENTRY_BYTES,
+    };
+    bool is_done = s->level < LEVEL_PAGES || shard_each_work_key(s, work, settle_key, &keys);
+    *out_is_heavy = s->level >= LEVEL_PAGES && keys.is_heavy;
+    return is_done;
+}
+
+void shard_txn_begin_view(struct shard *s)
+{
+    struct keyspace space = shard_keyspace(s, 0);
+    view_local_begin(&s->apply_view, &space, s->time_ms, 0);
+}
+
+enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
+{
+    s->apply_view.notes_absent = s->level >= LEVEL_DELETIONS;
+    s->apply_view.base.observer = NULL; /* The commands have named these changes already. */
+    enum status status = effects != NULL ? effects_apply(*effects, &s->apply_view.base)
+                                         : write_set_commit(&s->write_set);
+    s->apply_view.notes_absent = false;
+    if (status == STATUS_BUSY) {
+        reached("shard: effects are applied in steps");
+        return shard_apply_stopped(s);
+    }
+    status = status == STATUS_OK ? STATUS_OK : shard_apply_stopped(s);
+    ensure(status != STATUS_NOT_CACHED); /* All keys are cached or kept. */
+    if (status == STATUS_OK && effects == NULL) {
+        shard_changes_commit(s);
+    }
+    return status;
+}
+
+/* ---- single-group transactions --------------------------------------------------------------- */
+
+/*
+ * Runs the commands on the write set first, so that they can be discarded. Strict and fenced
+ * transactions need this, as do those that may pause or turn out too large.
+ */
+static enum status run_on_write_set(struct shard *s, struct exec *e, const struct txn_work *work)
+{
+    enum status status = STATUS_OK;
+    e->view = &s->write_set.base;
+    e->write_set = &s->write_set;
+    s->write_set.now_ms = e->now_ms;
+    s->write_set.says_due = s->level >= LEVEL_DELETIONS;
+    if (!exec_run(s, e, work)) {
+        status = shard_apply_stopped(s);
+    } else if (!e->writes_too_much && !exec_is_undone(e, work)) {
+        status = shard_txn_do_effects(s, NULL);
+    }
+    write_set_clear(&s->write_set);
+    return status;
+}
+
+static void answer_exec(const struct exec *e, const struct txn_work *work, struct buf *reply)
+{
+    struct txn_answer answer = {
+        .state = TXN_STATE_COMMITTED,
+        .reply_count = e->reply_count,
+        .replies = buf_bytes(&e->replies),
+    };
+    if (e->writes_too_much) {
+        refuse_size(reply);
+        return;
+    }
+    if (exec_is_undone(e, work)) {
+        answer.state = TXN_STATE_NO_ERROR;
+        answer.reply_count = 1;
+        answer.replies = exec_error(e);
+    }
+    exec_answer(reply, &answer);
+}
+
+static enum status run_exec(struct shard *s,
+                            const struct txn_work *work,
+                            bool is_heavy,
+                            uint64_t seed,
+                            struct buf *reply)
+{
+    struct exec e;
+    bool is_strict = (work->flags & TXN_STRICT) != 0;
+    enum status status = STATUS_OK;
+    exec_init(&e, &s->apply_view.base, s->time_ms, seed);
+    if (is_strict || is_heavy || shard_work_grows(s, work)) {
+        status = run_on_write_set(s, &e, work);
+    } else {
+        s->apply_view.execution.work_max = UINT64_MAX;
+        status = exec_run(s, &e, work) ? STATUS_OK : shard_apply_stopped(s);
+        ensure(status != STATUS_NOT_CACHED); /* Its keys are cached and have no pages. */
+    }
+    if (status == STATUS_OK) {
+        answer_exec(&e, work, reply);
+    }
+    exec_deinit(&e);
+    return status;
+}
+
+static enum status apply_exec(struct shard *s,
+                              const struct txn_work *work,
+                              uint64_t seed,
+                              struct buf *reply)
+{
+    bool differs = false;
+    bool is_watched = false;
+    bool is_heavy = false;
+    if (!take_time(s, work->time_ms, reply)) {
+        return STATUS_OK;
+    }
+    shard_txn_begin_view(s);
+    if (!shard_txn_settle_keys(s, work, &is_heavy) ||
+        !exec_compare(s, &s->apply_view, work, &differs, &is_watched)) {
+        return shard_apply_stopped(s);
+    }
+    if (differs) {
+        struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
+        exec_answer(reply, &answer);
+        return STATUS_OK;
+    }
+    return run_exec(s, work, is_heavy, seed, reply);
+}
+
+/* ---- locks of a vote ------------------------------------------------------------------------- */
+
+/* Collects a vote's locks. `map` is keyed by database and key; a value marks an exclusive lock. */
+struct locks {
+    struct omap map;
+    struct buf name;
+    uint32_t databases; /* bit mask of the locked databases, whose keys need no locks */
+    uint32_t exclusive; /* the subset of `databases` that is locked exclusively */
+};
+
+static bool add_lock(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct locks *l = ctx;
+    struct omap_item item;
+    if ((l->databases & 1u << database) != 0) {
+        l->exclusive |= is_written ? 1u << database : 0;
+        return true;
+    }
+    buf_clear(&l->name, SIZE_MAX);
+    buf_append(&l->name, &database, 1);
+    buf_append_bytes(&l->name, key);
+    bool is_there = omap_get(&l->map, buf_bytes(&l->name), &item);
+    if (!is_there || (is_written && item.value == NULL)) {
+        omap_put(&l->map, buf_bytes(&l->name), is_written ? blob_create(0) : NULL);
+    }
+    return true;
+}
+
+static uint32_t append_database_locks(const struct locks *l, struct buf *out)
+{
+    uint32_t count = 0;
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((l->databases & 1u << i) != 0) {
+            struct txn_lock lock = {
+                .database = i,
+                .is_exclusive = (l->exclusive & 1u << i) != 0,
+                .is_database = true,
+            };
+            txn_lock_append(out, &lock);
+            count++;
+        }
+    }
+    return count;
+}
+
+/* Appends one lock per key, in the strongest mode needed (TXN-3). Returns the number of locks. */
+static uint32_t collect_locks(struct shard *s, const struct txn_work *work, struct buf *out)
+{
+    struct shard_databases databases = shard_work_databases(s, work);
+    struct locks l = {
+        .databases = shard_any_database(databases),
+        .exclusive = databases.written,
+    };
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    omap_init(&l.map);
+    buf_init(&l.name, 1 + LIMIT_KEY_BYTES);
+    (void)shard_each_work_key(s, work, add_lock, &l);
+    uint32_t count = append_database_locks(&l, out);
+    while (omap_next(&l.map, &at, &item)) {
+        struct txn_lock lock = {
+            .database = item.key.data[0],
+            .is_exclusive = item.value != NULL,
+            .key = bytes_of(item.key.data + 1, item.key.size - 1),
+        };
+        txn_lock_append(out, &lock);
+        count++;
+    }
+    omap_deinit(&l.map);
+    buf_deinit(&l.name);
+    return count;
+}
+
+bool shard_has_lock(const void *shard, uint8_t database, struct bytes key)
+{
+    const struct shard *s = shard;
+    struct txn_id holder;
+    bool is_exclusive = false;
+    return participant_prepared_count(s->participant) > 0 &&
+           participant_find_lock(s->participant, database, key, &holder, &is_exclusive);
+}
+
+/*
+ * Reports whether any of these keys has expired while locked by a transaction that saw it. Until
+ * that transaction is decided, the key may be reported neither as present nor as gone.
+ */
+static enum status meets_locked_expiry(struct shard *s,
+                                       struct bytes locks,
+                                       uint32_t own_databases,
+                                       bool *out_meets)
+{
+    struct txn_lock lock;
+    *out_meets = false;
+    while (locks.size > 0 && !*out_meets) {
+        enum status status = txn_lock_take(&locks, &lock);
+        ensure(status == STATUS_OK);
+        if (lock.is_database || (own_databases & 1u << lock.database) != 0 ||
+            !shard_has_lock(s, lock.database, lock.key)) {
+            continue; /* A database lock conflicts with any other lock in it anyway. */
+        }
+        view_select(&s->apply_view.base, lock.database);
+        status = view_local_has_expired(&s->apply_view, lock.key, out_meets);
+        if (status != STATUS_OK) {
+            return shard_apply_stopped(s);
+        }
+    }
+    return STATUS_OK;
+}
+
+/* ---- votes ----------------------------------------------------------------------------------- */
+
+/* Holds a vote under construction. */
+struct vote {
+    const struct txn_work *work;
+    struct buf locks;
+    uint32_t lock_count;
+    struct buf effects;
+    bool is_too_large; /* If set, no vote is recorded. */
+};
+
+static struct txn_record record_of(const struct vote *v, enum txn_state state, struct bytes reply)
+{
+    return (struct txn_record){
+        .state = state,
+        .content_hash = txn_work_hash(v->work),
+        .time_ms = v->work->time_ms,
+        .reply = reply,
+    };
+}
+
+/* Votes no. */
+static void give(struct shard *s, struct vote *v, enum txn_state state, struct bytes reply)
+{
+    struct txn_record record = record_of(v, state, reply);
+    participant_vote(s->participant, &v->work->id, &record);
+}
+
+static enum status record_yes(struct shard *s,
+                              struct vote *v,
+                              struct bytes effects,
+                              struct bytes reply)
+{
+    /* Hashing a large body takes a step by itself, and should not happen twice. */
+    if (!view_spend(&s->apply_view.base, v->work->body.size)) {
+        return shard_apply_stopped(s);
+    }
+    struct txn_record record = record_of(v, TXN_STATE_YES, reply);
+    record.piece = v->work->piece;
+    record.time_ms = record.piece > 0 ? s->time_ms : record.time_ms; /* for TXNREAD */
+    record.participant_count = v->work->participant_count;
+    record.participants = v->work->participants;
+    record.lock_count = v->lock_count;
+    record.locks = buf_bytes(&v->locks);
+    record.effects = effects;
+    struct blob *row = txn_record_row(&s->apply_view.base, &record);
+    if (row == NULL) {
+        return shard_apply_stopped(s);
+    }
+    shard_prepared_add(s, &v->work->id);
+    shard_changes_prepare(s, v->work);
+    participant_vote_row(s->participant, &v->work->id, row);
+    s->turn->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
+    return STATUS_OK;
+}
+
+/* Votes yes, unless the record is too large by itself or together with those already prepared. */
+static enum status give_yes(struct shard *s, struct vote *v, const struct exec *e)
+{
+    bool is_effects = (v->work->flags & TXN_IS_EFFECTS) != 0;
+    struct bytes effects = is_effects ? v->work->body : buf_bytes(&v->effects);
+    uint64_t size = effects.size + e->replies.size + v->locks.size;
+    uint64_t prepared = participant_prepared_bytes(s->participant);
+    bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
+    uint64_t prepared_max = is_large ? SHARD_TXN_PIECES_BYTES : SHARD_TXN_PREPARED_BYTES;
+    if (e->is_too_large || size > SHARD_TXN_RECORD_BYTES) {
+        v->is_too_large = true;
+    } else if (prepared > 0 && prepared + size > prepared_max) {
+        reached("shard: too much is prepared already");
+        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
+    } else {
+        return record_yes(s, v, effects, buf_bytes(&e->replies));
+    }
+    return STATUS_OK;
+}
+
+/* Computes the effects and replies once the lock checks and compares have passed. */
+static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t seed)
+{
+    struct exec e;
+    enum status status = STATUS_OK;
+    exec_init(&e, &s->write_set.base, s->time_ms, seed);
+    e.write_set = &s->write_set;
+    s->write_set.now_ms = s->time_ms;
+    s->write_set.says_due = s->level >= LEVEL_DELETIONS;
+    if (!exec_run(s, &e, v->work)) {
+        status = shard_apply_stopped(s);
+    } else if (e.writes_too_much) {
+        v->is_too_large = true;
+    } else if (exec_is_undone(&e, v->work)) {
+        give(s, v, TXN_STATE_NO_ERROR, exec_error(&e));
+    } else {
+        status = write_set_effects(&s->write_set, &v->effects) ? give_yes(s, v, &e)
+                                                               : shard_apply_stopped(s);
+    }
+    write_set_clear(&s->write_set);
+    exec_deinit(&e);
+    return status;
+}
+
+static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
+{
+    static const uint8_t one = 1;
+    bool meets = false;
+    bool is_heavy = false;
+    bool differs = false;
+    bool is_watched = false;
+    if ((v->work->flags & TXN_MUST_NOT_OVERTAKE) != 0) {
+        reached("shard: a PREPARE does not overtake what waits");
+        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
+        return STATUS_OK;
+    }
+    struct txn_id head = txn_head_of(&v->work->id, v->work->piece);
+    if (v->work->piece > 0 && participant_state(s->participant, &head) != TXN_STATE_NONE) {
+        reached("shard: a piece comes after its head");
+        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* PIECE-2 */
+        return STATUS_OK;
+    }
+    bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
+    uint32_t own = is_large ? participant_own_databases(s->participant, &head) : 0;
+    v->lock_count = collect_locks(s, v->work, &v->locks);
+    if (v->lock_count > SHARD_TXN_LOCKS) {
+        v->is_too_large = true;
+        return STATUS_OK;
+    }
+    shard_txn_begin_view(s);
+    enum status status = meets_locked_expiry(s, buf_bytes(&v->locks), own, &meets);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    /* Conflicts come first, because a compare on a locked key is not conclusive (TXN-17). */
+    if (meets ||
+        participant_conflicts_beside(s->participant, buf_bytes(&v->locks), v->lock_count, own)) {
+        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
+        return STATUS_OK;
+    }
+    if (!shard_txn_settle_keys(s, v->work, &is_heavy) ||
+        !exec_compare(s, &s->apply_view, v->work, &differs, &is_watched)) {
+        return shard_apply_stopped(s);
+    }
+    if (differs) {
+        give(s, v, TXN_STATE_NO_COMPARE, bytes_of(&one, is_watched ? 1 : 0));
+        return STATUS_OK;
+    }
+    return vote_by_running(s, v, seed);
+}
+
+static enum status vote(struct shard *s,
+                        const struct txn_work *work,
+                        uint64_t seed,
+                        struct buf *reply)
+{
+    struct vote v = {.work = work};
+    if (!take_time(s, work->time_ms, reply)) {
+        return STATUS_OK;
+    }
+    if (participant_is_closed(s->participant, &work->id)) {
+        reached("shard: PREPARE of a dead coordinator");
+        (void)participant_check_or_abort(s->participant, &work->id); /* TXN-12 */
+        answer_recorded(s, &work->id, reply);
+        return STATUS_OK;
+    }
+    buf_init(&v.locks, SIZE_MAX / 2);
+    buf_init(&v.effects, SIZE_MAX / 2);
+    enum status status = compute_vote(s, &v, seed);
+    if (status == STATUS_OK && v.is_too_large) {
+        reached("shard: a transaction is too large for a vote");
+        refuse_size(reply);
+    } else if (status == STATUS_OK) {
+        answer_recorded(s, &work->id, reply);
+    }
+    buf_deinit(&v.locks);
+    buf_deinit(&v.effects);
+    return status;
+}
+
+static enum status apply_prepare(struct shard *s,
+                                 const struct txn_work *work,
+                                 uint64_t seed,
+                                 struct buf *reply)
+{
+    struct txn_record record;
+    enum status status = raise_watermark(s, &work->id, work->watermark);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (participant_state(s->participant, &work->id) == TXN_STATE_NONE) {
+        return vote(s, work, seed, reply);
+    }
+    bool is_other = participant_find(s->participant, &work->id, &record) &&
+                    record.content_hash != 0 && record.content_hash != txn_work_hash(work);
+    if (is_other) {
+        reached("shard: an id is used for two transactions");
+        resp_write_error(reply, "ERR the transaction's id has been used for another one");
+        return STATUS_OK;
+    }
+    answer_recorded(s, &work->id, reply); /* The first vote is final (TXN-2). */
+    return STATUS_OK;
+}
+
+/* ---- outcomes -------------------------------------------------------------------------------- */
+
+static enum status apply_effects(struct shard *s, const struct txn_id *id)
+{
+    struct txn_record record;
+    bool is_there = participant_find(s->participant, id, &record);
+    ensure(is_there && record.state == TXN_STATE_YES);
+    shard_txn_begin_view(s);
+    s->apply_view.has_lock = NULL; /* The transaction holds these locks itself. */
+    enum status status = shard_txn_do_effects(s, &record.effects);
+    s->apply_view.has_lock = shard_has_lock;
+    if (status == STATUS_OK) {
+        shard_changes_release(s, id, record.effects);
+    }
+    return status;
+}
+
+static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
+{
+    participant_settle(s->participant, id, is_commit);
+    shard_prepared_remove(s, id);
+    shard_changes_forget(s, id);
+    s->lock_queue.has_changed = true;
+}
+
+bool shard_txn_next_record(const struct shard *s,
+                           const struct txn_id *id,
+                           struct txn_record *out_record)
+{
+    struct txn_id piece;
+    bool is_of_piece = participant_state(s->participant, id) != TXN_STATE_YES &&
+                       participant_next_piece(s->participant, id, 0, &piece);
+    return participant_find(s->participant, is_of_piece ? &piece : id, out_record);
+}
+
+/*
+ * Gives the head's outcome to its next piece, if `is_first`, and to those behind that which only
+ * lock databases or renew. So one COMMIT writes the effects of one record at most (PIECE-3).
+ */
+static enum status settle_pieces(struct shard *s,
+                                 const struct txn_id *head,
+                                 bool is_commit,
+                                 bool is_first)
+{
+    struct txn_id id;
+    struct txn_record record;
+    while (participant_next_piece(s->participant, head, 0, &id) &&
+           participant_find(s->participant, &id, &record) &&
+           (is_first || (record.effects.size == 0 && record.lock_count <= LIMIT_DATABASES))) {
+        bool writes = is_commit && record.effects.size > 0;
+        enum status status = writes ? apply_effects(s, &id) : STATUS_OK;
+        if (status != STATUS_OK) {
+            return status;
+        }
+        s->turn->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
+        settle(s, &id, is_commit);
+        is_first = false;
+    }
+    return STATUS_OK;
+}
+
+static enum status apply_outcome(struct shard *s,
+                                 const struct txn_id *id,
+                                 bool is_commit,
+                                 struct buf *reply)
+{
+    enum status status = STATUS_OK;
+    enum participant_outcome outcome = participant_judge(s->participant, id, is_commit);
+    struct txn_id piece;
+    switch (outcome) {
+    case PARTICIPANT_APPLIES:
+        status = is_commit ? apply_effects(s, id) : STATUS_OK;
+        if (status == STATUS_OK) {
+            settle(s, id, is_commit);
+        }
+        break;
+    case PARTICIPANT_EARLY_ABORT:
+        settle(s, id, is_commit);
+        break;
+    case PARTICIPANT_REPEATED:
+        reached("shard: an outcome came again");
+        break;
+    case PARTICIPANT_VIOLATED:
+        return violated(s,
+                        id,
+                        is_commit ? "COMMIT where the vote was no, or none (TXN-7)"
+                                  : "ABORT where it was committed (TXN-7)");
+    }
+    status = status == STATUS_OK ? settle_pieces(s, id, is_commit, outcome != PARTICIPANT_APPLIES)
+                                 : status;
+    if (status == STATUS_OK) {
+        bool has_more = participant_next_piece(s->participant, id, 0, &piece);
+        answer_state(has_more ? TXN_STATE_YES : participant_state(s->participant, id), reply);
+    }
+    return status;
+}
+
+static enum status apply_end(struct shard *s, const struct txn_id *id, struct buf *reply)
+{
+    if (!participant_end(s->participant, id->node, id->start_number)) {
+        return violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
+    }
+    answer_count(0, reply);
+    return STATUS_OK;
+}
+
+static enum status apply_order(struct shard *s, const struct command *command, struct buf *reply)
+{
+    struct txn_order order;
+    enum status status = txn_order_read(s->args.list[1], &order);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    const struct txn_id *id = &order.id;
+    status = raise_watermark(s, id, order.watermark);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    switch ((int)command->id) {
+    case COMMAND_ID_TXNCHECK:
+        (void)participant_check_or_abort(s->participant, id);
+        answer_recorded(s, id, reply);
+        return STATUS_OK;
+    case COMMAND_ID_TXNCOMMIT:
+    case COMMAND_ID_TXNABORT:
+        status = apply_outcome(s, id, command->id == COMMAND_ID_TXNCOMMIT, reply);
+        if (status == STATUS_OK && command->id == COMMAND_ID_TXNCOMMIT && order.watermark > 0) {
+            /* Only the coordinator sends a watermark, and it already has the replies. */
+            participant_drop_reply(s->participant, id);
+        }
+        return status;
+    case COMMAND_ID_TXNMARK:
+        answer_count(0, reply);
+        return STATUS_OK;
+    case COMMAND_ID_TXNCLOSE:
+        /* A node that closes its own earlier starts has done this with the request's id. */
+        if (id->node != s->progress.request.node) {
+            client_sessions_close(s->client_sessions, id->node, id->start_number);
+        }
+        answer_count(participant_close(s->participant, id->node, id->start_number), reply);
+        return STATUS_OK;
+    default:
+        return apply_end(s, id, reply);
+    }
+}
+
+/* ---- dispatch -------------------------------------------------------------------------------- */
+
+enum status shard_txn_apply(struct shard *s,
+                            const struct command *command,
+                            uint64_t seed,
+                            struct buf *reply)
+{
+    struct txn_work work;
+    if (command->id == COMMAND_ID_TXNRESERVE) {
+        /* The answer only says that the earlier writes to the keys are applied. */
+        answer_state(TXN_STATE_COMMITTED, reply);
+        return STATUS_OK;
+    }
+    if (command->id != COMMAND_ID_EXEC && command->id != COMMAND_ID_TXNPREPARE) {
+        return apply_order(s, command, reply);
+    }
+    enum status status = txn_work_read(s->args.list[1], &work);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    return command->id == COMMAND_ID_EXEC ? apply_exec(s, &work, seed, reply)
+                                          : apply_prepare(s, &work, seed, reply);
+}
+
+static bool key_is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    (void)is_written;
+    return !shard_has_lock(ctx, database, key);
+}
+
+bool shard_txn_blocks(struct shard *s, const struct command *command, const struct entry_command *c)
+{
+    bool has_keys = command->handler != NULL || command->id == COMMAND_ID_EXEC ||
+                    command_is_lock_carrier(command);
+    if (!has_keys || command->id == COMMAND_ID_EXPIRE_DUE) {
+        return false;
+    }
+    uint32_t databases = shard_any_database(shard_databases(s, command, c));
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((databases & 1u << i) != 0 && participant_has_locks(s->participant, i)) {
+            return true;
+        }
+    }
+    return !shard_each_key(s, command, c, key_is_free, s);
+}

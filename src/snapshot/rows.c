@@ -1,0 +1,114 @@
+#include "snapshot/rows.h"
+
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/level.h"
+#include "data/row.h"
+
+/* These offsets refer to a key without group and generation, which starts with the row kind. */
+#define KEY_DATABASE 1u
+#define KEY_EPOCH 2u
+#define KEY_SPACE_BYTES (ROW_KEY_SPACE_BYTES - ROW_GENERATION_BYTES)
+
+static unsigned part_of(unsigned kind, unsigned database)
+{
+    return SNAPSHOT_PART_HEAD + 1 + kind * DATABASES_STORED + database;
+}
+
+void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row)
+{
+    r->missing[SNAPSHOT_PART_HEAD] = 0;
+    r->heads_said = row->heads;
+    r->are_heads_said = row->level >= LEVEL_DELETIONS;
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        r->epochs[i] = row->databases[i].epoch;
+        for (unsigned kind = 0; kind < DATABASE_KINDS; kind++) {
+            r->missing[part_of(kind, i)] = database_rows(&row->databases[i], kind);
+        }
+    }
+}
+
+static void count_head(struct head_rows *heads, uint8_t kind)
+{
+    heads->client_sessions += kind == ROW_KIND_CLIENT_SESSION ? 1 : 0;
+    heads->leases += kind == ROW_KIND_LEASE ? 1 : 0;
+    heads->txn += kind == ROW_KIND_TXN ? 1 : 0;
+    heads->deletions += kind == ROW_KIND_DELETIONS ? 1 : 0;
+}
+
+bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key)
+{
+    if (key.size == 0) {
+        return false;
+    }
+    if (key.data[0] < ROW_KIND_OBJECT) {
+        count_head(&r->heads, key.data[0]);
+        return true;
+    }
+    unsigned kind = 0;
+    while (kind < DATABASE_KINDS && database_kind(kind) != key.data[0]) {
+        kind++;
+    }
+    if (kind == DATABASE_KINDS || key.size < KEY_SPACE_BYTES ||
+        key.data[KEY_DATABASE] >= DATABASES_STORED) {
+        return false;
+    }
+    unsigned database = key.data[KEY_DATABASE];
+    uint64_t *missing = &r->missing[part_of(kind, database)];
+    if (get_u32_be(key.data + KEY_EPOCH) != r->epochs[database] || *missing == 0) {
+        return false;
+    }
+    (*missing)--;
+    return true;
+}
+
+bool snapshot_rows_has_head(const struct snapshot_rows *r)
+{
+    return !r->are_heads_said || head_rows_equal(&r->heads, &r->heads_said);
+}
+
+uint64_t snapshot_rows_missing(const struct snapshot_rows *r)
+{
+    uint64_t sum = 0;
+    for (unsigned part = 0; part < SNAPSHOT_PARTS; part++) {
+        sum += r->missing[part];
+    }
+    return sum;
+}
+
+unsigned snapshot_rows_next(const struct snapshot_rows *r, unsigned part)
+{
+    do {
+        part++;
+    } while (part < SNAPSHOT_PARTS && r->missing[part] == 0);
+    return part;
+}
+
+void snapshot_rows_range(const struct snapshot_rows *r,
+                         unsigned part,
+                         uint16_t group,
+                         uint32_t generation,
+                         struct buf *out_from,
+                         struct buf *out_to)
+{
+    ensure(part < SNAPSHOT_PARTS);
+    buf_clear(out_from, SIZE_MAX);
+    buf_clear(out_to, SIZE_MAX);
+    if (part == SNAPSHOT_PART_HEAD) {
+        row_key_append_generation(out_from, group, generation);
+        row_key_append_head_end(out_to, group, generation);
+        return;
+    }
+    enum row_kind kind = database_kind((part - part_of(0, 0)) / DATABASES_STORED);
+    uint8_t database = (uint8_t)((part - part_of(0, 0)) % DATABASES_STORED);
+    struct keyspace space = {
+        .group = group,
+        .generation = generation,
+        .database = database,
+        .epoch = r->epochs[database],
+    };
+    row_key_append_space(out_from, &space, kind);
+    ensure(space.epoch < UINT32_MAX);
+    space.epoch++;
+    row_key_append_space(out_to, &space, kind);
+}

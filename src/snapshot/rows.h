@@ -1,0 +1,43 @@
+/*
+ * A snapshot travels in parts: the head rows, then one part for each other kind of row and
+ * each database. The group row, which is the last head row, says how many rows each part has (for
+ * the head, from LEVEL_DELETIONS on). Both sides count the rows, so they notice if a store has
+ * silently lost some.
+ */
+#ifndef SNAPSHOT_ROWS_H
+#define SNAPSHOT_ROWS_H
+
+#include "format/state_row.h"
+
+#define SNAPSHOT_PART_HEAD 0u
+#define SNAPSHOT_PARTS (1u + DATABASE_KINDS * DATABASES_STORED)
+
+struct snapshot_rows {
+    uint32_t epochs[DATABASES_STORED];
+    uint64_t missing[SNAPSHOT_PARTS]; /* rows still expected in each part; 0 for the head */
+    struct head_rows heads;           /* head rows counted so far */
+    struct head_rows heads_said;      /* head rows expected */
+    bool are_heads_said;              /* The group row has head row counts. */
+};
+
+void snapshot_rows_expect(struct snapshot_rows *r, const struct state_row *row);
+/*
+ * Counts a row, whose key is given without group and generation. Returns false if the row is
+ * invalid, exceeds the expected count, or has another flush epoch.
+ */
+MUST_CHECK bool snapshot_rows_count(struct snapshot_rows *r, struct bytes key);
+/* Returns true if the head row counts match. Call it after the last head row. */
+bool snapshot_rows_has_head(const struct snapshot_rows *r);
+/* Counts the rows beyond the head that are still expected. */
+uint64_t snapshot_rows_missing(const struct snapshot_rows *r);
+/* Returns the first part after `part` that still expects rows, or SNAPSHOT_PARTS if none does. */
+unsigned snapshot_rows_next(const struct snapshot_rows *r, unsigned part);
+/* Writes the bounds of a part's key range. */
+void snapshot_rows_range(const struct snapshot_rows *r,
+                         unsigned part,
+                         uint16_t group,
+                         uint32_t generation,
+                         struct buf *out_from,
+                         struct buf *out_to);
+
+#endif
