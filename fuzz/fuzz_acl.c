@@ -11,7 +11,7 @@
 #include "acl/rules.h"
 #include "base/assert.h"
 #include "base/mem.h"
-#include "command/may.h"
+#include "command/rights.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -12,7 +12,7 @@
 #include "base/endian.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "command/rdb_collection.h"
+#include "command/rdb/collection.h"
 
 #define VERSION 12u
 #define PIECE_BYTES 100u /* Even short inputs are compressed in pieces. */

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "sim/values.h"
 
 #define NAME_BYTES 32

@@ -1,7 +1,7 @@
 /* This file runs the jobs that prepare commands, and lets them wait. */
 #include "base/mem.h"
 #include "catalog/catalog_internal.h"
-#include "command/cluster.h"
+#include "command/admin/cluster.h"
 
 #define MS_US 1000u
 #define STEP_PAUSE_MS 1u

@@ -8,7 +8,7 @@
 #define CATALOG_CATALOG_H
 
 #include "acl/acl.h"
-#include "command/script.h"
+#include "command/script/script.h"
 #include "router/router.h"
 
 struct catalog;

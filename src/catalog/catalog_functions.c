@@ -1,7 +1,7 @@
 /* This file finds the program for FCALL, and answers the subcommands of FUNCTION that only read. */
 #include "base/glob.h"
 #include "catalog/catalog_internal.h"
-#include "command/rdb_string.h"
+#include "command/rdb/string.h"
 
 #define MS_US 1000u
 /* STATS shows this much of a running command, like SLOWLOG. */

@@ -1,6 +1,6 @@
 /* This file reads and changes the libraries, which are a series in the metadata group. */
 #include "catalog/catalog_internal.h"
-#include "command/rdb_string.h"
+#include "command/rdb/string.h"
 
 #define FORMAT 1u                      /* the first byte of a field */
 #define RDB_LIBRARY_OF_CANDIDATES 246u /* written by release candidates of Redis 7.0 */

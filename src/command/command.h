@@ -234,7 +234,8 @@ enum command_flags {
     COMMAND_NO_MULTI = 1u << 9,
     COMMAND_SKIP_MONITOR = 1u << 10,
     COMMAND_SKIP_SLOWLOG = 1u << 11,
-    COMMAND_BLOCKING = 1u << 12,   /* Outside MULTI and scripts, the gateway waits (blocking.h). */
+    COMMAND_BLOCKING =
+        1u << 12, /* Outside MULTI and scripts, the gateway waits (types/blocking.h). */
     COMMAND_ALLOW_BUSY = 1u << 13, /* Redis' "allow_busy": may run during a long script */
     COMMAND_REFUSED = 1u << 14,    /* always fails with a hint; hidden from COMMAND */
     COMMAND_NOT_QUEUED = 1u << 15, /* runs immediately inside MULTI */
@@ -243,7 +244,7 @@ enum command_flags {
     COMMAND_COPIES = 1u << 18,     /* may write as many pages as its keys have */
     /* The result may differ between processors, so the command is never logged (COMMAND-4). */
     COMMAND_INEXACT = 1u << 19,
-    /* The command runs Lua, so it is never logged either, and may name no key (script.h). */
+    /* The command runs Lua, so it is never logged either, and may name no key (script/script.h). */
     COMMAND_SCRIPT = 1u << 20,
     /* Before the command runs, the gateway's catalog appends an argument with what it has found. */
     COMMAND_PREPARED = 1u << 21,
@@ -332,9 +333,9 @@ enum command_cluster {
 };
 
 struct acl;             /* acl/acl.h */
-struct command_clients; /* command/clients.h: the connections of this node */
-struct command_admin;   /* command/admin.h: the node, its settings */
-struct script_runner;   /* command/script.h */
+struct command_clients; /* command/admin/clients.h: the connections of this node */
+struct command_admin;   /* command/admin/admin.h: the node, its settings */
+struct script_runner;   /* command/script/script.h */
 struct lock_order;      /* command/locks.h */
 
 /* Gives handlers of LOCAL commands access to the server and the node. */
@@ -345,7 +346,7 @@ struct command_server {
      */
     void (*info)(void *owner, const struct bytes *sections, size_t count, struct buf *out);
     /*
-     * Writes a whole DOUGONG reply using command/cluster.h. key is only for LOCATE and may be
+     * Writes a whole DOUGONG reply using command/admin/cluster.h. key is only for LOCATE and may be
      * empty.
      */
     void (*cluster)(void *owner,
@@ -353,7 +354,7 @@ struct command_server {
                     struct bytes key,
                     uint8_t resp,
                     struct buf *reply);
-    /* Writes the reply to HOTKEYS, with at most `count` keys, using command/hot_keys.h. */
+    /* Writes the reply to HOTKEYS, with at most `count` keys, using command/admin/hot_keys.h. */
     void (*hot_keys)(void *owner, uint64_t count, uint8_t resp, struct buf *reply);
     void *owner;
     const struct command_clients *clients;

@@ -2,7 +2,7 @@
 
 #include "base/level.h"
 #include "command/fence.h"
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "protocol/resp_writer.h"
 
 #define LIST_COUNT_DEFAULT 100u

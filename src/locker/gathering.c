@@ -2,7 +2,7 @@
  * These errands gather the answers of several groups. One about a session asks its home, and then
  * all the groups that the home names at once. A list goes through the groups in turn.
  */
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "locker/locker_internal.h"
 #include "protocol/resp_writer.h"
 

@@ -3,7 +3,7 @@
 #define NODE_INFO_COMMANDS_H
 
 #include "base/bytes.h"
-#include "command/command_stats.h"
+#include "command/admin/command_stats.h"
 
 /* These write the sections commandstats and latencystats in Redis' format. */
 void info_write_commands(const struct command_stats *stats, struct buf *out);

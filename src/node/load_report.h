@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
-#include "command/hot_keys.h"
+#include "command/admin/hot_keys.h"
 
 /* Every figure is at most this, so that its sum over all nodes cannot overflow. */
 #define LOAD_FIGURE_MAX (((uint64_t)1 << 48) - 1)

@@ -1,10 +1,10 @@
 node_lib = static_library(
     'room_node',
     files(
-        'disk_pace.c',
-        'disk_watch.c',
         'bootstrap.c',
         'bootstrap_flags.c',
+        'disk_pace.c',
+        'disk_watch.c',
         'identity.c',
         'info.c',
         'info_commands.c',
@@ -43,7 +43,6 @@ node_lib = static_library(
         'node_tls.c',
         'node_users.c',
         'node_waits.c',
-        'rates.c',
         'rebuild.c',
         'stalls.c',
     ),

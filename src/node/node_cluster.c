@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "command/cluster.h"
+#include "command/admin/cluster.h"
 #include "data/slot.h"
 #include "node/node_internal.h"
 #include "node/version.h"

@@ -1,6 +1,6 @@
 /* This file connects src/wait to the node's shards and peers. */
 #include "base/endian.h"
-#include "command/blocking.h"
+#include "command/types/blocking.h"
 #include "node/node_internal.h"
 
 static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name)

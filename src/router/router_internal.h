@@ -3,7 +3,7 @@
 #define ROUTER_ROUTER_INTERNAL_H
 
 #include "base/level.h"
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "router/fan_out_plan.h"
 #include "router/router.h"
 #include "router/router_forward.h"

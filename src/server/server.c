@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "command/admin.h"
+#include "command/admin/admin.h"
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
 #include "tls/tls.h"

@@ -1,6 +1,6 @@
 /* This file acts on all connections of a node: CLIENT LIST, KILL, PAUSE and the idle timeout. */
 #include "base/assert.h"
-#include "command/admin.h"
+#include "command/admin/admin.h"
 #include "server/session_internal.h"
 
 #define MS_US 1000u

@@ -1,7 +1,7 @@
 /* This file handles a connection's lifecycle and its socket events. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "command/login.h"
+#include "command/admin/login.h"
 #include "server/session_internal.h"
 
 /* These bound the size of a socket write, which env may have to copy, and the writes per turn. */

@@ -4,9 +4,9 @@
  */
 #include "base/crc.h"
 #include "base/mem.h"
-#include "command/client_tracking.h"
-#include "command/login.h"
-#include "command/may.h"
+#include "command/admin/client_tracking.h"
+#include "command/admin/login.h"
+#include "command/rights.h"
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
 

@@ -10,7 +10,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "command/blocking.h"
+#include "command/types/blocking.h"
 #include "data/slot.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"

@@ -2,9 +2,9 @@
 #ifndef SERVER_SESSION_INTERNAL_H
 #define SERVER_SESSION_INTERNAL_H
 
-#include "command/latency.h"
-#include "command/may.h"
-#include "command/slowlog.h"
+#include "command/admin/slowlog.h"
+#include "command/rights.h"
+#include "metrics/latency.h"
 #include "server/session.h"
 
 #define REPLY_BYTES_KEPT 256u

@@ -3,8 +3,8 @@
  * replies until the other nodes know, and puts messages into the output.
  */
 #include "base/assert.h"
+#include "command/admin/settings.h"
 #include "command/pubsub.h"
-#include "command/settings.h"
 #include "protocol/resp_writer.h"
 #include "server/session_internal.h"
 

@@ -1,7 +1,7 @@
 /* This file gives the trace of a script to the statistics, the monitors and the client's tracker.
  */
 #include "base/level.h"
-#include "command/script.h"
+#include "command/script/script.h"
 #include "server/session_internal.h"
 
 unsigned session_trace_parts(const struct session *session)

@@ -1,6 +1,6 @@
 /* This file tells a connection's tracker which keys its commands read. */
-#include "command/client_tracking.h"
-#include "command/script.h"
+#include "command/admin/client_tracking.h"
+#include "command/script/script.h"
 #include "server/session_internal.h"
 
 struct marking {

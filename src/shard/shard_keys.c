@@ -4,7 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "keyspace/effects.h"
 #include "shard/script/internal.h"
 

@@ -7,7 +7,7 @@
 #include "base/fiber.h"
 #include "base/level.h"
 #include "base/prng.h"
-#include "command/script.h"
+#include "command/script/script.h"
 #include "keyspace/view_recorded.h"
 #include "keyspace/write_set.h"
 #include "notify/changes.h"

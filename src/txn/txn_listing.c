@@ -8,7 +8,7 @@
 #include "base/endian.h"
 #include "base/glob.h"
 #include "command/events.h"
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "data/slot.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"

@@ -3,7 +3,7 @@
  * merges the answers. KEYS, SCAN and RANDOMKEY all become the internal command WALK.
  */
 #include "base/assert.h"
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "txn/txn_internal.h"

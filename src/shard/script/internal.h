@@ -2,7 +2,7 @@
 #ifndef SHARD_SCRIPT_INTERNAL_H
 #define SHARD_SCRIPT_INTERNAL_H
 
-#include "command/script.h"
+#include "command/script/script.h"
 #include "format/script_message.h"
 #include "shard/txn/internal.h"
 

@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/level.h"
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "keyspace/pages.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"

@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "command/admin.h"
+#include "command/admin/admin.h"
+#include "command/admin/login.h"
 #include "command/command.h"
-#include "command/login.h"
 #include "fake_env.h"
 #include "harness.h"
 

@@ -1,7 +1,7 @@
 /*
  * Tests which request each DOUGONG subcommand passes to the node, and its RESP2 and RESP3 replies.
  */
-#include "command/cluster.h"
+#include "command/admin/cluster.h"
 #include "command/command.h"
 #include "fake_view.h"
 #include "protocol/resp_writer.h"

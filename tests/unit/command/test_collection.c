@@ -3,7 +3,7 @@
  * fields that share a place, and chance.
  */
 #include "collection_world.h"
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "keyspace/element.h"
 
 /* Fills the list l and the sorted hash h. */

@@ -2,9 +2,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "command/clients.h"
+#include "command/admin/clients.h"
+#include "command/admin/login.h"
 #include "command/command.h"
-#include "command/login.h"
 #include "fake_env.h"
 #include "harness.h"
 #include "protocol/resp_writer.h"

@@ -1,5 +1,5 @@
 /* Tests parsing expiry times. The bounds and errors are those of Redis 7.0.15. */
-#include "command/expiry.h"
+#include "command/keys/expiry.h"
 #include "fake_view.h"
 
 #define NOT_INT "-ERR value is not an integer or out of range\r\n"

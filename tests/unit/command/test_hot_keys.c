@@ -1,7 +1,7 @@
 /* These tests feed commands to the table of hot keys, and compare its estimates with the truth. */
 #include <stdio.h>
 
-#include "command/hot_keys.h"
+#include "command/admin/hot_keys.h"
 #include "data/slot.h"
 #include "harness.h"
 #include "protocol/resp_writer.h"

@@ -8,7 +8,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "command/command.h"
-#include "command/rdb_collection.h"
+#include "command/rdb/collection.h"
 #include "rdb_golden.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof(array)[0])

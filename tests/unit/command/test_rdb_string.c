@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/prng.h"
-#include "command/rdb_string.h"
+#include "command/rdb/string.h"
 #include "harness.h"
 
 #define PAYLOAD_BYTES_MAX (1u * MIB)

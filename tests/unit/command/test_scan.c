@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/list.h"
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "data/slot.h"
 #include "harness.h"
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "command/pubsub.h"
-#include "command/script_trace.h"
+#include "command/script/trace.h"
 #include "harness.h"
 
 static void note(struct script_trace *t, const char *name, const char *key)

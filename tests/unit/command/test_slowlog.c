@@ -2,10 +2,10 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "command/latency.h"
+#include "command/admin/slowlog.h"
 #include "command/secret.h"
-#include "command/slowlog.h"
 #include "harness.h"
+#include "metrics/latency.h"
 
 #define MANY 100u
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "router_world.h"
 
 #define CURSOR(slot) ((uint64_t)(slot) << SCAN_CURSOR_SLOT_SHIFT)

@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "command/admin.h"
+#include "command/admin/admin.h"
 #include "fake_txn.h"
 #include "router/router_world.h"
 #include "server/session.h"

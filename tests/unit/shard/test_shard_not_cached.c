@@ -1,7 +1,7 @@
 /* Tests which requests wait for rows that are not cached, and that all others continue. */
 #include <inttypes.h>
 
-#include "command/scan.h"
+#include "command/keys/scan.h"
 #include "data/slot.h"
 #include "protocol/resp_reply.h"
 #include "shard_random.h"

@@ -1,0 +1,43 @@
+/* The interface through which handlers reach the node and its settings. */
+#ifndef COMMAND_ADMIN_ADMIN_H
+#define COMMAND_ADMIN_ADMIN_H
+
+#include "base/status.h"
+#include "command/admin/settings.h"
+
+struct acl; /* acl/acl.h */
+struct tls_settings;
+
+struct command_admin {
+    struct settings *settings;
+    const struct acl *acl;
+    const char *listen;             /* "host:port" for clients */
+    const char *const *listen_also; /* further addresses, NULL-terminated; may be NULL */
+    const char *data_dir;           /* this node's data directory */
+    const char *listen_tls;         /* the first address with TLS, or NULL */
+    bool is_plain_closed;           /* `listen` is an address with TLS too. */
+    const struct tls_settings *tls; /* those in force; may be NULL, and change_tls is then too */
+    /* Starts to load new settings. Unless this fails, the client is woken with the outcome. */
+    enum status (*change_tls)(void *owner,
+                              const struct tls_settings *settings,
+                              uint64_t client_id,
+                              struct error *error);
+    /* Returns microseconds since 1970 by this node's clock, whose resolution may be coarser. */
+    uint64_t (*wall_us)(void *owner);
+    /*
+     * Returns how many replicas besides the leader are sure to have an acknowledged write (WAIT).
+     */
+    uint32_t (*acknowledged_replicas)(void *owner);
+    /* Returns the entries applied on this node over all groups (INFO's master_repl_offset). */
+    uint64_t (*applied_entries)(void *owner);
+    /* Resets the counters of INFO. */
+    void (*reset_stats)(void *owner);
+    /*
+     * Stops the node after this turn, like SIGTERM. Returns false if commands cannot stop this
+     * node.
+     */
+    bool (*stop)(void *owner);
+    void *owner;
+};
+
+#endif

@@ -1,0 +1,125 @@
+#include "command/admin/client_filter.h"
+
+#include "acl/acl.h"
+#include "command/admin/client_name.h"
+#include "protocol/resp_writer.h"
+
+static bool fail_shown(struct command_call *call, const char *format, struct bytes word)
+{
+    char text[OPTION_BYTES_SHOWN + 1];
+    size_t size = word.size < OPTION_BYTES_SHOWN ? word.size : OPTION_BYTES_SHOWN;
+    memcpy(text, word.data, size);
+    text[size] = '\0';
+    resp_write_errorf(call->reply, "ERR %s '%s'", format, text);
+    return false;
+}
+
+static bool fail(struct command_call *call, const char *text)
+{
+    resp_write_error(call->reply, text);
+    return false;
+}
+
+bool client_type_read(struct command_call *call, struct bytes word, enum client_type *out_type)
+{
+    static const struct {
+        const char *name;
+        enum client_type type;
+    } types[] = {
+        {"normal", CLIENT_TYPE_NORMAL},
+        {"pubsub", CLIENT_TYPE_PUBSUB},
+        {"master", CLIENT_TYPE_NOBODY},
+        {"replica", CLIENT_TYPE_NOBODY},
+        {"slave", CLIENT_TYPE_NOBODY},
+    };
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        if (bytes_equal_nocase(word, types[i].name)) {
+            *out_type = types[i].type;
+            return true;
+        }
+    }
+    return fail_shown(call, "Unknown client type", word);
+}
+
+bool client_has_type(const struct client *client, enum client_type type)
+{
+    bool is_subscriber = subscriber_is_active(&client->subscriber);
+    return type == CLIENT_TYPE_ANY ||
+           type == (is_subscriber ? CLIENT_TYPE_PUBSUB : CLIENT_TYPE_NORMAL);
+}
+
+static bool read_skipme(struct command_call *call, struct bytes word, struct client_filter *f)
+{
+    if (bytes_equal_nocase(word, "yes")) {
+        f->skips_me = true;
+    } else if (bytes_equal_nocase(word, "no")) {
+        f->skips_me = false;
+    } else {
+        return fail(call, "ERR syntax error");
+    }
+    return true;
+}
+
+static bool read_option(struct command_call *call,
+                        struct bytes option,
+                        struct bytes word,
+                        struct client_filter *f)
+{
+    if (bytes_equal_nocase(option, "id")) {
+        return (bytes_to_i64(word, &f->id) && f->id > 0) ||
+               fail(call, "ERR client-id should be greater than 0");
+    }
+    if (bytes_equal_nocase(option, "type")) {
+        return client_type_read(call, word, &f->type);
+    }
+    if (bytes_equal_nocase(option, "addr")) {
+        f->address = word;
+        f->has_address = true;
+        return true;
+    }
+    if (bytes_equal_nocase(option, "laddr")) {
+        f->local_address = word;
+        f->has_local_address = true;
+        return true;
+    }
+    if (bytes_equal_nocase(option, "user")) {
+        f->user = users_find(&call->server->acl->users, word);
+        return f->user != NULL || fail_shown(call, "No such user", word);
+    }
+    if (bytes_equal_nocase(option, "skipme")) {
+        return read_skipme(call, word, f);
+    }
+    return fail(call, "ERR syntax error");
+}
+
+bool client_filter_read(struct command_call *call, struct client_filter *out)
+{
+    struct client_filter f = {0};
+    if (call->arg_count == 3) {
+        f.address = call->args[2];
+        f.has_address = true;
+        *out = f;
+        return true;
+    }
+    f.skips_me = true;
+    for (size_t i = 2; i < call->arg_count; i += 2) {
+        if (i + 1 == call->arg_count) {
+            return fail(call, "ERR syntax error");
+        }
+        if (!read_option(call, call->args[i], call->args[i + 1], &f)) {
+            return false;
+        }
+    }
+    *out = f;
+    return true;
+}
+
+bool client_filter_fits(const struct client_filter *f,
+                        const struct client *client,
+                        const struct client *me)
+{
+    return client_has_type(client, f->type) && (f->id == 0 || client->id == (uint64_t)f->id) &&
+           (!f->has_address || bytes_equal_text(f->address, client->peer)) &&
+           (!f->has_local_address || bytes_equal_text(f->local_address, client->local)) &&
+           (f->user == NULL || f->user == client->user) && !(f->skips_me && client == me);
+}

@@ -1,0 +1,35 @@
+/* The filters with which CLIENT KILL and CLIENT LIST select connections. */
+#ifndef COMMAND_ADMIN_CLIENT_FILTER_H
+#define COMMAND_ADMIN_CLIENT_FILTER_H
+
+#include "command/command.h"
+
+enum client_type {
+    CLIENT_TYPE_ANY,
+    CLIENT_TYPE_NORMAL,
+    CLIENT_TYPE_PUBSUB,
+    CLIENT_TYPE_NOBODY, /* master or replica, which no connection is here */
+};
+
+struct client_filter {
+    int64_t id; /* 0 matches any id */
+    struct bytes address, local_address;
+    bool has_address, has_local_address;
+    const struct user *user; /* NULL matches any user */
+    enum client_type type;
+    bool skips_me;
+};
+
+/* Parses NORMAL, MASTER, REPLICA, SLAVE or PUBSUB. On error, writes the reply and returns false. */
+bool client_type_read(struct command_call *call, struct bytes word, enum client_type *out_type);
+bool client_has_type(const struct client *client, enum client_type type);
+/*
+ * Parses the arguments of CLIENT KILL: an address, or option-value pairs. The filter borrows from
+ * the arguments. On error, writes the reply and returns false.
+ */
+bool client_filter_read(struct command_call *call, struct client_filter *out);
+bool client_filter_fits(const struct client_filter *f,
+                        const struct client *client,
+                        const struct client *me);
+
+#endif

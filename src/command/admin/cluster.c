@@ -1,0 +1,404 @@
+/* DOUGONG: the cluster as one of its nodes sees it. */
+#include "command/admin/cluster.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/level.h"
+#include "command/command.h"
+#include "command/help.h"
+#include "command/locks.h"
+#include "command/types/string_access.h"
+#include "placement/map.h"
+#include "protocol/resp_writer.h"
+
+#define SLOTS_TEXT_BYTES 16u     /* "16383-16383" */
+#define TRANSACTION_ID_BYTES 48u /* two u32, a u64, two dashes */
+
+static enum command_result status_run(struct command_call *call);
+static enum command_result nodes_run(struct command_call *call);
+static enum command_result groups_run(struct command_call *call);
+static enum command_result locate_run(struct command_call *call);
+static enum command_result transactions_run(struct command_call *call);
+static enum command_result moves_run(struct command_call *call);
+static enum command_result map_run(struct command_call *call);
+static enum command_result help_run(struct command_call *call);
+static enum command_result map_swap_run(struct command_call *call);
+
+#define DOUGONG_ROW(name_, run, arity, complexity_, summary_)                                      \
+    {                                                                                              \
+        .name = (name_), .container = "dougong", .handler = (run), .arity_min = (arity),           \
+        .arity_max = (arity), .flags = COMMAND_STALE_OK, .group = "cluster", .since = "7.0.0",     \
+        .complexity = (complexity_), .summary = (summary_), .acl = "@slow",                        \
+    }
+
+/* The catalog carries these out, because they wait for the metadata group. */
+#define DOUGONG_ORDER(name_, summary_)                                                             \
+    {                                                                                              \
+        .name = (name_), .container = "dougong", .handler = command_reply_prepared,                \
+        .level = LEVEL_MAP, .arity_min = 3, .arity_max = 4,                                        \
+        .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,          \
+        .group = "cluster", .since = "7.0.0",                                                      \
+        .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
+        .acl = "@admin @slow @dangerous",                                                          \
+    }
+
+static const struct command dougong_subcommands[] = {
+    DOUGONG_ROW("status",
+                status_run,
+                2,
+                "O(N) where N is the number of groups",
+                "Tells who this node is, and whether the cluster is healthy"),
+    DOUGONG_ROW("nodes",
+                nodes_run,
+                2,
+                "O(N) where N is the number of groups",
+                "Lists the nodes, their addresses, and how many groups each leads"),
+    DOUGONG_ROW("groups",
+                groups_run,
+                2,
+                "O(N) where N is the number of groups",
+                "Lists the groups, their slots, leaders and replicas"),
+    DOUGONG_ROW("locate", locate_run, 3, "O(1)", "Tells which group and which nodes hold a key"),
+    DOUGONG_ROW("transactions",
+                transactions_run,
+                2,
+                "O(N) where N is the number of open transactions",
+                "Lists the transactions that this node coordinates or whose outcome it waits for"),
+    DOUGONG_ROW("moves",
+                moves_run,
+                2,
+                "O(N) where N is the number of groups",
+                "Lists the replicas that are being copied, changed or dropped"),
+    DOUGONG_ROW("map",
+                map_run,
+                2,
+                "O(N) where N is the number of groups",
+                "Returns the table of nodes and replicas as text"),
+    {
+        .name = "locks",
+        .container = "dougong",
+        .handler = locks_summary_run,
+        .level = LEVEL_LOCKS,
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_READ | COMMAND_NO_MULTI | COMMAND_NO_SCRIPT,
+        .policy = COMMAND_LOCKER,
+        .group = "cluster",
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the number of locks",
+        .summary = "Lists the named locks that are in use, each with its oldest holder",
+        .acl = "@read @slow @dangerous",
+    },
+    DOUGONG_ORDER("drain", "Moves a node's replicas and leaderships to other nodes"),
+    DOUGONG_ORDER("remove", "Drains a node, and then takes it out of the cluster for good"),
+    DOUGONG_ROW("help", help_run, 2, "O(1)", "Show helpful text about the subcommands"),
+    {.name = NULL},
+};
+
+const struct command command_table_cluster[] = {
+    {
+        .name = "dougong",
+        .arity_min = 2,
+        .arity_max = -1,
+        .group = "cluster",
+        .since = "7.0.0",
+        .complexity = "Depends on subcommand.",
+        .summary = "A container for commands about this cluster",
+        .acl = "@slow",
+        .subcommands = dougong_subcommands,
+    },
+    {
+        /* A node must be able to join when the disks are full, so this counts as freeing space. */
+        .name = "mapswap",
+        .handler = map_swap_run,
+        .id = COMMAND_ID_MAPSWAP,
+        .semantics = 1,
+        .level = LEVEL_MAP,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_INTERNAL,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
+        .group = "cluster",
+        .since = "7.0.0",
+        .summary = "Store the map if it follows the stored one, and otherwise return that",
+        .acl = "@admin @write @slow",
+    },
+    {.name = NULL},
+};
+
+/* ---- handlers -------------------------------------------------------------------------------- */
+
+static enum command_result ask(struct command_call *call,
+                               enum command_cluster what,
+                               struct bytes key)
+{
+    const struct command_server *server = call->server;
+    ensure(server->cluster != NULL);
+    size_t before = call->reply->size;
+    server->cluster(server->owner, what, key, call->resp, call->reply);
+    ensure(call->reply->size > before);
+    return COMMAND_DONE;
+}
+
+static enum command_result status_run(struct command_call *call)
+{
+    return ask(call, COMMAND_CLUSTER_STATUS, (struct bytes){0});
+}
+
+static enum command_result nodes_run(struct command_call *call)
+{
+    return ask(call, COMMAND_CLUSTER_NODES, (struct bytes){0});
+}
+
+static enum command_result groups_run(struct command_call *call)
+{
+    return ask(call, COMMAND_CLUSTER_GROUPS, (struct bytes){0});
+}
+
+/* The command table declares no key for LOCATE, so any node answers it without routing. */
+static enum command_result locate_run(struct command_call *call)
+{
+    struct bytes key = call->args[2];
+    if (key.size > LIMIT_KEY_BYTES) {
+        resp_write_errorf(call->reply, "ERR key is longer than %u bytes", LIMIT_KEY_BYTES);
+        return COMMAND_ERROR;
+    }
+    return ask(call, COMMAND_CLUSTER_LOCATE, key);
+}
+
+static enum command_result transactions_run(struct command_call *call)
+{
+    return ask(call, COMMAND_CLUSTER_TRANSACTIONS, (struct bytes){0});
+}
+
+static enum command_result moves_run(struct command_call *call)
+{
+    return ask(call, COMMAND_CLUSTER_MOVES, (struct bytes){0});
+}
+
+static enum command_result map_run(struct command_call *call)
+{
+    return ask(call, COMMAND_CLUSTER_MAP, (struct bytes){0});
+}
+
+static enum command_result map_swap_run(struct command_call *call)
+{
+    struct string stored;
+    enum command_result stop = COMMAND_DONE;
+    struct object next = {.type = OBJECT_TYPE_STRING, .value = call->args[2]};
+    if (!string_get(call, call->args[1], &stored, &stop)) {
+        return stop;
+    }
+    if (next.value.size > MAP_TEXT_BYTES_MAX || !string_is_flat(&stored)) {
+        return command_fail(call, "ERR this is no map");
+    }
+    if (map_epoch_of(next.value) != map_epoch_of(stored.object.value) + 1) {
+        return string_write(call, &stored) ? COMMAND_DONE : COMMAND_NOT_CACHED;
+    }
+    resp_write_simple(call->reply, "OK");
+    return string_put(call, call->args[1], &next);
+}
+
+static enum command_result help_run(struct command_call *call)
+{
+    static const char *const lines[] = {
+        "STATUS",
+        "    Return who this node is, and whether the cluster is healthy.",
+        "NODES",
+        "    Return the nodes, their addresses, and how many groups each leads.",
+        "GROUPS",
+        "    Return the groups, their slots, leaders and replicas.",
+        "LOCATE <key>",
+        "    Return the group and the nodes that hold <key>.",
+        "TRANSACTIONS",
+        "    Return the transactions over groups that are open, as far as this node knows.",
+        "MOVES",
+        "    Return the replicas that are being copied, changed or dropped.",
+        "LOCKS",
+        "    Return the named locks that are in use, each with its oldest holder.",
+        "MAP",
+        "    Return the table of nodes and replicas as text.",
+        "DRAIN <node> [FORCE|UNDO]",
+        "    Move the node's replicas and leaderships away. FORCE accepts two copies.",
+        "REMOVE <node> [FORCE]",
+        "    Drain the node, and then take it out of the cluster for good.",
+        NULL,
+    };
+    return command_help(call, lines);
+}
+
+/* ---- writers --------------------------------------------------------------------------------- */
+
+static void write_text(struct buf *reply, const char *name, const char *text)
+{
+    resp_write_bulk_text(reply, name);
+    resp_write_bulk_text(reply, text);
+}
+
+static void write_number(struct buf *reply, const char *name, uint64_t value)
+{
+    ensure(value <= INT64_MAX);
+    resp_write_bulk_text(reply, name);
+    resp_write_integer(reply, (int64_t)value);
+}
+
+static void write_flag(struct buf *reply, int resp, const char *name, bool value)
+{
+    resp_write_bulk_text(reply, name);
+    resp_write_bool(reply, resp, value);
+}
+
+/* Writes a numeric field, or null if it is unknown. */
+static void write_known(struct buf *reply,
+                        int resp,
+                        const char *name,
+                        bool is_known,
+                        uint64_t value)
+{
+    if (is_known) {
+        write_number(reply, name, value);
+        return;
+    }
+    resp_write_bulk_text(reply, name);
+    resp_write_null(reply, resp);
+}
+
+static void write_nodes(struct buf *reply, const char *name, const struct cluster_node_list *list)
+{
+    resp_write_bulk_text(reply, name);
+    resp_write_array(reply, list->count);
+    for (size_t i = 0; i < list->count; i++) {
+        resp_write_integer(reply, list->nodes[i]);
+    }
+}
+
+void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status)
+{
+    resp_write_map(reply, resp, 16);
+    write_text(reply, "cluster_id", status->cluster_id);
+    write_number(reply, "node", status->node);
+    write_number(reply, "nodes", status->node_count);
+    write_number(reply, "groups", status->group_count);
+    write_flag(reply, resp, "formed", status->is_formed);
+    write_number(reply, "leaders", status->groups_led);
+    write_number(reply, "groups_without_leader", status->groups_without_leader);
+    write_number(reply, "disks_full", status->disks_full);
+    write_flag(reply, resp, "healthy", status->is_healthy);
+    write_text(reply, "version", status->version);
+    write_number(reply, "uptime_seconds", status->uptime_s);
+    write_number(reply, "level", status->level);
+    write_nodes(reply, "upgrades_awaited", &status->upgrades_awaited);
+    write_number(reply, "map_epoch", status->map_epoch);
+    write_number(reply, "moves", status->moves);
+    write_text(reply, "healing", status->healing);
+}
+
+void cluster_write_count(struct buf *reply, size_t count)
+{
+    resp_write_array(reply, count);
+}
+
+void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node)
+{
+    resp_write_map(reply, resp, 13);
+    write_number(reply, "node", node->node);
+    write_text(reply, "peer", node->peer);
+    write_text(reply, "client", node->client);
+    write_flag(reply, resp, "self", node->is_self);
+    write_flag(reply, resp, "connected", node->is_connected);
+    write_number(reply, "leads", node->groups_led);
+    write_number(reply, "replicas", node->replicas);
+    write_flag(reply, resp, "disk_full", node->is_disk_full);
+    write_text(reply, "state", node->state);
+    write_text(reply, "health", node->health);
+    write_text(reply, "zone", node->zone);
+    write_text(reply, "host", node->host);
+    write_number(reply, "weight", node->weight);
+}
+
+void cluster_write_group(struct buf *reply, int resp, const struct cluster_group *group)
+{
+    char slots[SLOTS_TEXT_BYTES] = "";
+    if (group->group != CLUSTER_GROUP_METADATA) {
+        ensure(group->slot_first <= group->slot_last);
+        unsigned first = group->slot_first;
+        unsigned last = group->slot_last;
+        int size = snprintf(slots, sizeof slots, "%u-%u", first, last);
+        ensure(size > 0 && (size_t)size < sizeof slots);
+    }
+    bool is_here = group->is_here;
+    resp_write_map(reply, resp, 14);
+    write_number(reply, "group", group->group);
+    write_text(reply, "slots", slots);
+    write_known(reply, resp, "leader", group->leader != CLUSTER_NODE_NONE, group->leader);
+    write_known(reply, resp, "term", is_here, group->term);
+    write_nodes(reply, "replicas", &group->replicas);
+    write_known(reply, resp, "applied", is_here, group->applied_index);
+    write_known(reply, resp, "commit", is_here, group->commit_index);
+    write_known(reply, resp, "voters", is_here, group->voters);
+    write_known(reply, resp, "learners", is_here, group->learners);
+    write_flag(reply, resp, "here", is_here);
+    write_nodes(reply, "voting", &group->voting);
+    write_number(reply, "reads_per_second", group->reads_per_second);
+    write_number(reply, "writes_per_second", group->writes_per_second);
+    write_number(reply, "bytes_per_second", group->bytes_per_second);
+}
+
+void cluster_write_transaction(struct buf *reply, int resp, const struct cluster_transaction *t)
+{
+    char id[TRANSACTION_ID_BYTES];
+    int size = snprintf(id,
+                        sizeof id,
+                        "%" PRIu32 "-%" PRIu32 "-%" PRIu64,
+                        t->node,
+                        t->start_number,
+                        t->sequence);
+    ensure(size > 0 && (size_t)size < sizeof id);
+    resp_write_map(reply, resp, 7);
+    write_text(reply, "id", id);
+    write_text(reply, "role", t->is_coordinator ? "coordinator" : "participant");
+    write_known(reply, resp, "group", !t->is_coordinator, t->group);
+    write_text(reply, "state", t->state);
+    write_number(reply, "age_ms", t->age_ms);
+    resp_write_bulk_text(reply, "participants");
+    resp_write_array(reply, t->participant_count);
+    for (size_t i = 0; i < t->participant_count; i++) {
+        resp_write_integer(reply, t->participants[i]);
+    }
+    write_text(reply, "gateway", t->gateway);
+}
+
+void cluster_write_move(struct buf *reply, int resp, const struct cluster_move *move)
+{
+    bool is_known = move->rows_total > 0;
+    uint64_t elapsed_ms = move->elapsed_ms > 0 ? move->elapsed_ms : 1;
+    double part = is_known ? (double)move->rows / (double)move->rows_total : 0;
+    double left_ms = part > 0 ? (double)elapsed_ms * (1 - part) / part : 0;
+    resp_write_map(reply, resp, 8);
+    write_number(reply, "group", move->group);
+    write_number(reply, "node", move->node);
+    write_text(reply, "action", move->action);
+    write_known(reply, resp, "percent", is_known, (uint64_t)(100 * part));
+    write_known(reply, resp, "bytes", is_known, move->bytes);
+    write_known(reply, resp, "bytes_per_second", is_known, move->bytes * 1000 / elapsed_ms);
+    write_known(reply,
+                resp,
+                "seconds_left",
+                part > 0 && left_ms < INT32_MAX,
+                left_ms < INT32_MAX ? (uint64_t)(left_ms + 999) / 1000 : 0);
+    write_text(reply, "reason", move->reason);
+}
+
+void cluster_write_place(struct buf *reply, int resp, const struct cluster_place *place)
+{
+    resp_write_map(reply, resp, 5);
+    resp_write_bulk_text(reply, "key");
+    resp_write_bulk(reply, place->key);
+    write_number(reply, "slot", place->slot);
+    write_number(reply, "group", place->group);
+    write_known(reply, resp, "leader", place->leader != CLUSTER_NODE_NONE, place->leader);
+    write_nodes(reply, "replicas", &place->replicas);
+}

@@ -1,0 +1,527 @@
+#include "command/admin/settings_table.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "acl/acl.h"
+#include "base/assert.h"
+#include "command/words.h"
+#include "notify/event.h"
+
+#define VALUE_BYTES 1024u
+#define NUMBER_BYTES 32u
+#define INT_MAX_32 2147483647
+#define BULK_BYTES_MIN (1024 * 1024)
+#define KEEPALIVE_S_MAX 32767
+#define CLIENTS_MAX 4294967295
+
+static void show_hosts(const struct command_admin *admin, struct buf *out);
+static void show_port(const struct command_admin *admin, struct buf *out);
+static void show_tls_port(const struct command_admin *admin, struct buf *out);
+static void show_dir(const struct command_admin *admin, struct buf *out);
+static void show_value_limit(const struct command_admin *admin, struct buf *out);
+static void show_query_limit(const struct command_admin *admin, struct buf *out);
+static void show_output_limit(const struct command_admin *admin, struct buf *out);
+static void show_databases(const struct command_admin *admin, struct buf *out);
+static void show_password(const struct command_admin *admin, struct buf *out);
+
+#define HINT_ADDRESS "addresses are given at the start, see --listen"
+#define HINT_LIMIT "limits are part of the program"
+#define HINT_EVICTION "nothing is ever evicted: data is kept on disk, see --cache-memory"
+#define HINT_LOG "every acknowledged write is logged and synced, always"
+#define HINT_SAVE "every acknowledged write is on disk already, there is nothing to schedule"
+#define HINT_REPLICAS "a write is acknowledged by a majority of its group's replicas, always"
+#define HINT_EVENTS "key misses (m) are not announced, because reads are not logged"
+#define HINT_WORK "this server works without it"
+
+/* clang-format off */
+#define FIXED_TEXT(name_, value_, hint_)                                                           \
+    {.name = (name_), .type = SETTING_TEXT, .value = (value_), .hint = (hint_)}
+#define FIXED_YES_NO(name_, value_, hint_)                                                         \
+    {.name = (name_), .type = SETTING_YES_NO, .value = (value_), .hint = (hint_)}
+#define FIXED_NUMBER(name_, value_, min_, max_, hint_)                                             \
+    {.name = (name_), .type = SETTING_NUMBER, .value = (value_), .min = (min_), .max = (max_),     \
+     .hint = (hint_)}
+#define FIXED_MEMORY(name_, value_, min_, hint_)                                                   \
+    {.name = (name_), .type = SETTING_MEMORY, .value = (value_), .min = (min_), .max = INT64_MAX,  \
+     .hint = (hint_)}
+#define FIXED_CHOICE(name_, value_, choices_, hint_)                                               \
+    {.name = (name_), .type = SETTING_CHOICE, .value = (value_), .choices = (choices_),            \
+     .hint = (hint_)}
+#define IMMUTABLE(name_, value_)                                                                   \
+    {.name = (name_), .change = SETTING_IMMUTABLE, .value = (value_)}
+#define SHOWN(name_, change_, show_)                                                               \
+    {.name = (name_), .change = (change_), .show = (show_)}
+#define LIVE(name_, member, min_, max_, limit_, hint_)                                             \
+    {.name = (name_), .type = SETTING_NUMBER, .change = SETTING_LIVE, .min = (min_),               \
+     .max = (max_), .offset = offsetof(struct settings, member), .limit = (limit_),                \
+     .hint = (hint_)}
+#define TLS(name_, which) {.name = (name_), .change = SETTING_TLS, .tls = (which)}
+#define THRESHOLD(name_, member, type_, min_, max_)                                                \
+    {.name = (name_), .type = (type_), .change = SETTING_LIVE, .min = (min_), .max = (max_),       \
+     .offset = offsetof(struct settings, thresholds.member)}
+
+const struct setting setting_table[] = {
+    /* Settings that can be changed at run time. */
+    LIVE("busy-reply-threshold", script_time_ms, 0, INT64_MAX, 0, NULL),
+    LIVE("lua-time-limit", script_time_ms, 0, INT64_MAX, 0, NULL),
+    LIVE("latency-monitor-threshold", latency_threshold_ms, 0, INT64_MAX, 0, NULL),
+    LIVE("maxclients", max_clients, 1, CLIENTS_MAX, LIMIT_CONNECTIONS,
+         "this server takes no more connections than it does now"),
+    {.name = "notify-keyspace-events", .type = SETTING_EVENTS, .change = SETTING_LIVE,
+     .offset = offsetof(struct settings, event_flags), .limit = EVENTS_MISS - 1,
+     .hint = HINT_EVENTS},
+    LIVE("slowlog-log-slower-than", slowlog_slower_than_us, -1, INT64_MAX, 0, NULL),
+    LIVE("slowlog-max-len", slowlog_max_len, 0, INT64_MAX, 0, NULL),
+    LIVE("timeout", client_timeout_s, 0, INT_MAX_32, 0, NULL),
+
+    /* The thresholds of encodings, with their names from before Redis 7. */
+    THRESHOLD("hash-max-listpack-entries", hash_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("hash-max-ziplist-entries", hash_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("hash-max-listpack-value", hash_value, SETTING_MEMORY, 0, INT64_MAX),
+    THRESHOLD("hash-max-ziplist-value", hash_value, SETTING_MEMORY, 0, INT64_MAX),
+    THRESHOLD("list-max-listpack-size", list_size, SETTING_NUMBER, INT32_MIN, INT_MAX_32),
+    THRESHOLD("list-max-ziplist-size", list_size, SETTING_NUMBER, INT32_MIN, INT_MAX_32),
+    THRESHOLD("list-compress-depth", list_depth, SETTING_NUMBER, 0, INT_MAX_32),
+    THRESHOLD("set-max-intset-entries", set_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("zset-max-listpack-entries", zset_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("zset-max-ziplist-entries", zset_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("zset-max-listpack-value", zset_value, SETTING_MEMORY, 0, INT64_MAX),
+    THRESHOLD("zset-max-ziplist-value", zset_value, SETTING_MEMORY, 0, INT64_MAX),
+
+    /* Addresses and storage. */
+    {.name = "bind", .show = show_hosts, .hint = HINT_ADDRESS},
+    {.name = "port", .type = SETTING_NUMBER, .show = show_port, .max = UINT16_MAX,
+     .hint = HINT_ADDRESS},
+    SHOWN("dir", SETTING_PROTECTED, show_dir),
+    SHOWN("databases", SETTING_IMMUTABLE, show_databases),
+    {.name = "tls-port", .type = SETTING_NUMBER, .show = show_tls_port, .max = UINT16_MAX,
+     .hint = "addresses are given at the start, see --tls-port"},
+    IMMUTABLE("unixsocket", ""),
+    IMMUTABLE("unixsocketperm", "0"),
+
+    /* TLS. */
+    TLS("tls-auth-clients", TLS_AUTH_CLIENTS),
+    TLS("tls-ca-cert-dir", TLS_CA_CERT_DIR),
+    TLS("tls-ca-cert-file", TLS_CA_CERT_FILE),
+    TLS("tls-cert-file", TLS_CERT_FILE),
+    TLS("tls-ciphers", TLS_CIPHERS),
+    TLS("tls-ciphersuites", TLS_CIPHERSUITES),
+    TLS("tls-client-cert-file", TLS_CLIENT_CERT_FILE),
+    TLS("tls-client-key-file", TLS_CLIENT_KEY_FILE),
+    TLS("tls-client-key-file-pass", TLS_CLIENT_KEY_FILE_PASS),
+    TLS("tls-cluster", TLS_CLUSTER),
+    TLS("tls-key-file", TLS_KEY_FILE),
+    TLS("tls-key-file-pass", TLS_KEY_FILE_PASS),
+    TLS("tls-protocols", TLS_PROTOCOLS),
+    FIXED_YES_NO("tls-session-caching", "no", "a resumed session would skip the certificates"),
+
+    /* How the process runs. */
+    IMMUTABLE("always-show-logo", "no"),
+    IMMUTABLE("cluster-enabled", "no"), /* no client has to know where keys are */
+    IMMUTABLE("daemonize", "no"),
+    IMMUTABLE("enable-debug-command", "yes"),
+    IMMUTABLE("enable-module-command", "no"),
+    IMMUTABLE("enable-protected-configs", "no"),
+    IMMUTABLE("io-threads", "1"),
+    IMMUTABLE("logfile", ""),
+    IMMUTABLE("pidfile", ""),
+    IMMUTABLE("replicaof", ""),
+    IMMUTABLE("slaveof", ""),
+    IMMUTABLE("supervised", "no"),
+    IMMUTABLE("syslog-enabled", "no"),
+    FIXED_CHOICE("loglevel", "notice", "debug, verbose, notice, warning", NULL),
+
+    /* Limits. */
+    {.name = "client-output-buffer-limit", .type = SETTING_OUTPUT, .change = SETTING_LIVE,
+     .show = show_output_limit, .offset = offsetof(struct settings, subscriber_bytes)},
+    {.name = "client-query-buffer-limit", .type = SETTING_MEMORY, .show = show_query_limit,
+     .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT},
+    {.name = "proto-max-bulk-len", .type = SETTING_MEMORY, .show = show_value_limit,
+     .min = BULK_BYTES_MIN, .max = INT64_MAX, .hint = HINT_LIMIT},
+    LIVE("tcp-keepalive", keepalive_s, 0, INT_MAX_32, KEEPALIVE_S_MAX,
+         "Linux takes at most 32767 seconds"),
+
+    /* Memory. */
+    FIXED_MEMORY("maxmemory", "0", 0, HINT_EVICTION),
+    FIXED_MEMORY("maxmemory-clients", "0", 0, "see --buffer-memory"),
+    FIXED_CHOICE("maxmemory-policy", "noeviction",
+                 "volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, "
+                 "allkeys-lfu, allkeys-random, noeviction",
+                 HINT_EVICTION),
+    FIXED_NUMBER("maxmemory-samples", "5", 1, INT_MAX_32, HINT_EVICTION),
+    FIXED_NUMBER("lfu-decay-time", "1", 0, INT_MAX_32, HINT_EVICTION),
+    FIXED_NUMBER("lfu-log-factor", "10", 0, INT_MAX_32, HINT_EVICTION),
+    FIXED_YES_NO("activedefrag", "no", HINT_WORK),
+    FIXED_YES_NO("lazyfree-lazy-eviction", "yes", HINT_EVICTION),
+    FIXED_YES_NO("lazyfree-lazy-expire", "yes", "memory is never freed while others wait"),
+    FIXED_YES_NO("lazyfree-lazy-server-del", "yes", "memory is never freed while others wait"),
+    FIXED_YES_NO("lazyfree-lazy-user-del", "yes", "memory is never freed while others wait"),
+    FIXED_YES_NO("lazyfree-lazy-user-flush", "yes", "FLUSHALL takes constant time"),
+
+    /* Background work. */
+    FIXED_NUMBER("hz", "10", INT32_MIN, INT_MAX_32, HINT_WORK),
+    FIXED_YES_NO("dynamic-hz", "yes", HINT_WORK),
+    FIXED_NUMBER("active-expire-effort", "1", 1, 10, HINT_WORK),
+
+    /* Durability. */
+    FIXED_YES_NO("appendonly", "yes", HINT_LOG),
+    FIXED_CHOICE("appendfsync", "always", "everysec, always, no", HINT_LOG),
+    FIXED_YES_NO("no-appendfsync-on-rewrite", "no", HINT_LOG),
+    FIXED_TEXT("save", "", HINT_SAVE),
+    FIXED_YES_NO("stop-writes-on-bgsave-error", "yes", "a write that cannot be kept is refused"),
+    FIXED_NUMBER("min-replicas-to-write", "0", 0, INT_MAX_32, HINT_REPLICAS),
+    FIXED_NUMBER("min-replicas-max-lag", "10", 0, INT_MAX_32, HINT_REPLICAS),
+
+    /* Users. */
+    {.name = "requirepass", .show = show_password, .hint = "set it by itself, and outside MULTI"},
+    LIVE("acllog-max-len", acllog_max_len, 0, INT64_MAX, LIMIT_DENIALS, HINT_LIMIT),
+    FIXED_CHOICE("acl-pubsub-default", "resetchannels", "allchannels, resetchannels",
+                 "give each user the rule allchannels"),
+    IMMUTABLE("aclfile", ""),
+
+    /* Features that are not implemented. */
+    FIXED_TEXT("masterauth", "", "nodes know each other by their certificates"),
+    FIXED_YES_NO("protected-mode", "no", "see --insecure"),
+    {.name = NULL},
+};
+/* clang-format on */
+
+/* ---- computed values ------------------------------------------------------------------------- */
+
+static const char *port_of(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+    ensure(colon != NULL);
+    return colon + 1;
+}
+
+/* Redis shows IPv6 hosts without brackets. */
+static void append_host(const char *address, struct buf *out)
+{
+    size_t edge = address[0] == '[' ? 1 : 0;
+    size_t size = (size_t)(port_of(address) - 1 - address);
+    buf_append(out, address + edge, size - 2 * edge);
+}
+
+/* Redis has a single port, so this lists only the hosts that share the first address's port. */
+static void show_hosts(const struct command_admin *admin, struct buf *out)
+{
+    append_host(admin->listen, out);
+    const char *const *also = admin->listen_also;
+    for (; also != NULL && *also != NULL; also++) {
+        if (strcmp(port_of(*also), port_of(admin->listen)) == 0) {
+            buf_append_text(out, " ");
+            append_host(*also, out);
+        }
+    }
+}
+
+static void show_port(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, admin->is_plain_closed ? "0" : port_of(admin->listen));
+}
+
+static void show_tls_port(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, admin->listen_tls != NULL ? port_of(admin->listen_tls) : "0");
+}
+
+static void show_dir(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, admin->data_dir);
+}
+
+static void show_value_limit(const struct command_admin *admin, struct buf *out)
+{
+    (void)admin;
+    buf_printf(out, "%u", LIMIT_VALUE_BYTES);
+}
+
+static void show_query_limit(const struct command_admin *admin, struct buf *out)
+{
+    (void)admin;
+    buf_printf(out, "%u", LIMIT_COMMAND_BYTES);
+}
+
+static void show_output_limit(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "normal %u 0 0 slave 0 0 0 pubsub ", LIMIT_OUTPUT_BYTES);
+    buf_printf(out, "%" PRIu64 " 0 0", admin->settings->subscriber_bytes);
+}
+
+static void show_password(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, acl_shown_password(admin->acl));
+}
+
+static void show_databases(const struct command_admin *admin, struct buf *out)
+{
+    (void)admin;
+    buf_printf(out, "%u", LIMIT_DATABASES);
+}
+
+/* ---- showing --------------------------------------------------------------------------------- */
+
+const struct setting *setting_find(struct bytes name)
+{
+    for (const struct setting *s = setting_table; s->name != NULL; s++) {
+        if (bytes_equal_nocase(name, s->name)) {
+            return s;
+        }
+    }
+    return NULL;
+}
+
+static int64_t live_value(const struct setting *s, const struct command_admin *admin)
+{
+    int64_t value = 0;
+    memcpy(&value, (const uint8_t *)admin->settings + s->offset, sizeof value);
+    return value;
+}
+
+void setting_show(const struct setting *s, const struct command_admin *admin, struct buf *out)
+{
+    if (s->type == SETTING_EVENTS) {
+        event_flags_append(out, (unsigned)live_value(s, admin));
+    } else if (s->show != NULL) {
+        s->show(admin, out);
+    } else if (s->change == SETTING_LIVE) {
+        buf_printf(out, "%" PRId64, live_value(s, admin));
+    } else if (s->change == SETTING_TLS) {
+        buf_append_text(out, tls_settings_show(admin->tls, s->tls));
+    } else {
+        buf_append_text(out, s->value);
+    }
+}
+
+/* ---- reading values -------------------------------------------------------------------------- */
+
+static bool fail(char problem[SETTING_PROBLEM_BYTES], const char *text)
+{
+    (void)snprintf(problem, SETTING_PROBLEM_BYTES, "%s", text);
+    return false;
+}
+
+static bool is_in_range(const struct setting *s, int64_t value, char problem[SETTING_PROBLEM_BYTES])
+{
+    if (value >= s->min && value <= s->max) {
+        return true;
+    }
+    (void)snprintf(problem,
+                   SETTING_PROBLEM_BYTES,
+                   "argument must be between %" PRId64 " and %" PRId64 " inclusive",
+                   s->min,
+                   s->max);
+    return false;
+}
+
+/* Returns the size in bytes of one of Redis' units, or 0 for an unknown unit. */
+static int64_t unit_bytes(const char *unit)
+{
+    static const struct {
+        const char *name;
+        int64_t bytes;
+    } units[] = {
+        {"", 1},
+        {"b", 1},
+        {"k", 1000},
+        {"kb", 1024},
+        {"m", 1000000},
+        {"mb", 1048576},
+        {"g", 1000000000},
+        {"gb", 1073741824},
+    };
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        if (bytes_equal_nocase(bytes_of_text(unit), units[i].name)) {
+            return units[i].bytes;
+        }
+    }
+    return 0;
+}
+
+/* Parses a size such as "100" or "64mb". Empty text means 0, as in Redis. */
+static bool parse_memory(struct bytes text, int64_t *out_value)
+{
+    char copy[NUMBER_BYTES] = {0};
+    if (text.size >= sizeof copy) {
+        return false;
+    }
+    memcpy(copy, text.data, text.size);
+    size_t digits = strspn(copy, "0123456789");
+    int64_t unit = unit_bytes(copy + digits);
+    if (unit == 0 || strlen(copy) != text.size) {
+        return false;
+    }
+    copy[digits] = '\0';
+    errno = 0;
+    long long number = strtoll(copy, NULL, 10);
+    return errno == 0 && !__builtin_mul_overflow(number, unit, out_value);
+}
+
+/* Returns the index of text in a list such as "a, b, c", or -1. */
+static int64_t choice_of(const char *choices, struct bytes text)
+{
+    int64_t index = 0;
+    for (const char *at = choices; *at != '\0'; index++) {
+        size_t size = strcspn(at, ",");
+        char word[NUMBER_BYTES] = {0};
+        ensure(size < sizeof word);
+        memcpy(word, at, size);
+        if (bytes_equal_nocase(text, word)) {
+            return index;
+        }
+        at += size + strspn(at + size, ", ");
+    }
+    return -1;
+}
+
+static bool parse_choice(const struct setting *s,
+                         struct bytes text,
+                         int64_t *out_value,
+                         char problem[SETTING_PROBLEM_BYTES])
+{
+    *out_value = choice_of(s->choices, text);
+    if (*out_value < 0) {
+        (void)snprintf(problem,
+                       SETTING_PROBLEM_BYTES,
+                       "argument(s) must be one of the following: %s",
+                       s->choices);
+    }
+    return *out_value >= 0;
+}
+
+static bool parse_events(struct bytes text, int64_t *out_value, char problem[SETTING_PROBLEM_BYTES])
+{
+    unsigned flags = 0;
+    if (!event_flags_parse(text, &flags)) {
+        return fail(problem, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+    }
+    *out_value = flags;
+    return true;
+}
+
+/* Takes a class with its three limits from the text. Only pubsub changes the value. */
+static bool parse_class(struct bytes *text, int64_t *value, char problem[SETTING_PROBLEM_BYTES])
+{
+    enum {
+        NORMAL,
+        PUBSUB
+    };
+    struct bytes words[4];
+    int64_t hard = 0;
+    int64_t soft = 0;
+    int64_t seconds = 0;
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (!words_next(text, &words[i])) {
+            return fail(problem, "Wrong number of arguments in buffer limit configuration.");
+        }
+    }
+    int64_t kind = choice_of("normal, pubsub, slave, replica", words[0]);
+    if (kind < 0) {
+        return fail(problem, "Invalid client class specified in buffer limit configuration.");
+    }
+    if (!parse_memory(words[1], &hard) || !parse_memory(words[2], &soft) ||
+        !bytes_to_i64(words[3], &seconds) || seconds < 0) {
+        return fail(problem,
+                    "Error in hard, soft or soft_seconds setting in buffer limit configuration.");
+    }
+    int64_t most = (int64_t)LIMIT_OUTPUT_BYTES;
+    bool is_possible =
+        kind == PUBSUB ? hard > 0 && hard <= most : hard == (kind == NORMAL ? most : 0);
+    if (!is_possible || soft != 0 || seconds != 0) {
+        return fail(problem, "only the hard limit of pubsub can change, from 1 to that of normal");
+    }
+    *value = kind == PUBSUB ? hard : *value;
+    return true;
+}
+
+static bool parse_output(struct bytes text, int64_t *value, char problem[SETTING_PROBLEM_BYTES])
+{
+    bool is_good = text.size <= VALUE_BYTES || fail(problem, "argument is too long");
+    while (is_good && text.size > 0) {
+        is_good = parse_class(&text, value, problem);
+    }
+    return is_good;
+}
+
+/* Parses text according to the setting's type. For SETTING_TEXT, *out_value is meaningless. */
+static bool parse(const struct setting *s,
+                  struct bytes text,
+                  int64_t *out_value,
+                  char problem[SETTING_PROBLEM_BYTES])
+{
+    switch (s->type) {
+    case SETTING_TEXT:
+        *out_value = 0;
+        return true;
+    case SETTING_NUMBER:
+        return bytes_to_i64(text, out_value)
+                   ? is_in_range(s, *out_value, problem)
+                   : fail(problem, "argument couldn't be parsed into an integer");
+    case SETTING_MEMORY:
+        return parse_memory(text, out_value) ? is_in_range(s, *out_value, problem)
+                                             : fail(problem, "argument must be a memory value");
+    case SETTING_YES_NO:
+        *out_value = bytes_equal_nocase(text, "yes") ? 1 : 0;
+        return *out_value != 0 || bytes_equal_nocase(text, "no")
+                   ? true
+                   : fail(problem, "argument must be 'yes' or 'no'");
+    case SETTING_CHOICE:
+        return parse_choice(s, text, out_value, problem);
+    case SETTING_EVENTS:
+        return parse_events(text, out_value, problem);
+    case SETTING_OUTPUT:
+        return parse_output(text, out_value, problem);
+    }
+    unreachable("every type of setting is parsed");
+}
+
+/* ---- changing -------------------------------------------------------------------------------- */
+
+static bool is_its_value(const struct setting *s,
+                         const struct command_admin *admin,
+                         struct bytes text,
+                         int64_t value)
+{
+    char problem[SETTING_PROBLEM_BYTES];
+    int64_t own = 0;
+    struct buf shown;
+    buf_init(&shown, VALUE_BYTES);
+    setting_show(s, admin, &shown);
+    bool is_same = s->type == SETTING_TEXT
+                       ? bytes_equal(buf_bytes(&shown), text)
+                       : parse(s, buf_bytes(&shown), &own, problem) && own == value;
+    buf_deinit(&shown);
+    return is_same;
+}
+
+bool setting_accepts(const struct setting *s,
+                     const struct command_admin *admin,
+                     struct bytes text,
+                     int64_t *out_value,
+                     char problem[SETTING_PROBLEM_BYTES])
+{
+    ensure(s->change == SETTING_FIXED || s->change == SETTING_LIVE);
+    /* A text may name only a part of its setting, and the rest then stays as it is. */
+    *out_value = s->change == SETTING_LIVE ? live_value(s, admin) : 0;
+    if (!parse(s, text, out_value, problem)) {
+        return false;
+    }
+    bool is_refused = s->change == SETTING_LIVE ? s->limit > 0 && *out_value > s->limit
+                                                : !is_its_value(s, admin, text, *out_value);
+    if (is_refused) {
+        return fail(problem, s->hint != NULL ? s->hint : "it cannot be changed in this server");
+    }
+    return true;
+}
+
+void setting_apply(const struct setting *s, const struct command_admin *admin, int64_t value)
+{
+    if (s->change == SETTING_LIVE) {
+        memcpy((uint8_t *)admin->settings + s->offset, &value, sizeof value);
+    }
+}

@@ -1,0 +1,68 @@
+/*
+ * The table of settings that CONFIG knows, under their Redis names, with their values and the rules
+ * for changing them. Most are fixed facts about this server that clients commonly read.
+ */
+#ifndef COMMAND_ADMIN_SETTINGS_TABLE_H
+#define COMMAND_ADMIN_SETTINGS_TABLE_H
+
+#include "base/bytes.h"
+#include "command/admin/admin.h"
+#include "config/tls_settings.h"
+
+#define SETTING_PROBLEM_BYTES 192u
+
+enum setting_type {
+    SETTING_TEXT,
+    SETTING_NUMBER,
+    SETTING_MEMORY, /* a number with an optional unit, such as "64mb" */
+    SETTING_YES_NO,
+    SETTING_CHOICE, /* one of the words of .choices */
+    SETTING_EVENTS, /* letters for classes of keyspace notifications */
+    SETTING_OUTPUT, /* classes of clients with their limits; the value is that of subscribers */
+};
+
+enum setting_change {
+    SETTING_FIXED,     /* CONFIG SET accepts only the current value */
+    SETTING_IMMUTABLE, /* set at startup; CONFIG SET always fails */
+    SETTING_PROTECTED, /* like IMMUTABLE, but with Redis' "protected" error */
+    SETTING_LIVE,      /* changeable; stored in struct settings */
+    SETTING_TLS,       /* changeable by admin->change_tls; stored in struct tls_settings */
+};
+
+struct setting {
+    const char *name;
+    enum setting_type type;
+    enum setting_change change;
+    const char *value;    /* the constant value; NULL if LIVE or if show() supplies it */
+    const char *choices;  /* separated by ", " */
+    enum tls_setting tls; /* for TLS */
+    int64_t min;
+    int64_t max;
+    size_t offset;    /* for LIVE: offset of an 8-byte field in struct settings */
+    int64_t limit;    /* for LIVE: higher values fail with the hint; 0 for no limit */
+    const char *hint; /* why a change is refused, or NULL for a generic text */
+    void (*show)(const struct command_admin *admin, struct buf *out);
+};
+
+/* The table ends with a setting whose name is NULL. */
+extern const struct setting setting_table[];
+
+/* Finds a setting by name, ignoring case, or returns NULL. */
+const struct setting *setting_find(struct bytes name);
+
+/* Appends the setting's value as CONFIG GET shows it. */
+void setting_show(const struct setting *s, const struct command_admin *admin, struct buf *out);
+
+/*
+ * Checks a value for CONFIG SET. On success, *out_value is the value to pass to setting_apply. On
+ * failure, `problem` holds the reason.
+ */
+bool setting_accepts(const struct setting *s,
+                     const struct command_admin *admin,
+                     struct bytes text,
+                     int64_t *out_value,
+                     char problem[SETTING_PROBLEM_BYTES]);
+/* Stores the value of a LIVE setting. Any other setting already has the accepted value. */
+void setting_apply(const struct setting *s, const struct command_admin *admin, int64_t value);
+
+#endif

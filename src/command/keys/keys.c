@@ -1,0 +1,484 @@
+/* Commands on keys of any type, and the internal command that deletes expired keys. */
+#include "base/assert.h"
+#include "command/command.h"
+#include "command/types/string_access.h"
+#include "keyspace/copy.h"
+#include "protocol/resp_writer.h"
+
+static enum command_result del_run(struct command_call *call);
+static enum command_result exists_run(struct command_call *call);
+static enum command_result type_run(struct command_call *call);
+static enum command_result rename_run(struct command_call *call);
+static enum command_result renamenx_run(struct command_call *call);
+static enum command_result copy_run(struct command_call *call);
+static enum command_result move_run(struct command_call *call);
+static enum command_result expire_due_run(struct command_call *call);
+
+static uint8_t copy_database_of(const struct bytes *args,
+                                size_t arg_count,
+                                size_t arg,
+                                uint8_t selected);
+static uint8_t move_database_of(const struct bytes *args,
+                                size_t arg_count,
+                                size_t arg,
+                                uint8_t selected);
+
+#define RENAME_COMPLEXITY "O(1) within a group, otherwise O(N) where N is the size of the value."
+#define MULTI_SHARD_SUM "request_policy:multi_shard response_policy:agg_sum"
+
+const struct command command_table_keys[] = {
+    {
+        .name = "del",
+        .handler = del_run,
+        .id = COMMAND_ID_DEL,
+        .semantics = 1,
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_FREES,
+        .policy = COMMAND_FAN_OUT_BY_KEY,
+        .merge = COMMAND_MERGE_SUM,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RM delete"},
+        .group = "generic",
+        .since = "1.0.0",
+        .complexity = "O(N) where N is the number of keys that will be removed. When a key to "
+                      "remove holds a value other than a string, the individual complexity for "
+                      "this key is O(M) where M is the number of elements in the list, set, sorted "
+                      "set or hash. Removing a single key that holds a string value is O(1).",
+        .summary = "Delete a key",
+        .acl = "@keyspace @write @slow",
+        .tips = MULTI_SHARD_SUM,
+    },
+    {
+        .name = "unlink",
+        .handler = del_run,
+        .id = COMMAND_ID_UNLINK,
+        .semantics = 1,
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
+        .policy = COMMAND_FAN_OUT_BY_KEY,
+        .merge = COMMAND_MERGE_SUM,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RM delete"},
+        .group = "generic",
+        .since = "4.0.0",
+        .complexity = "O(1) for each key removed regardless of its size. Then the command does "
+                      "O(N) work in a different thread in order to reclaim memory, where N is the "
+                      "number of allocations the deleted objects where composed of.",
+        .summary = "Delete a key asynchronously in another thread. Otherwise it is just as DEL, "
+                   "but non blocking.",
+        .acl = "@keyspace @write @fast",
+        .tips = MULTI_SHARD_SUM,
+    },
+    {
+        .name = "exists",
+        .handler = exists_run,
+        .id = COMMAND_ID_EXISTS,
+        .semantics = 1,
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ | COMMAND_FAST,
+        .policy = COMMAND_FAN_OUT_BY_KEY,
+        .merge = COMMAND_MERGE_SUM,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO"},
+        .group = "generic",
+        .since = "1.0.0",
+        .complexity = "O(N) where N is the number of keys to check.",
+        .summary = "Determine if a key exists",
+        .acl = "@keyspace @read @fast",
+        .tips = MULTI_SHARD_SUM,
+    },
+    {
+        .name = "touch",
+        .handler = exists_run,
+        .id = COMMAND_ID_TOUCH,
+        .semantics = 1,
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ | COMMAND_FAST,
+        .policy = COMMAND_FAN_OUT_BY_KEY,
+        .merge = COMMAND_MERGE_SUM,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO"},
+        .group = "generic",
+        .since = "3.2.1",
+        .complexity = "O(N) where N is the number of keys that will be touched.",
+        .summary = "Alters the last access time of a key(s). Returns the number of existing keys "
+                   "specified.",
+        .acl = "@keyspace @read @fast",
+        .tips = MULTI_SHARD_SUM,
+    },
+    {
+        .name = "type",
+        .handler = type_run,
+        .id = COMMAND_ID_TYPE,
+        .semantics = 1,
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_READ | COMMAND_FAST,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO"},
+        .group = "generic",
+        .since = "1.0.0",
+        .complexity = "O(1)",
+        .summary = "Determine the type stored at key",
+        .acl = "@keyspace @read @fast",
+    },
+    {
+        .name = "rename",
+        .handler = rename_run,
+        .id = COMMAND_ID_RENAME,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 2, .step = 1, .access = "RW access delete | OW update"},
+        .group = "generic",
+        .since = "1.0.0",
+        .complexity = RENAME_COMPLEXITY,
+        .summary = "Rename a key",
+        .acl = "@keyspace @write @slow",
+    },
+    {
+        .name = "renamenx",
+        .handler = renamenx_run,
+        .id = COMMAND_ID_RENAMENX,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 2, .step = 1, .access = "RW access delete | OW insert"},
+        .group = "generic",
+        .since = "1.0.0",
+        .complexity = RENAME_COMPLEXITY,
+        .summary = "Rename a key, only if the new key does not exist",
+        .acl = "@keyspace @write @fast",
+    },
+    {
+        .name = "copy",
+        .handler = copy_run,
+        .id = COMMAND_ID_COPY,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_GROWS,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 2, .step = 1, .access = "RO access | OW update"},
+        .database_of = copy_database_of,
+        .group = "generic",
+        .since = "6.2.0",
+        .complexity = "O(N) where N is the size of the value.",
+        .summary = "Copy a key",
+        .acl = "@keyspace @write @slow",
+    },
+    {
+        .name = "move",
+        .handler = move_run,
+        .id = COMMAND_ID_MOVE,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_FAST,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
+        .database_of = move_database_of,
+        .group = "generic",
+        .since = "1.0.0",
+        .complexity = "O(N) where N is the size of the value.",
+        .summary = "Move a key to another database",
+        .acl = "@keyspace @write @fast",
+    },
+    {.name = NULL},
+};
+
+const struct command command_table_internal[] = {
+    {
+        /*
+         * A leader proposes EXPIREDUE key [key …] when the keys have expired by its own clock
+         * (ORD-5). The entry carries that time into the log. Whether a key is deleted is decided at
+         * apply, because it may have been set again meanwhile.
+         */
+        .name = "expiredue",
+        .handler = expire_due_run,
+        .id = COMMAND_ID_EXPIRE_DUE,
+        .semantics = 2, /* version 1 took a single key */
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_INTERNAL,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RM delete"},
+        .group = "generic",
+        .since = "1.0.0",
+        .complexity = "O(N) where N is the number of keys",
+        .summary = "Delete keys that have expired",
+        .acl = "@keyspace @write @fast",
+    },
+    {.name = NULL},
+};
+
+/* ---- DEL, EXISTS, EXPIREDUE ------------------------------------------------------------------ */
+
+/* Counts the keys that exist. Returns false if a row is not cached. */
+static bool count_present(struct command_call *call, int64_t *out_present)
+{
+    int64_t present = 0;
+    for (size_t i = 1; i < call->arg_count; i++) {
+        struct object object;
+        enum status s = view_get(call->view, call->args[i], &object);
+        if (s == STATUS_NOT_CACHED) {
+            return false;
+        }
+        present += s == STATUS_OK ? 1 : 0;
+    }
+    *out_present = present;
+    return true;
+}
+
+static enum command_result del_run(struct command_call *call)
+{
+    int64_t present = 0;
+    if (!count_present(call, &present)) {
+        return COMMAND_NOT_CACHED; /* before the first deletion (DATA-3) */
+    }
+    int64_t deleted = 0;
+    for (size_t i = 1; i < call->arg_count; i++) {
+        enum status s = view_delete(call->view, call->args[i]);
+        ensure(s != STATUS_NOT_CACHED);
+        deleted += s == STATUS_OK ? 1 : 0;
+    }
+    resp_write_integer(call->reply, deleted);
+    return COMMAND_DONE;
+}
+
+/* This also handles TOUCH, because access times are not tracked. */
+static enum command_result exists_run(struct command_call *call)
+{
+    int64_t present = 0;
+    for (size_t i = 1; i < call->arg_count; i++) {
+        struct object object;
+        enum status s = command_look_up(call, call->args[i], &object);
+        if (s == STATUS_NOT_CACHED) {
+            return COMMAND_NOT_CACHED;
+        }
+        present += s == STATUS_OK ? 1 : 0;
+    }
+    resp_write_integer(call->reply, present);
+    return COMMAND_DONE;
+}
+
+static enum command_result expire_due_run(struct command_call *call)
+{
+    int64_t present = 0;
+    if (!count_present(call, &present)) {
+        return COMMAND_NOT_CACHED;
+    }
+    resp_write_integer(call->reply, (int64_t)call->arg_count - 1 - present);
+    return COMMAND_DONE;
+}
+
+/* ---- TYPE ------------------------------------------------------------------------------------ */
+
+static enum command_result type_run(struct command_call *call)
+{
+    struct object object;
+    enum status s = command_look_up(call, call->args[1], &object);
+    if (s == STATUS_NOT_CACHED) {
+        return COMMAND_NOT_CACHED;
+    }
+    resp_write_simple(call->reply, s == STATUS_OK ? object_type_name(object.type) : "none");
+    return COMMAND_DONE;
+}
+
+/* ---- moving and copying objects -------------------------------------------------------------- */
+
+/* Holds the source and destination of a RENAME, COPY or MOVE. */
+struct passage {
+    struct copy_route route;
+    struct object object; /* the source object, borrowed; valid if has_from */
+    bool has_from;
+    bool has_to;
+};
+
+/* Reads the source and the destination. Returns false if a row is not cached. */
+static bool passage_read(struct command_call *call, struct passage *p)
+{
+    struct object there;
+    enum status from = p->route.stays ? command_look_up(call, p->route.from_key, &p->object)
+                                      : view_get(call->view, p->route.from_key, &p->object);
+    if (from == STATUS_NOT_CACHED) {
+        return false;
+    }
+    view_select(call->view, p->route.to_database);
+    enum status to = view_get(call->view, p->route.to_key, &there);
+    view_select(call->view, p->route.from_database);
+    p->has_from = from == STATUS_OK;
+    p->has_to = to == STATUS_OK;
+    return to != STATUS_NOT_CACHED;
+}
+
+static bool passage_is_to_itself(const struct passage *p)
+{
+    return p->route.from_database == p->route.to_database &&
+           bytes_equal(p->route.from_key, p->route.to_key);
+}
+
+/* Copies or moves the object if is_wanted, and replies with 1 or 0 accordingly. */
+static enum command_result passage_end(struct command_call *call,
+                                       const struct passage *p,
+                                       bool is_wanted)
+{
+    enum status s = is_wanted ? copy_object(call->view, &p->route, &p->object) : STATUS_OK;
+    if (s != STATUS_OK) {
+        return command_stop(call, s, call->reply->size);
+    }
+    resp_write_integer(call->reply, is_wanted ? 1 : 0);
+    return COMMAND_DONE;
+}
+
+static bool read_renaming(struct command_call *call, struct passage *out_passage)
+{
+    *out_passage = (struct passage){
+        .route.from_key = call->args[1],
+        .route.to_key = call->args[2],
+        .route.from_database = call->database,
+        .route.to_database = call->database,
+    };
+    return passage_read(call, out_passage);
+}
+
+static enum command_result rename_run(struct command_call *call)
+{
+    struct passage p;
+    if (!read_renaming(call, &p)) {
+        return COMMAND_NOT_CACHED;
+    }
+    if (!p.has_from) {
+        return command_fail(call, "ERR no such key");
+    }
+    enum status s =
+        passage_is_to_itself(&p) ? STATUS_OK : copy_object(call->view, &p.route, &p.object);
+    if (s != STATUS_OK) {
+        return command_stop(call, s, call->reply->size);
+    }
+    resp_write_simple(call->reply, "OK");
+    return COMMAND_DONE;
+}
+
+static enum command_result renamenx_run(struct command_call *call)
+{
+    struct passage p;
+    if (!read_renaming(call, &p)) {
+        return COMMAND_NOT_CACHED;
+    }
+    if (!p.has_from) {
+        return command_fail(call, "ERR no such key");
+    }
+    return passage_end(call, &p, !p.has_to);
+}
+
+/* ---- COPY, MOVE ------------------------------------------------------------------------------ */
+
+#define SAME_OBJECT "ERR source and destination objects are the same"
+
+/* Parses a database number. Returns an error text, or NULL on success. */
+static const char *parse_database(struct bytes text, uint8_t *out_database)
+{
+    int64_t number = 0;
+    if (!bytes_to_i64(text, &number)) {
+        return STRING_NOT_AN_INTEGER;
+    }
+    if (number < INT32_MIN || number > INT32_MAX) {
+        return "ERR value is out of range, value must between -2147483648 and 2147483647";
+    }
+    if (number < 0 || number >= (int64_t)LIMIT_DATABASES) {
+        return "ERR DB index is out of range";
+    }
+    *out_database = (uint8_t)number;
+    return NULL;
+}
+
+/* Parses the options of COPY. Returns the error text for the first bad one, or NULL. */
+static const char *copy_parse(const struct bytes *args,
+                              size_t arg_count,
+                              uint8_t *out_database,
+                              bool *out_is_replacing)
+{
+    for (size_t i = 3; i < arg_count; i++) {
+        if (bytes_equal_nocase(args[i], "replace")) {
+            *out_is_replacing = true;
+        } else if (bytes_equal_nocase(args[i], "db") && i + 1 < arg_count) {
+            const char *error = parse_database(args[++i], out_database);
+            if (error != NULL) {
+                return error;
+            }
+        } else {
+            return "ERR syntax error";
+        }
+    }
+    return NULL;
+}
+
+static uint8_t copy_database_of(const struct bytes *args,
+                                size_t arg_count,
+                                size_t arg,
+                                uint8_t selected)
+{
+    uint8_t database = selected;
+    bool is_replacing = false;
+    const char *error = copy_parse(args, arg_count, &database, &is_replacing);
+    return error == NULL && arg == 2 ? database : selected;
+}
+
+static enum command_result copy_run(struct command_call *call)
+{
+    struct passage p = {
+        .route.from_key = call->args[1],
+        .route.to_key = call->args[2],
+        .route.from_database = call->database,
+        .route.to_database = call->database,
+        .route.stays = true,
+    };
+    bool is_replacing = false;
+    const char *error =
+        copy_parse(call->args, call->arg_count, &p.route.to_database, &is_replacing);
+    if (error == NULL && passage_is_to_itself(&p)) {
+        error = SAME_OBJECT;
+    }
+    if (error != NULL) {
+        return command_fail(call, error);
+    }
+    if (!passage_read(call, &p)) {
+        return COMMAND_NOT_CACHED;
+    }
+    return passage_end(call, &p, p.has_from && (!p.has_to || is_replacing));
+}
+
+static uint8_t move_database_of(const struct bytes *args,
+                                size_t arg_count,
+                                size_t arg,
+                                uint8_t selected)
+{
+    uint8_t database = selected;
+    bool is_known = arg == 1 && arg_count > 2 && parse_database(args[2], &database) == NULL;
+    return is_known ? database : selected;
+}
+
+static enum command_result move_run(struct command_call *call)
+{
+    struct passage p = {
+        .route.from_key = call->args[1],
+        .route.to_key = call->args[1],
+        .route.from_database = call->database,
+    };
+    const char *error = parse_database(call->args[2], &p.route.to_database);
+    if (error == NULL && passage_is_to_itself(&p)) {
+        error = SAME_OBJECT;
+    }
+    if (error != NULL) {
+        return command_fail(call, error);
+    }
+    if (!passage_read(call, &p)) {
+        return COMMAND_NOT_CACHED;
+    }
+    return passage_end(call, &p, p.has_from && !p.has_to);
+}

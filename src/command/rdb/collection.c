@@ -1,0 +1,174 @@
+#include "command/rdb/collection.h"
+
+#include "base/assert.h"
+#include "keyspace/set.h"
+#include "keyspace/zset.h"
+
+/* The two lengths of an item, or its length and its score, take at most this much. */
+#define ITEM_EXTRA_BYTES 13u
+/*
+ * A byte of an uncompressed payload becomes at most this many bytes of pages. The worst case is a
+ * sorted set, which stores each member twice, with three bytes for a member and its score.
+ */
+#define PAGE_BYTES_PER_BYTE 16u
+/* The root and the last leaf may count as whole pages although they are nearly empty. */
+#define SPARE_BYTES (2u * LIMIT_PAGE_BYTES)
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+/* These types need no packing, and Redis chooses the encoding itself when it reads them. */
+static uint8_t plain_type_of(enum object_type type)
+{
+    switch (type) {
+    case OBJECT_TYPE_LIST:
+        return RDB_TYPE_LIST;
+    case OBJECT_TYPE_HASH:
+        return RDB_TYPE_HASH;
+    case OBJECT_TYPE_SET:
+        return RDB_TYPE_SET;
+    case OBJECT_TYPE_ZSET:
+        return RDB_TYPE_ZSET_2;
+    case OBJECT_TYPE_STRING:
+        break;
+    }
+    unreachable("only collections have trees");
+}
+
+static void append_string(struct tree *t, struct buf *out, struct bytes string)
+{
+    if (pages_spend(&t->pages, WORK_ITEM) && !rdb_append_string(t->pages.view, out, string)) {
+        pages_fail(&t->pages, STATUS_NOT_CACHED);
+    }
+}
+
+static void append_score(struct buf *out, double score)
+{
+    uint64_t bits = 0;
+    memcpy(&bits, &score, sizeof bits);
+    put_u64_le(buf_reserve(out, sizeof bits), bits);
+    buf_extend(out, sizeof bits);
+}
+
+/* Returns false if the item might leave no room for the footer. */
+static bool append_item(struct tree *t, struct buf *out, struct item item)
+{
+    double score = 0;
+    if (t->type == OBJECT_TYPE_ZSET) {
+        struct bytes member;
+        zset_decode(t, &item, &member, &score);
+        item = (struct item){.field = member};
+    }
+    if (item.field.size + item.value.size + ITEM_EXTRA_BYTES + RDB_FOOTER_BYTES > buf_room(out)) {
+        return false;
+    }
+    append_string(t, out, t->type == OBJECT_TYPE_LIST ? item.value : item.field);
+    if (t->type == OBJECT_TYPE_HASH) {
+        append_string(t, out, item.value);
+    } else if (t->type == OBJECT_TYPE_ZSET) {
+        append_score(out, score);
+    }
+    return true;
+}
+
+bool rdb_collection_dump(struct tree *t, struct buf *out)
+{
+    uint64_t count = t->type == OBJECT_TYPE_ZSET ? zset_count(t) : t->count;
+    uint8_t type = plain_type_of(t->type);
+    struct item item;
+    if (count + ITEM_EXTRA_BYTES + RDB_FOOTER_BYTES > buf_room(out)) {
+        return false; /* Each element takes at least a byte. */
+    }
+    buf_append(out, &type, sizeof type);
+    rdb_append_length(out, count);
+    tree_range(t, 0, count, TREE_FORWARD);
+    tree_expect_range(t);
+    while (tree_next(t, &item)) {
+        if (!append_item(t, out, item)) {
+            return false;
+        }
+    }
+    if (tree_is_good(t) && !rdb_append_footer(t->pages.view, out, 0)) {
+        pages_fail(&t->pages, STATUS_NOT_CACHED);
+    }
+    return true;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* A stop fails the tree at once, so that nothing tries to pause after it. */
+static enum rdb_verdict verdict_of(const struct rdb_reader *r, struct tree *t)
+{
+    if (r->verdict == RDB_STOPPED) {
+        pages_fail(&t->pages, STATUS_NOT_CACHED);
+    }
+    return r->verdict;
+}
+
+static enum rdb_verdict restore_list(struct rdb_reader *r, struct tree *t)
+{
+    struct tree_loader loader;
+    struct rdb_element element;
+    tree_loader_begin(&loader, t);
+    while (tree_is_good(t) && rdb_reader_next(r, &element)) {
+        tree_loader_add(&loader, &(struct item){.value = element.name});
+    }
+    enum rdb_verdict verdict = verdict_of(r, t);
+    tree_loader_end(&loader);
+    return verdict;
+}
+
+static enum rdb_verdict gather(struct rdb_reader *r, struct worktable *w)
+{
+    struct rdb_element element;
+    while (tree_is_good(w->tree) && rdb_reader_next(r, &element)) {
+        uint32_t count = w->count;
+        struct element *e = worktable_put(w, element.name, element.value);
+        if (e == NULL || w->count == count) {
+            return RDB_BAD_FORMAT; /* The name is a duplicate, unless the tree has failed. */
+        }
+        e->score = element.score;
+    }
+    return verdict_of(r, w->tree);
+}
+
+static void load(struct worktable *w)
+{
+    if (w->tree->type == OBJECT_TYPE_HASH) {
+        hash_load(w);
+    } else if (w->tree->type == OBJECT_TYPE_SET) {
+        set_load(w);
+    } else {
+        zset_load(w);
+    }
+}
+
+static enum rdb_verdict restore_named(struct rdb_reader *r, struct tree *t, uint64_t seed)
+{
+    struct worktable table;
+    worktable_init(&table, t, r->count, seed);
+    enum rdb_verdict verdict = gather(r, &table);
+    if (verdict == RDB_GOOD && tree_is_good(t)) {
+        load(&table);
+    }
+    worktable_deinit(&table);
+    return verdict;
+}
+
+enum rdb_verdict rdb_collection_restore(struct tree *t, struct bytes payload, uint64_t seed)
+{
+    struct rdb_reader r;
+    rdb_reader_open(&r, t->pages.view, payload);
+    enum rdb_verdict verdict =
+        t->type == OBJECT_TYPE_LIST ? restore_list(&r, t) : restore_named(&r, t, seed);
+    rdb_reader_close(&r);
+    return verdict == RDB_GOOD && t->count == 0 ? RDB_BAD_FORMAT : verdict;
+}
+
+uint64_t rdb_collection_size_max(struct bytes payload)
+{
+    /* A large payload reaches the limit anyway, so it is not searched for compressed strings. */
+    uint64_t size = payload.size < LIMIT_CHANGED_PAGES_BYTES / PAGE_BYTES_PER_BYTE
+                        ? rdb_unpacked_size_max(payload) * PAGE_BYTES_PER_BYTE
+                        : LIMIT_CHANGED_PAGES_BYTES;
+    return SPARE_BYTES + (size < LIMIT_CHANGED_PAGES_BYTES ? size : LIMIT_CHANGED_PAGES_BYTES);
+}

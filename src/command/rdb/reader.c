@@ -1,0 +1,255 @@
+#include "command/rdb/reader.h"
+
+#include <math.h>
+
+#include "base/assert.h"
+#include "base/endian.h"
+#include "command/types/number.h"
+
+#define EXPIRING_HASH_VERSION_FIRST 12u
+
+/* In RDB_TYPE_ZSET, these stand in the place of the size of a score's text. */
+#define SCORE_NAN 253u
+#define SCORE_INFINITY 254u
+#define SCORE_MINUS_INFINITY 255u
+
+#define NODE_PLAIN 1u
+#define NODE_PACKED 2u
+
+enum shape {
+    SHAPE_NONE,
+    SHAPE_PLAIN,       /* a count and that many elements */
+    SHAPE_TEXT_SCORES, /* the same, with scores as texts */
+    SHAPE_PACKED,      /* one packed string */
+    SHAPE_NODES,       /* a count and that many packed strings */
+    SHAPE_MIXED_NODES, /* the same, but each follows NODE_PLAIN or NODE_PACKED */
+};
+
+struct rdb_layout {
+    enum object_type type;
+    enum shape shape;
+    enum rdb_packing packing;
+};
+
+static const struct rdb_layout layouts[] = {
+    [RDB_TYPE_LIST] = {OBJECT_TYPE_LIST, SHAPE_PLAIN, RDB_SINGLE},
+    [RDB_TYPE_LIST_ZIPLIST] = {OBJECT_TYPE_LIST, SHAPE_PACKED, RDB_ZIPLIST},
+    [RDB_TYPE_QUICKLIST] = {OBJECT_TYPE_LIST, SHAPE_NODES, RDB_ZIPLIST},
+    [RDB_TYPE_QUICKLIST_2] = {OBJECT_TYPE_LIST, SHAPE_MIXED_NODES, RDB_LISTPACK},
+    [RDB_TYPE_HASH] = {OBJECT_TYPE_HASH, SHAPE_PLAIN, RDB_SINGLE},
+    [RDB_TYPE_HASH_ZIPMAP] = {OBJECT_TYPE_HASH, SHAPE_PACKED, RDB_ZIPMAP},
+    [RDB_TYPE_HASH_ZIPLIST] = {OBJECT_TYPE_HASH, SHAPE_PACKED, RDB_ZIPLIST},
+    [RDB_TYPE_HASH_LISTPACK] = {OBJECT_TYPE_HASH, SHAPE_PACKED, RDB_LISTPACK},
+    [RDB_TYPE_SET] = {OBJECT_TYPE_SET, SHAPE_PLAIN, RDB_SINGLE},
+    [RDB_TYPE_SET_INTSET] = {OBJECT_TYPE_SET, SHAPE_PACKED, RDB_INTSET},
+    [RDB_TYPE_SET_LISTPACK] = {OBJECT_TYPE_SET, SHAPE_PACKED, RDB_LISTPACK},
+    [RDB_TYPE_ZSET] = {OBJECT_TYPE_ZSET, SHAPE_TEXT_SCORES, RDB_SINGLE},
+    [RDB_TYPE_ZSET_2] = {OBJECT_TYPE_ZSET, SHAPE_PLAIN, RDB_SINGLE},
+    [RDB_TYPE_ZSET_ZIPLIST] = {OBJECT_TYPE_ZSET, SHAPE_PACKED, RDB_ZIPLIST},
+    [RDB_TYPE_ZSET_LISTPACK] = {OBJECT_TYPE_ZSET, SHAPE_PACKED, RDB_LISTPACK},
+};
+
+/* ---- types ----------------------------------------------------------------------------------- */
+
+static enum rdb_verdict name_other_type(unsigned type, unsigned version)
+{
+    bool is_valkey = version >= RDB_VALKEY_VERSION_FIRST;
+    if (type == RDB_TYPE_MODULE || type == RDB_TYPE_MODULE_2) {
+        return RDB_MODULE;
+    }
+    if (type == RDB_TYPE_STREAM || type == RDB_TYPE_STREAM_2 || type == RDB_TYPE_STREAM_3) {
+        return RDB_STREAM;
+    }
+    if (version < EXPIRING_HASH_VERSION_FIRST || type < RDB_TYPE_EXPIRING_HASH_FIRST) {
+        return RDB_BAD_FORMAT;
+    }
+    if (type <= (is_valkey ? RDB_TYPE_EXPIRING_HASH_FIRST : RDB_TYPE_EXPIRING_HASH_LAST)) {
+        return RDB_EXPIRING_FIELDS;
+    }
+    return !is_valkey && type <= RDB_TYPE_STREAM_5 ? RDB_STREAM : RDB_OTHER_TYPE;
+}
+
+enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out_type)
+{
+    unsigned type = payload.data[0];
+    unsigned version = rdb_version_of(payload);
+    if (payload.size == RDB_FOOTER_BYTES ||
+        (type > RDB_TYPE_LAST_OF_VERSION_10 && version <= RDB_VERSION)) {
+        return RDB_BAD_FORMAT;
+    }
+    if (type >= sizeof layouts / sizeof layouts[0] || layouts[type].shape == SHAPE_NONE) {
+        return name_other_type(type, version);
+    }
+    *out_type = layouts[type].type;
+    return RDB_GOOD;
+}
+
+/* ---- parts of elements ----------------------------------------------------------------------- */
+
+/* This and the following functions return true while the reader has not failed. */
+static bool judge(struct rdb_reader *r, enum rdb_verdict verdict)
+{
+    r->verdict = r->verdict == RDB_GOOD ? verdict : r->verdict;
+    return r->verdict == RDB_GOOD;
+}
+
+static bool require(struct rdb_reader *r, bool condition)
+{
+    return judge(r, condition ? RDB_GOOD : RDB_BAD_FORMAT);
+}
+
+static bool spend(struct rdb_reader *r, uint64_t work)
+{
+    return judge(r, view_spend(r->view, work) ? RDB_GOOD : RDB_STOPPED);
+}
+
+static bool is_plain(const struct rdb_reader *r)
+{
+    return r->layout->shape == SHAPE_PLAIN || r->layout->shape == SHAPE_TEXT_SCORES;
+}
+
+static bool take_string(struct rdb_reader *r, struct buf *scratch, struct bytes *out_string)
+{
+    if (!spend(r, WORK_ITEM) ||
+        !judge(r, rdb_take_string(r->view, &r->left, scratch, out_string))) {
+        return false;
+    }
+    r->unpacked_bytes += out_string->size;
+    return judge(r, r->unpacked_bytes <= LIMIT_WORKTABLE_BYTES ? RDB_GOOD : RDB_TOO_MUCH);
+}
+
+static bool take_text(struct rdb_reader *r, struct buf *scratch, struct bytes *out_text)
+{
+    if (is_plain(r)) {
+        return take_string(r, scratch, out_text);
+    }
+    struct rdb_entry entry = rdb_packed_next(&r->packed);
+    *out_text = entry.text;
+    if (entry.is_integer) {
+        buf_clear(scratch, SIZE_MAX);
+        rdb_append_decimal(scratch, entry.integer);
+        *out_text = buf_bytes(scratch);
+    }
+    return spend(r, WORK_ITEM);
+}
+
+static bool parse_score(struct rdb_reader *r, struct bytes text, double *out_score)
+{
+    return spend(r, number_parse_work(text)) && require(r, number_score_parse(text, out_score));
+}
+
+static bool take_text_score(struct rdb_reader *r, double *out_score)
+{
+    struct bytes size;
+    struct bytes text;
+    if (!rdb_take(&r->left, 1, &size) || size.data[0] == SCORE_NAN) {
+        return judge(r, RDB_BAD_FORMAT);
+    }
+    if (size.data[0] == SCORE_INFINITY || size.data[0] == SCORE_MINUS_INFINITY) {
+        *out_score = size.data[0] == SCORE_INFINITY ? INFINITY : -INFINITY;
+        return true;
+    }
+    return require(r, rdb_take(&r->left, size.data[0], &text)) && parse_score(r, text, out_score);
+}
+
+static bool take_binary_score(struct rdb_reader *r, double *out_score)
+{
+    struct bytes bytes;
+    if (!rdb_take(&r->left, sizeof(uint64_t), &bytes)) {
+        return judge(r, RDB_BAD_FORMAT);
+    }
+    uint64_t bits = get_u64_le(bytes.data);
+    memcpy(out_score, &bits, sizeof *out_score);
+    return require(r, !isnan(*out_score));
+}
+
+static bool take_score(struct rdb_reader *r, double *out_score)
+{
+    struct bytes text;
+    if (r->layout->shape == SHAPE_PLAIN) {
+        return take_binary_score(r, out_score);
+    }
+    if (r->layout->shape == SHAPE_TEXT_SCORES) {
+        return take_text_score(r, out_score);
+    }
+    return take_text(r, &r->value_scratch, &text) && parse_score(r, text, out_score);
+}
+
+/* ---- elements -------------------------------------------------------------------------------- */
+
+static bool open_packed(struct rdb_reader *r)
+{
+    uint64_t node = NODE_PACKED;
+    struct bytes string;
+    r->parts--;
+    if (r->layout->shape == SHAPE_MIXED_NODES &&
+        !require(r,
+                 rdb_take_count(&r->left, &node) && (node == NODE_PLAIN || node == NODE_PACKED))) {
+        return false;
+    }
+    enum rdb_packing packing = node == NODE_PLAIN ? RDB_SINGLE : r->layout->packing;
+    return take_string(r, &r->packed_scratch, &string) &&
+           judge(r, rdb_packed_open(&r->packed, r->view, packing, string));
+}
+
+static void open_only_packed(struct rdb_reader *r)
+{
+    enum object_type type = r->layout->type;
+    unsigned entries = type == OBJECT_TYPE_HASH || type == OBJECT_TYPE_ZSET ? 2 : 1;
+    r->parts = 1;
+    if (open_packed(r) && require(r, r->packed.count % entries == 0)) {
+        r->count = r->packed.count / entries;
+    }
+}
+
+void rdb_reader_open(struct rdb_reader *r, struct view *view, struct bytes payload)
+{
+    *r = (struct rdb_reader){
+        .view = view,
+        .layout = &layouts[payload.data[0]],
+        .left = bytes_of(payload.data + 1, payload.size - 1 - RDB_FOOTER_BYTES),
+    };
+    buf_init(&r->packed_scratch, LIMIT_VALUE_BYTES);
+    buf_init(&r->name_scratch, LIMIT_VALUE_BYTES);
+    buf_init(&r->value_scratch, LIMIT_VALUE_BYTES);
+    if (r->layout->shape == SHAPE_PACKED) {
+        open_only_packed(r);
+    } else if (require(r, rdb_take_count(&r->left, &r->parts) && r->parts <= r->left.size)) {
+        r->count = r->parts; /* Each part takes a byte, so a short payload cannot claim many. */
+    }
+}
+
+/* Returns false if no element is left. Like Redis, this skips empty nodes. */
+static bool advance(struct rdb_reader *r)
+{
+    if (is_plain(r) && r->parts > 0) {
+        r->parts--;
+        return true;
+    }
+    while (r->packed.count == 0) {
+        if (r->parts == 0 || !open_packed(r)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool rdb_reader_next(struct rdb_reader *r, struct rdb_element *out_element)
+{
+    *out_element = (struct rdb_element){0};
+    if (r->verdict != RDB_GOOD || !advance(r) ||
+        !take_text(r, &r->name_scratch, &out_element->name)) {
+        return false;
+    }
+    if (r->layout->type == OBJECT_TYPE_HASH) {
+        return take_text(r, &r->value_scratch, &out_element->value);
+    }
+    return r->layout->type != OBJECT_TYPE_ZSET || take_score(r, &out_element->score);
+}
+
+void rdb_reader_close(struct rdb_reader *r)
+{
+    buf_deinit(&r->packed_scratch);
+    buf_deinit(&r->name_scratch);
+    buf_deinit(&r->value_scratch);
+}

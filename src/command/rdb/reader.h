@@ -1,0 +1,44 @@
+/*
+ * A reader returns the elements of a list, hash, set or sorted set in a payload, whichever way they
+ * are encoded (docs/protocol.md). It takes any bytes, and spends its work on a view.
+ */
+#ifndef COMMAND_RDB_READER_H
+#define COMMAND_RDB_READER_H
+
+#include "command/rdb/packed.h"
+
+struct rdb_element {
+    struct bytes name;  /* an element of a list, a field or a member */
+    struct bytes value; /* empty except in a hash */
+    double score;       /* 0 except in a sorted set, and never NaN */
+};
+
+struct rdb_reader {
+    enum rdb_verdict verdict; /* The first failure sticks. */
+    /* This many elements follow, unless they are a list's or the reader fails. */
+    uint64_t count;
+    uint64_t unpacked_bytes; /* of all strings so far */
+    /* private */
+    struct view *view;
+    const struct rdb_layout *layout;
+    struct bytes left;
+    uint64_t parts; /* plain elements or packed strings that are still in `left` */
+    struct rdb_packed packed;
+    struct buf packed_scratch;
+    struct buf name_scratch;
+    struct buf value_scratch;
+};
+
+/*
+ * Finds the type of collection in a payload whose footer has been checked. Any verdict but GOOD
+ * says what the payload is instead.
+ */
+enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out_type);
+
+/* Borrows a payload for which rdb_collection_type returns GOOD. */
+void rdb_reader_open(struct rdb_reader *r, struct view *view, struct bytes payload);
+/* Returns false at the end or after a failure. The element is borrowed until the next call. */
+bool rdb_reader_next(struct rdb_reader *r, struct rdb_element *out_element);
+void rdb_reader_close(struct rdb_reader *r);
+
+#endif

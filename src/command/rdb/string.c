@@ -1,0 +1,458 @@
+/*
+ * A value is encoded as an integer of 1, 2 or 4 bytes, as a length followed by its bytes, or
+ * compressed with LZF. Compression is deterministic even though liblzf does not clear its hash
+ * table: it enters the first occurrence of any three bytes, so stale table contents cannot match.
+ */
+#include "command/rdb/string.h"
+
+#include <lzf.h>
+
+#include "base/assert.h"
+#include "base/crc.h"
+#include "base/endian.h"
+#include "base/limits.h"
+
+/* Redis 7.2 and Valkey 8 write version 11, Redis 8.10 writes 15, and Valkey 9 starts at 80. */
+#define RDB_REDIS_VERSION_LAST 15u
+#define RDB_VALKEY_VERSION_LAST 81u
+#define FOOTER_CRC_BYTES 8u
+#define CRC_PIECE_BYTES (256u * KIB)
+
+/* The two high bits of a length's first byte select its form. */
+enum length_form {
+    LENGTH_6_BITS,
+    LENGTH_14_BITS, /* with the next byte, big-endian */
+    LENGTH_WIDE,    /* big-endian in the next 4 or 8 bytes */
+    LENGTH_ENCODED, /* not a length; the low bits are an enum encoding */
+};
+
+#define LENGTH_FORM_SHIFT 6u
+#define LENGTH_LOW_BITS 0x3fu
+#define LENGTH_6_BITS_END 64u
+#define LENGTH_14_BITS_END 16384u
+#define LENGTH_32_BITS 0x80u
+#define LENGTH_64_BITS 0x81u
+
+enum encoding {
+    ENCODING_INT8,
+    ENCODING_INT16,
+    ENCODING_INT32,
+    ENCODING_LZF,
+};
+
+#define LZF_FIRST_BYTE ((LENGTH_ENCODED << LENGTH_FORM_SHIFT) | ENCODING_LZF)
+
+/* A 32-bit integer has at most this many characters. */
+#define INTEGER_TEXT_BYTES_MAX 11u
+#define INTEGER_64_TEXT_BYTES_MAX 20u
+#define DECIMAL 10u
+/*
+ * A string is compressed only if it has at least LZF_BYTES_MIN bytes and shrinks by
+ * LZF_BYTES_SAVED.
+ */
+#define LZF_BYTES_MIN 21u
+#define LZF_BYTES_SAVED 4u
+/* LZF expands by at most this factor: three bytes can produce 264. */
+#define LZF_GROWTH_MAX 88u
+/*
+ * An item of LZF starts with three bits of length and five low bits. Length 0 announces low + 1
+ * literal bytes. Any other repeats length + 2 earlier bytes: the highest length is increased by the
+ * next byte, and then the low bits and one more byte give the distance - 1.
+ */
+#define LZF_LENGTH_SHIFT 5u
+#define LZF_LOW_BITS 0x1fu
+#define LZF_LENGTH_LONG 7u
+#define WORK_COMPRESS_BYTE 5u
+#define WORK_EXPAND_BYTE 2u
+
+/* Computes the CRC-64 piece by piece. False is as in view_spend. */
+static bool checksum(struct view *view, struct bytes bytes, uint64_t *out_crc)
+{
+    *out_crc = 0;
+    for (size_t at = 0; at < bytes.size; at += CRC_PIECE_BYTES) {
+        size_t size = bytes.size - at < CRC_PIECE_BYTES ? bytes.size - at : CRC_PIECE_BYTES;
+        if (!view_spend(view, size)) {
+            return false;
+        }
+        *out_crc = crc64_jones(*out_crc, bytes.data + at, size);
+    }
+    return true;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void append_byte(struct buf *out, unsigned byte)
+{
+    uint8_t b = (uint8_t)byte;
+    buf_append(out, &b, 1);
+}
+
+void rdb_append_length(struct buf *out, size_t length)
+{
+    ensure(length <= UINT32_MAX);
+    if (length < LENGTH_6_BITS_END) {
+        append_byte(out, (unsigned)length);
+    } else if (length < LENGTH_14_BITS_END) {
+        append_byte(out, (LENGTH_14_BITS << LENGTH_FORM_SHIFT) | (unsigned)(length >> 8));
+        append_byte(out, (unsigned)length & UINT8_MAX);
+    } else {
+        append_byte(out, LENGTH_32_BITS);
+        put_u32_be(buf_reserve(out, sizeof(uint32_t)), (uint32_t)length);
+        buf_extend(out, sizeof(uint32_t));
+    }
+}
+
+static void append_encoding(struct buf *out, enum encoding encoding)
+{
+    append_byte(out, (LENGTH_ENCODED << LENGTH_FORM_SHIFT) | (unsigned)encoding);
+}
+
+/* Returns false if the value is not the text of a 32-bit integer. */
+static bool append_integer(struct buf *out, struct bytes value)
+{
+    int64_t number = 0;
+    if (value.size > INTEGER_TEXT_BYTES_MAX || !bytes_to_i64(value, &number) ||
+        number < INT32_MIN || number > INT32_MAX) {
+        return false;
+    }
+    enum encoding encoding = ENCODING_INT32;
+    if (number >= INT8_MIN && number <= INT8_MAX) {
+        encoding = ENCODING_INT8;
+    } else if (number >= INT16_MIN && number <= INT16_MAX) {
+        encoding = ENCODING_INT16;
+    }
+    append_encoding(out, encoding);
+    uint8_t bytes[sizeof(uint32_t)];
+    put_u32_le(bytes, (uint32_t)(int32_t)number);
+    buf_append(out, bytes, (size_t)1 << encoding);
+    return true;
+}
+
+/*
+ * Leaves `out` empty if the value is too short or does not shrink enough. An item of LZF refers
+ * back by a distance, so pieces can simply follow each other. False is as in view_spend.
+ */
+static bool compress(struct view *view, struct buf *out, struct bytes value, size_t piece_bytes)
+{
+    for (size_t at = 0; value.size >= LZF_BYTES_MIN && at < value.size; at += piece_bytes) {
+        /* liblzf reads two bytes even of a shorter input, so a short rest joins the last piece. */
+        if (value.size - at < piece_bytes + LZF_BYTES_MIN) {
+            piece_bytes = value.size - at;
+        }
+        if (!view_spend(view, piece_bytes * WORK_COMPRESS_BYTE)) {
+            return false;
+        }
+        size_t room = value.size - LZF_BYTES_SAVED - out->size;
+        unsigned size = lzf_compress(value.data + at,
+                                     (unsigned)piece_bytes,
+                                     buf_reserve(out, room),
+                                     (unsigned)room);
+        if (size == 0) {
+            buf_clear(out, 0);
+            break;
+        }
+        buf_extend(out, size);
+    }
+    return true;
+}
+
+static bool append_text(struct view *view, struct buf *out, struct bytes value, size_t piece_bytes)
+{
+    struct buf compressed;
+    buf_init(&compressed, LIMIT_VALUE_BYTES);
+    bool is_done = compress(view, &compressed, value, piece_bytes);
+    struct bytes body = compressed.size > 0 ? buf_bytes(&compressed) : value;
+    if (compressed.size > 0) {
+        append_encoding(out, ENCODING_LZF);
+        rdb_append_length(out, compressed.size);
+    }
+    rdb_append_length(out, value.size);
+    is_done = is_done && view_copy(view, buf_reserve(out, body.size + RDB_FOOTER_BYTES), body);
+    buf_extend(out, is_done ? body.size : 0);
+    buf_deinit(&compressed);
+    return is_done;
+}
+
+bool rdb_append_string(struct view *view, struct buf *out, struct bytes value)
+{
+    if (append_integer(out, value)) {
+        return true;
+    }
+    rdb_append_length(out, value.size);
+    return view_append(view, out, value);
+}
+
+bool rdb_append_footer(struct view *view, struct buf *out, size_t start)
+{
+    uint8_t footer[RDB_FOOTER_BYTES];
+    uint64_t crc = 0;
+    put_u16_le(footer, RDB_VERSION);
+    buf_append(out, footer, RDB_FOOTER_BYTES - FOOTER_CRC_BYTES);
+    bool is_done = checksum(view, bytes_of(out->data + start, out->size - start), &crc);
+    put_u64_le(footer, crc);
+    buf_append(out, footer, FOOTER_CRC_BYTES);
+    return is_done;
+}
+
+bool rdb_string_dump(struct view *view, struct buf *out, struct bytes value, size_t piece_bytes)
+{
+    ensure(value.size <= LIMIT_VALUE_BYTES);
+    size_t start = out->size;
+    append_byte(out, RDB_TYPE_STRING);
+    if (!append_integer(out, value) && !append_text(view, out, value, piece_bytes)) {
+        return false;
+    }
+    return rdb_append_footer(view, out, start);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+unsigned rdb_version_of(struct bytes payload)
+{
+    return get_u16_le(payload.data + payload.size - RDB_FOOTER_BYTES);
+}
+
+static bool is_later_version(unsigned version)
+{
+    return (version > RDB_VERSION && version <= RDB_REDIS_VERSION_LAST) ||
+           (version >= RDB_VALKEY_VERSION_FIRST && version <= RDB_VALKEY_VERSION_LAST);
+}
+
+enum rdb_verdict rdb_check_footer(struct view *view, struct bytes payload, bool takes_later)
+{
+    if (payload.size < RDB_FOOTER_BYTES) {
+        return RDB_BAD_FOOTER;
+    }
+    unsigned version = rdb_version_of(payload);
+    size_t crc_at = payload.size - FOOTER_CRC_BYTES;
+    bool is_known = version <= RDB_VERSION || (takes_later && is_later_version(version));
+    uint64_t crc = 0;
+    if (!checksum(view, bytes_of(payload.data, crc_at), &crc)) {
+        return RDB_STOPPED;
+    }
+    return is_known && crc == get_u64_le(payload.data + crc_at) ? RDB_GOOD : RDB_BAD_FOOTER;
+}
+
+uint64_t rdb_string_size_max(struct bytes payload)
+{
+    bool is_compressed = payload.size > 1 && payload.data[1] == LZF_FIRST_BYTE;
+    uint64_t size = payload.size * (is_compressed ? LZF_GROWTH_MAX : 1);
+    return size < LIMIT_VALUE_BYTES ? size : LIMIT_VALUE_BYTES;
+}
+
+uint64_t rdb_unpacked_size_max(struct bytes payload)
+{
+    bool may_be_compressed =
+        payload.size > 0 && memchr(payload.data, LZF_FIRST_BYTE, payload.size) != NULL;
+    return (uint64_t)payload.size * (may_be_compressed ? LZF_GROWTH_MAX : 1);
+}
+
+/*
+ * Reads a length or an encoding number. As in Redis, an encoding number counts as a length where no
+ * encoding is expected.
+ */
+static bool take_length(struct bytes *left, uint64_t *out_length, bool *out_is_encoded)
+{
+    struct bytes first;
+    struct bytes rest;
+    if (!rdb_take(left, 1, &first)) {
+        return false;
+    }
+    unsigned low = first.data[0] & LENGTH_LOW_BITS;
+    enum length_form form = (enum length_form)(first.data[0] >> LENGTH_FORM_SHIFT);
+    *out_is_encoded = form == LENGTH_ENCODED;
+    *out_length = low;
+    if (form == LENGTH_14_BITS && rdb_take(left, 1, &rest)) {
+        *out_length = (low << 8) | rest.data[0];
+        return true;
+    }
+    if (first.data[0] == LENGTH_32_BITS && rdb_take(left, sizeof(uint32_t), &rest)) {
+        *out_length = get_u32_be(rest.data);
+        return true;
+    }
+    if (first.data[0] == LENGTH_64_BITS && rdb_take(left, sizeof(uint64_t), &rest)) {
+        *out_length = get_u64_be(rest.data);
+        return true;
+    }
+    return form == LENGTH_6_BITS || form == LENGTH_ENCODED;
+}
+
+bool rdb_take_count(struct bytes *left, uint64_t *out_count)
+{
+    bool is_encoded = false;
+    return take_length(left, out_count, &is_encoded);
+}
+
+bool rdb_take_integer(struct bytes *left, size_t size, int64_t *out_number)
+{
+    struct bytes bytes;
+    if (!rdb_take(left, size, &bytes)) {
+        return false;
+    }
+    uint64_t bits = bytes.data[size - 1] > INT8_MAX ? UINT64_MAX : 0;
+    for (size_t i = size; i-- > 0;) {
+        bits = (bits << 8) | bytes.data[i];
+    }
+    *out_number = (int64_t)bits;
+    return true;
+}
+
+/* With printf this would take longer than all else that a list of integers needs. */
+void rdb_append_decimal(struct buf *out, int64_t number)
+{
+    uint8_t text[INTEGER_64_TEXT_BYTES_MAX];
+    size_t at = sizeof text;
+    uint64_t rest = number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
+    do {
+        text[--at] = (uint8_t)('0' + rest % DECIMAL);
+        rest /= DECIMAL;
+    } while (rest > 0);
+    if (number < 0) {
+        text[--at] = '-';
+    }
+    buf_append(out, text + at, sizeof text - at);
+}
+
+static enum rdb_verdict restore_integer(struct bytes *left,
+                                        enum encoding encoding,
+                                        struct buf *scratch)
+{
+    int64_t number = 0;
+    if (!rdb_take_integer(left, (size_t)1 << encoding, &number)) {
+        return RDB_BAD_FORMAT;
+    }
+    rdb_append_decimal(scratch, number);
+    return RDB_GOOD;
+}
+
+/* Expands one item of LZF to out[at], within out[0 .. end). Returns its length, or 0 if it is bad.
+ */
+static size_t expand_item(struct bytes *left, uint8_t *out, size_t at, size_t end)
+{
+    struct bytes first;
+    struct bytes rest;
+    if (!rdb_take(left, 1, &first)) {
+        return 0;
+    }
+    size_t length = first.data[0] >> LZF_LENGTH_SHIFT;
+    size_t low = first.data[0] & LZF_LOW_BITS;
+    if (length == 0) {
+        if (!rdb_take(left, low + 1, &rest) || rest.size > end - at) {
+            return 0;
+        }
+        memcpy(out + at, rest.data, rest.size);
+        return rest.size;
+    }
+    if (!rdb_take(left, length == LZF_LENGTH_LONG ? 2 : 1, &rest)) {
+        return 0;
+    }
+    length += 2u + (length == LZF_LENGTH_LONG ? rest.data[0] : 0u);
+    size_t distance = (low << 8) + rest.data[rest.size - 1] + 1;
+    if (distance > at || length > end - at) {
+        return 0;
+    }
+    for (size_t i = at; i < at + length; i++) {
+        out[i] = out[i - distance]; /* An item may repeat its own bytes. */
+    }
+    return length;
+}
+
+/* Does what lzf_decompress does, but can pause. */
+static enum rdb_verdict expand(struct view *view,
+                               struct bytes compressed,
+                               uint8_t *out,
+                               size_t size)
+{
+    for (size_t at = 0; at < size;) {
+        size_t length = expand_item(&compressed, out, at, size);
+        if (length == 0) {
+            return RDB_BAD_FORMAT;
+        }
+        if (!view_spend(view, length * WORK_EXPAND_BYTE)) {
+            return RDB_STOPPED;
+        }
+        at += length;
+    }
+    return compressed.size == 0 ? RDB_GOOD : RDB_BAD_FORMAT;
+}
+
+static enum rdb_verdict restore_compressed(struct view *view,
+                                           struct bytes *left,
+                                           struct buf *scratch)
+{
+    uint64_t compressed_size = 0;
+    uint64_t size = 0;
+    bool is_encoded = false;
+    struct bytes compressed;
+    if (!take_length(left, &compressed_size, &is_encoded) ||
+        !take_length(left, &size, &is_encoded) || !rdb_take(left, compressed_size, &compressed) ||
+        size / LZF_GROWTH_MAX > compressed.size) {
+        return RDB_BAD_FORMAT;
+    }
+    if (size > LIMIT_VALUE_BYTES) {
+        return RDB_TOO_LARGE;
+    }
+    if (size == 0) {
+        return RDB_GOOD; /* as in Redis, the compressed bytes are ignored */
+    }
+    enum rdb_verdict verdict = expand(view, compressed, buf_reserve(scratch, size), size);
+    buf_extend(scratch, verdict == RDB_GOOD ? size : 0);
+    return verdict;
+}
+
+static enum rdb_verdict restore_plain(struct bytes *left, uint64_t size, struct bytes *out_value)
+{
+    if (!rdb_take(left, size, out_value)) {
+        return RDB_BAD_FORMAT;
+    }
+    return size <= LIMIT_VALUE_BYTES ? RDB_GOOD : RDB_TOO_LARGE;
+}
+
+enum rdb_verdict rdb_take_string(struct view *view,
+                                 struct bytes *left,
+                                 struct buf *scratch,
+                                 struct bytes *out_value)
+{
+    uint64_t length = 0;
+    bool is_encoded = false;
+    if (!take_length(left, &length, &is_encoded)) {
+        return RDB_BAD_FORMAT;
+    }
+    if (!is_encoded) {
+        return restore_plain(left, length, out_value);
+    }
+    enum rdb_verdict verdict = RDB_BAD_FORMAT;
+    buf_clear(scratch, SIZE_MAX);
+    if (length <= ENCODING_INT32) {
+        verdict = restore_integer(left, (enum encoding)length, scratch);
+    } else if (length == ENCODING_LZF) {
+        verdict = restore_compressed(view, left, scratch);
+    }
+    if (verdict == RDB_GOOD) {
+        *out_value = buf_bytes(scratch);
+    }
+    return verdict;
+}
+
+/* In versions after 10, any higher type number counts as a valid type other than string. */
+static enum rdb_verdict judge_type(unsigned type, unsigned version)
+{
+    if (type == RDB_TYPE_STRING) {
+        return RDB_GOOD;
+    }
+    bool is_type =
+        type != RDB_TYPE_UNUSED && (type <= RDB_TYPE_LAST_OF_VERSION_10 || version > RDB_VERSION);
+    return is_type ? RDB_OTHER_TYPE : RDB_BAD_FORMAT;
+}
+
+/* Like Redis, this may read into the footer, and ignores any bytes after the value. */
+enum rdb_verdict rdb_string_restore(struct view *view,
+                                    struct bytes payload,
+                                    struct buf *scratch,
+                                    struct bytes *out_value)
+{
+    ensure(payload.size >= RDB_FOOTER_BYTES);
+    struct bytes left = bytes_of(payload.data + 1, payload.size - 1);
+    enum rdb_verdict verdict = judge_type(payload.data[0], rdb_version_of(payload));
+    return verdict == RDB_GOOD ? rdb_take_string(view, &left, scratch, out_value) : verdict;
+}

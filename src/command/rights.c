@@ -1,0 +1,298 @@
+#include "command/rights.h"
+
+#include <stdio.h>
+
+#include "acl/rights.h"
+#include "base/endian.h"
+#include "command/admin/admin.h"
+#include "command/getkeys.h"
+#include "command/pubsub.h"
+#include "command/types/sort_pattern.h"
+#include "command/words.h"
+#include "protocol/resp_writer.h"
+
+#define NAME_BYTES 80u
+
+/* No record of pub/sub begins with a zero. */
+enum record_field {
+    AT_ZERO = 0,
+    AT_REASON = 1,
+    AT_OBJECT_BYTES = 2,
+    RECORD_HEAD_BYTES = 6,
+};
+
+/* ---- judging --------------------------------------------------------------------------------- */
+
+struct question {
+    const struct command *command;
+    const struct bytes *args;
+    size_t arg_count;
+    uint64_t steps;
+    size_t at; /* the argument that a selector has refused */
+};
+
+static unsigned uses_of(struct bytes access)
+{
+    bool writes = words_have(access, "update") || words_have(access, "insert") ||
+                  words_have(access, "delete");
+    return (words_have(access, "access") ? KEY_READ : 0u) | (writes ? KEY_WRITE : 0u);
+}
+
+/* The names of locks count as keys. */
+static bool has_keys(const struct selector *s, struct question *q)
+{
+    size_t count = command_key_count(q->command, q->args, q->arg_count);
+    struct bytes first;
+    struct bytes rest;
+    if (count == 0 || bytes_equal_text(s->keys, RIGHTS_ANY)) {
+        return true;
+    }
+    getkeys_access_of(q->command, q->args, q->arg_count, &first, &rest);
+    unsigned uses = uses_of(first);
+    for (size_t i = 0; i < count; i++) {
+        uses = i == 1 ? uses_of(rest) : uses;
+        q->at = command_key_at(q->command, q->args, q->arg_count, i);
+        if (!selector_has_key(s, q->args[q->at], uses, &q->steps)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_channels(const struct selector *s, struct question *q)
+{
+    bool is_pattern = command_topic_kind(q->command) == TOPIC_PATTERN;
+    size_t count = command_channel_count(q->command, q->arg_count);
+    for (q->at = 1; q->at <= count; q->at++) {
+        if (!selector_has_channel(s, q->args[q->at], is_pattern, &q->steps)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static enum denial_reason judge(const struct selector *s, struct question *q)
+{
+    const struct command *c = q->command;
+    struct named_command named = {
+        .container = c->container,
+        .name = c->name,
+        .categories = c->acl,
+        .first_arg = q->arg_count > 1 ? q->args[1] : (struct bytes){0},
+    };
+    q->at = 0;
+    q->steps += s->commands.size;
+    if (!selector_has_command(s, &named)) {
+        return DENIAL_COMMAND;
+    }
+    if ((c->flags & COMMAND_PUBSUB) != 0) {
+        return has_channels(s, q) ? DENIAL_NONE : DENIAL_CHANNEL;
+    }
+    if (!has_keys(s, q)) {
+        return DENIAL_KEY;
+    }
+    /* Which keys the patterns of SORT lead to depends on the data, so they need all. */
+    if (c->keys.finds_more != NULL && c->keys.finds_more(q->args, q->arg_count) &&
+        !selector_has_all_keys(s, KEY_READ)) {
+        q->at = sort_first_pattern_option(q->args, q->arg_count);
+        return DENIAL_SORT;
+    }
+    return DENIAL_NONE;
+}
+
+struct verdict command_may(struct bytes rights,
+                           const struct command *command,
+                           const struct bytes *args,
+                           size_t arg_count)
+{
+    struct question q = {.command = command, .args = args, .arg_count = arg_count};
+    struct verdict v = {.reason = DENIAL_COMMAND, .command = command};
+    struct selector s;
+    size_t at = 0;
+    if (bytes_equal_text(rights, RIGHTS_ALL) || (command->flags & COMMAND_NO_AUTH) != 0) {
+        return (struct verdict){.command = command};
+    }
+    while (v.reason != DENIAL_NONE && rights_next_selector(&rights, &s)) {
+        enum denial_reason reason = judge(&s, &q);
+        if (reason == DENIAL_NONE || reason > v.reason || (reason == v.reason && q.at > at)) {
+            v.reason = reason;
+            at = q.at;
+        }
+    }
+    v.reason = v.reason != DENIAL_NONE && q.steps > LIMIT_RIGHTS_STEPS ? DENIAL_COST : v.reason;
+    v.object = v.reason != DENIAL_NONE ? args[at] : v.object;
+    v.steps = q.steps;
+    return v;
+}
+
+bool rights_allow_topic(struct bytes rights, struct topic_name topic)
+{
+    struct selector s;
+    uint64_t steps = 0;
+    while (rights_next_selector(&rights, &s)) {
+        if (selector_has_channel(&s, topic.name, topic.kind == TOPIC_PATTERN, &steps)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rights_allow_all_keys(struct bytes rights)
+{
+    struct selector s;
+    while (rights_next_selector(&rights, &s)) {
+        if (selector_has_all_keys(&s, KEY_WRITE)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- telling --------------------------------------------------------------------------------- */
+
+/* Returns what ACL LOG calls the object, cut to the size that it keeps. */
+static struct bytes object_of(const struct verdict *v, char name[NAME_BYTES])
+{
+    const struct command *c = v->command;
+    if (v->reason != DENIAL_COMMAND || c == NULL) {
+        size_t size = v->object.size;
+        return bytes_of(v->object.data, size < DENIAL_NAME_BYTES ? size : DENIAL_NAME_BYTES);
+    }
+    (void)snprintf(name,
+                   NAME_BYTES,
+                   "%s%s%s",
+                   c->container != NULL ? c->container : "",
+                   c->container != NULL ? "|" : "",
+                   c->name);
+    return bytes_of_text(name);
+}
+
+#define AT_EXEC                                                                                    \
+    "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC "   \
+    "call. This command is no longer allowed for the following reason: no permission to "
+#define IN_SCRIPT "ERR The user executing the script can't "
+
+/* The object stands between the two texts, if there is a second. */
+static const struct wording {
+    const char *before;
+    const char *after;
+} wordings[][DENIAL_CHANNEL + 1] = {
+    [VERDICT_DIRECT] =
+        {
+            [DENIAL_COMMAND] = {"NOPERM this user has no permissions to run the '", "' command"},
+            [DENIAL_KEY] =
+                {"NOPERM this user has no permissions to access one of the keys used as arguments",
+                 NULL},
+            [DENIAL_CHANNEL] = {"NOPERM this user has no permissions to access one of the channels "
+                                "used as arguments",
+                                NULL},
+        },
+    [VERDICT_IN_SCRIPT] =
+        {
+            [DENIAL_COMMAND] = {IN_SCRIPT "run this command or subcommand", NULL},
+            [DENIAL_KEY] = {IN_SCRIPT
+                            "access at least one of the keys mentioned in the command arguments",
+                            NULL},
+            [DENIAL_CHANNEL] = {IN_SCRIPT "publish to the channel mentioned in the command", NULL},
+        },
+    [VERDICT_AT_EXEC] =
+        {
+            [DENIAL_COMMAND] = {AT_EXEC "execute the command or subcommand", NULL},
+            [DENIAL_KEY] = {AT_EXEC "touch the specified keys", NULL},
+            [DENIAL_CHANNEL] = {AT_EXEC "access one of the channels used as arguments", NULL},
+        },
+    [VERDICT_IN_DRY_RUN] =
+        {
+            [DENIAL_COMMAND] = {"This user has no permissions to run the '", "' command"},
+            [DENIAL_KEY] = {"This user has no permissions to access the '", "' key"},
+            [DENIAL_CHANNEL] = {"This user has no permissions to access the '", "' channel"},
+        },
+};
+
+static void append_text(const struct verdict *v, enum verdict_place place, struct buf *text)
+{
+    char name[NAME_BYTES];
+    if (v->reason == DENIAL_SORT) {
+        buf_printf(text,
+                   "ERR %s option of SORT denied due to insufficient ACL permissions.",
+                   bytes_equal_nocase(v->object, "by") ? "BY" : "GET");
+    } else if (v->reason == DENIAL_COST) {
+        buf_printf(text,
+                   "ERR matching the command with the user's patterns takes more than %u steps",
+                   LIMIT_RIGHTS_STEPS);
+    } else {
+        const struct wording *w = &wordings[place][v->reason];
+        buf_append_text(text, w->before);
+        if (w->after != NULL) {
+            buf_append_bytes(text, object_of(v, name));
+            buf_append_text(text, w->after);
+        }
+    }
+}
+
+void verdict_write(const struct verdict *v, enum verdict_place place, struct buf *reply)
+{
+    struct buf text;
+    buf_init(&text, SIZE_MAX / 2);
+    append_text(v, place, &text);
+    if (place == VERDICT_IN_DRY_RUN) {
+        resp_write_bulk(reply, buf_bytes(&text));
+    } else {
+        resp_write_errorf(reply, "%.*s", (int)text.size, (const char *)text.data);
+    }
+    buf_deinit(&text);
+}
+
+void verdict_log(const struct verdict *v,
+                 const struct command_server *server,
+                 const struct client *client,
+                 const char *context,
+                 const struct bytes *user)
+{
+    static const struct settings defaults = SETTINGS_DEFAULT;
+    const struct settings *settings = server->admin != NULL ? server->admin->settings : &defaults;
+    char name[NAME_BYTES];
+    struct buf line;
+    if (v->reason > DENIAL_AUTH) {
+        return;
+    }
+    buf_init(&line, SIZE_MAX / 2);
+    client_describe(client, &line);
+    struct denial denial = {
+        .reason = v->reason,
+        .context = context,
+        .object = object_of(v, name),
+        .user = user != NULL ? *user : client_user_name(client),
+        .client = bytes_of(line.data, line.size - 1),
+    };
+    denials_add(&server->acl->denials, &denial, client->now_us);
+    denials_trim(&server->acl->denials, settings->acllog_max_len);
+    buf_deinit(&line);
+}
+
+void verdict_append(const struct verdict *v, struct buf *out)
+{
+    char name[NAME_BYTES];
+    struct bytes object = object_of(v, name);
+    uint8_t head[RECORD_HEAD_BYTES] = {[AT_REASON] = (uint8_t)v->reason};
+    put_u32_le(head + AT_OBJECT_BYTES, (uint32_t)object.size);
+    buf_append(out, head, sizeof head);
+    buf_append_bytes(out, object);
+}
+
+bool verdict_take(struct bytes *records, struct verdict *out)
+{
+    const uint8_t *p = records->data;
+    if (records->size < RECORD_HEAD_BYTES || p[AT_ZERO] != 0 || p[AT_REASON] == DENIAL_NONE ||
+        p[AT_REASON] > DENIAL_COST ||
+        get_u32_le(p + AT_OBJECT_BYTES) > records->size - RECORD_HEAD_BYTES) {
+        return false;
+    }
+    size_t size = get_u32_le(p + AT_OBJECT_BYTES);
+    *out = (struct verdict){
+        .reason = (enum denial_reason)p[AT_REASON],
+        .object = bytes_of(p + RECORD_HEAD_BYTES, size),
+    };
+    *records = bytes_of(p + RECORD_HEAD_BYTES + size, records->size - RECORD_HEAD_BYTES - size);
+    return true;
+}

@@ -1,0 +1,405 @@
+/*
+ * EVAL, FCALL and their kind. The gateway has looked the program up and appended it as the last
+ * argument. The handler runs it, and gives each command that it calls to the script's runner.
+ */
+#include "base/level.h"
+#include "base/prng.h"
+#include "command/admin/admin.h"
+#include "command/pubsub.h"
+#include "command/rights.h"
+#include "command/script/script.h"
+#include "protocol/resp_writer.h"
+
+#define KEYS_AT 3u
+#define MS_US 1000u
+/* A script's further refusals do not reach ACL LOG. */
+#define DENIALS_BYTES_MAX (4u * KIB)
+/* INFO asks the kernel about the process, and looks at every client. */
+#define INFO_WORK 200000u
+
+static enum command_result eval_run(struct command_call *call);
+
+#define WRITE_NOTE "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE"
+#define READ_NOTE "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"
+#define SCRIPT_COMMAND(flag, key_access, key_note)                                                 \
+    .handler = eval_run, .semantics = 1, .level = LEVEL_SCRIPTS, .arity_min = 3, .arity_max = -1,  \
+    .flags = (flag) | COMMAND_SCRIPT | COMMAND_PREPARED | COMMAND_NO_SCRIPT | COMMAND_STALE_OK |   \
+             COMMAND_SKIP_MONITOR,                                                                 \
+    .policy = COMMAND_ONE_SHARD, .group = "scripting",                                             \
+    .keys = {.first = KEYS_AT,                                                                     \
+             .last = -1,                                                                           \
+             .step = 1,                                                                            \
+             .is_counted = true,                                                                   \
+             .access = (key_access),                                                               \
+             .note = (key_note)}
+
+const struct command command_table_eval[] = {
+    {
+        .name = "eval",
+        .id = COMMAND_ID_EVAL,
+        SCRIPT_COMMAND(COMMAND_WRITE, "RW access update", WRITE_NOTE),
+        .since = "2.6.0",
+        .complexity = "Depends on the script that is executed.",
+        .summary = "Execute a Lua script server side",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "eval_ro",
+        .id = COMMAND_ID_EVAL_RO,
+        SCRIPT_COMMAND(COMMAND_READ, "RO access", READ_NOTE),
+        .since = "7.0.0",
+        .complexity = "Depends on the script that is executed.",
+        .summary = "Execute a read-only Lua script server side",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "evalsha",
+        .id = COMMAND_ID_EVALSHA,
+        SCRIPT_COMMAND(COMMAND_WRITE, "RW access update", NULL),
+        .since = "2.6.0",
+        .complexity = "Depends on the script that is executed.",
+        .summary = "Execute a Lua script server side",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "evalsha_ro",
+        .id = COMMAND_ID_EVALSHA_RO,
+        SCRIPT_COMMAND(COMMAND_READ, "RO access", NULL),
+        .since = "7.0.0",
+        .complexity = "Depends on the script that is executed.",
+        .summary = "Execute a read-only Lua script server side",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "fcall",
+        .id = COMMAND_ID_FCALL,
+        SCRIPT_COMMAND(COMMAND_WRITE, "RW access update", WRITE_NOTE),
+        .since = "7.0.0",
+        .complexity = "Depends on the function that is executed.",
+        .summary = "Invoke a function",
+        .acl = "@slow @scripting",
+    },
+    {
+        .name = "fcall_ro",
+        .id = COMMAND_ID_FCALL_RO,
+        SCRIPT_COMMAND(COMMAND_READ, "RO access", READ_NOTE),
+        .since = "7.0.0",
+        .complexity = "Depends on the function that is executed.",
+        .summary = "Invoke a read-only function",
+        .acl = "@slow @scripting",
+    },
+    {.name = NULL},
+};
+
+/* This is one run of a script. */
+struct evaluation {
+    struct script script;
+    struct command_call *call;
+    uint8_t database; /* SELECT changes it until the script ends. */
+    bool is_read_only;
+    uint64_t seed;
+    struct bytes rights;
+    struct buf denials;
+    struct buf messages; /* what it has published, as records */
+    uint32_t message_count;
+    size_t message_bytes;
+    struct buf fenced; /* the error of the guard that has stopped it */
+    struct script_trace trace;
+};
+
+/* ---- the commands of a script ---------------------------------------------------------------- */
+
+static bool runs_on_any_node(const struct command *command)
+{
+    static const char *const names[] = {"ping", "echo", "select", "time", "info"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(command->name, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns why the script may not call the command, which may be NULL; or NULL if it may. */
+static const char *problem_of(const struct evaluation *e,
+                              const struct command *command,
+                              size_t arg_count)
+{
+    if (command == NULL || (command->subcommands != NULL && arg_count > 1)) {
+        return "ERR Unknown Redis command called from script";
+    }
+    if (!command_arity_fits(command, arg_count) || command->handler == NULL) {
+        return "ERR Wrong number of args calling Redis command from script";
+    }
+    if ((command->flags & (COMMAND_NO_SCRIPT | COMMAND_REFUSED)) != 0) {
+        return "ERR This Redis command is not allowed from script";
+    }
+    if (e->is_read_only && (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0) {
+        return "ERR Write commands are not allowed from read-only scripts.";
+    }
+    if ((command->flags & COMMAND_PUBLISHES) != 0) {
+        return NULL;
+    }
+    if (command->policy == COMMAND_LOCAL) {
+        return runs_on_any_node(command)
+                   ? NULL
+                   : "ERR This Redis command is not allowed from script, which "
+                     "may run on any node; call it outside the script";
+    }
+    return command->keys.first != 0 || command_is_of_databases(command)
+               ? NULL
+               : "ERR This Redis command is not allowed from script";
+}
+
+/* The arguments of a client are checked as they are parsed; those of a script are checked here. */
+static bool sizes_fit(const struct bytes *args, size_t arg_count, struct buf *reply)
+{
+    for (size_t i = 0; i < arg_count; i++) {
+        if (args[i].size > LIMIT_VALUE_BYTES) {
+            resp_write_errorf(reply, "ERR argument is longer than %u bytes", LIMIT_VALUE_BYTES);
+            return false;
+        }
+    }
+    return true;
+}
+
+static uint64_t wall_us(void *owner)
+{
+    struct script_runner *r = owner;
+    uint64_t now_ms = env_wall_ms(r->scripts->env);
+    if (!r->has_told_time) {
+        r->has_told_time = true;
+        now_ms = r->first_time_ms = r->first_time_ms != 0 ? r->first_time_ms : now_ms;
+    }
+    return now_ms * MS_US;
+}
+
+static void write_info(void *owner, const struct bytes *sections, size_t count, struct buf *out)
+{
+    const struct command_call *call = owner;
+    const struct command_server *node = call->runner->scripts->server;
+    node->info(node->owner, sections, count, out);
+    call->view->execution->work += INFO_WORK;
+}
+
+static void run_local(struct evaluation *e, struct command_call *call)
+{
+    struct command_admin admin = {.wall_us = wall_us, .owner = call->runner};
+    struct command_server server = {.admin = &admin, .info = write_info, .owner = call};
+    struct client client = {.resp = call->resp, .database = e->database};
+    call->server = &server;
+    call->client = &client;
+    (void)call->command->handler(call);
+    call->server = NULL;
+    call->client = NULL;
+    e->database = client.database;
+}
+
+/* Keeps the message for the gateway. Returns false if the script has been stopped meanwhile. */
+static bool publish(struct evaluation *e, struct command_call *call)
+{
+    struct pubsub_record message;
+    uint64_t *steps = &call->runner->published_steps;
+    uint64_t steps_before = *steps;
+    size_t size = call->args[1].size + call->args[2].size;
+    if (e->message_count == LIMIT_SCRIPT_MESSAGES ||
+        e->message_bytes + size > LIMIT_MESSAGE_BYTES) {
+        resp_write_errorf(call->reply,
+                          "ERR a script publishes at most %u messages, of %u bytes together",
+                          LIMIT_SCRIPT_MESSAGES,
+                          LIMIT_MESSAGE_BYTES);
+    } else if (command_check_message(call, call->runner->scripts->pubsub, &message, steps)) {
+        pubsub_record_append(&e->messages, &message);
+        e->message_count++;
+        e->message_bytes += size;
+    }
+    return e->script.host.spend(&e->script.host, *steps - steps_before + size / 4);
+}
+
+/* A guard's error stops the script, because pcall could otherwise catch it and write on. */
+static bool run_on_keys(struct evaluation *e, struct command_call *call)
+{
+    size_t before = call->reply->size;
+    view_select(call->view, call->database);
+    enum command_result result = call->runner->run(call->runner, call);
+    if (result == COMMAND_ERROR && (call->command->flags & COMMAND_GUARDS) != 0) {
+        buf_append(&e->fenced, call->reply->data + before, call->reply->size - before);
+        return false;
+    }
+    return result != COMMAND_NOT_CACHED;
+}
+
+static enum sandbox_permission on_may(struct sandbox_host *host,
+                                      const struct bytes *args,
+                                      size_t arg_count)
+{
+    struct evaluation *e = container_of(host, struct evaluation, script.host);
+    const struct command *command = command_find(args, arg_count);
+    if (command == NULL || (command->subcommands != NULL && arg_count > 1)) {
+        return SANDBOX_NO_SUCH_COMMAND;
+    }
+    struct verdict v = command_may(e->rights, command, args, arg_count);
+    e->call->view->execution->work += v.steps;
+    return v.reason == DENIAL_NONE ? SANDBOX_ALLOWED : SANDBOX_FORBIDDEN;
+}
+
+static bool is_allowed(struct evaluation *e, const struct verdict *v, struct buf *reply)
+{
+    if (v->reason != DENIAL_NONE) {
+        verdict_write(v, VERDICT_IN_SCRIPT, reply);
+    }
+    if (v->reason != DENIAL_NONE && e->denials.size < (size_t)DENIALS_BYTES_MAX) {
+        verdict_append(v, &e->denials);
+    }
+    return v->reason == DENIAL_NONE;
+}
+
+/* Runs a command that has passed all checks. Returns false if the script has to stop. */
+static bool run_checked(struct evaluation *e, struct command_call *call)
+{
+    const struct command *named = call->command;
+    size_t before = call->reply->size;
+    bool goes_on = true;
+    call->command = command_variant(named, call->args, call->arg_count);
+    if ((named->flags & COMMAND_PUBLISHES) != 0) {
+        goes_on = publish(e, call);
+    } else if (named->policy == COMMAND_LOCAL) {
+        run_local(e, call);
+    } else {
+        goes_on = run_on_keys(e, call);
+    }
+    if (goes_on) {
+        bool has_failed = call->reply->data[before] == '-';
+        call->command = named;
+        call->database = e->database;
+        call->view->execution->work += script_trace_note(&e->trace, call, has_failed);
+    }
+    return goes_on;
+}
+
+static bool on_call(struct sandbox_host *host,
+                    const struct bytes *args,
+                    size_t arg_count,
+                    uint8_t resp,
+                    struct buf *reply)
+{
+    struct evaluation *e = container_of(host, struct evaluation, script.host);
+    struct command_call call = *e->call;
+    const struct command *command = command_find(args, arg_count);
+    const char *problem = problem_of(e, command, arg_count);
+    struct verdict verdict = {0};
+    if (problem == NULL) {
+        verdict = command_may(e->rights, command, args, arg_count);
+    }
+    if (!host->spend(host, WORK_PAGE + verdict.steps)) {
+        return false;
+    }
+    if (problem != NULL) {
+        resp_write_error(reply, problem);
+    }
+    if (problem != NULL || !is_allowed(e, &verdict, reply) || !sizes_fit(args, arg_count, reply) ||
+        !command_keys_fit(command, args, arg_count, reply) ||
+        !command_level_permits(command, call.level, reply)) {
+        script_trace_reject(&e->trace, command);
+        return true;
+    }
+    call.command = command;
+    call.args = args;
+    call.arg_count = arg_count;
+    call.resp = resp;
+    call.reply = reply;
+    call.database = e->database;
+    call.seed = e->seed++;
+    call.is_in_script = true;
+    return run_checked(e, &call);
+}
+
+/* ---- the script ------------------------------------------------------------------------------ */
+
+static enum command_result run(struct command_call *call,
+                               const struct sandbox_input *input,
+                               unsigned flags,
+                               struct bytes rights)
+{
+    struct evaluation e = {
+        .call = call,
+        .database = call->database,
+        .is_read_only =
+            (call->command->flags & COMMAND_READ) != 0 || (flags & SANDBOX_NO_WRITES) != 0,
+        .seed = prng_mix(call->seed),
+        .rights = rights,
+    };
+    struct script_runner *runner = call->runner;
+    struct sandbox_host *host = &e.script.host;
+    enum sandbox_result result = SANDBOX_STOPPED;
+    size_t reply_at = call->reply->size;
+    buf_init(&e.messages, SIZE_MAX / 2);
+    buf_init(&e.fenced, SIZE_MAX / 2);
+    buf_init(&e.denials, SIZE_MAX / 2);
+    script_trace_init(&e.trace, flags, &runner->traces);
+    if (script_begin(&e.script, runner->scripts, call->view)) {
+        bool is_first = runner->started_us == 0;
+        runner->started_us = is_first ? e.script.started_us : runner->started_us;
+        e.script.started_us = runner->started_us;
+        e.script.time_limit_ms = runner->time_limit_ms;
+        e.script.granted_us = &runner->granted_us;
+        e.script.function = input->program.function;
+        e.script.args = call->args;
+        e.script.arg_count = call->arg_count - 1;
+        host->call = on_call;
+        host->may = on_may;
+        if (is_first || host->spend(host, 0)) {
+            result = sandbox_run(runner->scripts->sandbox, host, input, call->reply);
+        }
+    }
+    runner->end = script_end(&e.script, result, call->reply);
+    runner->is_out_of_time = runner->end == SCRIPT_KILLED && !e.script.is_killed;
+    if (runner->end == SCRIPT_STOPPED && e.fenced.size > 0) {
+        runner->end = SCRIPT_FENCED;
+        buf_append_bytes(call->reply, buf_bytes(&e.fenced));
+    }
+    buf_deinit(&e.fenced);
+    bool stands = runner->end == SCRIPT_RETURNED && (result == SANDBOX_DONE || !runner->is_strict);
+    buf_take(&e.denials, &e.messages);
+    if (stands && e.denials.size > 0) {
+        command_wrap_reply(call->reply, reply_at, buf_bytes(&e.denials));
+    }
+    if (stands) {
+        script_trace_wrap(&e.trace, call->reply, reply_at);
+    }
+    script_trace_deinit(&e.trace);
+    buf_deinit(&e.denials);
+    buf_deinit(&e.messages);
+    if (runner->end == SCRIPT_STOPPED) {
+        return COMMAND_NOT_CACHED;
+    }
+    return result == SANDBOX_DONE ? COMMAND_DONE : COMMAND_ERROR;
+}
+
+static enum command_result eval_run(struct command_call *call)
+{
+    struct bytes prepared = call->args[call->arg_count - 1];
+    struct sandbox_input input = {
+        .resp = call->resp,
+        .seed = call->seed,
+        .is_shallow = call->level < LEVEL_TRACES,
+    };
+    struct bytes rights;
+    unsigned flags = 0;
+    if (script_is_refusal(prepared)) {
+        buf_append_bytes(call->reply, prepared);
+        return COMMAND_ERROR;
+    }
+    if (call->arg_count <= KEYS_AT ||
+        !script_program_read(prepared, &input.program, &flags, &rights)) {
+        return command_fail(call, "ERR malformed script");
+    }
+    if (script_brings_text(call->command)) {
+        input.program.text = call->args[1];
+    }
+    input.keys = call->args + KEYS_AT;
+    input.key_count = command_key_count(call->command, call->args, call->arg_count - 1);
+    input.args = input.keys + input.key_count;
+    input.arg_count = call->arg_count - 1 - KEYS_AT - input.key_count;
+    return run(call, &input, flags, rights);
+}

@@ -1,0 +1,281 @@
+#include "command/script/script.h"
+
+#include "acl/rights.h"
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/fiber.h"
+#include "protocol/resp_writer.h"
+
+#define MS_US 1000u
+#define US_WORK 1000u
+/* The paused scripts share this much of a turn, and one alone takes half of it. */
+#define SHARED_COST (8000u * US_WORK)
+/* Beyond this cost in a turn no script starts, and the steps of the others are short. */
+#define TURN_COST (2u * SHARED_COST)
+#define SHORT_STEP_COST (250u * US_WORK)
+/* Time counts only up to this multiple of the work; the rest was spent in other processes. */
+#define COST_PER_WORK_MAX 16u
+#define LOG_TEXT_BYTES 512u
+/* A line of the log counts as this much work, so that a loop of them soon pauses. */
+#define LOG_WORK (100u * US_WORK)
+
+#define PROGRAM_VERSION 1u
+/* This version ends with the rights of the script's user, and their size in four bytes. */
+#define PROGRAM_VERSION_RESTRICTED 2u
+enum program_field {
+    PROGRAM_AT_VERSION = 0,
+    PROGRAM_AT_FLAGS = 1,
+    PROGRAM_AT_FUNCTION_BYTES = 2,
+    PROGRAM_AT_DIGEST = 6,
+    PROGRAM_HEADER_BYTES = PROGRAM_AT_DIGEST + SANDBOX_DIGEST_BYTES, /* then function and text */
+};
+
+_Static_assert(SANDBOX_STACK_BYTES <= FIBER_DEEP_BYTES, "scripts run on deep fibers");
+
+static struct script *script_of(const struct list *link)
+{
+    return container_of(link, struct script, link);
+}
+
+/* ---- all scripts of a node ------------------------------------------------------------------- */
+
+void scripts_init(struct scripts *s, struct env *env, uint32_t request_timeout_ms)
+{
+    *s = (struct scripts){
+        .env = env,
+        .sandbox = sandbox_create(),
+        .time_limit_ms = request_timeout_ms / 2,
+    };
+    list_init(&s->running);
+}
+
+void scripts_deinit(struct scripts *s)
+{
+    ensure(s->running_count == 0);
+    sandbox_destroy(s->sandbox);
+}
+
+bool scripts_are_spent(const struct scripts *s)
+{
+    return s->turn_cost > (uint64_t)TURN_COST;
+}
+
+bool scripts_kill(struct scripts *s, bool are_functions)
+{
+    uint64_t now_us = env_now_us(s->env);
+    bool has_killed = false;
+    list_each(link, &s->running) {
+        struct script *script = script_of(link);
+        if ((script->function.size > 0) == are_functions &&
+            now_us - script->started_us >= (uint64_t)SCRIPT_KILL_AGE_MS * MS_US) {
+            script->is_killed = true;
+            has_killed = true;
+        }
+    }
+    return has_killed;
+}
+
+const struct script *scripts_oldest_function(const struct scripts *s)
+{
+    list_each(link, &s->running) {
+        if (script_of(link)->function.size > 0) {
+            return script_of(link);
+        }
+    }
+    return NULL;
+}
+
+/* ---- one script ------------------------------------------------------------------------------ */
+
+/* Uses up the view's step, which pauses the script or, where it cannot pause, stops it. */
+static bool end_step(struct view *view)
+{
+    return view_spend(view, view->execution->work_max + 1);
+}
+
+/* Adds the cost of this work, and of what the script's commands have done since the last call. */
+static void count_cost(struct script *script, uint64_t work)
+{
+    uint64_t now_us = env_now_us(script->scripts->env);
+    uint64_t view_work = script->view->execution->work;
+    uint64_t cost = (now_us - script->counted_us) * US_WORK;
+    if (view_work < script->counted_work) {
+        cost = 0; /* A command has paused. */
+        script->step_cost = 0;
+        script->counted_work = 0;
+    }
+    work += view_work - script->counted_work;
+    cost = cost < work ? work : cost < COST_PER_WORK_MAX * work ? cost : COST_PER_WORK_MAX * work;
+    script->step_cost += cost;
+    script->scripts->turn_cost += cost;
+    script->counted_us = now_us;
+}
+
+static bool is_step_over(const struct script *script)
+{
+    uint32_t count = script->scripts->running_count;
+    return script->step_cost > SHARED_COST / (count > 2 ? count : 2) ||
+           (script->step_cost > (uint64_t)SHORT_STEP_COST && scripts_are_spent(script->scripts));
+}
+
+static bool on_spend(struct sandbox_host *host, uint64_t work)
+{
+    struct script *script = container_of(host, struct script, host);
+    struct scripts *s = script->scripts;
+    const struct execution *e = script->view->execution;
+    count_cost(script, work);
+    bool is_over = is_step_over(script) || e->work + work > e->work_max;
+    if (!(is_over ? end_step(script->view) : view_spend(script->view, work))) {
+        return false;
+    }
+    if (is_over) {
+        script->counted_us = env_now_us(s->env);
+        script->step_cost = 0;
+    }
+    script->counted_work = e->work;
+    uint64_t granted_us = script->granted_us != NULL ? *script->granted_us : 0;
+    script->is_out_of_time = script->counted_us - script->started_us >
+                             (uint64_t)script->time_limit_ms * MS_US + granted_us;
+    return !script->is_killed && !script->is_out_of_time;
+}
+
+static void on_log(struct sandbox_host *host, unsigned level, struct bytes text)
+{
+    static const enum env_level levels[] = {
+        ENV_LEVEL_DEBUG,
+        ENV_LEVEL_DEBUG,
+        ENV_LEVEL_INFO,
+        ENV_LEVEL_WARNING,
+    };
+    struct script *script = container_of(host, struct script, host);
+    char line[LOG_TEXT_BYTES];
+    size_t size = text.size < sizeof line ? text.size : sizeof line;
+    ensure(level < sizeof levels / sizeof levels[0]);
+    for (size_t i = 0; i < size; i++) {
+        line[i] = (char)(text.data[i] < ' ' || text.data[i] > '~' ? '?' : text.data[i]);
+    }
+    env_log(script->scripts->env, levels[level], "script text=%.*s", (int)size, line);
+    script->view->execution->work += (uint64_t)LOG_WORK;
+}
+
+bool script_begin(struct script *script, struct scripts *scripts, struct view *view)
+{
+    *script = (struct script){
+        .host = {.spend = on_spend, .log = on_log},
+        .scripts = scripts,
+        .time_limit_ms = scripts->time_limit_ms,
+        .view = view,
+    };
+    list_init(&script->link);
+    while (view->execution->pause != NULL &&
+           (scripts->running_count >= SCRIPTS_RUNNING_MAX || scripts_are_spent(scripts))) {
+        reached("command: a script waits for others to end");
+        if (!end_step(view)) {
+            return false;
+        }
+    }
+    script->started_us = script->counted_us = env_now_us(scripts->env);
+    script->counted_work = view->execution->work;
+    list_append(&scripts->running, &script->link);
+    scripts->running_count++;
+    return true;
+}
+
+enum script_end script_end(struct script *script, enum sandbox_result result, struct buf *reply)
+{
+    script->scripts->running_count -= list_is_empty(&script->link) ? 0 : 1;
+    list_remove(&script->link);
+    if (result != SANDBOX_STOPPED) {
+        count_cost(script, WORK_PAGE);
+        return result == SANDBOX_OVER_LIMIT ? SCRIPT_OVER_LIMIT : SCRIPT_RETURNED;
+    }
+    if (script->is_killed) {
+        resp_write_errorf(reply,
+                          "ERR Script killed by user with %s KILL; nothing was changed",
+                          script->function.size > 0 ? "FUNCTION" : "SCRIPT");
+    } else if (script->is_out_of_time) {
+        resp_write_errorf(reply,
+                          "ERR the script ran for more than %u ms (see busy-reply-threshold); "
+                          "nothing was changed",
+                          (unsigned)script->time_limit_ms);
+    }
+    return script->is_killed || script->is_out_of_time ? SCRIPT_KILLED : SCRIPT_STOPPED;
+}
+
+/* ---- the prepared argument ------------------------------------------------------------------- */
+
+void script_program_append(struct buf *out, const struct sandbox_program *program, unsigned flags)
+{
+    ensure(program->digest.size == SANDBOX_DIGEST_BYTES && flags <= UINT8_MAX);
+    uint8_t *p = buf_reserve(out, PROGRAM_HEADER_BYTES);
+    p[PROGRAM_AT_VERSION] = PROGRAM_VERSION;
+    p[PROGRAM_AT_FLAGS] = (uint8_t)flags;
+    put_u32_le(p + PROGRAM_AT_FUNCTION_BYTES, (uint32_t)program->function.size);
+    memcpy(p + PROGRAM_AT_DIGEST, program->digest.data, SANDBOX_DIGEST_BYTES);
+    buf_extend(out, PROGRAM_HEADER_BYTES);
+    buf_append_bytes(out, program->function);
+    buf_append_bytes(out, program->text);
+}
+
+void script_program_restrict(struct buf *program, struct bytes rights)
+{
+    uint8_t size[sizeof(uint32_t)];
+    if (!script_is_refusal(buf_bytes(program)) && !bytes_equal_text(rights, RIGHTS_ALL)) {
+        program->data[PROGRAM_AT_VERSION] = PROGRAM_VERSION_RESTRICTED;
+        put_u32_le(size, (uint32_t)rights.size);
+        buf_append_bytes(program, rights);
+        buf_append(program, size, sizeof size);
+    }
+}
+
+void script_program_ask(struct buf *program, unsigned parts)
+{
+    if (!script_is_refusal(buf_bytes(program))) {
+        program->data[PROGRAM_AT_FLAGS] |= (uint8_t)parts;
+    }
+}
+
+bool script_program_asks(struct bytes prepared, enum trace_part part)
+{
+    return !script_is_refusal(prepared) && (prepared.data[PROGRAM_AT_FLAGS] & part) != 0;
+}
+
+static bool take_rights(struct bytes *prepared, struct bytes *out_rights)
+{
+    *out_rights = bytes_of_text(RIGHTS_ALL);
+    if (prepared->size < sizeof(uint32_t) ||
+        prepared->data[PROGRAM_AT_VERSION] != PROGRAM_VERSION_RESTRICTED) {
+        return prepared->size > 0 && prepared->data[PROGRAM_AT_VERSION] == PROGRAM_VERSION;
+    }
+    prepared->size -= sizeof(uint32_t);
+    size_t size = get_u32_le(prepared->data + prepared->size);
+    if (size > prepared->size) {
+        return false;
+    }
+    prepared->size -= size;
+    *out_rights = bytes_of(prepared->data + prepared->size, size);
+    return true;
+}
+
+bool script_program_read(struct bytes prepared,
+                         struct sandbox_program *out_program,
+                         unsigned *out_flags,
+                         struct bytes *out_rights)
+{
+    const uint8_t *p = prepared.data;
+    if (!take_rights(&prepared, out_rights) || prepared.size < PROGRAM_HEADER_BYTES) {
+        return false;
+    }
+    size_t rest = prepared.size - PROGRAM_HEADER_BYTES;
+    size_t function_bytes = get_u32_le(p + PROGRAM_AT_FUNCTION_BYTES);
+    if (function_bytes > rest) {
+        return false;
+    }
+    *out_flags = p[PROGRAM_AT_FLAGS];
+    *out_program = (struct sandbox_program){
+        .digest = bytes_of(p + PROGRAM_AT_DIGEST, SANDBOX_DIGEST_BYTES),
+        .function = bytes_of(p + PROGRAM_HEADER_BYTES, function_bytes),
+        .text = bytes_of(p + PROGRAM_HEADER_BYTES + function_bytes, rest - function_bytes),
+    };
+    return true;
+}

@@ -1,0 +1,500 @@
+/* Commands that treat a string as an array of bits: SETBIT, GETBIT, BITCOUNT, BITPOS and BITOP. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "command/types/bits.h"
+#include "command/types/string_access.h"
+#include "protocol/resp_writer.h"
+
+static enum command_result setbit_run(struct command_call *call);
+static enum command_result getbit_run(struct command_call *call);
+static enum command_result bitcount_run(struct command_call *call);
+static enum command_result bitpos_run(struct command_call *call);
+static enum command_result bitop_run(struct command_call *call);
+
+static uint64_t setbit_growth(const struct bytes *args, size_t arg_count);
+
+const struct command command_table_bitmap[] = {
+    {
+        .name = "setbit",
+        .handler = setbit_run,
+        .id = COMMAND_ID_SETBIT,
+        .growth_of = setbit_growth,
+        .semantics = 1,
+        .arity_min = 4,
+        .arity_max = 4,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_GROWS,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
+        .group = "bitmap",
+        .since = "2.2.0",
+        .complexity = "O(1), plus O(N) if the string grows by N bytes.",
+        .summary = "Sets or clears the bit at offset in the string value stored at key",
+        .acl = "@write @bitmap @slow",
+    },
+    {
+        .name = "getbit",
+        .handler = getbit_run,
+        .id = COMMAND_ID_GETBIT,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_READ | COMMAND_FAST,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .group = "bitmap",
+        .since = "2.2.0",
+        .complexity = "O(1)",
+        .summary = "Returns the bit value at offset in the string value stored at key",
+        .acl = "@read @bitmap @fast",
+    },
+    {
+        .name = "bitcount",
+        .handler = bitcount_run,
+        .id = COMMAND_ID_BITCOUNT,
+        .semantics = 1,
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .group = "bitmap",
+        .since = "2.6.0",
+        .complexity = "O(N)",
+        .summary = "Count set bits in a string",
+        .acl = "@read @bitmap @slow",
+    },
+    {
+        .name = "bitpos",
+        .handler = bitpos_run,
+        .id = COMMAND_ID_BITPOS,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .group = "bitmap",
+        .since = "2.8.7",
+        .complexity = "O(N)",
+        .summary = "Find first bit set or clear in a string",
+        .acl = "@read @bitmap @slow",
+    },
+    {
+        .name = "bitop",
+        .handler = bitop_run,
+        .id = COMMAND_ID_BITOP,
+        .semantics = 1,
+        .arity_min = 4,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_GROWS,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 2, .last = -1, .step = 1, .access = "OW update | RO access"},
+        .group = "bitmap",
+        .since = "2.6.0",
+        .complexity = "O(N)",
+        .summary = "Perform bitwise operations between strings",
+        .acl = "@write @bitmap @slow",
+    },
+    {.name = NULL},
+};
+
+/* ---- SETBIT, GETBIT -------------------------------------------------------------------------- */
+
+/* The string grows to include the bit even if it is 0. An unchanged string is not written. */
+static enum command_result setbit_run(struct command_call *call)
+{
+    uint64_t offset = 0;
+    int64_t bit = 0;
+    if (!bits_parse_offset(call, call->args[2], &offset)) {
+        return COMMAND_ERROR;
+    }
+    if (!bytes_to_i64(call->args[3], &bit) || (bit != 0 && bit != 1)) {
+        return command_fail(call, "ERR bit is not an integer or out of range");
+    }
+    struct string string;
+    enum command_result stop;
+    if (!string_get(call, call->args[1], &string, &stop)) {
+        return stop;
+    }
+    int64_t old = (int64_t)bits_read(&string, offset, 1);
+    if (old != bit || offset / BITS_PER_BYTE >= string.size) {
+        bits_write(&string, offset, 1, (uint64_t)bit);
+    }
+    return string_end_integer(call, &string, old);
+}
+
+static uint64_t setbit_growth(const struct bytes *args, size_t arg_count)
+{
+    (void)arg_count;
+    int64_t offset = 0;
+    bool is_place = bytes_to_i64(args[2], &offset) && offset >= 0 && offset < (int64_t)BITS_MAX;
+    return is_place ? (uint64_t)offset / BITS_PER_BYTE : 0;
+}
+
+static enum command_result getbit_run(struct command_call *call)
+{
+    uint64_t offset = 0;
+    if (!bits_parse_offset(call, call->args[2], &offset)) {
+        return COMMAND_ERROR;
+    }
+    struct string string;
+    enum command_result stop;
+    if (!string_look_up(call, call->args[1], &string, &stop)) {
+        return stop;
+    }
+    return string_end_integer(call, &string, (int64_t)bits_read(&string, offset, 1));
+}
+
+/* ---- ranges of BITCOUNT and BITPOS ----------------------------------------------------------- */
+
+/* Parses BYTE or BIT. On error, writes the reply and returns false. */
+static bool parse_unit(struct command_call *call, struct bytes word, bool *out_is_bits)
+{
+    *out_is_bits = bytes_equal_nocase(word, "bit");
+    if (!*out_is_bits && !bytes_equal_nocase(word, "byte")) {
+        resp_write_error(call->reply, STRING_SYNTAX_ERROR);
+        return false;
+    }
+    return true;
+}
+
+/* Converts a client's range to bit offsets within the string. Returns false if it is empty. */
+static bool range_to_bits(struct string_range *range, bool is_bits, size_t size)
+{
+    if (!string_range_clamp(range, is_bits ? size * BITS_PER_BYTE : size)) {
+        return false;
+    }
+    if (!is_bits) {
+        range->first *= BITS_PER_BYTE;
+        range->last = range->last * BITS_PER_BYTE + BITS_PER_BYTE - 1;
+    }
+    return true;
+}
+
+/* ---- BITCOUNT -------------------------------------------------------------------------------- */
+
+#define BITCOUNT_ARGS_WITH_RANGE 4u
+#define BITCOUNT_ARGS_WITH_UNIT 5u
+
+static bool count_piece(void *ctx, size_t offset, struct bytes piece)
+{
+    uint64_t *count = ctx;
+    (void)offset;
+    *count += bits_count(piece);
+    return true;
+}
+
+/* Counts whole bytes, then subtracts the bits of the first and last byte that are out of range. */
+static uint64_t count_in(struct string *string, const struct string_range *bits)
+{
+    uint64_t first = (uint64_t)bits->first;
+    uint64_t last = (uint64_t)bits->last;
+    size_t first_byte = first / BITS_PER_BYTE;
+    size_t last_byte = last / BITS_PER_BYTE;
+    unsigned before = (unsigned)(first % BITS_PER_BYTE);
+    unsigned behind = BITS_PER_BYTE - 1 - (unsigned)(last % BITS_PER_BYTE);
+    uint64_t count = 0;
+    string_visit(string, first_byte, last_byte - first_byte + 1, count_piece, &count);
+    if (before > 0) {
+        count -= (uint64_t)__builtin_popcountll(bits_read(string, first - before, before));
+    }
+    if (behind > 0) {
+        count -= (uint64_t)__builtin_popcountll(bits_read(string, last + 1, behind));
+    }
+    return count;
+}
+
+/* As in Redis, the arguments are not checked if the key is absent. */
+static enum command_result bitcount_run(struct command_call *call)
+{
+    struct string string;
+    enum command_result stop;
+    if (!string_look_up(call, call->args[1], &string, &stop)) {
+        return stop;
+    }
+    struct string_range range = {.first = 0, .last = -1};
+    bool is_bits = false;
+    bool has_range = string.is_there && call->arg_count > 2;
+    if (has_range && call->arg_count != BITCOUNT_ARGS_WITH_RANGE &&
+        call->arg_count != BITCOUNT_ARGS_WITH_UNIT) {
+        return command_fail(call, STRING_SYNTAX_ERROR);
+    }
+    if (has_range && (!string_integer(call, call->args[2], &range.first) ||
+                      !string_integer(call, call->args[3], &range.last))) {
+        return COMMAND_ERROR;
+    }
+    bool is_reversed = string_range_is_reversed(&range);
+    if (has_range && !is_reversed && call->arg_count == BITCOUNT_ARGS_WITH_UNIT &&
+        !parse_unit(call, call->args[4], &is_bits)) {
+        return COMMAND_ERROR;
+    }
+    bool is_any = !is_reversed && range_to_bits(&range, is_bits, string.size);
+    return string_end_integer(call, &string, is_any ? (int64_t)count_in(&string, &range) : 0);
+}
+
+/* ---- BITPOS ---------------------------------------------------------------------------------- */
+
+#define BITPOS_ARGS_WITH_START 4u
+#define BITPOS_ARGS_WITH_END 5u
+#define BITPOS_ARGS_WITH_UNIT 6u
+
+struct search {
+    uint8_t hopeless; /* a byte without the wanted bit */
+    struct string_range bits;
+    int64_t found;
+};
+
+static bool search_piece(void *ctx, size_t offset, struct bytes piece)
+{
+    struct search *s = ctx;
+    for (size_t i = 0; i < piece.size; i++) {
+        int64_t at = (int64_t)((offset + i) * BITS_PER_BYTE);
+        for (uint8_t hits = piece.data[i] ^ s->hopeless; hits != 0;
+             hits = (uint8_t)(hits << 1), at++) {
+            if (hits >> (BITS_PER_BYTE - 1) != 0 && at >= s->bits.first && at <= s->bits.last) {
+                s->found = at;
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* Returns the first position of `bit` in the range, or -1. */
+static int64_t find_bit(struct string *string, uint64_t bit, const struct string_range *bits)
+{
+    struct search s = {.hopeless = bit == 1 ? 0x00 : 0xff, .bits = *bits, .found = -1};
+    size_t first = (size_t)bits->first / BITS_PER_BYTE;
+    string_visit(string, first, (size_t)bits->last / BITS_PER_BYTE + 1 - first, search_piece, &s);
+    return s.found;
+}
+
+/* Parses the optional start, end and unit. On error, writes the reply and returns false. */
+static bool bitpos_parse(struct command_call *call, struct string_range *range, bool *out_is_bits)
+{
+    if (call->arg_count > BITPOS_ARGS_WITH_UNIT) {
+        resp_write_error(call->reply, STRING_SYNTAX_ERROR);
+        return false;
+    }
+    if (call->arg_count >= BITPOS_ARGS_WITH_START &&
+        !string_integer(call, call->args[3], &range->first)) {
+        return false;
+    }
+    if (call->arg_count == BITPOS_ARGS_WITH_UNIT && !parse_unit(call, call->args[5], out_is_bits)) {
+        return false;
+    }
+    return call->arg_count < BITPOS_ARGS_WITH_END ||
+           string_integer(call, call->args[4], &range->last);
+}
+
+/*
+ * A search for 0 without an explicit end treats the string as padded with zeros, unless the string
+ * is empty or the start is past its end.
+ */
+static int64_t bitpos_find(const struct command_call *call,
+                           struct string *string,
+                           uint64_t bit,
+                           struct string_range *range,
+                           bool is_bits)
+{
+    if (!range_to_bits(range, is_bits, string->size)) {
+        return -1;
+    }
+    int64_t found = find_bit(string, bit, range);
+    if (found < 0 && bit == 0 && call->arg_count < BITPOS_ARGS_WITH_END) {
+        found = (int64_t)(string->size * BITS_PER_BYTE);
+    }
+    return found;
+}
+
+static enum command_result bitpos_run(struct command_call *call)
+{
+    int64_t bit = 0;
+    if (!string_integer(call, call->args[2], &bit)) {
+        return COMMAND_ERROR;
+    }
+    if (bit != 0 && bit != 1) {
+        return command_fail(call, "ERR The bit argument must be 1 or 0.");
+    }
+    struct string string;
+    enum command_result stop;
+    if (!string_look_up(call, call->args[1], &string, &stop)) {
+        return stop;
+    }
+    if (!string.is_there) { /* the other arguments are not checked */
+        resp_write_integer(call->reply, bit == 1 ? -1 : 0);
+        return COMMAND_DONE;
+    }
+    struct string_range range = {.first = 0, .last = -1};
+    bool is_bits = false;
+    if (!bitpos_parse(call, &range, &is_bits)) {
+        return COMMAND_ERROR;
+    }
+    int64_t found = bitpos_find(call, &string, (uint64_t)bit, &range, is_bits);
+    return string_end_integer(call, &string, found);
+}
+
+/* ---- BITOP ----------------------------------------------------------------------------------- */
+
+#define BITOP_SOURCES_FROM 3u
+
+enum bitop {
+    BITOP_AND,
+    BITOP_OR,
+    BITOP_XOR,
+    BITOP_NOT
+};
+
+static bool bitop_parse(struct bytes word, enum bitop *out_op)
+{
+    static const char *const words[] = {
+        [BITOP_AND] = "and",
+        [BITOP_OR] = "or",
+        [BITOP_XOR] = "xor",
+        [BITOP_NOT] = "not",
+    };
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (bytes_equal_nocase(word, words[i])) {
+            *out_op = (enum bitop)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Holds the sizes of the source strings. */
+struct bitop_sizes {
+    size_t longest; /* also the size of the result */
+    size_t shortest;
+    uint64_t total;
+};
+
+/*
+ * Reads all keys and checks that the sources are strings. On false, the handler must return
+ * *out_stop.
+ */
+static bool bitop_read(struct command_call *call,
+                       struct bitop_sizes *out_sizes,
+                       enum command_result *out_stop)
+{
+    *out_sizes = (struct bitop_sizes){.shortest = SIZE_MAX};
+    for (size_t i = BITOP_SOURCES_FROM; i < call->arg_count; i++) {
+        struct string source;
+        if (!string_look_up(call, call->args[i], &source, out_stop)) {
+            return false;
+        }
+        size_t size = source.size;
+        out_sizes->longest = size > out_sizes->longest ? size : out_sizes->longest;
+        out_sizes->shortest = size < out_sizes->shortest ? size : out_sizes->shortest;
+        out_sizes->total += size;
+    }
+    struct object old;
+    *out_stop = COMMAND_NOT_CACHED;
+    return view_get(call->view, call->args[2], &old) != STATUS_NOT_CACHED;
+}
+
+static uint64_t merge_word(enum bitop op, uint64_t result, uint64_t source)
+{
+    switch (op) {
+    case BITOP_AND:
+        return result & source;
+    case BITOP_OR:
+        return result | source;
+    case BITOP_XOR:
+        return result ^ source;
+    case BITOP_NOT:
+        break;
+    }
+    return ~source;
+}
+
+static inline uint64_t word_at(const uint8_t *data)
+{
+    uint64_t word = 0;
+    memcpy(&word, data, sizeof word);
+    return word;
+}
+
+/* Merges source into result in 64-bit words, and the remainder byte by byte. */
+static void merge(enum bitop op, uint8_t *result, struct bytes source)
+{
+    size_t at = 0;
+    for (; at + sizeof(uint64_t) <= source.size; at += sizeof(uint64_t)) {
+        uint64_t word = merge_word(op, word_at(result + at), word_at(source.data + at));
+        memcpy(result + at, &word, sizeof word);
+    }
+    for (; at < source.size; at++) {
+        result[at] = (uint8_t)merge_word(op, result[at], source.data[at]);
+    }
+}
+
+struct merging {
+    enum bitop op;
+    uint8_t *result;
+};
+
+static bool merge_piece(void *ctx, size_t offset, struct bytes piece)
+{
+    const struct merging *m = ctx;
+    merge(m->op, m->result + offset, piece);
+    return true;
+}
+
+/* A short source counts as padded with zeros, so AND reads nothing past the shortest one's end. */
+static enum command_result bitop_store(struct command_call *call,
+                                       enum bitop op,
+                                       const struct bitop_sizes *sizes)
+{
+    struct merging m = {.op = op, .result = mem_alloc_zero(sizes->longest)};
+    enum command_result result = COMMAND_DONE;
+    for (size_t i = BITOP_SOURCES_FROM; i < call->arg_count && result == COMMAND_DONE; i++) {
+        struct string source;
+        bool is_read = string_get(call, call->args[i], &source, &result);
+        ensure(is_read); /* bitop_read has already checked it. */
+        size_t size = op == BITOP_AND ? sizes->shortest : source.size;
+        if (i == BITOP_SOURCES_FROM && op != BITOP_NOT) {
+            string_read(&source, 0, size, m.result);
+        } else {
+            string_visit(&source, 0, size, merge_piece, &m);
+        }
+        result = string_end(call, &source);
+    }
+    if (result == COMMAND_DONE) {
+        struct object object = {
+            .type = OBJECT_TYPE_STRING,
+            .value = bytes_of(m.result, sizes->longest),
+        };
+        result = string_put(call, call->args[2], &object);
+    }
+    mem_free(m.result);
+    return result;
+}
+
+static enum command_result bitop_run(struct command_call *call)
+{
+    enum bitop op;
+    if (!bitop_parse(call->args[1], &op)) {
+        return command_fail(call, STRING_SYNTAX_ERROR);
+    }
+    if (op == BITOP_NOT && call->arg_count != BITOP_SOURCES_FROM + 1) {
+        return command_fail(call, "ERR BITOP NOT must be called with a single source key.");
+    }
+    struct bitop_sizes sizes;
+    enum command_result stop;
+    if (!bitop_read(call, &sizes, &stop)) {
+        return stop;
+    }
+    if (sizes.total > LIMIT_BITOP_BYTES) {
+        resp_write_errorf(call->reply,
+                          "ERR strings of more than %u bytes in one BITOP",
+                          LIMIT_BITOP_BYTES);
+        return COMMAND_ERROR;
+    }
+    resp_write_integer(call->reply, (int64_t)sizes.longest);
+    if (sizes.longest > 0) {
+        return bitop_store(call, op, &sizes);
+    }
+    enum status s = view_delete(call->view, call->args[2]);
+    ensure(s == STATUS_OK || s == STATUS_NOT_FOUND);
+    return COMMAND_DONE;
+}

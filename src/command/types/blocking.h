@@ -1,0 +1,43 @@
+/*
+ * The handler of a blocking pop never waits: it answers nil if all its keys are empty, as inside
+ * MULTI. The gateway does the waiting, and runs the command whenever something may be there.
+ */
+#ifndef COMMAND_TYPES_BLOCKING_H
+#define COMMAND_TYPES_BLOCKING_H
+
+#include "command/command.h"
+
+/* Says what a blocking pop waits for. */
+struct blocking_pop {
+    enum object_type type;
+    size_t first_key; /* the position of the first of the keys that it pops from */
+    size_t key_count;
+    size_t timeout_at;
+    uint64_t timeout_ms; /* 0 means for ever. */
+    uint64_t most;       /* It pops up to so many elements. */
+};
+
+/*
+ * The gateway puts this in the place of the timeout once the client has slept. The handler then
+ * passes over keys that have got another type meanwhile, because in Redis those wake nobody.
+ */
+#define BLOCKING_HAS_SLEPT "\xffslept"
+
+/* Parses the arguments of a command with COMMAND_BLOCKING. Returns an error text, or NULL. */
+const char *blocking_pop_read(const struct command *command,
+                              const struct bytes *args,
+                              size_t arg_count,
+                              struct blocking_pop *out_pop);
+
+/* This is what the name of a wait (wait/waits.h) holds. */
+struct awaited_key {
+    enum object_type type;
+    uint8_t database;
+    struct bytes key;
+};
+
+void awaited_key_append(struct buf *out, const struct awaited_key *awaited);
+/* Returns false if the name is none. The key borrows from it. */
+MUST_CHECK bool awaited_key_read(struct bytes name, struct awaited_key *out_awaited);
+
+#endif

@@ -1,0 +1,171 @@
+/* Commands that choose elements of a hash, a set or a sorted set at random. */
+#include "base/prng.h"
+#include "command/types/collection.h"
+#include "command/types/string_access.h"
+#include "protocol/resp_writer.h"
+
+static enum command_result hrandfield_run(struct command_call *call);
+static enum command_result srandmember_run(struct command_call *call);
+static enum command_result zrandmember_run(struct command_call *call);
+
+const struct command command_table_collection_random[] = {
+    {
+        .name = "hrandfield",
+        .handler = hrandfield_run,
+        .id = COMMAND_ID_HRANDFIELD,
+        COLLECTION_COMMAND("hash"),
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .since = "6.2.0",
+        .complexity = "O(N) where N is the number of fields returned",
+        .summary = "Get one or multiple random fields from a hash",
+        .acl = "@read @hash @slow",
+        .tips = "nondeterministic_output",
+    },
+    {
+        .name = "srandmember",
+        .handler = srandmember_run,
+        .id = COMMAND_ID_SRANDMEMBER,
+        SETS_COMMAND("set"),
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .since = "1.0.0",
+        .complexity = "Without the count argument O(1), otherwise O(N) where N is the absolute "
+                      "value of the passed count.",
+        .summary = "Get one or multiple random members from a set",
+        .acl = "@read @set @slow",
+        .tips = "nondeterministic_output",
+    },
+    {
+        .name = "zrandmember",
+        .handler = zrandmember_run,
+        .id = COMMAND_ID_ZRANDMEMBER,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .since = "6.2.0",
+        .complexity = "O(N) where N is the number of elements returned",
+        .summary = "Get one or multiple random elements from a sorted set",
+        .acl = "@read @sortedset @slow",
+        .tips = "nondeterministic_output",
+    },
+    {.name = NULL},
+};
+
+#define SHUFFLE_ROUNDS 6u
+#define SHUFFLE_HALF_BITS_MIN 3u
+#define EMPTY_BULK_BYTES 6u
+
+/*
+ * Returns the i-th number of a random order of those below `count`, and needs no memory of the
+ * others. A Feistel network permutes a power of four, and is repeated until the result is in range.
+ */
+static uint64_t shuffled(uint64_t i, uint64_t count, uint64_t seed)
+{
+    unsigned half = SHUFFLE_HALF_BITS_MIN;
+    while ((count - 1) >> half >> half != 0) {
+        half++;
+    }
+    uint64_t mask = (UINT64_C(1) << half) - 1;
+    do {
+        for (unsigned round = 0; round < SHUFFLE_ROUNDS; round++) {
+            uint64_t low = i & mask;
+            uint64_t noise = prng_mix(seed + low * SHUFFLE_ROUNDS + round) & mask;
+            i = low << half | (i >> half ^ noise);
+        }
+    } while (i >= count);
+    return i;
+}
+
+static void write_random(struct collection *c, uint64_t count, bool may_repeat, unsigned parts)
+{
+    uint64_t seed = prng_mix(c->call->seed);
+    uint64_t total = collection_count(c);
+    for (uint64_t i = 0; i < count && collection_is_good(c); i++) {
+        uint64_t rank = may_repeat ? prng_mix(seed + i) % total : shuffled(i, total, seed);
+        collection_write_at(c, rank, parts);
+    }
+}
+
+/* A negative count allows an element to come several times. */
+static void write_random_array(struct collection *c, int64_t asked, unsigned parts)
+{
+    uint64_t count = collection_magnitude(asked);
+    bool is_all = collection_count(c) == 0 || (asked > 0 && count >= collection_count(c));
+    count = is_all ? collection_count(c) : count;
+    /* A hopeless count is refused before any work. The first check keeps the product in range. */
+    if (!collection_reply_fits(c, count) || !collection_reply_fits(c, count * EMPTY_BULK_BYTES)) {
+        return;
+    }
+    collection_write_header(c, count, parts);
+    if (is_all) {
+        tree_range(&c->tree, 0, count, TREE_FORWARD);
+        collection_write_range(c, parts);
+    } else {
+        write_random(c, count, asked < 0, parts);
+    }
+}
+
+/* Parses the count, and the word that asks for pairs. Returns an error text, or NULL. */
+static const char *read_random_count(const struct command_call *call,
+                                     const char *with,
+                                     int64_t *out_count)
+{
+    if (with == NULL && call->arg_count > 3) {
+        return STRING_SYNTAX_ERROR;
+    }
+    const char *error = collection_read_signed(call->args[2], out_count);
+    if (error != NULL || call->arg_count == 3) {
+        return error;
+    }
+    if (call->arg_count > 4 || !bytes_equal_nocase(call->args[3], with)) {
+        return STRING_SYNTAX_ERROR;
+    }
+    return collection_magnitude(*out_count) > INT64_MAX / 2 ? "ERR value is out of range" : NULL;
+}
+
+static enum command_result choose(struct command_call *call,
+                                  enum object_type type,
+                                  const char *with)
+{
+    int64_t count = 0;
+    const char *error = call->arg_count > 2 ? read_random_count(call, with, &count) : NULL;
+    if (error != NULL) {
+        return command_fail(call, error);
+    }
+    struct collection c;
+    if (!collection_open(&c, call, call->args[1], type)) {
+        return c.stop;
+    }
+    if (call->arg_count == 4) {
+        write_random_array(&c, count, collection_pairs(call));
+    } else if (call->arg_count == 3) {
+        write_random_array(&c, count, COLLECTION_FIELDS);
+    } else if (c.tree.count > 0) {
+        write_random(&c, 1, true, COLLECTION_FIELDS);
+    } else {
+        resp_write_null(call->reply, call->resp);
+    }
+    return collection_finish(&c);
+}
+
+static enum command_result hrandfield_run(struct command_call *call)
+{
+    return choose(call, OBJECT_TYPE_HASH, "withvalues");
+}
+
+static enum command_result srandmember_run(struct command_call *call)
+{
+    return choose(call, OBJECT_TYPE_SET, NULL);
+}
+
+static enum command_result zrandmember_run(struct command_call *call)
+{
+    return choose(call, OBJECT_TYPE_ZSET, "withscores");
+}

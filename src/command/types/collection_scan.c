@@ -1,0 +1,137 @@
+/* Commands that pass over a hash, a set or a sorted set by a cursor. */
+#include "command/keys/scan.h"
+#include "command/types/collection.h"
+#include "keyspace/element.h"
+
+static enum command_result hscan_run(struct command_call *call);
+static enum command_result sscan_run(struct command_call *call);
+static enum command_result zscan_run(struct command_call *call);
+
+const struct command command_table_collection_scan[] = {
+    {
+        .name = "hscan",
+        .handler = hscan_run,
+        .id = COMMAND_ID_HSCAN,
+        COLLECTION_COMMAND("hash"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .since = "2.8.0",
+        .complexity = "O(1) for every call. O(N) for a complete iteration, including enough "
+                      "command calls for the cursor to return back to 0. N is the number of "
+                      "elements inside the collection..",
+        .summary = "Incrementally iterate hash fields and associated values",
+        .acl = "@read @hash @slow",
+        .tips = "nondeterministic_output",
+    },
+    {
+        .name = "sscan",
+        .handler = sscan_run,
+        .id = COMMAND_ID_SSCAN,
+        SETS_COMMAND("set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .since = "2.8.0",
+        .complexity = "O(1) for every call. O(N) for a complete iteration, including enough "
+                      "command calls for the cursor to return back to 0. N is the number of "
+                      "elements inside the collection..",
+        .summary = "Incrementally iterate Set elements",
+        .acl = "@read @set @slow",
+        .tips = "nondeterministic_output",
+    },
+    {
+        .name = "zscan",
+        .handler = zscan_run,
+        .id = COMMAND_ID_ZSCAN,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .since = "2.8.0",
+        .complexity = "O(1) for every call. O(N) for a complete iteration, including enough "
+                      "command calls for the cursor to return back to 0. N is the number of "
+                      "elements inside the collection..",
+        .summary = "Incrementally iterate sorted sets elements and associated scores",
+        .acl = "@read @sortedset @slow",
+        .tips = "nondeterministic_output",
+    },
+    {.name = NULL},
+};
+
+/*
+ * Appends the ranks of the matching fields and returns the next cursor. A cursor is a place, so the
+ * fields that share one are returned together.
+ */
+static uint32_t scan_ranks(struct tree *t, const struct scan_options *options, struct buf *ranks)
+{
+    uint64_t most = options->count < SCAN_KEYS_MAX ? (uint64_t)options->count : SCAN_KEYS_MAX;
+    uint64_t bytes = 0;
+    uint32_t place = 0;
+    struct item item;
+    double score = 0;
+    hash_range_from(t, (uint32_t)options->cursor);
+    for (uint64_t passed = 0; tree_next(t, &item); passed++) {
+        bytes += item.field.size + item.value.size;
+        bool is_enough = passed >= most || (passed > 0 && bytes > SCAN_REPLY_BYTES);
+        if (is_enough && hash_place(&item) != place) {
+            return hash_place(&item);
+        }
+        place = hash_place(&item);
+        if (t->type == OBJECT_TYPE_ZSET) {
+            zset_decode(t, &item, &item.field, &score);
+        }
+        if (!options->has_pattern || element_matches(t, options->pattern, item.field)) {
+            buf_append(ranks, &t->rank, sizeof t->rank);
+        }
+    }
+    return 0;
+}
+
+static enum command_result scan(struct command_call *call, enum object_type type, unsigned parts)
+{
+    struct scan_options options = {0};
+    if (!scan_cursor_read(call->args[2], &options.cursor)) {
+        return command_fail(call, scan_invalid_cursor);
+    }
+    struct collection c;
+    if (!collection_open(&c, call, call->args[1], type)) {
+        return c.stop;
+    }
+    /* Redis does not look at the options if the key is absent. */
+    const char *error = c.tree.count > 0 ? scan_options_read(call, &options) : NULL;
+    if (error != NULL) {
+        return collection_refuse(&c, error);
+    }
+    struct buf ranks;
+    uint64_t rank = 0;
+    buf_init(&ranks, SIZE_MAX / 2); /* at most SCAN_KEYS_MAX plus the fields of one place */
+    uint32_t cursor = scan_ranks(&c.tree, &options, &ranks);
+    scan_write_header(call->reply,
+                      cursor,
+                      (parts == COLLECTION_FIELDS ? 1 : 2) * (ranks.size / sizeof rank));
+    for (size_t at = 0; at < ranks.size; at += sizeof rank) {
+        memcpy(&rank, ranks.data + at, sizeof rank);
+        collection_write_at(&c, rank, parts);
+    }
+    buf_deinit(&ranks);
+    return collection_finish(&c);
+}
+
+static enum command_result hscan_run(struct command_call *call)
+{
+    return scan(call, OBJECT_TYPE_HASH, COLLECTION_PAIRS);
+}
+
+static enum command_result sscan_run(struct command_call *call)
+{
+    return scan(call, OBJECT_TYPE_SET, COLLECTION_FIELDS);
+}
+
+static enum command_result zscan_run(struct command_call *call)
+{
+    return scan(call, OBJECT_TYPE_ZSET, COLLECTION_PAIRS | COLLECTION_SCORE_TEXTS);
+}

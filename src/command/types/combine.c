@@ -1,0 +1,483 @@
+/* Commands that combine several sets or sorted sets: unions, intersections and differences. */
+#include "base/mem.h"
+#include "command/types/collection.h"
+#include "command/types/number.h"
+#include "command/types/string_access.h"
+#include "keyspace/algebra.h"
+#include "keyspace/set.h"
+#include "protocol/resp_writer.h"
+
+static enum command_result combine_run(struct command_call *call);
+
+const struct command command_table_combine[] = {
+    {
+        .name = "sunion",
+        .handler = combine_run,
+        .id = COMMAND_ID_SUNION,
+        SETS_COMMAND("set"),
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO access"},
+        .since = "1.0.0",
+        .complexity = "O(N) where N is the total number of elements in all given sets.",
+        .summary = "Add multiple sets",
+        .acl = "@read @set @slow",
+        .tips = "nondeterministic_output_order",
+    },
+    {
+        .name = "sunionstore",
+        .handler = combine_run,
+        .id = COMMAND_ID_SUNIONSTORE,
+        SETS_COMMAND("set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "OW update|RO access"},
+        .since = "1.0.0",
+        .complexity = "O(N) where N is the total number of elements in all given sets.",
+        .summary = "Add multiple sets and store the resulting set in a key",
+        .acl = "@write @set @slow",
+    },
+    {
+        .name = "sinter",
+        .handler = combine_run,
+        .id = COMMAND_ID_SINTER,
+        SETS_COMMAND("set"),
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO access"},
+        .since = "1.0.0",
+        .complexity = "O(N*M) worst case where N is the cardinality of the smallest set and M is "
+                      "the number of sets.",
+        .summary = "Intersect multiple sets",
+        .acl = "@read @set @slow",
+        .tips = "nondeterministic_output_order",
+    },
+    {
+        .name = "sinterstore",
+        .handler = combine_run,
+        .id = COMMAND_ID_SINTERSTORE,
+        SETS_COMMAND("set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RW update|RO access"},
+        .since = "1.0.0",
+        .complexity = "O(N*M) worst case where N is the cardinality of the smallest set and M is "
+                      "the number of sets.",
+        .summary = "Intersect multiple sets and store the resulting set in a key",
+        .acl = "@write @set @slow",
+    },
+    {
+        .name = "sdiff",
+        .handler = combine_run,
+        .id = COMMAND_ID_SDIFF,
+        SETS_COMMAND("set"),
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO access"},
+        .since = "1.0.0",
+        .complexity = "O(N) where N is the total number of elements in all given sets.",
+        .summary = "Subtract multiple sets",
+        .acl = "@read @set @slow",
+        .tips = "nondeterministic_output_order",
+    },
+    {
+        .name = "sdiffstore",
+        .handler = combine_run,
+        .id = COMMAND_ID_SDIFFSTORE,
+        SETS_COMMAND("set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "OW update|RO access"},
+        .since = "1.0.0",
+        .complexity = "O(N) where N is the total number of elements in all given sets.",
+        .summary = "Subtract multiple sets and store the resulting set in a key",
+        .acl = "@write @set @slow",
+    },
+    {
+        .name = "sintercard",
+        .handler = combine_run,
+        .id = COMMAND_ID_SINTERCARD,
+        SETS_COMMAND("set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
+        .since = "7.0.0",
+        .complexity = "O(N*M) worst case where N is the cardinality of the smallest set and M is "
+                      "the number of sets.",
+        .summary = "Intersect multiple sets and return the cardinality of the result",
+        .acl = "@read @set @slow",
+    },
+    {
+        .name = "zunion",
+        .handler = combine_run,
+        .id = COMMAND_ID_ZUNION,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
+        .since = "6.2.0",
+        .complexity = "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted "
+                      "sets, and M being the number of elements in the resulting sorted set.",
+        .summary = "Add multiple sorted sets",
+        .acl = "@read @sortedset @slow",
+    },
+    {
+        .name = "zunionstore",
+        .handler = combine_run,
+        .id = COMMAND_ID_ZUNIONSTORE,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 4,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
+        .keys =
+            {
+                .first = 3,
+                .last = -1,
+                .step = 1,
+                .is_counted = true,
+                .has_destination = true,
+                .access = "OW update|RO access",
+            },
+        .since = "2.0.0",
+        .complexity = "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted "
+                      "sets, and M being the number of elements in the resulting sorted set.",
+        .summary = "Add multiple sorted sets and store the resulting sorted set in a new key",
+        .acl = "@write @sortedset @slow",
+    },
+    {
+        .name = "zinter",
+        .handler = combine_run,
+        .id = COMMAND_ID_ZINTER,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
+        .since = "6.2.0",
+        .complexity = "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
+                      "being the number of input sorted sets and M being the number of elements in "
+                      "the resulting sorted set.",
+        .summary = "Intersect multiple sorted sets",
+        .acl = "@read @sortedset @slow",
+    },
+    {
+        .name = "zinterstore",
+        .handler = combine_run,
+        .id = COMMAND_ID_ZINTERSTORE,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 4,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
+        .keys =
+            {
+                .first = 3,
+                .last = -1,
+                .step = 1,
+                .is_counted = true,
+                .has_destination = true,
+                .access = "OW update|RO access",
+            },
+        .since = "2.0.0",
+        .complexity = "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
+                      "being the number of input sorted sets and M being the number of elements in "
+                      "the resulting sorted set.",
+        .summary = "Intersect multiple sorted sets and store the resulting sorted set in a new key",
+        .acl = "@write @sortedset @slow",
+    },
+    {
+        .name = "zdiff",
+        .handler = combine_run,
+        .id = COMMAND_ID_ZDIFF,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
+        .since = "6.2.0",
+        .complexity =
+            "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the "
+            "sets, N is the size of the first set, and K is the size of the result set.",
+        .summary = "Subtract multiple sorted sets",
+        .acl = "@read @sortedset @slow",
+    },
+    {
+        .name = "zdiffstore",
+        .handler = combine_run,
+        .id = COMMAND_ID_ZDIFFSTORE,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 4,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
+        .keys =
+            {
+                .first = 3,
+                .last = -1,
+                .step = 1,
+                .is_counted = true,
+                .has_destination = true,
+                .access = "OW update|RO access",
+            },
+        .since = "6.2.0",
+        .complexity =
+            "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the "
+            "sets, N is the size of the first set, and K is the size of the result set.",
+        .summary = "Subtract multiple sorted sets and store the resulting sorted set in a new key",
+        .acl = "@write @sortedset @slow",
+    },
+    {
+        .name = "zintercard",
+        .handler = combine_run,
+        .id = COMMAND_ID_ZINTERCARD,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_READ,
+        .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
+        .since = "7.0.0",
+        .complexity = "O(N*K) worst case with N being the smallest input sorted set, K being the "
+                      "number of input sorted sets.",
+        .summary = "Intersect multiple sorted sets and return the cardinality of the result",
+        .acl = "@read @sortedset @slow",
+    },
+    {.name = NULL},
+};
+
+enum outcome {
+    TOLD,
+    STORED, /* in the key args[1] */
+    COUNTED,
+};
+
+struct form {
+    enum command_id id;
+    enum object_type type;
+    enum algebra_kind kind;
+    enum outcome outcome;
+};
+
+static const struct form forms[] = {
+    {COMMAND_ID_SUNION, OBJECT_TYPE_SET, ALGEBRA_UNION, TOLD},
+    {COMMAND_ID_SUNIONSTORE, OBJECT_TYPE_SET, ALGEBRA_UNION, STORED},
+    {COMMAND_ID_SINTER, OBJECT_TYPE_SET, ALGEBRA_INTERSECTION, TOLD},
+    {COMMAND_ID_SINTERSTORE, OBJECT_TYPE_SET, ALGEBRA_INTERSECTION, STORED},
+    {COMMAND_ID_SINTERCARD, OBJECT_TYPE_SET, ALGEBRA_INTERSECTION, COUNTED},
+    {COMMAND_ID_SDIFF, OBJECT_TYPE_SET, ALGEBRA_DIFFERENCE, TOLD},
+    {COMMAND_ID_SDIFFSTORE, OBJECT_TYPE_SET, ALGEBRA_DIFFERENCE, STORED},
+    {COMMAND_ID_ZUNION, OBJECT_TYPE_ZSET, ALGEBRA_UNION, TOLD},
+    {COMMAND_ID_ZUNIONSTORE, OBJECT_TYPE_ZSET, ALGEBRA_UNION, STORED},
+    {COMMAND_ID_ZINTER, OBJECT_TYPE_ZSET, ALGEBRA_INTERSECTION, TOLD},
+    {COMMAND_ID_ZINTERSTORE, OBJECT_TYPE_ZSET, ALGEBRA_INTERSECTION, STORED},
+    {COMMAND_ID_ZINTERCARD, OBJECT_TYPE_ZSET, ALGEBRA_INTERSECTION, COUNTED},
+    {COMMAND_ID_ZDIFF, OBJECT_TYPE_ZSET, ALGEBRA_DIFFERENCE, TOLD},
+    {COMMAND_ID_ZDIFFSTORE, OBJECT_TYPE_ZSET, ALGEBRA_DIFFERENCE, STORED},
+};
+
+struct request {
+    struct command_call *call;
+    const struct form *form;
+    struct algebra algebra;
+    size_t first_key;
+    bool has_scores;
+    uint64_t limit; /* 0 for none */
+};
+
+static const struct form *form_of(const struct command *command)
+{
+    for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
+        if (forms[i].id == command->id) {
+            return &forms[i];
+        }
+    }
+    unreachable("every command of this table has a form");
+}
+
+/* ---- arguments ------------------------------------------------------------------------------- */
+
+/* Finds out how many keys there are to combine. */
+static enum command_result read_key_count(struct request *r)
+{
+    struct command_call *call = r->call;
+    size_t left = call->arg_count - r->first_key;
+    int64_t stated = (int64_t)left;
+    bool is_number =
+        !call->command->keys.is_counted || bytes_to_i64(call->args[r->first_key - 1], &stated);
+    bool is_set = r->form->type == OBJECT_TYPE_SET;
+    if (is_set && (!is_number || stated < 1)) {
+        return command_fail(call, COLLECTION_NO_KEYS);
+    }
+    if (!is_number) {
+        return command_fail(call, STRING_NOT_AN_INTEGER);
+    }
+    if (stated < 1) {
+        resp_write_errorf(call->reply,
+                          "ERR at least 1 input key is needed for '%s' command",
+                          call->command->name);
+        return COMMAND_ERROR;
+    }
+    if ((uint64_t)stated > left) {
+        return command_fail(call,
+                            is_set ? "ERR Number of keys can't be greater than number of args"
+                                   : STRING_SYNTAX_ERROR);
+    }
+    r->algebra.operand_count = (size_t)stated;
+    return COMMAND_DONE;
+}
+
+static enum command_result read_weights(struct request *r, const struct bytes *texts)
+{
+    for (size_t i = 0; i < r->algebra.operand_count; i++) {
+        if (!view_spend(r->call->view, number_parse_work(texts[i]))) {
+            return COMMAND_NOT_CACHED;
+        }
+        if (!number_score_parse(texts[i], &r->algebra.operands[i].weight)) {
+            return command_fail(r->call, "ERR weight value is not a float");
+        }
+    }
+    return COMMAND_DONE;
+}
+
+static enum command_result read_aggregate(struct request *r, struct bytes word)
+{
+    static const char *const words[] =
+        {[ALGEBRA_SUM] = "sum", [ALGEBRA_MIN] = "min", [ALGEBRA_MAX] = "max"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (bytes_equal_nocase(word, words[i])) {
+            r->algebra.aggregate = (enum algebra_aggregate)i;
+            return COMMAND_DONE;
+        }
+    }
+    return command_fail(r->call, STRING_SYNTAX_ERROR);
+}
+
+static enum command_result read_options(struct request *r)
+{
+    struct command_call *call = r->call;
+    size_t count = r->algebra.operand_count;
+    enum outcome outcome = r->form->outcome;
+    bool has_weights = r->form->kind != ALGEBRA_DIFFERENCE && outcome != COUNTED;
+    enum command_result result = COMMAND_DONE;
+    for (size_t i = r->first_key + count; i < call->arg_count && result == COMMAND_DONE; i++) {
+        struct bytes word = call->args[i];
+        size_t left = call->arg_count - i - 1;
+        if (has_weights && left >= count && bytes_equal_nocase(word, "weights")) {
+            result = read_weights(r, call->args + i + 1);
+            i += count;
+        } else if (has_weights && left > 0 && bytes_equal_nocase(word, "aggregate")) {
+            result = read_aggregate(r, call->args[++i]);
+        } else if (outcome == TOLD && bytes_equal_nocase(word, "withscores")) {
+            r->has_scores = true;
+        } else if (outcome != COUNTED || left == 0 || !bytes_equal_nocase(word, "limit")) {
+            result = command_fail(call, STRING_SYNTAX_ERROR);
+        } else if (!collection_read_count(call->args[++i], 0, &r->limit)) {
+            result = command_fail(call, "ERR LIMIT can't be negative");
+        }
+    }
+    return result;
+}
+
+/* The commands of sorted sets take sets, too. */
+static enum command_result read_operands(struct request *r)
+{
+    struct command_call *call = r->call;
+    for (size_t i = 0; i < r->algebra.operand_count; i++) {
+        struct algebra_operand *operand = &r->algebra.operands[i];
+        struct collection c;
+        *operand = (struct algebra_operand){.key = call->args[r->first_key + i],
+                                            .weight = 1,
+                                            .position = i};
+        enum status status = view_spend(call->view, WORK_PAGE)
+                                 ? command_look_up(call, operand->key, &operand->object)
+                                 : STATUS_NOT_CACHED;
+        if (status == STATUS_NOT_CACHED) {
+            return COMMAND_NOT_CACHED;
+        }
+        if (status == STATUS_NOT_FOUND) {
+            operand->object = (struct object){.type = OBJECT_TYPE_SET};
+        }
+        if (operand->object.type != OBJECT_TYPE_SET && operand->object.type != r->form->type) {
+            return command_fail(call, STRING_WRONG_TYPE);
+        }
+        if (!collection_open_object(&c, call, operand->key, &operand->object)) {
+            return c.stop;
+        }
+        operand->count = collection_count(&c);
+        collection_close(&c);
+    }
+    return COMMAND_DONE;
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+static void tell(const struct request *r, struct collection *c, struct worktable *w)
+{
+    unsigned parts = r->has_scores ? collection_pairs(r->call) : COLLECTION_FIELDS;
+    if (r->form->type == OBJECT_TYPE_SET) {
+        (void)set_sort_small(w);
+        resp_write_set(r->call->reply, r->call->resp, w->count);
+    } else {
+        worktable_sort_by_score(w);
+        collection_write_header(c, w->count, parts);
+    }
+    for (uint32_t i = 0; i < w->count && pages_spend(&c->tree.pages, WORK_MISS); i++) {
+        const struct element *e = worktable_at(w, i);
+        collection_write_member(c, element_name(e), e->score, parts);
+    }
+}
+
+static enum command_result combine(const struct request *r)
+{
+    struct command_call *call = r->call;
+    enum outcome outcome = r->form->outcome;
+    struct collection c;
+    struct worktable table;
+    if (!collection_create(&c, call, outcome == STORED ? &call->args[1] : NULL, r->form->type)) {
+        return c.stop;
+    }
+    if (outcome == COUNTED) {
+        uint64_t count = algebra_count(&r->algebra, &c.tree, r->limit > 0 ? r->limit : UINT64_MAX);
+        resp_write_integer(call->reply, (int64_t)count);
+        return collection_finish(&c);
+    }
+    algebra_combine(&r->algebra, &c.tree, &table);
+    if (outcome == TOLD) {
+        tell(r, &c, &table);
+    } else {
+        (r->form->type == OBJECT_TYPE_SET ? set_load : zset_load)(&table);
+        resp_write_integer(call->reply, table.count);
+    }
+    worktable_deinit(&table);
+    return collection_finish(&c);
+}
+
+static enum command_result combine_run(struct command_call *call)
+{
+    const struct form *form = form_of(call->command);
+    const struct command_keys *keys = &call->command->keys;
+    struct request r = {
+        .call = call,
+        .form = form,
+        .algebra = {.kind = form->kind, .seed = call->seed},
+        .first_key = (size_t)keys->first + (form->outcome == STORED && !keys->is_counted ? 1 : 0),
+    };
+    enum command_result result = read_key_count(&r);
+    if (result != COMMAND_DONE) {
+        return result;
+    }
+    r.algebra.operands = mem_alloc(r.algebra.operand_count * sizeof r.algebra.operands[0]);
+    /* Redis finds a wrong type before a wrong option, except in SINTERCARD. */
+    bool is_set = form->type == OBJECT_TYPE_SET;
+    result = is_set ? read_options(&r) : COMMAND_DONE;
+    result = result == COMMAND_DONE ? read_operands(&r) : result;
+    result = result == COMMAND_DONE && !is_set ? read_options(&r) : result;
+    result = result == COMMAND_DONE ? combine(&r) : result;
+    mem_free(r.algebra.operands);
+    return result;
+}

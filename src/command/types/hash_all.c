@@ -1,0 +1,107 @@
+/* Commands on all fields of a hash. */
+#include "command/types/collection.h"
+#include "protocol/resp_writer.h"
+
+static enum command_result hlen_run(struct command_call *call);
+static enum command_result hgetall_run(struct command_call *call);
+static enum command_result hkeys_run(struct command_call *call);
+static enum command_result hvals_run(struct command_call *call);
+
+const struct command command_table_hash_all[] = {
+    {
+        .name = "hlen",
+        .handler = hlen_run,
+        .id = COMMAND_ID_HLEN,
+        COLLECTION_COMMAND("hash"),
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_READ | COMMAND_FAST,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO"},
+        .since = "2.0.0",
+        .complexity = "O(1)",
+        .summary = "Get the number of fields in a hash",
+        .acl = "@read @hash @fast",
+    },
+    {
+        .name = "hgetall",
+        .handler = hgetall_run,
+        .id = COMMAND_ID_HGETALL,
+        COLLECTION_COMMAND("hash"),
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .since = "2.0.0",
+        .complexity = "O(N) where N is the size of the hash.",
+        .summary = "Get all the fields and values in a hash",
+        .acl = "@read @hash @slow",
+        .tips = "nondeterministic_output_order",
+    },
+    {
+        .name = "hkeys",
+        .handler = hkeys_run,
+        .id = COMMAND_ID_HKEYS,
+        COLLECTION_COMMAND("hash"),
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .since = "2.0.0",
+        .complexity = "O(N) where N is the size of the hash.",
+        .summary = "Get all the fields in a hash",
+        .acl = "@read @hash @slow",
+        .tips = "nondeterministic_output_order",
+    },
+    {
+        .name = "hvals",
+        .handler = hvals_run,
+        .id = COMMAND_ID_HVALS,
+        COLLECTION_COMMAND("hash"),
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_READ,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
+        .since = "2.0.0",
+        .complexity = "O(N) where N is the size of the hash.",
+        .summary = "Get all the values in a hash",
+        .acl = "@read @hash @slow",
+        .tips = "nondeterministic_output_order",
+    },
+    {.name = NULL},
+};
+
+static enum command_result hlen_run(struct command_call *call)
+{
+    return collection_tell_count(call, OBJECT_TYPE_HASH);
+}
+
+static enum command_result tell_all(struct command_call *call, unsigned parts)
+{
+    struct collection c;
+    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
+        return c.stop;
+    }
+    if (parts == COLLECTION_PAIRS) {
+        resp_write_map(call->reply, call->resp, c.tree.count);
+    } else {
+        resp_write_array(call->reply, c.tree.count);
+    }
+    tree_range(&c.tree, 0, c.tree.count, TREE_FORWARD);
+    collection_write_range(&c, parts);
+    return collection_finish(&c);
+}
+
+static enum command_result hgetall_run(struct command_call *call)
+{
+    return tell_all(call, COLLECTION_PAIRS);
+}
+
+static enum command_result hkeys_run(struct command_call *call)
+{
+    return tell_all(call, COLLECTION_FIELDS);
+}
+
+static enum command_result hvals_run(struct command_call *call)
+{
+    return tell_all(call, COLLECTION_VALUES);
+}

@@ -1,0 +1,285 @@
+/* Commands that treat a string as a number: the INCR family. */
+#include "command/types/number.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <float.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "command/types/string_access.h"
+#include "protocol/resp_writer.h"
+
+static enum command_result incr_run(struct command_call *call);
+static enum command_result decr_run(struct command_call *call);
+static enum command_result incrby_run(struct command_call *call);
+static enum command_result decrby_run(struct command_call *call);
+static enum command_result incrbyfloat_run(struct command_call *call);
+
+const struct command command_table_number[] = {
+    {
+        .name = "incr",
+        .handler = incr_run,
+        .id = COMMAND_ID_INCR,
+        .semantics = 1,
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
+        .group = "string",
+        .since = "1.0.0",
+        .complexity = "O(1)",
+        .summary = "Increment the integer value of a key by one",
+        .acl = "@write @string @fast",
+    },
+    {
+        .name = "decr",
+        .handler = decr_run,
+        .id = COMMAND_ID_DECR,
+        .semantics = 1,
+        .arity_min = 2,
+        .arity_max = 2,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
+        .group = "string",
+        .since = "1.0.0",
+        .complexity = "O(1)",
+        .summary = "Decrement the integer value of a key by one",
+        .acl = "@write @string @fast",
+    },
+    {
+        .name = "incrby",
+        .handler = incrby_run,
+        .id = COMMAND_ID_INCRBY,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
+        .group = "string",
+        .since = "1.0.0",
+        .complexity = "O(1)",
+        .summary = "Increment the integer value of a key by the given amount",
+        .acl = "@write @string @fast",
+    },
+    {
+        .name = "decrby",
+        .handler = decrby_run,
+        .id = COMMAND_ID_DECRBY,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
+        .group = "string",
+        .since = "1.0.0",
+        .complexity = "O(1)",
+        .summary = "Decrement the integer value of a key by the given number",
+        .acl = "@write @string @fast",
+    },
+    {
+        .name = "incrbyfloat",
+        .handler = incrbyfloat_run,
+        .id = COMMAND_ID_INCRBYFLOAT,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = 3,
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_GROWS | COMMAND_FAST,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
+        .group = "string",
+        .since = "2.6.0",
+        .complexity = "O(1)",
+        .summary = "Increment the float value of a key by the given amount",
+        .acl = "@write @string @fast",
+    },
+    {.name = NULL},
+};
+
+/* A string with pages is too long for a number, so it gets a text that no parser accepts. */
+static struct bytes number_text(const struct string *string)
+{
+    return string_is_flat(string) ? string->object.value : (struct bytes){0};
+}
+
+/* ---- integers -------------------------------------------------------------------------------- */
+
+size_t number_integer_text(int64_t value, uint8_t out_text[NUMBER_INTEGER_TEXT_BYTES])
+{
+    struct buf text;
+    buf_init(&text, NUMBER_INTEGER_TEXT_BYTES);
+    buf_printf(&text, "%lld", (long long)value);
+    size_t size = text.size;
+    memcpy(out_text, text.data, size);
+    buf_deinit(&text);
+    return size;
+}
+
+static bool would_overflow(int64_t value, int64_t increment)
+{
+    return increment < 0 ? value < INT64_MIN - increment : value > INT64_MAX - increment;
+}
+
+/* Adds increment to the key's integer value. An absent key counts as 0. */
+static enum command_result add(struct command_call *call, int64_t increment)
+{
+    struct string string;
+    enum command_result stop;
+    if (!string_get(call, call->args[1], &string, &stop)) {
+        return stop;
+    }
+    int64_t value = 0;
+    if (string.is_there && !string_integer(call, number_text(&string), &value)) {
+        return COMMAND_ERROR;
+    }
+    if (would_overflow(value, increment)) {
+        return command_fail(call, NUMBER_OVERFLOW);
+    }
+    value += increment;
+    uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
+    string.object.value = bytes_of(text, number_integer_text(value, text));
+    resp_write_integer(call->reply, value);
+    return string_put(call, call->args[1], &string.object);
+}
+
+static enum command_result incr_run(struct command_call *call)
+{
+    return add(call, 1);
+}
+
+static enum command_result decr_run(struct command_call *call)
+{
+    return add(call, -1);
+}
+
+static enum command_result incrby_run(struct command_call *call)
+{
+    int64_t increment = 0;
+    if (!string_integer(call, call->args[2], &increment)) {
+        return COMMAND_ERROR;
+    }
+    return add(call, increment);
+}
+
+static enum command_result decrby_run(struct command_call *call)
+{
+    int64_t decrement = 0;
+    if (!string_integer(call, call->args[2], &decrement)) {
+        return COMMAND_ERROR;
+    }
+    if (decrement == INT64_MIN) { /* cannot be negated */
+        return command_fail(call, "ERR decrement would overflow");
+    }
+    return add(call, -decrement);
+}
+
+/* ---- INCRBYFLOAT ----------------------------------------------------------------------------- */
+
+/* All replicas must compute the same digits as Redis does, which needs x87 extended precision. */
+static_assert(LDBL_MANT_DIG == 64 && LDBL_MAX_EXP == 16384, "INCRBYFLOAT needs 80 bit floats");
+
+#define FLOAT_DIGITS 17
+
+static bool may_be_float(struct bytes text)
+{
+    return text.size > 0 && text.size < NUMBER_FLOAT_TEXT_BYTES &&
+           strchr(" \t\n\v\f\r", text.data[0]) == NULL;
+}
+
+bool number_float_parse(struct bytes text, long double *out_value)
+{
+    char copy[NUMBER_FLOAT_TEXT_BYTES];
+    if (!may_be_float(text)) {
+        return false;
+    }
+    memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
+    char *end = NULL;
+    errno = 0;
+    long double value = strtold(copy, &end);
+    bool is_lost = errno == ERANGE && (isinf(value) || value == 0);
+    if (end != copy + text.size || is_lost || isnan(value)) {
+        return false;
+    }
+    *out_value = value;
+    return true;
+}
+
+enum number_loose number_loose_parse(struct bytes text, double *out_value)
+{
+    char copy[NUMBER_FLOAT_TEXT_BYTES];
+    int64_t integer = 0;
+    if (text.size == 0 || bytes_to_i64(text, &integer)) {
+        *out_value = (double)integer;
+        return NUMBER_LOOSE_GOOD;
+    }
+    if (text.size >= sizeof copy) {
+        return NUMBER_LOOSE_BAD;
+    }
+    memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
+    char *end = NULL;
+    errno = 0;
+    *out_value = strtod(copy, &end);
+    if (*end != '\0' || isnan(*out_value)) {
+        return NUMBER_LOOSE_BAD;
+    }
+    return errno == ERANGE ? NUMBER_LOOSE_OUT_OF_RANGE : NUMBER_LOOSE_GOOD;
+}
+
+bool number_score_parse(struct bytes text, double *out_value)
+{
+    if (!may_be_float(text) || memchr(text.data, '\0', text.size) != NULL) {
+        return false;
+    }
+    enum number_loose verdict = number_loose_parse(text, out_value);
+    return verdict == NUMBER_LOOSE_GOOD ||
+           (verdict == NUMBER_LOOSE_OUT_OF_RANGE && !isinf(*out_value) && *out_value != 0);
+}
+
+size_t number_float_text(long double value, char out_text[NUMBER_FLOAT_TEXT_BYTES])
+{
+    int printed = snprintf(out_text, NUMBER_FLOAT_TEXT_BYTES, "%.*Lf", FLOAT_DIGITS, value);
+    ensure(printed > FLOAT_DIGITS && (size_t)printed < NUMBER_FLOAT_TEXT_BYTES);
+    size_t size = (size_t)printed;
+    while (out_text[size - 1] == '0') {
+        size--;
+    }
+    if (out_text[size - 1] == '.') {
+        size--;
+    }
+    if (size == 2 && out_text[0] == '-' && out_text[1] == '0') {
+        out_text[0] = '0';
+        size = 1;
+    }
+    return size;
+}
+
+static enum command_result incrbyfloat_run(struct command_call *call)
+{
+    struct string string;
+    enum command_result stop;
+    if (!string_get(call, call->args[1], &string, &stop)) {
+        return stop;
+    }
+    long double value = 0;
+    long double increment = 0;
+    if ((string.is_there && !number_float_parse(number_text(&string), &value)) ||
+        !number_float_parse(call->args[2], &increment)) {
+        return command_fail(call, NUMBER_NOT_A_FLOAT);
+    }
+    value += increment;
+    if (!isfinite(value)) {
+        return command_fail(call, NUMBER_NOT_FINITE);
+    }
+    char text[NUMBER_FLOAT_TEXT_BYTES];
+    string.object.value = bytes_of(text, number_float_text(value, text));
+    resp_write_bulk(call->reply, string.object.value);
+    return string_put(call, call->args[1], &string.object);
+}

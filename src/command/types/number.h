@@ -1,0 +1,47 @@
+/* Numbers as text, for increments and for scores. */
+#ifndef COMMAND_TYPES_NUMBER_H
+#define COMMAND_TYPES_NUMBER_H
+
+#include "base/bytes.h"
+#include "base/limits.h"
+
+#define NUMBER_OVERFLOW "ERR increment or decrement would overflow"
+#define NUMBER_NOT_A_FLOAT "ERR value is not a valid float"
+#define NUMBER_NOT_FINITE "ERR increment would produce NaN or Infinity"
+
+#define NUMBER_INTEGER_TEXT_BYTES 24u
+/* Longer texts are rejected as floats. Any result fits: all digits of LDBL_MAX plus 17 decimals. */
+#define NUMBER_FLOAT_TEXT_BYTES (5u * KIB)
+
+/* Formats value and returns the size of the text. */
+size_t number_integer_text(int64_t value, uint8_t out_text[NUMBER_INTEGER_TEXT_BYTES]);
+/* Formats value without trailing zeros, an exponent or a negative zero, and returns the size. */
+size_t number_float_text(long double value, char out_text[NUMBER_FLOAT_TEXT_BYTES]);
+/*
+ * Parses like strtold, including hexadecimal and infinity. Rejects surrounding whitespace, NaN, and
+ * values that overflow to infinity or underflow to 0.
+ */
+bool number_float_parse(struct bytes text, long double *out_value);
+/* Parses a score by the same rules. */
+bool number_score_parse(struct bytes text, double *out_value);
+
+enum number_loose {
+    NUMBER_LOOSE_GOOD,
+    NUMBER_LOOSE_OUT_OF_RANGE, /* The value is the nearest that a double has. */
+    NUMBER_LOOSE_BAD,
+};
+
+/*
+ * Parses as Redis does for the ends of ranges and for SORT: white space may lead, the text ends at
+ * a zero byte, and an empty one means 0. NaN is bad.
+ */
+enum number_loose number_loose_parse(struct bytes text, double *out_value);
+
+/* Returns the work of parsing a double of this size. Formatting one costs NUMBER_FORMAT_WORK. */
+static inline uint64_t number_parse_work(struct bytes text)
+{
+    return 16u * (text.size < NUMBER_FLOAT_TEXT_BYTES ? text.size : NUMBER_FLOAT_TEXT_BYTES) + 40u;
+}
+#define NUMBER_FORMAT_WORK 400u
+
+#endif

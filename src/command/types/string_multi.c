@@ -1,0 +1,230 @@
+/*
+ * MGET, MSET and MSETNX. The writes are atomic: if their keys span several groups, the gateway runs
+ * them as a transaction (src/txn).
+ */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "command/types/string_access.h"
+#include "protocol/resp_writer.h"
+
+static enum command_result mget_run(struct command_call *call);
+static enum command_result mset_run(struct command_call *call);
+static enum command_result msetnx_run(struct command_call *call);
+
+const struct command command_table_string_multi[] = {
+    {
+        .name = "mget",
+        .handler = mget_run,
+        .id = COMMAND_ID_MGET,
+        .semantics = 1,
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_READ | COMMAND_FAST,
+        .policy = COMMAND_FAN_OUT_BY_KEY,
+        .merge = COMMAND_MERGE_ARRAY,
+        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO access"},
+        .group = "string",
+        .since = "1.0.0",
+        .complexity = "O(N) where N is the number of keys to retrieve.",
+        .summary = "Get the values of all the given keys",
+        .acl = "@read @string @fast",
+        .tips = "request_policy:multi_shard",
+    },
+    {
+        .name = "mset",
+        .handler = mset_run,
+        .id = COMMAND_ID_MSET,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_GROWS,
+        .policy = COMMAND_FAN_OUT_BY_KEY,
+        .merge = COMMAND_MERGE_OK,
+        .keys = {.first = 1, .last = -1, .step = 2, .access = "OW update"},
+        .group = "string",
+        .since = "1.0.1",
+        .complexity = "O(N) where N is the number of keys to set.",
+        .summary = "Set multiple keys to multiple values",
+        .acl = "@write @string @slow",
+        .tips = "request_policy:multi_shard response_policy:all_succeeded",
+    },
+    {
+        .name = "msetnx",
+        .handler = msetnx_run,
+        .id = COMMAND_ID_MSETNX,
+        .semantics = 1,
+        .arity_min = 3,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_GROWS,
+        .policy = COMMAND_ONE_SHARD,
+        .keys = {.first = 1, .last = -1, .step = 2, .access = "OW insert"},
+        .group = "string",
+        .since = "1.0.1",
+        .complexity = "O(N) where N is the number of keys to set.",
+        .summary = "Set multiple keys to multiple values, only if none of the keys exist",
+        .acl = "@write @string @slow",
+        .tips = "request_policy:multi_shard response_policy:agg_min",
+    },
+    {.name = NULL},
+};
+
+/* ---- MGET ------------------------------------------------------------------------------------ */
+
+/* Sums the sizes of all values. Returns false if a row is not cached. */
+static bool mget_size(struct command_call *call, uint64_t *out_size)
+{
+    uint64_t size = 0;
+    for (size_t i = 1; i < call->arg_count; i++) {
+        struct object object;
+        enum status s = view_get(call->view, call->args[i], &object);
+        if (s == STATUS_NOT_CACHED) {
+            return false;
+        }
+        size += s == STATUS_OK && object.type == OBJECT_TYPE_STRING ? string_size_of(&object) : 0;
+    }
+    *out_size = size;
+    return true;
+}
+
+/* The same key may be named many times, so a short command could ask for a reply of any size. */
+static enum command_result mget_run(struct command_call *call)
+{
+    uint64_t size = 0;
+    if (!mget_size(call, &size)) {
+        return COMMAND_NOT_CACHED;
+    }
+    if (size > LIMIT_REPLY_VALUES_BYTES) {
+        resp_write_errorf(call->reply,
+                          "ERR values of more than %u bytes in one reply",
+                          LIMIT_REPLY_VALUES_BYTES);
+        return COMMAND_ERROR;
+    }
+    resp_write_array(call->reply, call->arg_count - 1);
+    for (size_t i = 1; i < call->arg_count; i++) {
+        struct object object;
+        enum status s = command_look_up(call, call->args[i], &object);
+        ensure(s != STATUS_NOT_CACHED); /* mget_size has just read it */
+        struct string string;
+        bool is_string = s == STATUS_OK && object.type == OBJECT_TYPE_STRING;
+        string_open(&string, call->view, call->args[i], is_string ? &object : NULL);
+        if (!string_write(call, &string)) {
+            return COMMAND_NOT_CACHED;
+        }
+    }
+    return COMMAND_DONE;
+}
+
+/* ---- MSET, MSETNX ---------------------------------------------------------------------------- */
+
+/* Checks that every key has a value. On error, writes the reply and returns false. */
+static bool has_pairs(struct command_call *call)
+{
+    if (call->arg_count % 2 == 0) {
+        resp_write_errorf(call->reply,
+                          "ERR wrong number of arguments for '%s' command",
+                          call->command->name);
+        return false;
+    }
+    return true;
+}
+
+/*
+ * Reads all keys, because a handler must not meet an uncached row after its first write (DATA-3).
+ * Returns false if a row is not cached.
+ */
+static bool read_keys(struct command_call *call, bool *out_is_any_there)
+{
+    *out_is_any_there = false;
+    for (size_t i = 1; i < call->arg_count; i += 2) {
+        struct object object;
+        enum status s = view_get(call->view, call->args[i], &object);
+        if (s == STATUS_NOT_CACHED) {
+            return false;
+        }
+        *out_is_any_there = *out_is_any_there || s == STATUS_OK;
+    }
+    return true;
+}
+
+/* Holds the pages of one long value until all pairs can be written. */
+struct long_value {
+    struct long_value *next;
+    size_t arg; /* of its key */
+    struct string string;
+};
+
+static struct object object_of_pair(const struct command_call *call, size_t arg)
+{
+    return (struct object){.type = OBJECT_TYPE_STRING, .value = call->args[arg + 1]};
+}
+
+/* Lists the values that need pages, in argument order. False is as in view_spend. */
+static bool split_long_values(struct command_call *call, struct long_value **out_first)
+{
+    struct long_value **end = out_first;
+    for (size_t i = 1; i < call->arg_count; i += 2) {
+        struct object object = object_of_pair(call, i);
+        if (string_needs_pages(call->view, &object)) {
+            struct long_value *value = mem_alloc_zero(sizeof *value);
+            *end = value;
+            end = &value->next;
+            value->arg = i;
+            string_open(&value->string, call->view, call->args[i], &object);
+            string_split(&value->string);
+            if (!string_is_ok(&value->string)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* Writes the pairs in argument order, so the last value of a repeated key wins. */
+static enum command_result put_pairs(struct command_call *call)
+{
+    struct long_value *first = NULL;
+    bool is_ready = split_long_values(call, &first);
+    struct long_value *next = first;
+    for (size_t i = 1; is_ready && i < call->arg_count; i += 2) {
+        if (next != NULL && next->arg == i) {
+            string_save(&next->string);
+            next = next->next;
+        } else {
+            struct object object = object_of_pair(call, i);
+            enum status s = view_put(call->view, call->args[i], &object);
+            ensure(s == STATUS_OK); /* read_keys has read it. */
+        }
+    }
+    for (; first != NULL; first = next) {
+        next = first->next;
+        string_close(&first->string);
+        mem_free(first);
+    }
+    return is_ready ? COMMAND_DONE : COMMAND_NOT_CACHED;
+}
+
+static enum command_result mset_run(struct command_call *call)
+{
+    bool is_any_there = false;
+    if (!has_pairs(call)) {
+        return COMMAND_ERROR;
+    }
+    if (!read_keys(call, &is_any_there)) {
+        return COMMAND_NOT_CACHED;
+    }
+    resp_write_simple(call->reply, "OK");
+    return put_pairs(call);
+}
+
+static enum command_result msetnx_run(struct command_call *call)
+{
+    bool is_any_there = false;
+    if (!has_pairs(call)) {
+        return COMMAND_ERROR;
+    }
+    if (!read_keys(call, &is_any_there)) {
+        return COMMAND_NOT_CACHED;
+    }
+    resp_write_integer(call->reply, is_any_there ? 0 : 1);
+    return is_any_there ? COMMAND_DONE : put_pairs(call);
+}

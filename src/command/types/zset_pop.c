@@ -1,0 +1,103 @@
+/* Commands that pop the members with the lowest or the highest scores. */
+#include "command/types/collection.h"
+#include "command/types/string_access.h"
+
+static enum command_result zpop_run(struct command_call *call);
+static enum command_result zmpop_run(struct command_call *call);
+
+const struct command command_table_zset_pop[] = {
+    {
+        .name = "zpopmin",
+        .handler = zpop_run,
+        .id = COMMAND_ID_ZPOPMIN,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"},
+        .since = "5.0.0",
+        .complexity = "O(log(N)*M) with N being the number of elements in the sorted set, and M "
+                      "being the number of elements popped.",
+        .summary = "Remove and return members with the lowest scores in a sorted set",
+        .acl = "@write @sortedset @fast",
+    },
+    {
+        .name = "zpopmax",
+        .handler = zpop_run,
+        .id = COMMAND_ID_ZPOPMAX,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 2,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"},
+        .since = "5.0.0",
+        .complexity = "O(log(N)*M) with N being the number of elements in the sorted set, and M "
+                      "being the number of elements popped.",
+        .summary = "Remove and return members with the highest scores in a sorted set",
+        .acl = "@write @sortedset @fast",
+    },
+    {
+        .name = "zmpop",
+        .handler = zmpop_run,
+        .id = COMMAND_ID_ZMPOP,
+        SETS_COMMAND("sorted-set"),
+        .arity_min = 4,
+        .arity_max = -1,
+        .flags = COMMAND_WRITE | COMMAND_FREES,
+        .keys =
+            {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RW access delete"},
+        .since = "7.0.0",
+        .complexity =
+            "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of "
+            "elements in the sorted set, and M being the number of elements popped.",
+        .summary = "Remove and return members with scores in a sorted set",
+        .acl = "@write @sortedset @slow",
+    },
+    {.name = NULL},
+};
+
+static void pop(struct collection *c, bool is_highest, uint64_t most, unsigned parts)
+{
+    uint64_t total = zset_count(&c->tree);
+    uint64_t count = most < total ? most : total;
+    collection_write_header(c, count, parts);
+    if (count > 0) {
+        tree_range(&c->tree,
+                   is_highest ? total - 1 : 0,
+                   count,
+                   is_highest ? TREE_BACKWARD : TREE_FORWARD);
+        collection_write_range(c, parts);
+        zset_remove_ranks(&c->tree, is_highest ? total - count : 0, count);
+    }
+}
+
+static enum command_result zpop_run(struct command_call *call)
+{
+    bool has_count = call->arg_count == 3;
+    uint64_t most = 1;
+    if (call->arg_count > 3) {
+        return command_fail(call, STRING_SYNTAX_ERROR);
+    }
+    if (has_count && !collection_read_count(call->args[2], 0, &most)) {
+        return command_fail(call, COLLECTION_NOT_POSITIVE);
+    }
+    struct collection c;
+    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_ZSET)) {
+        return c.stop;
+    }
+    pop(&c,
+        call->command->id == COMMAND_ID_ZPOPMAX,
+        most,
+        has_count ? collection_pairs(call) : COLLECTION_PAIRS);
+    return collection_finish(&c);
+}
+
+static void pop_from_any(struct collection *c, bool is_highest, uint64_t most)
+{
+    pop(c, is_highest, most, COLLECTION_PAIRS | COLLECTION_NESTED);
+}
+
+static enum command_result zmpop_run(struct command_call *call)
+{
+    return collection_pop_any(call, OBJECT_TYPE_ZSET, pop_from_any);
+}

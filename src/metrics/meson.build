@@ -1,0 +1,11 @@
+metrics_lib = static_library(
+    'room_metrics',
+    files('error_counts.c', 'latency.c', 'percentiles.c', 'rates.c'),
+    include_directories: root_inc,
+    dependencies: [protocol_dep],
+)
+metrics_dep = declare_dependency(
+    link_with: metrics_lib,
+    include_directories: root_inc,
+    dependencies: [protocol_dep],
+)
