@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/mem.h"
-#include "router/router_forward.h"
+#include "gateway/router/forward_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

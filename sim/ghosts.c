@@ -6,8 +6,8 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "data/slot.h"
+#include "gateway/router/router.h"
 #include "protocol/resp_reply.h"
-#include "router/router.h"
 #include "sim/sim_env.h"
 #include "sim/values.h"
 

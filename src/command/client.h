@@ -1,4 +1,4 @@
-/* The state of a connection as handlers see it. It is plain data, owned by src/server. */
+/* The state of a connection as handlers see it. It is plain data, owned by src/gateway/session. */
 #ifndef COMMAND_CLIENT_H
 #define COMMAND_CLIENT_H
 
@@ -52,7 +52,7 @@ struct client {
 
     /*
      * Handlers of LOCAL commands set these fields and the server acts on them afterwards, so that
-     * handlers do not depend on src/server.
+     * handlers do not depend on src/gateway/session.
      */
     uint64_t sleep_us; /* delays this and later replies, by at most LIMIT_SLEEP_MS */
     uint8_t resp;      /* 2 or 3 */

@@ -71,7 +71,8 @@ static uint64_t room_in_batch(const struct replica *r)
 
 /*
  * A sole voter logs entries whole and at once. In a one-node cluster, a connection's writes to
- * several groups must share a batch (router_stream.c), and a long sync cannot cause an election.
+ * several groups must share a batch (gateway/router/stream.c), and a long sync cannot cause an
+ * election.
  */
 static bool goes_at_once(const struct replica *r)
 {

@@ -47,10 +47,10 @@ node_lib = static_library(
         'stalls.c',
     ),
     include_directories: root_inc,
-    dependencies: [server_dep],
+    dependencies: [session_dep],
 )
 node_dep = declare_dependency(
     link_with: node_lib,
     include_directories: root_inc,
-    dependencies: [server_dep],
+    dependencies: [session_dep],
 )

@@ -10,7 +10,7 @@
 
 #include "base/status.h"
 #include "env/env.h"
-#include "txn/txn.h"
+#include "gateway/txn/txn.h"
 
 #define NODE_OS_BYTES 256u
 

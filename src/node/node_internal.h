@@ -7,6 +7,9 @@
 #include "command/admin/admin.h"
 #include "consensus/read_index.h"
 #include "consensus/read_rounds.h"
+#include "gateway/router/router.h"
+#include "gateway/session/server.h"
+#include "gateway/txn/txn.h"
 #include "log/log.h"
 #include "metrics/rates.h"
 #include "node/bootstrap.h"
@@ -21,12 +24,9 @@
 #include "peer/peer_frame.h"
 #include "peer/peers.h"
 #include "placement/map.h"
-#include "router/router.h"
-#include "server/server.h"
 #include "shard/shard.h"
 #include "snapshot/snapshots.h"
 #include "store/store.h"
-#include "txn/txn.h"
 
 #define NODE_PATH_BYTES 400u
 #define NODE_ELECTION_TIMEOUT_MS_DEFAULT 300u

@@ -1,4 +1,5 @@
-/* This file connects src/locker to the node, and sends the notices of the lock tables on. */
+/* This file connects src/gateway/locker to the node, and sends the notices of the lock tables on.
+ */
 #include "node/node_internal.h"
 
 /* Writes wait so long for LEVEL_TERM_FLOOR, which is less than the default request timeout. */

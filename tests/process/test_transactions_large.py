@@ -15,7 +15,7 @@ DIRECT_KEYS = 32768
 WATCH_KEYS = 32768
 MULTI_COMMANDS = 1 << 20
 LARGE_KEYS = 1 << 21
-BULK_ARGUMENTS = 262144  # This one is in src/txn/txn_plan.c.
+BULK_ARGUMENTS = 262144  # This one is in src/gateway/txn/plan.c.
 
 SORTED_KEYS = "local keys = redis.call('KEYS', ARGV[1]) table.sort(keys) return keys"
 SCAN_ALL = """local cursor, keys = '0', {}
@@ -143,7 +143,7 @@ def test_a_script_may_name_other_keys_in_each_run():
         check_eq(client.call("DBSIZE"), 200, "its keys")
 
 
-@long("src/txn/")
+@long("src/gateway/txn/")
 def test_values_and_replies_beyond_one_message():
     server = Server(node_options=["--groups", "2", "--request-timeout", "120s"]).start()
     with server.client(WAIT_SECONDS) as client:
@@ -168,7 +168,7 @@ def test_a_bulk_write_runs_at_its_gateway():
         check_error(client.call("RPUSH", "s", *elements), "WRONGTYPE", "a string")
 
 
-@long("src/txn/")
+@long("src/gateway/txn/")
 def test_a_bulk_write_with_too_many_pages_for_an_entry():
     """With those of the copy, the pages are far larger than the commands."""
     count = BULK_ARGUMENTS
@@ -200,7 +200,7 @@ def test_the_time_of_a_script_is_a_setting():
         check_error(reply, "more than 50 ms", "listings without end")
 
 
-@long("src/txn/", "src/shard/txn/participant")
+@long("src/gateway/txn/", "src/shard/txn/participant")
 def test_a_script_may_outlast_the_request_timeout_on_a_busy_key():
     """It also outlasts the patience of recovery, so its lock on the database must be renewed."""
     text = """local n, since = redis.call('GET', KEYS[1]), redis.call('TIME')[1]
@@ -218,7 +218,7 @@ def test_a_script_may_outlast_the_request_timeout_on_a_busy_key():
         check_eq(client.call("GET", "{a}copy"), script.result(), "what the script has read")
 
 
-@long("src/txn/", "src/shard/txn/participant")
+@long("src/gateway/txn/", "src/shard/txn/participant")
 def test_one_beyond_the_limits():
     server = Server(node_options=["--request-timeout", "120s"]).start()
     with server.client(WAIT_SECONDS) as client:

@@ -83,17 +83,17 @@ def check_many_keys(groups):
             check_eq(client.call("DEL", *keys), MANY, "DEL")
 
 
-@long("src/txn/", "src/shard/txn/participant")
+@long("src/gateway/txn/", "src/shard/txn/participant")
 def test_many_keys_in_one_group():
     check_many_keys(1)
 
 
-@long("src/txn/", "src/shard/txn/participant")
+@long("src/gateway/txn/", "src/shard/txn/participant")
 def test_many_keys_in_sixteen_groups():
     check_many_keys(16)
 
 
-@long("src/txn/", "src/shard/txn/participant")
+@long("src/gateway/txn/", "src/shard/txn/participant")
 def test_a_script_deletes_by_pattern_among_a_million_keys():
     for groups in (1, 16):
         cluster = timed(groups)

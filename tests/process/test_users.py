@@ -430,7 +430,7 @@ def test_config_set_requirepass() -> None:
     check_password([node], "secret", "(hidden)", "other")
 
 
-@long("src/acl/", "src/catalog/")
+@long("src/acl/", "src/gateway/catalog/")
 def test_an_upgrade() -> None:
     cluster = Cluster(3, 2)
     for node in cluster.nodes:

@@ -1,4 +1,5 @@
-/* The interface through which handlers reach this node's connections. src/server implements it. */
+/* The interface through which handlers reach this node's connections. src/gateway/session
+ * implements it. */
 #ifndef COMMAND_ADMIN_CLIENTS_H
 #define COMMAND_ADMIN_CLIENTS_H
 

@@ -1,6 +1,6 @@
 /*
  * MGET, MSET and MSETNX. The writes are atomic: if their keys span several groups, the gateway runs
- * them as a transaction (src/txn).
+ * them as a transaction (src/gateway/txn).
  */
 #include "base/assert.h"
 #include "base/mem.h"

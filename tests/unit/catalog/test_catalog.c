@@ -1,8 +1,8 @@
 /* This tests a job that waits for another one to fetch its script. */
-#include "catalog/catalog_internal.h"
 #include "fake_env.h"
+#include "gateway/catalog/internal.h"
+#include "gateway/router/internal.h"
 #include "harness.h"
-#include "router/router_internal.h"
 
 #define TIMEOUT_MS 100u
 #define DIGEST "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"

@@ -1,7 +1,7 @@
 /* The bytes of a library are stored, so the golden ones here must never change. */
 #include <stdio.h>
 
-#include "catalog/libraries.h"
+#include "gateway/catalog/libraries.h"
 #include "harness.h"
 
 #define DIGEST "0123456789012345678901234567890123456789"

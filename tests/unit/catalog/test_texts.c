@@ -1,6 +1,6 @@
 #include <stdio.h>
 
-#include "catalog/texts.h"
+#include "gateway/catalog/texts.h"
 #include "harness.h"
 
 static const uint8_t zeros[LIMIT_SCRIPT_BYTES];

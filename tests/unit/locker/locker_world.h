@@ -1,6 +1,6 @@
 /*
- * The tests of src/locker share this fixture. It defines the functions of the router and the waits
- * that a locker calls, so the test decides what each call is answered with, and when.
+ * The tests of src/gateway/locker share this fixture. It defines the functions of the router and
+ * the waits that a locker calls, so the test decides what each call is answered with, and when.
  */
 #ifndef LOCKER_LOCKER_WORLD_H
 #define LOCKER_LOCKER_WORLD_H
@@ -9,8 +9,8 @@
 
 #include "data/slot.h"
 #include "fake_env.h"
+#include "gateway/locker/locker.h"
 #include "harness.h"
-#include "locker/locker.h"
 #include "protocol/resp_writer.h"
 
 #define CALLS_MAX 8u

@@ -17,9 +17,9 @@
 #include "base/mem.h"
 #include "consensus/message.h"
 #include "fake_env.h"
+#include "gateway/router/forward_message.h"
+#include "gateway/router/router.h"
 #include "harness.h"
-#include "router/router.h"
-#include "router/router_forward.h"
 
 #define GROUPS 4u
 #define NODES 3u

@@ -1,7 +1,7 @@
 /*
  * This fake router for the random coordinator test keeps messages in a bag. Any message or answer
- * may arrive next, twice, late or never. The fakes replace functions of src/router and src/shard
- * under their real names.
+ * may arrive next, twice, late or never. The fakes replace functions of src/gateway/router and
+ * src/shard under their real names.
  */
 #ifndef TXN_TXN_BAG_H
 #define TXN_TXN_BAG_H

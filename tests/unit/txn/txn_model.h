@@ -15,13 +15,13 @@
 #include "base/prng.h"
 #include "data/slot.h"
 #include "fake_env.h"
+#include "gateway/router/internal.h"
+#include "gateway/txn/txn.h"
 #include "harness.h"
 #include "keyspace/write_set.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "router/router_internal.h"
 #include "shard/txn/participant.h"
-#include "txn/txn.h"
 
 #define KEYS_MAX 32u
 #define VALUE_BYTES 4096u

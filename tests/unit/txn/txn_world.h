@@ -1,7 +1,7 @@
 /*
  * The coordinator tests share this fixture: node 1's manager over a fake router, which logs a line
- * for each request and keeps it until the test answers. The fakes replace functions of src/router
- * and src/shard under their real names.
+ * for each request and keeps it until the test answers. The fakes replace functions of
+ * src/gateway/router and src/shard under their real names.
  *
  * There are four data groups. Keys b f j n are in group 1, c g k o in 2, d h l p in 3, and a e i m
  * in 4.
@@ -17,11 +17,11 @@
 #include "base/mem.h"
 #include "data/slot.h"
 #include "fake_env.h"
+#include "gateway/router/internal.h"
+#include "gateway/txn/txn.h"
 #include "harness.h"
 #include "keyspace/effects.h"
 #include "protocol/resp_writer.h"
-#include "router/router_internal.h"
-#include "txn/txn.h"
 #include "txn_describe.h"
 
 #define GROUPS 4u

@@ -1,7 +1,7 @@
 /*
  * These are the clients for whole_world.h. A step is a line of commands separated by ";", each sent
- * after the previous one is answered. MULTI, WATCH and EXEC work as in src/server, but misuse is
- * not checked.
+ * after the previous one is answered. MULTI, WATCH and EXEC work as in src/gateway/session, but
+ * misuse is not checked.
  */
 #ifndef TXN_WHOLE_SESSION_H
 #define TXN_WHOLE_SESSION_H

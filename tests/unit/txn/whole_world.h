@@ -18,13 +18,13 @@
 #include "base/mem.h"
 #include "data/slot.h"
 #include "fake_env.h"
+#include "gateway/router/internal.h"
+#include "gateway/txn/txn.h"
 #include "harness.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "router/router_internal.h"
 #include "shard/fake_replica.h"
 #include "snapshot/snapshots.h"
-#include "txn/txn.h"
 #include "txn_describe.h"
 
 #define GROUPS 4u

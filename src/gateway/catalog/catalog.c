@@ -1,0 +1,354 @@
+/* This file runs the jobs that prepare commands, and lets them wait. */
+#include "base/mem.h"
+#include "command/admin/cluster.h"
+#include "gateway/catalog/internal.h"
+
+#define MS_US 1000u
+#define STEP_PAUSE_MS 1u
+#define CLAIM_PAUSE_MS 5u
+/* A connection has one job at most, but those of clients that have gone run to their end. */
+#define JOBS_MAX LIMIT_CONNECTIONS
+/* A job that finds a program needs only the command's name, the program's, and the key count. */
+#define SCRIPT_ARGS 3u
+
+static const struct preparation {
+    const char *container;
+    const char *name;
+    void (*run)(struct catalog_job *job);
+    bool has_effect;
+} preparations[] = {
+    {"", "eval", catalog_eval, false},
+    {"", "eval_ro", catalog_eval, false},
+    {"", "evalsha", catalog_evalsha, false},
+    {"", "evalsha_ro", catalog_evalsha, false},
+    {"", "fcall", catalog_fcall, false},
+    {"", "fcall_ro", catalog_fcall, false},
+    {"script", "debug", catalog_script_debug, false},
+    {"script", "exists", catalog_script_exists, false},
+    {"script", "flush", catalog_script_flush, true},
+    {"script", "kill", catalog_kill, true},
+    {"script", "load", catalog_script_load, false}, /* A digest can only mean one text. */
+    {"function", "delete", catalog_function_delete, true},
+    {"function", "dump", catalog_function_dump, false},
+    {"function", "flush", catalog_function_flush, true},
+    {"function", "kill", catalog_kill, true},
+    {"function", "list", catalog_function_list, false},
+    {"function", "load", catalog_function_load, true},
+    {"function", "restore", catalog_function_restore, true},
+    {"function", "stats", catalog_function_stats, false},
+    {"dougong", "drain", catalog_drain, true},
+    {"dougong", "remove", catalog_remove, true},
+    {"acl", "deluser", catalog_remove_users, true},
+    {"acl", "setuser", catalog_set_user, true},
+    {"config", "set", catalog_set_password, true},
+};
+
+static const struct preparation *preparation_of(const struct command *command)
+{
+    const char *container = command->container != NULL ? command->container : "";
+    for (size_t i = 0; i < sizeof preparations / sizeof preparations[0]; i++) {
+        const struct preparation *p = &preparations[i];
+        if (strcmp(p->name, command->name) == 0 && strcmp(p->container, container) == 0) {
+            return p;
+        }
+    }
+    unreachable("every prepared command is in the table");
+}
+
+bool catalog_has_effect(const struct command *command)
+{
+    return preparation_of(command)->has_effect;
+}
+
+static struct catalog_job *job_of(struct list *link)
+{
+    return container_of(link, struct catalog_job, link);
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct catalog *catalog_create(const struct catalog_options *options)
+{
+    struct catalog *c = mem_alloc_zero(sizeof *c);
+    c->options = *options;
+    list_init(&c->jobs);
+    texts_init(&c->seen);
+    texts_init(&c->loaded);
+    omap_init(&c->fetching);
+    libraries_init(&c->libraries);
+    buf_init(&c->user_patches, SIZE_MAX / 2);
+    return c;
+}
+
+void catalog_stop(struct catalog *c)
+{
+    c->is_stopped = true;
+    list_each(link, &c->jobs) {
+        env_timer_stop(c->options.env, &job_of(link)->timer);
+    }
+}
+
+static void job_destroy(struct catalog_job *job)
+{
+    fiber_destroy(job->fiber);
+    list_remove(&job->link);
+    job->catalog->job_count--;
+    buf_deinit(&job->out);
+    buf_deinit(&job->answer);
+    buf_deinit(&job->arg_bytes);
+    mem_free(job->args);
+    mem_free(job);
+}
+
+void catalog_destroy(struct catalog *c)
+{
+    if (c == NULL) {
+        return;
+    }
+    struct list *link = NULL;
+    c->is_stopped = true;
+    while ((link = list_take_first(&c->jobs)) != NULL) {
+        job_destroy(job_of(link));
+    }
+    texts_clear(&c->seen);
+    texts_clear(&c->loaded);
+    omap_deinit(&c->fetching);
+    libraries_deinit(&c->libraries);
+    buf_deinit(&c->user_patches);
+    mem_free(c);
+}
+
+struct catalog_counts catalog_counts(const struct catalog *c)
+{
+    return (struct catalog_counts){
+        .scripts = c->seen.by_digest.count + c->loaded.by_digest.count,
+        .script_bytes = c->seen.bytes + c->loaded.bytes,
+    };
+}
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+/* Returns true if the job has ended, and is freed. */
+static bool resume(struct catalog_job *job)
+{
+    if (!fiber_resume(job->fiber)) {
+        return false;
+    }
+    if (job->request != NULL) {
+        buf_take(&job->request->prepared, &job->out);
+        job->request->job = NULL;
+    }
+    job_destroy(job);
+    return true;
+}
+
+void job_wake(struct catalog_job *job)
+{
+    struct catalog_request *r = job->request;
+    env_timer_stop(job->catalog->options.env, &job->timer);
+    if (resume(job) && r != NULL) {
+        r->done(r);
+    }
+}
+
+static void on_timer(struct env_timer *timer)
+{
+    job_wake(container_of(timer, struct catalog_job, timer));
+}
+
+static void on_routed(struct router_request *route)
+{
+    job_wake(container_of(route, struct catalog_job, route));
+}
+
+bool job_sleep(struct catalog_job *job, uint64_t delay_ms)
+{
+    if (!job->catalog->is_stopped) {
+        env_timer_start(job->catalog->options.env, &job->timer, delay_ms);
+    }
+    return fiber_pause(job->fiber);
+}
+
+static bool on_pause(struct execution *e)
+{
+    e->work = 0;
+    return job_sleep(e->owner, STEP_PAUSE_MS);
+}
+
+static bool is_in_time(const struct catalog_job *job)
+{
+    return !job->catalog->is_stopped && env_now_us(job->catalog->options.env) <= job->deadline_us;
+}
+
+/* A wait that ends late is no error yet, because the text may have come at the last moment. */
+bool job_claim(struct catalog_job *job, struct bytes name)
+{
+    struct omap *fetching = &job->catalog->fetching;
+    struct omap_item item;
+    if (!omap_get(fetching, name, &item)) {
+        omap_put(fetching, name, NULL);
+        return true;
+    }
+    while (job_sleep(job, CLAIM_PAUSE_MS) && is_in_time(job) && omap_get(fetching, name, &item)) {
+    }
+    return false;
+}
+
+void job_release(struct catalog_job *job, struct bytes name)
+{
+    omap_remove(&job->catalog->fetching, name);
+}
+
+bool job_ask_metadata(struct catalog_job *job,
+                      enum command_id id,
+                      const char *key,
+                      const struct bytes args[2],
+                      struct resp_value *out_value)
+{
+    const struct command *command = command_by_id((uint16_t)id);
+    struct bytes all[] = {bytes_of_text(command->name), bytes_of_text(key), args[0], args[1]};
+    buf_clear(&job->answer, 0);
+    job->route = (struct router_request){
+        .command = command,
+        .args = all,
+        .arg_count = (size_t)command->arity_min,
+        .resp = 2,
+        .stream = &job->stream,
+        .reply = &job->answer,
+        .done = on_routed,
+    };
+    router_submit_to_group(job->catalog->options.router, CLUSTER_GROUP_METADATA, &job->route);
+    if (!fiber_pause(job->fiber)) {
+        return false;
+    }
+    struct bytes answer = buf_bytes(&job->answer);
+    if (resp_value_read(&answer, out_value) != STATUS_OK) {
+        return job_fail(job, "ERR the answer of the metadata group makes no sense");
+    }
+    if (out_value->type == RESP_TYPE_ERROR) {
+        buf_clear(&job->out, 0);
+        buf_append_bytes(&job->out, buf_bytes(&job->answer));
+    }
+    return out_value->type != RESP_TYPE_ERROR;
+}
+
+/* ---- checks ---------------------------------------------------------------------------------- */
+
+bool job_fail(struct catalog_job *job, const char *text)
+{
+    buf_clear(&job->out, 0);
+    resp_write_error(&job->out, text);
+    return false;
+}
+
+bool job_has_time(struct catalog_job *job)
+{
+    return is_in_time(job) ||
+           job_fail(job, "TRYAGAIN the command has taken too long; nothing was changed");
+}
+
+bool job_text_fits(struct catalog_job *job, struct bytes text)
+{
+    if (text.size > LIMIT_SCRIPT_BYTES) {
+        resp_write_errorf(&job->out,
+                          "ERR a script or a library may have at most %u bytes",
+                          LIMIT_SCRIPT_BYTES);
+    }
+    return text.size <= LIMIT_SCRIPT_BYTES;
+}
+
+bool job_has_flush_mode(const struct catalog_job *job)
+{
+    return job->arg_count == 2 ||
+           (job->arg_count == 3 && (bytes_equal_nocase(job->args[2], "sync") ||
+                                    bytes_equal_nocase(job->args[2], "async")));
+}
+
+/* ---- starting -------------------------------------------------------------------------------- */
+
+static void run_job(void *ctx)
+{
+    struct catalog_job *job = ctx;
+    job->run(job);
+}
+
+/* An argument beyond every limit is cut behind it, because it is only going to be refused. */
+static void copy_args(struct catalog_job *job, const struct bytes *args, size_t count)
+{
+    size_t total = 0;
+    job->args = mem_alloc(count * sizeof job->args[0]);
+    for (size_t i = 0; i < count; i++) {
+        job->args[i].size =
+            args[i].size <= LIMIT_LIBRARIES_BYTES ? args[i].size : LIMIT_LIBRARIES_BYTES + 1;
+        total += job->args[i].size;
+    }
+    (void)buf_reserve(&job->arg_bytes, total + 1);
+    for (size_t i = 0; i < count; i++) {
+        job->args[i].data = job->arg_bytes.data + job->arg_bytes.size;
+        buf_append(&job->arg_bytes, args[i].data, job->args[i].size);
+    }
+}
+
+void job_renew(struct catalog_job *job)
+{
+    const struct catalog_options *o = &job->catalog->options;
+    job->deadline_us = env_now_us(o->env) + (uint64_t)router_request_timeout_ms(o->router) * MS_US;
+}
+
+struct catalog_job *job_create(struct catalog *c, void (*run)(struct catalog_job *job))
+{
+    struct catalog_job *job = mem_alloc_zero(sizeof *job);
+    job->catalog = c;
+    job->run = run;
+    job_renew(job);
+    job->execution = (struct execution){.work_max = WORK_STEP, .pause = on_pause, .owner = job};
+    job->view.execution = &job->execution;
+    job->timer.cb = on_timer;
+    job->fiber = fiber_create_deep(run_job, job);
+    buf_init(&job->out, SIZE_MAX / 2);
+    buf_init(&job->answer, SIZE_MAX / 2);
+    buf_init(&job->arg_bytes, SIZE_MAX / 2);
+    router_stream_init(&job->stream);
+    list_append(&c->jobs, &job->link);
+    c->job_count++;
+    return job;
+}
+
+bool catalog_prepare(struct catalog *c,
+                     struct catalog_request *r,
+                     const struct command *command,
+                     const struct bytes *args,
+                     size_t arg_count)
+{
+    bool is_script = (command->flags & COMMAND_SCRIPT) != 0;
+    if (arg_count >= LIMIT_ARGUMENTS) {
+        resp_write_errorf(&r->prepared,
+                          "ERR more than %u arguments for '%s'",
+                          LIMIT_ARGUMENTS - 1,
+                          command->name);
+        return true;
+    }
+    if (is_script && catalog_prepare_known(c, command, args, arg_count, &r->prepared)) {
+        return true;
+    }
+    if (c->job_count >= JOBS_MAX) {
+        resp_write_error(&r->prepared,
+                         "TRYAGAIN too many commands wait for scripts; nothing was changed");
+        return true;
+    }
+    r->job = job_create(c, preparation_of(command)->run);
+    r->job->request = r;
+    r->job->resp = r->resp;
+    r->job->command = command;
+    r->job->arg_count = arg_count;
+    copy_args(r->job, args, is_script ? SCRIPT_ARGS : arg_count);
+    return resume(r->job);
+}
+
+void catalog_cancel(struct catalog_request *r)
+{
+    if (r->job != NULL) {
+        r->job->request = NULL;
+        r->job = NULL;
+    }
+}

@@ -1,0 +1,72 @@
+/*
+ * The catalog knows the cluster's scripts and libraries. Each node has one. It *prepares* the
+ * commands with COMMAND_PREPARED: for EVAL and its kind it finds the program, and the subcommands
+ * of SCRIPT and FUNCTION it carries out. So it does with DOUGONG DRAIN and REMOVE, and with changes
+ * of the users, of which it also keeps the node's copy current.
+ */
+#ifndef GATEWAY_CATALOG_CATALOG_H
+#define GATEWAY_CATALOG_CATALOG_H
+
+#include "acl/acl.h"
+#include "command/script/script.h"
+#include "gateway/router/router.h"
+
+struct catalog;
+
+/* All pointers are borrowed. */
+struct catalog_options {
+    struct env *env;
+    struct router *router;
+    struct peers *peers;
+    struct scripts *scripts;
+    struct acl *acl;       /* not used before catalog_start */
+    const uint32_t *level; /* that all nodes have confirmed */
+    /* Reports the text of a map that is stored in the metadata group. It may be NULL. */
+    void (*map_stored)(void *owner, struct bytes text);
+    void *owner;
+};
+
+struct catalog *catalog_create(const struct catalog_options *options);
+/* Begins to keep the users current. */
+void catalog_start(struct catalog *c);
+/* Stops all timers, for a clean shutdown. */
+void catalog_stop(struct catalog *c);
+/* Frees memory and does nothing else. The router must be gone. Accepts NULL. */
+void catalog_destroy(struct catalog *c);
+
+/* The caller owns the request, and keeps it alive until it is done or cancelled. */
+struct catalog_request {
+    /* Set by the caller: */
+    uint8_t resp;
+    struct buf prepared; /* receives a program, or a reply */
+    void (*done)(struct catalog_request *r);
+    /* private */
+    struct catalog_job *job;
+};
+
+/*
+ * Prepares a command that has passed command_resolve. Returns true if that is done already.
+ * Otherwise done() is called later, unless the node stops first. The arguments are copied.
+ */
+MUST_CHECK bool catalog_prepare(struct catalog *c,
+                                struct catalog_request *r,
+                                const struct command *command,
+                                const struct bytes *args,
+                                size_t arg_count);
+/* Forgets an unfinished request. What it has begun to change may still be changed. */
+void catalog_cancel(struct catalog_request *r);
+/* Returns true if preparing the command changes what other commands do, or ends them. */
+bool catalog_has_effect(const struct command *command);
+
+/* Handles a MESSAGE_SCRIPTS. */
+MUST_CHECK enum status catalog_received(struct catalog *c, uint32_t node, struct bytes message);
+void catalog_connected(struct catalog *c, uint32_t node);
+
+/* These are shown by INFO. */
+struct catalog_counts {
+    uint64_t scripts; /* texts in this node's memory */
+    uint64_t script_bytes;
+};
+struct catalog_counts catalog_counts(const struct catalog *c);
+
+#endif

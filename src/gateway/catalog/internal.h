@@ -1,0 +1,206 @@
+/* The files of src/gateway/catalog share these definitions. Other rooms must not include this
+ * header. */
+#ifndef GATEWAY_CATALOG_INTERNAL_H
+#define GATEWAY_CATALOG_INTERNAL_H
+
+#include "base/fiber.h"
+#include "gateway/catalog/catalog.h"
+#include "gateway/catalog/libraries.h"
+#include "gateway/catalog/texts.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+
+/* This says whether a connected node has been told that the cluster has users. */
+enum notice_debt {
+    NOTICE_OWED,
+    NOTICE_LATE, /* It has not, and it was away when this node learned it. */
+    NOTICE_PAID,
+};
+
+struct catalog {
+    struct catalog_options options;
+    struct list jobs;
+    uint32_t job_count;
+    struct texts seen;    /* came by EVAL, and may exist nowhere else */
+    struct texts loaded;  /* copies of what SCRIPT LOAD has stored */
+    uint64_t flushes;     /* how often those have been forgotten */
+    struct omap fetching; /* names of what jobs are fetching, see job_claim */
+    struct libraries libraries;
+    int64_t libraries_version;
+    struct buf user_patches;     /* this node's version of the users; empty if it is stored whole */
+    struct catalog_job *renewer; /* NULL while the users need no lease */
+    bool is_renewer_asleep;
+    enum notice_debt debts[LIMIT_NODES];
+    bool is_stopped; /* No job may use the env or the router any more. */
+};
+
+/* These numbers are sent between nodes, so only append to them. */
+enum catalog_question {
+    CATALOG_FIND = 1, /* Who has the text of this digest? */
+    CATALOG_FORGET = 2,
+    CATALOG_KILL_SCRIPTS = 3,
+    CATALOG_KILL_FUNCTIONS = 4,
+    CATALOG_USERS = 5, /* There are users, of at least this version. */
+};
+
+/*
+ * A job prepares one command. It runs on a fiber, so it reads as one function although it waits for
+ * other nodes. Each call that waits returns false if the job must end at once; the reply is then
+ * complete. Nothing that was borrowed from the catalog is valid after such a call.
+ */
+struct catalog_job {
+    struct list link; /* in catalog.jobs */
+    struct catalog *catalog;
+    struct catalog_request *request; /* NULL once it is cancelled */
+    const struct command *command;
+    struct bytes *args;
+    size_t arg_count;
+    uint8_t resp;
+    struct buf out; /* what the request gets */
+    uint64_t deadline_us;
+    struct view view;  /* only takes the job's work */
+    struct buf answer; /* of the metadata group, or the first yes of a peer */
+    struct hashing hashing;
+    /* private */
+    void (*run)(struct catalog_job *job);
+    struct buf arg_bytes;
+    struct execution execution;
+    struct fiber *fiber;
+    struct env_timer timer;
+    struct router_stream stream;
+    struct router_request route;
+    uint64_t ticket;  /* of the open question to the peers, or 0 */
+    uint32_t awaited; /* peers that have not answered it */
+    bool has_yes;
+};
+
+/* catalog.c */
+/* Creates a job without a request, which begins at its first job_wake. */
+struct catalog_job *job_create(struct catalog *c, void (*run)(struct catalog_job *job));
+/* Gives the job the whole request timeout from now on. */
+void job_renew(struct catalog_job *job);
+/* Writes an error reply and returns false. */
+bool job_fail(struct catalog_job *job, const char *text);
+/* Returns false, with an error reply, once the request timeout has passed. */
+MUST_CHECK bool job_has_time(struct catalog_job *job);
+/* Waits for this time, or until job_wake. */
+MUST_CHECK bool job_sleep(struct catalog_job *job, uint64_t delay_ms);
+/* Lets a sleeping job go on. It may be freed afterwards. */
+void job_wake(struct catalog_job *job);
+/*
+ * Runs a command on a key of the metadata group; `args` follow its key. The value borrows from
+ * job->answer. An error of the group becomes the job's reply.
+ */
+MUST_CHECK bool job_ask_metadata(struct catalog_job *job,
+                                 enum command_id id,
+                                 const char *key,
+                                 const struct bytes args[2],
+                                 struct resp_value *out_value);
+/*
+ * Keeps many jobs from fetching the same text at once. If another has claimed the name, this waits
+ * until it has released it, and returns false: the text is probably in memory then.
+ */
+MUST_CHECK bool job_claim(struct catalog_job *job, struct bytes name);
+void job_release(struct catalog_job *job, struct bytes name);
+/* Returns false, with an error reply, if a script or a library is longer than it may be. */
+MUST_CHECK bool job_text_fits(struct catalog_job *job, struct bytes text);
+/* Returns true if the arguments from the third on are those that FLUSH takes. */
+bool job_has_flush_mode(const struct catalog_job *job);
+
+/* series.c */
+struct series {
+    const char *key;
+    /* Returns the version that this node has. */
+    int64_t (*known)(const struct catalog *c);
+    /* Installs a version, unless the node has a newer one by now. False is an error. */
+    bool (*take)(struct catalog_job *job, struct bytes stored, int64_t version);
+};
+/* Brings this node to the newest version that was stored before the call. */
+MUST_CHECK bool job_read_series(struct catalog_job *job, const struct series *series);
+/* Returns true if the value has become this version. If another has, the job has no reply. */
+MUST_CHECK bool job_extend_series(struct catalog_job *job,
+                                  const struct series *series,
+                                  int64_t version,
+                                  struct bytes value);
+/* Reads one version, which is empty if it has been trimmed. It borrows from job->answer. */
+MUST_CHECK bool job_read_version(struct catalog_job *job,
+                                 const struct series *series,
+                                 int64_t version,
+                                 struct bytes *out_stored);
+/* Empties a version that the newest does not need. Version 0 is not stored, and is left alone. */
+void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version);
+
+/* users.c */
+extern const struct series catalog_users;
+void catalog_set_user(struct catalog_job *job);
+void catalog_remove_users(struct catalog_job *job);
+void catalog_set_password(struct catalog_job *job);
+/* Reads the users, and gives the default one the password of --requirepass if that is new. */
+MUST_CHECK bool job_store_seed(struct catalog_job *job);
+
+/* users_lease.c */
+/* A notice is a version in eight bytes, and one that is 1 if its receiver has been away. */
+#define USERS_NOTICE_BYTES 9u
+bool catalog_take_notice(struct catalog *c, struct bytes notice);
+/* Notes that users are stored, or are about to be. */
+void catalog_guard(struct catalog *c, int64_t version, bool is_late);
+void catalog_users_connected(struct catalog *c, uint32_t node);
+
+/* peers.c */
+/* Sends a question whose answer does not matter. Returns false if there is no room for it. */
+bool catalog_tell(struct catalog *c,
+                  uint32_t node,
+                  enum catalog_question question,
+                  struct bytes about);
+/*
+ * Asks this node and all connected ones. Afterwards job->has_yes says if one has said yes. FIND
+ * ends with the first yes, whose text is then in job->answer.
+ */
+MUST_CHECK bool job_ask_nodes(struct catalog_job *job,
+                              enum catalog_question question,
+                              struct bytes about);
+void catalog_kill(struct catalog_job *job);
+
+/* scripts.c */
+/* Returns the error for the number of keys in args[2], or NULL. */
+const char *catalog_key_count_problem(const struct bytes *args, size_t arg_count);
+/* Prepares an EVAL or EVALSHA that needs no job. Returns false for any other. */
+bool catalog_prepare_known(struct catalog *c,
+                           const struct command *command,
+                           const struct bytes *args,
+                           size_t arg_count,
+                           struct buf *out);
+/* Writes the program, or the error if the command may only read and the flags say that it writes.
+ */
+void catalog_write_program(const struct command *command,
+                           const struct sandbox_program *program,
+                           unsigned flags,
+                           struct buf *out);
+void catalog_eval(struct catalog_job *job);
+void catalog_evalsha(struct catalog_job *job);
+void catalog_script_debug(struct catalog_job *job);
+void catalog_script_exists(struct catalog_job *job);
+void catalog_script_flush(struct catalog_job *job);
+void catalog_script_load(struct catalog_job *job);
+
+/* library_changes.c */
+/* Brings catalog.libraries to the newest version that was stored before the call. */
+MUST_CHECK bool job_read_libraries(struct catalog_job *job);
+void catalog_function_delete(struct catalog_job *job);
+void catalog_function_flush(struct catalog_job *job);
+void catalog_function_load(struct catalog_job *job);
+void catalog_function_restore(struct catalog_job *job);
+
+/* nodes.c */
+void catalog_drain(struct catalog_job *job);
+void catalog_remove(struct catalog_job *job);
+
+/* functions.c */
+/* In a payload of FUNCTION DUMP, this byte precedes the text of each library. */
+#define CATALOG_RDB_LIBRARY 245u
+void catalog_fcall(struct catalog_job *job);
+void catalog_function_dump(struct catalog_job *job);
+void catalog_function_list(struct catalog_job *job);
+void catalog_function_stats(struct catalog_job *job);
+
+#endif

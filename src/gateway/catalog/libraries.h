@@ -1,0 +1,51 @@
+/*
+ * This module holds a set of libraries with an index of their functions. The set's bytes are what
+ * the metadata group stores (docs/disk-format.md; golden bytes in
+ * tests/unit/catalog/test_libraries.c). It also has what each library has registered, so that no
+ * node needs to run Lua in order to read it.
+ */
+#ifndef GATEWAY_CATALOG_LIBRARIES_H
+#define GATEWAY_CATALOG_LIBRARIES_H
+
+#include "base/omap.h"
+#include "base/status.h"
+#include "sandbox/sandbox.h"
+
+/* A library borrows from its encoded bytes. */
+struct library {
+    struct bytes name;
+    struct bytes digest;
+    struct bytes text;
+    struct bytes functions; /* read with library_function_take */
+};
+
+void library_function_append(struct buf *functions, const struct sandbox_function *f);
+/* These two take the next item off the front, and return false if there is no valid one. */
+MUST_CHECK bool library_function_take(struct bytes *functions,
+                                      struct sandbox_function *out_function);
+MUST_CHECK bool library_take(struct bytes *libraries, struct library *out_library);
+void library_append(struct buf *libraries, const struct library *library);
+
+struct libraries {
+    struct buf bytes;      /* the libraries, read with library_take */
+    struct omap names;     /* of the libraries */
+    struct omap functions; /* name in lower case → where it is in `bytes` */
+};
+
+void libraries_init(struct libraries *set);
+void libraries_deinit(struct libraries *set);
+bool libraries_have(const struct libraries *set, struct bytes name);
+/*
+ * Copies a library into the set. If it or one of its functions is there already, or a limit is
+ * exceeded, this writes an error reply and returns false; the set is then only good to be freed.
+ */
+MUST_CHECK bool libraries_add(struct libraries *set,
+                              const struct library *library,
+                              struct buf *error);
+/* Finds a function, ignoring case. The program borrows from the set. */
+MUST_CHECK bool libraries_find(const struct libraries *set,
+                               struct bytes name,
+                               struct sandbox_program *out_program,
+                               unsigned *out_flags);
+
+#endif

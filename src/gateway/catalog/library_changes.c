@@ -1,0 +1,322 @@
+/* This file reads and changes the libraries, which are a series in the metadata group. */
+#include "command/rdb/string.h"
+#include "gateway/catalog/internal.h"
+
+#define FORMAT 1u                      /* the first byte of a field */
+#define RDB_LIBRARY_OF_CANDIDATES 246u /* written by release candidates of Redis 7.0 */
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static int64_t known(const struct catalog *c)
+{
+    return c->libraries_version;
+}
+
+static void install(struct catalog *c, struct libraries *set, int64_t version)
+{
+    if (version > c->libraries_version) {
+        struct libraries old = c->libraries;
+        c->libraries = *set;
+        c->libraries_version = version;
+        *set = old;
+    }
+}
+
+static bool decode(struct catalog_job *job, struct bytes stored, int64_t version)
+{
+    struct bytes rest = bytes_of(stored.data + 1, stored.size - 1);
+    struct libraries set;
+    struct library library;
+    bool is_good = stored.data[0] == FORMAT;
+    libraries_init(&set);
+    while (is_good && rest.size > 0) {
+        is_good = library_take(&rest, &library) && libraries_add(&set, &library, &job->out);
+    }
+    if (is_good) {
+        install(job->catalog, &set, version);
+    }
+    libraries_deinit(&set);
+    return is_good || job_fail(job, "ERR the stored libraries make no sense");
+}
+
+static const struct series series = {.key = "libraries", .known = known, .take = decode};
+
+bool job_read_libraries(struct catalog_job *job)
+{
+    return job_read_series(job, &series);
+}
+
+/* ---- changing -------------------------------------------------------------------------------- */
+
+enum policy {
+    POLICY_LOAD,    /* as APPEND, with the error of FUNCTION LOAD */
+    POLICY_APPEND,  /* No library of the same name may exist. */
+    POLICY_REPLACE, /* Those of the same names go. */
+    POLICY_FLUSH,   /* All others go. */
+    POLICY_DELETE,  /* The one that args[2] names goes, and must exist. */
+};
+
+struct change {
+    struct catalog_job *job;
+    enum policy policy;
+    struct libraries added;
+    struct buf name; /* of the last added library */
+};
+
+static bool stays(const struct change *change, struct bytes name)
+{
+    if (change->policy == POLICY_DELETE) {
+        return !bytes_equal(name, change->job->args[2]);
+    }
+    return change->policy != POLICY_FLUSH &&
+           (change->policy != POLICY_REPLACE || !libraries_have(&change->added, name));
+}
+
+/* Fills the set with what the change makes of the newest libraries. */
+static bool build(const struct change *change, struct libraries *set)
+{
+    struct catalog_job *job = change->job;
+    const struct libraries *old = &job->catalog->libraries;
+    struct bytes name = buf_bytes(&change->name);
+    struct library library;
+    bool is_good = true;
+    if (change->policy == POLICY_DELETE && !libraries_have(old, job->args[2])) {
+        return job_fail(job, "ERR Library not found");
+    }
+    if (change->policy == POLICY_LOAD && libraries_have(old, name)) {
+        resp_write_errorf(&job->out,
+                          "ERR Library '%.*s' already exists",
+                          (int)name.size,
+                          (const char *)name.data);
+        return false;
+    }
+    for (struct bytes rest = buf_bytes(&old->bytes); is_good && library_take(&rest, &library);) {
+        is_good = !stays(change, library.name) || libraries_add(set, &library, &job->out);
+    }
+    for (struct bytes rest = buf_bytes(&change->added.bytes);
+         is_good && library_take(&rest, &library);) {
+        is_good = libraries_add(set, &library, &job->out);
+    }
+    return is_good;
+}
+
+/* Returns true if the set has become the next version. If another has, the job has no reply. */
+static bool store(struct catalog_job *job, struct libraries *set)
+{
+    static const uint8_t format = FORMAT;
+    int64_t version = job->catalog->libraries_version + 1;
+    struct buf value;
+    buf_init(&value, SIZE_MAX / 2);
+    buf_append(&value, &format, 1);
+    buf_append_bytes(&value, buf_bytes(&set->bytes));
+    bool is_stored = job_extend_series(job, &series, version, buf_bytes(&value));
+    buf_deinit(&value);
+    if (is_stored) {
+        install(job->catalog, set, version);
+        job_trim_series(job, &series, version - 1);
+    }
+    return is_stored;
+}
+
+static bool apply(const struct change *change)
+{
+    struct catalog_job *job = change->job;
+    bool is_stored = false;
+    while (!is_stored && job->out.size == 0 && job_read_libraries(job)) {
+        struct libraries set;
+        libraries_init(&set);
+        is_stored = build(change, &set) && store(job, &set);
+        libraries_deinit(&set);
+    }
+    return is_stored;
+}
+
+static void change_init(struct change *change, struct catalog_job *job, enum policy policy)
+{
+    *change = (struct change){.job = job, .policy = policy};
+    libraries_init(&change->added);
+    buf_init(&change->name, SIZE_MAX / 2);
+}
+
+/* Applies a change that is complete, and frees it in any case. */
+static void conclude(struct change *change, bool is_complete)
+{
+    struct catalog_job *job = change->job;
+    if (is_complete && apply(change)) {
+        if (strcmp(job->command->name, "load") == 0) {
+            resp_write_bulk(&job->out, buf_bytes(&change->name));
+        } else {
+            resp_write_simple(&job->out, "OK");
+        }
+    }
+    libraries_deinit(&change->added);
+    buf_deinit(&change->name);
+}
+
+/* ---- loading --------------------------------------------------------------------------------- */
+
+struct loading {
+    struct buf *name;
+    struct buf functions;
+};
+
+static void on_function(void *ctx, const struct sandbox_function *f)
+{
+    struct loading *l = ctx;
+    if (l->functions.size == 0) {
+        buf_clear(l->name, 0);
+        buf_append_bytes(l->name, f->library);
+    }
+    /* Beyond the limit the library is refused, whatever else it has. */
+    if (l->functions.size <= LIMIT_LIBRARIES_BYTES) {
+        library_function_append(&l->functions, f);
+    }
+}
+
+/* Runs a library to learn its functions, and adds it to the change. */
+static bool load(struct change *change, struct bytes text)
+{
+    struct catalog_job *job = change->job;
+    struct scripts *scripts = job->catalog->options.scripts;
+    char digest[SANDBOX_DIGEST_BYTES];
+    struct sandbox_program program = {.digest = bytes_of(digest, sizeof digest), .text = text};
+    struct loading loading = {.name = &change->name};
+    struct script script;
+    enum sandbox_result result = SANDBOX_STOPPED;
+    if (!job_text_fits(job, text) || !view_spend(&job->view, text.size) || !job_has_time(job)) {
+        return false;
+    }
+    sandbox_digest(text, digest);
+    buf_init(&loading.functions, SIZE_MAX / 2);
+    if (script_begin(&script, scripts, &job->view)) {
+        script.function = bytes_of_text("(loading)");
+        result = sandbox_check_library(scripts->sandbox,
+                                       &script.host,
+                                       &program,
+                                       on_function,
+                                       &loading,
+                                       &job->out);
+    }
+    (void)script_end(&script, result, &job->out);
+    struct library library = {buf_bytes(&change->name),
+                              program.digest,
+                              text,
+                              buf_bytes(&loading.functions)};
+    bool is_good = result == SANDBOX_DONE && libraries_add(&change->added, &library, &job->out);
+    buf_deinit(&loading.functions);
+    return is_good;
+}
+
+static bool load_next(struct change *change, struct bytes *rest)
+{
+    struct catalog_job *job = change->job;
+    uint8_t type = rest->data[0];
+    struct buf scratch;
+    struct bytes text;
+    if (type != CATALOG_RDB_LIBRARY) {
+        return job_fail(job,
+                        type == RDB_LIBRARY_OF_CANDIDATES
+                            ? "ERR Pre-GA function format not supported"
+                            : "ERR given type is not a function");
+    }
+    *rest = bytes_of(rest->data + 1, rest->size - 1);
+    buf_init(&scratch, LIMIT_VALUE_BYTES);
+    bool is_good = rdb_take_string(&job->view, rest, &scratch, &text) == RDB_GOOD
+                       ? load(change, text)
+                       : job_fail(job, "ERR Failed loading library payload");
+    buf_deinit(&scratch);
+    return is_good;
+}
+
+static bool load_payload(struct change *change, struct bytes payload)
+{
+    struct catalog_job *job = change->job;
+    if (payload.size > LIMIT_LIBRARIES_BYTES) {
+        resp_write_errorf(&job->out,
+                          "ERR a payload of libraries may have at most %u bytes",
+                          LIMIT_LIBRARIES_BYTES);
+        return false;
+    }
+    if (rdb_check_footer(&job->view, payload, true) != RDB_GOOD) {
+        return job_fail(job, "ERR DUMP payload version or checksum are wrong");
+    }
+    struct bytes rest = bytes_of(payload.data, payload.size - RDB_FOOTER_BYTES);
+    while (rest.size > 0) {
+        if (!load_next(change, &rest)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- the commands ---------------------------------------------------------------------------- */
+
+static void refuse_arity(struct catalog_job *job)
+{
+    resp_write_errorf(
+        &job->out,
+        "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try FUNCTION HELP.",
+        (int)job->args[1].size,
+        (const char *)job->args[1].data);
+}
+
+void catalog_function_load(struct catalog_job *job)
+{
+    struct change change;
+    for (size_t i = 2; i + 1 < job->arg_count; i++) {
+        if (!bytes_equal_nocase(job->args[i], "replace")) {
+            resp_write_errorf(&job->out,
+                              "ERR Unknown option given: %.*s",
+                              (int)job->args[i].size,
+                              (const char *)job->args[i].data);
+            return;
+        }
+    }
+    change_init(&change, job, job->arg_count > 3 ? POLICY_REPLACE : POLICY_LOAD);
+    conclude(&change, load(&change, job->args[job->arg_count - 1]));
+}
+
+void catalog_function_restore(struct catalog_job *job)
+{
+    static const char *const policies[] = {
+        [POLICY_APPEND] = "append",
+        [POLICY_REPLACE] = "replace",
+        [POLICY_FLUSH] = "flush",
+    };
+    struct bytes word = job->arg_count > 3 ? job->args[3] : bytes_of_text("append");
+    struct change change;
+    if (job->arg_count > 4) {
+        refuse_arity(job);
+        return;
+    }
+    for (enum policy p = POLICY_APPEND; p <= POLICY_FLUSH; p++) {
+        if (bytes_equal_nocase(word, policies[p])) {
+            change_init(&change, job, p);
+            conclude(&change, load_payload(&change, job->args[2]));
+            return;
+        }
+    }
+    resp_write_error(
+        &job->out,
+        "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
+}
+
+void catalog_function_delete(struct catalog_job *job)
+{
+    struct change change;
+    change_init(&change, job, POLICY_DELETE);
+    conclude(&change, true);
+}
+
+void catalog_function_flush(struct catalog_job *job)
+{
+    struct change change;
+    if (job->arg_count > 3) {
+        refuse_arity(job);
+    } else if (!job_has_flush_mode(job)) {
+        resp_write_error(&job->out, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+    } else {
+        change_init(&change, job, POLICY_FLUSH);
+        conclude(&change, true);
+    }
+}

@@ -1,0 +1,23 @@
+catalog_lib = static_library(
+    'room_catalog',
+    files(
+        'catalog.c',
+        'functions.c',
+        'libraries.c',
+        'library_changes.c',
+        'nodes.c',
+        'peers.c',
+        'scripts.c',
+        'series.c',
+        'texts.c',
+        'users.c',
+        'users_lease.c',
+    ),
+    include_directories: root_inc,
+    dependencies: [router_dep],
+)
+catalog_dep = declare_dependency(
+    link_with: catalog_lib,
+    include_directories: root_inc,
+    dependencies: [router_dep],
+)

@@ -1,0 +1,107 @@
+/* This file carries out DOUGONG DRAIN and DOUGONG REMOVE, which change the map. */
+#include "gateway/catalog/internal.h"
+#include "placement/map_edit.h"
+#include "placement/planner.h"
+
+/* The first map is stored just after the cluster has reached its level. */
+#define FIRST_MAP_PAUSE_MS 50u
+
+struct order {
+    uint32_t node;
+    bool is_removal;
+    bool is_forced;
+    bool is_undone;
+};
+
+static bool read_order(struct catalog_job *job, struct order *o)
+{
+    int64_t node = 0;
+    if (!bytes_to_i64(job->args[2], &node) || node < 1 || node > LIMIT_NODES) {
+        return job_fail(job, "ERR a node is named by its number; DOUGONG NODES lists them");
+    }
+    o->node = (uint32_t)node;
+    o->is_forced = job->arg_count > 3 && bytes_equal_nocase(job->args[3], "force");
+    o->is_undone = job->arg_count > 3 && !o->is_removal && bytes_equal_nocase(job->args[3], "undo");
+    return job->arg_count == 3 || o->is_forced || o->is_undone || job_fail(job, "ERR syntax error");
+}
+
+static enum status edit(struct map *map, const struct order *o, struct error *error)
+{
+    if (o->is_removal) {
+        return map_remove(map, o->node, o->is_forced, error);
+    }
+    return o->is_undone ? map_undrain(map, o->node, error)
+                        : map_drain(map, o->node, o->is_forced, error);
+}
+
+/* Writes the text of the map that follows the stored one, or else an error reply. */
+static bool draft(struct catalog_job *job,
+                  const struct order *o,
+                  struct bytes stored,
+                  struct buf *out)
+{
+    struct error error;
+    struct map *map = map_parse(stored);
+    if (map == NULL) {
+        return job_fail(job, "ERR the answer of the metadata group makes no sense");
+    }
+    map->epoch++;
+    bool is_good = edit(map, o, &error) == STATUS_OK;
+    if (is_good) {
+        (void)planner_run(map);
+        buf_clear(out, MAP_TEXT_BYTES_MAX);
+        map_print(map, out);
+    } else {
+        resp_write_errorf(&job->out, "ERR %s", error.text);
+    }
+    map_destroy(map);
+    return is_good;
+}
+
+/* A swap that comes too late answers with the map that is stored, so it is tried again on that. */
+static bool store(struct catalog_job *job, const struct order *o, struct buf *text)
+{
+    struct bytes args[2] = {{0}};
+    struct resp_value stored = {0};
+    while (stored.text.size == 0) {
+        if (!job_has_time(job) || !job_ask_metadata(job, COMMAND_ID_GET, MAP_KEY, args, &stored) ||
+            (stored.text.size == 0 && !job_sleep(job, FIRST_MAP_PAUSE_MS))) {
+            return false;
+        }
+    }
+    while (stored.type != RESP_TYPE_SIMPLE) {
+        if (!job_has_time(job) || !draft(job, o, stored.text, text)) {
+            return false;
+        }
+        args[0] = buf_bytes(text);
+        if (!job_ask_metadata(job, COMMAND_ID_MAPSWAP, MAP_KEY, args, &stored)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void carry_out(struct catalog_job *job, bool is_removal)
+{
+    const struct catalog_options *options = &job->catalog->options;
+    struct order o = {.is_removal = is_removal};
+    struct buf text;
+    buf_init(&text, MAP_TEXT_BYTES_MAX);
+    if (read_order(job, &o) && store(job, &o, &text)) {
+        resp_write_simple(&job->out, "OK");
+        if (options->map_stored != NULL) {
+            options->map_stored(options->owner, buf_bytes(&text));
+        }
+    }
+    buf_deinit(&text);
+}
+
+void catalog_drain(struct catalog_job *job)
+{
+    carry_out(job, false);
+}
+
+void catalog_remove(struct catalog_job *job)
+{
+    carry_out(job, true);
+}

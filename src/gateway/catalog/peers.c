@@ -1,0 +1,151 @@
+/*
+ * Texts that came by EVAL and running scripts exist only in the memory of single nodes. This file
+ * puts a question about them to all nodes, and answers those of others (docs/protocol.md).
+ */
+#include "base/endian.h"
+#include "base/level.h"
+#include "consensus/message.h"
+#include "gateway/catalog/internal.h"
+
+/* A node that has not answered in this time counts as saying no. */
+#define ANSWER_MS 500u
+
+enum message_field {
+    AT_KIND = 0,
+    AT_QUESTION = 1, /* 0 in an answer */
+    AT_IS_YES = 2,
+    AT_TICKET = 3,
+    HEADER_BYTES = 11, /* followed by a digest, or in an answer by its text */
+};
+
+/* ---- answering ------------------------------------------------------------------------------- */
+
+static void forget(struct catalog *c, struct texts *texts)
+{
+    texts_clear(texts);
+    c->flushes++;
+}
+
+/* A node that was away may have missed a SCRIPT FLUSH, and can read its copies again. */
+void catalog_connected(struct catalog *c, uint32_t node)
+{
+    forget(c, &c->loaded);
+    catalog_users_connected(c, node);
+}
+
+static bool answer(struct catalog *c,
+                   enum catalog_question question,
+                   struct bytes about,
+                   struct bytes *out_text)
+{
+    struct sandbox_program script = {.digest = about};
+    unsigned flags = 0;
+    bool is_there = false;
+    switch (question) {
+    case CATALOG_FIND:
+        is_there = texts_get(&c->seen, &script, &flags);
+        *out_text = script.text;
+        return is_there;
+    case CATALOG_FORGET:
+        forget(c, &c->seen);
+        forget(c, &c->loaded);
+        return true;
+    case CATALOG_KILL_SCRIPTS:
+    case CATALOG_KILL_FUNCTIONS:
+        return scripts_kill(c->options.scripts, question == CATALOG_KILL_FUNCTIONS);
+    case CATALOG_USERS: /* Yes means that this node has yet to read the change. */
+        return catalog_take_notice(c, about) &&
+               c->options.acl->version < c->options.acl->version_heard;
+    }
+    return false; /* The question is of a newer build. */
+}
+
+static bool send_to(struct catalog *c,
+                    uint32_t node,
+                    const uint8_t header[HEADER_BYTES],
+                    struct bytes body)
+{
+    struct bytes parts[] = {bytes_of(header, HEADER_BYTES), body};
+    return peers_level(c->options.peers, node) >= LEVEL_SCRIPTS &&
+           peers_send(c->options.peers, node, PEER_BULK, parts, body.size > 0 ? 2 : 1);
+}
+
+static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct bytes text)
+{
+    list_each(link, &c->jobs) {
+        struct catalog_job *job = container_of(link, struct catalog_job, link);
+        if (job->ticket != ticket || ticket == 0) {
+            continue;
+        }
+        job->has_yes = job->has_yes || is_yes;
+        buf_append_bytes(&job->answer, text);
+        if (--job->awaited == 0 || text.size > 0) {
+            job_wake(job);
+        }
+        return;
+    }
+}
+
+enum status catalog_received(struct catalog *c, uint32_t node, struct bytes message)
+{
+    if (message.size < HEADER_BYTES || message.size - HEADER_BYTES > LIMIT_SCRIPT_BYTES) {
+        return STATUS_MALFORMED;
+    }
+    uint8_t header[HEADER_BYTES];
+    struct bytes body = bytes_of(message.data + HEADER_BYTES, message.size - HEADER_BYTES);
+    struct bytes text = {0};
+    memcpy(header, message.data, sizeof header);
+    if (header[AT_QUESTION] == 0) {
+        take_answer(c, get_u64_le(header + AT_TICKET), header[AT_IS_YES] != 0, body);
+        return STATUS_OK;
+    }
+    header[AT_IS_YES] = answer(c, (enum catalog_question)header[AT_QUESTION], body, &text) ? 1 : 0;
+    header[AT_QUESTION] = 0;
+    (void)send_to(c, node, header, text);
+    return STATUS_OK;
+}
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+bool catalog_tell(struct catalog *c,
+                  uint32_t node,
+                  enum catalog_question question,
+                  struct bytes about)
+{
+    uint8_t header[HEADER_BYTES] = {[AT_KIND] = MESSAGE_SCRIPTS, [AT_QUESTION] = (uint8_t)question};
+    return send_to(c, node, header, about);
+}
+
+bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, struct bytes about)
+{
+    struct catalog *c = job->catalog;
+    uint8_t header[HEADER_BYTES] = {[AT_KIND] = MESSAGE_SCRIPTS, [AT_QUESTION] = (uint8_t)question};
+    struct bytes text = {0};
+    job->has_yes = answer(c, question, about, &text);
+    buf_clear(&job->answer, 0);
+    buf_append_bytes(&job->answer, text);
+    job->ticket = env_random(c->options.env) | 1;
+    job->awaited = 0;
+    put_u64_le(header + AT_TICKET, job->ticket);
+    for (uint32_t node = 1; node <= peers_last(c->options.peers) && text.size == 0; node++) {
+        job->awaited += send_to(c, node, header, about) ? 1 : 0;
+    }
+    bool goes_on = job->awaited == 0 || job_sleep(job, ANSWER_MS);
+    job->ticket = 0;
+    return goes_on;
+}
+
+void catalog_kill(struct catalog_job *job)
+{
+    bool are_functions = strcmp(job->command->container, "function") == 0;
+    if (!job_ask_nodes(job,
+                       are_functions ? CATALOG_KILL_FUNCTIONS : CATALOG_KILL_SCRIPTS,
+                       (struct bytes){0})) {
+        return;
+    }
+    if (job->has_yes) {
+        resp_write_simple(&job->out, "OK");
+    } else {
+        resp_write_error(&job->out, "NOTBUSY No scripts in execution right now.");
+    }
+}

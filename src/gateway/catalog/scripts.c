@@ -1,0 +1,273 @@
+/*
+ * This file finds the texts for EVAL and EVALSHA, and carries out the subcommands of SCRIPT. A
+ * digest is looked up in this node's memory, then in the metadata group, then at the other nodes.
+ */
+#include <ctype.h>
+
+#include "gateway/catalog/internal.h"
+
+/* This hash of the metadata group maps digests to the texts that SCRIPT LOAD has stored. */
+#define SCRIPTS_KEY "scripts"
+#define NO_SCRIPT "NOSCRIPT No matching script. Please use EVAL."
+
+/* A script under construction points into this, so it must not be copied. */
+struct found {
+    char digest[SANDBOX_DIGEST_BYTES];
+    struct sandbox_program script;
+    unsigned flags;
+};
+
+static void start_from_text(struct found *f, struct bytes text)
+{
+    *f = (struct found){.script = {.digest = bytes_of(f->digest, sizeof f->digest), .text = text}};
+    sandbox_digest(text, f->digest);
+}
+
+/* Returns false if no script can have this digest. */
+static bool start_from_digest(struct found *f, struct bytes digest)
+{
+    *f = (struct found){.script.digest = bytes_of(f->digest, sizeof f->digest)};
+    for (size_t i = 0; i < digest.size && i < sizeof f->digest; i++) {
+        f->digest[i] = (char)tolower(digest.data[i]);
+    }
+    return digest.size == sizeof f->digest;
+}
+
+static bool is_in_memory(struct catalog *c, struct found *f)
+{
+    return texts_get(&c->loaded, &f->script, &f->flags) ||
+           texts_get(&c->seen, &f->script, &f->flags);
+}
+
+static bool compile(struct catalog_job *job, struct found *f)
+{
+    struct scripts *scripts = job->catalog->options.scripts;
+    struct script script;
+    enum sandbox_result result = SANDBOX_STOPPED;
+    if (script_begin(&script, scripts, &job->view)) {
+        result =
+            sandbox_check_script(scripts->sandbox, &script.host, &f->script, &f->flags, &job->out);
+    }
+    (void)script_end(&script, result, &job->out);
+    return result == SANDBOX_DONE;
+}
+
+/* ---- looking up ------------------------------------------------------------------------------ */
+
+/* Checks a text that has come from another node, and keeps it unless a flush has come since. */
+static bool adopt(struct catalog_job *job, struct found *f, struct texts *texts, uint64_t flushes)
+{
+    char digest[SANDBOX_DIGEST_BYTES];
+    sandbox_digest(f->script.text, digest);
+    if (memcmp(digest, f->digest, sizeof digest) != 0) {
+        return job_fail(job, "ERR another node has answered with the wrong script");
+    }
+    if (!compile(job, f)) {
+        return false;
+    }
+    if (job->catalog->flushes == flushes) {
+        texts_put(texts, &f->script, f->flags);
+    }
+    return true;
+}
+
+/*
+ * Completes a script from its digest. If that fails, the job has an error reply, or none if the
+ * script does not exist. The metadata group's error counts only if no other node can help.
+ */
+static bool fetch(struct catalog_job *job, struct found *f)
+{
+    struct catalog *c = job->catalog;
+    uint64_t flushes = c->flushes;
+    struct resp_value stored;
+    bool has_answer = job_ask_metadata(job,
+                                       COMMAND_ID_HGET,
+                                       SCRIPTS_KEY,
+                                       (struct bytes[2]){f->script.digest},
+                                       &stored);
+    if (has_answer && !resp_value_is_null(&stored)) {
+        f->script.text = stored.text;
+        return adopt(job, f, &c->loaded, flushes);
+    }
+    if ((!has_answer && job->out.size == 0) ||
+        !job_ask_nodes(job, CATALOG_FIND, f->script.digest) || !job->has_yes) {
+        return false;
+    }
+    reached("catalog: a script comes from another node");
+    buf_clear(&job->out, 0);
+    f->script.text = buf_bytes(&job->answer);
+    return adopt(job, f, &c->seen, flushes);
+}
+
+/* Works like fetch. If another job has not found the script, this one still has to ask. */
+static bool look_up(struct catalog_job *job, struct found *f)
+{
+    bool has_claim = !is_in_memory(job->catalog, f) && job_claim(job, f->script.digest);
+    bool is_found = is_in_memory(job->catalog, f) || (job_has_time(job) && fetch(job, f));
+    if (has_claim) {
+        job_release(job, f->script.digest);
+    }
+    return is_found;
+}
+
+/* ---- EVAL, EVALSHA --------------------------------------------------------------------------- */
+
+const char *catalog_key_count_problem(const struct bytes *args, size_t arg_count)
+{
+    int64_t count = 0;
+    if (!bytes_to_i64(args[2], &count)) {
+        return "ERR value is not an integer or out of range";
+    }
+    if (count > (int64_t)arg_count - 3) {
+        return "ERR Number of keys can't be greater than number of args";
+    }
+    return count < 0 ? "ERR Number of keys can't be negative" : NULL;
+}
+
+void catalog_write_program(const struct command *command,
+                           const struct sandbox_program *program,
+                           unsigned flags,
+                           struct buf *out)
+{
+    struct sandbox_program sent = *program;
+    bool has_flags = sent.text.size >= 2 && memcmp(sent.text.data, "#!", 2) == 0;
+    if (has_flags && (flags & SANDBOX_NO_WRITES) == 0 && (command->flags & COMMAND_READ) != 0) {
+        resp_write_error(out, "ERR Can not execute a script with write flag using *_ro command.");
+        return;
+    }
+    sent.text.size = script_brings_text(command) ? 0 : sent.text.size;
+    script_program_append(out, &sent, flags);
+}
+
+bool catalog_prepare_known(struct catalog *c,
+                           const struct command *command,
+                           const struct bytes *args,
+                           size_t arg_count,
+                           struct buf *out)
+{
+    struct found f;
+    bool has_text = script_brings_text(command);
+    const char *problem = catalog_key_count_problem(args, arg_count);
+    if (command->id == COMMAND_ID_FCALL || command->id == COMMAND_ID_FCALL_RO ||
+        (has_text && args[1].size > LIMIT_SCRIPT_BYTES)) {
+        return false;
+    }
+    if (has_text) {
+        start_from_text(&f, args[1]);
+    } else if (!start_from_digest(&f, args[1])) {
+        problem = NO_SCRIPT;
+    }
+    if (problem != NULL) {
+        resp_write_error(out, problem);
+        return true;
+    }
+    /* A text that comes by EVAL must outlive the copies of loaded ones, which are dropped often. */
+    bool is_known = has_text ? texts_get(&c->seen, &f.script, &f.flags) : is_in_memory(c, &f);
+    if (is_known) {
+        catalog_write_program(command, &f.script, f.flags, out);
+    }
+    return is_known;
+}
+
+static bool compile_text(struct catalog_job *job, struct bytes text, struct found *out_found)
+{
+    if (!job_text_fits(job, text) || !view_spend(&job->view, text.size)) {
+        return false;
+    }
+    start_from_text(out_found, text);
+    return compile(job, out_found);
+}
+
+void catalog_eval(struct catalog_job *job)
+{
+    struct found f;
+    if (compile_text(job, job->args[1], &f)) {
+        texts_put(&job->catalog->seen, &f.script, f.flags);
+        catalog_write_program(job->command, &f.script, f.flags, &job->out);
+    }
+}
+
+void catalog_evalsha(struct catalog_job *job)
+{
+    struct found f;
+    if (start_from_digest(&f, job->args[1]) && look_up(job, &f)) {
+        catalog_write_program(job->command, &f.script, f.flags, &job->out);
+    } else if (job->out.size == 0) {
+        resp_write_error(&job->out, NO_SCRIPT);
+    }
+}
+
+/* ---- SCRIPT ---------------------------------------------------------------------------------- */
+
+void catalog_script_load(struct catalog_job *job)
+{
+    struct catalog *c = job->catalog;
+    uint64_t flushes = c->flushes;
+    struct found f;
+    struct resp_value is_new;
+    if (!compile_text(job, job->args[2], &f) ||
+        !job_ask_metadata(job,
+                          COMMAND_ID_HSETNX,
+                          SCRIPTS_KEY,
+                          (struct bytes[2]){f.script.digest, f.script.text},
+                          &is_new)) {
+        return;
+    }
+    if (c->flushes == flushes) {
+        texts_put(&c->loaded, &f.script, f.flags);
+    }
+    resp_write_bulk(&job->out, f.script.digest);
+}
+
+/* Each digest may take a round trip, so the reply is built apart from a possible error. */
+static bool look_up_all(struct catalog_job *job, struct buf *reply)
+{
+    resp_write_array(reply, job->arg_count - 2);
+    for (size_t i = 2; i < job->arg_count; i++) {
+        struct found f;
+        if (!view_spend(&job->view, WORK_SEEK) || !job_has_time(job)) {
+            return false;
+        }
+        bool exists = start_from_digest(&f, job->args[i]) && look_up(job, &f);
+        if (job->out.size > 0) {
+            return false;
+        }
+        resp_write_integer(reply, exists ? 1 : 0);
+    }
+    return true;
+}
+
+void catalog_script_exists(struct catalog_job *job)
+{
+    struct buf reply;
+    buf_init(&reply, SIZE_MAX / 2);
+    if (look_up_all(job, &reply)) {
+        buf_take(&job->out, &reply);
+    }
+    buf_deinit(&reply);
+}
+
+void catalog_script_flush(struct catalog_job *job)
+{
+    struct resp_value count;
+    if (!job_has_flush_mode(job)) {
+        resp_write_error(&job->out, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+    } else if (job_ask_metadata(job, COMMAND_ID_DEL, SCRIPTS_KEY, (struct bytes[2]){{0}}, &count) &&
+               job_ask_nodes(job, CATALOG_FORGET, (struct bytes){0})) {
+        resp_write_simple(&job->out, "OK");
+    }
+}
+
+void catalog_script_debug(struct catalog_job *job)
+{
+    if (bytes_equal_nocase(job->args[2], "no")) {
+        resp_write_simple(&job->out, "OK");
+    } else if (bytes_equal_nocase(job->args[2], "yes") ||
+               bytes_equal_nocase(job->args[2], "sync")) {
+        resp_write_error(
+            &job->out,
+            "ERR there is no debugger, because a script may run on any node; use redis.log");
+    } else {
+        resp_write_error(&job->out, "ERR Use SCRIPT DEBUG YES/SYNC/NO");
+    }
+}

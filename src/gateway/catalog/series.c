@@ -1,0 +1,79 @@
+/*
+ * A series is a hash in the metadata group whose field n has a value after its n-th change.
+ * So HLEN tells the newest version, and HSETNX of the next field succeeds only if nobody else has
+ * changed that. Older fields are emptied, unless the newest builds on them.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "gateway/catalog/internal.h"
+
+#define NUMBER_BYTES 24u
+
+static bool ask(struct catalog_job *job,
+                const struct series *series,
+                enum command_id id,
+                int64_t version,
+                struct bytes value,
+                struct resp_value *out_value)
+{
+    char field[NUMBER_BYTES];
+    (void)snprintf(field, sizeof field, "%" PRId64, version);
+    struct bytes args[2] = {bytes_of_text(field), value};
+    return job_ask_metadata(job, id, series->key, args, out_value);
+}
+
+bool job_read_version(struct catalog_job *job,
+                      const struct series *series,
+                      int64_t version,
+                      struct bytes *out_stored)
+{
+    struct resp_value stored = {0};
+    bool is_good = ask(job, series, COMMAND_ID_HGET, version, (struct bytes){0}, &stored);
+    *out_stored = stored.text;
+    return is_good;
+}
+
+/* Returns false only after an error. A version that has been emptied meanwhile is skipped. */
+static bool fetch(struct catalog_job *job, const struct series *series, int64_t version)
+{
+    struct bytes stored;
+    if (!job_claim(job, bytes_of_text(series->key))) {
+        return true;
+    }
+    bool is_good = job_read_version(job, series, version, &stored) &&
+                   (stored.size == 0 || series->take(job, stored, version));
+    job_release(job, bytes_of_text(series->key));
+    return is_good;
+}
+
+bool job_read_series(struct catalog_job *job, const struct series *series)
+{
+    struct resp_value newest;
+    do {
+        if (!job_has_time(job) ||
+            !ask(job, series, COMMAND_ID_HLEN, 0, (struct bytes){0}, &newest) ||
+            (newest.integer > series->known(job->catalog) && !fetch(job, series, newest.integer))) {
+            return false;
+        }
+    } while (newest.integer > series->known(job->catalog));
+    return true;
+}
+
+bool job_extend_series(struct catalog_job *job,
+                       const struct series *series,
+                       int64_t version,
+                       struct bytes value)
+{
+    struct resp_value is_new;
+    return ask(job, series, COMMAND_ID_HSETNX, version, value, &is_new) && is_new.integer == 1;
+}
+
+void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version)
+{
+    struct resp_value ignored;
+    if (version > 0 && !job->catalog->is_stopped &&
+        !ask(job, series, COMMAND_ID_HSET, version, bytes_of_text(""), &ignored)) {
+        buf_clear(&job->out, 0); /* The old version only wastes its space. */
+    }
+}

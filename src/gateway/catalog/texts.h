@@ -1,0 +1,24 @@
+/* This is a cache of scripts by digest, which drops the least recently used beyond its limits. */
+#ifndef GATEWAY_CATALOG_TEXTS_H
+#define GATEWAY_CATALOG_TEXTS_H
+
+#include "base/list.h"
+#include "base/omap.h"
+#include "base/status.h"
+#include "sandbox/sandbox.h"
+
+struct texts {
+    struct omap by_digest; /* at most LIMIT_SCRIPT_TEXTS, of LIMIT_SCRIPT_TEXTS_BYTES together */
+    struct list by_use;    /* least recently used first */
+    uint64_t bytes;
+};
+
+void texts_init(struct texts *t);
+/* Forgets all scripts and frees the memory. */
+void texts_clear(struct texts *t);
+/* Copies a script that compiles. */
+void texts_put(struct texts *t, const struct sandbox_program *script, unsigned flags);
+/* Completes the script from its digest. The text is borrowed until the next put or clear. */
+MUST_CHECK bool texts_get(struct texts *t, struct sandbox_program *script, unsigned *out_flags);
+
+#endif

@@ -1,0 +1,150 @@
+/*
+ * This file keeps the node's copy of the users current. A job of its own, the renewer, reads their
+ * version again and again, and each read is a lease (ACL-2). A cluster without users is spared
+ * that, because nodes that know of users tell each node that they are connected to (ACL-3).
+ */
+#include "base/endian.h"
+#include "base/level.h"
+#include "gateway/catalog/internal.h"
+
+#define MS_US 1000u
+#define AT_IS_LATE 8u
+/* The seed is stored this soon after the cluster has reached its level. */
+#define SEED_PAUSE_MS 50u
+/* A connected node would have told by then that the level is confirmed. */
+#define LEVEL_AWAITED_MS 1000u
+
+/* ---- telling other nodes --------------------------------------------------------------------- */
+
+/* Returns whether any node is connected. */
+static bool pay_notices(struct catalog *c)
+{
+    const struct acl *acl = c->options.acl;
+    uint8_t notice[USERS_NOTICE_BYTES];
+    bool has_peers = false;
+    put_u64_le(notice, (uint64_t)acl->version_heard);
+    for (uint32_t node = 1; node <= peers_last(c->options.peers); node++) {
+        enum notice_debt *debt = &c->debts[node - 1];
+        bool is_connected = peers_is_connected(c->options.peers, node);
+        notice[AT_IS_LATE] = *debt == NOTICE_LATE ? 1 : 0;
+        if (is_connected && acl->state == ACL_GUARDED && *debt != NOTICE_PAID &&
+            catalog_tell(c, node, CATALOG_USERS, bytes_of(notice, sizeof notice))) {
+            *debt = NOTICE_PAID;
+        }
+        has_peers = has_peers || is_connected;
+    }
+    return has_peers;
+}
+
+void catalog_users_connected(struct catalog *c, uint32_t node)
+{
+    c->debts[node - 1] = c->options.acl->state == ACL_GUARDED ? NOTICE_LATE : NOTICE_OWED;
+    (void)pay_notices(c);
+}
+
+/* ---- the renewer ----------------------------------------------------------------------------- */
+
+/* No group may see a command above the confirmed level, and the users are in a hash. */
+static bool await_hashes(struct catalog_job *job)
+{
+    for (uint32_t ms = 0; *job->catalog->options.level < LEVEL_PAGES; ms += SEED_PAUSE_MS) {
+        if (ms >= LEVEL_AWAITED_MS || !job_sleep(job, SEED_PAUSE_MS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool renew(struct catalog_job *job, uint64_t started_us)
+{
+    struct catalog *c = job->catalog;
+    struct acl *acl = c->options.acl;
+    if (!await_hashes(job)) {
+        return false;
+    }
+    bool may_seed = *c->options.level >= LEVEL_USERS;
+    if (!(acl->has_seed && may_seed ? job_store_seed(job) : job_read_series(job, &catalog_users))) {
+        return false;
+    }
+    acl->lease_until_us =
+        acl->state == ACL_GUARDED ? started_us + (uint64_t)ACL_LEASE_MS * MS_US : 0;
+    return true;
+}
+
+static uint64_t pause_ms_after(const struct acl *acl, uint64_t started_us, bool is_renewed)
+{
+    uint64_t took_ms = (env_now_us(acl->env) - started_us) / MS_US;
+    uint64_t period_ms = acl->has_seed || !is_renewed ? SEED_PAUSE_MS : ACL_RENEW_MS;
+    bool is_behind = is_renewed && acl->version < acl->version_heard;
+    return took_ms < period_ms && !is_behind ? period_ms - took_ms : 1;
+}
+
+static void run_renewer(struct catalog_job *job)
+{
+    struct catalog *c = job->catalog;
+    struct acl *acl = c->options.acl;
+    /* The other nodes may be silent only because they have lost their DIR/users, too. */
+    bool owes_read = acl->state == ACL_UNSURE;
+    while (!c->is_stopped && (acl->state != ACL_OPEN || acl->has_seed || owes_read)) {
+        uint64_t started_us = env_now_us(acl->env);
+        buf_clear(&job->out, 0);
+        job_renew(job);
+        (void)pay_notices(c);
+        bool awaits_level = acl->state == ACL_OPEN && !owes_read && *c->options.level < LEVEL_USERS;
+        bool is_renewed = awaits_level || renew(job, started_us);
+        owes_read = owes_read && !is_renewed;
+        if (c->is_stopped) {
+            break;
+        }
+        /* If the metadata group is down, the silence of the other nodes has to do meanwhile. */
+        if (acl->state == ACL_UNSURE && (is_renewed || pay_notices(c))) {
+            acl->state = ACL_OPEN;
+        }
+        c->is_renewer_asleep = true;
+        if (!job_sleep(job, pause_ms_after(acl, started_us, is_renewed))) {
+            break;
+        }
+        c->is_renewer_asleep = false;
+    }
+    c->renewer = NULL;
+}
+
+void catalog_start(struct catalog *c)
+{
+    if (c->is_stopped) {
+        return;
+    }
+    if (c->renewer == NULL) {
+        c->renewer = job_create(c, run_renewer);
+        c->is_renewer_asleep = true;
+    }
+    if (c->is_renewer_asleep) {
+        c->is_renewer_asleep = false;
+        env_timer_start(c->options.env, &c->renewer->timer, 0);
+    }
+}
+
+/* ---- hearing of users ------------------------------------------------------------------------ */
+
+void catalog_guard(struct catalog *c, int64_t version, bool is_late)
+{
+    struct acl *acl = c->options.acl;
+    bool is_news = acl->state != ACL_GUARDED || version > acl->version;
+    if (acl->state != ACL_GUARDED) {
+        acl->has_missed_them = is_late;
+        acl->state = ACL_GUARDED;
+    }
+    acl->version_heard = version > acl->version_heard ? version : acl->version_heard;
+    if (is_news) {
+        catalog_start(c);
+    }
+}
+
+bool catalog_take_notice(struct catalog *c, struct bytes notice)
+{
+    bool is_good = notice.size == USERS_NOTICE_BYTES && get_u64_le(notice.data) <= INT64_MAX;
+    if (is_good) {
+        catalog_guard(c, (int64_t)get_u64_le(notice.data), notice.data[AT_IS_LATE] != 0);
+    }
+    return is_good;
+}

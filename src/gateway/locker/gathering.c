@@ -1,0 +1,277 @@
+/*
+ * These errands gather the answers of several groups. One about a session asks its home, and then
+ * all the groups that the home names at once. A list goes through the groups in turn.
+ */
+#include "command/keys/scan.h"
+#include "gateway/locker/internal.h"
+#include "protocol/resp_writer.h"
+
+/* These are the values of a RESP array, without its header. */
+struct values {
+    struct buf bytes;
+    uint64_t count;
+};
+
+struct gathering {
+    struct errand errand;
+    struct values listed; /* the names of a list, or of the locks that a session holds */
+    struct values awaited;
+    struct buf name; /* of the session */
+    uint32_t left_ms;
+    bool is_paging;
+};
+
+static struct gathering *gathering_of(struct errand *e)
+{
+    return container_of(e, struct gathering, errand);
+}
+
+static void deinit(struct errand *e)
+{
+    buf_deinit(&gathering_of(e)->listed.bytes);
+    buf_deinit(&gathering_of(e)->awaited.bytes);
+    buf_deinit(&gathering_of(e)->name);
+}
+
+static struct gathering *create(struct locker *l,
+                                struct locker_request *r,
+                                const struct lock_order *order)
+{
+    struct gathering *g = errand_create(l, sizeof *g, r, &order->request);
+    g->errand.deinit = deinit;
+    g->left_ms = UINT32_MAX;
+    g->is_paging = order->is_paging;
+    buf_init(&g->listed.bytes, SIZE_MAX / 2);
+    buf_init(&g->awaited.bytes, SIZE_MAX / 2);
+    buf_init(&g->name, SIZE_MAX / 2);
+    return g;
+}
+
+/* Takes an array off the front, and adds its values. Returns false if there is none. */
+static bool take_values(struct gathering *g, struct bytes *rest, struct values *to)
+{
+    struct resp_value head;
+    size_t size = 0;
+    if (resp_reply_size(*rest, &size) != STATUS_OK) {
+        return false;
+    }
+    struct bytes array = bytes_of(rest->data, size);
+    *rest = bytes_of(rest->data + size, rest->size - size);
+    if (resp_value_read(&array, &head) != STATUS_OK || head.type != RESP_TYPE_ARRAY ||
+        head.count < 0) {
+        return false;
+    }
+    buf_append_bytes(&to->bytes, array);
+    to->count += (uint64_t)head.count;
+    errand_charge(&g->errand, array.size);
+    return true;
+}
+
+static void write_values(struct buf *out, const struct values *values)
+{
+    resp_write_array(out, values->count);
+    buf_append_bytes(out, buf_bytes(&values->bytes));
+}
+
+/* Finishes with an error and returns true if more has been gathered than one reply may hold. */
+static bool is_too_much(struct gathering *g)
+{
+    if (g->listed.bytes.size + g->awaited.bytes.size <= LIMIT_REPLY_VALUES_BYTES) {
+        return false;
+    }
+    resp_write_errorf(g->errand.request->reply,
+                      "ERR values of more than %u bytes in one reply; LOCK.LIST goes by cursor",
+                      LIMIT_REPLY_VALUES_BYTES);
+    errand_finish(&g->errand, (struct bytes){0});
+    return true;
+}
+
+/* ---- sessions -------------------------------------------------------------------------------- */
+
+/* Adds one group's answer, and gets the stubs of the other groups. False means that it is strange.
+ */
+static bool take_session(struct gathering *g, const struct call *c, struct bytes *out_parts)
+{
+    struct bytes rest;
+    struct resp_value value = call_value(c, &rest);
+    struct resp_value name = {0};
+    struct lock_stub own;
+    if (g->errand.asked.verb == LOCK_SESSION_INFO &&
+        (resp_value_read(&rest, &value) != STATUS_OK ||
+         resp_value_read(&rest, &name) != STATUS_OK || !take_values(g, &rest, &g->listed) ||
+         !take_values(g, &rest, &g->awaited))) {
+        return false;
+    }
+    *out_parts = value.text;
+    if (value.type != RESP_TYPE_BULK || !lock_stub_take(out_parts, &own)) {
+        return false;
+    }
+    buf_append_bytes(&g->name, name.text);
+    g->left_ms = own.left_ms < g->left_ms ? own.left_ms : g->left_ms;
+    return true;
+}
+
+static void write_info(const struct gathering *g, struct buf *out)
+{
+    resp_write_map(out, g->errand.resp, 6);
+    resp_write_bulk_text(out, "id");
+    resp_write_bulk(out, g->errand.asked.owner);
+    resp_write_bulk_text(out, "name");
+    resp_write_bulk(out, buf_bytes(&g->name));
+    resp_write_bulk_text(out, "ttl_ms");
+    resp_write_integer(out, lock_session_ttl(g->errand.asked.owner));
+    resp_write_bulk_text(out, "lease_ms");
+    resp_write_integer(out, g->left_ms);
+    resp_write_bulk_text(out, "holds");
+    write_values(out, &g->listed);
+    resp_write_bulk_text(out, "awaits");
+    write_values(out, &g->awaited);
+}
+
+static void finish_session(struct gathering *g, bool is_alive)
+{
+    struct errand *e = &g->errand;
+    struct buf *reply = e->request->reply;
+    if (e->asked.verb == LOCK_CLOSE) {
+        resp_write_integer(reply, is_alive ? 1 : 0);
+    } else if (e->asked.verb == LOCK_KEEPALIVE && is_alive) {
+        resp_write_integer(reply, g->left_ms);
+    } else if (e->asked.verb == LOCK_KEEPALIVE) {
+        resp_write_error(reply, LOCK_NO_SESSION);
+    } else if (is_alive) {
+        write_info(g, reply);
+    } else {
+        resp_write_null_array(reply, e->resp);
+    }
+    errand_finish(e, (struct bytes){0});
+}
+
+/* A session that has lost its lease in any group counts as ended, so no loss goes unnoticed. */
+static void on_parts(struct errand *e)
+{
+    struct gathering *g = gathering_of(e);
+    struct bytes error = {0};
+    bool is_alive = true;
+    for (const struct call *c = e->calls; c < e->calls + e->call_count; c++) {
+        struct bytes rest;
+        struct resp_value value = call_value(c, &rest);
+        if (resp_value_has_code(&value, "NOSESSION")) {
+            reached("locker: a session has lost its lease in one group");
+            is_alive = is_alive && e->asked.verb == LOCK_CLOSE;
+        } else if (value.type == RESP_TYPE_ERROR) {
+            error = buf_bytes(&c->reply);
+        } else if (!take_session(g, c, &rest)) {
+            error = bytes_of_text(LOCKER_STRANGE);
+        }
+    }
+    if (error.size > 0 && e->asked.verb == LOCK_CLOSE) {
+        error = bytes_of_text("-UNKNOWNRESULT the session is closed, but a group has not confirmed "
+                              "it; the locks there end with their lease\r\n");
+    }
+    if (error.size > 0 && is_alive) {
+        errand_finish(e, error);
+    } else if (!is_too_much(g)) {
+        finish_session(g, is_alive);
+    }
+}
+
+static void ask_parts(struct errand *e, struct bytes parts)
+{
+    struct buf copy;
+    buf_init(&copy, SIZE_MAX / 2);
+    buf_append_bytes(&copy, parts); /* The next step frees the home's reply. */
+    errand_step(e, (uint32_t)(parts.size / LOCK_STUB_BYTES), on_parts);
+    parts = buf_bytes(&copy);
+    for (struct lock_stub part; lock_stub_take(&parts, &part);) {
+        if (part.group > 0 && part.group <= e->locker->options.group_count) {
+            e->asked.number = part.number;
+            errand_call(e, part.group, e->asked);
+        }
+    }
+    buf_deinit(&copy);
+    if (e->call_count == 0) {
+        on_parts(e);
+    }
+}
+
+static void on_home(struct errand *e)
+{
+    struct bytes rest;
+    struct resp_value value = call_value(&e->calls[0], &rest);
+    if (resp_value_has_code(&value, "NOSESSION")) {
+        finish_session(gathering_of(e), false);
+    } else if (value.type == RESP_TYPE_ERROR) {
+        errand_finish(e, buf_bytes(&e->calls[0].reply));
+    } else if (take_session(gathering_of(e), &e->calls[0], &rest)) {
+        ask_parts(e, rest);
+    } else {
+        errand_finish(e, bytes_of_text(LOCKER_STRANGE));
+    }
+}
+
+void gathering_start_session(struct locker *l,
+                             struct locker_request *r,
+                             const struct lock_order *order)
+{
+    struct errand *e = &create(l, r, order)->errand;
+    errand_step(e, 1, on_home);
+    errand_call(e, locker_group_of(l, e->asked.owner), e->asked);
+}
+
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+static void on_listed(struct errand *e);
+
+static void list_on(struct gathering *g)
+{
+    struct errand *e = &g->errand;
+    struct lock_request request = e->asked;
+    uint64_t slot = scan_cursor_slot(request.number);
+    request.count -= (uint32_t)g->listed.count;
+    errand_step(e, 1, on_listed);
+    errand_call(e,
+                router_group_of_slot(e->locker->options.router,
+                                     (uint16_t)(slot < SLOT_COUNT ? slot : SLOT_COUNT - 1)),
+                request);
+}
+
+/* A page goes on into further groups, so that few locks take one call however many groups there
+ * are. */
+static void on_listed(struct errand *e)
+{
+    struct gathering *g = gathering_of(e);
+    struct bytes rest;
+    struct resp_value cursor = call_value(&e->calls[0], &rest);
+    if (cursor.type == RESP_TYPE_ERROR) {
+        errand_finish(e, buf_bytes(&e->calls[0].reply));
+        return;
+    }
+    if (resp_value_read(&rest, &cursor) != STATUS_OK || !take_values(g, &rest, &g->listed) ||
+        (cursor.integer != 0 && (uint64_t)cursor.integer <= e->asked.number)) {
+        errand_finish(e, bytes_of_text(LOCKER_STRANGE));
+        return;
+    }
+    e->asked.number = (uint64_t)cursor.integer;
+    if (is_too_much(g)) {
+        return;
+    }
+    bool is_full = g->listed.count >= e->asked.count ||
+                   (g->is_paging && g->listed.bytes.size >= SCAN_REPLY_BYTES);
+    if (e->asked.number != 0 && !is_full && !e->request->stream->is_dropped) {
+        list_on(g);
+        return;
+    }
+    if (g->is_paging) {
+        scan_write_header(e->request->reply, e->asked.number, g->listed.count);
+    } else {
+        resp_write_array(e->request->reply, g->listed.count);
+    }
+    errand_finish(e, buf_bytes(&g->listed.bytes));
+}
+
+void gathering_start_list(struct locker *l,
+                          struct locker_request *r,
+                          const struct lock_order *order)
+{
+    list_on(create(l, r, order));
+}

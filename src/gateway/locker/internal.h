@@ -1,0 +1,89 @@
+/* The files of src/gateway/locker share these definitions. Other rooms must not include this
+ * header. */
+#ifndef GATEWAY_LOCKER_INTERNAL_H
+#define GATEWAY_LOCKER_INTERNAL_H
+
+#include "gateway/locker/locker.h"
+#include "protocol/resp_reply.h"
+
+#define MS_US 1000u
+
+struct locker {
+    struct locker_options options;
+    struct list errands;
+    struct list ticking; /* struct acquisition: those with a WAIT */
+    struct env_timer timer;
+    bool is_timed;
+    bool is_stopped;
+    uint64_t memory;
+    struct buf items;    /* scratch for the request that is being built */
+    struct buf argument; /* scratch */
+};
+
+/* A call is one request to one group. */
+struct call {
+    struct router_request route;
+    struct router_stream stream;
+    struct errand *errand;
+    uint32_t group;
+    struct buf reply;
+};
+
+/* An errand goes in *steps*. The calls of a step run at the same time. */
+struct errand {
+    struct list link; /* in locker.errands */
+    struct locker *locker;
+    struct locker_request *request; /* NULL if no client waits for it */
+    struct lock_request asked;      /* Its owner and data point behind the errand. */
+    uint8_t resp;
+    bool has_begun;
+    struct call *calls;
+    uint32_t call_count;
+    uint32_t call_capacity;
+    uint32_t busy_count;
+    void (*next)(struct errand *e);   /* runs when all calls of the step are answered */
+    void (*deinit)(struct errand *e); /* frees what a larger struct around it has; may be NULL */
+    uint64_t charged;
+};
+
+/* ---- locker.c -------------------------------------------------------------------------------- */
+
+/* Allocates `size` zeroed bytes that begin with an errand. */
+void *errand_create(struct locker *l,
+                    size_t size,
+                    struct locker_request *r,
+                    const struct lock_request *asked);
+void errand_destroy(struct errand *e);
+/* Counts further memory towards the errand. */
+void errand_charge(struct errand *e, uint64_t bytes);
+/* Begins a step of at most count_max calls. This frees the replies of the step before. */
+void errand_step(struct errand *e, uint32_t count_max, void (*next)(struct errand *e));
+/* Adds a call. Its items are those in locker.items, which it clears. */
+void errand_call(struct errand *e, uint32_t group, struct lock_request request);
+/* Calls done(), with the reply that has been written to e->request. The errand lives on. */
+void errand_answer(struct errand *e);
+/* Answers with these bytes and destroys the errand. */
+void errand_finish(struct errand *e, struct bytes reply);
+
+uint32_t locker_group_of(const struct locker *l, struct bytes name);
+/* Returns the first value of a call's reply. It is an empty error if the call was dropped. */
+struct resp_value call_value(const struct call *c, struct bytes *out_rest);
+/* This is the error for an answer that no lock table would give. */
+#define LOCKER_STRANGE "-UNKNOWNRESULT the answer of a group makes no sense\r\n"
+
+/* ---- acquisition.c, gathering.c -------------------------------------------------------------- */
+
+enum locker_start acquisition_start(struct locker *l,
+                                    struct locker_request *r,
+                                    const struct lock_order *order);
+void acquisitions_tick(struct locker *l);
+
+/* These start KEEPALIVE, CLOSE or SESSION_INFO, and LIST or SESSION_LIST. */
+void gathering_start_session(struct locker *l,
+                             struct locker_request *r,
+                             const struct lock_order *order);
+void gathering_start_list(struct locker *l,
+                          struct locker_request *r,
+                          const struct lock_order *order);
+
+#endif

@@ -1,0 +1,268 @@
+/* This file has the steps that all errands share, and the errands that take only one. */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/mem.h"
+#include "data/slot.h"
+#include "gateway/locker/internal.h"
+
+#define SCRATCH_BYTES_KEPT (16u * KIB)
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+static void on_tick(struct env_timer *timer)
+{
+    acquisitions_tick(container_of(timer, struct locker, timer));
+}
+
+struct locker *locker_create(const struct locker_options *options)
+{
+    struct locker *l = mem_alloc_zero(sizeof *l);
+    l->options = *options;
+    l->timer.cb = on_tick;
+    list_init(&l->errands);
+    list_init(&l->ticking);
+    buf_init(&l->items, SIZE_MAX / 2);
+    buf_init(&l->argument, SIZE_MAX / 2);
+    return l;
+}
+
+void locker_stop(struct locker *l)
+{
+    l->is_stopped = true;
+    env_timer_stop(l->options.env, &l->timer);
+}
+
+void locker_destroy(struct locker *l)
+{
+    if (l == NULL) {
+        return;
+    }
+    struct list *link = NULL;
+    while ((link = list_take_first(&l->errands)) != NULL) {
+        errand_destroy(container_of(link, struct errand, link));
+    }
+    buf_deinit(&l->items);
+    buf_deinit(&l->argument);
+    mem_free(l);
+}
+
+uint64_t locker_memory(const struct locker *l)
+{
+    return l->memory;
+}
+
+bool locker_is_busy(const struct locker *l)
+{
+    list_each(link, &l->errands) {
+        if (container_of(link, struct errand, link)->busy_count > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+uint32_t locker_group_of(const struct locker *l, struct bytes name)
+{
+    return router_group_of_slot(l->options.router, slot_of_key(name));
+}
+
+struct bytes locker_wait_name(uint8_t out[LOCKER_WAIT_NAME_BYTES], uint32_t group, uint64_t number)
+{
+    out[0] = 0;
+    put_u32_le(out + 1, group);
+    put_u64_le(out + 1 + sizeof group, number);
+    return bytes_of(out, LOCKER_WAIT_NAME_BYTES);
+}
+
+bool locker_wait_name_read(struct bytes name, uint64_t *out_number)
+{
+    if (name.size != LOCKER_WAIT_NAME_BYTES || name.data[0] != 0) {
+        return false;
+    }
+    *out_number = get_u64_le(name.data + 1 + sizeof(uint32_t));
+    return true;
+}
+
+/* ---- errands --------------------------------------------------------------------------------- */
+
+void errand_charge(struct errand *e, uint64_t bytes)
+{
+    e->charged += bytes;
+    e->locker->memory += bytes;
+}
+
+void *errand_create(struct locker *l,
+                    size_t size,
+                    struct locker_request *r,
+                    const struct lock_request *asked)
+{
+    size_t total = size + asked->owner.size + asked->data.size;
+    struct errand *e = mem_alloc_zero(total);
+    e->locker = l;
+    e->request = r;
+    e->resp = r != NULL ? r->resp : 2;
+    e->asked = *asked;
+    e->asked.owner = bytes_copy((uint8_t *)e + size, asked->owner);
+    e->asked.data = bytes_copy((uint8_t *)e + size + asked->owner.size, asked->data);
+    list_append(&l->errands, &e->link);
+    errand_charge(e, total);
+    if (r != NULL) {
+        r->errand = e;
+    }
+    return e;
+}
+
+static void forget_calls(struct errand *e)
+{
+    for (; e->call_count > 0; e->call_count--) {
+        buf_deinit(&e->calls[e->call_count - 1].reply);
+    }
+}
+
+void errand_destroy(struct errand *e)
+{
+    if (e->deinit != NULL) {
+        e->deinit(e);
+    }
+    forget_calls(e);
+    list_remove(&e->link);
+    e->locker->memory -= e->charged;
+    mem_free(e->calls);
+    mem_free(e);
+}
+
+void errand_answer(struct errand *e)
+{
+    struct locker_request *r = e->request;
+    e->request = NULL;
+    r->errand = NULL;
+    r->done(r);
+}
+
+void errand_finish(struct errand *e, struct bytes reply)
+{
+    if (e->request != NULL) {
+        buf_append_bytes(e->request->reply, reply);
+        errand_answer(e);
+    }
+    errand_destroy(e);
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+void errand_step(struct errand *e, uint32_t count_max, void (*next)(struct errand *e))
+{
+    ensure(e->busy_count == 0);
+    forget_calls(e);
+    if (count_max > e->call_capacity) {
+        errand_charge(e, (count_max - e->call_capacity) * sizeof e->calls[0]);
+        e->calls = mem_realloc(e->calls, count_max * sizeof e->calls[0]);
+        e->call_capacity = count_max;
+    }
+    e->next = next;
+}
+
+static void on_routed(struct router_request *route)
+{
+    struct errand *e = container_of(route, struct call, route)->errand;
+    if (--e->busy_count == 0) {
+        e->next(e);
+    }
+}
+
+/* Only the first call is in the client's stream, so that the others outlast a client that goes. */
+void errand_call(struct errand *e, uint32_t group, struct lock_request request)
+{
+    struct locker *l = e->locker;
+    ensure(e->call_count < e->call_capacity);
+    struct call *c = &e->calls[e->call_count++];
+    const struct command *carrier = lock_carrier(request.verb);
+    request.items = buf_bytes(&l->items);
+    lock_request_append(&l->argument, &request);
+    struct bytes args[] = {bytes_of_text(carrier->name), buf_bytes(&l->argument)};
+    *c = (struct call){.errand = e, .group = group};
+    buf_init(&c->reply, SIZE_MAX / 2);
+    router_stream_init(&c->stream);
+    c->route = (struct router_request){
+        .command = carrier,
+        .args = args,
+        .arg_count = 2,
+        .resp = e->resp,
+        .stream = e->has_begun || e->request == NULL ? &c->stream : e->request->stream,
+        .reply = &c->reply,
+        .done = on_routed,
+    };
+    e->has_begun = true;
+    e->busy_count++;
+    router_submit_to_group(l->options.router, group, &c->route);
+    c->route.args = NULL;
+    buf_clear(&l->items, SCRATCH_BYTES_KEPT);
+    buf_clear(&l->argument, SCRATCH_BYTES_KEPT);
+}
+
+struct resp_value call_value(const struct call *c, struct bytes *out_rest)
+{
+    struct resp_value value;
+    *out_rest = buf_bytes(&c->reply);
+    bool is_good = resp_value_read(out_rest, &value) == STATUS_OK;
+    return is_good ? value : (struct resp_value){.type = RESP_TYPE_ERROR};
+}
+
+/* ---- errands of one step --------------------------------------------------------------------- */
+
+static void pass_reply_on(struct errand *e)
+{
+    errand_finish(e, buf_bytes(&e->calls[0].reply));
+}
+
+static void call_once(struct locker *l,
+                      struct locker_request *r,
+                      uint32_t group,
+                      const struct lock_request *request)
+{
+    struct errand *e = errand_create(l, sizeof *e, r, &(struct lock_request){0});
+    errand_step(e, 1, pass_reply_on);
+    errand_call(e, group, *request);
+}
+
+static void open_session(struct locker *l, struct locker_request *r, struct lock_request request)
+{
+    char id[LOCK_SESSION_ID_BYTES_MAX];
+    request.owner = lock_session_id(id, request.ttl_ms, env_random(l->options.env), r->user_mark);
+    call_once(l, r, locker_group_of(l, request.owner), &request);
+}
+
+enum locker_start locker_submit(struct locker *l,
+                                struct locker_request *r,
+                                const struct lock_order *order)
+{
+    switch ((int)order->request.verb) {
+    case LOCK_ACQUIRE:
+        return acquisition_start(l, r, order);
+    case LOCK_OPEN:
+        open_session(l, r, order->request);
+        return LOCKER_IN_ORDER;
+    case LOCK_KEEPALIVE:
+    case LOCK_CLOSE:
+    case LOCK_SESSION_INFO:
+        gathering_start_session(l, r, order);
+        return l->options.group_count > 1 ? LOCKER_IN_STEPS : LOCKER_IN_ORDER;
+    case LOCK_LIST:
+    case LOCK_SESSION_LIST:
+        gathering_start_list(l, r, order);
+        return LOCKER_IN_STEPS;
+    default:
+        lock_name_append(&l->items, order->names[0]);
+        call_once(l, r, locker_group_of(l, order->names[0]), &order->request);
+        return LOCKER_IN_ORDER;
+    }
+}
+
+void locker_pass_times(struct locker *l, uint32_t group, uint64_t term, struct bytes stubs)
+{
+    const size_t most = (size_t)LOCK_STUBS_MAX * LOCK_STUB_BYTES;
+    for (size_t at = 0; at < stubs.size && !l->is_stopped; at += most) {
+        buf_append(&l->items, stubs.data + at, stubs.size - at < most ? stubs.size - at : most);
+        call_once(l, NULL, group, &(struct lock_request){LOCK_TIMES, .number = term});
+    }
+}

@@ -1,0 +1,724 @@
+/*
+ * This file sends a request batch to the presumed leader, local or remote, and retries until every
+ * command is answered or given up. README.md explains why retries keep the order.
+ */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "format/script_message.h"
+#include "gateway/router/internal.h"
+#include "protocol/resp_writer.h"
+
+#define REQUESTS_BYTES_KEPT (64u * KIB)
+/* A replaced leader that is still heard has this long to answer the writes that it has. */
+#define OLD_LEADER_MS 40u
+
+static struct router_task *task_of(struct list *link)
+{
+    return container_of(link, struct router_task, link);
+}
+
+static struct router_batch *batch_of(struct list *link)
+{
+    return container_of(link, struct router_batch, link);
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct router_batch *router_batch_create(struct router *r, struct route *route)
+{
+    struct list *link = list_take_first(&r->free_batches);
+    struct router_batch *b = NULL;
+    if (link != NULL) {
+        b = batch_of(link);
+    } else {
+        b = mem_alloc_zero(sizeof *b);
+        list_init(&b->link);
+        list_init(&b->bucket_link);
+        list_init(&b->tasks);
+        list_append(&r->all_batches, &b->all_link);
+    }
+    b->route = route;
+    b->cursor = &b->tasks;
+    b->state = BATCH_STATE_WAITING;
+    b->has_failed = false;
+    b->is_full = false;
+    b->is_out_of_space = false;
+    b->is_spent = false;
+    b->is_turned_away = false;
+    b->is_following = false;
+    b->is_for_leader = false;
+    return b;
+}
+
+static void batch_release(struct router *r, struct router_batch *b)
+{
+    struct route *route = b->route;
+    ensure(list_is_empty(&b->tasks) && b->in_shard == 0 && !b->is_submitting);
+    list_remove(&b->link);
+    list_remove(&b->bucket_link);
+    if (list_is_empty(&route->waiting)) {
+        list_remove(&route->waiting_link);
+    }
+    list_append(&r->free_batches, &b->link); /* bounded by the peak number in use */
+}
+
+/*
+ * Ends the attempt. Commands without a verdict may have been proposed. Undelivered read replies are
+ * discarded, because refused reads before them will run later (ORD-7). Late replies are ignored.
+ */
+static void void_attempt(struct router_batch *b)
+{
+    ensure(b->in_shard == 0);
+    list_each(link, &b->tasks) {
+        struct router_task *t = task_of(link);
+        t->may_have_executed |= t->is_sent;
+        t->is_sent = false;
+        t->is_answered = false;
+        t->reply.size = 0;
+        router_task_charge(t);
+    }
+    list_remove(&b->bucket_link);
+    b->is_following = false;
+    b->has_failed = false;
+    b->is_out_of_space = false;
+    b->is_spent = false;
+}
+
+/* Reads beyond the turn's reply budget return to their stream, where a slow client pauses them. */
+static bool goes_back(const struct router_batch *b)
+{
+    const struct router_task *t = task_of(b->tasks.next);
+    return b->is_full && !t->is_write && t->request->task->next_part == NULL;
+}
+
+static void append_waiting(struct router *r, struct router_batch *b)
+{
+    struct route *route = b->route;
+    list_append(&route->waiting, &b->link);
+    if (list_is_empty(&route->waiting_link)) {
+        list_append(&r->waiting_routes, &route->waiting_link);
+    }
+}
+
+static void wait_for_leader(struct router *r, struct router_batch *b)
+{
+    void_attempt(b);
+    if (goes_back(b)) {
+        reached("router: reads put back");
+        router_stream_return(r, b);
+        batch_release(r, b);
+        return;
+    }
+    b->is_full = false;
+    b->state = BATCH_STATE_WAITING;
+    list_remove(&b->link);
+    if (b->is_turned_away) {
+        reached("router: turned away by a leader");
+        b->is_turned_away = false;
+        list_append(&r->turned_away, &b->link);
+    } else {
+        append_waiting(r, b);
+    }
+}
+
+void router_take_back(struct router *r)
+{
+    struct list *link = NULL;
+    while ((link = list_take_first(&r->turned_away)) != NULL) {
+        append_waiting(r, batch_of(link));
+    }
+}
+
+/* ---- verdicts -------------------------------------------------------------------------------- */
+
+static void deliver(struct router_batch *b)
+{
+    while (!list_is_empty(&b->tasks) && task_of(b->tasks.next)->is_answered) {
+        router_task_answered(task_of(b->tasks.next));
+    }
+}
+
+void router_batch_settle(struct router *r, struct router_batch *b)
+{
+    deliver(b);
+    if (b->is_submitting) {
+        return;
+    }
+    if (list_is_empty(&b->tasks)) {
+        batch_release(r, b);
+    } else if (b->state == BATCH_STATE_LOCAL && b->in_shard == 0) {
+        ensure(b->has_failed);
+        wait_for_leader(r, b);
+    }
+}
+
+/* Flags the attempt as failed. It ends once its pending verdicts have been handled. */
+static void fail(struct router *r, struct router_batch *b)
+{
+    if (b->has_failed) {
+        return;
+    }
+    b->has_failed = true;
+    if (b->state == BATCH_STATE_REMOTE) {
+        b->state = BATCH_STATE_FAILED;
+        list_remove(&b->link);
+        list_append(&r->failed, &b->link);
+    }
+}
+
+/*
+ * Handles NO_SPACE and returns true if that answers the task: no other copy may be in a log
+ * (DUP-6). Otherwise it is retried until it times out. The leader did not consider later tasks, so
+ * a deletion among them is retried, unless the refused write was a deletion too.
+ */
+static bool answer_no_space(struct router_task *t)
+{
+    struct router_batch *b = t->batch;
+    b->is_spent = b->is_out_of_space ? b->is_spent : t->is_freeing;
+    if (b->is_out_of_space && t->is_freeing && !b->is_spent) {
+        reached("router: a deletion stood behind a write without space");
+        b->is_turned_away = true;
+        return false;
+    }
+    b->is_out_of_space = true;
+    if (t->has_place) {
+        reached("router: no space for a read in the log");
+        b->is_turned_away = true; /* without the writes it needs no space (leave_places) */
+        return false;
+    }
+    if (t->may_have_executed) {
+        reached("router: disks full, and an older copy may be in a log");
+        return false;
+    }
+    resp_write_errorf(&t->reply,
+                      "%s the disks of this group's replicas are nearly full: writes are refused "
+                      "until there is space again",
+                      status_prefix(STATUS_NO_SPACE));
+    t->request->outcome = ROUTER_REFUSED;
+    router_note_answer(b, t->router->options.node);
+    router_task_answered(t);
+    return true;
+}
+
+/* If the node and the local replica agree that it leads, it has refused for another reason. */
+static bool is_led_by(const struct route *route, uint32_t node, uint32_t hint)
+{
+    const struct replica *replica = route->where->replica;
+    return hint == node && replica != NULL && replica_node(replica_leader(replica)) == node;
+}
+
+/* The refusal of a leader whose successor is known here is no reason to search or to back off. */
+static bool is_replaced(const struct router *r, const struct router_batch *b)
+{
+    uint32_t leader = router_leader_of(r, b->route->group);
+    return leader != 0 && leader != b->target;
+}
+
+/* Handles the verdict on one task of the current attempt. Any reply is in t->reply. */
+static void judge(struct router *r,
+                  struct router_task *t,
+                  enum shard_verdict verdict,
+                  uint32_t hint)
+{
+    struct router_batch *b = t->batch;
+    t->is_sent = false;
+    switch (verdict) {
+    case SHARD_DONE:
+        router_note_answer(b, r->options.node);
+        if (t->is_write) {
+            router_task_answered(t);
+        } else {
+            t->is_answered = true; /* delivered after all earlier reads */
+            router_task_charge(t);
+        }
+        return;
+    case SHARD_LOST:
+        t->may_have_executed = true;
+        break;
+    case SHARD_NO_SPACE:
+        if (answer_no_space(t)) {
+            return;
+        }
+        break;
+    case SHARD_FULL:
+        b->is_full = b->is_full || !b->has_failed; /* the first failure gives the reason */
+        break;
+    case SHARD_REFUSED:
+        break;
+    }
+    if (b->is_following) {
+        b->is_for_leader = b->is_for_leader || verdict == SHARD_REFUSED;
+    } else if (!b->has_failed && !b->is_full && !b->is_turned_away) {
+        b->is_turned_away = verdict == SHARD_REFUSED && is_led_by(b->route, b->target, hint);
+        if (!b->is_turned_away && !is_replaced(r, b)) {
+            router_not_leader(r, b->route, b->target, hint);
+        }
+    }
+    fail(r, b);
+}
+
+/* ---- local attempts -------------------------------------------------------------------------- */
+
+static void on_shard_done(struct shard_request *shard, enum shard_verdict verdict)
+{
+    struct router_task *t = container_of(shard, struct router_task, shard);
+    struct router *r = t->router;
+    ensure(t->is_in_shard);
+    router_enter(r);
+    t->is_in_shard = false;
+    if (t->request == NULL) {
+        reached("router: answer after giving up");
+        router_task_release(t);
+    } else {
+        struct router_batch *b = t->batch;
+        ensure(b->state == BATCH_STATE_LOCAL && b->in_shard > 0);
+        b->in_shard--;
+        if (verdict == SHARD_DONE && !t->is_write && t->request->task->next_part == NULL) {
+            t->request->read_index = shard->index;
+        }
+        judge(r, t, verdict, replica_node(replica_leader(b->route->where->replica)));
+        router_batch_settle(r, b);
+    }
+    router_leave(r);
+}
+
+/*
+ * Submits tasks in order up to the first refusal, because no later task may run (ORD-7). After
+ * NO_SPACE, the remaining tasks get that verdict without being submitted.
+ */
+static void submit_here(struct router *r, struct router_batch *b)
+{
+    struct shard *shard = b->route->where->shard;
+    uint64_t order_token = ++r->order_token_last;
+    b->state = BATCH_STATE_LOCAL;
+    b->is_submitting = true;
+    struct list *link = b->tasks.next;
+    while (link != &b->tasks && (!b->has_failed || b->is_out_of_space)) {
+        struct router_task *t = task_of(link);
+        link = link->next; /* safe: only submitted tasks can leave the list */
+        if (b->is_out_of_space) {
+            judge(r, t, SHARD_NO_SPACE, 0);
+            continue;
+        }
+        t->is_sent = true;
+        t->is_in_shard = true;
+        b->in_shard++;
+        t->shard = (struct shard_request){
+            .bytes = t->command,
+            .memory = t->memory,
+            .reply = &t->reply,
+            .done = on_shard_done,
+            .order_token = order_token,
+            .may_follow = b->is_following,
+        };
+        shard_submit(shard, &t->shard);
+    }
+    b->is_submitting = false;
+    router_batch_settle(r, b);
+}
+
+/* ---- remote attempts ------------------------------------------------------------------------- */
+
+static void send_requests(struct router *r, struct router_peer *peer);
+
+static void cannot_send(struct router *r, struct router_batch *b)
+{
+    reached("router: peer takes no requests");
+    router_not_leader(r, b->route, b->target, 0);
+    wait_for_leader(r, b);
+}
+
+static struct list *bucket_of(struct router *r, uint64_t attempt)
+{
+    return &r->buckets[attempt % ROUTER_BUCKETS];
+}
+
+static void fly(struct router *r, struct router_batch *b, uint64_t now_us);
+
+static enum peer_class large_class(const struct router *r, uint32_t node)
+{
+    return peers_level(r->peers, node) >= LEVEL_PIECES ? PEER_LARGE : PEER_BULK;
+}
+
+/* Sends a batch of one large command in its own message, without copying it. */
+static void send_large(struct router *r, struct router_batch *b)
+{
+    struct router_task *t = task_of(b->tasks.next);
+    struct forward_batch header = {.group = b->route->group, .count = 1, .ticket = b->attempt};
+    struct buf head;
+    buf_init(&head, KIB);
+    forward_requests_start(&head, r->options.start_number);
+    forward_batch_append(&head, &header);
+    forward_command_head_append(&head, t->command.size);
+    if (peers_send_shared(r->peers,
+                          b->target,
+                          large_class(r, b->target),
+                          buf_bytes(&head),
+                          t->command,
+                          t->memory)) {
+        fly(r, b, env_now_us(r->env));
+    } else if (peers_is_connected(r->peers, b->target)) {
+        b->is_turned_away = true; /* small commands still pass, so the group need not back off */
+        wait_for_leader(r, b);
+    } else {
+        cannot_send(r, b);
+    }
+    buf_deinit(&head);
+}
+
+static void stage(struct router *r, struct router_batch *b)
+{
+    struct router_peer *peer = &r->peer_table[b->target];
+    b->attempt = ++r->attempt_last;
+    b->cursor = &b->tasks;
+    if (task_of(b->tasks.next)->memory != NULL && b->tasks.next == b->tasks.prev) {
+        task_of(b->tasks.next)->item = 0;
+        send_large(r, b);
+        return;
+    }
+    if (list_is_empty(&peer->staged)) {
+        ensure(peer->requests.size == 0);
+        forward_requests_start(&peer->requests, r->options.start_number);
+        list_append(&r->staged_peers, &peer->staged_link);
+    }
+    b->state = BATCH_STATE_STAGED;
+    list_append(&peer->staged, &b->link);
+    uint32_t count = 0;
+    list_each(link, &b->tasks) {
+        task_of(link)->item = count++;
+    }
+    struct forward_batch header = {
+        .group = b->route->group,
+        .count = count,
+        .ticket = b->attempt,
+    };
+    forward_batch_append(&peer->requests, &header);
+    list_each(link, &b->tasks) {
+        forward_command_append(&peer->requests, task_of(link)->command);
+    }
+    if (peer->requests.size >= ROUTER_MESSAGE_BYTES) {
+        send_requests(r, peer);
+    }
+}
+
+/* Adds the batch to in_flight, which is sorted by resend time. Most batches belong at the end. */
+static void resend_at(struct router *r, struct router_batch *b, uint64_t due_us)
+{
+    struct list *at = &r->in_flight;
+    while (at->prev != &r->in_flight && batch_of(at->prev)->due_us > due_us) {
+        at = at->prev;
+    }
+    b->due_us = due_us;
+    list_insert_before(at, &b->link);
+}
+
+static void fly(struct router *r, struct router_batch *b, uint64_t now_us)
+{
+    unsigned resends = task_of(b->tasks.next)->resends;
+    unsigned doublings =
+        resends < ROUTER_RESEND_DOUBLINGS_MAX ? resends : ROUTER_RESEND_DOUBLINGS_MAX;
+    uint64_t travel_ms = task_of(b->tasks.next)->command.size / ROUTER_BYTES_PER_MS;
+    b->state = BATCH_STATE_REMOTE;
+    resend_at(r, b, now_us + (((uint64_t)ROUTER_RESEND_MS << doublings) + travel_ms) * 1000);
+    list_append(bucket_of(r, b->attempt), &b->bucket_link);
+    list_each(link, &b->tasks) {
+        task_of(link)->is_sent = true;
+        r->stats->requests_forwarded++;
+    }
+}
+
+static void send_requests(struct router *r, struct router_peer *peer)
+{
+    struct bytes message = buf_bytes(&peer->requests);
+    bool is_sent = peers_send(r->peers, peer->node, PEER_BULK, &message, 1);
+    buf_clear(&peer->requests, REQUESTS_BYTES_KEPT);
+    list_remove(&peer->staged_link);
+    uint64_t now_us = env_now_us(r->env);
+    struct list *link = NULL;
+    while ((link = list_take_first(&peer->staged)) != NULL) {
+        struct router_batch *b = batch_of(link);
+        if (is_sent) {
+            fly(r, b, now_us);
+        } else {
+            cannot_send(r, b);
+        }
+    }
+}
+
+void router_send_staged(struct router *r)
+{
+    while (!list_is_empty(&r->staged_peers)) {
+        send_requests(r, container_of(r->staged_peers.next, struct router_peer, staged_link));
+    }
+}
+
+/* ---- dispatch -------------------------------------------------------------------------------- */
+
+static void stamp(struct router_batch *b)
+{
+    uint64_t watermark = router_acked_watermark(b->route);
+    list_each(link, &b->tasks) {
+        struct router_task *t = task_of(link);
+        if (t->is_write && t->memory == NULL) {
+            ensure(watermark < t->sequence && t->sequence - watermark < CLIENT_SESSION_WINDOW);
+            entry_stamp(t->bytes.data, t->sequence, watermark);
+            if (t->may_have_executed && t->request->command->id == COMMAND_ID_SCRIPTRUN) {
+                script_request_repeat(t->bytes.data);
+            }
+        } else if (t->is_write && !t->is_stamped) {
+            /* These bytes are shared from now on, so stamp only once. An old watermark stays
+             * true. */
+            size_t at = (size_t)(t->command.data - t->memory->buf.data);
+            entry_stamp(t->memory->buf.data + at, t->sequence, watermark);
+            t->is_stamped = true;
+        }
+    }
+}
+
+/* If only logged reads remain and none can be in a log yet, they become ordinary reads again. */
+static void leave_places(struct router_batch *b)
+{
+    list_each(link, &b->tasks) {
+        if (!task_of(link)->has_place || task_of(link)->may_have_executed) {
+            return;
+        }
+    }
+    list_each(link, &b->tasks) {
+        router_leave_place(task_of(link));
+    }
+}
+
+static bool reads_keys(const struct router_task *t)
+{
+    const struct command *command = t->request->command;
+    return !t->is_write && t->cluster_scan == NULL && command->handler != NULL &&
+           (command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY);
+}
+
+/* A local follower can serve a batch that only reads keys; it just needs a read index. */
+static bool can_follow(const struct router_batch *b)
+{
+    const struct shard *shard = b->route->where->shard;
+    if (b->is_for_leader || !router_hears_of_leaders(b->route) ||
+        !reads_keys(task_of(b->tasks.next)) || !shard_can_follow(shard)) {
+        return false;
+    }
+    list_each(link, &b->tasks) {
+        if (!reads_keys(task_of(link))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void router_batch_dispatch(struct router *r, struct router_batch *b)
+{
+    struct route *route = b->route;
+    ensure(b->state == BATCH_STATE_WAITING && !b->has_failed && b->in_shard == 0);
+    ensure(!list_is_empty(&b->tasks));
+    if (router_drop_untouched(r, b)) {
+        return;
+    }
+    if (route->retry_us != 0 && env_now_us(r->env) < route->retry_us) {
+        wait_for_leader(r, b);
+        return;
+    }
+    uint32_t target = router_target_of(r, route);
+    if (target == 0) {
+        router_back_off(r, route);
+        wait_for_leader(r, b);
+        return;
+    }
+    route->retry_us = 0;
+    leave_places(b);
+    b->is_following = target != r->options.node && can_follow(b);
+    b->target = b->is_following ? r->options.node : target;
+    stamp(b);
+    if (b->target == r->options.node) {
+        submit_here(r, b);
+    } else {
+        stage(r, b);
+    }
+}
+
+void router_dispatch_waiting(struct router *r)
+{
+    uint64_t now_us = env_now_us(r->env);
+    struct list routes;
+    list_init(&routes);
+    list_move_all(&routes, &r->waiting_routes);
+    struct list *link = NULL;
+    while ((link = list_take_first(&routes)) != NULL) {
+        struct route *route = container_of(link, struct route, waiting_link);
+        if (now_us < route->retry_us) {
+            list_append(&r->waiting_routes, link);
+            continue;
+        }
+        struct list batches;
+        list_init(&batches);
+        list_move_all(&batches, &route->waiting);
+        while ((link = list_take_first(&batches)) != NULL) {
+            router_batch_dispatch(r, batch_of(link));
+        }
+    }
+}
+
+/* ---- remote answers -------------------------------------------------------------------------- */
+
+static struct router_batch *find_attempt(struct router *r, uint32_t node, uint64_t attempt)
+{
+    list_each(link, bucket_of(r, attempt)) {
+        struct router_batch *b = container_of(link, struct router_batch, bucket_link);
+        if (b->attempt == attempt) {
+            return b->target == node ? b : NULL;
+        }
+    }
+    return NULL;
+}
+
+/* Answers arrive in order and refused tasks stay listed, so the search resumes at the last hit. */
+static struct router_task *find_item(struct router_batch *b, uint32_t item)
+{
+    struct list *at = b->cursor;
+    if (at == &b->tasks || task_of(at)->item > item) {
+        at = b->tasks.next;
+    }
+    while (at != &b->tasks && task_of(at)->item < item) {
+        at = at->next;
+    }
+    if (at == &b->tasks || task_of(at)->item != item) {
+        return NULL;
+    }
+    b->cursor = at;
+    return task_of(at)->is_sent ? task_of(at) : NULL;
+}
+
+static enum shard_verdict verdict_of(enum forward_verdict verdict)
+{
+    switch (verdict) {
+    case FORWARD_DONE:
+        return SHARD_DONE;
+    case FORWARD_REFUSED:
+        return SHARD_REFUSED;
+    case FORWARD_LOST:
+        return SHARD_LOST;
+    case FORWARD_FULL:
+        return SHARD_FULL;
+    case FORWARD_NO_SPACE:
+        return SHARD_NO_SPACE;
+    }
+    unreachable("forward_replies_read lets no other verdict pass");
+}
+
+/* A large reply that ends its message takes over the message's memory instead of being copied. */
+static void take_reply(struct router *r,
+                       struct buf *to,
+                       const struct forward_reader *reader,
+                       struct bytes reply)
+{
+    struct buf message;
+    if (reply.size < ROUTER_LARGE_BYTES || !forward_is_read(reader) ||
+        !peers_keep_received(r->peers, &message)) {
+        buf_append_bytes(to, reply);
+        return;
+    }
+    buf_skip_front(&message, message.size - reply.size);
+    buf_move(to, &message);
+}
+
+void router_receive_replies(struct router *r, uint32_t node, struct forward_reader *reader)
+{
+    struct forward_reply reply;
+    while (forward_next_reply(reader, &reply)) {
+        struct router_batch *b = find_attempt(r, node, reply.ticket);
+        struct router_task *t = b != NULL ? find_item(b, reply.item) : NULL;
+        if (t == NULL) {
+            reached("router: reply that nobody waits for");
+            continue;
+        }
+        take_reply(r, &t->reply, reader, reply.reply);
+        judge(r, t, verdict_of(reply.verdict), reply.leader);
+        router_batch_settle(r, b);
+    }
+    /* Failed attempts end only now, so that all replies in the message still count for them. */
+    while (!list_is_empty(&r->failed)) {
+        wait_for_leader(r, batch_of(r->failed.next));
+    }
+}
+
+/* ---- timeouts and lost leaders --------------------------------------------------------------- */
+
+void router_resend_overdue(struct router *r, uint64_t now_us)
+{
+    while (!list_is_empty(&r->in_flight)) {
+        struct router_batch *b = batch_of(r->in_flight.next);
+        if (b->due_us > now_us) {
+            return;
+        }
+        reached("router: no answer, sent again");
+        list_each(link, &b->tasks) {
+            task_of(link)->resends++;
+        }
+        r->stats->requests_overdue++;
+        wait_for_leader(r, b);
+    }
+}
+
+void router_connected(struct router *r, uint32_t node)
+{
+    (void)node;
+    list_each(link, &r->waiting_routes) {
+        container_of(link, struct route, waiting_link)->retry_us = 0;
+    }
+}
+
+void router_disconnected(struct router *r, uint32_t node)
+{
+    ensure(node > 0 && node <= PEER_NODES_MAX);
+    r->peer_table[node].heard = 0;
+    struct list *link = r->in_flight.next;
+    while (link != &r->in_flight) {
+        struct router_batch *b = batch_of(link);
+        link = link->next;
+        if (b->target == node) {
+            reached("router: peer lost with requests under way");
+            wait_for_leader(r, b);
+        }
+    }
+    for (uint32_t g = 0; g <= r->options.group_count; g++) {
+        if (r->routes[g].hint == node) {
+            r->routes[g].hint = 0;
+        }
+    }
+}
+
+/*
+ * The old leader may be dead and never answer. But one that has handed over has its replies on the
+ * way, and the new one does not remember those that are large (DUP-8).
+ */
+static void leave_old_leader(struct router *r, struct router_batch *b)
+{
+    uint64_t due_us = env_now_us(r->env) + (uint64_t)OLD_LEADER_MS * 1000;
+    if (!task_of(b->tasks.next)->is_write || !router_hears(r, b->target)) {
+        wait_for_leader(r, b);
+    } else if (b->due_us > due_us) {
+        list_remove(&b->link);
+        resend_at(r, b, due_us);
+    }
+}
+
+void router_turn_to_leader(struct router *r, struct route *route)
+{
+    route->hints_followed = 0;
+    route->backoff_ms = 0;
+    route->retry_us = 0;
+    uint32_t leader = router_leader_of(r, route->group);
+    struct list *link = r->in_flight.next;
+    while (link != &r->in_flight && leader != 0) {
+        struct router_batch *b = batch_of(link);
+        link = link->next;
+        if (b->route == route && b->target != leader) {
+            leave_old_leader(r, b);
+        }
+    }
+}

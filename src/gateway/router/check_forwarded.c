@@ -1,0 +1,334 @@
+/*
+ * This file checks that a forwarded command is one that the peer's gateway could have sent to this
+ * group (ROUTER-9). Whatever passes reaches a shard and its log, so nothing is taken on trust.
+ */
+#include "base/endian.h"
+#include "data/slot.h"
+#include "format/script_message.h"
+#include "gateway/router/internal.h"
+#include "keyspace/effects.h"
+#include "notify/event.h"
+
+static bool is_script(const struct command *command)
+{
+    return (command->flags & COMMAND_SCRIPT) != 0;
+}
+
+static bool is_request_good(const struct router_peer *peer,
+                            const struct command *command,
+                            const struct entry_command *c)
+{
+    if (c->request.node != peer->node || c->request.start_number != peer->start_number) {
+        return false; /* a peer may use only its own sequences and watermarks (DUP-1) */
+    }
+    if ((command->flags & COMMAND_WRITE) == 0 && c->request.sequence == 0) {
+        return true;
+    }
+    bool may_be_logged = (command->flags & COMMAND_WRITE) != 0 || shard_can_have_place(command);
+    return may_be_logged && c->request.sequence > c->watermark &&
+           c->request.sequence - c->watermark < CLIENT_SESSION_WINDOW;
+}
+
+/* Returns whether a gateway would have routed the command to this group. */
+static bool is_place_good(const struct router *r,
+                          uint32_t group,
+                          const struct command *command,
+                          const struct bytes *args,
+                          size_t arg_count)
+{
+    if (command->policy == COMMAND_ALL_GROUPS) {
+        return group > 0;
+    }
+    if (command->policy == COMMAND_BY_CURSOR) {
+        uint64_t cursor = 0;
+        return scan_cursor_read(args[1], &cursor) && router_group_of_cursor(r, cursor) == group;
+    }
+    if (command_judge_keys(command, args, arg_count) != COMMAND_KEYS_FIT) {
+        return false;
+    }
+    size_t count = group > 0 ? command_key_count(command, args, arg_count) : 0;
+    for (size_t i = 0; i < count; i++) {
+        size_t at = command_key_at(command, args, arg_count, i);
+        if (router_group_of_slot(r, slot_of_key(args[at])) != group) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- one command ----------------------------------------------------------------------------- */
+
+/* Repeats a gateway's general checks, and checks that this build can run the command. */
+static bool is_head_good(const struct command *command, const struct entry_command *c)
+{
+    return c->semantics <= command->semantics && c->database < LIMIT_DATABASES &&
+           (c->resp == 2 || c->resp == 3) && c->arg_count < LIMIT_ARGUMENTS &&
+           command_arity_fits(command, (size_t)c->arg_count + 1);
+}
+
+/* Reads the arguments and checks their sizes and that the keys belong to this group. */
+static bool are_args_good(struct router *r,
+                          uint32_t group,
+                          const struct command *command,
+                          const struct entry_command *c,
+                          struct entry_reader *reader)
+{
+    size_t arg_count = (size_t)c->arg_count + 1;
+    struct bytes *args = router_args(r, arg_count);
+    args[0] = bytes_of_text(command->name);
+    for (size_t i = 1; i < arg_count; i++) {
+        if (entry_next_arg(reader, &args[i]) != STATUS_OK || args[i].size > LIMIT_VALUE_BYTES) {
+            return false;
+        }
+    }
+    return is_place_good(r, group, command, args, arg_count);
+}
+
+/* ---- transactions ---------------------------------------------------------------------------- */
+
+static bool is_key_good(const struct router *r, uint32_t group, struct bytes key)
+{
+    return key.size <= LIMIT_KEY_BYTES && router_group_of_slot(r, slot_of_key(key)) == group;
+}
+
+/* The body may have only commands on this group's keys or on databases, without request ids. */
+static bool are_commands_good(struct router *r,
+                              uint32_t group,
+                              const struct txn_work *work,
+                              bool has_scripts)
+{
+    struct entry_reader reader;
+    entry_reader_of(work->body, &reader);
+    for (uint32_t i = 0; i < work->command_count; i++) {
+        struct entry_command c;
+        if (entry_next(&reader, &c) != STATUS_OK) {
+            return false;
+        }
+        const struct command *command = command_by_id(c.id);
+        if (command == NULL ||
+            !(command_is_of_body(command) || (has_scripts && is_script(command))) ||
+            !is_head_good(command, &c) || c.request.node != 0 || c.request.start_number != 0 ||
+            c.request.sequence != 0 || c.watermark != 0 ||
+            !are_args_good(r, group, command, &c, &reader)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A flush belongs to every group, and so does its event. The shard checks who may send one. */
+static bool are_effects_good(const struct router *r, uint32_t group, const struct txn_work *work)
+{
+    struct bytes effects = work->body;
+    while (effects.size > 0) {
+        struct effect e;
+        if (effect_take(&effects, &e) != STATUS_OK) {
+            return false;
+        }
+        bool is_flush =
+            e.kind == EFFECT_FLUSH || (e.kind == EFFECT_EVENT && e.event == EVENT_FLUSHED);
+        if (is_flush ? (work->flags & TXN_IS_LARGE) == 0
+                     : router_group_of_slot(r, effect_slot(&e)) != group) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool are_compares_good(const struct router *r, uint32_t group, const struct txn_work *work)
+{
+    struct bytes rest = work->compares;
+    for (uint32_t i = 0; i < work->compare_count; i++) {
+        struct txn_compare compare;
+        if (txn_compare_take(&rest, &compare) != STATUS_OK || !is_key_good(r, group, compare.key)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool are_participants_good(const struct router *r, uint32_t group, struct bytes participants)
+{
+    bool is_named = false;
+    for (size_t i = 0; i + 1 < participants.size; i += 2) {
+        uint16_t participant = get_u16_le(participants.data + i);
+        is_named = is_named || participant == group;
+        if (participant == 0 || participant > r->options.group_count) {
+            return false;
+        }
+    }
+    return is_named;
+}
+
+static bool is_empty_id(const struct txn_id *id)
+{
+    return id->node == 0 && id->start_number == 0 && id->sequence == 0;
+}
+
+static bool is_of_peer(const struct router_peer *peer, const struct txn_id *id)
+{
+    return id->node == peer->node && id->start_number == peer->start_number;
+}
+
+static bool is_work_good(struct router *r,
+                         const struct router_peer *peer,
+                         uint32_t group,
+                         bool is_prepare,
+                         struct bytes argument)
+{
+    struct txn_work work;
+    if (txn_work_read(argument, &work) != STATUS_OK) {
+        return false;
+    }
+    bool is_good =
+        is_prepare ? is_of_peer(peer, &work.id) && work.watermark < work.id.sequence - work.piece &&
+                         work.id.sequence <= TXN_SEQUENCE_MAX &&
+                         are_participants_good(r, group, work.participants)
+                   : is_empty_id(&work.id) && work.watermark == 0 && work.participant_count == 0 &&
+                         (work.flags & (TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_IS_LARGE)) == 0;
+    bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
+    return is_good && are_compares_good(r, group, &work) &&
+           (is_effects ? are_effects_good(r, group, &work)
+                       : are_commands_good(r, group, &work, false));
+}
+
+static bool is_script_request_good(struct router *r, uint32_t group, struct bytes argument)
+{
+    struct script_request request;
+    return script_request_read(argument, &request) == STATUS_OK &&
+           are_compares_good(r, group, &request.work) &&
+           are_commands_good(r, group, &request.work, true);
+}
+
+static bool are_keys_good(const struct router *r, uint32_t group, struct bytes keys)
+{
+    while (keys.size > 0) {
+        struct txn_key key;
+        if (txn_key_take(&keys, &key) != STATUS_OK || !is_key_good(r, group, key.key)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_look_good(const struct router *r, uint32_t group, struct bytes argument)
+{
+    struct txn_look look;
+    return txn_look_read(argument, &look) == STATUS_OK &&
+           (look.is_scan || are_keys_good(r, group, look.body));
+}
+
+/*
+ * Only the coordinator may raise its finished watermark, and only a node itself may declare its
+ * earlier start numbers dead, unless it was removed. Any node may send CHECK, COMMIT or ABORT.
+ */
+static bool is_order_good(const struct router *r,
+                          const struct router_peer *peer,
+                          enum command_id command,
+                          struct bytes argument)
+{
+    struct txn_order order;
+    if (txn_order_read(argument, &order) != STATUS_OK) {
+        return false;
+    }
+    bool is_own = is_of_peer(peer, &order.id);
+    bool is_of_one = order.id.sequence > 0 && (order.watermark == 0 || is_own);
+    bool is_dead = order.id.node == peer->node && order.id.start_number < peer->start_number;
+    bool is_removed =
+        r->options.start_closed != NULL && order.id.start_number > 0 &&
+        order.id.start_number <= r->options.start_closed(r->options.owner, order.id.node);
+    switch ((int)command) {
+    case COMMAND_ID_TXNMARK:
+        return is_own && order.id.sequence == 0;
+    case COMMAND_ID_TXNCLOSE:
+    case COMMAND_ID_TXNEND:
+        return (is_dead || is_removed) && order.id.sequence == 0;
+    default:
+        return is_of_one && order.watermark < order.id.sequence;
+    }
+}
+
+static bool is_lock_request_good(const struct router *r, uint32_t group, struct bytes argument)
+{
+    struct lock_request request;
+    if (lock_request_read(argument, &request) != STATUS_OK ||
+        lock_verb_is_of_leader(request.verb)) {
+        return false;
+    }
+    for (struct bytes name;
+         lock_verb_has_names(request.verb) && lock_name_take(&request.items, &name);) {
+        if (!is_key_good(r, group, name)) {
+            return false;
+        }
+    }
+    return request.verb != LOCK_OPEN || is_key_good(r, group, request.owner);
+}
+
+/* Checks that a coordinator on the peer could have sent this argument of an internal command. */
+static bool is_transact_good(struct router *r,
+                             const struct router_peer *peer,
+                             uint32_t group,
+                             const struct command *command,
+                             struct bytes argument)
+{
+    switch ((int)command->id) {
+    case COMMAND_ID_EXEC:
+    case COMMAND_ID_EXECREAD:
+        return is_work_good(r, peer, group, false, argument);
+    case COMMAND_ID_TXNPREPARE:
+        return is_work_good(r, peer, group, true, argument);
+    case COMMAND_ID_SCRIPTRUN:
+        return is_script_request_good(r, group, argument);
+    case COMMAND_ID_VERSIONS:
+    case COMMAND_ID_ROWS:
+    case COMMAND_ID_TXNRESERVE:
+        return are_keys_good(r, group, argument);
+    case COMMAND_ID_TXNREAD:
+        return is_look_good(r, group, argument);
+    case COMMAND_ID_TXNCHECK:
+    case COMMAND_ID_TXNCOMMIT:
+    case COMMAND_ID_TXNABORT:
+    case COMMAND_ID_TXNMARK:
+    case COMMAND_ID_TXNCLOSE:
+    case COMMAND_ID_TXNEND:
+        return is_order_good(r, peer, command->id, argument);
+    case COMMAND_ID_LOCKTAKE:
+    case COMMAND_ID_LOCKFREE:
+    case COMMAND_ID_LOCKREAD:
+        return is_lock_request_good(r, group, argument);
+    default:
+        return false; /* EXPIREDUE is for leaders, not for gateways */
+    }
+}
+
+/* ---- the check ------------------------------------------------------------------------------- */
+
+bool router_is_good(struct router *r,
+                    const struct router_peer *peer,
+                    uint32_t group,
+                    struct bytes encoded)
+{
+    struct entry_reader reader;
+    struct entry_command c;
+    entry_reader_of(encoded, &reader);
+    if (encoded.size > ROUTER_COMMAND_BYTES_MAX || entry_next(&reader, &c) != STATUS_OK) {
+        return false;
+    }
+    const struct command *command = command_by_id(c.id);
+    if (command == NULL || !is_head_good(command, &c) || !is_request_good(peer, command, &c)) {
+        return false;
+    }
+    if (command->id == COMMAND_ID_MAPSWAP) {
+        return group == 0 && are_args_good(r, group, command, &c, &reader) &&
+               entry_is_read(&reader);
+    }
+    if ((command->flags & COMMAND_INTERNAL) != 0) {
+        /* The metadata group has no transactions, but it has client sessions to close. */
+        bool is_for_group = group > 0 || command->id == COMMAND_ID_TXNCLOSE;
+        struct bytes argument;
+        return entry_next_arg(&reader, &argument) == STATUS_OK && entry_is_read(&reader) &&
+               is_for_group && is_transact_good(r, peer, group, command, argument);
+    }
+    return !is_script(command) && are_args_good(r, group, command, &c, &reader) &&
+           entry_is_read(&reader);
+}

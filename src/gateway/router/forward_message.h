@@ -1,0 +1,78 @@
+/*
+ * This is the wire format of forwarded commands and their replies (docs/protocol.md; golden bytes
+ * in tests/unit/router/test_forward_message.c). A message carries many request batches, each with
+ * the commands of one run. A node that refuses a command also refuses the rest of its batch.
+ */
+#ifndef GATEWAY_ROUTER_FORWARD_MESSAGE_H
+#define GATEWAY_ROUTER_FORWARD_MESSAGE_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+#define FORWARD_HEADER_BYTES 8u
+#define FORWARD_BATCH_BYTES 16u
+#define FORWARD_COMMAND_BYTES 4u
+#define FORWARD_REPLY_BYTES 24u
+
+/* These numbers go over the wire, so only append to them. */
+enum forward_verdict {
+    FORWARD_DONE = 1,    /* the reply is included */
+    FORWARD_REFUSED = 2, /* this copy was not proposed and never will be */
+    FORWARD_LOST = 3,    /* the command may or may not take effect */
+    FORWARD_FULL = 4,    /* the read did not run: the leader's reply budget for the turn is spent */
+    FORWARD_NO_SPACE = 5, /* like FORWARD_REFUSED, for a write, because the disks are full */
+};
+
+struct forward_batch {
+    uint32_t group;
+    uint32_t count;  /* commands that follow, at least one */
+    uint64_t ticket; /* identifies the attempt; echoed in the replies */
+};
+
+struct forward_reply {
+    uint64_t ticket;
+    uint32_t item;   /* index of the command in its batch */
+    uint32_t leader; /* node that leads the group, as far as the sender knows; 0: unknown */
+    enum forward_verdict verdict;
+    struct bytes reply; /* one complete RESP value for DONE; otherwise empty */
+};
+
+/* start_number is that of the requesting node. The replies echo it. */
+void forward_requests_start(struct buf *out, uint32_t start_number);
+void forward_batch_append(struct buf *out, const struct forward_batch *batch);
+/* Call this batch->count times after each forward_batch_append. */
+void forward_command_append(struct buf *out, struct bytes command);
+/* Appends only the header; the caller sends the command's bytes after it. */
+void forward_command_head_append(struct buf *out, size_t size);
+
+void forward_replies_start(struct buf *out, uint32_t start_number);
+void forward_reply_append(struct buf *out, const struct forward_reply *reply);
+/* Appends only the header; the caller sends the reply's bytes after it. */
+void forward_reply_head_append(struct buf *out, const struct forward_reply *reply);
+
+struct forward_reader {
+    uint32_t start_number;
+    /* private */
+    const uint8_t *at;
+    const uint8_t *end;
+};
+
+/*
+ * These open a reader that borrows the message, or return MALFORMED. They check the framing of the
+ * whole message, so later reads cannot fail, but not the contents of commands.
+ */
+MUST_CHECK enum status forward_requests_read(struct bytes message, struct forward_reader *out);
+MUST_CHECK enum status forward_replies_read(struct bytes message, struct forward_reader *out);
+
+/* Returns whether the whole message has been read. */
+static inline bool forward_is_read(const struct forward_reader *reader)
+{
+    return reader->at == reader->end;
+}
+/* Returns false at the end. All commands of the previous batch must have been read. */
+bool forward_next_batch(struct forward_reader *reader, struct forward_batch *out_batch);
+struct bytes forward_next_command(struct forward_reader *reader);
+/* Returns false at the end of the message. */
+bool forward_next_reply(struct forward_reader *reader, struct forward_reply *out_reply);
+
+#endif

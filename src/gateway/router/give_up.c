@@ -1,0 +1,123 @@
+/*
+ * This file ends commands that their group has not answered, because they timed out or their client
+ * is gone. A command counts as refused only if it is certainly in no log (DUP-6).
+ */
+#include "base/assert.h"
+#include "gateway/router/internal.h"
+#include "protocol/resp_writer.h"
+
+static void leave_batch(struct router *r, struct router_task *t)
+{
+    struct router_batch *b = t->batch;
+    if (t->is_in_shard) {
+        ensure(b->in_shard > 0);
+        b->in_shard--;
+    }
+    router_task_end(t);
+    router_batch_settle(r, b);
+}
+
+/* ---- out of time ----------------------------------------------------------------------------- */
+
+/*
+ * CLUSTERDOWN promises that the command was not executed and never will be (DUP-6). Silence is not
+ * enough: every copy given to a peer or shard must have been refused, and no part executed.
+ */
+void router_give_up(struct router *r, struct router_request *request)
+{
+    bool may_have_executed = false;
+    bool is_named = false;
+    bool has_started = !request->is_queued;
+    uint32_t group = request->task->route->group;
+    if (request->is_queued) {
+        router_dequeue(request);
+        router_stream_changed(r, request->stream);
+    }
+    for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
+        if (t->batch != NULL) {
+            group = is_named ? group : t->route->group;
+            is_named = true;
+            may_have_executed |=
+                t->is_write && !t->has_place && (t->is_sent || t->may_have_executed);
+            leave_batch(r, t);
+        } else if (has_started) {
+            may_have_executed |= t->is_write && router_part_is_possible(t);
+        }
+    }
+    router_parts_release(request);
+    r->stats->requests_given_up++;
+    request->outcome = may_have_executed ? ROUTER_UNKNOWN : ROUTER_REFUSED;
+    if (may_have_executed) {
+        reached("router: outcome unknown");
+        resp_write_errorf(request->reply,
+                          "%s the command may or may not have been executed (no answer from group "
+                          "%u in time)",
+                          status_prefix(STATUS_OUTCOME_UNKNOWN),
+                          group);
+    } else {
+        reached("router: no leader in time");
+        resp_write_errorf(request->reply,
+                          "CLUSTERDOWN group %u has no leader; the command was not executed",
+                          group);
+    }
+    router_finish_request(r, request);
+}
+
+/* ---- the client is gone ---------------------------------------------------------------------- */
+
+void router_drop(struct router *r, struct router_request *request)
+{
+    if (request->is_queued) {
+        router_dequeue(request);
+        router_stream_changed(r, request->stream);
+    }
+    for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
+        if (t->batch != NULL) {
+            leave_batch(r, t);
+        }
+    }
+    router_parts_release(request);
+    request->outcome = ROUTER_REFUSED;
+    router_finish_request(r, request);
+}
+
+void router_stream_drop(struct router *r, struct router_stream *stream)
+{
+    router_enter(r);
+    stream->is_dropped = true;
+    while (!list_is_empty(&stream->queue)) {
+        reached("router: dropped before its run");
+        router_drop(r, container_of(stream->queue.next, struct router_request, link));
+    }
+    router_leave(r);
+}
+
+/* Returns true if no part is in flight, is answered, or may have a copy in a log. */
+static bool is_untouched(const struct router_request *request)
+{
+    for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
+        if (t->batch == NULL || t->batch->state != BATCH_STATE_WAITING ||
+            (t->is_write && t->may_have_executed)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool router_drop_untouched(struct router *r, struct router_batch *b)
+{
+    struct list *link = b->tasks.next;
+    const struct router_task *first = container_of(link, struct router_task, link);
+    if (!first->request->stream->is_dropped) {
+        return false;
+    }
+    while (link != &b->tasks) {
+        struct router_request *request = container_of(link, struct router_task, link)->request;
+        link = link->next;
+        if (is_untouched(request)) {
+            reached("router: dropped before its next attempt");
+            router_drop(r, request); /* dropping the last request releases the batch */
+        }
+    }
+    return list_is_empty(&b->tasks);
+}

@@ -1,0 +1,355 @@
+/* The files of src/gateway/router share these types and functions. Other rooms must not include
+ * them. */
+#ifndef GATEWAY_ROUTER_INTERNAL_H
+#define GATEWAY_ROUTER_INTERNAL_H
+
+#include "base/level.h"
+#include "command/keys/scan.h"
+#include "gateway/router/fan_out_plan.h"
+#include "gateway/router/forward_message.h"
+#include "gateway/router/router.h"
+
+/* While requests wait, deadlines, back-offs and resends are checked at this interval. */
+#define ROUTER_TICK_MS 20u
+/* While a leader is unknown or unreachable, the back-off doubles within this range. */
+#define ROUTER_BACKOFF_MS_MIN 20u
+#define ROUTER_BACKOFF_MS_MAX 200u
+/* This many leader hints in a row are followed immediately; then the router backs off. */
+#define ROUTER_HINTS_MAX 3u
+/* An unanswered request batch is resent after this time, which doubles with each resend. */
+#define ROUTER_RESEND_MS 1000u
+#define ROUTER_RESEND_DOUBLINGS_MAX 3u
+/* A run has at most this many bytes, a few entries' worth, unless its only command is larger. */
+#define ROUTER_BATCH_BYTES_MAX (1u * MIB)
+/* The limit on reads per run doubles with each run and drops to MIN when reads are put back. */
+#define ROUTER_RUN_READS_MIN 16u
+#define ROUTER_RUN_READS_FIRST 512u
+#define ROUTER_RUN_READS_MAX LIMIT_PIPELINE_COMMANDS
+/* Up to this many consecutive reads may go into the log with the writes around them. */
+#define ROUTER_PLACED_MAX 16u
+/* A run stops taking such logged reads at this count, because all its replies arrive at once. */
+#define ROUTER_PLACED_RUN_MAX 1024u
+/* router_flush makes at most this many passes. Work that is ready later gets another turn. */
+#define ROUTER_FLUSHES_MAX 4u
+/* Timeouts grow with the size of a command, by about one second per 16 MiB. */
+#define ROUTER_BYTES_PER_MS (16u * KIB)
+/* At most this many request batches of one peer have replies in the queue for large messages. */
+#define ROUTER_LATE_MAX 16u
+/* A message that reaches this size is sent without waiting for the end of the turn. */
+#define ROUTER_MESSAGE_BYTES (4u * MIB)
+/* One peer may have this many bytes of small commands running here, and as many of large ones. */
+#define ROUTER_SERVED_BYTES_MAX (64u * MIB)
+/* This is the encoded size of the largest command that a client may send. */
+#define ROUTER_COMMAND_BYTES_MAX                                                                   \
+    (ENTRY_COMMAND_HEADER_BYTES + LIMIT_COMMAND_BYTES + 4u * LIMIT_ARGUMENTS)
+/* Larger replies do not fit a message between nodes. */
+#define ROUTER_REPLY_BYTES_MAX (PEER_MESSAGE_BYTES_MAX / 2)
+
+/* A process that is silent for this long may be dead. This must exceed PEER_KEEPALIVE_MS. */
+#define ROUTER_HEARD_MS 1200u
+
+#define ROUTER_BUCKETS 4096u
+/* These bound the tasks and served requests kept for reuse, and the buffers that they keep. */
+#define ROUTER_FREE_MAX 4096u
+#define ROUTER_COMMAND_BYTES_KEPT 1024u
+#define ROUTER_REPLY_BYTES_KEPT 256u
+
+/* Each SCAN step of KEYS and of RANDOMKEY, respectively, examines this many keys. */
+#define ROUTER_CLUSTER_SCAN_KEYS SCAN_KEYS_MAX
+#define ROUTER_RANDOM_KEYS 16u
+
+/*
+ * A cluster scan answers KEYS or RANDOMKEY by scanning one group after another. The task of the
+ * current step owns this state.
+ */
+struct cluster_scan {
+    uint64_t cursor; /* cursor of the current step */
+    uint64_t begin;  /* first cursor; RANDOMKEY stops there after wrapping around */
+    bool has_wrapped;
+    struct buf pattern; /* the pattern of KEYS */
+    size_t count;       /* keys found so far */
+    struct buf keys;    /* those keys, encoded as RESP */
+};
+
+/* This collects the replies to the parts of a fanned-out command. */
+struct fan_out {
+    struct fan_out_plan plan;
+    uint32_t waiting; /* parts without an answer */
+    uint64_t bytes;   /* size of the replies so far; those beyond the reply limit are dropped */
+};
+
+/* A task is one encoded command for one group: a client's whole command, or one part of it. */
+struct router_task {
+    struct list link;      /* in batch->tasks, or in router.free_tasks */
+    struct list all_link;  /* in router.all_tasks */
+    struct list open_link; /* in route.open while a write has a sequence but no answer */
+    struct router *router;
+    struct router_request *request; /* NULL if given up while the local shard still has the task */
+    struct router_batch *batch;     /* NULL before dispatch and after the answer */
+    struct router_task *next_part;
+    struct fan_out *fan_out;           /* set only on the first part of a fan-out */
+    struct cluster_scan *cluster_scan; /* set only on a step of KEYS or RANDOMKEY */
+    struct route *route;
+    uint64_t sequence; /* assigned to a write when its run starts */
+    /*
+     * This counts the attempts that nobody answered in time. It outlasts the batch, or a long read
+     * that is put back would never get the time that it needs.
+     */
+    unsigned resends;
+    uint32_t item;          /* index within the current attempt */
+    bool is_write;          /* the command goes into the log */
+    bool has_place;         /* a read logged among writes; is_write is set too */
+    bool is_freeing;        /* a write that is accepted even when the disks are full */
+    bool is_stamped;        /* a large command already has its sequence and watermark */
+    bool is_sent;           /* sent in the current attempt, with no verdict yet */
+    bool may_have_executed; /* an earlier attempt may have proposed it */
+    bool is_answered;       /* a read whose reply waits for those of earlier reads */
+    bool is_in_shard;       /* the local shard has the task */
+    uint64_t charged;       /* its share of router.memory */
+    struct bytes command;   /* the encoded command, in `bytes` or, if large, in `memory` */
+    struct shared *memory;  /* NULL unless a large command was encoded in place */
+    struct buf bytes;
+    struct buf reply;
+    struct shard_request shard;
+};
+
+enum batch_state {
+    /* The batch awaits its next attempt in route.waiting, or the next tick in
+     * router.turned_away. */
+    BATCH_STATE_WAITING,
+    BATCH_STATE_LOCAL,  /* in the local shard */
+    BATCH_STATE_STAGED, /* in peer.staged; its message is not sent yet */
+    BATCH_STATE_REMOTE, /* in router.in_flight */
+    BATCH_STATE_FAILED, /* in router.failed until the rest of the reply message is read */
+};
+
+/* A request batch is the commands of a run that travel to one group, with their current attempt. */
+struct router_batch {
+    struct list link; /* in the list for its state, or in router.free_batches */
+    struct list all_link;
+    struct list bucket_link; /* in router.buckets while remote */
+    struct route *route;
+    struct list tasks;   /* not answered, in order */
+    struct list *cursor; /* the task last answered in this attempt, or the list head */
+    enum batch_state state;
+    bool has_failed;      /* a task of this attempt was refused or lost */
+    bool is_full;         /* the first failure was SHARD_FULL: the turn's reply budget */
+    bool is_out_of_space; /* a write got NO_SPACE, so no later task is submitted */
+    bool is_spent;        /* that write was refused even though it frees space */
+    bool is_turned_away;  /* the leader refused this batch but may accept others */
+    bool is_submitting;   /* inside the loop over shard_submit */
+    bool is_following;    /* the reads run on the local follower (READ-7) */
+    bool is_for_leader;   /* the local follower refused a read, so the leader must answer */
+    uint64_t attempt;     /* ticket of the remote attempt; other tickets are ignored */
+    uint32_t target;      /* the node to which the attempt goes */
+    uint32_t in_shard;    /* tasks in the local shard */
+    uint64_t due_us;      /* when a remote batch is resent */
+};
+
+/* A route is this node's state for sending to one group. */
+struct route {
+    uint32_t group;
+    const struct router_group *where;
+    uint64_t sequence_last;
+    struct list open;           /* struct router_task by sequence: not answered, not given up */
+    struct list window_blocked; /* struct router_stream.dirty_link: the window is full */
+    struct list waiting;        /* struct router_batch */
+    struct list waiting_link;   /* in router.waiting_routes */
+    uint32_t hint;              /* the leader according to other nodes, or 0 */
+    uint32_t hints_followed;
+    uint32_t member_next; /* the member to ask next if there is no local replica */
+    uint32_t backoff_ms;  /* the last back-off; 0 after a success */
+    uint64_t retry_us;    /* earliest time of the next dispatch; 0 means now */
+};
+
+struct router_peer {
+    struct list staged;      /* struct router_batch */
+    struct list staged_link; /* in router.staged_peers */
+    struct buf requests;
+    struct list replies_link; /* in router.replying_peers */
+    struct buf replies;
+    uint32_t node;
+    uint32_t start_number;    /* from the peer's newest request message */
+    uint32_t heard;           /* start_number if seen on the current connection, otherwise 0 */
+    uint64_t served_bytes[2]; /* bytes running here: [0] small commands, [1] large ones */
+    /* These tickets have a large reply queued, which their later replies must not overtake. */
+    uint64_t late[ROUTER_LATE_MAX];
+    uint32_t late_count;
+};
+
+struct router {
+    struct env *env;
+    struct peers *peers;
+    struct stats *stats;
+    struct router_options options;
+    struct route *routes;           /* [0 … group_count] */
+    struct router_peer *peer_table; /* [0 … PEER_NODES_MAX] */
+
+    struct list dirty;          /* struct router_stream: may start their next run */
+    struct list resting;        /* streams whose reads were put back; dirty from the next turn on */
+    struct list waiting_routes; /* struct route with batches that wait */
+    struct list staged_peers;
+    struct list replying_peers;
+    struct list in_flight; /* struct router_batch, remote, soonest resend first */
+    struct list failed;
+    struct list turned_away;             /* struct router_batch */
+    struct list buckets[ROUTER_BUCKETS]; /* remote batches by attempt */
+    struct list deadlines;               /* struct router_request, started, soonest first */
+    struct list finished;                /* struct router_request: done() is due */
+    uint64_t attempt_last;
+    uint64_t order_token_last; /* the last shard_request.order_token; one per attempt run here */
+    uint64_t memory;
+    unsigned depth; /* nesting of public calls; done() runs when the outermost ends */
+    /* A barrier was reached in this pass, so its owner may have submitted more. */
+    bool has_barrier_up;
+    bool has_served_failed;   /* a served request was refused or lost, see serve_forwarded.c */
+    bool has_served_no_space; /* a served request was refused because the disks are full */
+    struct env_timer tick;    /* runs while there are deadlines */
+    struct env_timer wake;    /* asks for another turn */
+    bool is_ticking;
+    bool is_waking;
+    bool is_stopped;
+
+    struct list all_tasks;
+    struct list all_batches;
+    struct list all_served;
+    struct list free_tasks;
+    struct list free_batches;
+    struct list free_served;
+    size_t free_task_count;
+    size_t free_served_count;
+
+    struct bytes *args; /* scratch */
+    size_t args_capacity;
+    uint32_t *part_of_group; /* scratch [group_count + 1], zeros between calls */
+};
+
+/* router.c */
+void router_enter(struct router *r);
+/* Asks for another turn. */
+void router_wake(struct router *r);
+/* Returns whether the node has sent anything within ROUTER_HEARD_MS. */
+bool router_hears(const struct router *r, uint32_t node);
+void router_leave(struct router *r);
+struct bytes *router_args(struct router *r, size_t count);
+/* Starts the request's timeout. Call when its run starts. */
+void router_start_deadline(struct router *r, struct router_request *request, bool has_leader);
+/* Returns the group that serves a SCAN with this cursor. */
+uint32_t router_group_of_cursor(const struct router *r, uint64_t cursor);
+/* Schedules done() for a request whose reply is complete. */
+void router_finish_request(struct router *r, struct router_request *request);
+/* `command` is the request's own command, or SCAN for a step of a cluster scan. */
+struct router_task *router_task_create(struct router *r,
+                                       struct router_request *request,
+                                       const struct command *command,
+                                       struct route *route,
+                                       const struct bytes *args,
+                                       size_t arg_count);
+/* Releases a task. If the local shard still has it, that happens when the shard returns it. */
+void router_task_release(struct router_task *t);
+void router_task_charge(struct router_task *t);
+void router_parts_release(struct router_request *request);
+void router_send_replies(struct router *r, struct router_peer *peer);
+void router_drop_replies(struct router *r, struct router_peer *peer);
+
+/* fan_out.c */
+/* Creates a task per group. Returns false after finishing the request with an error instead. */
+bool router_fan_out(struct router *r, struct router_request *request);
+/* Creates a task with the same command for every data group. */
+void router_fan_out_all(struct router *r, struct router_request *request);
+void router_fan_out_destroy(struct fan_out *fan_out);
+/* Keeps the part's reply for the merge. */
+void router_part_answered(struct router_task *t);
+/* Writes request->reply from those of the parts. */
+void router_merge(struct router_request *request);
+/* Writes the error for a reply that does not fit the command, as when nodes disagree about it. */
+void router_write_unexpected(struct router_request *request);
+/* Returns whether an answered part of a write may have been executed. */
+bool router_part_is_possible(const struct router_task *t);
+
+/* cluster_scan.c */
+void router_cluster_scan_begin(struct router *r, struct router_request *request);
+/*
+ * Consumes the reply to a step whose task has left its batch. Returns true if request->task is now
+ * the next step, or false if request->reply is complete.
+ */
+bool router_cluster_scan_goes_on(struct router_request *request);
+void router_cluster_scan_destroy(struct cluster_scan *cluster_scan);
+
+/* stream.c */
+/* Returns whether the reply is an UNKNOWNRESULT error. */
+bool router_is_unknown(struct bytes reply);
+void router_stream_changed(struct router *r, struct router_stream *stream);
+void router_stream_start(struct router *r, struct router_stream *stream);
+/* Turns a read that was to be logged, but is in no log, back into an ordinary read. */
+void router_leave_place(struct router_task *t);
+/* Puts the batch's unexecuted reads back at the front of their stream, in order. */
+void router_stream_return(struct router *r, struct router_batch *b);
+/* Ends a task that has its reply, and finishes the request if no part or step remains. */
+void router_task_answered(struct router_task *t);
+/* Removes a task from its batch and from the open writes, so that its stream can continue. */
+void router_task_end(struct router_task *t);
+/* Removes a request from its stream's queue. */
+void router_dequeue(struct router_request *request);
+/* Returns the sequence up to which all writes to the group are answered or given up. */
+uint64_t router_acked_watermark(const struct route *route);
+
+/* give_up.c */
+/* Ends a request that has timed out, with CLUSTERDOWN or UNKNOWNRESULT. */
+void router_give_up(struct router *r, struct router_request *request);
+/* Ends a request without a reply. Its client must be gone, and no group may have any part of it. */
+void router_drop(struct router *r, struct router_request *request);
+/* Drops each request in b that router_drop allows. Returns true if that emptied and released b. */
+bool router_drop_untouched(struct router *r, struct router_batch *b);
+
+/* leader.c */
+/* Returns whether there is a node to which the group's commands could be sent now. */
+bool router_has_leader(struct router *r, struct route *route);
+/* A settled replica here learns of a new leader as soon as any node does. */
+bool router_hears_of_leaders(const struct route *route);
+/* Returns the node to send to, or 0 if there is none at the moment. */
+uint32_t router_target_of(struct router *r, struct route *route);
+void router_back_off(struct router *r, struct route *route);
+/* Notes that `from` does not lead or is unreachable. `hint` is the leader it names, or 0. */
+void router_not_leader(struct router *r, struct route *route, uint32_t from, uint32_t hint);
+/* The node that answered is the leader, unless the answer came from the local follower. */
+void router_note_answer(const struct router_batch *b, uint32_t self);
+
+/* batch.c */
+struct router_batch *router_batch_create(struct router *r, struct route *route);
+void router_batch_dispatch(struct router *r, struct router_batch *b);
+/*
+ * Delivers replies that no longer wait, and ends or retries the batch. Call after tasks leave it.
+ */
+void router_batch_settle(struct router *r, struct router_batch *b);
+void router_dispatch_waiting(struct router *r);
+/* Makes the batches that a leader turned away ready for another attempt. */
+void router_take_back(struct router *r);
+void router_send_staged(struct router *r);
+/* Sends the requests of a group that are under way elsewhere to its leader, if that is known. */
+void router_turn_to_leader(struct router *r, struct route *route);
+void router_resend_overdue(struct router *r, uint64_t now_us);
+void router_receive_replies(struct router *r, uint32_t node, struct forward_reader *reader);
+
+/* check_forwarded.c */
+/* Returns whether a peer's command passes a gateway's checks and bears that peer's identity. */
+bool router_is_good(struct router *r,
+                    const struct router_peer *peer,
+                    uint32_t group,
+                    struct bytes command);
+
+/* serve_forwarded.c */
+void router_serve(struct router *r, uint32_t node, struct forward_reader *reader);
+void router_serve_destroy(struct router *r);
+
+static inline bool router_is_member(const struct route *route, uint32_t node)
+{
+    for (uint32_t i = 0; i < route->where->node_count; i++) {
+        if (route->where->nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+#endif

@@ -1,0 +1,23 @@
+router_lib = static_library(
+    'room_router',
+    files(
+        'batch.c',
+        'check_forwarded.c',
+        'cluster_scan.c',
+        'fan_out.c',
+        'fan_out_plan.c',
+        'forward_message.c',
+        'give_up.c',
+        'leader.c',
+        'router.c',
+        'serve_forwarded.c',
+        'stream.c',
+    ),
+    include_directories: root_inc,
+    dependencies: [shard_dep],
+)
+router_dep = declare_dependency(
+    link_with: router_lib,
+    include_directories: root_inc,
+    dependencies: [shard_dep],
+)

@@ -1,0 +1,199 @@
+/*
+ * The router lets any node accept any command. It finds the group of the command's keys and that
+ * group's leader, local or remote, and brings back the reply within request_timeout_ms, even across
+ * leader changes.
+ *
+ * The commands of one stream take effect in the order submitted (ORD-7). Only the commands of one
+ * run are in flight together: consecutive reads, or consecutive writes, for one group, sent as one
+ * request batch. The next run starts when that batch is answered. The parts of a fanned-out command
+ * run concurrently with each other, but with nothing else in their stream. The SCANs that implement
+ * KEYS and RANDOMKEY run one at a time, each with a full timeout.
+ *
+ * Each write gets the next sequence number for its group and keeps it across retries (DUP-1 to
+ * DUP-4). Every write also carries the acked watermark, up to which all writes are answered or
+ * given up. Giving up a write lets the watermark pass it; once an entry with that watermark is
+ * applied, the write can never execute.
+ */
+#ifndef GATEWAY_ROUTER_ROUTER_H
+#define GATEWAY_ROUTER_ROUTER_H
+
+#include "base/stat.h"
+#include "command/command.h"
+#include "env/env.h"
+#include "peer/peers.h"
+#include "shard/shard.h"
+
+#define ROUTER_REQUEST_TIMEOUT_MS_DEFAULT 5000u
+/* Commands and replies of at least this size travel in their own messages and are not copied. */
+#define ROUTER_LARGE_BYTES (512u * KIB)
+
+/* Describes where a group's replicas are. After a change, call router_group_changed. */
+struct router_group {
+    struct shard *shard;     /* NULL if this node has no replica of the group */
+    struct replica *replica; /* NULL if shard is NULL */
+    /* The replica here is joining or leaving, so it may not hear of the leader. */
+    bool is_passing;
+    uint32_t node_count; /* nodes that hold a replica */
+    uint32_t nodes[ENGINE_MEMBERS_MAX];
+};
+
+struct router_options {
+    uint32_t node; /* with start_number, the prefix of all request ids */
+    uint32_t start_number;
+    uint64_t sequence_base;            /* All sequences lie above it (DUP-1). */
+    uint32_t group_count;              /* groups 1 … group_count hold the slots, 0 the metadata */
+    const struct router_group *groups; /* [0 … group_count]; must outlive the router */
+    uint32_t request_timeout_ms;       /* 0 selects the default */
+    /* This reports the sequence of each write whose stream has a `writer`. */
+    void (*wrote)(void *owner, uint32_t writer, uint32_t group, uint64_t sequence);
+    /* Returns the start number up to which a node is gone for good (TXN-12). It may be NULL. */
+    uint32_t (*start_closed)(void *owner, uint32_t node);
+    void *owner;
+};
+
+/* A stream keeps one connection's commands in order. The caller owns it. */
+struct router_stream {
+    /* private */
+    struct list queue;      /* struct router_request: not sent yet, in order */
+    struct list dirty_link; /* in a router list only while `queue` is not empty */
+    uint32_t outstanding;   /* requests of the current run, or parts of the current command */
+    uint32_t reads_max;     /* most reads in the next run */
+    bool is_paused;         /* no run of reads starts */
+    bool is_dropped;        /* nothing starts any more; other rooms may read this field */
+    uint32_t writer;        /* The owner may set this; see router_options.wrote. */
+};
+void router_stream_init(struct router_stream *stream);
+
+/* The outcome tells the caller what happened to a command without parsing its reply. */
+enum router_outcome {
+    ROUTER_DONE,    /* the group answered, with a result or the command's own error */
+    ROUTER_REFUSED, /* not executed, and it never will be (DUP-6) */
+    ROUTER_UNKNOWN, /* may have been executed or may still be, or the reply was lost */
+};
+
+/* The caller owns the request and keeps it alive until done() is called. */
+struct router_request {
+    /* Set by the caller: */
+    const struct command *command;
+    const struct bytes *args; /* args[0] is the name; borrowed until router_submit returns */
+    size_t arg_count;
+    uint8_t resp;
+    uint8_t database;
+    struct router_stream *stream; /* lives until done() */
+    struct buf *reply;            /* the reply is appended to it before done() */
+    /* If not NULL, this buffer contains the arguments in order. The router may take it over for a
+     * large command, leaving it empty. */
+    struct buf *memory;
+    bool is_reading; /* for a barrier: wait while the stream is paused, as reads do */
+    void (*done)(struct router_request *r);
+    /* Set before done(): */
+    enum router_outcome outcome;
+    /* A read that one shard of this node has answered has seen this entry. Others leave it. */
+    uint64_t read_index;
+    /* private */
+    struct list link;          /* in stream->queue, or in router.finished, or unlinked */
+    struct list deadline_link; /* in router.deadlines, once its run has started */
+    uint64_t submitted_us;
+    uint64_t deadline_us;
+    struct router_task *task; /* the first part; NULL once answered */
+    bool is_queued;
+    bool is_barrier;
+};
+
+struct router;
+
+struct router *router_create(struct env *env,
+                             struct peers *peers,
+                             struct stats *stats,
+                             const struct router_options *options);
+/* Stops all timers for a clean shutdown. Waiting requests no longer time out. */
+void router_stop(struct router *r);
+/* Frees memory without calling env. Timers must be stopped, or env gone. Accepts NULL. */
+void router_destroy(struct router *r);
+
+/* Returns the group that owns a slot. Each group owns a contiguous range. */
+uint32_t router_group_of_slot(const struct router *r, uint16_t slot);
+/* Returns the node believed to lead the group, or 0 if none is known. */
+uint32_t router_leader_of(const struct router *r, uint32_t group);
+
+/*
+ * Submits a command that has passed command_resolve and is not LOCAL. Unless the router is
+ * destroyed first, done() is always called, but never from inside this call. done() may submit more
+ * requests, even to the same stream.
+ */
+void router_submit(struct router *r, struct router_request *request);
+/* Submits a metadata (group 0) or internal command to the given group, regardless of its keys. */
+void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request);
+
+/*
+ * Reserves a position in the stream without a command. Set only stream, done and is_reading. done()
+ * is called when all earlier requests are answered, and no later request starts before
+ * router_end_barrier, which done() itself may call. The caller keeps the request and the stream
+ * alive until then.
+ */
+void router_submit_barrier(struct router *r, struct router_request *request);
+void router_end_barrier(struct router *r, struct router_request *request);
+
+/* Returns the request behind an active or queued barrier if that is a barrier too, or else NULL. */
+static inline struct router_request *router_next_barrier(const struct router_request *request)
+{
+    const struct list *queue = &request->stream->queue;
+    struct list *next = request->is_queued ? request->link.next : queue->next;
+    if (next == queue) {
+        return NULL;
+    }
+    struct router_request *other = container_of(next, struct router_request, link);
+    return other->is_barrier ? other : NULL;
+}
+
+/* Removes a barrier that waits behind an active one. Its done() is not called. */
+static inline void router_withdraw_barrier(struct router_request *request)
+{
+    list_remove(&request->link);
+    request->is_queued = false;
+}
+
+/*
+ * Pauses or resumes a stream whose client is not reading replies. While it is paused, no run of
+ * reads and no reading barrier starts. Writes, and reads already sent, continue.
+ */
+void router_stream_pause(struct router *r, struct router_stream *stream, bool is_paused);
+
+/*
+ * Drops a stream whose client is gone: nothing in it starts any more, and nothing may be submitted
+ * to it. Queued requests end as ROUTER_REFUSED without a reply. Their done() runs inside this call
+ * or, if this is called from a done(), after that returns. A command that was sent continues with
+ * all its parts until its outcome is known, and an active barrier stays active.
+ */
+void router_stream_drop(struct router *r, struct router_stream *stream);
+
+/* Returns whether a stream is ready, so that router_flush would start sending. */
+bool router_is_ready(const struct router *r);
+/* Sends everything that is ready. Call at the end of each turn, before the shards are flushed. */
+void router_flush(struct router *r);
+/*
+ * Sends replies to other nodes, and requests another turn if work became ready after router_flush.
+ * Call after the shards are flushed and before peers_flush.
+ */
+void router_flush_replies(struct router *r);
+
+/* Handles a MESSAGE_REQUESTS or MESSAGE_REPLIES. On MALFORMED, no part of it has been used. */
+MUST_CHECK enum status router_received(struct router *r, uint32_t node, struct bytes message);
+void router_connected(struct router *r, uint32_t node);
+void router_disconnected(struct router *r, uint32_t node);
+/* Reports that a group's leader or term has changed, so that waiting requests are retried. */
+void router_leader_changed(struct router *r, uint32_t group);
+/* Reports what a node says about leading a group. A settled replica here knows better. */
+void router_note_leader(struct router *r, uint32_t group, uint32_t node, bool leads);
+/* Reports that the group's struct router_group has changed. */
+void router_group_changed(struct router *r, uint32_t group);
+
+/* Returns whether that process is alive: it has sent requests, and its node sent data recently. */
+bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number);
+
+/* Returns the bytes of memory that commands use in the router, not counting the shards. */
+uint64_t router_memory(const struct router *r);
+/* Returns how long a command may wait for its reply. */
+uint32_t router_request_timeout_ms(const struct router *r);
+
+#endif

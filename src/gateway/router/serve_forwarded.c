@@ -1,0 +1,328 @@
+/*
+ * This file runs requests that other nodes forward here. They are not trusted: a command reaches a
+ * shard only if it passes the checks in check_forwarded.c.
+ */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "gateway/router/internal.h"
+#include "protocol/resp_writer.h"
+
+/* This tracks one forwarded command while a local shard has it. */
+struct served {
+    struct list all_link; /* in router.all_served */
+    struct list link;     /* in router.free_served */
+    struct router *router;
+    struct router_peer *peer;
+    struct route *route;
+    uint64_t ticket;
+    uint32_t item;
+    uint32_t start_number; /* start number of the requesting node */
+    uint64_t charged;
+    struct shared *memory; /* the message taken over for a large command, or NULL */
+    struct buf bytes;      /* a copy of the command if `memory` is NULL */
+    struct buf reply;
+    struct shard_request shard;
+};
+
+static void served_destroy(struct served *s)
+{
+    list_remove(&s->all_link);
+    shared_unref(s->memory);
+    buf_deinit(&s->bytes);
+    buf_deinit(&s->reply);
+    mem_free(s);
+}
+
+static struct served *served_create(struct router *r)
+{
+    struct list *link = list_take_first(&r->free_served);
+    if (link != NULL) {
+        r->free_served_count--;
+        return container_of(link, struct served, link);
+    }
+    struct served *s = mem_alloc_zero(sizeof *s);
+    list_init(&s->link);
+    list_append(&r->all_served, &s->all_link);
+    buf_init(&s->bytes, ROUTER_COMMAND_BYTES_MAX);
+    buf_init(&s->reply, SIZE_MAX / 2);
+    return s;
+}
+
+static void served_release(struct router *r, struct served *s)
+{
+    if (r->free_served_count >= ROUTER_FREE_MAX) {
+        served_destroy(s);
+        return;
+    }
+    shared_unref(s->memory);
+    s->memory = NULL;
+    buf_clear(&s->bytes, ROUTER_COMMAND_BYTES_KEPT);
+    buf_clear(&s->reply, ROUTER_REPLY_BYTES_KEPT);
+    list_append(&r->free_served, &s->link);
+    r->free_served_count++;
+}
+
+void router_serve_destroy(struct router *r)
+{
+    while (!list_is_empty(&r->all_served)) {
+        served_destroy(container_of(r->all_served.next, struct served, all_link));
+    }
+}
+
+/* ---- replies --------------------------------------------------------------------------------- */
+
+/*
+ * Returns whether the reply goes into the queue for large messages, which others overtake. Large
+ * replies do, and so does the rest of their batch: a refusal that overtook a reply would void the
+ * attempt that it answers.
+ */
+static bool is_late(struct router *r, struct router_peer *peer, const struct forward_reply *reply)
+{
+    if (peer->late_count > 0 && peers_queued_bytes(r->peers, peer->node, PEER_LARGE) == 0) {
+        peer->late_count = 0;
+    }
+    for (uint32_t i = 0; i < peer->late_count; i++) {
+        if (peer->late[i] == reply->ticket) {
+            return true;
+        }
+    }
+    if (reply->reply.size < ROUTER_LARGE_BYTES || peer->late_count == ROUTER_LATE_MAX ||
+        peers_level(r->peers, peer->node) < LEVEL_PIECES) {
+        return false;
+    }
+    peer->late[peer->late_count++] = reply->ticket;
+    return true;
+}
+
+/* Sends a reply in its own message. If it is lost the gateway retries, which is safe (DUP-2). */
+static void send_late(struct router *r,
+                      struct router_peer *peer,
+                      const struct forward_reply *reply,
+                      struct buf *memory)
+{
+    struct buf message;
+    buf_init(&message, SIZE_MAX / 2);
+    forward_replies_start(&message, peer->start_number);
+    forward_reply_head_append(&message, reply);
+    struct bytes head = buf_bytes(&message);
+    bool is_sent = false;
+    if (reply->reply.size >= ROUTER_LARGE_BYTES) {
+        struct shared *shared = shared_create(memory);
+        is_sent = peers_send_shared(r->peers, peer->node, PEER_LARGE, head, reply->reply, shared);
+        shared_unref(shared);
+    } else {
+        struct bytes parts[2] = {head, reply->reply};
+        is_sent = peers_send(r->peers, peer->node, PEER_LARGE, parts, 2);
+    }
+    if (!is_sent) {
+        reached("router: large reply dropped");
+    }
+    buf_deinit(&message);
+}
+
+/* `memory` contains the reply and may be taken over if the reply is large. */
+static void append_reply(struct router *r,
+                         struct router_peer *peer,
+                         uint32_t start_number,
+                         const struct forward_reply *reply,
+                         struct buf *memory)
+{
+    if (peer->start_number != start_number) {
+        reached("router: reply for an earlier start");
+        return;
+    }
+    if (is_late(r, peer, reply)) {
+        send_late(r, peer, reply, memory);
+        return;
+    }
+    size_t before = peer->replies.size;
+    if (before == 0) {
+        forward_replies_start(&peer->replies, start_number);
+        list_append(&r->replying_peers, &peer->replies_link);
+    }
+    forward_reply_append(&peer->replies, reply);
+    r->memory += peer->replies.size - before;
+    if (peer->replies.size >= ROUTER_MESSAGE_BYTES) {
+        router_send_replies(r, peer);
+    }
+}
+
+static void refuse(struct router *r,
+                   struct router_peer *peer,
+                   const struct forward_batch *batch,
+                   uint32_t item,
+                   enum forward_verdict verdict)
+{
+    bool is_known = batch->group <= r->options.group_count;
+    struct forward_reply reply = {
+        .ticket = batch->ticket,
+        .item = item,
+        .leader = is_known ? router_leader_of(r, batch->group) : 0,
+        .verdict = verdict,
+    };
+    append_reply(r, peer, peer->start_number, &reply, NULL);
+}
+
+static enum forward_verdict forward_verdict_of(enum shard_verdict verdict)
+{
+    switch (verdict) {
+    case SHARD_DONE:
+        return FORWARD_DONE;
+    case SHARD_REFUSED:
+        return FORWARD_REFUSED;
+    case SHARD_LOST:
+        return FORWARD_LOST;
+    case SHARD_FULL:
+        return FORWARD_FULL;
+    case SHARD_NO_SPACE:
+        return FORWARD_NO_SPACE;
+    }
+    unreachable("every verdict of a shard is handled");
+}
+
+/* Large and small commands have separate counters, so that large ones cannot crowd out the rest. */
+static uint64_t *served_bytes(struct router_peer *peer, size_t command_size)
+{
+    return &peer->served_bytes[command_size >= ROUTER_LARGE_BYTES ? 1 : 0];
+}
+
+static void on_served(struct shard_request *shard, enum shard_verdict verdict)
+{
+    struct served *s = container_of(shard, struct served, shard);
+    struct router *r = s->router;
+    if (verdict != SHARD_DONE) {
+        r->has_served_no_space = r->has_served_no_space || verdict == SHARD_NO_SPACE;
+        r->has_served_failed = true;
+        buf_clear(&s->reply, 0);
+    } else if (s->reply.size > ROUTER_REPLY_BYTES_MAX) {
+        buf_clear(&s->reply, 0);
+        resp_write_errorf(&s->reply,
+                          "%s the command was executed; its reply is larger than %u bytes",
+                          status_prefix(STATUS_OUTCOME_UNKNOWN),
+                          ROUTER_REPLY_BYTES_MAX);
+    }
+    struct forward_reply reply = {
+        .ticket = s->ticket,
+        .item = s->item,
+        .leader = router_leader_of(r, s->route->group),
+        .verdict = forward_verdict_of(verdict),
+        .reply = buf_bytes(&s->reply),
+    };
+    append_reply(r, s->peer, s->start_number, &reply, &s->reply);
+    r->memory -= s->charged;
+    *served_bytes(s->peer, s->charged - sizeof *s) -= s->charged;
+    served_release(r, s);
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+/* A large command that ends its message takes over that memory, as the rest is already read. */
+static struct bytes pin_command(struct router *r,
+                                struct served *s,
+                                struct bytes command,
+                                bool is_last)
+{
+    struct buf message;
+    if (is_last && command.size >= ROUTER_LARGE_BYTES && peers_keep_received(r->peers, &message)) {
+        s->memory = shared_create(&message);
+        return command;
+    }
+    buf_append_bytes(&s->bytes, command);
+    return buf_bytes(&s->bytes);
+}
+
+static struct served *serve_one(struct router *r,
+                                struct router_peer *peer,
+                                const struct forward_batch *batch,
+                                uint32_t item,
+                                struct bytes command,
+                                bool is_last)
+{
+    struct served *s = served_create(r);
+    s->router = r;
+    s->peer = peer;
+    s->route = &r->routes[batch->group];
+    s->ticket = batch->ticket;
+    s->item = item;
+    s->start_number = peer->start_number;
+    s->charged = sizeof *s + command.size;
+    s->shard = (struct shard_request){
+        .bytes = pin_command(r, s, command, is_last),
+        .memory = s->memory,
+        .reply = &s->reply,
+        .done = on_served,
+        .order_token = r->order_token_last, /* shared by the whole batch */
+    };
+    r->stats->requests_served++;
+    r->memory += s->charged;
+    *served_bytes(peer, command.size) += s->charged;
+    return s;
+}
+
+/* Returns false if the command is refused unproposed; the rest of its batch must be refused too. */
+static bool serve_command(struct router *r,
+                          struct router_peer *peer,
+                          const struct forward_batch *batch,
+                          uint32_t item,
+                          struct bytes command,
+                          bool is_last)
+{
+    struct shard *shard =
+        batch->group <= r->options.group_count ? r->routes[batch->group].where->shard : NULL;
+    if (shard == NULL) {
+        reached("router: asked for a group of others");
+        return false;
+    }
+    uint64_t served = *served_bytes(peer, command.size);
+    if (served > 0 && served + command.size > ROUTER_SERVED_BYTES_MAX) {
+        reached("router: too many requests of one peer");
+        return false;
+    }
+    if (!router_is_good(r, peer, batch->group, command)) {
+        reached("router: bad request of a peer");
+        return false;
+    }
+    struct served *s = serve_one(r, peer, batch, item, command, is_last);
+    shard_submit(shard, &s->shard); /* may release s */
+    return true;
+}
+
+/*
+ * A request batch is one run of one connection, so no command may take effect without those before
+ * it (ORD-7). The first refusal therefore applies to the rest. NO_SPACE is repeated as such,
+ * because it is the final answer for each write that has no other copy.
+ */
+static void serve_batch(struct router *r,
+                        struct router_peer *peer,
+                        const struct forward_batch *batch,
+                        struct forward_reader *reader)
+{
+    r->has_served_failed = false;
+    r->has_served_no_space = false;
+    r->order_token_last++;
+    bool is_refused = false;
+    for (uint32_t item = 0; item < batch->count; item++) {
+        struct bytes command = forward_next_command(reader);
+        bool is_last = forward_is_read(reader);
+        is_refused = is_refused || r->has_served_failed ||
+                     !serve_command(r, peer, batch, item, command, is_last);
+        if (is_refused) {
+            bool is_full = r->has_served_no_space;
+            refuse(r, peer, batch, item, is_full ? FORWARD_NO_SPACE : FORWARD_REFUSED);
+        }
+    }
+}
+
+void router_serve(struct router *r, uint32_t node, struct forward_reader *reader)
+{
+    struct router_peer *peer = &r->peer_table[node];
+    if (peer->start_number != reader->start_number) {
+        router_drop_replies(r, peer); /* the process that asked for them is dead */
+        peer->start_number = reader->start_number;
+    }
+    peer->heard = reader->start_number;
+    struct forward_batch batch;
+    while (forward_next_batch(reader, &batch)) {
+        serve_batch(r, peer, &batch, reader);
+    }
+}

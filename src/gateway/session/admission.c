@@ -1,0 +1,329 @@
+/*
+ * This file admits a connection's commands by the rights of its user, and applies a change of the
+ * users to what connections have begun (ACL-4).
+ */
+#include "base/crc.h"
+#include "base/mem.h"
+#include "command/admin/client_tracking.h"
+#include "command/admin/login.h"
+#include "command/rights.h"
+#include "gateway/session/internal.h"
+#include "protocol/resp_writer.h"
+
+/* Nodes that have just come back are connected within this time. */
+#define OUTAGE_WAIT_US ((uint64_t)2 * 1000 * 1000)
+
+static struct bytes rights_of(const struct session *session)
+{
+    return buf_bytes(&session->client.user->rights);
+}
+
+/* ---- waiting for current users --------------------------------------------------------------- */
+
+/* If one of these failed for a moment, the commands behind it would mean something else. */
+static bool only_sets_context(const struct command *command)
+{
+    static const char *const names[] = {"multi", "discard", "select", "reset", "quit"};
+    for (size_t i = 0; command->container == NULL && i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(command->name, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node that has never heard of users lets operators look at it, even without a majority. */
+static bool stays_on_node(const struct acl *acl,
+                          const struct command *command,
+                          const struct bytes *args,
+                          size_t arg_count)
+{
+    struct credentials credentials;
+    return command->policy == COMMAND_LOCAL &&
+           (command->flags & (COMMAND_PUBSUB | COMMAND_PREPARED)) == 0 &&
+           (command->container == NULL || strcmp(command->container, "acl") != 0) &&
+           !command_credentials(command, args, arg_count, &credentials) &&
+           !command_sets_password(command, args, arg_count, acl) &&
+           !command_listens(command, args, arg_count);
+}
+
+static bool needs_current_users(const struct acl *acl,
+                                const struct command *command,
+                                const struct bytes *args,
+                                size_t arg_count)
+{
+    if (acl->state == ACL_UNSURE) {
+        return !stays_on_node(acl, command, args, arg_count);
+    }
+    return !only_sets_context(command);
+}
+
+/* Whoever logs in to ask what is wrong would give up before the request timeout (ACL-7). */
+static bool has_waited_enough(const struct session *session, const struct command *command)
+{
+    const struct server *s = session->server;
+    bool asks_for_state = command->container != NULL && strcmp(command->container, "dougong") == 0;
+    return s->missing != NULL && (asks_for_state || (command->flags & COMMAND_NO_AUTH) != 0) &&
+           session->level_wait != LEVEL_WAIT_NONE &&
+           env_now_us(s->env) - session->level_wait_us >= OUTAGE_WAIT_US;
+}
+
+static void refuse_without_users(const struct server *s, struct buf *reply)
+{
+    if (s->missing != NULL) {
+        resp_write_errorf(reply,
+                          SESSION_NO_MAJORITY " (missing nodes: %s)" SESSION_NO_USERS,
+                          s->missing);
+    } else {
+        resp_write_error(reply, SESSION_USERS_UNKNOWN);
+    }
+}
+
+/* ---- admitting ------------------------------------------------------------------------------- */
+
+void session_log_denial(struct session *session, const struct verdict *v, const char *context)
+{
+    session_measure(session, env_now_us(session->server->env));
+    verdict_log(v, &session->server->facts, &session->client, context, NULL);
+}
+
+static bool may(struct session *session,
+                const struct txn_command *c,
+                enum verdict_place place,
+                struct buf *reply)
+{
+    struct verdict v = command_may(rights_of(session), c->command, c->args, c->arg_count);
+    if (v.reason != DENIAL_NONE) {
+        reached("server: a user's command is refused");
+        session->client.last_command = c->command;
+        session_log_denial(session, &v, session->client.is_multi ? "multi" : "toplevel");
+        verdict_write(&v, place, reply);
+    }
+    return v.reason == DENIAL_NONE;
+}
+
+enum admission session_admit(struct session *session,
+                             const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count,
+                             struct buf *reply)
+{
+    struct server *s = session->server;
+    struct client *c = &session->client;
+    if (acl_is_current(&s->acl, session->taken_us)) {
+        if (c->login == CLIENT_LOGIN_UNDECIDED) {
+            c->login = user_is_open(c->user) ? CLIENT_LOGIN_IMPLIED : CLIENT_LOGIN_NONE;
+        }
+    } else if (needs_current_users(&s->acl, command, args, arg_count)) {
+        reached("server: a command waits for current users");
+        s->awaits_users = true;
+        if (!has_waited_enough(session, command) && session_level_wait(session)) {
+            return ADMISSION_WAITS;
+        }
+        refuse_without_users(s, reply);
+        return ADMISSION_REFUSED;
+    }
+    if (client_must_log_in(c) && (command->flags & COMMAND_NO_AUTH) == 0) {
+        resp_write_error(reply, "NOAUTH Authentication required.");
+        return ADMISSION_REFUSED;
+    }
+    struct txn_command asked = {command, args, arg_count, 0};
+    return may(session, &asked, VERDICT_DIRECT, reply) ? ADMISSION_GRANTED : ADMISSION_REFUSED;
+}
+
+bool session_may_exec(struct session *session, struct buf *reply)
+{
+    const struct multi_queue *q = &session->multi.queue;
+    bool is_allowed = true;
+    if (!session->multi.has_other_rights) {
+        return true;
+    }
+    struct txn_command *commands = mem_alloc((q->count + 1) * sizeof *commands);
+    struct bytes *args = mem_alloc((q->arg_count + 1) * sizeof *args);
+    multi_queue_list(q, commands, args);
+    for (struct txn_command *c = commands; is_allowed && c < commands + q->count; c++) {
+        if ((c->command->flags & COMMAND_SCRIPT) != 0) {
+            /* The script has taken the old rights with it. */
+            verdict_write(&(struct verdict){.reason = DENIAL_COMMAND}, VERDICT_AT_EXEC, reply);
+            is_allowed = false;
+        } else {
+            c->arg_count = command_own_arg_count(c->command, c->arg_count);
+            is_allowed = may(session, c, VERDICT_AT_EXEC, reply);
+        }
+    }
+    mem_free(commands);
+    mem_free(args);
+    return is_allowed;
+}
+
+uint32_t session_user_mark(const struct session *session)
+{
+    struct bytes name = client_user_name(&session->client);
+    return crc32c(0, name.data, name.size);
+}
+
+/* Whoever may read a lock sees its owner, so the id of a session cannot serve as its password. */
+bool session_may_use_owner(const struct session *session, struct bytes owner, struct buf *reply)
+{
+    if (lock_session_ttl(owner) == 0 || rights_allow_all_keys(rights_of(session)) ||
+        lock_session_is_of(owner, session_user_mark(session))) {
+        return true;
+    }
+    resp_write_error(reply, "NOPERM this user has no permissions to use another user's session");
+    return false;
+}
+
+/* ---- passwords ------------------------------------------------------------------------------- */
+
+static void on_hashed(struct hashing *h)
+{
+    struct password_check *check = container_of(h, struct password_check, hashing);
+    check->is_done = true;
+    session_mark_dirty(check->session);
+}
+
+/* Each host has its turn with each user. */
+static uint32_t source_of(const struct client *c, struct bytes user)
+{
+    const char *colon = strrchr(c->peer, ':');
+    uint32_t host = crc32c(0, c->peer, colon != NULL ? (size_t)(colon - c->peer) : 0);
+    return crc32c(host, user.data, user.size);
+}
+
+bool session_awaits_password(struct session *session,
+                             const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count)
+{
+    struct acl *acl = &session->server->acl;
+    struct password_check *check = session->password_check;
+    struct credentials credentials;
+    struct digest digest;
+    bool is_sure = true;
+    if (!command_credentials(command, args, arg_count, &credentials)) {
+        return false;
+    }
+    struct user *user = users_find(&acl->users, credentials.user);
+    if (user != NULL && credentials_digest(&credentials, &digest)) {
+        if (check != NULL && check->is_done && salt_equal(&check->hashing.salt, &user->salt)) {
+            acl_remember(acl, user, &check->hashing.digest, &check->hashing.hash);
+        } else {
+            (void)acl_knows_password(acl, user, &digest, &is_sure);
+        }
+    }
+    session_forget_password(session);
+    if (!is_sure) {
+        reached("server: a password goes to the worker");
+        check = session->password_check = mem_alloc_zero(sizeof *check);
+        check->session = session;
+        check->hashing = (struct hashing){
+            .salt = user->salt,
+            .digest = digest,
+            .source = source_of(&session->client, credentials.user),
+            .done = on_hashed,
+        };
+        hasher_submit(&acl->hasher, &check->hashing);
+    }
+    return !is_sure;
+}
+
+void session_forget_password(struct session *session)
+{
+    if (session->password_check != NULL) {
+        hasher_cancel(&session->password_check->hashing);
+        mem_free(session->password_check);
+        session->password_check = NULL;
+    }
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+static bool is_topic_allowed(void *ctx, struct topic_name topic)
+{
+    return rights_allow_topic(rights_of(ctx), topic);
+}
+
+/* The names that a SUBSCRIBE has yet to confirm count like those that it has. */
+static bool may_finish_command(struct session *session)
+{
+    const struct client *c = &session->client;
+    if (c->names_done == 0 || c->must_close || session->is_gone) {
+        return true; /* Nothing more will run, and the arguments may be gone. */
+    }
+    struct verdict v =
+        command_may(rights_of(session), c->last_command, session->args, session->arg_count);
+    return v.reason == DENIAL_NONE;
+}
+
+static bool may_go_on_listening(struct session *session)
+{
+    struct bytes name = bytes_of_text("monitor");
+    return subscriber_all(&session->client.subscriber, is_topic_allowed, session) &&
+           may_finish_command(session) &&
+           (!session->client.is_monitor ||
+            command_may(rights_of(session), command_find(&name, 1), &name, 1).reason ==
+                DENIAL_NONE);
+}
+
+static void mind_other_rights(struct session *session)
+{
+    struct txn_command awaited;
+    session->multi.has_other_rights = session->multi.queue.count > 0;
+    if (!may_go_on_listening(session)) {
+        reached("server: a listener has lost its rights");
+        session_close(session);
+    } else if (session_awaited_command(session, &awaited) &&
+               command_may(rights_of(session), awaited.command, awaited.args, awaited.arg_count)
+                       .reason != DENIAL_NONE) {
+        reached("server: a waiter has lost its rights");
+        session_unblock(session,
+                        "NOPERM this user has lost the permissions for what it waited for");
+    }
+}
+
+/* A client that has deleted its own user still gets the reply. */
+static void dismiss(struct session *session)
+{
+    reached("server: a client has lost its user");
+    client_log_out(&session->client, &session->server->acl);
+    if (session_prepare_has_effect(session)) {
+        session->is_dismissed = true;
+    } else {
+        session_close(session);
+    }
+}
+
+static void follow_change(struct session *session)
+{
+    const struct acl *acl = &session->server->acl;
+    struct client *c = &session->client;
+    const struct user *old = c->user;
+    const struct user *user = users_find(&acl->users, buf_bytes(&old->name));
+    bool was_let_in_wrongly = acl->has_missed_them && user != NULL && !user_is_open(user) &&
+                              (c->login >= CLIENT_LOGIN_IMPLIED || c->is_monitor);
+    if (user == NULL || user->born != old->born || was_let_in_wrongly) {
+        dismiss(session);
+        return;
+    }
+    c->user = user;
+    if (!session->is_gone && !bytes_equal(buf_bytes(&old->rights), rights_of(session))) {
+        mind_other_rights(session);
+    }
+}
+
+/* closed() is called later, so no connection is freed during this loop. */
+static void on_changed(void *owner)
+{
+    struct server *s = owner;
+    list_each(link, &s->sessions) {
+        follow_change(container_of(link, struct session, link));
+    }
+}
+
+void server_acl_init(struct server *s)
+{
+    acl_init(&s->acl, s->env, &s->options.acl);
+    s->acl.changed = on_changed;
+    s->acl.owner = s;
+    s->facts.acl = &s->acl;
+}

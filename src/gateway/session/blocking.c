@@ -1,0 +1,414 @@
+/*
+ * This file makes a connection wait in a blocking pop. Later commands stay in its input.
+ *
+ *   ASLEEP ──a notice──► POPPING ──nil, or no leader──► ASLEEP
+ *     │                   ▲   └──anything else, or the time is up──► answered
+ *     └─the time is up─► LOOKING ──no key exists──► answered with nil
+ *
+ * The client is answered only while no pop is undecided, so it is never told nil about an element
+ * that was popped for it (TXN-23).
+ */
+#include "command/types/blocking.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "data/slot.h"
+#include "gateway/session/internal.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+
+enum block_state {
+    BLOCK_ASLEEP,
+    BLOCK_LOOKING, /* A read shows whether nil is true; the leaders' silence does not (WAIT-5). */
+    BLOCK_POPPING,
+};
+
+struct session_block {
+    struct session_request *request;
+    struct waiter waiter;
+    struct txn_request txn; /* replaces request->route for keys in several groups */
+    struct blocking_pop pop;
+    struct env_timer hold_timer; /* limits how long it is held once its time is up */
+    enum block_state state;
+    bool is_held;      /* It has a notice, but its user may have lost the rights (ACL-4). */
+    bool is_over;      /* No further pop starts. */
+    const char *error; /* It is answered then, if not NULL, in the place of nil. */
+    size_t size;
+    size_t arg_count;
+    struct bytes *args;
+};
+
+static struct waits *waits_of(const struct session *session)
+{
+    return session->server->options.waits;
+}
+
+struct bytes *session_copy_args(const struct bytes *args, size_t arg_count, size_t *out_size)
+{
+    *out_size = arg_count * sizeof args[0];
+    for (size_t i = 0; i < arg_count; i++) {
+        *out_size += args[i].size;
+    }
+    struct bytes *copy = mem_alloc(*out_size);
+    uint8_t *at = (uint8_t *)(copy + arg_count);
+    for (size_t i = 0; i < arg_count; at += args[i++].size) {
+        copy[i] = bytes_copy(at, args[i]);
+    }
+    return copy;
+}
+
+static struct session_block *block_create(const struct bytes *args, size_t arg_count)
+{
+    struct session_block *b = mem_alloc_zero(sizeof *b);
+    b->args = session_copy_args(args, arg_count, &b->size);
+    b->size += sizeof *b;
+    b->arg_count = arg_count;
+    return b;
+}
+
+static void block_destroy(struct session_block *b)
+{
+    mem_free(b->args);
+    mem_free(b);
+}
+
+bool session_awaited_command(const struct session *session, struct txn_command *out)
+{
+    const struct session_block *b = session->block;
+    if (b != NULL) {
+        *out = (struct txn_command){b->request->command, b->args, b->arg_count, 0};
+    } else if (session->awaits_lock) {
+        *out = (struct txn_command){session->locking->command,
+                                    session->lock_args,
+                                    session->lock_arg_count,
+                                    0};
+    }
+    return session_is_blocked(session);
+}
+
+void session_block_deinit(struct session *session)
+{
+    if (session->block != NULL) {
+        waits_end(waits_of(session), &session->block->waiter);
+        block_destroy(session->block);
+        session->block = NULL;
+    }
+}
+
+uint64_t session_block_memory(const struct session *session)
+{
+    return session->block != NULL ? session->block->size : 0;
+}
+
+/* ---- answering ------------------------------------------------------------------------------- */
+
+/* The time of waiting counts neither for SLOWLOG nor towards an idle connection. */
+static void finish(struct session_block *b)
+{
+    struct session_request *r = b->request;
+    struct session *session = r->session;
+    session->client.active_us = env_now_us(session->server->env);
+    r->started_us = b->state == BLOCK_ASLEEP ? session->client.active_us : r->started_us;
+    env_timer_stop(session->server->env, &b->hold_timer);
+    session_block_deinit(session);
+    session_finish(r, session->client.active_us);
+}
+
+static void finish_empty(struct session_block *b)
+{
+    struct session_request *r = b->request;
+    buf_clear(&r->reply, REPLY_BYTES_KEPT);
+    if (r->session->is_gone) {
+        r->is_silent = true;
+    } else if (b->error != NULL) {
+        resp_write_error(&r->reply, b->error);
+    } else {
+        resp_write_null_array(&r->reply, r->session->client.resp);
+    }
+    finish(b);
+}
+
+/* ---- looking and popping --------------------------------------------------------------------- */
+
+static void on_routed(struct router_request *route);
+static void on_transacted(struct txn_request *request, enum txn_outcome outcome);
+
+static void submit(struct session_block *b, const struct txn_command *c)
+{
+    struct session_request *r = b->request;
+    struct session *session = r->session;
+    struct server *s = session->server;
+    buf_clear(&r->reply, REPLY_BYTES_KEPT);
+    r->started_us = env_now_us(s->env);
+    if (txn_needs(s->router, c->command, c->args, c->arg_count)) {
+        b->txn = (struct txn_request){
+            .commands = c,
+            .command_count = 1,
+            .resp = session->client.resp,
+            .stream = &session->stream,
+            .replies = &r->reply,
+            .done = on_transacted,
+        };
+        txn_submit(s->options.txn, &b->txn);
+        b->txn.commands = NULL;
+        return;
+    }
+    r->route = (struct router_request){
+        .command = c->command,
+        .args = c->args,
+        .arg_count = c->arg_count,
+        .resp = session->client.resp,
+        .database = c->database,
+        .stream = &session->stream,
+        .reply = &r->reply,
+        .done = on_routed,
+    };
+    router_submit(s->router, &r->route);
+}
+
+static void pop(struct session_block *b)
+{
+    const struct session_request *r = b->request;
+    if (waiter_has_slept(&b->waiter)) {
+        b->args[b->pop.timeout_at] = bytes_of_text(BLOCKING_HAS_SLEPT);
+    }
+    b->state = BLOCK_POPPING;
+    submit(b,
+           &(struct txn_command){r->command, b->args, b->arg_count, r->session->client.database});
+}
+
+/* Whatever precedes the keys stands in for the name of EXISTS, which is not sent. */
+static void look(struct session_block *b)
+{
+    struct txn_command exists = {
+        .command = command_by_id(COMMAND_ID_EXISTS),
+        .args = b->args + b->pop.first_key - 1,
+        .arg_count = b->pop.key_count + 1,
+        .database = b->request->session->client.database,
+    };
+    b->state = BLOCK_LOOKING;
+    submit(b, &exists);
+}
+
+static void on_held_too_long(struct env_timer *timer)
+{
+    session_unblock(container_of(timer, struct session_block, hold_timer)->request->session,
+                    SESSION_USERS_UNKNOWN);
+}
+
+static void after_look(struct session_block *b, const struct resp_value *reply)
+{
+    struct server *s = b->request->session->server;
+    bool is_cancelled = b->error != NULL || b->request->session->is_gone;
+    if (reply->type != RESP_TYPE_INTEGER && !is_cancelled) {
+        finish(b);
+    } else if (reply->integer == 0 || is_cancelled) {
+        finish_empty(b);
+    } else if (!acl_is_current(&s->acl, env_now_us(s->env))) {
+        b->state = BLOCK_ASLEEP;
+        b->is_held = s->awaits_users = true;
+        b->hold_timer.cb = on_held_too_long;
+        env_timer_start(s->env, &b->hold_timer, router_request_timeout_ms(s->router));
+    } else {
+        reached("server: a waiter finds a key when its time is up");
+        pop(b);
+    }
+}
+
+/* These errors say that the pop was not executed, and may be at another time. */
+static bool is_passing(const struct resp_value *reply)
+{
+    return resp_value_has_code(reply, "CLUSTERDOWN") || resp_value_has_code(reply, "TRYAGAIN");
+}
+
+static void after_pop(struct session_block *b, const struct resp_value *reply)
+{
+    bool is_nil = resp_value_is_null(reply);
+    if (!b->is_over && (is_nil || is_passing(reply))) {
+        reached("server: a waiter has got nothing, and keeps its place");
+        b->state = BLOCK_ASLEEP;
+        waits_again(waits_of(b->request->session), &b->waiter);
+    } else if (is_nil || (is_passing(reply) && b->request->session->is_gone)) {
+        finish_empty(b);
+    } else {
+        struct server *s = b->request->session->server;
+        s->popped_us = env_now_us(s->env);
+        finish(b);
+    }
+}
+
+static void on_answered(struct session_block *b)
+{
+    struct session *session = b->request->session;
+    struct bytes rest = buf_bytes(&b->request->reply);
+    struct resp_value reply;
+    if (resp_value_read(&rest, &reply) != STATUS_OK) {
+        ensure(session->is_gone); /* Only a dropped command has no reply. */
+        finish_empty(b);
+    } else if (b->state == BLOCK_LOOKING) {
+        after_look(b, &reply);
+    } else {
+        after_pop(b, &reply);
+    }
+    session_destroy_if_unused(session);
+}
+
+static void on_routed(struct router_request *route)
+{
+    on_answered(container_of(route, struct session_request, route)->session->block);
+}
+
+static void on_transacted(struct txn_request *request, enum txn_outcome outcome)
+{
+    (void)outcome;
+    on_answered(container_of(request, struct session_block, txn));
+}
+
+/* ---- waking ---------------------------------------------------------------------------------- */
+
+static void on_noticed(struct waiter *waiter)
+{
+    struct session_block *b = container_of(waiter, struct session_block, waiter);
+    struct server *s = b->request->session->server;
+    b->is_held = b->state == BLOCK_ASLEEP && !acl_is_current(&s->acl, env_now_us(s->env));
+    s->awaits_users = s->awaits_users || b->is_held;
+    if (b->state == BLOCK_ASLEEP && !b->is_held) {
+        pop(b);
+    }
+}
+
+void session_block_mind_users(struct session *session)
+{
+    if (session->block != NULL && session->block->is_held) {
+        on_noticed(&session->block->waiter);
+    }
+}
+
+static void on_timed_out(struct waiter *waiter)
+{
+    struct session_block *b = container_of(waiter, struct session_block, waiter);
+    b->is_over = true;
+    if (b->state == BLOCK_ASLEEP) {
+        look(b);
+    }
+}
+
+void session_unblock(struct session *session, const char *error)
+{
+    struct session_block *b = session->block;
+    if (session->awaits_lock) {
+        locker_interrupt(&session->locking->lock, error);
+    }
+    if (b == NULL) {
+        return;
+    }
+    b->is_over = true;
+    b->error = error;
+    if (b->state == BLOCK_ASLEEP) {
+        finish_empty(b);
+    }
+}
+
+static void end_wait_and_connection(struct session *session)
+{
+    session->is_gone = true;
+    session->client.must_close = true;
+    session_unblock(session, NULL);
+}
+
+void session_block_mind_end(struct session *session)
+{
+    if (session_is_blocked(session) && session->has_ended && !session->is_gone) {
+        reached("server: a waiter has left");
+        end_wait_and_connection(session);
+        router_stream_drop(session->server->router, &session->stream);
+    }
+}
+
+bool session_is_popping(const struct session *session)
+{
+    return session->block != NULL && session->block->state == BLOCK_POPPING;
+}
+
+/* A transaction runs to its end, because keys that it has reserved would hold up other clients. */
+void session_stop_pop(struct session *session)
+{
+    struct router *router = session->server->router;
+    if (session->block == NULL || session->is_gone) {
+        return;
+    }
+    session->is_parked = true;
+    end_wait_and_connection(session);
+    const struct session_block *b = session->block;
+    if (b != NULL && !txn_needs(router, b->request->command, b->args, b->arg_count)) {
+        router_stream_drop(router, &session->stream);
+    }
+}
+
+void session_stop_lock_wait(struct session *session)
+{
+    if (session->awaits_lock && !session->is_gone) {
+        end_wait_and_connection(session);
+        router_stream_drop(session->server->router, &session->stream);
+    }
+}
+
+bool session_block_ends_silently(const struct session *session)
+{
+    const struct session_block *b = session->block;
+    return session->is_gone && (session->awaits_lock || (b != NULL && b->state == BLOCK_LOOKING));
+}
+
+/* ---- beginning ------------------------------------------------------------------------------- */
+
+static bool begin_waiting(struct session *session, struct session_block *b)
+{
+    const struct bytes *keys = b->args + b->pop.first_key;
+    struct wait_name *names = mem_alloc(b->pop.key_count * sizeof names[0]);
+    struct buf text;
+    buf_init(&text, SIZE_MAX / 2);
+    for (size_t i = 0; i < b->pop.key_count; i++) {
+        size_t before = text.size;
+        awaited_key_append(&text,
+                           &(struct awaited_key){b->pop.type, session->client.database, keys[i]});
+        names[i].group = router_group_of_slot(session->server->router, slot_of_key(keys[i]));
+        names[i].name.size = text.size - before;
+    }
+    for (size_t i = 0, at = 0; i < b->pop.key_count; at += names[i++].name.size) {
+        names[i].name.data = text.data + at;
+    }
+    b->waiter.wanted = b->pop.most < UINT32_MAX ? (uint32_t)b->pop.most : UINT32_MAX;
+    b->waiter.noticed = on_noticed;
+    b->waiter.timed_out = on_timed_out;
+    bool is_waiting =
+        waits_begin(waits_of(session), &b->waiter, names, b->pop.key_count, b->pop.timeout_ms);
+    buf_deinit(&text);
+    mem_free(names);
+    return is_waiting;
+}
+
+void session_block(struct session_request *r, const struct bytes *args, size_t arg_count)
+{
+    struct session *session = r->session;
+    struct session_block *b = block_create(args, arg_count);
+    const char *error = blocking_pop_read(r->command, args, arg_count, &b->pop);
+    b->request = r;
+    if (error != NULL) {
+        resp_write_error(&r->reply, error);
+    } else if (begin_waiting(session, b)) {
+        session->block = b;
+        session_block_mind_end(session);
+        if (session->server->is_in_grace) {
+            session_stop_pop(session);
+        }
+        return;
+    } else {
+        resp_write_errorf(&r->reply,
+                          "ERR the clients of a node may wait for at most %u keys of %u bytes "
+                          "together; the command was not executed",
+                          LIMIT_WAIT_KEYS,
+                          LIMIT_WAIT_KEYS_BYTES);
+    }
+    block_destroy(b);
+    session_finish(r, session->taken_us);
+}

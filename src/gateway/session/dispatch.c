@@ -1,0 +1,666 @@
+/* This file parses a connection's input and starts its commands, unless they have to wait. */
+#include "acl/rights.h"
+#include "base/assert.h"
+#include "base/level.h"
+#include "command/admin/admin.h"
+#include "command/admin/client_tracking.h"
+#include "command/admin/login.h"
+#include "command/pubsub.h"
+#include "config/address.h"
+#include "gateway/session/internal.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+
+#define MS_US 1000u
+/* Starting a command takes about this many steps, and so many more for each argument. */
+#define COMMAND_STEPS 200u
+#define ARGUMENT_STEPS 100u
+
+/* ---- sleeping -------------------------------------------------------------------------------- */
+
+void session_wake(struct session *session)
+{
+    struct session_request *r = session->sleeper;
+    session_level_end_wait(session);
+    session_unblock(session, NULL);
+    if (r != NULL) {
+        session->sleeper = NULL;
+        env_timer_stop(session->server->env, &session->sleep_timer);
+        session_pubsub_finish(r);
+    }
+}
+
+void session_sleep_due(struct env_timer *timer)
+{
+    session_wake(container_of(timer, struct session, sleep_timer));
+}
+
+/* DEBUG SLEEP delays only this connection, whereas in Redis it blocks the whole server. */
+static void fall_asleep(struct session_request *r, uint64_t sleep_us)
+{
+    struct session *session = r->session;
+    uint64_t sleep_ms = sleep_us / MS_US + (sleep_us % MS_US > 0 ? 1 : 0);
+    reached("server: connection sleeps");
+    session->sleeper = r;
+    env_timer_start(session->server->env,
+                    &session->sleep_timer,
+                    sleep_ms < LIMIT_SLEEP_MS ? sleep_ms : LIMIT_SLEEP_MS);
+}
+
+/* ---- running commands ------------------------------------------------------------------------ */
+
+static void on_routed(struct router_request *route)
+{
+    struct session_request *r = container_of(route, struct session_request, route);
+    struct session *session = r->session;
+    uint64_t now_us = env_now_us(session->server->env);
+    if (session->is_gone && route->outcome == ROUTER_REFUSED) {
+        session_forget(r);
+        return;
+    }
+    stat_stage_add(&session->server->stats->stage_reply, now_us - r->started_us);
+    session_finish(r, now_us);
+    session_destroy_if_unused(session);
+}
+
+/* Applies the MONITOR and CLIENT REPLY state that the handler left in the client. */
+static void mind_client(struct session_request *r, bool was_monitor)
+{
+    struct session *session = r->session;
+    if (session->client.is_monitor && !was_monitor) {
+        r->starts_monitor = true;
+    } else if (!session->client.is_monitor && was_monitor) {
+        session_monitor_stop(session);
+    }
+    r->is_silent = session->client.is_silent || session->client.is_skipping;
+    session->client.is_skipping = session->client.will_skip;
+    session->client.will_skip = false;
+    if (session->client.tracker != NULL) {
+        session_tracking_mind(r);
+    }
+}
+
+void session_run_handler(struct session *session,
+                         const struct command *command,
+                         const struct bytes *args,
+                         size_t arg_count,
+                         struct buf *reply)
+{
+    struct server *s = session->server;
+    session_measure(session, env_now_us(s->env));
+    struct command_call call = {
+        .command = command,
+        .args = args,
+        .arg_count = arg_count,
+        .resp = session->client.resp,
+        .reply = reply,
+        .client = &session->client,
+        .server = &s->facts,
+    };
+    enum command_result result = command->handler(&call);
+    ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
+}
+
+void session_finish_local(struct session_request *r)
+{
+    struct session *session = r->session;
+    uint64_t sleep_us = session->client.sleep_us;
+    session->client.sleep_us = 0;
+    session_pubsub_note(r);
+    if (sleep_us > 0) {
+        fall_asleep(r, sleep_us);
+        session_mark_dirty(session); /* its client may have gone meanwhile */
+    } else {
+        session_pubsub_finish(r);
+    }
+}
+
+/* Returns false if the command has to wait and must be run again. */
+static bool run_local(struct session_request *r,
+                      const struct command *command,
+                      const struct bytes *args,
+                      size_t arg_count)
+{
+    struct session *session = r->session;
+    r->started_us = env_now_us(session->server->env);
+    bool was_monitor = session->client.is_monitor;
+    session_run_handler(session, command, args, arg_count, &r->reply);
+    enum session_multi_next next = session_multi_mind(r, args, arg_count);
+    if (next == SESSION_MULTI_WAITS) {
+        session_request_release(r);
+        return false;
+    }
+    mind_client(r, was_monitor);
+    if (next == SESSION_MULTI_ANSWERED) {
+        session_finish_local(r);
+    }
+    return true;
+}
+
+/* Works like run_local. A wait ends with its client, which must not drop the earlier commands. */
+static bool run_locker(struct session_request *r, const struct bytes *args, size_t arg_count)
+{
+    struct session *session = r->session;
+    struct lock_order order;
+    bool is_good = session_lock_read(r, args, arg_count, &order);
+    if (is_good && order.wait_ms > 0 && session_pubsub_awaits_place(session)) {
+        session_request_release(r);
+        return false;
+    }
+    mind_client(r, session->client.is_monitor);
+    if (is_good) {
+        session_lock(r, &order, args, arg_count);
+    } else {
+        session_finish(r, session->taken_us);
+    }
+    return true;
+}
+
+/* A large command takes its input buffer along, unless monitors or the catalog have its arguments.
+ */
+static bool may_give(const struct session *session, const struct command *command)
+{
+    return session->command_bytes >= ROUTER_LARGE_BYTES && (command->flags & COMMAND_SCRIPT) == 0 &&
+           list_is_empty(&session->server->monitors);
+}
+
+static void route(struct session_request *r,
+                  const struct command *command,
+                  const struct bytes *args,
+                  size_t arg_count,
+                  struct buf *memory)
+{
+    struct session *session = r->session;
+    r->route = (struct router_request){
+        .command = command,
+        .args = args,
+        .arg_count = arg_count,
+        .resp = session->client.resp,
+        .database = session->client.database,
+        .stream = &session->stream,
+        .reply = &r->reply,
+        .memory = memory,
+        .done = on_routed,
+    };
+    router_submit(session->server->router, &r->route);
+}
+
+static void submit(struct session_request *r,
+                   const struct command *command,
+                   const struct bytes *args,
+                   size_t arg_count)
+{
+    struct session *session = r->session;
+    mind_client(r, session->client.is_monitor);
+    if ((command->flags & COMMAND_BLOCKING) != 0) {
+        session_block(r, args, arg_count);
+        return;
+    }
+    command = command_variant(command, args, arg_count);
+    struct buf memory;
+    struct buf *given = NULL;
+    buf_init(&memory, SIZE_MAX / 2);
+    if (may_give(session, command)) {
+        input_give(&session->input, session->command_bytes, &memory);
+        session->command_bytes = 0;
+        given = &memory;
+    }
+    if (txn_needs(session->server->router, command, args, arg_count)) {
+        session_multi_submit(r, command, args, arg_count, given);
+    } else {
+        route(r, command, args, arg_count, given);
+    }
+    buf_deinit(&memory);
+}
+
+/* These words mean that a browser was tricked into connecting. Its request body must not run. */
+static bool is_http(struct bytes name)
+{
+    return bytes_equal_nocase(name, "post") || bytes_equal_nocase(name, "host:");
+}
+
+static void refuse_http(struct session *session)
+{
+    env_log(session->server->env, ENV_LEVEL_DEBUG, "http refused client=%s", session->client.peer);
+    session->server->stats->protocol_errors++;
+    /* As in Redis, close at once, so that the browser does not even get earlier replies. */
+    session_close(session);
+}
+
+/* Returns true if the caller is a node that looks for the peer port. It is answered and closed. */
+static bool tell_peer_address(struct session *session, struct bytes name)
+{
+    const char *address = session->server->options.peer_address;
+    if (address == NULL || name.size != strlen(ADDRESS_QUESTION) ||
+        !bytes_equal_text(name, ADDRESS_QUESTION)) {
+        return false;
+    }
+    struct session_request *r = session_request_create(session);
+    buf_printf(&r->reply, ADDRESS_ANSWER "%s\r\n", address);
+    session->client.must_close = true;
+    session_finish(r, session->taken_us);
+    return true;
+}
+
+/* CLIENT PAUSE exempts monitors and CLIENT UNPAUSE. Invalid commands are refused before this. */
+static bool must_postpone(const struct session *session, const struct command *command)
+{
+    const struct server *s = session->server;
+    if (!s->is_pausing || session->client.is_monitor) {
+        return false;
+    }
+    bool is_unpause = command->container != NULL && strcmp(command->name, "unpause") == 0;
+    return (s->is_pausing_all && !is_unpause) ||
+           (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0;
+}
+
+/* Copies the arguments for SLOWLOG, because they are gone by the time the reply arrives. */
+static void take_note(struct session_request *r, const struct bytes *args, size_t arg_count)
+{
+    const struct settings *settings = server_settings(r->session->server);
+    bool is_wanted = settings->slowlog_slower_than_us >= 0 && settings->slowlog_max_len > 0;
+    if (is_wanted && (r->command->flags & COMMAND_SKIP_SLOWLOG) == 0) {
+        slowlog_note(r->command, args, arg_count, &r->note);
+        r->session->note_bytes += r->note.size;
+    }
+}
+
+/* Finishes a command that cannot run. Its reply already has the error. */
+static bool reject(struct session_request *r, const struct bytes *args, size_t arg_count)
+{
+    struct session *session = r->session;
+    command_stats_reject(&session->server->command_stats, command_find(args, arg_count));
+    session_multi_rejected(session, args, arg_count, &r->reply);
+    mind_client(r, session->client.is_monitor);
+    session_finish(r, session->taken_us);
+    return true;
+}
+
+/* Queues a command inside MULTI. */
+static bool gather(struct session_request *r,
+                   const struct command *command,
+                   const struct bytes *args,
+                   size_t arg_count)
+{
+    struct session *session = r->session;
+    session_multi_add(session, command, args, arg_count, &r->reply);
+    r->is_of_multi = true;
+    mind_client(r, session->client.is_monitor);
+    session_finish(r, session->taken_us);
+    return true;
+}
+
+static bool is_queued(const struct session *session, const struct command *command)
+{
+    return session->client.is_multi && (command->flags & COMMAND_NOT_QUEUED) == 0;
+}
+
+static void sample_keys(struct session *session,
+                        const struct command *command,
+                        const struct bytes *args,
+                        size_t arg_count)
+{
+    hot_keys_sample(&session->server->hot_keys,
+                    command,
+                    args,
+                    command_own_arg_count(command, arg_count),
+                    session->client.is_multi ? session->multi.database : session->client.database);
+}
+
+/* Returns false if the command has to wait and must be run again. */
+static bool start(struct session_request *r,
+                  const struct command *command,
+                  const struct bytes *args,
+                  size_t arg_count)
+{
+    struct session *session = r->session;
+    if (command->policy != COMMAND_LOCAL && hot_keys_is_due(&session->server->hot_keys)) {
+        sample_keys(session, command, args, arg_count);
+    }
+    if (is_queued(session, command)) {
+        return gather(r, command, args, arg_count);
+    }
+    r->command = command;
+    take_note(r, args, command_own_arg_count(command, arg_count));
+    if (tracker_has(session->client.tracker, TRACKING_ON)) {
+        session_tracking_read(r, &(struct txn_command){command, args, arg_count, 0}, 1);
+    }
+    if (command->policy == COMMAND_LOCKER) {
+        if (!run_locker(r, args, arg_count)) {
+            return false;
+        }
+    } else if (command->policy != COMMAND_LOCAL) {
+        submit(r, command, args, arg_count);
+    } else if (!run_local(r, command, args, arg_count)) {
+        return false;
+    }
+    if (!session->is_closing) { /* closing has freed the arguments */
+        /* This must be the last use of the arguments, because it may close this connection. */
+        session_monitor_feed(session, command, args, arg_count);
+    }
+    return true;
+}
+
+/*
+ * Redis gives ERR and NOSCRIPT when EXEC reaches the command, and runs the others. Any other error
+ * says that the cluster could not be asked, which must not leave a transaction half done.
+ */
+static bool aborts_multi(struct bytes prepared)
+{
+    struct resp_value v;
+    return script_is_refusal(prepared) && resp_value_read(&prepared, &v) == STATUS_OK &&
+           !resp_value_has_code(&v, "ERR") && !resp_value_has_code(&v, "NOSCRIPT");
+}
+
+static void answer_prepared(struct session_request *r,
+                            const struct command *command,
+                            struct bytes reply)
+{
+    struct session *session = r->session;
+    r->command = command;
+    r->started_us = session->taken_us;
+    buf_append_bytes(&r->reply, reply);
+    mind_client(r, session->client.is_monitor);
+    session_finish(r, env_now_us(session->server->env));
+}
+
+/* Works like start. What MULTI refuses must not be prepared, because that would carry it out. */
+static bool prepare_and_start(struct session_request *r,
+                              const struct command *command,
+                              const struct bytes *args,
+                              size_t arg_count)
+{
+    struct session *session = r->session;
+    if (is_queued(session, command) && catalog_has_effect(command)) {
+        return gather(r, command, args, arg_count);
+    }
+    const struct bytes *prepared = session_prepare(session, command, args, arg_count);
+    if (prepared == NULL) {
+        session_request_release(r);
+        return false;
+    }
+    if (is_queued(session, command) && aborts_multi(prepared[arg_count])) {
+        reached("server: a script in MULTI cannot be looked up");
+        buf_append_bytes(&r->reply, prepared[arg_count]);
+        (void)reject(r, args, arg_count);
+    } else if (script_is_refusal(prepared[arg_count]) && !is_queued(session, command)) {
+        answer_prepared(r, command, prepared[arg_count]);
+    } else {
+        (void)start(r, command, prepared, arg_count + 1);
+    }
+    session_prepare_end(session);
+    return true;
+}
+
+/* Works like start. The password is the cluster's, unlike the other settings of CONFIG SET. */
+static bool set_password(struct session_request *r,
+                         const struct command *command,
+                         const struct bytes *args,
+                         size_t arg_count)
+{
+    const struct bytes *prepared =
+        session_prepare(r->session, &command_set_password, args, arg_count);
+    if (prepared == NULL) {
+        session_request_release(r);
+        return false;
+    }
+    struct session *session = r->session;
+    answer_prepared(r, command, prepared[arg_count]);
+    session_prepare_end(session);
+    return true;
+}
+
+/* HELLO, RESET and QUIT change what a subscriber gets, so they wait like commands of pub/sub. */
+static bool is_of_pubsub(const struct session *session, const struct command *command)
+{
+    return !is_queued(session, command) && ((command->flags & COMMAND_PUBSUB) != 0 ||
+                                            (command->policy == COMMAND_LOCAL &&
+                                             subscriber_is_active(&session->client.subscriber)));
+}
+
+/*
+ * A blocking pop waits too, because the earlier commands may change its keys. A restricted user
+ * stays logged in until its scripts are answered, because only then do their refusals reach ACL
+ * LOG.
+ */
+static bool needs_place(const struct session *session, const struct command *command)
+{
+    if (is_queued(session, command)) {
+        return false;
+    }
+    return is_of_pubsub(session, command) || (command->flags & COMMAND_BLOCKING) != 0 ||
+           ((command->flags & COMMAND_NO_AUTH) != 0 &&
+            !bytes_equal_text(buf_bytes(&session->client.user->rights), RIGHTS_ALL));
+}
+
+/* Decides whether a command may start now. `level_of` is the command whose level it needs. */
+static enum admission admit(struct session_request *r,
+                            const struct command *command,
+                            const struct command *level_of,
+                            const struct bytes *args,
+                            size_t arg_count)
+{
+    struct session *session = r->session;
+    enum admission admission = session_admit(session, command, args, arg_count, &r->reply);
+    if (admission != ADMISSION_GRANTED) {
+        return admission;
+    }
+    bool listens = command_listens(command, args, arg_count);
+    if ((needs_place(session, command) && session_pubsub_awaits_place(session)) ||
+        session_level_awaits(session, level_of, listens)) {
+        return ADMISSION_WAITS;
+    }
+    if (!command_fits_subscriber(command, &session->client, &r->reply) ||
+        !server_level_permits(session->server, level_of, listens, &r->reply)) {
+        return ADMISSION_REFUSED;
+    }
+    if (arg_count > LIMIT_OLD_ARGUMENTS && session->server->level < LEVEL_LARGE) {
+        resp_write_errorf(&r->reply,
+                          "ERR a command has at most %u arguments until all nodes are upgraded "
+                          "to level %u",
+                          LIMIT_OLD_ARGUMENTS,
+                          (unsigned)LEVEL_LARGE);
+        return ADMISSION_REFUSED;
+    }
+    if ((command->flags & COMMAND_GUARDS) != 0 && !session->client.is_multi) {
+        resp_write_errorf(&r->reply,
+                          "ERR '%s' guards nothing outside MULTI or a script",
+                          command->name);
+        return ADMISSION_REFUSED;
+    }
+    session->client.last_command = command;
+    if (must_postpone(session, command)) {
+        reached("server: command held by a pause");
+        session->is_postponed = true;
+        return ADMISSION_WAITS;
+    }
+    if (session_awaits_password(session, command, args, arg_count) ||
+        (is_of_pubsub(session, command) && session_pubsub_awaits_backlog(session))) {
+        return ADMISSION_WAITS;
+    }
+    session_audit(session, command, args, arg_count);
+    return ADMISSION_GRANTED;
+}
+
+/* Returns false if the command has to wait and must be run again. */
+static bool run_command(struct session *session, const struct bytes *args, size_t arg_count)
+{
+    if (is_http(args[0])) {
+        refuse_http(session);
+        return true;
+    }
+    if (tell_peer_address(session, args[0])) {
+        return true;
+    }
+    struct session_request *r = session_request_create(session);
+    const struct command *command = command_resolve(args, arg_count, &r->reply);
+    session->pubsub.awaits_place = false;
+    if (command == NULL) {
+        return reject(r, args, arg_count);
+    }
+    bool is_prepared = (command->flags & COMMAND_PREPARED) != 0;
+    /* What the catalog has begun has been admitted, and may have had its effect. */
+    if (!session_prepare_has_begun(session)) {
+        bool sets_password = !is_queued(session, command) &&
+                             command_sets_password(command, args, arg_count, &session->server->acl);
+        switch (
+            admit(r, command, sets_password ? &command_set_password : command, args, arg_count)) {
+        case ADMISSION_WAITS:
+            session_request_release(r);
+            return false;
+        case ADMISSION_REFUSED:
+            session_forget_password(session);
+            session->pubsub.ticket = 0;
+            return reject(r, args, arg_count);
+        case ADMISSION_GRANTED:
+            break;
+        }
+        if (!is_prepared && !sets_password) {
+            return start(r, command, args, arg_count);
+        }
+    }
+    return is_prepared ? prepare_and_start(r, command, args, arg_count)
+                       : set_password(r, command, args, arg_count);
+}
+
+/* Reports a protocol error, which is the connection's last reply. */
+static void refuse_input(struct session *session, const char *why)
+{
+    struct session_request *r = session_request_create(session);
+    resp_write_errorf(&r->reply, "ERR %s", why);
+    r->is_silent = session->client.is_silent || session->client.is_skipping;
+    session->client.must_close = true;
+    session->server->stats->protocol_errors++;
+    session_finish(r, session->taken_us);
+}
+
+/* ---- taking input ---------------------------------------------------------------------------- */
+
+bool session_is_waiting(const struct session *session)
+{
+    return session->is_postponed || session->sleeper != NULL || session->block != NULL ||
+           session->locking != NULL || session->level_wait == LEVEL_WAIT_WAITING ||
+           session_prepare_waits(session) ||
+           (session->password_check != NULL && !session->password_check->is_done);
+}
+
+static bool can_take_more(const struct session *session)
+{
+    const struct server *s = session->server;
+    return !session->client.must_close && !session->is_closing && !s->is_stopping &&
+           !s->is_over_budget && !session_is_waiting(session) && !session->awaits_txn &&
+           !session_pubsub_waits(session) && session->request_count < LIMIT_PIPELINE_COMMANDS &&
+           output_waiting(&session->output) + session->reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES &&
+           server_memory(s) <= s->options.buffer_memory && !session_is_queued(session);
+}
+
+bool session_has_unrun_input(const struct session *session)
+{
+    return !session->input.is_short;
+}
+
+bool session_has_work(const struct session *session)
+{
+    if (session->conn == NULL || session->is_closing) {
+        return false; /* its requests finish on their own, and its output is discarded */
+    }
+    bool can_send = session->output.size > 0 && !session->is_sending && !session_is_corked(session);
+    return can_send || (session_has_unrun_input(session) && can_take_more(session));
+}
+
+void session_pause_or_resume(struct session *session)
+{
+    bool must_pause = session_has_unrun_input(session) || !can_take_more(session);
+    must_pause = must_pause && !session_may_read_ahead(session);
+    if ((session->is_sending && (must_pause || session->is_evicted)) ||
+        (must_pause && session_is_blocked(session))) {
+        server_mind_stuck(session->server);
+    }
+    if (session->conn == NULL || session->is_closing || session->has_ended ||
+        must_pause == session->is_paused) {
+        return;
+    }
+    session->is_paused = must_pause;
+    if (must_pause) {
+        reached("server: socket paused");
+        env_conn_pause(session->conn);
+    } else {
+        env_conn_resume(session->conn);
+    }
+}
+
+static void pass_command(struct session *session)
+{
+    if (!session->is_closing && session->client.names_done == 0) {
+        input_take(&session->input, session->command_bytes); /* 0 after input_give */
+    }
+}
+
+/* The request names no command, because statistics and monitors have had the first piece. */
+static void run_next_piece(struct session *session)
+{
+    struct session_request *r = session_request_create(session);
+    const struct command *command = session->client.last_command;
+    session_run_handler(session, command, session->args, session->arg_count, &r->reply);
+    session_finish_local(r);
+    pass_command(session);
+}
+
+/* Returns false if no more commands can run in this turn. */
+static bool take_next(struct session *session)
+{
+    struct server *s = session->server;
+    if (s->steps >= SERVER_TURN_STEPS || tracker_must_wait(session->client.tracker)) {
+        list_append(&s->deferred, &session->queue_link);
+        return false;
+    }
+    if (session->client.names_done > 0) {
+        run_next_piece(session);
+        return true;
+    }
+    struct input *in = &session->input;
+    const struct bytes *args = NULL;
+    size_t arg_count = 0;
+    size_t used = 0;
+    switch (resp_parser_next(&session->parser, input_front(in), &used, &args, &arg_count)) {
+    case RESP_PARSE_MORE:
+        if (input_front(in).size > LIMIT_STRANGER_BYTES && client_must_log_in(&session->client)) {
+            refuse_input(session, "Protocol error: unauthenticated bulk length");
+        }
+        (void)input_refill(in); /* one block per turn, to be fair to other connections */
+        return false;
+    case RESP_PARSE_ERROR:
+        refuse_input(session, resp_parser_error(&session->parser));
+        return false;
+    case RESP_PARSE_COMMAND:
+        session->command_bytes = used;
+        session->args = args;
+        session->arg_count = arg_count;
+        s->steps += COMMAND_STEPS + arg_count * ARGUMENT_STEPS;
+        if (arg_count == 0 || run_command(session, args, arg_count)) {
+            pass_command(session);
+        }
+        return true;
+    }
+    unreachable("every outcome is handled");
+}
+
+void session_take_input(struct session *session)
+{
+    if (session_has_unrun_input(session)) {
+        session->taken_us = env_now_us(session->server->env);
+    }
+    while (session_has_unrun_input(session) && can_take_more(session) && take_next(session)) {
+    }
+    if (session->is_closing) {
+        return; /* a command closed the connection and freed its input */
+    }
+    if (session->client.must_close) {
+        input_clear(&session->input); /* the remaining input never runs */
+    }
+    if (!session_has_unrun_input(session)) {
+        session_level_end_wait(session);
+    }
+    session_count_memory(session);
+    session_pause_or_resume(session);
+}

@@ -1,0 +1,251 @@
+/* The files that implement connections share these functions. They are private to
+ * src/gateway/session. */
+#ifndef GATEWAY_SESSION_INTERNAL_H
+#define GATEWAY_SESSION_INTERNAL_H
+
+#include "command/admin/slowlog.h"
+#include "command/rights.h"
+#include "gateway/session/session.h"
+#include "metrics/latency.h"
+
+#define REPLY_BYTES_KEPT 256u
+/* An unanswered command is charged this overhead: its request and a small reply. */
+#define REQUEST_BYTES (sizeof(struct session_request) + REPLY_BYTES_KEPT)
+
+/* Work is counted in the steps of src/pubsub. A turn starts no command after this many. */
+#define SERVER_TURN_STEPS 2000000u
+/* A turn writes to, or closes, the sockets of at most this many connections. */
+#define SERVER_TURN_WRITES 64u
+
+static inline struct session *session_of_queue(struct list *link)
+{
+    return container_of(link, struct session, queue_link);
+}
+
+static inline bool session_is_queued(const struct session *session)
+{
+    return !list_is_empty(&session->queue_link);
+}
+
+/* session.c */
+void session_mark_dirty(struct session *session);
+/*
+ * Does the same for output that the client has not asked for. Much of that is written first, or it
+ * could exceed its limit without ever having been offered to the socket.
+ */
+void session_mark_pushed(struct session *session);
+void session_count_memory(struct session *session);
+/* Frees the connection if it is closed and has no requests left. */
+void session_destroy_if_unused(struct session *session);
+
+/* dispatch.c */
+/* Runs a LOCAL command and appends its reply. The command may set client.sleep_us. */
+void session_run_handler(struct session *session,
+                         const struct command *command,
+                         const struct bytes *args,
+                         size_t arg_count,
+                         struct buf *reply);
+/* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
+void session_finish_local(struct session_request *r);
+bool session_has_unrun_input(const struct session *session);
+/* Returns whether the connection sleeps, or waits for a key, level, catalog or CLIENT PAUSE. */
+bool session_is_waiting(const struct session *session);
+void session_sleep_due(struct env_timer *timer);
+
+/* admission.c */
+#define SESSION_NO_MAJORITY "CLUSTERDOWN this node does not reach a majority of group 0"
+#define SESSION_NO_USERS ", so it cannot tell who may do what; the command was not executed"
+#define SESSION_USERS_UNKNOWN SESSION_NO_MAJORITY SESSION_NO_USERS
+void server_acl_init(struct server *s);
+enum admission {
+    ADMISSION_GRANTED,
+    ADMISSION_REFUSED, /* The reply has the error. */
+    ADMISSION_WAITS,   /* The command must be run again. */
+};
+enum admission session_admit(struct session *session,
+                             const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count,
+                             struct buf *reply);
+/* These two return false after writing the error. */
+MUST_CHECK bool session_may_exec(struct session *session, struct buf *reply);
+MUST_CHECK bool session_may_use_owner(const struct session *session,
+                                      struct bytes owner,
+                                      struct buf *reply);
+/* Returns what stands for the connection's user in the ids of its sessions of locks. */
+uint32_t session_user_mark(const struct session *session);
+void session_log_denial(struct session *session, const struct verdict *v, const char *context);
+/* Returns true if the command has to wait for scrypt, and must be run again. */
+bool session_awaits_password(struct session *session,
+                             const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count);
+void session_forget_password(struct session *session);
+
+/* audit.c */
+void session_audit(const struct session *session,
+                   const struct command *command,
+                   const struct bytes *args,
+                   size_t arg_count);
+
+/* lock.c */
+/* Parses a LOCKER command. Returns false after writing the error. */
+MUST_CHECK bool session_lock_read(struct session_request *r,
+                                  const struct bytes *args,
+                                  size_t arg_count,
+                                  struct lock_order *out_order);
+void session_lock(struct session_request *r,
+                  const struct lock_order *order,
+                  const struct bytes *args,
+                  size_t arg_count);
+void session_lock_deinit(struct session *session);
+
+/* blocking.c */
+/* Returns whether the connection waits in a blocking pop or for a named lock. */
+static inline bool session_is_blocked(const struct session *session)
+{
+    return session->block != NULL || session->awaits_lock;
+}
+/* Returns false if it does not. The arguments are borrowed. */
+bool session_awaited_command(const struct session *session, struct txn_command *out);
+/* Returns the arguments, followed by their bytes, in memory that the caller frees. */
+struct bytes *session_copy_args(const struct bytes *args, size_t arg_count, size_t *out_size);
+/* Lets a pop go on that has had its notice while the users were not current. */
+void session_block_mind_users(struct session *session);
+/* Starts a blocking pop, which must follow the connection's earlier commands. */
+void session_block(struct session_request *r, const struct bytes *args, size_t arg_count);
+/*
+ * Ends the connection's wait, if it has one, with this static error text or with nil. A pop that is
+ * under way is finished first, and its element takes their place. A named lock is given back.
+ */
+void session_unblock(struct session *session, const char *error);
+/* A client that has ended its input may be dead, so nothing is popped for it any more (WAIT-6). */
+void session_block_mind_end(struct session *session);
+bool session_is_popping(const struct session *session);
+/*
+ * These end the wait and the connection of a stopping node. There is no reply, unless a pop that is
+ * under way has or may have an effect (NODE-20).
+ */
+void session_stop_pop(struct session *session);
+void session_stop_lock_wait(struct session *session);
+/* Returns true if the last request is a wait that has been ended, and will get no reply. */
+bool session_block_ends_silently(const struct session *session);
+uint64_t session_block_memory(const struct session *session);
+void session_block_deinit(struct session *session);
+
+/* level.c */
+/* Returns true if the command has to wait for its level, and must be run again. */
+bool session_level_awaits(struct session *session, const struct command *command, bool listens);
+/* Lets the next command wait for at most the request timeout. Returns false once that is over. */
+bool session_level_wait(struct session *session);
+void session_level_end_wait(struct session *session);
+/* Lets the waiting commands try again if the node has just got its majority, its changes or its
+ * users. */
+void server_mind_links(struct server *s);
+/* If the command lacks what it may wait for, writes the error reply and returns false. */
+bool server_level_permits(const struct server *s,
+                          const struct command *command,
+                          bool listens,
+                          struct buf *reply);
+
+/* prepare.c */
+void session_prepare_deinit(struct session *session);
+/*
+ * Returns the arguments with the prepared one behind them, valid until session_prepare_end. NULL
+ * means that the command has to wait, and must be run again.
+ */
+const struct bytes *session_prepare(struct session *session,
+                                    const struct command *command,
+                                    const struct bytes *args,
+                                    size_t arg_count);
+void session_prepare_end(struct session *session);
+/* Returns whether the catalog is at work on the next command, and whether it has begun to be. */
+bool session_prepare_waits(const struct session *session);
+bool session_prepare_has_begun(const struct session *session);
+bool session_prepare_has_effect(const struct session *session);
+
+/* pubsub.c */
+/* Returns true if the newest request has to wait for earlier ones, and must be run again. */
+bool session_pubsub_awaits_place(struct session *session);
+bool session_pubsub_waits(const struct session *session);
+/* Returns true if the next command has to wait for the backlog, and must be run again. */
+bool session_pubsub_awaits_backlog(struct session *session);
+/* Lets the connections go on whose part of the backlog is done. */
+void server_mind_backlog(struct server *s);
+/* Passes on the refusals and messages that have come with a script's reply, and returns the reply
+ * alone. */
+struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply);
+/* Notes in the request what its handlers have published or subscribed to. */
+void session_pubsub_note(struct session_request *r);
+/* Calls session_finish, now or once the other nodes know of that. */
+void session_pubsub_finish(struct session_request *r);
+/* Ends the turn. This may close the connection. */
+void session_pubsub_flush(struct session *session);
+
+/* trace.c */
+/* Returns the parts of a trace that the connection's next script has to bring. */
+unsigned session_trace_parts(const struct session *session);
+/* Passes on all that has come with the reply to a command of r, and returns the reply alone. */
+struct bytes session_trace_unwrap(struct session_request *r,
+                                  const struct command *command,
+                                  struct bytes reply);
+
+/* tracking.c */
+/* Call this before the commands of a request start, if the client has tracking on. */
+void session_tracking_read(struct session_request *r,
+                           const struct txn_command *commands,
+                           size_t count);
+/* Call this once for each command of a client that has a tracker, after it has started. */
+void session_tracking_mind(struct session_request *r);
+
+/* reply.c */
+static inline struct session_request *session_request_of(struct list *link)
+{
+    return container_of(link, struct session_request, link);
+}
+struct session_request *session_request_create(struct session *session);
+/* Removes a request from its connection without a reply. */
+void session_request_release(struct session_request *r);
+void session_request_destroy(struct session_request *r);
+/* Discards an unexecuted request of a departed client, uncounted. May free the connection. */
+void session_forget(struct session_request *r);
+/* Returns whether the output waits to be sent together with the reply to EXEC. */
+bool session_is_corked(const struct session *session);
+/* Finishes a request whose reply is complete. */
+void session_finish(struct session_request *r, uint64_t now_us);
+/*
+ * Replaces all pending replies with one error, after which the connection ends. Pass STATUS_BUSY if
+ * no reply is lost, so that the error can promise that nothing more was executed.
+ */
+void session_cut(struct session *session, enum status status, const char *why);
+
+/* read_ahead.c */
+void server_read_ahead_init(struct server *s);
+/* Returns whether the socket may be read although its commands cannot run yet. */
+bool session_may_read_ahead(const struct session *session);
+/* Schedules a check for clients that do not read their replies, or are blocked and not read. */
+void server_mind_stuck(struct server *s);
+
+/* monitor.c */
+void session_monitor_start(struct session *session);
+void session_monitor_stop(struct session *session);
+/* Shows a call of a script to the monitors. It closes none before the end of the turn. */
+void session_monitor_feed_line(struct server *s, struct bytes text);
+/* Shows a command of `from` to the monitors. May close any monitor, including `from`. */
+void session_monitor_feed(struct session *from,
+                          const struct command *command,
+                          const struct bytes *args,
+                          size_t arg_count);
+
+void server_monitors_init(struct server *s);
+
+/* clients.c */
+void server_clients_init(struct server *s);
+/* Ends all waits and stops the pause, idle and stuck timers, for shutdown. */
+void server_clients_stop(struct server *s);
+/* Watches for idle connections from now on, if a timeout is set. */
+void server_mind_idle(struct server *s);
+/* Returns the current settings, never NULL. They can change, so do not cache them. */
+const struct settings *server_settings(const struct server *s);
+
+#endif

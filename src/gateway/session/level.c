@@ -1,0 +1,144 @@
+/*
+ * A node takes connections before it has confirmed the cluster's level (base/level.h), and no group
+ * may see a command of a higher level. Such a command waits in its connection's input, for at most
+ * the request timeout. It is refused at once only if an older build holds the level back. In the
+ * same way, publishing and subscribing wait until the node is linked to a majority (PUBSUB-2), and
+ * a command that listens to changes until those of all groups arrive (NOTIFY-2). Any command may
+ * have to wait until the node's copy of the users is current (ACL-2).
+ */
+#include "gateway/session/internal.h"
+#include "protocol/resp_writer.h"
+
+/* The timer keeps running, so a command that has to wait again keeps its deadline. */
+static void try_again(struct session *session)
+{
+    if (session->level_wait == LEVEL_WAIT_WAITING) {
+        session->level_wait = LEVEL_WAIT_WOKEN;
+        session_mark_dirty(session);
+    }
+}
+
+static void try_all_again(struct server *s)
+{
+    list_each(link, &s->sessions) {
+        try_again(container_of(link, struct session, link));
+    }
+}
+
+void server_set_level(struct server *s, unsigned level, unsigned level_possible)
+{
+    if (level != s->level || level_possible != s->level_possible) {
+        s->level = level;
+        s->level_possible = level_possible;
+        try_all_again(s);
+    }
+}
+
+void server_set_missing(struct server *s, const char *missing)
+{
+    s->missing = missing;
+    if (missing != NULL && s->awaits_users) {
+        try_all_again(s);
+    }
+}
+
+void server_mind_links(struct server *s)
+{
+    if (s->awaits_links && pubsub_has_majority(s->facts.pubsub)) {
+        s->awaits_links = false;
+        try_all_again(s);
+    }
+    if (s->awaits_changes && notify_is_ready(s->facts.notify)) {
+        s->awaits_changes = false;
+        try_all_again(s);
+    }
+    if (s->awaits_users && acl_is_current(&s->acl, env_now_us(s->env))) {
+        s->awaits_users = false;
+        try_all_again(s);
+        list_each(link, &s->sessions) {
+            session_block_mind_users(container_of(link, struct session, link));
+        }
+    }
+}
+
+static bool lacks_links(const struct server *s, const struct command *command)
+{
+    return (command->flags & COMMAND_LINKED) != 0 && command->level <= s->level &&
+           !pubsub_has_majority(s->facts.pubsub);
+}
+
+static bool lacks_changes(const struct server *s, const struct command *command, bool listens)
+{
+    return listens && command->level <= s->level && !notify_ask(s->facts.notify);
+}
+
+static void level_due(struct env_timer *timer)
+{
+    struct session *session = container_of(timer, struct session, level_timer);
+    session->level_wait = LEVEL_WAIT_EXPIRED;
+    session_mark_dirty(session);
+}
+
+bool session_level_wait(struct session *session)
+{
+    struct server *s = session->server;
+    if (session->level_wait == LEVEL_WAIT_EXPIRED) {
+        return false;
+    }
+    if (session->level_wait == LEVEL_WAIT_NONE) {
+        session->level_timer.cb = level_due;
+        session->level_wait_us = env_now_us(s->env);
+        env_timer_start(s->env, &session->level_timer, router_request_timeout_ms(s->router));
+    }
+    session->level_wait = LEVEL_WAIT_WAITING;
+    return true;
+}
+
+bool session_level_awaits(struct session *session, const struct command *command, bool listens)
+{
+    struct server *s = session->server;
+    bool lacks_level = command->level > s->level && command->level <= s->level_possible;
+    bool is_unlinked = lacks_links(s, command);
+    bool is_deaf = lacks_changes(s, command, listens);
+    if (!(lacks_level || is_unlinked || is_deaf) || !session_level_wait(session)) {
+        return false;
+    }
+    s->awaits_links = s->awaits_links || is_unlinked;
+    s->awaits_changes = s->awaits_changes || is_deaf;
+    return true;
+}
+
+void session_level_end_wait(struct session *session)
+{
+    if (session->level_wait != LEVEL_WAIT_NONE) {
+        session->level_wait = LEVEL_WAIT_NONE;
+        env_timer_stop(session->server->env, &session->level_timer);
+    }
+}
+
+bool server_level_permits(const struct server *s,
+                          const struct command *command,
+                          bool listens,
+                          struct buf *reply)
+{
+    if (command->level > s->level && command->level <= s->level_possible) {
+        resp_write_errorf(reply,
+                          "CLUSTERDOWN not all nodes have confirmed level %u yet; the command was "
+                          "not executed",
+                          (unsigned)command->level);
+        return false;
+    }
+    if (lacks_links(s, command)) {
+        resp_write_error(reply,
+                         "CLUSTERDOWN this node does not reach a majority of the nodes; the "
+                         "command was not executed");
+        return false;
+    }
+    if (lacks_changes(s, command, listens)) {
+        resp_write_error(reply,
+                         "CLUSTERDOWN this node does not reach a replica of each group; the "
+                         "command was not executed");
+        return false;
+    }
+    return command_level_permits(command, s->level, reply);
+}

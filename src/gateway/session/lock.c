@@ -1,0 +1,105 @@
+/* This file hands a connection's commands about named locks to the locker, and pushes notices. */
+#include "base/mem.h"
+#include "gateway/session/internal.h"
+
+static struct bytes id_key(const uint64_t *id)
+{
+    return bytes_of(id, sizeof *id);
+}
+
+bool session_lock_read(struct session_request *r,
+                       const struct bytes *args,
+                       size_t arg_count,
+                       struct lock_order *out_order)
+{
+    struct command_call call = {
+        .command = r->command,
+        .args = args,
+        .arg_count = arg_count,
+        .reply = &r->reply,
+        .order = out_order,
+    };
+    return r->command->handler(&call) == COMMAND_DONE &&
+           session_may_use_owner(r->session, out_order->request.owner, &r->reply);
+}
+
+/* The time of waiting counts neither for SLOWLOG nor towards an idle connection. */
+static void on_done(struct locker_request *request)
+{
+    struct session_request *r = container_of(request, struct session_request, lock);
+    struct session *session = r->session;
+    uint64_t now_us = env_now_us(session->server->env);
+    bool has_waited = session->locking == r && session->awaits_lock;
+    if (session->locking == r) {
+        session->locking = NULL;
+        session->awaits_lock = false;
+        mem_free(session->lock_args);
+        session->lock_args = NULL;
+    }
+    if (r->reply.size == 0) {
+        session_forget(r);
+        return;
+    }
+    if (has_waited) {
+        session->client.active_us = r->started_us = now_us;
+        r->is_silent = r->is_silent || session->is_gone;
+    }
+    session_finish(r, now_us);
+    session_destroy_if_unused(session);
+}
+
+void session_lock(struct session_request *r,
+                  const struct lock_order *order,
+                  const struct bytes *args,
+                  size_t arg_count)
+{
+    struct session *session = r->session;
+    struct server *s = session->server;
+    r->lock = (struct locker_request){
+        .resp = session->client.resp,
+        .client = session->client.resp == 3 ? session->client.id : 0,
+        .user_mark = order->request.verb == LOCK_OPEN ? session_user_mark(session) : 0,
+        .stream = &session->stream,
+        .reply = &r->reply,
+        .done = on_done,
+    };
+    if (r->lock.client != 0 && order->request.verb == LOCK_ACQUIRE && !session->has_claimed) {
+        session->has_claimed = true;
+        omap_put_pointer(&s->claimants, id_key(&session->client.id), session);
+    }
+    switch (locker_submit(s->options.locker, &r->lock, order)) {
+    case LOCKER_REFUSED:
+        session_finish(r, session->taken_us);
+        break;
+    case LOCKER_IN_STEPS:
+        session->locking = r;
+        session->awaits_lock = order->wait_ms > 0;
+        session->lock_args =
+            session->awaits_lock ? session_copy_args(args, arg_count, &(size_t){0}) : NULL;
+        session->lock_arg_count = arg_count;
+        session_block_mind_end(session);
+        break;
+    case LOCKER_IN_ORDER:
+        break;
+    }
+}
+
+void session_lock_deinit(struct session *session)
+{
+    mem_free(session->lock_args);
+    if (session->has_claimed) {
+        omap_remove(&session->server->claimants, id_key(&session->client.id));
+    }
+}
+
+void server_push_notice(struct server *s, const struct lock_notice *notice)
+{
+    struct session *session = omap_get_pointer(&s->claimants, id_key(&notice->client.id));
+    struct buf frame;
+    if (session != NULL && session->client.resp == 3 && !session->is_gone) {
+        buf_init(&frame, SIZE_MAX / 2);
+        lock_notice_push(notice, &frame);
+        (void)server_pubsub_events()->deliver(&session->client.subscriber, &frame);
+        buf_deinit(&frame);
+    }
+}

@@ -1,0 +1,99 @@
+/* MONITOR shows one line for each command that a client of this node runs. */
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "command/monitor_text.h"
+#include "gateway/session/internal.h"
+
+#define SECOND_MS 1000u
+#define LINE_BYTES_KEPT (4u * KIB)
+#define LINE_BYTES_MAX (MONITOR_CALL_BYTES_MAX + KIB) /* with the time */
+
+void server_monitors_init(struct server *s)
+{
+    list_init(&s->monitors);
+    buf_init(&s->monitor_line, LINE_BYTES_MAX);
+}
+
+void session_monitor_start(struct session *session)
+{
+    if (session->client.is_monitor && !session->is_gone) {
+        list_remove(&session->monitor_link);
+        list_append(&session->server->monitors, &session->monitor_link);
+    }
+}
+
+void session_monitor_stop(struct session *session)
+{
+    list_remove(&session->monitor_link);
+}
+
+static void begin_line(struct server *s)
+{
+    uint64_t ms = env_wall_ms(s->env);
+    buf_printf(&s->monitor_line, "+%" PRIu64 ".%03" PRIu64 "000 ", ms / SECOND_MS, ms % SECOND_MS);
+}
+
+static void give_line(struct session *monitor, struct bytes line, bool may_close)
+{
+    struct server *s = monitor->server;
+    if (monitor->client.is_silent || monitor->client.must_close) {
+        return;
+    }
+    output_append(&monitor->output, line);
+    session_count_memory(monitor);
+    session_mark_pushed(monitor);
+    if (monitor->output.size + monitor->sending_bytes > LIMIT_MONITOR_BYTES) {
+        reached("server: monitor does not read");
+        s->stats->output_overflows++;
+        if (may_close) {
+            session_close(monitor);
+        } else {
+            monitor->pubsub.is_overrun = true; /* That closes it at the end of the turn. */
+            monitor->client.must_close = true;
+        }
+    }
+}
+
+static void end_line(struct server *s, bool may_close)
+{
+    struct list *next = NULL;
+    buf_append_text(&s->monitor_line, "\r\n");
+    for (struct list *link = s->monitors.next; link != &s->monitors; link = next) {
+        next = link->next; /* give_line may close and unlink this monitor */
+        give_line(container_of(link, struct session, monitor_link),
+                  buf_bytes(&s->monitor_line),
+                  may_close);
+    }
+    buf_clear(&s->monitor_line, LINE_BYTES_KEPT);
+}
+
+void session_monitor_feed(struct session *from,
+                          const struct command *command,
+                          const struct bytes *args,
+                          size_t arg_count)
+{
+    struct server *s = from->server;
+    /* Redis flags a script as skipped only because it shows it earlier than other commands. */
+    bool is_hidden = (command->flags & (COMMAND_ADMIN | COMMAND_SKIP_MONITOR)) != 0 &&
+                     (command->flags & COMMAND_SCRIPT) == 0;
+    if (list_is_empty(&s->monitors) || is_hidden) {
+        return;
+    }
+    struct command_call call = {
+        .command = command,
+        .args = args,
+        .arg_count = command_own_arg_count(command, arg_count),
+        .database = from->client.database,
+    };
+    begin_line(s);
+    monitor_append_call(&call, from->client.peer, &s->monitor_line);
+    end_line(s, true);
+}
+
+void session_monitor_feed_line(struct server *s, struct bytes text)
+{
+    begin_line(s);
+    buf_append_bytes(&s->monitor_line, text);
+    end_line(s, false);
+}

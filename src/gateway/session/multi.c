@@ -1,0 +1,252 @@
+/*
+ * This file implements MULTI, WATCH and EXEC for a connection. Commands on data go to
+ * src/gateway/txn as one transaction. LOCAL commands run here once it has committed, and their
+ * replies are merged in order.
+ */
+#include "gateway/session/multi.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "gateway/session/exec.h"
+#include "gateway/session/internal.h"
+#include "protocol/resp_writer.h"
+
+/* ---- connection state ------------------------------------------------------------------------ */
+
+void session_multi_init(struct session_multi *multi)
+{
+    *multi = (struct session_multi){0};
+    multi_queue_init(&multi->queue);
+    watch_list_init(&multi->watches);
+}
+
+void session_multi_deinit(struct session_multi *multi)
+{
+    multi_queue_deinit(&multi->queue);
+    watch_list_deinit(&multi->watches);
+}
+
+uint64_t session_multi_memory(const struct session_multi *multi)
+{
+    return multi_queue_memory(&multi->queue) + watch_list_memory(&multi->watches) +
+           multi->bytes_pending + multi->memory_in_txn;
+}
+
+static void unwatch(struct session *session)
+{
+    struct session_multi *multi = &session->multi;
+    watch_list_clear(&multi->watches);
+    multi->is_watch_failed = false;
+    multi->epoch++; /* results of pending WATCHes will be ignored */
+}
+
+void session_multi_forget(struct session *session)
+{
+    struct client *c = &session->client;
+    c->is_multi = false;
+    c->is_strict = false;
+    c->is_aborted = false;
+    session->multi.has_other_rights = false;
+    multi_queue_clear(&session->multi.queue);
+    unwatch(session);
+}
+
+/* ---- queueing -------------------------------------------------------------------------------- */
+
+/* The transaction will not run, so its commands need not be kept. */
+static void abort_multi(struct session *session)
+{
+    session->client.is_aborted = true;
+    multi_queue_clear(&session->multi.queue);
+}
+
+void session_multi_rejected(struct session *session,
+                            const struct bytes *args,
+                            size_t arg_count,
+                            struct buf *reply)
+{
+    if (bytes_equal_nocase(args[0], "exec")) {
+        char text[256];
+        size_t prefix = reply->data[1] == 'E' ? sizeof "-ERR " - 1 : 1;
+        ensure(reply->size > prefix + 2);
+        size_t size = reply->size - prefix - 2;
+        size = size < sizeof text ? size : sizeof text;
+        memcpy(text, reply->data + prefix, size);
+        buf_clear(reply, reply->capacity);
+        resp_write_errorf(reply,
+                          "EXECABORT Transaction discarded because of: %.*s",
+                          (int)size,
+                          text);
+        session_multi_forget(session);
+    } else if (session->client.is_multi) {
+        abort_multi(session);
+    } else if (arg_count > 1 && bytes_equal_nocase(args[0], "watch")) {
+        session->multi.is_watch_failed = true; /* Its keys are not guarded (SERVER-15). */
+    }
+}
+
+static bool is_sub(const struct command *command, const char *container, const char *name)
+{
+    return command->container != NULL && strcmp(command->container, container) == 0 &&
+           strcmp(command->name, name) == 0;
+}
+
+/* Returns the error text if a transaction may not contain the command, otherwise NULL. */
+static const char *refuse(const struct session *session,
+                          const struct command *command,
+                          const struct bytes *args)
+{
+    const char *why = NULL;
+    if ((command->flags & (COMMAND_NO_MULTI | COMMAND_PUSHES)) != 0 ||
+        ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command))) {
+        return "ERR Command not allowed inside a transaction";
+    }
+    /* It would fail only after the commit, too late to undo a strict transaction. */
+    if ((command->flags & COMMAND_REFUSED) != 0 && session->client.is_strict) {
+        return command->hint;
+    }
+    if (is_sub(command, "client", "reply") &&
+        (bytes_equal_nocase(args[2], "off") || bytes_equal_nocase(args[2], "skip"))) {
+        return "ERR CLIENT REPLY OFF and SKIP are not allowed inside a transaction: EXEC's reply "
+               "would be one value short";
+    }
+    if (command->policy != COMMAND_LOCAL && !txn_allows(command, session->server->level, &why)) {
+        return why;
+    }
+    return NULL;
+}
+
+/* SELECT takes effect only at EXEC, but commands queued after it must already use its database. */
+static void mind_select(struct session_multi *multi,
+                        const struct command *command,
+                        const struct bytes *args)
+{
+    int64_t database = 0;
+    if (command->container == NULL && strcmp(command->name, "select") == 0 &&
+        bytes_to_i64(args[1], &database) && database >= 0 && database < (int64_t)LIMIT_DATABASES) {
+        multi->database = (uint8_t)database;
+    }
+}
+
+void session_multi_add(struct session *session,
+                       const struct command *command,
+                       const struct bytes *args,
+                       size_t arg_count,
+                       struct buf *reply)
+{
+    struct session_multi *multi = &session->multi;
+    struct txn_command queued = {command, args, arg_count, multi->database};
+    const char *why = refuse(session, command, args);
+    if (why != NULL) {
+        command_stats_reject(&session->server->command_stats, command);
+        abort_multi(session);
+        resp_write_error(reply, why);
+        return;
+    }
+    if (!session->client.is_aborted && multi_queue_add(&multi->queue, &queued) != STATUS_OK) {
+        abort_multi(session);
+        resp_write_errorf(
+            reply,
+            "ERR a transaction has at most %u commands, with %u arguments of %u bytes together",
+            (unsigned)LIMIT_MULTI_COMMANDS,
+            (unsigned)LIMIT_MULTI_ARGUMENTS,
+            (unsigned)LIMIT_MULTI_BYTES);
+        return;
+    }
+    mind_select(multi, command, args);
+    resp_write_simple(reply, "QUEUED");
+}
+
+/* ---- actions that handlers request ----------------------------------------------------------- */
+
+/* CLIENT PAUSE treats EXEC as a write if any queued command writes. */
+static bool is_postponed_by_pause(const struct session *session)
+{
+    return session->server->is_pausing && session->multi.queue.has_writes &&
+           !session->client.is_monitor;
+}
+
+static enum session_multi_next exec(struct session_request *r)
+{
+    struct session *session = r->session;
+    if (is_postponed_by_pause(session)) {
+        session->is_postponed = true;
+        return SESSION_MULTI_WAITS;
+    }
+    /* No group would put a transaction that only publishes in its place. */
+    const struct multi_queue *queue = &session->multi.queue;
+    if (queue->has_writes && queue->keyed == 0 && session_pubsub_awaits_place(session)) {
+        return SESSION_MULTI_WAITS;
+    }
+    if (session->multi.watches_pending > 0) {
+        reached("server: EXEC waits for WATCH");
+        session->awaits_txn = true;
+        return SESSION_MULTI_WAITS;
+    }
+    if (session->multi.is_watch_failed) {
+        reached("server: EXEC behind a WATCH that failed");
+        resp_write_error(&r->reply,
+                         "EXECABORT Transaction discarded because of: a WATCH before it failed");
+        session_multi_forget(session);
+        return SESSION_MULTI_ANSWERED;
+    }
+    if (!session_may_exec(session, &r->reply)) {
+        session_multi_rejected(session, (struct bytes[]){bytes_of_text("exec")}, 1, &r->reply);
+        return SESSION_MULTI_ANSWERED;
+    }
+    return session_exec_start(r);
+}
+
+static enum session_multi_next watch(struct session_request *r,
+                                     const struct bytes *args,
+                                     size_t arg_count)
+{
+    const struct session_multi *multi = &r->session->multi;
+    size_t count = arg_count - 1;
+    size_t bytes = 0;
+    for (size_t i = 1; i < arg_count; i++) {
+        bytes += args[i].size;
+    }
+    if (multi->watches.count + multi->keys_pending + count > LIMIT_WATCH_KEYS ||
+        watch_list_bytes(&multi->watches) + multi->bytes_pending + bytes > LIMIT_WATCH_BYTES) {
+        r->session->multi.is_watch_failed = true;
+        resp_write_errorf(&r->reply,
+                          "ERR a connection watches at most %u keys of %u bytes together",
+                          LIMIT_WATCH_KEYS,
+                          LIMIT_WATCH_BYTES);
+        return SESSION_MULTI_ANSWERED;
+    }
+    session_watch_start(r, args + 1, count, bytes);
+    return SESSION_MULTI_GOES_ON;
+}
+
+enum session_multi_next session_multi_mind(struct session_request *r,
+                                           const struct bytes *args,
+                                           size_t arg_count)
+{
+    struct session *session = r->session;
+    enum client_wish wish = session->client.wish;
+    session->client.wish = CLIENT_WISH_NONE;
+    if (session->client.is_aborted) {
+        abort_multi(session);
+    }
+    switch (wish) {
+    case CLIENT_WISH_NONE:
+        return SESSION_MULTI_ANSWERED;
+    case CLIENT_WISH_MULTI:
+        session->multi.database = session->client.database;
+        r->is_of_multi = true;
+        return SESSION_MULTI_ANSWERED;
+    case CLIENT_WISH_FORGET:
+        session_multi_forget(session);
+        return SESSION_MULTI_ANSWERED;
+    case CLIENT_WISH_UNWATCH:
+        unwatch(session);
+        return SESSION_MULTI_ANSWERED;
+    case CLIENT_WISH_WATCH:
+        return watch(r, args, arg_count);
+    case CLIENT_WISH_EXEC:
+        return exec(r);
+    }
+    unreachable("every wish is handled");
+}

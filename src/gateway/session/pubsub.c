@@ -1,0 +1,208 @@
+/*
+ * This file connects clients to src/pubsub. It keeps their commands of pub/sub in order, holds the
+ * replies until the other nodes know, and puts messages into the output.
+ */
+#include "command/pubsub.h"
+
+#include "base/assert.h"
+#include "command/admin/settings.h"
+#include "gateway/session/internal.h"
+#include "protocol/resp_writer.h"
+
+/*
+ * The cost of a message is its bytes plus its steps. A connection publishes no more once this much
+ * is not acknowledged, so that it does not outrun the other nodes.
+ */
+#define COST_MAX (1u * MIB)
+/* A change of subscriptions takes this many steps for each byte of its confirmation. */
+#define CONFIRMATION_STEPS 32u
+
+static struct session *session_of(struct subscriber *subscriber)
+{
+    return container_of(subscriber, struct session, client.subscriber);
+}
+
+/* ---- order ----------------------------------------------------------------------------------- */
+
+/* What has been given to src/pubsub keeps its order there, so it need not be waited for. */
+static bool is_in_place(const struct session *session, uint64_t own_requests)
+{
+    return session->request_count == session->pubsub.unsettled + own_requests &&
+           session->pubsub.unsettled_cost <= COST_MAX;
+}
+
+bool session_pubsub_awaits_place(struct session *session)
+{
+    session->pubsub.awaits_place = !is_in_place(session, 1);
+    return session->pubsub.awaits_place;
+}
+
+bool session_pubsub_waits(const struct session *session)
+{
+    return session->pubsub.awaits_place && !is_in_place(session, 0);
+}
+
+/* The ticket is drawn once, because under steady load the backlog may never be empty. */
+bool session_pubsub_awaits_backlog(struct session *session)
+{
+    struct server *s = session->server;
+    if (session->pubsub.ticket == 0) {
+        session->pubsub.ticket = pubsub_ticket(s->facts.pubsub);
+    }
+    if (pubsub_has_reached(s->facts.pubsub, session->pubsub.ticket)) {
+        session->pubsub.ticket = 0;
+        return false;
+    }
+    list_append(&s->ticketed, &session->queue_link);
+    return true;
+}
+
+void server_mind_backlog(struct server *s)
+{
+    while (!list_is_empty(&s->ticketed) &&
+           pubsub_has_reached(s->facts.pubsub, session_of_queue(s->ticketed.next)->pubsub.ticket)) {
+        struct list *link = s->ticketed.next;
+        list_remove(link);
+        list_append(&s->deferred, link);
+    }
+}
+
+/* ---- replies --------------------------------------------------------------------------------- */
+
+struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply)
+{
+    struct bytes records = command_unwrap_reply(&reply);
+    struct pubsub_record r;
+    struct pubsub *pubsub = session->server->facts.pubsub;
+    for (struct verdict v; verdict_take(&records, &v);) {
+        session_log_denial(session, &v, "lua");
+    }
+    session->client.published.bytes += records.size;
+    while (pubsub_record_take(&records, &r) && r.type == PUBSUB_MESSAGE) {
+        session->client.published.steps += pubsub_steps_for(pubsub_audience(pubsub, r.topic));
+        pubsub_publish(pubsub, r.topic, r.text);
+    }
+    return reply;
+}
+
+static void on_settled(struct pubsub_waiter *waiter, bool is_in_time)
+{
+    struct session_request *r = container_of(waiter, struct session_request, waiter);
+    struct session *session = r->session;
+    session->pubsub.unsettled--;
+    session->pubsub.unsettled_cost -= r->published_cost;
+    session->pubsub.held_bytes -= r->held_bytes;
+    if (!is_in_time) {
+        /* The messages that have waited behind the reply are lost with it. */
+        session->client.must_close = session->client.must_close || r->held_bytes > 0;
+        buf_clear(&r->reply, REPLY_BYTES_KEPT);
+        resp_write_errorf(&r->reply,
+                          "%s the command was executed, but no majority of the nodes has "
+                          "confirmed its messages; some subscribers may not get them",
+                          status_prefix(STATUS_OUTCOME_UNKNOWN));
+    }
+    session_finish(r, env_now_us(session->server->env));
+    session_destroy_if_unused(session);
+}
+
+void session_pubsub_note(struct session_request *r)
+{
+    struct session *session = r->session;
+    struct published published = session->client.published;
+    r->published_cost = published.bytes > 0 ? published.bytes + published.steps : 0;
+    session->server->steps += published.bytes + published.steps;
+    if (session->client.has_subscribed) {
+        session->pubsub.confirmation = r;
+        session->server->steps += r->reply.size * CONFIRMATION_STEPS;
+        /* As in Redis, CLIENT REPLY applies neither to confirmations nor to messages behind. */
+        if (r->is_silent && (r->command->flags & COMMAND_PUSHES) == 0) {
+            buf_clear(&r->reply, REPLY_BYTES_KEPT);
+        }
+        r->is_silent = false;
+    }
+    session->client.published = (struct published){0};
+    session->client.has_subscribed = false;
+}
+
+void session_pubsub_finish(struct session_request *r)
+{
+    struct session *session = r->session;
+    r->waiter.needs_majority = r->published_cost > 0;
+    r->waiter.done = on_settled;
+    if ((r->published_cost > 0 || session->pubsub.confirmation == r) &&
+        pubsub_wait(session->server->facts.pubsub, &r->waiter)) {
+        session->pubsub.unsettled++;
+        session->pubsub.unsettled_cost += r->published_cost;
+        session_mark_dirty(session);
+    } else {
+        session_finish(r, env_now_us(session->server->env));
+    }
+}
+
+void session_pubsub_flush(struct session *session)
+{
+    if (session->pubsub.is_overrun) {
+        session_close(session);
+    } else if (session->client.must_close) {
+        /* It gets no more messages, so it must not be counted until it has read the last. */
+        pubsub_leave(session->server->facts.pubsub, &session->client.subscriber);
+    }
+}
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+static uint64_t unread_bytes(const struct session *session)
+{
+    return session->output.size + session->sending_bytes + session->reply_bytes +
+           session->pubsub.held_bytes;
+}
+
+static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
+{
+    struct session *session = session_of(subscriber);
+    struct server *s = session->server;
+    if (session->client.must_close) {
+        return false;
+    }
+    session_mark_pushed(session);
+    uint64_t unread = unread_bytes(session) + frame->size;
+    /* A client that only tracks may be reading a reply that exceeds a subscriber's limit. */
+    uint64_t most = subscriber_is_active(subscriber) ? server_settings(s)->subscriber_bytes
+                                                     : LIMIT_OUTPUT_BYTES;
+    /* One message may go to thousands, so the hard limit on memory is checked for each copy. */
+    if (unread > most || s->memory + frame->size > server_memory_max(s)) {
+        s->stats->output_overflows++;
+        session->pubsub.is_overrun = true;
+        session->client.must_close = true;
+        return false;
+    }
+    frame->data[0] = session->client.resp == 2 ? '*' : '>';
+    struct session_request *before = session->pubsub.confirmation;
+    if (before != NULL) {
+        /* No message may overtake the confirmation of its subscription (PUBSUB-4). */
+        buf_append_bytes(&before->reply, buf_bytes(frame));
+        size_t held = before->is_done ? 0 : frame->size;
+        before->held_bytes += held;
+        session->pubsub.held_bytes += held;
+        session->reply_bytes += frame->size - held;
+    } else {
+        output_append(&session->output, buf_bytes(frame));
+    }
+    session_count_memory(session);
+    return true;
+}
+
+/* The client still gets what was delivered, and the replies to commands that have started. */
+static void on_drop(struct subscriber *subscriber)
+{
+    struct session *session = session_of(subscriber);
+    session->server->stats->subscribers_dropped++;
+    session->client.must_close = true;
+    session_mark_dirty(session);
+}
+
+const struct pubsub_events *server_pubsub_events(void)
+{
+    static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
+    return &events;
+}

@@ -1,0 +1,46 @@
+/* This file gives the trace of a script to the statistics, the monitors and the client's tracker.
+ */
+#include "base/level.h"
+#include "command/script/script.h"
+#include "gateway/session/internal.h"
+
+unsigned session_trace_parts(const struct session *session)
+{
+    const struct server *s = session->server;
+    const struct tracker *t = session->client.tracker;
+    if (s->level < LEVEL_TRACES) {
+        return 0;
+    }
+    bool has_marks = tracker_has(t, TRACKING_ON) && !tracker_has(t, TRACKING_BCAST);
+    return TRACE_COUNTS | (list_is_empty(&s->monitors) ? 0u : TRACE_LINES) |
+           (has_marks ? TRACE_READS : 0u);
+}
+
+struct bytes session_trace_unwrap(struct session_request *r,
+                                  const struct command *command,
+                                  struct bytes reply)
+{
+    struct session *session = r->session;
+    struct tracker *t = session->client.tracker;
+    struct bytes records = script_trace_unwrap(&reply);
+    bool awaits_reads =
+        r->marks_late && (command->flags & COMMAND_SCRIPT) != 0 && tracker_has(t, TRACKING_ON);
+    for (struct trace_record record; script_trace_take(&records, &record);) {
+        if (record.type == TRACE_COUNT) {
+            command_stats_add_scripted(&session->server->command_stats, &record);
+            session->server->stats->commands_processed += record.calls;
+        } else if (record.type == TRACE_LINE) {
+            session_monitor_feed_line(session->server, record.text);
+        } else if (record.type == TRACE_READ && awaits_reads) {
+            tracker_mark_late(t, r->tracked_read, record.text);
+        } else if (record.type == TRACE_ALL_READS) {
+            awaits_reads = false;
+        }
+    }
+    reply = session_pubsub_unwrap(session, reply);
+    /* The keys were too many, or the reply is from the client session table, which has no trace. */
+    if (awaits_reads && reply.size > 0 && reply.data[0] != '-') {
+        tracker_invalidate_all(t);
+    }
+    return reply;
+}

@@ -1,0 +1,81 @@
+/* This file tells a connection's tracker which keys its commands read. */
+#include "command/admin/client_tracking.h"
+#include "command/script/script.h"
+#include "gateway/session/internal.h"
+
+struct marking {
+    struct tracker *tracker;
+    size_t count;
+    size_t bytes;
+};
+
+static bool is_read(const struct command *command)
+{
+    return (command->flags & (COMMAND_READ | COMMAND_SCRIPT)) != 0;
+}
+
+/* Before LEVEL_TRACES a script does not say which keys it has read, so the declared ones count. */
+static bool tells_reads(const struct txn_command *c)
+{
+    return (c->command->flags & COMMAND_SCRIPT) != 0 &&
+           script_program_asks(c->args[c->arg_count - 1], TRACE_READS);
+}
+
+static bool wants_marks(const struct tracker *t)
+{
+    unsigned exempts = tracker_has(t, TRACKING_CACHING) ? TRACKING_OPTOUT : TRACKING_OPTIN;
+    return !tracker_has(t, TRACKING_BCAST | exempts);
+}
+
+static bool mark(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct marking *m = ctx;
+    (void)database; /* As in Redis, an invalidation names no database. */
+    (void)is_written;
+    m->bytes += key.size;
+    if (++m->count > LIMIT_TRACKED_READ_KEYS || m->bytes > LIMIT_TRACKED_READ_BYTES) {
+        return false;
+    }
+    tracker_mark(m->tracker, key);
+    return true;
+}
+
+void session_tracking_read(struct session_request *r,
+                           const struct txn_command *commands,
+                           size_t count)
+{
+    struct marking m = {.tracker = r->session->client.tracker};
+    bool is_marking = wants_marks(m.tracker);
+    for (const struct txn_command *c = commands; c < commands + count; c++) {
+        /* A queued CLIENT CACHING runs too late. Only its YES matters, as a mark does no harm. */
+        if (c->command->handler == client_caching_run && tracker_has(m.tracker, TRACKING_OPTIN)) {
+            is_marking = true;
+        }
+        if (!is_read(c->command)) {
+            continue;
+        }
+        if (r->tracked_read == 0) {
+            r->tracked_read = tracker_begin_read(m.tracker);
+            r->route.read_index = 0;
+        }
+        if (is_marking && tells_reads(c)) {
+            r->marks_late = true;
+            tracker_expect_late_marks(m.tracker);
+        } else if (is_marking &&
+                   !command_each_key(c->command, c->args, c->arg_count, 0, mark, &m)) {
+            tracker_invalidate_all(m.tracker);
+            return;
+        }
+    }
+}
+
+void session_tracking_mind(struct session_request *r)
+{
+    struct client *c = &r->session->client;
+    const char *container = r->command != NULL ? r->command->container : NULL;
+    /* CLIENT CACHING holds for a whole transaction, and outlasts other CLIENT commands. */
+    if (!c->is_multi && (container == NULL || strcmp(container, "client") != 0)) {
+        c->tracker->mode &= ~(unsigned)TRACKING_CACHING;
+    }
+    r->session->stream.writer = tracker_writer(c->tracker);
+}

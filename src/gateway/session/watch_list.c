@@ -1,0 +1,63 @@
+#include "gateway/session/watch_list.h"
+
+#include "base/assert.h"
+#include "base/endian.h"
+
+void watch_list_init(struct watch_list *w)
+{
+    *w = (struct watch_list){0};
+    omap_init(&w->versions);
+}
+
+void watch_list_deinit(struct watch_list *w)
+{
+    omap_deinit(&w->versions);
+}
+
+void watch_list_clear(struct watch_list *w)
+{
+    watch_list_deinit(w);
+    watch_list_init(w);
+}
+
+uint64_t watch_list_memory(const struct watch_list *w)
+{
+    return omap_memory(&w->versions);
+}
+
+size_t watch_list_bytes(const struct watch_list *w)
+{
+    return w->key_bytes;
+}
+
+void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t version)
+{
+    struct omap_item item;
+    struct buf name;
+    buf_init(&name, 1 + LIMIT_KEY_BYTES);
+    buf_append(&name, &key->database, 1);
+    buf_append_bytes(&name, key->key);
+    if (omap_get(&w->versions, buf_bytes(&name), &item)) {
+        reached("server: watched a second time");
+    } else {
+        struct blob *value = blob_create(sizeof version);
+        put_u64_le(value->data, version);
+        omap_put(&w->versions, buf_bytes(&name), value);
+        w->key_bytes += key->key.size;
+        w->count++;
+    }
+    buf_deinit(&name);
+}
+
+void watch_list_compares(const struct watch_list *w, struct txn_compare *out)
+{
+    const struct omap_node *at = NULL;
+    for (struct omap_item item; omap_next(&w->versions, &at, &item);) {
+        *out++ = (struct txn_compare){
+            .database = item.key.data[0],
+            .is_watched = true,
+            .version = get_u64_le(item.value->data),
+            .key = bytes_of(item.key.data + 1, item.key.size - 1),
+        };
+    }
+}

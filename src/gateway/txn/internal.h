@@ -1,0 +1,591 @@
+/*
+ * The files of src/gateway/txn share these types and functions. Other rooms must not include this
+ * header.
+ */
+#ifndef GATEWAY_TXN_INTERNAL_H
+#define GATEWAY_TXN_INTERNAL_H
+
+#include "base/fiber.h"
+#include "base/level.h"
+#include "base/prng.h"
+#include "command/script/script.h"
+#include "gateway/router/fan_out_plan.h"
+#include "gateway/txn/txn.h"
+#include "keyspace/view_recorded.h"
+#include "keyspace/write_set.h"
+#include "notify/changes.h"
+
+/*
+ * A transaction times out this much later than its first router requests, so that those end first.
+ */
+#define TXN_GRACE_MS 50u
+/* The random back-off between attempts has an upper bound that doubles within this range. */
+#define TXN_PAUSE_MS_MIN 2u
+#define TXN_PAUSE_MS_MAX 128u
+/* The delay before a failed internal command is resent doubles within this range. */
+#define TXN_AGAIN_MS_MIN 20u
+#define TXN_AGAIN_MS_MAX 1000u
+/*
+ * A COMMIT waits up to this long for a turn that sends something anyway. Sent alone, it would enter
+ * the log just before the client's next transaction, which would have to wait for that sync.
+ */
+#define TXN_COMMIT_MS 1u
+/*
+ * TXN_ATTEMPTS_MAX bounds this node's open attempts, including those that no client waits for any
+ * more. TXN_WINDOW bounds how far sequences may run ahead of a group's finished watermark, and so
+ * how many records the group keeps for this node. A participant without a quorum stalls the
+ * watermark of every group that shares a transaction with it.
+ */
+#define TXN_ATTEMPTS_MAX 32768u
+#define TXN_WINDOW (512u * 1024u)
+/* After this many failed validations a read-only transaction takes locks instead (TXN-14). */
+#define TXN_READS_MAX 3u
+/* The groups led here are searched for transactions to recover at this interval. */
+#define TXN_RECOVERY_TICK_MS 200u
+/*
+ * These bound the concurrent recoveries and the recoveries started per tick. A recovery takes less
+ * memory than the prepared transaction that it resolves.
+ */
+#define TXN_RECOVERIES_MAX 65536u
+#define TXN_RECOVERIES_AT_ONCE 2048u
+/* A group with records to forget is sent MARK after this long without a watermark (TXN-10). */
+#define TXN_WATERMARK_MS 1000u
+/* Long work goes on after this time. */
+#define TXN_STEP_PAUSE_MS 1u
+/* A piece has about this many keys and bytes, and so many pieces of one txn are in flight. */
+#define TXN_PIECE_KEYS 1024u
+#define TXN_PIECE_BYTES (2u * MIB)
+#define TXN_PIECES_AT_ONCE 2u
+/* Progress moves the deadline of a txn, unless so many of its attempts have failed. */
+#define TXN_PATIENT_ATTEMPTS 8u
+#define TXN_TOO_MANY_OPEN                                                                          \
+    "TRYAGAIN too many transactions of this node wait for groups without a leader; the "           \
+    "transaction was not executed"
+#define TXN_SCRATCH_BYTES_KEPT (64u * KIB)
+
+/* ---- time ------------------------------------------------------------------------------------ */
+
+/* These one-shot timers share the manager's env timer. Zero the struct before its first use. */
+struct txn_due {
+    struct list link; /* in manager.dues */
+    uint64_t due_us;
+    void (*fn)(struct txn_due *due);
+};
+
+/* ---- exchanges ------------------------------------------------------------------------------- */
+
+/* An internal command ends with one of these results. */
+enum txn_result {
+    TXN_RESULT_ANSWER,  /* the group answered */
+    TXN_RESULT_REFUSED, /* not executed and never will be; `reply` has the error */
+    TXN_RESULT_UNKNOWN, /* may have been executed, or may still be */
+};
+
+/* An exchange sends internal commands to a group, one at a time. */
+struct txn_exchange {
+    struct router_request request;
+    struct router_stream stream; /* used unless the caller supplies a stream */
+    struct txn_manager *m;
+    struct buf reply;   /* valid until the next command starts */
+    struct buf *memory; /* router_request.memory for the next command only */
+    bool is_busy;
+    void (*done)(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer);
+};
+
+/* ---- plans ----------------------------------------------------------------------------------- */
+
+enum txn_way {
+    TXN_WAY_ONE,     /* all keys in one group */
+    TXN_WAY_READ,    /* read-only over several groups: read, then validate (TXN-14) */
+    TXN_WAY_VOTE,    /* each of several groups runs its own commands and votes */
+    TXN_WAY_GATEWAY, /* a command cannot run in one group, so all run here */
+    TXN_WAY_SCRIPT,  /* the leader of the one group runs it; it may turn out to be GATEWAY */
+    TXN_WAY_WATCH,   /* not a transaction: only reads the versions of keys */
+    TXN_WAY_ERROR,   /* refused; the error is delivered in stream order */
+};
+
+/* This is one group's share of a transaction. Only GATEWAY changes it between attempts. */
+struct plan_group {
+    uint32_t group;
+    uint32_t command_count;
+    uint32_t key_count;
+    uint32_t compare_count;
+    struct buf body;           /* the group's commands; for GATEWAY, their effects */
+    struct buf keys;           /* the keys that the commands name; for GATEWAY, without repeats */
+    struct buf compares;       /* for watched keys; GATEWAY appends those for the keys it read */
+    struct buf watched;        /* the watched keys, encoded like `keys` */
+    struct buf watch_versions; /* one u64 per watched key */
+    uint32_t watch_count;
+    size_t watch_bytes; /* size of the part of `compares` that covers watched keys */
+};
+
+struct plan_command {
+    const struct command *command;
+    uint32_t place; /* index into plan.groups, unless the command is fanned out */
+    /* A part_count of 0 means no fan-out. Otherwise NULL `groups` means all groups of the plan. */
+    struct fan_out_plan fan_out;
+};
+
+struct txn_plan {
+    enum txn_way way;
+    /* A watched key was absent and has no agreed version, so validation cannot check it
+     * (TXN-22). */
+    bool watches_absent;
+    bool is_reading; /* no command writes or needs a log entry */
+    bool has_whole;  /* some command works on whole databases */
+    bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
+    bool has_script;
+    bool is_large; /* GATEWAY over all groups, with rows that are fetched as they are needed */
+    bool is_bulk;  /* It is large only because of a bulk write. */
+    uint8_t resp;
+    uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
+    uint32_t group_count;
+    struct plan_group *groups; /* sorted by group number */
+    size_t command_count;
+    struct plan_command *commands;
+    size_t key_count;    /* keys of the commands plus watched keys */
+    uint64_t named_keys; /* what plan_make has counted, if it has made the plan large; else 0 */
+    uint64_t key_bytes;  /* encoded size of those keys */
+    struct buf flat;     /* for GATEWAY and SCRIPT: all commands, concatenated */
+    struct buf error;    /* for ERROR: the reply */
+    uint32_t *place_of;  /* for WATCH: each key's index into `groups` */
+};
+
+/* ---- attempts -------------------------------------------------------------------------------- */
+
+/*
+ * Each participant of an attempt is in one phase. The table in prepare.c has the transitions.
+ */
+enum part_phase {
+    PART_NEW,
+    PART_PREPARE, /* was asked to vote */
+    PART_CHECK,   /* was asked how it voted */
+    PART_VOTED,   /* its vote is known, or it certainly will never vote yes */
+    PART_COMMIT,  /* was sent the outcome, as in PART_ABORT */
+    PART_ABORT,
+    PART_DONE, /* has confirmed that the outcome is applied */
+};
+
+struct txn_part {
+    struct txn_exchange exchange;
+    struct list open_link; /* in txn_group.open */
+    struct txn_due again;
+    struct txn_attempt *attempt;
+    uint32_t group;
+    enum part_phase phase;
+    enum txn_state state; /* the group's vote or outcome; NONE if unknown */
+    bool is_refused;      /* PREPARE never took effect, and never will */
+    bool is_untouched;    /* no log has or will have the PREPARE, so it needs no ABORT */
+    bool is_watched;      /* the NO_COMPARE vote was caused by a watched key */
+    bool has_pieces;      /* it was sent a piece, or has answered that some are not settled yet */
+    unsigned failures;
+    uint64_t watermark; /* the finished watermark sent with the command in flight */
+};
+
+enum txn_decision {
+    TXN_OPEN,
+    TXN_COMMITS,
+    TXN_ABORTS
+};
+
+/*
+ * An attempt follows one transaction id from its PREPAREs until every participant has confirmed the
+ * outcome (TXN-9). Recovery of another coordinator's id uses the same struct but starts with
+ * CHECKs.
+ */
+struct txn_attempt {
+    struct list link;        /* in manager.attempts, by sequence, or in manager.recoveries */
+    struct list commit_link; /* in manager.commits while its COMMITs wait to be sent */
+    struct txn_manager *m;
+    struct txn *txn; /* the transaction that awaits the outcome, or NULL */
+    struct txn_id id;
+    enum txn_decision decision;
+    bool is_pessimistic;
+    bool is_recovery;
+    bool is_finished; /* recovery, step 1: a participant has forgotten the id */
+    bool is_proving;  /* step 2: the home group was asked again after that */
+    bool is_over;     /* step 3: the home group is no longer prepared */
+    uint32_t home;    /* recovery: the prepared group that this node leads */
+    uint64_t since_us;
+    uint64_t time_ms;
+    unsigned flags;
+    uint32_t part_count;
+    struct buf participants; /* one u16 per group */
+    struct txn_part parts[];
+};
+
+/* ---- transactions ---------------------------------------------------------------------------- */
+
+/* This tracks a transaction's reads from one group. */
+struct txn_reading {
+    struct txn_exchange exchange;
+    struct txn *t;
+    struct buf seen;     /* for READ: the reply that awaits validation */
+    struct buf expected; /* the versions that validation must find, one u64 each */
+};
+
+enum txn_phase {
+    TXN_PHASE_QUEUED,     /* waiting for earlier commands of its stream */
+    TXN_PHASE_RESERVING,  /* reserving the keys of GATEWAY, one group after the other */
+    TXN_PHASE_READING,    /* reading with EXECREAD, ROWS or, for WATCH, VERSIONS */
+    TXN_PHASE_VALIDATING, /* validating with VERSIONS */
+    TXN_PHASE_VOTING,     /* an attempt is open */
+    TXN_PHASE_APPLYING,   /* committed, and the groups are writing the pieces */
+    TXN_PHASE_PAUSING,    /* backing off before the next attempt */
+    TXN_PHASE_ANSWERED,   /* the client has its answer, but reads are still in the router */
+};
+
+/* A txn is one client's transaction or WATCH, across all its attempts. */
+struct txn {
+    struct list link;          /* in manager.txns */
+    struct list deadline_link; /* in manager.deadlines */
+    struct txn_manager *m;
+    struct txn_request *request;     /* NULL for a WATCH, and once answered */
+    struct txn_watch_request *watch; /* NULL for a transaction, and once answered */
+    struct txn_plan plan;
+    enum txn_phase phase;
+    bool is_barrier_up;
+    bool is_strict;
+    uint8_t resp;
+    uint32_t writer; /* of the client's stream */
+    struct router_request barrier;
+    struct list joined;    /* for SCRIPT: the later txns that its request in flight includes */
+    struct list join_link; /* in that list of an earlier txn */
+    uint32_t
+        joined_count; /* at the start of that request; the list loses those of a departed client */
+    unsigned splits;  /* Each halves the number of scripts that may be joined. */
+    struct txn_due pause;
+    struct txn_attempt *attempt;  /* the open attempt, or NULL */
+    struct txn_reading *readings; /* [plan.group_count]; or NULL */
+    uint32_t reads_busy;
+    unsigned attempts;           /* failed attempts */
+    unsigned conflicts;          /* attempts that failed on a lock conflict */
+    unsigned failed_validations; /* failed validations */
+    uint64_t deadline_us;
+    uint64_t charged;
+    struct view_recorded recorded;  /* for GATEWAY: the fetched rows */
+    struct buf replies;             /* for GATEWAY: the replies computed here */
+    struct command_lookups lookups; /* for GATEWAY: keyspace hits and misses */
+    bool has_error;                 /* for strict GATEWAY: `replies` has only the error */
+    bool has_effects;
+    bool cannot_reserve;
+    uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
+    uint64_t fetched_pages; /* for GATEWAY: its pages, if they are many; otherwise 0 */
+    unsigned key_runs;      /* for GATEWAY: runs that have missed keys since it last reserved */
+    unsigned finding_runs;  /* for GATEWAY: runs that have missed keys while none had changed */
+    bool fits;              /* for GATEWAY: the run stayed within the limits */
+    /* For GATEWAY: unless its last script has returned, `replies` has only the error. */
+    struct script_runner runner;
+    unsigned guessed_steps;   /* for GATEWAY: steps of the run since it first missed something */
+    bool is_in_commands;      /* for GATEWAY: the fiber is running them */
+    struct fiber *fiber;      /* for GATEWAY: runs the commands in steps, or NULL */
+    uint64_t guessed_keys;    /* for GATEWAY: the keys that it had missed at its last pause */
+    unsigned steps;           /* for GATEWAY: pauses of this attempt */
+    uint32_t databases;       /* for GATEWAY: bit mask of those that it must lock before it runs */
+    struct txn_large *large;  /* if the plan is large: the state of this attempt */
+    enum txn_outcome outcome; /* while APPLYING */
+};
+
+/* ---- the manager ----------------------------------------------------------------------------- */
+
+/* The coordinator keeps this state for each group. */
+struct txn_group {
+    struct txn_exchange exchange; /* MARK, CLOSE, END */
+    struct txn_manager *m;
+    struct list open; /* struct txn_part of this node's attempts, by sequence */
+    uint32_t group;
+    uint64_t used; /* the last sequence in which the group took part */
+    uint64_t told; /* the finished watermark that the group has confirmed */
+    uint64_t sent; /* the finished watermark in flight */
+    uint64_t told_us;
+    bool is_closed; /* the group answered CLOSE with nothing prepared */
+    bool is_ended;
+    unsigned failures;
+    struct txn_due again;
+};
+
+/* This is how far txn_close_node has got. */
+struct txn_closing {
+    struct txn_exchange exchange;
+    struct txn_id id;
+    uint32_t step; /* CLOSE goes to the groups 0 … group_count, and then END to 1 … group_count. */
+};
+
+struct txn_manager {
+    struct env *env;
+    struct router *router;
+    struct stats *stats;
+    struct txn_options options;
+    struct txn_counts counts;
+    struct list txns;
+    struct list deadlines; /* struct txn, soonest first, as all have the same timeout */
+    struct list attempts;  /* attempts that this node coordinates, by sequence */
+    struct list recoveries;
+    struct omap recovering; /* the set of ids in `recoveries` */
+    struct list commits;    /* struct txn_attempt, see TXN_COMMIT_MS */
+    struct txn_due commit_due;
+    struct list dues;
+    size_t attempt_count; /* length of `attempts` */
+    uint64_t sequence_last;
+    uint64_t runs; /* runs of commands at this gateway, which number their extents by it */
+    uint64_t memory;
+    uint64_t fetched_pages; /* the sum of that field over all txns */
+    uint64_t large_bytes;   /* what all large txns have fetched */
+    struct env_timer timer;
+    uint64_t timer_us; /* when the timer fires; 0 if it is not running */
+    bool is_stopped;
+    struct txn_group *groups; /* [0 … group_count] */
+    uint32_t closed_count;
+    struct txn_closing closing;
+    struct txn_due recovery_due;
+    struct txn_due watermark_due;
+    struct buf scratch;
+    uint32_t *place_of_group; /* scratch [group_count + 1], zeros between calls */
+};
+
+static inline bool txn_has_level(const struct txn_manager *m, enum level level)
+{
+    return m->options.level != NULL && *m->options.level >= (uint32_t)level;
+}
+
+static inline uint32_t txn_piece_keys(const struct txn_manager *m)
+{
+    return m->options.piece_keys > 0 ? m->options.piece_keys : TXN_PIECE_KEYS;
+}
+
+/* Returns true if a transaction with this many keys is to be large. `usual_max` may be overridden.
+ */
+static inline bool txn_is_many(const struct txn_manager *m, uint64_t keys, uint32_t usual_max)
+{
+    return txn_has_level(m, LEVEL_LARGE) &&
+           keys > (m->options.piece_keys > 0 ? m->options.piece_keys : usual_max);
+}
+
+static inline bool txn_only_reads(const struct txn *t)
+{
+    return t->plan.is_reading && t->joined_count == 0;
+}
+
+/* Returns the outcome of a transaction whose reads have been confirmed and whose writes commit. */
+static inline enum txn_outcome txn_outcome_of_run(const struct txn *t)
+{
+    if (t->runner.end != SCRIPT_RETURNED) {
+        return TXN_NOT_EXECUTED;
+    }
+    return t->has_error ? TXN_FAILED : TXN_COMMITTED;
+}
+
+/* txn.c */
+void txn_due_set(struct txn_manager *m, struct txn_due *due, uint64_t delay_ms);
+void txn_due_clear(struct txn_due *due);
+/* Returns a random delay of 50 to 100% of a bound that doubles per failure from least to most. */
+uint64_t txn_delay_ms(struct txn_manager *m, unsigned failures, uint32_t least, uint32_t most);
+void txn_exchange_init(struct txn_exchange *e, struct txn_manager *m);
+void txn_exchange_deinit(struct txn_exchange *e);
+/* Sends a command in `stream`, or in the exchange's own stream if NULL. Copies the argument. */
+void txn_exchange_start(struct txn_exchange *e,
+                        enum command_id id,
+                        uint32_t group,
+                        uint8_t resp,
+                        struct bytes argument,
+                        struct router_stream *stream);
+/* Decodes the exchange's answer, valid until its next start. Returns false if there is none. */
+bool txn_exchange_answer(const struct txn_exchange *e, struct txn_answer *out_answer);
+/* Decodes the answer in a reply, borrowing from it. Returns false if there is none. */
+bool txn_answer_of(struct bytes reply, struct txn_answer *out_answer);
+/* Clears and returns the manager's scratch buffer. */
+struct buf *txn_scratch(struct txn_manager *m);
+/* Skips room in an empty buffer for `size` bytes, and for all that precedes them in an entry. */
+void txn_leave_room(struct buf *argument, size_t size);
+/* Works like txn_work_append on an empty buffer, and leaves that room in front of large work. */
+void txn_append_work(struct buf *argument, const struct txn_work *work);
+/* Returns the bytes for the next command, which may take over their memory if it has that room. */
+struct bytes txn_exchange_lend(struct txn_exchange *e, struct buf *argument);
+/* Answers the client, whose replies must be complete. May free t. */
+void txn_finish(struct txn *t, enum txn_outcome outcome);
+/* These two append an error reply and then call txn_finish. */
+void txn_finish_error(struct txn *t, enum txn_outcome outcome, struct bytes error);
+void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text);
+/* Frees t if it is answered and has no reads in flight. */
+void txn_release(struct txn *t);
+/* Starts or restarts the transaction as plan.way says. */
+void txn_begin(struct txn *t);
+/*
+ * If the client is gone, ends the transaction as not executed and returns true; t may then be
+ * freed. Nothing of the transaction may be in flight.
+ */
+bool txn_is_dropped(struct txn *t);
+/* Gives a transaction that is making progress the whole request timeout anew. */
+void txn_extend_deadline(struct txn *t);
+/* Returns the time that the scripts of a transaction may take. */
+uint32_t txn_script_time_ms(const struct txn_manager *m);
+/* Restarts the transaction after a back-off. */
+void txn_again(struct txn *t);
+
+/* direct.c */
+/*
+ * Returns true if a transaction that is too large for the gateway goes on with a direct plan. No
+ * group may have been asked about its head.
+ */
+bool txn_fall_back(struct txn *t);
+
+/* plan.c */
+void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
+/* Works like plan_make, but the plan is never large. */
+void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
+/*
+ * Decodes the next command of plan->flat, for plan_free_command. It spends the work on `view`,
+ * unless that is NULL, and returns false with nothing to free if the run must end.
+ */
+MUST_CHECK bool plan_read_command(struct entry_reader *flat,
+                                  struct view *view,
+                                  struct txn_command *out);
+void plan_free_command(struct txn_command *c);
+/* Adds the request's current portion of commands to a large plan. */
+void plan_add_portion(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
+void plan_make_watch(struct txn_plan *plan,
+                     struct txn_manager *m,
+                     const struct txn_watch_request *r);
+/*
+ * Adds keys, named as by plan_key_name, to what a GATEWAY plan fetches. That may add groups, and so
+ * change their places. Returns false if the transaction now exceeds a limit.
+ */
+MUST_CHECK bool plan_add_keys(struct txn_plan *plan,
+                              struct txn_manager *m,
+                              const struct omap *names);
+/* Turns a GATEWAY plan into a large one. That changes the places of its groups. */
+void plan_make_large(struct txn_plan *plan, struct txn_manager *m);
+void plan_group_init(struct plan_group *group, uint32_t number);
+void plan_group_deinit(struct plan_group *group);
+void plan_deinit(struct txn_plan *plan);
+uint64_t plan_bytes(const struct txn_plan *plan);
+/* Returns the index of a group in plan->groups. The group must be in the plan. */
+uint32_t plan_place(const struct txn_plan *plan, uint32_t group);
+/* Replaces the contents of out with a name that identifies the key across databases. */
+void plan_key_name(struct buf *out, uint8_t database, struct bytes key);
+
+/* merge.c */
+/*
+ * Merges the groups' replies, consuming them, into one reply per command, in command order. Returns
+ * false and writes nothing if the replies do not match the commands.
+ */
+MUST_CHECK bool plan_merge(const struct txn_plan *plan, struct bytes *replies, struct buf *out);
+
+/* whole_database.c */
+/* Returns whether the command iterates over a database's keys, bounded by LIMIT_MULTI_WALK_…. */
+bool whole_walks(const struct command *command);
+/* Each group is sent this in place of the client's command. `args` excludes the command name. */
+struct whole_question {
+    const struct command *command;
+    const struct bytes *args; /* points to the client's arguments or to `own` */
+    struct bytes own[3];
+    size_t arg_count;
+};
+/* Builds the question for c. It may point into itself, so it must not be moved or copied. */
+void whole_ask(const struct txn_command *c, struct whole_question *out);
+/* All walks of one transaction share this state while their replies are merged. */
+struct whole_walks {
+    uint64_t keys; /* keys examined so far, in all groups */
+    struct prng random;
+    uint8_t resp;
+};
+/*
+ * Merges the groups' WALK replies, consuming them, into the reply to the client's command. No part
+ * may be an error. Returns false if a part is malformed.
+ */
+MUST_CHECK bool whole_merge_walk(struct whole_walks *walks,
+                                 const struct command *command,
+                                 struct bytes *parts,
+                                 uint32_t part_count,
+                                 struct buf *out);
+
+/* prepare.c */
+/* Gives the transaction an attempt that has sent nothing. Returns false if too many are open. */
+MUST_CHECK bool txn_attempt_open(struct txn *t);
+/* Asks for the votes, on the attempt that is open or on a new one. */
+void txn_vote(struct txn *t);
+/* Sends a PREPARE for `share`, whose effects it may take over. `work` has id, time and flags. */
+void txn_send_prepare(struct txn_exchange *e,
+                      const struct txn_attempt *attempt,
+                      struct plan_group *share,
+                      struct txn_work work);
+struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_count);
+void txn_attempt_destroy(struct txn_attempt *attempt);
+/*
+ * Collects the votes on another coordinator's attempt and sends the outcome that follows from them.
+ * The caller must have set each part's group.
+ */
+void txn_attempt_recover(struct txn_attempt *attempt);
+/* Detaches the attempt from its client, and may free it. Returns true if it will have no effect. */
+bool txn_attempt_leave(struct txn_attempt *attempt);
+/*
+ * Returns the group's finished watermark. All attempts of this node up to that sequence in which
+ * the group took part are finished everywhere, so the group may forget them.
+ */
+uint64_t txn_watermark(const struct txn_manager *m, uint32_t group);
+/* Sends the COMMITs of all attempts in manager.commits. */
+void txn_commit_all(struct txn_manager *m);
+/* Returns the state that `dougong transactions` shows. */
+const char *txn_attempt_state(const struct txn_attempt *attempt);
+
+/* read.c */
+/* Starts the read phase with EXECREAD or, for WATCH, with VERSIONS. */
+void txn_read(struct txn *t);
+/* Starts the read phase of a GATEWAY transaction with ROWS, after TXNRESERVE if its keys are busy.
+ */
+void txn_read_rows(struct txn *t);
+/* Starts validation: reads the versions again, to compare them with each group's `expected`. */
+void txn_validate(struct txn *t);
+/*
+ * Sends EXEC, EXECREAD or VERSIONS to the plan's only group, in the client's stream. SCRIPTRUN
+ * needs a barrier instead, because it may run again or come back, and so be overtaken.
+ */
+void txn_read_one(struct txn *t, struct router_stream *stream);
+/* Gives the transaction its readings, unless it has them. */
+void txn_create_reads(struct txn *t);
+/* Frees the readings, none of which may be busy. */
+void txn_forget_reads(struct txn *t);
+
+/* join_scripts.c */
+/* Appends the commands of a SCRIPT txn, and of the later ones that join it. Returns their number.
+ */
+uint32_t txn_join(struct txn *t, struct buf *body);
+/* Restarts a txn whose joined request was not executed, with fewer scripts. */
+void txn_split(struct txn *t);
+/* Finishes t and those that have joined it: each with the next reply, or all with one error. */
+void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes replies);
+
+/* run_fetched.c */
+/* Runs the commands on the fetched rows, then starts a vote or a validation. */
+void txn_gateway_run(struct txn *t);
+/* On the fiber: runs the commands once, and keeps the effects if no row was missing. */
+void txn_gateway_run_once(struct txn *t);
+/* On the fiber: adds the rows and pages of an answer about these keys to the recorded view. */
+MUST_CHECK bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *answer);
+/* On the fiber: appends an effect to a share, whose compares must be complete. */
+MUST_CHECK bool txn_gateway_keep(struct txn *t, struct plan_group *share, const struct effect *e);
+/* On the fiber: calls fn for each effect of a run, and then for each of its events. */
+MUST_CHECK bool txn_gateway_each_effect(struct txn *t,
+                                        const struct write_set *write_set,
+                                        const struct changes *events,
+                                        write_set_effect_fn fn,
+                                        void *ctx);
+/* Collects the names of the keys that the client watches. */
+void txn_gateway_watched(struct txn *t, struct omap *out_watched);
+/* Answers the client after validation has succeeded. */
+void txn_gateway_answer(struct txn *t);
+
+/* recover.c */
+void txn_recover_init(struct txn_manager *m);
+void txn_recover_stop(struct txn_manager *m);
+/* Removes an id from the set of running recoveries. */
+void txn_recover_forget(struct txn_manager *m, const struct txn_id *id);
+
+/* watermark.c */
+void txn_watermark_init(struct txn_manager *m);
+void txn_watermark_stop(struct txn_manager *m);
+/* Schedules a search for groups that have not confirmed the current finished watermark. */
+void txn_watermark_changed(struct txn_manager *m);
+void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermark);
+
+#endif

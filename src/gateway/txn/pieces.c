@@ -1,0 +1,227 @@
+/*
+ * This file divides what a large transaction has read and written into pieces, and sends them. The
+ * hash of a key chooses its piece, so its compare, its effects and its events stay together. The
+ * head keeps flushes, watched keys, and objects with pages, whose extents may change keys
+ * (PIECE-1).
+ */
+#include "base/mem.h"
+#include "data/slot.h"
+#include "gateway/txn/large.h"
+#include "notify/event.h"
+
+struct group_pieces {
+    uint64_t compares;
+    uint64_t effects;
+    uint64_t bytes;
+    uint32_t count;
+    struct plan_group *pieces;
+};
+
+struct division {
+    struct txn *t;
+    struct group_pieces *groups;
+    struct omap watched;
+    struct omap paged;   /* the names of the keys that are put with pages */
+    struct omap extents; /* the ids of their extents */
+    struct buf name;
+};
+
+static bool has_name(struct division *d,
+                     const struct omap *names,
+                     uint8_t database,
+                     struct bytes key)
+{
+    struct omap_item item;
+    plan_key_name(&d->name, database, key);
+    return omap_get(names, buf_bytes(&d->name), &item);
+}
+
+/* Returns true if the key had an extent that it, or another key, still has afterwards. */
+static bool had_live_extent(struct division *d, uint8_t database, struct bytes key)
+{
+    struct object object;
+    struct omap_item item;
+    return d->extents.count > 0 &&
+           view_recorded_find(&d->t->recorded, database, key, &object) == STATUS_OK &&
+           object_has_pages(&object) &&
+           omap_get(&d->extents, extent_id_bytes(&object.extent.id), &item);
+}
+
+static struct plan_group *share_of(struct division *d, uint8_t database, struct bytes key)
+{
+    uint32_t place = txn_large_place(d->t, slot_of_key(key));
+    const struct group_pieces *g = &d->groups[place];
+    bool is_of_head = g->count == 0 || has_name(d, &d->watched, database, key) ||
+                      has_name(d, &d->paged, database, key) || had_live_extent(d, database, key);
+    return is_of_head ? &d->t->plan.groups[place] : &g->pieces[row_key_hash(key) % g->count];
+}
+
+/* ---- measuring ------------------------------------------------------------------------------- */
+
+static bool measure_effect(void *ctx, const struct effect *e)
+{
+    struct division *d = ctx;
+    if (effect_has_key(e)) {
+        struct group_pieces *g = &d->groups[txn_large_place(d->t, effect_slot(e))];
+        g->effects++;
+        g->bytes += e->key.size + (e->kind == EFFECT_PUT ? object_size(&e->object) : 0);
+    }
+    if (e->kind == EFFECT_PUT && object_has_pages(&e->object)) {
+        plan_key_name(&d->name, e->database, e->key);
+        omap_put(&d->paged, buf_bytes(&d->name), NULL);
+        omap_put(&d->extents, extent_id_bytes(&e->object.extent.id), NULL);
+    }
+    return view_spend(&d->t->recorded.base, WORK_SEEK + e->key.size);
+}
+
+static void measure_compare(struct division *d, uint8_t database, struct bytes key)
+{
+    struct group_pieces *g = &d->groups[txn_large_place(d->t, slot_of_key(key))];
+    (void)database;
+    g->compares++;
+    g->bytes += key.size;
+}
+
+/* A key needs no compare if its database is locked, and has one already if it is watched. */
+static bool each_compared(struct division *d,
+                          void (*fn)(struct division *d, uint8_t database, struct bytes key))
+{
+    const struct omap_node *at = NULL;
+    uint8_t database = 0;
+    for (struct bytes key; view_recorded_next(&d->t->recorded, &at, &database, &key);) {
+        if (!view_spend(&d->t->recorded.base, WORK_SEEK + key.size)) {
+            return false;
+        }
+        if (!txn_large_has_locked(d->t, database) && !has_name(d, &d->watched, database, key)) {
+            fn(d, database, key);
+        }
+    }
+    return true;
+}
+
+static uint64_t keys_of(const struct group_pieces *g)
+{
+    return g->compares > g->effects ? g->compares : g->effects;
+}
+
+/* A transaction that fits into one piece needs only its heads. */
+static bool create_pieces(struct division *d)
+{
+    uint32_t piece_keys = txn_piece_keys(d->t->m);
+    uint64_t keys = 0;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < d->t->plan.group_count; i++) {
+        keys += keys_of(&d->groups[i]);
+        bytes += d->groups[i].bytes;
+    }
+    if (bytes > LIMIT_LARGE_PIECES_BYTES) {
+        return txn_large_refuse(d->t, "bytes of keys and new values", LIMIT_LARGE_PIECES_BYTES);
+    }
+    for (uint32_t i = 0;
+         i < d->t->plan.group_count && (keys > piece_keys || bytes > TXN_PIECE_BYTES);
+         i++) {
+        struct group_pieces *g = &d->groups[i];
+        uint64_t by_keys = keys_of(g) / piece_keys;
+        uint64_t by_bytes = g->bytes / (uint64_t)TXN_PIECE_BYTES;
+        g->count = (uint32_t)(by_keys > by_bytes ? by_keys : by_bytes) + 1;
+        g->pieces = mem_alloc(g->count * sizeof g->pieces[0]);
+        for (uint32_t k = 0; k < g->count; k++) {
+            plan_group_init(&g->pieces[k], i + 1);
+        }
+    }
+    return true;
+}
+
+/* ---- filling --------------------------------------------------------------------------------- */
+
+static void keep_compare(struct division *d, uint8_t database, struct bytes key)
+{
+    struct plan_group *share = share_of(d, database, key);
+    struct txn_compare compare = {
+        .database = database,
+        .version = view_recorded_version(&d->t->recorded, database, key),
+        .key = key,
+    };
+    txn_compare_append(&share->compares, &compare);
+    share->compare_count++;
+}
+
+static bool keep_effect(void *ctx, const struct effect *e)
+{
+    struct division *d = ctx;
+    struct txn *t = d->t;
+    bool goes_on = view_spend(&t->recorded.base, WORK_SEEK + e->key.size);
+    if (e->kind == EFFECT_FLUSH || (e->kind == EFFECT_EVENT && e->event == EVENT_FLUSHED)) {
+        for (uint32_t i = 0; i < t->plan.group_count && goes_on; i++) {
+            goes_on = txn_gateway_keep(t, &t->plan.groups[i], e);
+        }
+        return goes_on;
+    }
+    struct plan_group *share = e->kind == EFFECT_PAGE
+                                   ? &t->plan.groups[txn_large_place(t, effect_slot(e))]
+                                   : share_of(d, e->database, e->key);
+    return goes_on && txn_gateway_keep(t, share, e);
+}
+
+/* ---- sending --------------------------------------------------------------------------------- */
+
+/* Sends each group its piece with this index, to a few groups at a time. */
+static bool send_round(struct division *d, uint32_t index)
+{
+    struct txn *t = d->t;
+    bool goes_on = true;
+    for (uint32_t i = 0; i < t->plan.group_count && goes_on; i++) {
+        struct plan_group *piece = index < d->groups[i].count ? &d->groups[i].pieces[index] : NULL;
+        if (piece == NULL || piece->body.size + piece->compares.size == 0) {
+            continue;
+        }
+        reached("txn: a transaction votes in pieces");
+        t->large->has_pieces = true;
+        goes_on = txn_large_send_piece(t, piece, TXN_IS_EFFECTS) &&
+                  (t->large->awaited < TXN_PIECES_AT_ONCE || txn_large_wait(t));
+        buf_clear(&piece->body, 0);
+        buf_clear(&piece->compares, 0);
+    }
+    return txn_large_wait(t) && goes_on;
+}
+
+static bool send_all(struct division *d)
+{
+    uint32_t rounds = 0;
+    bool goes_on = true;
+    for (uint32_t i = 0; i < d->t->plan.group_count; i++) {
+        rounds = d->groups[i].count > rounds ? d->groups[i].count : rounds;
+    }
+    for (uint32_t index = 0; index < rounds && goes_on; index++) {
+        goes_on = send_round(d, index);
+    }
+    return goes_on;
+}
+
+bool txn_pieces_send(struct txn *t, const struct write_set *write_set, const struct changes *events)
+{
+    struct division d = {.t = t,
+                         .groups = mem_alloc_zero(t->plan.group_count * sizeof d.groups[0])};
+    txn_gateway_watched(t, &d.watched);
+    omap_init(&d.paged);
+    omap_init(&d.extents);
+    buf_init(&d.name, 1 + LIMIT_KEY_BYTES);
+    bool is_sent =
+        (write_set == NULL || write_set_each_effect(write_set, measure_effect, &d)) &&
+        each_compared(&d, measure_compare) && create_pieces(&d) &&
+        each_compared(&d, keep_compare) &&
+        (write_set == NULL || txn_gateway_each_effect(t, write_set, events, keep_effect, &d)) &&
+        send_all(&d);
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        for (uint32_t k = 0; k < d.groups[i].count; k++) {
+            plan_group_deinit(&d.groups[i].pieces[k]);
+        }
+        mem_free(d.groups[i].pieces);
+    }
+    mem_free(d.groups);
+    omap_deinit(&d.watched);
+    omap_deinit(&d.paged);
+    omap_deinit(&d.extents);
+    buf_deinit(&d.name);
+    return is_sent;
+}

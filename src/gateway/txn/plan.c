@@ -1,0 +1,715 @@
+/* A plan chooses how a transaction runs, and divides it among the groups. */
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/level.h"
+#include "base/mem.h"
+#include "data/slot.h"
+#include "gateway/txn/internal.h"
+#include "protocol/resp_writer.h"
+
+/* A write with more arguments than this is a bulk write. */
+#define BULK_ARGUMENTS 262144u
+
+/* ---- what a transaction may contain ---------------------------------------------------------- */
+
+static bool is_keyed(const struct command *command)
+{
+    return command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY;
+}
+
+bool txn_allows(const struct command *command, unsigned level, const char **out_error)
+{
+    if (is_keyed(command) || command->policy == COMMAND_LOCAL || level >= LEVEL_READS) {
+        return true;
+    }
+    *out_error = "ERR this command looks at whole databases, which have no version, so it cannot "
+                 "be in a transaction; call it outside MULTI";
+    return false;
+}
+
+static bool spans_groups(const struct router *router,
+                         const struct command *command,
+                         const struct bytes *args,
+                         size_t arg_count)
+{
+    size_t count = is_keyed(command) ? command_key_count(command, args, arg_count) : 0;
+    uint32_t first = 0;
+    if (count < 2) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        size_t at = command_key_at(command, args, arg_count, i);
+        uint32_t group = router_group_of_slot(router, slot_of_key(args[at]));
+        if (i > 0 && group != first) {
+            return true;
+        }
+        first = group;
+    }
+    return false;
+}
+
+/*
+ * A bulk write, such as a ZADD of a million members, would hold back its group for seconds, on each
+ * replica. So it runs at the gateway as a large transaction, and the group only stores its pages.
+ */
+static bool is_bulk_write(const struct command *command, const struct bytes *args, size_t arg_count)
+{
+    return arg_count > BULK_ARGUMENTS && (command->flags & COMMAND_WRITE) != 0 &&
+           entry_command_size(args, arg_count) <= TXN_BYTES_MAX;
+}
+
+bool txn_needs(const struct router *router,
+               const struct command *command,
+               const struct bytes *args,
+               size_t arg_count)
+{
+    return command_needs_gateway(command, args, arg_count) ||
+           (is_keyed(command) && (command_key_count(command, args, arg_count) > TXN_KEYS_MAX ||
+                                  is_bulk_write(command, args, arg_count))) ||
+           spans_groups(router, command, args, arg_count);
+}
+
+/* ---- keys and groups ------------------------------------------------------------------------- */
+
+static uint32_t group_of(const struct txn_manager *m, struct bytes key)
+{
+    return router_group_of_slot(m->router, slot_of_key(key));
+}
+
+/* Returns the i-th key of a command together with its database. */
+static struct txn_key key_of(const struct txn_command *c, size_t i)
+{
+    size_t at = command_key_at(c->command, c->args, c->arg_count, i);
+    uint8_t database = command_database(c->command, c->database);
+    if (c->command->database_of != NULL) {
+        database = c->command->database_of(c->args, c->arg_count, at, c->database);
+    }
+    return (struct txn_key){.database = database, .key = c->args[at]};
+}
+
+static size_t key_count(const struct txn_command *c)
+{
+    return command_key_count(c->command, c->args, c->arg_count);
+}
+
+void plan_key_name(struct buf *out, uint8_t database, struct bytes key)
+{
+    buf_clear(out, SIZE_MAX);
+    buf_append(out, &database, 1);
+    buf_append_bytes(out, key);
+}
+
+static int compare_groups(const void *a, const void *b)
+{
+    const struct plan_group *left = a;
+    const struct plan_group *right = b;
+    return (left->group > right->group) - (left->group < right->group);
+}
+
+uint32_t plan_place(const struct txn_plan *plan, uint32_t group)
+{
+    const struct plan_group wanted = {.group = group};
+    const struct plan_group *found =
+        bsearch(&wanted, plan->groups, plan->group_count, sizeof wanted, compare_groups);
+    ensure(found != NULL);
+    return (uint32_t)(found - plan->groups);
+}
+
+static void include_group(struct txn_plan *plan, struct txn_manager *m, uint32_t group)
+{
+    uint32_t *place = &m->place_of_group[group];
+    if (*place == 0) {
+        *place = 1;
+        plan->group_count++;
+    }
+}
+
+static void include_key(struct txn_plan *plan, struct txn_manager *m, struct bytes key)
+{
+    plan->key_count++;
+    plan->key_bytes += txn_key_bytes(key.size);
+    include_group(plan, m, group_of(m, key));
+}
+
+void plan_group_init(struct plan_group *group, uint32_t number)
+{
+    *group = (struct plan_group){.group = number};
+    buf_init(&group->body, SIZE_MAX / 2);
+    buf_init(&group->keys, SIZE_MAX / 2);
+    buf_init(&group->compares, SIZE_MAX / 2);
+    buf_init(&group->watched, SIZE_MAX / 2);
+    buf_init(&group->watch_versions, SIZE_MAX / 2);
+}
+
+void plan_group_deinit(struct plan_group *group)
+{
+    buf_deinit(&group->body);
+    buf_deinit(&group->keys);
+    buf_deinit(&group->compares);
+    buf_deinit(&group->watched);
+    buf_deinit(&group->watch_versions);
+}
+
+/*
+ * Gives the plan a plan_group for each group flagged in place_of_group, in ascending order. It has
+ * had `old_count` of them before.
+ */
+static void create_groups(struct txn_plan *plan, struct txn_manager *m, uint32_t old_count)
+{
+    struct plan_group *old = plan->groups;
+    uint32_t kept = 0;
+    uint32_t place = 0;
+    plan->groups = mem_alloc(plan->group_count * sizeof plan->groups[0]);
+    for (uint32_t g = 0; g <= m->options.group_count; g++) {
+        if (kept < old_count && old[kept].group == g) {
+            plan->groups[place++] = old[kept++];
+        } else if (m->place_of_group[g] != 0) {
+            plan_group_init(&plan->groups[place++], g);
+        }
+        m->place_of_group[g] = 0;
+    }
+    ensure(place == plan->group_count);
+    mem_free(old);
+}
+
+static void find_groups(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    for (size_t i = 0; i < r->command_count; i++) {
+        for (size_t k = 0; k < key_count(&r->commands[i]); k++) {
+            include_key(plan, m, key_of(&r->commands[i], k).key);
+        }
+    }
+    for (size_t i = 0; i < r->watch_count; i++) {
+        include_key(plan, m, r->watches[i].key);
+    }
+    for (uint32_t g = 1; plan->has_whole && g <= m->options.group_count; g++) {
+        include_group(plan, m, g);
+    }
+    if (plan->has_script && m->options.group_count == 1) {
+        include_group(plan, m, 1); /* Whatever keys a script comes up with, they are there. */
+    }
+    create_groups(plan, m, 0);
+}
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
+static struct entry_command header_of(const struct command *command,
+                                      uint8_t database,
+                                      uint8_t resp,
+                                      size_t arg_count)
+{
+    return (struct entry_command){
+        .id = (uint16_t)command->id,
+        .semantics = command->semantics,
+        .resp = resp,
+        .database = database,
+        .arg_count = (uint32_t)arg_count,
+    };
+}
+
+static void append_command(struct buf *out,
+                           const struct txn_command *c,
+                           uint8_t resp,
+                           const struct bytes *args,
+                           size_t arg_count)
+{
+    struct entry_command header = header_of(c->command, c->database, resp, arg_count);
+    entry_append(out, &header, args);
+}
+
+/* An MSET with a missing value is not fanned out, so that its handler reports the error. */
+static bool can_fan_out(const struct txn_command *c)
+{
+    return router_can_fan_out(c->command) &&
+           key_count(c) * (size_t)c->command->keys.step == c->arg_count - 1;
+}
+
+static void add_key(struct plan_group *group, const struct txn_key *key)
+{
+    txn_key_append(&group->keys, key);
+    group->key_count++;
+}
+
+static void add_fan_out(struct txn_plan *plan,
+                        struct plan_command *p,
+                        const struct txn_command *c,
+                        uint8_t resp)
+{
+    struct bytes *args = mem_alloc(c->arg_count * sizeof args[0]);
+    size_t *ends = mem_alloc(p->fan_out.part_count * sizeof ends[0]);
+    fan_out_plan_args(&p->fan_out, c->command, c->args, c->arg_count, args, ends);
+    for (uint32_t i = 0; i < p->fan_out.part_count; i++) {
+        struct plan_group *group = &plan->groups[plan_place(plan, p->fan_out.groups[i])];
+        size_t begin = i > 0 ? ends[i - 1] : 0;
+        append_command(&group->body, c, resp, args + begin, ends[i] - begin);
+        group->command_count++;
+    }
+    mem_free(ends);
+    mem_free(args);
+}
+
+/* Gives a whole-database command to every group; find_groups has put them all in the plan. */
+static void add_whole(struct txn_plan *plan, struct plan_command *p, const struct txn_command *c)
+{
+    struct whole_question q;
+    whole_ask(c, &q);
+    struct entry_command header = header_of(q.command, c->database, plan->resp, q.arg_count);
+    p->fan_out.part_count = plan->group_count;
+    for (uint32_t i = 0; i < plan->group_count; i++) {
+        struct plan_group *group = &plan->groups[i];
+        entry_append(&group->body, &header, q.args);
+        group->command_count++;
+    }
+}
+
+static void add_command(struct txn_plan *plan,
+                        struct txn_manager *m,
+                        const struct txn_command *c,
+                        uint8_t resp)
+{
+    struct plan_command *p = &plan->commands[plan->command_count++];
+    *p = (struct plan_command){.command = c->command};
+    if (command_is_of_databases(c->command)) {
+        add_whole(plan, p, c);
+        return;
+    }
+    p->place = plan_place(plan, group_of(m, key_of(c, 0).key));
+    if (spans_groups(m->router, c->command, c->args, c->arg_count)) {
+        fan_out_plan_init(&p->fan_out, m->router, c->command, c->args, c->arg_count);
+        add_fan_out(plan, p, c, resp);
+    } else {
+        append_command(&plan->groups[p->place].body, c, resp, c->args + 1, c->arg_count - 1);
+        plan->groups[p->place].command_count++;
+    }
+    for (size_t k = 0; k < key_count(c); k++) {
+        struct txn_key key = key_of(c, k);
+        add_key(&plan->groups[plan_place(plan, group_of(m, key.key))], &key);
+    }
+}
+
+static void add_commands(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    for (size_t i = 0; i < r->command_count; i++) {
+        add_command(plan, m, &r->commands[i], r->resp);
+    }
+}
+
+/* Adds a key to what is fetched, unless it is there already. */
+static void add_once(struct txn_plan *plan,
+                     struct txn_manager *m,
+                     struct omap *seen,
+                     const struct txn_key *key)
+{
+    struct omap_item item;
+    plan_key_name(&m->scratch, key->database, key->key);
+    if (!omap_get(seen, buf_bytes(&m->scratch), &item)) {
+        omap_put(seen, buf_bytes(&m->scratch), NULL);
+        add_key(&plan->groups[plan_place(plan, group_of(m, key->key))], key);
+    }
+}
+
+/* Plans a run at the gateway: the commands stay whole, and each key is fetched once. */
+static void add_flat(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    struct omap seen;
+    omap_init(&seen);
+    for (size_t i = 0; i < r->command_count; i++) {
+        const struct txn_command *c = &r->commands[i];
+        /* KEYS and RANDOMKEY have no id, so they keep their names. They never leave the gateway. */
+        size_t skipped = c->command->id == COMMAND_ID_NONE ? 0 : 1;
+        ensure(skipped > 0 || plan->is_large);
+        append_command(&plan->flat, c, r->resp, c->args + skipped, c->arg_count - skipped);
+        plan->command_count++;
+        for (size_t k = 0; !plan->is_large && k < key_count(c); k++) {
+            struct txn_key key = key_of(c, k);
+            struct txn_key here = {command_database(c->command, c->database), .key = key.key};
+            add_once(plan, m, &seen, &key);
+            add_once(plan, m, &seen, &here); /* MOVE reads the key in both databases */
+        }
+    }
+    omap_deinit(&seen);
+}
+
+/* Encodes the only command where it was read. Returns false if it must be copied instead. */
+static bool take_flat(struct txn_plan *plan, const struct txn_request *r)
+{
+    const struct txn_command *c = r->commands;
+    struct entry_command header = header_of(c->command, c->database, r->resp, c->arg_count - 1);
+    struct bytes encoded;
+    if (r->memory == NULL || !entry_join(r->memory, &header, c->args + 1, &encoded)) {
+        return false;
+    }
+    ensure(r->command_count == 1 && header.id != COMMAND_ID_NONE);
+    buf_move(&plan->flat, r->memory);
+    buf_skip_front(&plan->flat, (size_t)(encoded.data - plan->flat.data));
+    plan->flat.size = encoded.size;
+    plan->command_count = 1;
+    return true;
+}
+
+bool plan_read_command(struct entry_reader *flat, struct view *view, struct txn_command *out)
+{
+    struct entry_command c;
+    enum status status = entry_next(flat, &c);
+    ensure(status == STATUS_OK);
+    const struct command *command = c.id != COMMAND_ID_NONE ? command_by_id(c.id) : NULL;
+    struct bytes *args = mem_alloc(((size_t)c.arg_count + 1) * sizeof args[0]);
+    size_t count = 0;
+    if (command != NULL) {
+        args[count++] = bytes_of_text(command->name);
+    }
+    for (uint32_t i = 0; i < c.arg_count; i++) {
+        status = entry_next_arg(flat, &args[count++]);
+        ensure(status == STATUS_OK);
+        if (view != NULL && !view_spend(view, WORK_ITEM)) {
+            mem_free(args);
+            return false;
+        }
+    }
+    command = command != NULL ? command : command_find(args, count);
+    *out = (struct txn_command){command, args, count, c.database};
+    return true;
+}
+
+void plan_free_command(struct txn_command *c)
+{
+    mem_free((void *)(uintptr_t)c->args);
+}
+
+static void add_watches(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    for (size_t i = 0; i < r->watch_count; i++) {
+        struct txn_compare compare = r->watches[i];
+        struct plan_group *group = &plan->groups[plan_place(plan, group_of(m, compare.key))];
+        struct txn_key key = {.database = compare.database, .key = compare.key};
+        compare.is_watched = true;
+        compare.version = txn_version(compare.version);
+        txn_compare_append(&group->compares, &compare);
+        group->compare_count++;
+        group->watch_count++;
+        group->watch_bytes = group->compares.size;
+        txn_key_append(&group->watched, &key);
+        put_u64_le(buf_reserve(&group->watch_versions, sizeof(uint64_t)), compare.version);
+        buf_extend(&group->watch_versions, sizeof(uint64_t));
+    }
+}
+
+/* ---- choosing how to run --------------------------------------------------------------------- */
+
+/* Returns whether the command would make groups log what only one node may compute (COMMAND-4). */
+static bool runs_once(const struct txn_plan *plan, const struct txn_command *c)
+{
+    bool may_be_logged = !plan->is_reading || plan->group_count > 1 || plan->has_whole;
+    return command_needs_gateway(c->command, c->args, c->arg_count) ||
+           ((c->command->flags & COMMAND_INEXACT) != 0 && may_be_logged);
+}
+
+/* Decides from the request, because the commands have not been copied into the plan yet. */
+static enum txn_way choose_way(const struct txn_plan *plan,
+                               const struct txn_manager *m,
+                               const struct txn_request *r)
+{
+    if (plan->has_script && plan->group_count == 1) {
+        return TXN_WAY_SCRIPT;
+    }
+    for (size_t i = 0; i < r->command_count; i++) {
+        if (runs_once(plan, &r->commands[i])) {
+            return TXN_WAY_GATEWAY;
+        }
+    }
+    if (plan->group_count == 1) {
+        return TXN_WAY_ONE;
+    }
+    if (plan->has_whole) {
+        return TXN_WAY_VOTE; /* a database has no version to validate */
+    }
+    for (size_t i = 0; i < r->command_count; i++) {
+        const struct txn_command *c = &r->commands[i];
+        if (spans_groups(m->router, c->command, c->args, c->arg_count) && !can_fan_out(c)) {
+            return TXN_WAY_GATEWAY;
+        }
+    }
+    return plan->is_reading && !plan->watches_absent ? TXN_WAY_READ : TXN_WAY_VOTE;
+}
+
+static uint64_t request_bytes(const struct txn_request *r)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < r->command_count; i++) {
+        bytes += entry_command_size(r->commands[i].args, r->commands[i].arg_count);
+    }
+    for (size_t i = 0; i < r->watch_count; i++) {
+        bytes += r->watches[i].key.size;
+    }
+    return bytes;
+}
+
+/* Returns whether the command cannot be fanned out and has keys in several slots. */
+static bool is_spread(const struct txn_command *c)
+{
+    size_t count = can_fan_out(c) ? 0 : key_count(c);
+    for (size_t i = 1; i < count; i++) {
+        if (slot_of_key(key_of(c, i).key) != slot_of_key(key_of(c, 0).key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/*
+ * Refuses what several groups cannot do even if there is only one group, so that a program does not
+ * break on a larger cluster. Spread commands run at the gateway, which cannot see whole databases.
+ * A walk may turn out to cover too many keys only after all groups have run it, which is too late
+ * to abort a strict transaction.
+ */
+static bool check_whole(struct txn_plan *plan, const struct txn_request *r)
+{
+    if (plan->has_walk && r->is_strict) {
+        resp_write_error(&plan->error,
+                         "ERR KEYS, SCAN and RANDOMKEY cannot be in a strict transaction; call "
+                         "them outside MULTI");
+        return false;
+    }
+    for (size_t i = 0; i < r->command_count && plan->has_whole; i++) {
+        if (runs_once(plan, &r->commands[i])) {
+            resp_write_errorf(
+                &plan->error,
+                "ERR this '%s' cannot be in one transaction with a command about whole "
+                "databases; use two transactions",
+                r->commands[i].command->name);
+            return false;
+        }
+        if (is_spread(&r->commands[i])) {
+            resp_write_errorf(&plan->error,
+                              "ERR '%s' of keys in several slots cannot be in one transaction with "
+                              "a command about whole databases; give its keys a common {tag}, or "
+                              "use two transactions",
+                              r->commands[i].command->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns false and sets plan->error if the transaction exceeds a limit. */
+static bool check_limits(struct txn_plan *plan,
+                         const struct txn_manager *m,
+                         const struct txn_request *r)
+{
+    /* Commands about whole databases go to each group. */
+    uint64_t copies = plan->has_whole ? m->options.group_count : 1;
+    bool is_too_large = request_bytes(r) > TXN_BYTES_MAX / copies ||
+                        (plan->way != TXN_WAY_ONE && plan->key_bytes > TXN_BYTES_MAX);
+    if (is_too_large) {
+        resp_write_errorf(&plan->error, "ERR transaction of more than %u bytes", TXN_BYTES_MAX);
+    } else if (plan->key_count > TXN_KEYS_MAX || r->command_count > TXN_KEYS_MAX) {
+        resp_write_errorf(
+            &plan->error,
+            "ERR more than %u keys in a transaction, until all nodes are upgraded to level %u",
+            TXN_KEYS_MAX,
+            (unsigned)LEVEL_LARGE);
+    }
+    return plan->error.size == 0;
+}
+
+static bool is_reading(const struct txn_request *r)
+{
+    for (size_t i = 0; i < r->command_count; i++) {
+        const struct command *command = r->commands[i].command;
+        if ((command->flags & COMMAND_READ) == 0 || whole_walks(command)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    for (size_t i = 0; i < r->command_count; i++) {
+        plan->has_whole = plan->has_whole || command_is_of_databases(r->commands[i].command);
+        plan->has_walk = plan->has_walk || whole_walks(r->commands[i].command);
+        plan->has_script =
+            plan->has_script || (r->commands[i].command->flags & COMMAND_SCRIPT) != 0;
+    }
+    plan->seed = plan->has_walk ? env_random(m->env) : 0;
+}
+
+/* A command without keys counts as one. */
+static uint64_t count_keys(const struct txn_request *r)
+{
+    uint64_t keys = 0;
+    for (size_t i = 0; i < r->command_count; i++) {
+        size_t count = key_count(&r->commands[i]);
+        keys += count > 0 ? count : 1;
+    }
+    return keys;
+}
+
+/* One entry cannot have many keys, and only the gateway can let scripts see whole databases. */
+static bool is_large(const struct txn_plan *plan,
+                     const struct txn_manager *m,
+                     const struct txn_request *r)
+{
+    uint64_t keys = r->watch_count + count_keys(r);
+    return r->next_portion != NULL || txn_is_many(m, keys, LIMIT_DIRECT_KEYS) ||
+           (plan->has_script && plan->has_whole && txn_has_level(m, LEVEL_LARGE));
+}
+
+static bool is_bulk(const struct txn_plan *plan,
+                    const struct txn_manager *m,
+                    const struct txn_request *r)
+{
+    bool has_bulk = false;
+    for (const struct txn_command *c = r->commands; c < r->commands + r->command_count; c++) {
+        has_bulk = has_bulk || is_bulk_write(c->command, c->args, c->arg_count);
+    }
+    return has_bulk && !plan->has_script && !plan->has_whole && txn_has_level(m, LEVEL_LARGE);
+}
+
+void plan_make_large(struct txn_plan *plan, struct txn_manager *m)
+{
+    uint32_t old_count = plan->group_count;
+    for (uint32_t g = 1; g <= m->options.group_count; g++) {
+        m->place_of_group[g] = 1;
+    }
+    plan->group_count = m->options.group_count;
+    create_groups(plan, m, old_count);
+    plan->way = TXN_WAY_GATEWAY;
+    plan->is_large = true;
+}
+
+size_t txn_portion(const struct txn_manager *m, size_t command_count)
+{
+    return txn_is_many(m, command_count, LIMIT_DIRECT_KEYS) ? txn_piece_keys(m) : command_count;
+}
+
+void plan_add_portion(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    ensure(plan->is_large && !plan->is_reading);
+    plan->named_keys += count_keys(r);
+    find_kinds(plan, m, r);
+    add_flat(plan, m, r);
+}
+
+static void plan_init(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    ensure(r->command_count > 0);
+    *plan =
+        (struct txn_plan){.is_reading = r->next_portion == NULL && is_reading(r), .resp = r->resp};
+    buf_init(&plan->flat, SIZE_MAX / 2);
+    buf_init(&plan->error, SIZE_MAX / 2);
+    find_kinds(plan, m, r);
+}
+
+static void divide(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    find_groups(plan, m, r);
+    for (size_t i = 0; i < r->watch_count; i++) {
+        plan->watches_absent = plan->watches_absent || txn_version(r->watches[i].version) == 0;
+    }
+    plan->way = choose_way(plan, m, r);
+    if (!check_whole(plan, r) || !check_limits(plan, m, r)) {
+        plan->way = TXN_WAY_ERROR;
+        return;
+    }
+    if (plan->way == TXN_WAY_GATEWAY || plan->way == TXN_WAY_SCRIPT) {
+        add_flat(plan, m, r);
+    } else {
+        plan->commands = mem_alloc_zero(r->command_count * sizeof plan->commands[0]);
+        add_commands(plan, m, r);
+    }
+    add_watches(plan, m, r);
+}
+
+void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    plan_init(plan, m, r);
+    divide(plan, m, r);
+}
+
+void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    plan_init(plan, m, r);
+    bool must_be_large = is_large(plan, m, r);
+    plan->is_bulk = !must_be_large && is_bulk(plan, m, r);
+    if (!must_be_large && !plan->is_bulk) {
+        divide(plan, m, r);
+        return;
+    }
+    plan_make_large(plan, m);
+    plan->named_keys = r->watch_count + count_keys(r);
+    if (!take_flat(plan, r)) {
+        add_flat(plan, m, r);
+    }
+    add_watches(plan, m, r);
+}
+
+static struct txn_key key_of_name(struct bytes name)
+{
+    return (struct txn_key){.database = name.data[0],
+                            .key = bytes_of(name.data + 1, name.size - 1)};
+}
+
+bool plan_add_keys(struct txn_plan *plan, struct txn_manager *m, const struct omap *names)
+{
+    uint32_t old_count = plan->group_count;
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    for (uint32_t i = 0; i < old_count; i++) {
+        m->place_of_group[plan->groups[i].group] = 1;
+    }
+    while (omap_next(names, &at, &item)) {
+        include_key(plan, m, key_of_name(item.key).key);
+    }
+    create_groups(plan, m, old_count);
+    for (at = NULL; omap_next(names, &at, &item);) {
+        struct txn_key key = key_of_name(item.key);
+        add_key(&plan->groups[plan_place(plan, group_of(m, key.key))], &key);
+    }
+    return plan->key_count <= TXN_KEYS_MAX && plan->key_bytes <= TXN_BYTES_MAX;
+}
+
+void plan_make_watch(struct txn_plan *plan,
+                     struct txn_manager *m,
+                     const struct txn_watch_request *r)
+{
+    *plan = (struct txn_plan){.way = TXN_WAY_WATCH, .is_reading = true};
+    buf_init(&plan->flat, SIZE_MAX / 2);
+    buf_init(&plan->error, SIZE_MAX / 2);
+    for (size_t i = 0; i < r->key_count; i++) {
+        include_key(plan, m, r->keys[i].key);
+    }
+    create_groups(plan, m, 0);
+    plan->place_of = mem_alloc(r->key_count * sizeof plan->place_of[0]);
+    for (size_t i = 0; i < r->key_count; i++) {
+        plan->place_of[i] = plan_place(plan, group_of(m, r->keys[i].key));
+        add_key(&plan->groups[plan->place_of[i]], &r->keys[i]);
+    }
+}
+
+void plan_deinit(struct txn_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->group_count; i++) {
+        plan_group_deinit(&plan->groups[i]);
+    }
+    for (size_t i = 0; plan->commands != NULL && i < plan->command_count; i++) {
+        fan_out_plan_deinit(&plan->commands[i].fan_out);
+    }
+    mem_free(plan->groups);
+    mem_free(plan->commands);
+    mem_free(plan->place_of);
+    buf_deinit(&plan->flat);
+    buf_deinit(&plan->error);
+}
+
+uint64_t plan_bytes(const struct txn_plan *plan)
+{
+    uint64_t bytes = plan->flat.size + plan->command_count * sizeof plan->commands[0];
+    for (uint32_t i = 0; i < plan->group_count; i++) {
+        const struct plan_group *g = &plan->groups[i];
+        bytes += sizeof *g + g->body.size + g->keys.size + g->compares.size + g->watched.size;
+    }
+    return bytes;
+}

@@ -1,0 +1,758 @@
+/*
+ * This file drives one attempt from its votes until all participants have confirmed the outcome
+ * (TXN-1 to TXN-9, TXN-16). The gateway decides nothing: like any recovering node, it derives the
+ * outcome from the votes that the groups have applied.
+ */
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/mem.h"
+#include "gateway/txn/large.h"
+
+#define BIT(phase) (1u << (phase))
+
+/* For each phase, this table gives the command that is sent and the phases that may follow. */
+static const struct {
+    enum command_id command;
+    unsigned next;
+} phases[] = {
+    [PART_NEW] = {.next = BIT(PART_PREPARE) | BIT(PART_CHECK) | BIT(PART_ABORT) | BIT(PART_DONE)},
+    [PART_PREPARE] = {.command = COMMAND_ID_TXNPREPARE,
+                      .next = BIT(PART_VOTED) | BIT(PART_CHECK) | BIT(PART_ABORT)},
+    [PART_CHECK] = {.command = COMMAND_ID_TXNCHECK,
+                    .next = BIT(PART_VOTED) | BIT(PART_CHECK) | BIT(PART_ABORT)},
+    [PART_VOTED] = {.next = BIT(PART_COMMIT) | BIT(PART_ABORT) | BIT(PART_CHECK) | BIT(PART_DONE)},
+    [PART_COMMIT] = {.command = COMMAND_ID_TXNCOMMIT, .next = BIT(PART_COMMIT) | BIT(PART_DONE)},
+    [PART_ABORT] = {.command = COMMAND_ID_TXNABORT, .next = BIT(PART_ABORT) | BIT(PART_DONE)},
+    [PART_DONE] = {.next = 0},
+};
+
+static void attempt_step(struct txn_attempt *attempt);
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+static void on_part(struct txn_exchange *e,
+                    enum txn_result result,
+                    const struct txn_answer *answer);
+
+struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_count)
+{
+    struct txn_attempt *attempt =
+        mem_alloc_zero(sizeof *attempt + part_count * sizeof attempt->parts[0]);
+    attempt->m = m;
+    attempt->since_us = env_now_us(m->env);
+    attempt->part_count = part_count;
+    list_init(&attempt->link);
+    list_init(&attempt->commit_link);
+    buf_init(&attempt->participants, SIZE_MAX / 2);
+    for (uint32_t i = 0; i < part_count; i++) {
+        attempt->parts[i].attempt = attempt;
+        list_init(&attempt->parts[i].open_link);
+        txn_exchange_init(&attempt->parts[i].exchange, m);
+        attempt->parts[i].exchange.done = on_part;
+    }
+    m->memory += sizeof *attempt + part_count * sizeof attempt->parts[0];
+    return attempt;
+}
+
+void txn_attempt_destroy(struct txn_attempt *attempt)
+{
+    list_remove(&attempt->link);
+    list_remove(&attempt->commit_link);
+    attempt->m->attempt_count -= attempt->is_recovery ? 0 : 1;
+    attempt->m->memory -= sizeof *attempt + attempt->part_count * sizeof attempt->parts[0];
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        txn_due_clear(&attempt->parts[i].again);
+        list_remove(&attempt->parts[i].open_link);
+        txn_exchange_deinit(&attempt->parts[i].exchange);
+    }
+    buf_deinit(&attempt->participants);
+    mem_free(attempt);
+}
+
+uint64_t txn_watermark(const struct txn_manager *m, uint32_t group)
+{
+    const struct list *open = &m->groups[group].open;
+    if (list_is_empty(open)) {
+        return m->sequence_last;
+    }
+    return container_of(open->next, struct txn_part, open_link)->attempt->id.sequence - 1;
+}
+
+const char *txn_attempt_state(const struct txn_attempt *attempt)
+{
+    static const char *const states[] = {
+        [TXN_OPEN] = "voting",
+        [TXN_COMMITS] = "committing",
+        [TXN_ABORTS] = "aborting",
+    };
+    return states[attempt->decision];
+}
+
+/* ---- sending --------------------------------------------------------------------------------- */
+
+/* Effects serve only one attempt, so the router may take over their memory. */
+void txn_send_prepare(struct txn_exchange *e,
+                      const struct txn_attempt *attempt,
+                      struct plan_group *share,
+                      struct txn_work work)
+{
+    struct buf *argument = txn_scratch(attempt->m);
+    bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
+    work.participant_count = attempt->part_count;
+    work.participants = buf_bytes(&attempt->participants);
+    work.compare_count = share->compare_count;
+    work.compares = buf_bytes(&share->compares);
+    work.command_count = is_effects ? 0 : share->command_count;
+    work.body = is_effects ? (struct bytes){0} : buf_bytes(&share->body);
+    txn_append_work(argument, &work);
+    if (is_effects && share->body.size > 0) {
+        buf_unskip_front(&share->body, argument->size);
+        memcpy(share->body.data, argument->data, argument->size);
+        argument = &share->body;
+    }
+    e->stream.writer = attempt->txn->writer;
+    txn_exchange_start(e,
+                       COMMAND_ID_TXNPREPARE,
+                       share->group,
+                       attempt->txn->resp,
+                       txn_exchange_lend(e, argument),
+                       NULL);
+}
+
+static void move(struct txn_part *part, enum part_phase phase)
+{
+    ensure((phases[part->phase].next & BIT(phase)) != 0);
+    part->phase = phase;
+}
+
+static void part_send(struct txn_part *part, enum part_phase phase)
+{
+    struct txn_attempt *attempt = part->attempt;
+    struct txn_manager *m = attempt->m;
+    move(part, phase);
+    part->watermark = attempt->is_recovery ? 0 : txn_watermark(m, part->group);
+    if (phase == PART_PREPARE) {
+        const struct txn_plan *plan = &attempt->txn->plan;
+        struct txn_work work = {
+            .id = attempt->id,
+            .watermark = part->watermark,
+            .time_ms = attempt->time_ms,
+            .flags = attempt->flags,
+        };
+        txn_send_prepare(&part->exchange,
+                         attempt,
+                         &plan->groups[plan_place(plan, part->group)],
+                         work);
+        return;
+    }
+    struct buf *argument = txn_scratch(m);
+    txn_order_append(argument,
+                     &(struct txn_order){.id = attempt->id, .watermark = part->watermark});
+    uint8_t resp = attempt->txn != NULL ? attempt->txn->resp : 2;
+    part->exchange.stream.writer = attempt->txn != NULL ? attempt->txn->writer : 0;
+    txn_exchange_start(&part->exchange,
+                       phases[phase].command,
+                       part->group,
+                       resp,
+                       buf_bytes(argument),
+                       NULL);
+}
+
+static bool is_waiting(const struct txn_part *part)
+{
+    return part->again.link.next != NULL && !list_is_empty(&part->again.link);
+}
+
+static void again_due(struct txn_due *due)
+{
+    attempt_step(container_of(due, struct txn_part, again)->attempt);
+}
+
+/* Schedules a retry after the command in flight has failed. */
+static void part_failed(struct txn_part *part)
+{
+    struct txn_manager *m = part->attempt->m;
+    part->again.fn = again_due;
+    txn_due_set(m,
+                &part->again,
+                txn_delay_ms(m, part->failures++, TXN_AGAIN_MS_MIN, TXN_AGAIN_MS_MAX));
+}
+
+/* ---- what a vote means ----------------------------------------------------------------------- */
+
+static bool is_yes(const struct txn_part *part)
+{
+    return part->state == TXN_STATE_YES || part->state == TXN_STATE_COMMITTED;
+}
+
+/* A no counts if it is applied, and so final (TXN-4), or if the PREPARE can never be voted on. */
+static bool is_no(const struct txn_part *part)
+{
+    return txn_state_is_no(part->state) || part->state == TXN_STATE_ABORTED || part->is_refused;
+}
+
+static void violated(const struct txn_attempt *attempt, const char *rule)
+{
+    env_halt(attempt->m->env,
+             "transaction %" PRIu32 ".%" PRIu32 ".%" PRIu64 ": %s; the data of some node is "
+             "damaged or came from an older copy: keep all of it, and report this",
+             attempt->id.node,
+             attempt->id.start_number,
+             attempt->id.sequence,
+             rule);
+}
+
+/*
+ * A yes from every participant commits and a single no aborts, whatever arrives later (TXN-7). The
+ * result depends on each participant's state, never on a count of answers.
+ */
+static enum txn_decision judge(const struct txn_attempt *attempt)
+{
+    bool are_all_yes = true;
+    bool is_one_no = false;
+    bool is_one_committed = false;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        const struct txn_part *part = &attempt->parts[i];
+        are_all_yes = are_all_yes && is_yes(part);
+        is_one_no = is_one_no || is_no(part);
+        is_one_committed = is_one_committed || part->state == TXN_STATE_COMMITTED;
+    }
+    if (is_one_no && is_one_committed) {
+        violated(attempt, "committed in one group, and refused in another (TXN-7)");
+        return TXN_OPEN;
+    }
+    return is_one_no ? TXN_ABORTS : are_all_yes ? TXN_COMMITS : TXN_OPEN;
+}
+
+/* ---- the client's answer --------------------------------------------------------------------- */
+
+/* Returns the replies that came with a vote. They are valid until the part sends again. */
+static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)
+{
+    struct txn_answer answer;
+    *out_count = 0;
+    if (!txn_exchange_answer(&part->exchange, &answer)) {
+        return (struct bytes){0};
+    }
+    *out_count = answer.reply_count;
+    return answer.replies;
+}
+
+static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
+{
+    if (t->plan.way == TXN_WAY_GATEWAY) {
+        buf_take(t->request->replies, &t->replies);
+        return true;
+    }
+    struct bytes *replies = mem_alloc(attempt->part_count * sizeof replies[0]);
+    bool is_good = true;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        uint32_t count = 0;
+        replies[i] = replies_of(&attempt->parts[i], &count);
+        is_good = is_good && count == t->plan.groups[i].command_count;
+    }
+    is_good = is_good && plan_merge(&t->plan, replies, t->request->replies);
+    mem_free(replies);
+    return is_good;
+}
+
+/* The votes either give the client its answer or call for another attempt. */
+enum verdict {
+    VERDICT_ANSWERS,
+    VERDICT_AGAIN
+};
+
+static enum verdict answer_commit(struct txn *t,
+                                  const struct txn_attempt *attempt,
+                                  enum txn_outcome *out_outcome)
+{
+    static const char lost[] = "-UNKNOWNRESULT the transaction was executed; its replies are "
+                               "lost\r\n";
+    /* A strict transaction that failed at the gateway commits only its reads. */
+    *out_outcome = txn_outcome_of_run(t);
+    if (!write_replies(t, attempt)) {
+        reached("txn: committed, and the replies are lost");
+        buf_append_text(t->request->replies, lost);
+        *out_outcome = TXN_UNKNOWN;
+    }
+    return VERDICT_ANSWERS;
+}
+
+static enum verdict answer_abort(struct txn *t,
+                                 const struct txn_attempt *attempt,
+                                 enum txn_outcome *out_outcome)
+{
+    const struct txn_part *refused = NULL;
+    const struct txn_part *failed = NULL;
+    bool is_changed = false;
+    bool is_conflict = false;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        const struct txn_part *part = &attempt->parts[i];
+        is_changed = is_changed || (part->state == TXN_STATE_NO_COMPARE && part->is_watched);
+        is_conflict = is_conflict || part->state == TXN_STATE_NO_CONFLICT;
+        failed = part->state == TXN_STATE_NO_ERROR ? part : failed;
+        refused = part->is_refused ? part : refused;
+    }
+    if (is_changed) {
+        *out_outcome = TXN_CHANGED;
+        return VERDICT_ANSWERS;
+    }
+    if (failed != NULL) {
+        uint32_t count = 0;
+        buf_append_bytes(t->request->replies, replies_of(failed, &count));
+        *out_outcome = TXN_FAILED;
+        return VERDICT_ANSWERS;
+    }
+    if (refused != NULL) {
+        buf_append_bytes(t->request->replies, buf_bytes(&refused->exchange.reply));
+        *out_outcome = TXN_NOT_EXECUTED;
+        return VERDICT_ANSWERS;
+    }
+    t->m->counts.conflicts += is_conflict ? 1 : 0;
+    t->conflicts += is_conflict ? 1 : 0;
+    return VERDICT_AGAIN;
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+/* Sends an idle participant its next request while the outcome is open. */
+static void ask(struct txn_part *part)
+{
+    switch (part->phase) {
+    case PART_NEW:
+        part_send(part, part->attempt->is_recovery ? PART_CHECK : PART_PREPARE);
+        return;
+    case PART_PREPARE: /* the result of the PREPARE is unknown (TXN-5) */
+        reached("txn: a vote that was not heard is asked for");
+        part_send(part, PART_CHECK);
+        return;
+    case PART_CHECK:
+        part_send(part, PART_CHECK);
+        return;
+    case PART_VOTED:
+        return;
+    case PART_COMMIT:
+    case PART_ABORT:
+    case PART_DONE:
+        break;
+    }
+    unreachable("no outcome is told before it is known");
+}
+
+static bool is_idle(const struct txn_part *part)
+{
+    return !part->exchange.is_busy && !is_waiting(part);
+}
+
+/* Asks all participants at once or, if pessimistic, each after the previous one voted (TXN-16). */
+static void ask_parts(struct txn_attempt *attempt)
+{
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        struct txn_part *part = &attempt->parts[i];
+        if (is_idle(part)) {
+            ask(part);
+        }
+        if (attempt->is_pessimistic && part->phase != PART_VOTED) {
+            return;
+        }
+    }
+}
+
+/*
+ * A participant is untouched if it was never sent PREPARE or refused every copy before logging it.
+ * It can never vote yes, so it need not confirm the outcome (TXN-9), which it could not do without
+ * a leader.
+ */
+static bool is_untouched(const struct txn_part *part)
+{
+    return !part->attempt->is_recovery && !part->has_pieces &&
+           (part->phase == PART_NEW || part->is_untouched);
+}
+
+/* Groups settle only a few pieces at a time, because a node may have replicas of them all. */
+static void tell_parts(struct txn_attempt *attempt)
+{
+    enum part_phase phase = attempt->decision == TXN_COMMITS ? PART_COMMIT : PART_ABORT;
+    uint32_t busy = 0;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        busy += attempt->parts[i].exchange.is_busy ? 1 : 0;
+    }
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        struct txn_part *part = &attempt->parts[i];
+        if (part->phase != PART_DONE && is_untouched(part)) {
+            move(part, PART_DONE);
+        }
+        if (part->phase == PART_CHECK) {
+            txn_due_clear(&part->again); /* the vote no longer matters */
+        }
+        bool is_put_off = part->phase == phase && part->has_pieces && busy >= TXN_PIECES_AT_ONCE;
+        if (part->phase != PART_DONE && is_idle(part) && !is_put_off) {
+            part_send(part, phase);
+            busy++;
+        }
+    }
+}
+
+static bool are_all_done(const struct txn_attempt *attempt)
+{
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        if (attempt->parts[i].phase != PART_DONE) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void end(struct txn_attempt *attempt)
+{
+    struct txn_manager *m = attempt->m;
+    bool is_recovery = attempt->is_recovery;
+    struct txn_id id = attempt->id;
+    struct txn *t = attempt->txn;
+    txn_attempt_destroy(attempt);
+    if (t != NULL) {
+        t->attempt = NULL;
+        txn_finish(t, t->outcome);
+    }
+    if (is_recovery) {
+        txn_recover_forget(m, &id);
+    } else {
+        /* All participants have confirmed, so the finished watermark may advance (TXN-9). */
+        txn_watermark_changed(m);
+    }
+}
+
+void txn_commit_all(struct txn_manager *m)
+{
+    struct list *link = NULL;
+    txn_due_clear(&m->commit_due);
+    while ((link = list_take_first(&m->commits)) != NULL) {
+        tell_parts(container_of(link, struct txn_attempt, commit_link));
+    }
+}
+
+static void commit_due(struct txn_due *due)
+{
+    txn_commit_all(container_of(due, struct txn_manager, commit_due));
+}
+
+static void commit_soon(struct txn_attempt *attempt)
+{
+    struct txn_manager *m = attempt->m;
+    if (list_is_empty(&m->commits)) {
+        m->commit_due.fn = commit_due;
+        txn_due_set(m, &m->commit_due, TXN_COMMIT_MS);
+    }
+    list_append(&m->commits, &attempt->commit_link);
+}
+
+/* Builds the client's answer first, because sending the outcome reuses the votes' reply buffers. */
+static void decided(struct txn_attempt *attempt)
+{
+    struct txn *t = attempt->txn;
+    enum verdict verdict = VERDICT_ANSWERS;
+    enum txn_outcome outcome = TXN_COMMITTED;
+    if (t != NULL) {
+        verdict = attempt->decision == TXN_COMMITS ? answer_commit(t, attempt, &outcome)
+                                                   : answer_abort(t, attempt, &outcome);
+    }
+    if (t != NULL && attempt->decision == TXN_COMMITS && txn_large_has_pieces(t)) {
+        /* The client's next command would wait for the pieces anyway, and might time out. */
+        t->phase = TXN_PHASE_APPLYING;
+        t->outcome = outcome;
+        tell_parts(attempt);
+        return;
+    }
+    if (t != NULL) {
+        t->attempt = NULL;
+        attempt->txn = NULL;
+    }
+    if (attempt->decision == TXN_COMMITS && !attempt->is_recovery && !attempt->is_pessimistic &&
+        (attempt->flags & TXN_IS_LARGE) == 0) {
+        /* Pessimistic and large attempts skip this delay because others wait for their keys. */
+        commit_soon(attempt);
+    } else {
+        tell_parts(attempt);
+    }
+    if (t != NULL && verdict == VERDICT_AGAIN) {
+        txn_again(t);
+    } else if (t != NULL) {
+        txn_finish(t, outcome);
+    }
+}
+
+/*
+ * A participant has forgotten the id, so the attempt must be finished everywhere. If the home group
+ * is still prepared when asked afterwards, the finished watermark advanced too early (TXN-9).
+ */
+static void validate_finished(struct txn_attempt *attempt)
+{
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        struct txn_part *home = &attempt->parts[i];
+        if (home->group != attempt->home || !is_idle(home)) {
+            continue;
+        }
+        if (!attempt->is_proving || home->state == TXN_STATE_NONE) {
+            attempt->is_proving = true;
+            home->state = TXN_STATE_NONE;
+            part_send(home, PART_CHECK);
+        } else if (home->state == TXN_STATE_YES) {
+            violated(attempt, "prepared in one group, and forgotten in another (TXN-9)");
+        } else {
+            attempt->is_over = true;
+        }
+    }
+}
+
+static bool is_any_busy(const struct txn_attempt *attempt)
+{
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        if (attempt->parts[i].exchange.is_busy) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Advances the attempt as far as possible. May free it. */
+static void attempt_step(struct txn_attempt *attempt)
+{
+    if (attempt->m->env->is_halted) {
+        return;
+    }
+    if (attempt->is_finished && attempt->decision == TXN_OPEN) {
+        if (!attempt->is_over) {
+            validate_finished(attempt);
+        }
+        if (attempt->is_over && !is_any_busy(attempt)) {
+            end(attempt);
+        }
+        return;
+    }
+    if (attempt->decision == TXN_OPEN) {
+        attempt->decision = judge(attempt);
+        if (attempt->decision != TXN_OPEN) {
+            attempt->m->counts.recovered += attempt->is_recovery ? 1 : 0;
+            decided(attempt);
+        } else if (!attempt->m->env->is_halted) {
+            ask_parts(attempt);
+        }
+    } else {
+        tell_parts(attempt);
+    }
+    if (are_all_done(attempt)) {
+        end(attempt);
+    }
+}
+
+/* ---- answers --------------------------------------------------------------------------------- */
+
+static void voted(struct txn_part *part, const struct txn_answer *answer)
+{
+    struct txn_attempt *attempt = part->attempt;
+    switch (answer->state) {
+    case TXN_STATE_NONE:
+        reached("txn: a vote that is none");
+        part_failed(part);
+        return;
+    case TXN_STATE_FINISHED:
+        if (!attempt->is_recovery) {
+            violated(attempt, "forgotten by a group before it was over (TXN-9)");
+            return;
+        }
+        reached("txn: recovered by somebody else meanwhile");
+        attempt->is_finished = true;
+        break;
+    case TXN_STATE_YES:
+    case TXN_STATE_NO_CONFLICT:
+    case TXN_STATE_NO_COMPARE:
+    case TXN_STATE_NO_ERROR:
+    case TXN_STATE_NO_VOTE:
+    case TXN_STATE_COMMITTED:
+    case TXN_STATE_ABORTED:
+        break;
+    }
+    part->state = answer->state;
+    part->is_watched = answer->is_watched;
+    part->failures = 0;
+    move(part, PART_VOTED);
+}
+
+static void prepared(struct txn_part *part, enum txn_result result, const struct txn_answer *answer)
+{
+    switch (result) {
+    case TXN_RESULT_ANSWER:
+        voted(part, answer);
+        return;
+    case TXN_RESULT_REFUSED:
+        /* No copy of the PREPARE will be voted on and no other node sends one, so no yes exists. */
+        part->is_refused = true;
+        part->is_untouched = part->exchange.request.outcome == ROUTER_REFUSED;
+        move(part, PART_VOTED);
+        return;
+    case TXN_RESULT_UNKNOWN:
+        return; /* the phase stays, so ask() sends a CHECK */
+    }
+    unreachable("every result of PREPARE means something");
+}
+
+static void settled(struct txn_part *part, enum txn_result result, const struct txn_answer *answer)
+{
+    bool is_commit = part->phase == PART_COMMIT;
+    bool is_confirmed = false;
+    if (result == TXN_RESULT_ANSWER) {
+        enum txn_state state = answer->state;
+        is_confirmed = state == TXN_STATE_FINISHED ||
+                       (is_commit ? state == TXN_STATE_COMMITTED
+                                  : state == TXN_STATE_ABORTED || txn_state_is_no(state));
+    }
+    if (is_confirmed) {
+        move(part, PART_DONE);
+    } else if (result == TXN_RESULT_ANSWER && answer->state == TXN_STATE_YES) {
+        reached("txn: an outcome is told again for the next piece");
+        part->has_pieces = true;
+        part->failures = 0;
+        if (part->attempt->txn != NULL) {
+            txn_extend_deadline(part->attempt->txn);
+        }
+    } else {
+        reached("txn: an outcome is told again");
+        part_failed(part);
+    }
+}
+
+static void on_part(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
+{
+    struct txn_part *part = container_of(e, struct txn_part, exchange);
+    struct txn_attempt *attempt = part->attempt;
+    if (result == TXN_RESULT_ANSWER && part->watermark > 0) {
+        txn_watermark_told(attempt->m, part->group, part->watermark);
+    }
+    switch (part->phase) {
+    case PART_PREPARE:
+        prepared(part, result, answer);
+        break;
+    case PART_CHECK:
+        if (result == TXN_RESULT_ANSWER) {
+            voted(part, answer);
+        } else {
+            part_failed(part);
+        }
+        break;
+    case PART_COMMIT:
+    case PART_ABORT:
+        settled(part, result, answer);
+        break;
+    case PART_NEW:
+    case PART_VOTED:
+    case PART_DONE:
+        unreachable("nothing is under way in this phase");
+    }
+    attempt_step(attempt);
+}
+
+/* ---- entry points ---------------------------------------------------------------------------- */
+
+static void name_participants(struct txn_attempt *attempt, const struct txn_plan *plan)
+{
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        uint32_t group = plan->groups[i].group;
+        attempt->parts[i].group = group;
+        put_u16_le(buf_reserve(&attempt->participants, sizeof(uint16_t)), (uint16_t)group);
+        buf_extend(&attempt->participants, sizeof(uint16_t));
+    }
+}
+
+/* Bounds what a group without a quorum can pile up: attempts here, and records in other groups. */
+static bool is_too_much_open(const struct txn *t)
+{
+    const struct txn_manager *m = t->m;
+    bool is_too_much = m->attempt_count >= TXN_ATTEMPTS_MAX;
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        uint64_t watermark = txn_watermark(m, t->plan.groups[i].group);
+        is_too_much = is_too_much || m->sequence_last - watermark >= TXN_WINDOW;
+    }
+    return is_too_much;
+}
+
+/* Registers the attempt, so that the finished watermarks of its groups cannot pass it. */
+static void open_attempt(struct txn_attempt *attempt)
+{
+    struct txn_manager *m = attempt->m;
+    list_append(&m->attempts, &attempt->link);
+    m->attempt_count++;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        struct txn_group *group = &m->groups[attempt->parts[i].group];
+        group->used = attempt->id.sequence;
+        list_append(&group->open, &attempt->parts[i].open_link);
+    }
+}
+
+bool txn_attempt_open(struct txn *t)
+{
+    struct txn_manager *m = t->m;
+    if (is_too_much_open(t)) {
+        reached("txn: too many transactions are open");
+        return false;
+    }
+    struct txn_attempt *attempt = txn_attempt_create(m, t->plan.group_count);
+    ensure(t->attempt == NULL && m->sequence_last < TXN_SEQUENCE_MAX);
+    attempt->txn = t;
+    attempt->id = (struct txn_id){
+        .node = m->options.node,
+        .start_number = m->options.start_number,
+        .sequence = ++m->sequence_last,
+    };
+    name_participants(attempt, &t->plan);
+    open_attempt(attempt);
+    t->attempt = attempt;
+    return true;
+}
+
+void txn_vote(struct txn *t)
+{
+    struct txn_manager *m = t->m;
+    if (t->attempt == NULL && !txn_attempt_open(t)) {
+        txn_finish_text(t, TXN_NOT_EXECUTED, TXN_TOO_MANY_OPEN);
+        return;
+    }
+    struct txn_attempt *attempt = t->attempt;
+    bool is_gateway = t->plan.way == TXN_WAY_GATEWAY;
+    attempt->is_pessimistic =
+        t->conflicts >= TXN_CONFLICTS_MAX && t->reserved == 0 && !t->plan.is_large;
+    m->counts.pessimistic += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
+    attempt->time_ms = is_gateway ? t->recorded.now_ms : env_wall_ms(m->env);
+    attempt->flags =
+        (t->is_strict ? TXN_STRICT : 0u) | (attempt->is_pessimistic ? TXN_WAITS_FOR_LOCKS : 0u) |
+        (is_gateway ? TXN_IS_EFFECTS : 0u) | (t->reserved > 0 ? TXN_HAS_RESERVED : 0u) |
+        (t->plan.is_large ? TXN_IS_LARGE : 0u);
+    t->phase = TXN_PHASE_VOTING;
+    ask_parts(attempt);
+}
+
+void txn_attempt_recover(struct txn_attempt *attempt)
+{
+    ask_parts(attempt);
+}
+
+bool txn_attempt_leave(struct txn_attempt *attempt)
+{
+    bool is_certain = false;
+    ensure(!attempt->is_recovery);
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        is_certain = is_certain || attempt->parts[i].phase == PART_NEW;
+    }
+    attempt->txn = NULL;
+    if (is_certain) {
+        reached("txn: given up before all were asked to vote");
+        /* The remaining participants will never be asked, so the vote cannot be unanimous. */
+        attempt->decision = TXN_ABORTS;
+        tell_parts(attempt);
+    }
+    if (is_certain && are_all_done(attempt)) {
+        end(attempt);
+    }
+    return is_certain;
+}

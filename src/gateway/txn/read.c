@@ -1,0 +1,518 @@
+/*
+ * This file handles everything that needs no vote: reading and validating (TXN-14), fetching
+ * versions for WATCH (TXN-21), and transactions within one group (TXN-19).
+ */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/mem.h"
+#include "format/script_message.h"
+#include "gateway/txn/internal.h"
+#include "protocol/resp_writer.h"
+
+static void on_read(struct txn_exchange *e,
+                    enum txn_result result,
+                    const struct txn_answer *answer);
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+void txn_create_reads(struct txn *t)
+{
+    if (t->readings != NULL) {
+        return;
+    }
+    t->readings = mem_alloc_zero(t->plan.group_count * sizeof t->readings[0]);
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        t->readings[i].t = t;
+        txn_exchange_init(&t->readings[i].exchange, t->m);
+        buf_init(&t->readings[i].seen, SIZE_MAX / 2);
+        buf_init(&t->readings[i].expected, SIZE_MAX / 2);
+    }
+}
+
+void txn_forget_reads(struct txn *t)
+{
+    for (uint32_t i = 0; t->readings != NULL && i < t->plan.group_count; i++) {
+        txn_exchange_deinit(&t->readings[i].exchange);
+        buf_deinit(&t->readings[i].seen);
+        buf_deinit(&t->readings[i].expected);
+    }
+    mem_free(t->readings);
+    t->readings = NULL;
+}
+
+static const struct plan_group *group_of(const struct txn_reading *reading)
+{
+    return &reading->t->plan.groups[reading - reading->t->readings];
+}
+
+/* ---- sending --------------------------------------------------------------------------------- */
+
+static void ask(struct txn_reading *reading, enum command_id command, struct bytes argument)
+{
+    struct txn *t = reading->t;
+    reading->exchange.done = on_read;
+    t->reads_busy++;
+    txn_exchange_start(&reading->exchange,
+                       command,
+                       group_of(reading)->group,
+                       t->resp,
+                       argument,
+                       NULL);
+}
+
+/* Encodes all commands for a group as one request without a transaction id. */
+static void append_work(struct txn *t,
+                        const struct plan_group *group,
+                        bool is_alone,
+                        struct buf *out)
+{
+    struct txn_work work = {
+        .time_ms = 0, /* no shared timestamp is needed, so the leader's clock is used */
+        .flags = t->is_strict ? TXN_STRICT : 0u,
+        .compare_count = is_alone ? group->compare_count : 0,
+        .command_count = group->command_count,
+        .compares = is_alone ? buf_bytes(&group->compares) : (struct bytes){0},
+        .body = buf_bytes(&group->body),
+    };
+    if (t->plan.way != TXN_WAY_SCRIPT) {
+        txn_append_work(out, &work);
+        return;
+    }
+    struct buf body;
+    buf_init(&body, SIZE_MAX / 2);
+    work.command_count = (uint32_t)t->plan.command_count + txn_join(t, &body);
+    work.body = buf_bytes(&body);
+    work.time_ms = txn_script_time_ms(t->m);
+    script_request_append(out,
+                          &(struct script_request){.is_joined = t->joined_count > 0, .work = work});
+    buf_deinit(&body);
+}
+
+static void check_reads(struct txn *t);
+
+void txn_read(struct txn *t)
+{
+    txn_create_reads(t);
+    t->phase = TXN_PHASE_READING;
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        const struct plan_group *group = &t->plan.groups[i];
+        if (t->plan.way == TXN_WAY_WATCH) {
+            ask(&t->readings[i], COMMAND_ID_VERSIONS, buf_bytes(&group->keys));
+        } else if (group->command_count > 0) { /* watched keys are only validated */
+            struct buf *argument = txn_scratch(t->m);
+            append_work(t, group, false, argument);
+            ask(&t->readings[i], COMMAND_ID_EXECREAD, buf_bytes(argument));
+        }
+    }
+}
+
+/* Lists a group's keys, each with the pages that earlier runs have missed. */
+static void append_wanted(struct txn *t, struct bytes keys, struct buf *out)
+{
+    struct txn_key key;
+    struct buf numbers;
+    buf_init(&numbers, SIZE_MAX / 2);
+    while (txn_key_take(&keys, &key) == STATUS_OK) {
+        buf_clear(&numbers, SIZE_MAX);
+        key.wants_all = view_recorded_wants(&t->recorded, key.database, key.key, &numbers);
+        key.pages = buf_bytes(&numbers);
+        txn_key_append(out, &key);
+    }
+    buf_deinit(&numbers);
+}
+
+/* Sends all keys of a group, also the watched ones. */
+static void ask_about_keys(struct txn *t, uint32_t place, enum command_id command)
+{
+    struct buf *argument = txn_scratch(t->m);
+    buf_append_bytes(argument, buf_bytes(&t->plan.groups[place].keys));
+    buf_append_bytes(argument, buf_bytes(&t->plan.groups[place].watched));
+    ask(&t->readings[place], command, buf_bytes(argument));
+}
+
+/*
+ * Keys count as busy if an attempt has failed, if they change while their pages are being found, or
+ * if run after run finds further keys. Waiting for pages to move takes too long to keep others
+ * away. A transaction that only reads is more patient, because a reservation ends with a vote.
+ */
+static bool should_reserve(const struct txn *t)
+{
+    bool is_busy = t->plan.is_reading
+                       ? t->attempts >= TXN_READS_MAX
+                       : t->attempts > 0 || (t->recorded.has_missed && t->recorded.has_changed);
+    return (is_busy || t->key_runs >= TXN_READS_MAX) && !t->cannot_reserve &&
+           !t->recorded.is_unsettled && txn_has_level(t->m, LEVEL_PAGES);
+}
+
+void txn_read_rows(struct txn *t)
+{
+    txn_create_reads(t);
+    if (t->reserved < t->plan.group_count && should_reserve(t)) {
+        /* The groups are in the order of pessimistic PREPAREs, so nobody waits in a circle. */
+        reached("txn: a gateway reserves busy keys");
+        t->phase = TXN_PHASE_RESERVING;
+        t->key_runs = t->reserved + 1 < t->plan.group_count ? t->key_runs : 0;
+        ask_about_keys(t, t->reserved++, COMMAND_ID_TXNRESERVE);
+        return;
+    }
+    t->phase = TXN_PHASE_READING;
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        if (t->plan.groups[i].key_count > 0) {
+            struct buf *argument = txn_scratch(t->m);
+            append_wanted(t, buf_bytes(&t->plan.groups[i].keys), argument);
+            ask(&t->readings[i], COMMAND_ID_ROWS, buf_bytes(argument));
+        }
+    }
+    if (t->reads_busy == 0) {
+        txn_gateway_run(t); /* A script may have declared no key. */
+    }
+}
+
+void txn_validate(struct txn *t)
+{
+    t->phase = TXN_PHASE_VALIDATING;
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        ask_about_keys(t, i, COMMAND_ID_VERSIONS);
+    }
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static bool has_versions(const struct txn_answer *answer, uint64_t count)
+{
+    return answer->versions.size == count * sizeof(uint64_t);
+}
+
+/* Saves the reply and its versions. Returns false if the answer does not match the request. */
+static bool keep_seen(struct txn_reading *reading)
+{
+    struct txn_answer answer;
+    const struct plan_group *group = group_of(reading);
+    buf_clear(&reading->expected, TXN_SCRATCH_BYTES_KEPT);
+    if (group->command_count > 0) {
+        struct buf empty = reading->seen;
+        if (!txn_exchange_answer(&reading->exchange, &answer) ||
+            !has_versions(&answer, group->key_count)) {
+            return false;
+        }
+        buf_append_bytes(&reading->expected, answer.versions);
+        reading->seen = reading->exchange.reply;
+        reading->exchange.reply = empty;
+    }
+    buf_append_bytes(&reading->expected, buf_bytes(&group->watch_versions));
+    return true;
+}
+
+static void write_versions(struct txn *t)
+{
+    size_t *taken = mem_alloc_zero(t->plan.group_count * sizeof taken[0]);
+    for (size_t i = 0; i < t->watch->key_count; i++) {
+        uint32_t place = t->plan.place_of[i];
+        struct txn_answer answer;
+        bool is_good = txn_exchange_answer(&t->readings[place].exchange, &answer);
+        ensure(is_good); /* checked by is_read_good */
+        t->watch->versions[i] = txn_version(get_u64_le(answer.versions.data + taken[place]));
+        taken[place] += sizeof(uint64_t);
+    }
+    mem_free(taken);
+}
+
+static void finish_strange(struct txn *t)
+{
+    reached("txn: an answer of a group that does not fit");
+    txn_finish_text(t,
+                    TXN_NOT_EXECUTED,
+                    "ERR what the groups of these keys answered is too large, or makes no sense; "
+                    "nothing was executed");
+}
+
+static void first_read_done(struct txn *t)
+{
+    if (t->plan.way == TXN_WAY_WATCH) {
+        write_versions(t);
+        txn_finish(t, TXN_COMMITTED);
+        return;
+    }
+    if (t->plan.way == TXN_WAY_GATEWAY) {
+        txn_gateway_run(t);
+        return;
+    }
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        if (!keep_seen(&t->readings[i])) {
+            finish_strange(t);
+            return;
+        }
+    }
+    txn_validate(t); /* only after the last read has been answered (TXN-14) */
+}
+
+/* ---- validating ------------------------------------------------------------------------------ */
+
+enum validation {
+    VALIDATION_EQUAL,
+    VALIDATION_DIFFERS,
+    VALIDATION_CHANGED,
+    VALIDATION_STRANGE
+};
+
+/* A changed watched key ends the transaction. Any other change only means reading again. */
+static enum validation validate_one(const struct txn_reading *reading)
+{
+    struct txn_answer answer;
+    const struct plan_group *group = group_of(reading);
+    uint64_t watch_bytes = group->watch_versions.size;
+    if (!txn_exchange_answer(&reading->exchange, &answer) ||
+        answer.versions.size != reading->expected.size || answer.versions.size < watch_bytes) {
+        return VALIDATION_STRANGE;
+    }
+    size_t own_bytes = reading->expected.size - watch_bytes;
+    for (size_t at = own_bytes; at < answer.versions.size; at += sizeof(uint64_t)) {
+        uint64_t version = txn_version(get_u64_le(answer.versions.data + at));
+        if (version != get_u64_le(reading->expected.data + at)) {
+            return VALIDATION_CHANGED;
+        }
+    }
+    bool is_equal =
+        own_bytes == 0 || memcmp(answer.versions.data, reading->expected.data, own_bytes) == 0;
+    return is_equal ? VALIDATION_EQUAL : VALIDATION_DIFFERS;
+}
+
+static void answer_seen(struct txn *t)
+{
+    struct bytes *replies = mem_alloc_zero(t->plan.group_count * sizeof replies[0]);
+    bool is_good = true;
+    for (uint32_t i = 0; i < t->plan.group_count && is_good; i++) {
+        struct txn_answer answer;
+        if (t->plan.groups[i].command_count > 0) {
+            is_good = txn_answer_of(buf_bytes(&t->readings[i].seen), &answer) &&
+                      answer.reply_count == t->plan.groups[i].command_count;
+            replies[i] = answer.replies;
+        }
+    }
+    is_good = is_good && plan_merge(&t->plan, replies, t->request->replies);
+    mem_free(replies);
+    if (is_good) {
+        txn_finish(t, TXN_COMMITTED);
+    } else {
+        finish_strange(t);
+    }
+}
+
+static void validation_done(struct txn *t)
+{
+    enum validation worst = VALIDATION_EQUAL;
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        enum validation validation = validate_one(&t->readings[i]);
+        worst = validation > worst ? validation : worst;
+    }
+    switch (worst) {
+    case VALIDATION_EQUAL:
+        if (t->plan.way == TXN_WAY_GATEWAY) {
+            txn_gateway_answer(t);
+        } else {
+            answer_seen(t);
+        }
+        return;
+    case VALIDATION_DIFFERS:
+        reached("txn: a validation fails");
+        t->failed_validations++;
+        t->m->counts.read_again++;
+        if (t->failed_validations <= TXN_READS_MAX && t->plan.way == TXN_WAY_READ) {
+            txn_begin(t);
+        } else {
+            txn_again(t);
+        }
+        return;
+    case VALIDATION_CHANGED:
+        txn_finish(t, TXN_CHANGED);
+        return;
+    case VALIDATION_STRANGE:
+        finish_strange(t);
+        return;
+    }
+    unreachable("every validation means something");
+}
+
+/* ---- answers --------------------------------------------------------------------------------- */
+
+/* Returns true if the transaction continues, or false after answering the client. */
+static bool is_read_good(struct txn_reading *reading,
+                         enum txn_result result,
+                         const struct txn_answer *answer)
+{
+    struct txn *t = reading->t;
+    if (result == TXN_RESULT_REFUSED) {
+        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&reading->exchange.reply));
+        return false;
+    }
+    if (result == TXN_RESULT_ANSWER && answer->state == TXN_STATE_NO_ERROR) {
+        buf_append_bytes(t->request->replies, answer->replies);
+        txn_finish(t, TXN_FAILED);
+        return false;
+    }
+    bool is_watch = t->plan.way == TXN_WAY_WATCH;
+    if (result != TXN_RESULT_ANSWER || answer->state != TXN_STATE_COMMITTED ||
+        (is_watch && !has_versions(answer, group_of(reading)->key_count))) {
+        finish_strange(t);
+        return false;
+    }
+    return true;
+}
+
+static void check_reads(struct txn *t)
+{
+    if (t->reads_busy > 0) {
+        return;
+    }
+    if (t->phase == TXN_PHASE_READING) {
+        first_read_done(t);
+    } else {
+        validation_done(t);
+    }
+}
+
+static void on_read(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
+{
+    struct txn_reading *reading = container_of(e, struct txn_reading, exchange);
+    struct txn *t = reading->t;
+    t->reads_busy--;
+    if (t->phase == TXN_PHASE_ANSWERED) {
+        txn_release(t);
+    } else if (t->phase == TXN_PHASE_RESERVING && result != TXN_RESULT_REFUSED) {
+        txn_read_rows(t); /* An unknown result costs at most another attempt. */
+    } else if (t->phase == TXN_PHASE_RESERVING && t->plan.is_reading) {
+        t->cannot_reserve = true; /* A full disk refuses reservations, but must not end reads. */
+        t->reserved = 0;
+        txn_read_rows(t);
+    } else if (is_read_good(reading, result, answer)) {
+        check_reads(t);
+    }
+}
+
+/* ---- a single group -------------------------------------------------------------------------- */
+
+/* Passes the replies on unchanged, except that WALK replies are converted for the client. */
+static bool write_one(struct txn *t, struct bytes replies)
+{
+    if (t->plan.has_walk) {
+        return plan_merge(&t->plan, &replies, t->request->replies);
+    }
+    buf_append_bytes(t->request->replies, replies);
+    return true;
+}
+
+static void finish_unfit(struct txn *t)
+{
+    reached("txn: an answer of the one group that does not fit");
+    txn_finish_text(t,
+                    txn_only_reads(t) ? TXN_NOT_EXECUTED : TXN_UNKNOWN,
+                    txn_only_reads(t) ? "ERR the group of these keys makes no sense"
+                                      : "UNKNOWNRESULT the transaction's replies are lost");
+}
+
+static void joined_answered(struct txn *t, const struct txn_answer *answer)
+{
+    if (answer->state == TXN_STATE_NONE) {
+        txn_split(t);
+    } else if (answer->state == TXN_STATE_COMMITTED && answer->reply_count == t->joined_count + 1) {
+        txn_finish_joined(t, TXN_COMMITTED, answer->replies);
+    } else {
+        finish_unfit(t);
+    }
+}
+
+/* Full disks may still have space for some of the scripts. */
+static bool is_about_space(struct bytes error)
+{
+    const char *prefix = status_prefix(STATUS_NO_SPACE);
+    return error.size > strlen(prefix) && memcmp(error.data + 1, prefix, strlen(prefix)) == 0;
+}
+
+static void one_answered(struct txn *t, const struct txn_answer *answer)
+{
+    if (t->joined_count > 0) {
+        joined_answered(t, answer);
+    } else if (answer->state == TXN_STATE_NONE && t->plan.way == TXN_WAY_SCRIPT) {
+        t->plan.way = TXN_WAY_GATEWAY;
+        txn_begin(t);
+    } else if (answer->state == TXN_STATE_NO_COMPARE) {
+        txn_finish(t, TXN_CHANGED);
+    } else if (answer->state == TXN_STATE_NO_ERROR) {
+        buf_append_bytes(t->request->replies, answer->replies);
+        txn_finish(t, TXN_FAILED);
+    } else if (answer->state == TXN_STATE_COMMITTED &&
+               answer->reply_count == t->plan.command_count && write_one(t, answer->replies)) {
+        txn_finish(t, TXN_COMMITTED);
+    } else {
+        finish_unfit(t);
+    }
+}
+
+static void on_one(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
+{
+    struct txn_reading *reading = container_of(e, struct txn_reading, exchange);
+    struct txn *t = reading->t;
+    t->reads_busy--;
+    if (t->phase == TXN_PHASE_ANSWERED) {
+        txn_release(t);
+        return;
+    }
+    if (t->plan.way == TXN_WAY_WATCH) {
+        if (is_read_good(reading, result, answer)) {
+            check_reads(t);
+        }
+        return;
+    }
+    switch (result) {
+    case TXN_RESULT_ANSWER:
+        one_answered(t, answer);
+        return;
+    case TXN_RESULT_REFUSED:
+        if (t->joined_count > 0 && is_about_space(buf_bytes(&e->reply))) {
+            txn_split(t);
+        } else {
+            txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&e->reply));
+        }
+        return;
+    case TXN_RESULT_UNKNOWN:
+        if (txn_only_reads(t) && t->plan.has_script) {
+            txn_finish_text(t,
+                            TXN_NOT_EXECUTED,
+                            "TRYAGAIN the group of the script has not answered in time");
+        } else if (txn_only_reads(t)) {
+            finish_strange(t);
+        } else {
+            txn_finish_text(t,
+                            TXN_UNKNOWN,
+                            "UNKNOWNRESULT the transaction may or may not have been executed (no "
+                            "answer of its group in time, or a lost reply)");
+        }
+        return;
+    }
+    unreachable("every result means something");
+}
+
+void txn_read_one(struct txn *t, struct router_stream *stream)
+{
+    const struct plan_group *group = &t->plan.groups[0];
+    struct buf *argument = txn_scratch(t->m);
+    enum command_id command = COMMAND_ID_VERSIONS;
+    txn_create_reads(t);
+    t->phase = TXN_PHASE_READING;
+    if (t->plan.way == TXN_WAY_WATCH) {
+        buf_append_bytes(argument, buf_bytes(&group->keys));
+    } else {
+        command = t->plan.is_reading ? COMMAND_ID_EXECREAD : COMMAND_ID_EXEC;
+        command = t->plan.way == TXN_WAY_SCRIPT ? COMMAND_ID_SCRIPTRUN : command;
+        append_work(t, group, true, argument);
+    }
+    t->readings[0].exchange.done = on_one;
+    t->readings[0].exchange.stream.writer = t->writer;
+    t->reads_busy = 1;
+    txn_exchange_start(&t->readings[0].exchange,
+                       command,
+                       group->group,
+                       t->resp,
+                       txn_exchange_lend(&t->readings[0].exchange, argument),
+                       stream);
+}

@@ -1,0 +1,512 @@
+/*
+ * Commands that need values from several groups run at the gateway, on rows fetched from those
+ * groups (TXN-20). So do those that only one node may compute (COMMAND-4). Their changes go to the
+ * groups as effects, with a compare for every key read. The client sees the replies only once those
+ * keys are known to be unchanged.
+ *
+ * Which pages and further keys the commands need shows only as they run. A run that has missed some
+ * is discarded, and all rows are fetched again together with those, so that they are of one moment.
+ */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/level.h"
+#include "base/mem.h"
+#include "command/events.h"
+#include "gateway/txn/large.h"
+#include "protocol/resp_writer.h"
+
+/* A run may create this many extents, which is more than its limit on written bytes allows. */
+#define RUN_EXTENTS (UINT64_C(1) << 20)
+/* A script goes on for this many steps with guesses, to find more of its keys in one run. */
+#define GUESSED_STEPS_MAX 4u
+/* A script that still finds keys after so many runs may be naming them after INFO or TIME. */
+#define FINDING_RUNS_MAX 32u
+/* A script that has found more keys than this goes on as a large transaction. */
+#define FOUND_KEYS_MAX 2048u
+/*
+ * The memory of a run grows with its pages. So transactions with many pages wait for each other
+ * once they have more than FETCHED_PAGES_MAX together, and ask again after FETCH_PAUSE_MS.
+ */
+#define MANY_PAGES 256u
+#define FETCHED_PAGES_MAX 2048u
+#define FETCH_PAUSE_MS 5u
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *answer)
+{
+    while (keys.size > 0) {
+        struct txn_key key;
+        struct bytes row;
+        enum status status = txn_key_take(&keys, &key);
+        ensure(status == STATUS_OK);
+        if (answer->rows.size == 0 || txn_row_take(&answer->rows, &row) != STATUS_OK ||
+            !view_recorded_add(&t->recorded, key.database, key.key, row)) {
+            return false;
+        }
+    }
+    for (struct effect e; effect_take(&answer->pages, &e) == STATUS_OK;) {
+        if (e.kind != EFFECT_PAGE || !view_recorded_add_page(&t->recorded, &e.name, e.page)) {
+            return false;
+        }
+    }
+    return answer->rows.size == 0;
+}
+
+/* Returns false unless the group's answer has one row and one version per key. */
+static bool record_rows(struct txn *t, uint32_t place)
+{
+    struct txn_answer answer = {0};
+    struct bytes keys = buf_bytes(&t->plan.groups[place].keys);
+    struct buf *expected = &t->readings[place].expected;
+    buf_clear(expected, TXN_SCRATCH_BYTES_KEPT);
+    if (keys.size > 0 && (!txn_exchange_answer(&t->readings[place].exchange, &answer) ||
+                          !txn_gateway_record(t, keys, &answer))) {
+        return false;
+    }
+    buf_append_bytes(expected, answer.versions); /* needed for validation */
+    buf_append_bytes(expected, buf_bytes(&t->plan.groups[place].watch_versions));
+    return answer.versions.size == t->plan.groups[place].key_count * sizeof(uint64_t);
+}
+
+static bool record_all(struct txn *t)
+{
+    view_recorded_begin(&t->recorded, env_wall_ms(t->m->env));
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        if (!record_rows(t, i)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+static bool writes_fit(const struct view *view)
+{
+    return container_of(view, const struct write_set, base)->written_bytes <=
+           LIMIT_TRANSACTION_ROWS_BYTES;
+}
+
+static enum command_result run_command(struct txn *t, struct command_call *call)
+{
+    return command_is_of_databases(call->command) ? txn_listing_run(t, call)
+                                                  : command_run_named(call);
+}
+
+static enum command_result run_for_script(struct script_runner *runner, struct command_call *call)
+{
+    struct txn *t = container_of(runner, struct txn, runner);
+    enum command_result result = run_command(t, call);
+    return writes_fit(call->view) && !txn_large_is_stopped(t) ? result : COMMAND_NOT_CACHED;
+}
+
+/* Runs one command and appends its reply. Returns true if it failed. */
+static bool run_one(struct txn *t, struct view *view, const struct txn_command *c, uint64_t seed)
+{
+    struct command_call call = {
+        .command = c->command,
+        .args = c->args,
+        .arg_count = c->arg_count,
+        .resp = t->plan.resp,
+        .reply = &t->replies,
+        .view = view,
+        .database = c->database,
+        .now_ms = t->recorded.now_ms,
+        .seed = seed,
+        .lookups = &t->lookups,
+        .runner = &t->runner,
+        /* Replicas get only rows. The view knows if they may be pages, and the level if sets. */
+        .level = txn_has_level(t->m, LEVEL_PAGES) ? *t->m->options.level : LEVEL_PAGES,
+    };
+    view_select(view, c->database);
+    enum command_result result = run_command(t, &call);
+    script_runner_mind_guard(&t->runner, call.command, result);
+    return result == COMMAND_ERROR;
+}
+
+/*
+ * Runs the commands in order. A strict transaction stops at the first error and keeps only that
+ * reply. Returns false if writes or replies exceed the limits that apply to a single group.
+ */
+static bool run_commands(struct txn *t, struct write_set *write_set)
+{
+    struct entry_reader reader;
+    uint64_t seed = t->plan.seed; /* The same choices need the same pages in the next run. */
+    entry_reader_of(buf_bytes(&t->plan.flat), &reader);
+    buf_clear(&t->replies, TXN_SCRATCH_BYTES_KEPT);
+    t->has_error = false;
+    t->lookups = (struct command_lookups){0};
+    while (!entry_is_read(&reader) && !t->has_error) {
+        struct txn_command c;
+        if (!view_spend(&write_set->base, WORK_PAGE) ||
+            !plan_read_command(&reader, &write_set->base, &c)) {
+            return false;
+        }
+        size_t before = t->replies.size;
+        bool has_failed = run_one(t, &write_set->base, &c, seed++);
+        plan_free_command(&c);
+        if (t->runner.end == SCRIPT_STOPPED || txn_large_is_stopped(t) ||
+            !writes_fit(&write_set->base) || t->replies.size > LIMIT_TRANSACTION_REPLIES_BYTES) {
+            reached("txn: a run at the gateway becomes too large");
+            return false;
+        }
+        /* An error may come from a guess, and the further commands have keys to be found. */
+        bool is_guessing = t->plan.is_large && t->recorded.has_missed;
+        if (has_failed && ((t->is_strict && !is_guessing) || t->runner.end != SCRIPT_RETURNED)) {
+            t->has_error = true;
+            buf_drop_front(&t->replies, before);
+        }
+    }
+    return true;
+}
+
+/* ---- effects and compares -------------------------------------------------------------------- */
+
+/* A body leaves room for all that precedes it in an entry, so that it is never copied again. */
+bool txn_gateway_keep(struct txn *t, struct plan_group *share, const struct effect *e)
+{
+    if (share->body.size == 0) {
+        txn_leave_room(&share->body,
+                       txn_work_head_bytes(t->plan.group_count, share->compares.size));
+    }
+    t->has_effects = true;
+    return effect_write(&t->recorded.base, &share->body, e);
+}
+
+static bool keep_effect(void *ctx, const struct effect *e)
+{
+    struct txn *t = ctx;
+    ensure(e->kind != EFFECT_FLUSH);
+    uint32_t group = router_group_of_slot(t->m->router, effect_slot(e));
+    return txn_gateway_keep(t, &t->plan.groups[plan_place(&t->plan, group)], e);
+}
+
+/* Replicas see only rows, so they are told the events. Without any, they report a gap. */
+bool txn_gateway_each_effect(struct txn *t,
+                             const struct write_set *write_set,
+                             const struct changes *events,
+                             write_set_effect_fn fn,
+                             void *ctx)
+{
+    struct bytes rest = events->has_gap ? (struct bytes){0} : buf_bytes(&events->records);
+    if (!write_set_each_effect(write_set, fn, ctx)) {
+        return false;
+    }
+    for (struct key_change c; t->has_effects && change_take(&rest, &c);) {
+        struct effect e = {
+            .kind = EFFECT_EVENT,
+            .database = c.database,
+            .key = c.key,
+            .event = (uint8_t)c.event,
+        };
+        if (!view_spend(&t->recorded.base, WORK_SEEK + c.key.size) || !fn(ctx, &e)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void txn_gateway_watched(struct txn *t, struct omap *out_watched)
+{
+    omap_init(out_watched);
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        struct bytes rest = buf_bytes(&t->plan.groups[i].watched);
+        while (rest.size > 0) {
+            struct txn_key key;
+            enum status status = txn_key_take(&rest, &key);
+            ensure(status == STATUS_OK);
+            plan_key_name(&t->m->scratch, key.database, key.key);
+            omap_put(out_watched, buf_bytes(&t->m->scratch), NULL);
+        }
+    }
+}
+
+/* Adds a compare for each key that was read, except for watched keys, which already have one. */
+static void add_compares(struct txn *t, uint32_t place, const struct omap *watched)
+{
+    struct plan_group *group = &t->plan.groups[place];
+    struct bytes rest = buf_bytes(&group->keys);
+    while (rest.size > 0) {
+        struct txn_key key;
+        struct omap_item item;
+        enum status status = txn_key_take(&rest, &key);
+        ensure(status == STATUS_OK);
+        struct txn_compare compare = {
+            .database = key.database,
+            .version = view_recorded_version(&t->recorded, key.database, key.key),
+            .key = key.key,
+        };
+        plan_key_name(&t->m->scratch, key.database, key.key);
+        if (!omap_get(watched, buf_bytes(&t->m->scratch), &item)) {
+            txn_compare_append(&group->compares, &compare);
+            group->compare_count++;
+        }
+    }
+}
+
+static void add_all_compares(struct txn *t)
+{
+    struct omap watched;
+    txn_gateway_watched(t, &watched);
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        add_compares(t, i, &watched);
+    }
+    omap_deinit(&watched);
+}
+
+static void forget_last_run(struct txn *t)
+{
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        struct plan_group *group = &t->plan.groups[i];
+        buf_clear(&group->body, TXN_SCRATCH_BYTES_KEPT);
+        group->compares.size = group->watch_bytes;
+        group->compare_count = group->watch_count;
+    }
+}
+
+static bool is_too_large(const struct txn *t)
+{
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        const struct plan_group *group = &t->plan.groups[i];
+        if ((uint64_t)group->body.size + group->compares.size > TXN_BYTES_MAX) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+/* A script in a large transaction guesses for as long as it finds keys, up to a bound. */
+static bool has_guessed_enough(struct txn *t)
+{
+    uint64_t missed = t->recorded.missed_keys.count;
+    if (!t->is_in_commands || !t->plan.has_script || !t->recorded.has_missed) {
+        return false;
+    }
+    if (t->plan.is_large && missed > t->guessed_keys && missed < txn_fetch_guesses_max(t)) {
+        t->runner.granted_us += (missed - t->guessed_keys) * TXN_KEY_US;
+        t->guessed_keys = missed;
+        t->guessed_steps = 0;
+    }
+    return ++t->guessed_steps > GUESSED_STEPS_MAX;
+}
+
+/* A missed page ends only its command, so that one run finds the missing pages of all. */
+static bool on_pause(struct execution *e)
+{
+    struct txn *t = e->owner;
+    if (has_guessed_enough(t) || (t->is_in_commands && txn_large_is_stopped(t)) ||
+        e->work <= e->work_max || !txn_large_pause(t)) {
+        return false;
+    }
+    e->work = 0;
+    return true;
+}
+
+static bool keep_outcome(struct txn *t, struct write_set *write_set, const struct changes *events)
+{
+    if (t->plan.is_large) {
+        return txn_pieces_send(t, t->has_error ? NULL : write_set, events);
+    }
+    add_all_compares(t);
+    return t->has_error || txn_gateway_each_effect(t, write_set, events, keep_effect, t);
+}
+
+void txn_gateway_run_once(struct txn *t)
+{
+    const struct txn_options *o = &t->m->options;
+    struct execution *execution = t->recorded.base.execution;
+    struct write_set write_set;
+    struct changes events;
+    struct event_namer namer;
+    execution->extent_next = (struct extent_id){
+        .origin = EXTENT_ORIGIN_GATEWAY | (uint64_t)o->node << 32 | o->start_number,
+        .serial = o->sequence_base + t->m->runs++ * RUN_EXTENTS,
+    };
+    execution->has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
+    t->recorded.guesses = t->plan.has_script || t->plan.is_large;
+    t->guessed_steps = 0;
+    t->guessed_keys = 0;
+    forget_last_run(t);
+    t->runner = (struct script_runner){
+        .is_strict = t->is_strict,
+        .scripts = o->scripts,
+        .run = run_for_script,
+        .time_limit_ms = txn_script_time_ms(t->m),
+        .granted_us = t->large != NULL ? t->large->granted_us : 0,
+        /* Whoever has changed a key meanwhile may have stored a later time in it. */
+        .first_time_ms = t->recorded.has_any_changed ? 0 : t->runner.first_time_ms,
+    };
+    write_set_init(&write_set, &t->recorded.base);
+    write_set.now_ms = t->recorded.now_ms;
+    write_set.says_due = true;
+    write_set.says_created = txn_has_level(t->m, LEVEL_LOCKS);
+    changes_init(&events);
+    event_namer_init(&namer, &events);
+    write_set.base.observer = txn_has_level(t->m, LEVEL_CHANGES) ? &namer.observer : NULL;
+    t->is_in_commands = true;
+    t->fits =
+        !t->recorded.is_damaged && run_commands(t, &write_set) && view_spend(&write_set.base, 0);
+    t->is_in_commands = false;
+    t->has_effects = false;
+    if (t->fits && !t->recorded.has_missed) {
+        t->fits = keep_outcome(t, &write_set, &events);
+    }
+    changes_deinit(&events);
+    write_set_empty(&write_set);
+    write_set_deinit(&write_set);
+}
+
+static void run(void *ctx)
+{
+    struct txn *t = ctx;
+    struct execution execution = {.work_max = WORK_STEP, .pause = on_pause, .owner = t};
+    t->recorded.base.execution = &execution;
+    if (t->plan.is_large) {
+        txn_large_run(t);
+    } else {
+        t->recorded.is_damaged = !record_all(t);
+        txn_gateway_run_once(t);
+    }
+    t->recorded.base.execution = NULL;
+}
+
+static void refuse_size(struct txn *t)
+{
+    if (txn_fall_back(t)) {
+        return;
+    }
+    resp_write_errorf(t->request->replies,
+                      "ERR the transaction is too large: over several groups it may write at most "
+                      "%u bytes, %u in one group, and answer at most %u; nothing was executed",
+                      LIMIT_TRANSACTION_ROWS_BYTES,
+                      TXN_BYTES_MAX,
+                      LIMIT_TRANSACTION_REPLIES_BYTES);
+    txn_finish(t, TXN_NOT_EXECUTED);
+}
+
+/* Goes on from a run that had all its rows. */
+static void conclude(struct txn *t)
+{
+    if (!t->fits || is_too_large(t)) {
+        refuse_size(t);
+    } else if (t->has_effects && t->recorded.is_unsettled) {
+        /* No compare would notice that the pages have moved on before the vote (PAGE-4). */
+        reached("txn: a run at the gateway waits for pages to move");
+        txn_again(t);
+    } else if (t->has_effects || t->plan.is_large || t->reserved > 0 || t->plan.watches_absent ||
+               view_recorded_has_expired(&t->recorded)) {
+        /* A vote also ends reservations, and makes the groups log an expiry before the client sees
+         * it (ORD-5). */
+        txn_vote(t);
+    } else if (t->plan.group_count == 0) {
+        txn_gateway_answer(t); /* A script has used no key. */
+    } else {
+        /* There is nothing to write, but the reads must still form one snapshot (TXN-20). */
+        txn_validate(t);
+    }
+}
+
+/* Fetching all rows again for each run is too slow for a script that keeps finding keys. */
+static bool has_outgrown(const struct txn *t)
+{
+    uint64_t missed = t->recorded.missed_keys.count;
+    uint32_t keys_max = t->plan.has_script ? FOUND_KEYS_MAX : LIMIT_DIRECT_KEYS;
+    bool is_endless = t->finding_runs >= FINDING_RUNS_MAX && txn_has_level(t->m, LEVEL_LARGE);
+    return missed > 0 && (is_endless || txn_is_many(t->m, t->plan.key_count + missed, keys_max));
+}
+
+/* Returns false if the keys that the run has missed are too many. */
+static bool add_missed_keys(struct txn *t)
+{
+    if (t->recorded.missed_keys.count == 0) {
+        return true;
+    }
+    reached("txn: a run at the gateway needs more keys");
+    /* A script may need a run for each of its keys, without any of them being busy. */
+    t->key_runs += !t->plan.has_script || t->recorded.has_any_changed ? 1 : 0;
+    t->finding_runs += t->plan.has_script && !t->recorded.has_any_changed ? 1 : 0;
+    txn_forget_reads(t);
+    bool fits = plan_add_keys(&t->plan, t->m, &t->recorded.missed_keys);
+    /* Reserving keys for a second time would wait for the first reservation. */
+    t->reserved = t->reserved > 0 ? t->plan.group_count : 0;
+    return fits;
+}
+
+/* A transaction that waits does not count, so nobody waits in a circle. */
+static void fetch_more(struct txn_due *due)
+{
+    struct txn *t = container_of(due, struct txn, pause);
+    uint64_t pages = view_recorded_wanted_pages(&t->recorded);
+    uint64_t others = t->m->fetched_pages - t->fetched_pages;
+    bool must_wait = pages >= MANY_PAGES && others > 0 && others + pages > FETCHED_PAGES_MAX;
+    t->fetched_pages = pages >= MANY_PAGES && !must_wait ? pages : 0;
+    t->m->fetched_pages = others + t->fetched_pages;
+    if (!must_wait) {
+        txn_read_rows(t);
+    } else if (!txn_is_dropped(t)) {
+        t->pause.fn = fetch_more;
+        txn_due_set(t->m, &t->pause, FETCH_PAUSE_MS);
+    }
+}
+
+static void on_step(struct txn_due *due)
+{
+    txn_gateway_run(container_of(due, struct txn, pause));
+}
+
+void txn_gateway_run(struct txn *t)
+{
+    if (txn_is_dropped(t)) {
+        /* The transaction has only read so far, so there is nothing to undo. */
+        return;
+    }
+    t->plan.seed = t->plan.seed != 0 ? t->plan.seed : env_random(t->m->env);
+    t->fiber = t->fiber != NULL ? t->fiber
+                                : (t->plan.has_script ? fiber_create_deep : fiber_create)(run, t);
+    if (!fiber_resume(t->fiber)) {
+        t->steps++;
+        if (!txn_large_is_waiting(t)) {
+            txn_extend_deadline(t);
+            t->pause.fn = on_step;
+            txn_due_set(t->m, &t->pause, TXN_STEP_PAUSE_MS);
+        }
+        return;
+    }
+    fiber_destroy(t->fiber);
+    t->fiber = NULL;
+    if (txn_large_is_stopped(t)) {
+        txn_large_end(t);
+    } else if (t->recorded.is_damaged) {
+        txn_finish_text(t,
+                        TXN_NOT_EXECUTED,
+                        "ERR the rows of these keys are too large, or make no sense; nothing was "
+                        "executed");
+    } else if (t->runner.end == SCRIPT_KILLED) {
+        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->replies));
+    } else if (has_outgrown(t)) {
+        txn_large_begin(t);
+    } else if (!add_missed_keys(t)) {
+        resp_write_errorf(t->request->replies,
+                          "ERR the transaction reads more than %u keys, or %u bytes of them; "
+                          "nothing was executed",
+                          TXN_KEYS_MAX,
+                          TXN_BYTES_MAX);
+        txn_finish(t, TXN_NOT_EXECUTED);
+    } else if (t->recorded.has_missed && t->reserved > 0 && t->key_runs > TXN_READS_MAX) {
+        txn_again(t); /* Its keys still change, so the reservation has lapsed or was refused. */
+    } else if (t->recorded.has_missed) {
+        reached("txn: a run at the gateway needs more pages");
+        fetch_more(&t->pause);
+    } else {
+        conclude(t);
+    }
+}
+
+void txn_gateway_answer(struct txn *t)
+{
+    buf_take(t->request->replies, &t->replies);
+    txn_finish(t, txn_outcome_of_run(t));
+}

@@ -1,0 +1,238 @@
+/*
+ * This file tells groups which transaction records they may forget. The finished watermark (TXN-9,
+ * TXN-10) travels with every command of an attempt, and in a MARK to groups that get no such
+ * commands. Records under this node's earlier start numbers, and those of removed nodes, are
+ * retired with CLOSE and END (TXN-12).
+ */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "gateway/txn/internal.h"
+
+static void on_watermark(struct txn_exchange *e,
+                         enum txn_result result,
+                         const struct txn_answer *answer);
+static void on_close(struct txn_exchange *e,
+                     enum txn_result result,
+                     const struct txn_answer *answer);
+static void watermark_due(struct txn_due *due);
+static void close_due(struct txn_due *due);
+
+/* ---- finished watermarks --------------------------------------------------------------------- */
+
+static bool is_behind(const struct txn_group *group)
+{
+    return group->used > group->told && txn_watermark(group->m, group->group) > group->told;
+}
+
+void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermark)
+{
+    struct txn_group *g = &m->groups[group];
+    g->told = watermark > g->told ? watermark : g->told;
+    g->told_us = env_now_us(m->env);
+}
+
+static bool is_timer_set(const struct txn_due *due)
+{
+    return due->link.next != NULL && !list_is_empty(&due->link);
+}
+
+void txn_watermark_changed(struct txn_manager *m)
+{
+    if (!is_timer_set(&m->watermark_due)) {
+        m->watermark_due.fn = watermark_due;
+        txn_due_set(m, &m->watermark_due, TXN_WATERMARK_MS);
+    }
+}
+
+static void tell(struct txn_group *group, enum command_id command, const struct txn_order *what)
+{
+    struct buf *argument = txn_scratch(group->m);
+    txn_order_append(argument, what);
+    txn_exchange_start(&group->exchange, command, group->group, 2, buf_bytes(argument), NULL);
+}
+
+static void tell_watermark(struct txn_group *group)
+{
+    struct txn_manager *m = group->m;
+    struct txn_order order = {
+        .id = {.node = m->options.node, .start_number = m->options.start_number},
+        .watermark = txn_watermark(m, group->group),
+    };
+    group->sent = order.watermark;
+    group->exchange.done = on_watermark;
+    tell(group, COMMAND_ID_TXNMARK, &order);
+}
+
+static void on_watermark(struct txn_exchange *e,
+                         enum txn_result result,
+                         const struct txn_answer *answer)
+{
+    (void)answer;
+    struct txn_group *group = container_of(e, struct txn_group, exchange);
+    if (result == TXN_RESULT_ANSWER) {
+        txn_watermark_told(group->m, group->group, group->sent);
+    }
+    if (is_behind(group)) {
+        txn_watermark_changed(group->m); /* repeat until confirmed (TXN-10) */
+    }
+}
+
+static void watermark_due(struct txn_due *due)
+{
+    struct txn_manager *m = container_of(due, struct txn_manager, watermark_due);
+    uint64_t now_us = env_now_us(m->env);
+    bool is_any_behind = false;
+    for (uint32_t g = 1; g <= m->options.group_count; g++) {
+        struct txn_group *group = &m->groups[g];
+        if (!is_behind(group)) {
+            continue;
+        }
+        is_any_behind = true;
+        bool is_told_often = now_us < group->told_us + (uint64_t)TXN_WATERMARK_MS * 1000;
+        if (!is_told_often && !group->exchange.is_busy) {
+            tell_watermark(group);
+        }
+    }
+    if (is_any_behind) {
+        txn_watermark_changed(m);
+    }
+}
+
+/* ---- earlier start numbers ------------------------------------------------------------------- */
+
+static void close_again(struct txn_group *group)
+{
+    group->again.fn = close_due;
+    txn_due_set(group->m,
+                &group->again,
+                txn_delay_ms(group->m, group->failures++, TXN_AGAIN_MS_MIN, TXN_AGAIN_MS_MAX));
+}
+
+/*
+ * After CLOSE, a group casts no new yes vote for an earlier process of this node. So once it
+ * reports that no such transaction is prepared, none ever will be. When all groups have reported
+ * that, END lets them forget the records.
+ */
+static void close_old_starts(struct txn_group *group)
+{
+    struct txn_manager *m = group->m;
+    bool is_all_closed = m->closed_count == m->options.group_count;
+    struct txn_order order = {
+        .id = {.node = m->options.node, .start_number = m->options.start_number - 1},
+    };
+    if (group->is_ended || (group->is_closed && !is_all_closed)) {
+        return;
+    }
+    if (group->exchange.is_busy) {
+        close_again(group); /* a MARK is in flight */
+        return;
+    }
+    group->exchange.done = on_close;
+    tell(group, is_all_closed ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE, &order);
+}
+
+static void on_close(struct txn_exchange *e,
+                     enum txn_result result,
+                     const struct txn_answer *answer)
+{
+    struct txn_group *group = container_of(e, struct txn_group, exchange);
+    struct txn_manager *m = group->m;
+    if (result != TXN_RESULT_ANSWER || answer->prepared > 0) {
+        close_again(group);
+        return;
+    }
+    group->failures = 0;
+    if (group->is_closed) {
+        group->is_ended = true;
+        return;
+    }
+    group->is_closed = true;
+    m->closed_count++;
+    for (uint32_t g = 1; m->closed_count == m->options.group_count && g <= m->closed_count; g++) {
+        close_old_starts(&m->groups[g]);
+    }
+}
+
+static void close_due(struct txn_due *due)
+{
+    close_old_starts(container_of(due, struct txn_group, again));
+}
+
+/* ---- removed nodes --------------------------------------------------------------------------- */
+
+static bool is_node_closed(const struct txn_manager *m)
+{
+    return m->closing.step > 2 * m->options.group_count;
+}
+
+static void close_next(struct txn_manager *m)
+{
+    struct txn_closing *c = &m->closing;
+    bool is_end = c->step > m->options.group_count;
+    struct buf *argument = txn_scratch(m);
+    txn_order_append(argument, &(struct txn_order){.id = c->id});
+    txn_exchange_start(&c->exchange,
+                       is_end ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE,
+                       is_end ? c->step - m->options.group_count : c->step,
+                       2,
+                       buf_bytes(argument),
+                       NULL);
+}
+
+/* A group that still has a prepared transaction recovers it by itself, and is asked again. */
+static void on_node_closed(struct txn_exchange *e,
+                           enum txn_result result,
+                           const struct txn_answer *answer)
+{
+    struct txn_manager *m = e->m;
+    if (result == TXN_RESULT_ANSWER && answer->prepared == 0) {
+        m->closing.step++;
+        if (!is_node_closed(m) && !m->is_stopped) {
+            close_next(m);
+        }
+    }
+}
+
+bool txn_close_node(struct txn_manager *m, uint32_t node, uint32_t start_number)
+{
+    struct txn_closing *c = &m->closing;
+    if (c->exchange.is_busy) {
+        return false;
+    }
+    if (c->id.node != node || c->id.start_number != start_number) {
+        c->id = (struct txn_id){.node = node, .start_number = start_number};
+        c->step = 0;
+    }
+    if (!is_node_closed(m)) {
+        close_next(m);
+    }
+    return is_node_closed(m);
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+void txn_watermark_init(struct txn_manager *m)
+{
+    txn_exchange_init(&m->closing.exchange, m);
+    m->closing.exchange.done = on_node_closed;
+    m->groups = mem_alloc_zero(((size_t)m->options.group_count + 1) * sizeof m->groups[0]);
+    for (uint32_t g = 0; g <= m->options.group_count; g++) {
+        struct txn_group *group = &m->groups[g];
+        group->m = m;
+        group->group = g;
+        list_init(&group->open);
+        txn_exchange_init(&group->exchange, m);
+        if (g > 0 && m->options.start_number > 1) {
+            group->again.fn = close_due;
+            txn_due_set(m, &group->again, TXN_AGAIN_MS_MAX);
+        }
+    }
+}
+
+void txn_watermark_stop(struct txn_manager *m)
+{
+    txn_due_clear(&m->watermark_due);
+    for (uint32_t g = 0; g <= m->options.group_count; g++) {
+        txn_due_clear(&m->groups[g].again);
+    }
+}

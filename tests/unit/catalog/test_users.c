@@ -1,0 +1,642 @@
+/* These tests change and read the users through a metadata group and a peer that the test plays. */
+#include <stdio.h>
+
+#include "acl/acl_world.h"
+#include "acl/patches.h"
+#include "base/level.h"
+#include "fake_env.h"
+#include "gateway/catalog/internal.h"
+#include "gateway/router/internal.h"
+
+#define TIMEOUT_MS 1000u
+#define VERSIONS_MAX 256u
+#define AT_QUESTION 1u
+
+static struct world {
+    struct fake_env env;
+    struct acl acl;
+    struct catalog *catalog;
+    uint32_t level;
+    struct router_request *asked;
+    struct buf fields[VERSIONS_MAX + 1];
+    int64_t newest;
+    unsigned reads;
+    bool is_down; /* the metadata group */
+    bool has_peer;
+    struct buf notices; /* for each: the newest version then, the one told, and if it is late */
+} w;
+
+/* ---- fakes ----------------------------------------------------------------------------------- */
+
+uint32_t router_request_timeout_ms(const struct router *r)
+{
+    (void)r;
+    return TIMEOUT_MS;
+}
+
+void router_stream_init(struct router_stream *stream)
+{
+    (void)stream;
+}
+
+/* The command takes effect at once, and is answered later. */
+void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request)
+{
+    int64_t field = 0;
+    enum command_id id = request->command->id;
+    (void)r;
+    CHECK(group == 0 && w.asked == NULL);
+    CHECK(id == COMMAND_ID_HLEN || bytes_to_i64(request->args[2], &field));
+    w.asked = request;
+    if (w.is_down) {
+        resp_write_error(request->reply, "CLUSTERDOWN");
+    } else if (id == COMMAND_ID_HLEN) {
+        w.reads++;
+        resp_write_integer(request->reply, w.newest);
+    } else if (id == COMMAND_ID_HGET) {
+        resp_write_bulk(request->reply, buf_bytes(&w.fields[field]));
+    } else {
+        bool is_new = field > w.newest;
+        if (is_new || id == COMMAND_ID_HSET) {
+            buf_clear(&w.fields[field], 0);
+            buf_append_bytes(&w.fields[field], request->args[3]);
+        }
+        w.newest += is_new ? 1 : 0;
+        resp_write_integer(request->reply, is_new);
+    }
+}
+
+uint32_t peers_last(const struct peers *p)
+{
+    (void)p;
+    return 1;
+}
+
+bool peers_is_connected(const struct peers *p, uint32_t number)
+{
+    (void)p;
+    (void)number;
+    return w.has_peer;
+}
+
+uint32_t peers_level(const struct peers *p, uint32_t number)
+{
+    return peers_is_connected(p, number) ? LEVEL_NEWEST : 0;
+}
+
+bool peers_send(struct peers *p,
+                uint32_t number,
+                enum peer_class class,
+                const struct bytes *parts,
+                size_t count)
+{
+    (void)p;
+    (void)number;
+    (void)class;
+    CHECK(count == 2 && parts[0].data[AT_QUESTION] == CATALOG_USERS);
+    buf_printf(&w.notices, "%d%u%s ", (int)w.newest, parts[1].data[0], parts[1].data[8] ? "L" : "");
+    return true;
+}
+
+/* ---- the world ------------------------------------------------------------------------------- */
+
+static bool step(void)
+{
+    struct router_request *request = w.asked;
+    w.asked = NULL;
+    if (request != NULL) {
+        request->done(request);
+    }
+    return request != NULL || fake_env_run(&w.env);
+}
+
+static void pass(uint64_t ms)
+{
+    for (uint64_t i = 0; i <= ms; i++) {
+        fake_env_advance(&w.env, i > 0 ? 1 : 0);
+        while (step()) {
+        }
+    }
+}
+
+static void boot(enum acl_state state, const char *requirepass)
+{
+    fake_env_init(&w.env);
+    acl_init(&w.acl, &w.env.base, &(struct acl_options){state, requirepass, 1, ACL_SEED_CHANGES});
+    w.catalog = catalog_create(
+        &(struct catalog_options){.env = &w.env.base, .acl = &w.acl, .level = &w.level});
+    catalog_start(w.catalog);
+}
+
+static void start(enum acl_state state, const char *requirepass)
+{
+    w = (struct world){.level = LEVEL_USERS};
+    for (size_t i = 0; i <= VERSIONS_MAX; i++) {
+        buf_init(&w.fields[i], SIZE_MAX / 2);
+    }
+    buf_init(&w.notices, KIB);
+    boot(state, requirepass);
+}
+
+/* This is the order of node_destroy. */
+static void crash(void)
+{
+    w.asked = NULL;
+    acl_deinit(&w.acl);
+    catalog_destroy(w.catalog);
+    fake_env_deinit(&w.env);
+}
+
+static void stop(void)
+{
+    crash();
+    for (size_t i = 0; i <= VERSIONS_MAX; i++) {
+        buf_deinit(&w.fields[i]);
+    }
+    buf_deinit(&w.notices);
+}
+
+/* Another node stores these users, and tells nobody. */
+static void store(struct users *users)
+{
+    users_encode(users, &w.fields[++w.newest]);
+    users_clear(users);
+}
+
+static void store_default(const char *rules)
+{
+    struct users users = {0};
+    (void)add_user(&users, "default", rules);
+    store(&users);
+}
+
+static void on_done(struct catalog_request *r)
+{
+    (void)r;
+}
+
+static void begin(struct catalog_request *r, const char *line)
+{
+    struct bytes args[RULES_MAX];
+    struct bytes rest = bytes_of_text(line);
+    size_t count = 0;
+    while (rights_split(&rest, ' ', &args[count])) {
+        count++;
+    }
+    bool is_config = bytes_equal_text(args[0], "CONFIG");
+    *r = (struct catalog_request){.resp = 2, .done = on_done};
+    buf_init(&r->prepared, KIB);
+    bool is_done = catalog_prepare(w.catalog,
+                                   r,
+                                   is_config ? &command_set_password : command_find(args, count),
+                                   args,
+                                   count);
+    CHECK_EQ(is_done, r->job == NULL);
+}
+
+static const char *finish(struct catalog_request *r)
+{
+    for (unsigned ms = 0; r->job != NULL; ms++) {
+        CHECK(ms < 2 * TIMEOUT_MS);
+        while (step()) {
+        }
+        pass(1);
+    }
+    return text_of(&r->prepared);
+}
+
+static const char *ask(const char *line)
+{
+    struct catalog_request r;
+    begin(&r, line);
+    return finish(&r);
+}
+
+static bool is_current(void)
+{
+    return acl_is_current(&w.acl, w.env.now_us);
+}
+
+static bool has_password(const char *password)
+{
+    struct user *user = users_default(&w.acl.users);
+    struct digest digest = password_digest(bytes_of_text(password));
+    struct digest hash = password_hash(&user->salt, &digest);
+    return user->password_count == 1 && user_find_password(user, &hash) != NULL;
+}
+
+/* ---- leases ---------------------------------------------------------------------------------- */
+
+TEST(a_cluster_without_users_is_read_at_most_once)
+{
+    for (unsigned is_restart = 0; is_restart < 2; is_restart++) {
+        start(is_restart ? ACL_UNSURE : ACL_OPEN, NULL);
+        CHECK_EQ(is_current(), !is_restart);
+        pass(3000);
+        CHECK(is_current() && w.acl.state == ACL_OPEN);
+        CHECK_EQ(w.reads, is_restart);
+        stop();
+    }
+}
+
+TEST(a_lease_counts_from_the_start_of_its_read)
+{
+    start(ACL_GUARDED, NULL);
+    fake_env_advance(&w.env, 0);
+    fake_env_advance(&w.env, 1000);
+    CHECK(!is_current() && step() && is_current());
+    w.is_down = true;
+    pass(ACL_LEASE_MS - 1000 - 1);
+    CHECK(is_current());
+    pass(1);
+    CHECK(!is_current());
+    w.is_down = false;
+    pass(100);
+    CHECK(is_current());
+    stop();
+}
+
+/* All nodes may have lost power before any had written DIR/users. */
+TEST(a_node_that_has_relied_on_silence_still_reads_the_users)
+{
+    start(ACL_UNSURE, NULL);
+    store_default("on >a");
+    w.level = LEVEL_MAP;
+    w.is_down = true;
+    pass(500);
+    CHECK(!is_current());
+    w.has_peer = true;
+    pass(500);
+    CHECK(is_current() && w.acl.version == 0);
+    w.is_down = false;
+    pass(100);
+    CHECK(w.acl.state == ACL_GUARDED && has_password("a"));
+    stop();
+}
+
+TEST(the_users_are_not_read_before_a_level_with_hashes_is_confirmed)
+{
+    start(ACL_UNSURE, NULL);
+    store_default("on >a");
+    w.level = LEVEL_FIRST;
+    pass(3000);
+    CHECK(w.reads == 0 && !is_current());
+    w.level = LEVEL_PAGES;
+    pass(100);
+    CHECK(w.acl.state == ACL_GUARDED && has_password("a"));
+    stop();
+}
+
+TEST(a_notice_ends_the_lease_until_its_version_is_read)
+{
+    uint8_t notice[USERS_NOTICE_BYTES] = {1};
+    start(ACL_GUARDED, NULL);
+    pass(1);
+    store_default("on >a");
+    CHECK(!catalog_take_notice(w.catalog, bytes_of(notice, sizeof notice - 1)) && is_current());
+    CHECK(catalog_take_notice(w.catalog, bytes_of(notice, sizeof notice)) && !is_current());
+    pass(0);
+    CHECK(is_current() && has_password("a"));
+    stop();
+}
+
+TEST(damaged_users_give_no_lease)
+{
+    start(ACL_UNSURE, NULL);
+    store_default("on nopass");
+    w.fields[1].size--;
+    w.has_peer = true;
+    pass(500);
+    CHECK(!is_current());
+    stop();
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+TEST(nodes_are_told_before_the_first_users_are_stored)
+{
+    start(ACL_OPEN, NULL);
+    w.has_peer = true;
+    CHECK_TEXT(ask("ACL SETUSER ann"), "+OK\r\n");
+    catalog_connected(w.catalog, 1);
+    CHECK_BYTES(buf_bytes(&w.notices), bytes_of_text("00 00 11 11L "));
+    stop();
+}
+
+TEST(a_change_is_made_again_on_the_version_that_came_first)
+{
+    struct catalog_request r;
+    start(ACL_OPEN, NULL);
+    begin(&r, "ACL SETUSER ann on >b");
+    CHECK(step());
+    store_default("on >a");
+    CHECK_TEXT(finish(&r), "+OK\r\n");
+    CHECK(w.newest == 2 && w.acl.users.count == 2 && has_password("a"));
+    CHECK_EQ(w.acl.users.all[0]->born, 2u);
+    CHECK_EQ(w.fields[1].size, 0u);
+    stop();
+}
+
+TEST(a_refused_or_empty_change_stores_nothing)
+{
+    start(ACL_OPEN, NULL);
+    CHECK(ask("ACL SETUSER ann on +nonsense")[0] == '-');
+    CHECK(ask("ACL DELUSER ann default")[0] == '-');
+    CHECK_TEXT(ask("ACL DELUSER ann"), ":0\r\n");
+    CHECK(w.newest == 0 && w.acl.state == ACL_OPEN && w.acl.users.count == 1);
+    stop();
+}
+
+TEST(a_node_may_die_at_each_step_of_a_change)
+{
+    for (unsigned steps = 0; steps < 5; steps++) {
+        struct catalog_request r;
+        start(ACL_OPEN, NULL);
+        store_default("on nopass");
+        begin(&r, "ACL SETUSER ann >a");
+        for (unsigned i = 0; i < steps; i++) {
+            CHECK(step());
+        }
+        CHECK(r.job != NULL);
+        catalog_cancel(&r);
+        buf_deinit(&r.prepared);
+        stop();
+    }
+}
+
+/* Each rule is compared with all earlier ones, which in one turn could cause an election. */
+TEST(many_rules_are_applied_in_steps)
+{
+    struct catalog_request r;
+    struct buf line;
+    buf_init(&line, SIZE_MAX / 2);
+    buf_append_text(&line, "ACL SETUSER ann");
+    for (int i = 0; i < 60; i++) {
+        buf_printf(&line, " ~%0250d", i);
+    }
+    start(ACL_OPEN, NULL);
+    begin(&r, text_of(&line));
+    while (step()) {
+    }
+    CHECK_EQ(w.newest, 0);
+    CHECK_TEXT(finish(&r), "+OK\r\n");
+    stop();
+}
+
+static const char *ask_long(const char *before, int size)
+{
+    char line[KIB];
+    (void)snprintf(line, sizeof line, "%s %0*d", before, size, 0);
+    return ask(line);
+}
+
+TEST(names_and_the_default_password_are_limited)
+{
+    start(ACL_OPEN, NULL);
+    CHECK_TEXT(ask_long("ACL SETUSER", LIMIT_USER_NAME_BYTES), "+OK\r\n");
+    CHECK_TEXT(ask_long("ACL SETUSER", LIMIT_USER_NAME_BYTES + 1),
+               "-ERR a user's name is longer than 256 bytes\r\n");
+    CHECK_TEXT(ask_long("CONFIG SET requirepass", LIMIT_PASSWORD_BYTES), "+OK\r\n");
+    CHECK_TEXT(ask_long("CONFIG SET requirepass", LIMIT_PASSWORD_BYTES + 1),
+               "-ERR a password is longer than 512 bytes\r\n");
+    stop();
+}
+
+/* The users leave room for exactly the user "z", by their count or by their bytes. */
+static void store_nearly_all(size_t count)
+{
+    static const size_t room = 35 + sizeof "z" RIGHTS_NONE - 1;
+    char name[32];
+    struct users users = {0};
+    struct buf *stored = &w.fields[VERSIONS_MAX];
+    (void)add_user(&users, "default", "");
+    while (users.count < count) {
+        (void)snprintf(name, sizeof name, "u%05zu", users.count);
+        (void)add_user(&users, name, "");
+    }
+    users_encode(&users, stored);
+    size_t left = count < LIMIT_USERS - 1 ? (size_t)LIMIT_USERS_BYTES - room - stored->size : 0;
+    for (size_t i = 0; i < left; i++) {
+        buf_append_text(&users.all[i % count]->rights, "x");
+    }
+    store(&users);
+}
+
+TEST(all_users_together_are_limited)
+{
+    static const char full[] =
+        "-ERR a cluster has at most 4096 users, of 2097152 bytes together\r\n";
+    for (int by_count = 0; by_count < 2; by_count++) {
+        start(ACL_OPEN, NULL);
+        store_nearly_all(by_count ? LIMIT_USERS - 1 : 200);
+        CHECK_TEXT(ask("ACL SETUSER z"), "+OK\r\n");
+        CHECK_TEXT(ask(by_count ? "ACL SETUSER zz" : "ACL SETUSER z ~"), full);
+        stop();
+    }
+}
+
+/* ---- --requirepass --------------------------------------------------------------------------- */
+
+static void restart(const char *requirepass)
+{
+    crash();
+    boot(ACL_GUARDED, requirepass);
+    pass(1);
+    CHECK(is_current());
+}
+
+TEST(each_value_of_the_option_is_stored_once)
+{
+    start(ACL_OPEN, "a");
+    w.level = LEVEL_LOCKS;
+    pass(200);
+    CHECK(is_current() && has_password("a") && w.reads == 0);
+    w.level = LEVEL_USERS;
+    pass(200);
+    CHECK(is_current() && has_password("a") && w.newest == 1);
+    CHECK_TEXT(ask("CONFIG SET requirepass b"), "+OK\r\n");
+    restart("a");
+    CHECK(has_password("b") && w.env.warnings == 1 && w.newest == 2);
+    restart("c");
+    CHECK(has_password("c"));
+    CHECK_TEXT(ask("ACL SETUSER default nopass"), "+OK\r\n");
+    restart("a");
+    CHECK(has_password("a"));
+    stop();
+}
+
+static void start_anew(enum acl_seeding seeding, const char *requirepass)
+{
+    crash();
+    boot(ACL_GUARDED, requirepass);
+    w.acl.seeding = seeding;
+    pass(1);
+    CHECK(is_current());
+}
+
+TEST(a_first_start_replaces_no_password)
+{
+    start(ACL_OPEN, "a");
+    pass(200);
+    start_anew(ACL_SEED_JOINS, "typo");
+    CHECK(has_password("a") && w.env.warnings == 1);
+    restart("typo");
+    CHECK(has_password("a"));
+    start_anew(ACL_SEED_FOUNDS, "b");
+    CHECK(has_password("a") && w.env.warnings == 1);
+    restart("b");
+    CHECK(has_password("b"));
+    stop();
+}
+
+static bool is_default_on(void)
+{
+    return (users_default(&w.acl.users)->flags & USER_ON) != 0;
+}
+
+TEST(a_new_value_turns_default_on_only_if_nobody_can_log_in)
+{
+    start(ACL_OPEN, "a");
+    pass(200);
+    CHECK_TEXT(ask("ACL SETUSER app on >secret"), "+OK\r\n");
+    CHECK_TEXT(ask("ACL SETUSER default off"), "+OK\r\n");
+    restart("b");
+    CHECK(!is_default_on());
+    CHECK_TEXT(ask("ACL SETUSER app resetpass"), "+OK\r\n");
+    restart("a");
+    start_anew(ACL_SEED_JOINS, "c");
+    CHECK(!is_default_on());
+    restart("d");
+    CHECK(is_default_on() && has_password("d"));
+    stop();
+}
+
+/* ---- patches --------------------------------------------------------------------------------- */
+
+static void check_users(const struct buf *wanted)
+{
+    struct buf own;
+    buf_init(&own, SIZE_MAX / 2);
+    users_encode(&w.acl.users, &own);
+    CHECK_BYTES(buf_bytes(&own), buf_bytes(wanted));
+    CHECK_EQ(w.acl.users_bytes, own.size);
+    buf_deinit(&own);
+}
+
+/* Names come and go, so that the patches of one version add, replace and remove the same user. */
+static void change_a_user(unsigned i)
+{
+    char line[64];
+    (void)snprintf(line,
+                   sizeof line,
+                   "ACL %s u%u ~%u",
+                   i % 4 == 3 ? "DELUSER" : "SETUSER",
+                   i < 30 ? i : i % 3,
+                   i);
+    CHECK(ask(line)[0] != '-');
+}
+
+TEST(patches_need_their_level_and_leave_at_most_two_values)
+{
+    unsigned patched = 0;
+    start(ACL_OPEN, NULL);
+    for (unsigned i = 0; i < 100; i++) {
+        w.level = i < 40 ? LEVEL_USER_PATCHES - 1 : LEVEL_USER_PATCHES;
+        change_a_user(i);
+        int64_t base = patches_base(buf_bytes(&w.fields[w.newest]));
+        CHECK(base == 0 || i >= 40);
+        patched += base > 0 ? 1 : 0;
+        for (int64_t version = 1; version < w.newest; version++) {
+            CHECK_EQ(w.fields[version].size > 0, version == base);
+        }
+    }
+    CHECK(patched > 40 && patched < 60);
+    stop();
+}
+
+static void count_change(void *owner)
+{
+    ++*(unsigned *)owner;
+}
+
+TEST(a_node_comes_from_any_version_to_the_newest_in_one_change)
+{
+    struct buf states[VERSIONS_MAX];
+    int64_t versions[VERSIONS_MAX];
+    static unsigned changes;
+    start(ACL_OPEN, "a");
+    w.level = LEVEL_USER_PATCHES;
+    pass(200);
+    for (unsigned i = 0; i < 60; i++) {
+        change_a_user(i);
+        buf_init(&states[i], SIZE_MAX / 2);
+        users_encode(&w.acl.users, &states[i]);
+        versions[i] = w.newest;
+        for (unsigned old = i > 12 ? i - 12 : 0; versions[old] < w.newest; old++) {
+            struct users users = {0};
+            crash();
+            boot(ACL_GUARDED, NULL);
+            CHECK(users_decode(&users, buf_bytes(&states[old])));
+            acl_install(&w.acl, &users, versions[old]);
+            changes = 0;
+            w.acl.changed = count_change;
+            w.acl.owner = &changes;
+            pass(1);
+            CHECK(is_current() && changes == 1);
+            check_users(&states[i]);
+        }
+    }
+    for (unsigned i = 0; i < 60; i++) {
+        buf_deinit(&states[i]);
+    }
+    stop();
+}
+
+static void start_with_patches(void)
+{
+    start(ACL_OPEN, "a");
+    pass(200);
+    for (unsigned i = 0; i < 30; i++) {
+        change_a_user(i);
+    }
+    w.level = LEVEL_USER_PATCHES;
+    restart("b");
+    CHECK_TEXT(ask("CONFIG SET requirepass c"), "+OK\r\n");
+    CHECK_EQ(patches_base(buf_bytes(&w.fields[w.newest])), w.newest - 2);
+}
+
+TEST(patches_keep_the_values_of_the_option)
+{
+    start_with_patches();
+    restart("a");
+    restart("b");
+    CHECK(has_password("c"));
+    stop();
+}
+
+TEST(a_base_may_go_while_its_patches_are_read)
+{
+    start_with_patches();
+    crash();
+    boot(ACL_GUARDED, NULL);
+    fake_env_advance(&w.env, 0);
+    CHECK(step());
+    buf_clear(&w.fields[w.newest - 2], 0);
+    store_default("on >d");
+    CHECK(step() && step() && !is_current());
+    pass(1);
+    CHECK(is_current() && has_password("d"));
+    stop();
+}
+
+TEST(damaged_patches_give_no_lease)
+{
+    start_with_patches();
+    while (--w.fields[w.newest].size > 0) {
+        crash();
+        boot(ACL_GUARDED, NULL);
+        pass(1);
+        CHECK(!is_current() && w.acl.version == 0);
+    }
+    stop();
+}

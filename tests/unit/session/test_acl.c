@@ -1,0 +1,370 @@
+/* These tests admit commands by users and leases that the test gives, as the catalog would. */
+#include "acl/acl_world.h"
+#include "base/level.h"
+#include "gateway/session/internal.h"
+#include "server_world.h"
+
+#define OK "+OK\r\n"
+#define QUEUED "+QUEUED\r\n"
+#define NOAUTH "-NOAUTH Authentication required.\r\n"
+#define UNKNOWN "-" SESSION_USERS_UNKNOWN "\r\n"
+#define GROUP_OF_A 4u
+#define OPEN "on nopass ~* &* +@all"
+#define CLOSED "on >d ~* &* +@all"
+#define CHECK_BEGINS(text, start) CHECK_BYTES(first_of(text, strlen(start)), bytes_of_text(start))
+
+static struct scene s;
+static struct caller a;
+static struct waiter *waiter;
+static struct catalog_request *preparing;
+
+/* ---- fakes ----------------------------------------------------------------------------------- */
+
+bool waits_begin(struct waits *w,
+                 struct waiter *who,
+                 const struct wait_name *names,
+                 size_t name_count,
+                 uint64_t timeout_ms)
+{
+    (void)w;
+    (void)names;
+    (void)name_count;
+    (void)timeout_ms;
+    waiter = who;
+    return true;
+}
+
+void waits_again(struct waits *w, struct waiter *who)
+{
+    (void)w;
+    (void)who;
+}
+
+void waits_end(struct waits *w, struct waiter *who)
+{
+    (void)w;
+    waiter = who == waiter ? NULL : waiter;
+}
+
+bool catalog_prepare(struct catalog *c,
+                     struct catalog_request *r,
+                     const struct command *command,
+                     const struct bytes *args,
+                     size_t arg_count)
+{
+    (void)c;
+    (void)command;
+    (void)args;
+    (void)arg_count;
+    preparing = r;
+    return false;
+}
+
+void catalog_cancel(struct catalog_request *r)
+{
+    preparing = r == preparing ? NULL : preparing;
+}
+
+bool catalog_has_effect(const struct command *command)
+{
+    return (command->flags & COMMAND_SCRIPT) == 0;
+}
+
+/* ---- the world ------------------------------------------------------------------------------- */
+
+static struct bytes first_of(const char *text, size_t size)
+{
+    return bytes_of(text, strnlen(text, size));
+}
+
+static void finish_preparing(const char *prepared)
+{
+    struct catalog_request *r = preparing;
+    ensure(r != NULL);
+    preparing = NULL;
+    buf_append_text(&r->prepared, prepared);
+    r->done(r);
+    settle(&s);
+}
+
+static void renew(void)
+{
+    s.server.acl.state = ACL_GUARDED;
+    s.server.acl.lease_until_us = s.below.env.now_us + (uint64_t)ACL_LEASE_MS * 1000;
+}
+
+/* Ann does not exist if `born` is 0. */
+static void install(const char *rules_of_default, uint64_t born, const char *rules_of_ann)
+{
+    struct users users = {0};
+    (void)add_user(&users, "default", rules_of_default);
+    if (born > 0) {
+        add_user(&users, "ann", rules_of_ann)->born = born;
+    }
+    renew();
+    acl_install(&s.server.acl, &users, s.server.acl.version + 1);
+    settle(&s);
+}
+
+static void start(void)
+{
+    scene_start(&s);
+    server_set_level(&s.server, LEVEL_NEWEST, LEVEL_NEWEST);
+    caller_start(&a, &s);
+}
+
+static void start_as_ann(const char *rules)
+{
+    start();
+    install(CLOSED, 1, rules);
+    CHECK_SAYS(&a, "AUTH ann any\r\n", OK);
+}
+
+static void stop(void)
+{
+    caller_leave(&a);
+    fake_env_run_all(&s.below.env);
+    scene_stop(&s);
+}
+
+static void hash(void)
+{
+    CHECK(fake_env_run(&s.below.env));
+    settle(&s);
+}
+
+/* ---- logging in ------------------------------------------------------------------------------ */
+
+TEST(a_pipeline_waits_behind_scrypt_only_once)
+{
+    start();
+    install(CLOSED, 1, "on >a +ping");
+    CHECK_SAYS(&a, "PING\r\nAUTH ann b\r\nPING\r\nAUTH ann a\r\nPING\r\n", NOAUTH);
+    hash();
+    CHECK_TEXT(heard(&a),
+               "-WRONGPASS invalid username-password pair or user is disabled.\r\n" NOAUTH);
+    hash();
+    CHECK_TEXT(heard(&a), OK "+PONG\r\n");
+    CHECK_SAYS(&a, "RESET\r\nPING\r\nAUTH ann a\r\n", "+RESET\r\n" NOAUTH OK);
+    stop();
+}
+
+TEST(a_password_that_is_removed_during_scrypt_is_wrong)
+{
+    start();
+    install(CLOSED, 1, "on >a");
+    CHECK_SAYS(&a, "AUTH ann a\r\n", "");
+    install(CLOSED, 1, "on >b");
+    hash();
+    CHECK_BEGINS(heard(&a), "-WRONGPASS");
+    CHECK_SAYS(&a, "AUTH ann b\r\n", "");
+    stop();
+}
+
+TEST(a_stranger_may_send_only_so_much)
+{
+    static char text[LIMIT_STRANGER_BYTES + 1];
+    static const char head[] = "*2\r\n$4\r\nAUTH\r\n$99999\r\n";
+    memset(text, 'x', sizeof text - 1);
+    memcpy(text, head, sizeof head - 1);
+    start();
+    install(CLOSED, 0, NULL);
+    CHECK_SAYS(&a, text, "");
+    CHECK_SAYS(&a, "x", "-ERR Protocol error: unauthenticated bulk length\r\n");
+    CHECK(a.has_ended);
+    stop();
+}
+
+/* ---- leases ---------------------------------------------------------------------------------- */
+
+TEST(commands_wait_for_a_lease_and_are_then_refused)
+{
+    start_as_ann("on nopass ~* +@all");
+    pass(&s, ACL_LEASE_MS - 1);
+    CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n");
+    pass(&s, 1);
+    CHECK_SAYS(&a, "PING\r\n", "");
+    renew();
+    settle(&s);
+    CHECK_TEXT(heard(&a), "+PONG\r\n");
+    s.server.acl.version_heard = s.server.acl.version + 1;
+    CHECK_SAYS(&a, "SELECT 1\r\nMULTI\r\nSET a 1\r\nEXEC\r\n", OK OK);
+    pass(&s, TIMEOUT_MS);
+    CHECK_TEXT(heard(&a),
+               UNKNOWN "-EXECABORT Transaction discarded because of: " SESSION_USERS_UNKNOWN
+                       "\r\n");
+    stop();
+}
+
+/* The router delivers the version after the server has had its share of the turn. */
+TEST(a_lease_that_comes_late_in_a_turn_causes_another)
+{
+    start_as_ann("on nopass +@all");
+    pass(&s, ACL_LEASE_MS);
+    CHECK_SAYS(&a, "PING\r\n", "");
+    renew();
+    server_flush(&s.server);
+    CHECK(timers_next_due_us(&s.below.env.timers) <= s.below.env.now_us);
+    stop();
+}
+
+TEST(an_unsure_node_lets_strangers_only_look_at_it)
+{
+    static const char *const lines[] = {
+        "GET a\r\n",
+        "ACL LIST\r\n",
+        "CONFIG SET requirepass mine\r\n",
+        "CLIENT TRACKING ON BCAST\r\n",
+    };
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        start();
+        s.server.acl.state = ACL_UNSURE;
+        CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n");
+        CHECK_SAYS(&a, lines[i], "");
+        CHECK(preparing == NULL);
+        install(CLOSED, 0, NULL);
+        CHECK_TEXT(heard(&a), NOAUTH);
+        stop();
+    }
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+TEST(a_first_password_closes_only_connections_that_came_too_late)
+{
+    for (int is_late = 0; is_late < 2; is_late++) {
+        start();
+        CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n");
+        s.server.acl.has_missed_them = is_late;
+        install(CLOSED, 0, NULL);
+        CHECK_EQ(a.has_ended, is_late);
+        stop();
+    }
+}
+
+TEST(a_connection_outlives_off_but_not_a_namesake)
+{
+    start_as_ann("on nopass +@all");
+    install(CLOSED, 1, "off +ping");
+    CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n");
+    install(CLOSED, 2, "on nopass +@all");
+    CHECK(a.has_ended);
+    stop();
+}
+
+TEST(who_deletes_its_own_user_gets_that_reply_only)
+{
+    start_as_ann("on nopass +@all");
+    CHECK_SAYS(&a, "ACL DELUSER ann\r\nPING\r\n", "");
+    install(OPEN, 0, NULL);
+    finish_preparing(":1\r\n");
+    CHECK_TEXT(heard(&a), ":1\r\n");
+    CHECK(a.has_ended);
+    stop();
+}
+
+TEST(a_monitor_is_closed_when_it_loses_the_right)
+{
+    start_as_ann("on nopass +@all");
+    CHECK_SAYS(&a, "MONITOR\r\n", OK);
+    install(CLOSED, 1, "on nopass +@admin");
+    CHECK(!a.has_ended);
+    install(CLOSED, 1, "on nopass +@read");
+    CHECK(a.has_ended);
+    stop();
+}
+
+TEST(exec_checks_its_queue_again)
+{
+    start_as_ann("on nopass ~* +@all");
+    CHECK_SAYS(&a, "MULTI\r\nSET a 1\r\nSET b 1\r\n", OK QUEUED QUEUED);
+    install(CLOSED, 1, "on nopass ~a +@all");
+    say(&a, "EXEC\r\n");
+    CHECK_BEGINS(heard(&a),
+                 "-EXECABORT Transaction discarded because of: NOPERM ACLs rules changed");
+    CHECK_SAYS(&a, "MULTI\r\nSET a 1\r\n", OK QUEUED);
+    install(CLOSED, 1, "on nopass ~a ~c +@all");
+    say(&a, "EXEC\r\n");
+    CHECK_TEXT(fake_txn_told(&s.txn), "txn 0 SET a 1\n");
+    fake_txn_end(&s.txn, TXN_COMMITTED, OK);
+    stop();
+}
+
+TEST(only_a_script_that_was_queued_before_a_change_aborts)
+{
+    start_as_ann("on nopass ~* +@all");
+    CHECK_SAYS(&a, "MULTI\r\nEVAL x 1 a\r\n", OK);
+    finish_preparing("\1program");
+    install(CLOSED, 1, "on nopass ~a +@all");
+    say(&a, "EXEC\r\n");
+    CHECK_BEGINS(heard(&a), QUEUED "-EXECABORT");
+    CHECK_SAYS(&a, "MULTI\r\nEVAL x 1 a\r\n", OK);
+    install(CLOSED, 1, "on nopass ~a ~b +@all");
+    finish_preparing("\1program");
+    say(&a, "EXEC\r\n");
+    CHECK_BEGINS(fake_txn_told(&s.txn), "txn 0 EVAL x 1 a \2program3a 3b\t\t+@all");
+    fake_txn_end(&s.txn, TXN_COMMITTED, OK);
+    stop();
+}
+
+/* ---- blocking pops --------------------------------------------------------------------------- */
+
+static void start_waiting(void)
+{
+    start_as_ann("on nopass ~* +@all");
+    world_place(&s.below, GROUP_OF_A, true, 1);
+    CHECK_SAYS(&a, "BLPOP a 1\r\n", "");
+    ensure(waiter != NULL);
+}
+
+static void answer(const char *reply)
+{
+    settle(&s);
+    answer_here(&s.below, GROUP_OF_A, SHARD_DONE, reply);
+    settle(&s);
+}
+
+TEST(a_waiter_is_told_that_it_has_lost_its_key)
+{
+    start_waiting();
+    install(CLOSED, 1, "on nopass ~a +@all");
+    CHECK_TEXT(heard(&a), "");
+    install(CLOSED, 1, "on nopass %R~a +@all");
+    CHECK_BEGINS(heard(&a), "-NOPERM");
+    stop();
+}
+
+TEST(a_notice_waits_for_a_lease)
+{
+    start_waiting();
+    pass(&s, ACL_LEASE_MS);
+    waiter->noticed(waiter);
+    settle(&s);
+    CHECK_EQ(s.below.shards[GROUP_OF_A].held_count, 0u);
+    renew();
+    answer("+popped\r\n");
+    CHECK_TEXT(heard(&a), "+popped\r\n");
+    stop();
+}
+
+/* After each change, a node is behind for a moment. That is no reason for an error. */
+TEST(a_last_look_waits_for_the_users_like_any_command)
+{
+    for (int do_come = 0; do_come < 2; do_come++) {
+        start_waiting();
+        s.server.acl.version_heard = s.server.acl.version + 1;
+        waiter->timed_out(waiter);
+        answer(":1\r\n");
+        pass(&s, TIMEOUT_MS - 1);
+        CHECK_TEXT(heard(&a), "");
+        if (do_come) {
+            install(CLOSED, 1, "on nopass ~* +@all");
+        }
+        pass(&s, 1);
+        if (do_come) {
+            answer("+popped\r\n");
+        }
+        CHECK_TEXT(heard(&a), do_come ? "+popped\r\n" : UNKNOWN);
+        stop();
+    }
+}

@@ -1,0 +1,111 @@
+/* The output sends every byte once and in order, and does not copy large replies. */
+#include "base/limits.h"
+#include "base/prng.h"
+#include "gateway/session/output.h"
+#include "harness.h"
+
+#define TEXT_MAX ((size_t)64 * MIB)
+#define STEPS 3000u
+#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
+
+static void fill(struct buf *reply, struct prng *prng, size_t size)
+{
+    uint8_t *to = buf_reserve(reply, size);
+    for (size_t i = 0; i < size; i += sizeof(uint64_t)) {
+        uint64_t word = prng_next(prng);
+        memcpy(to + i, &word, size - i < sizeof word ? size - i : sizeof word);
+    }
+    buf_extend(reply, size);
+}
+
+static size_t reply_size(struct prng *prng)
+{
+    static const size_t most[] = {10, 1000, 20000, 200000};
+    return (size_t)prng_below(prng, most[prng_below(prng, COUNT_OF(most))]);
+}
+
+TEST(all_bytes_leave_in_order)
+{
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct prng prng;
+        struct output out;
+        struct buf expected, got, reply;
+        prng_init(&prng, seed);
+        output_init(&out);
+        buf_init(&expected, TEXT_MAX);
+        buf_init(&got, TEXT_MAX);
+        buf_init(&reply, TEXT_MAX);
+        for (unsigned i = 0; i < STEPS || out.size > 0; i++) {
+            if (i < STEPS && prng_chance(&prng, 300)) {
+                fill(&reply, &prng, reply_size(&prng));
+                buf_append_bytes(&expected, buf_bytes(&reply));
+                output_take(&out, &reply);
+                CHECK_EQ(reply.size, 0u);
+            }
+            if (prng_chance(&prng, 400)) {
+                struct bytes piece = output_next(&out, 30000);
+                size_t size = (size_t)prng_below(&prng, piece.size + 1);
+                buf_append(&got, piece.data, size);
+                output_pass(&out, size);
+            }
+            CHECK_EQ(out.size, expected.size - got.size);
+            CHECK(output_waiting(&out) <= out.size);
+            CHECK(out.memory >= out.size);
+        }
+        CHECK_BYTES(buf_bytes(&got), buf_bytes(&expected));
+        CHECK(out.memory <= 2 * KIB);
+        output_clear(&out);
+        buf_deinit(&expected);
+        buf_deinit(&got);
+        buf_deinit(&reply);
+    }
+}
+
+TEST(large_replies_are_not_copied)
+{
+    struct prng prng;
+    struct output out;
+    struct buf reply;
+    prng_init(&prng, 1);
+    output_init(&out);
+    buf_init(&reply, TEXT_MAX);
+    output_append(&out, bytes_of_text("+OK\r\n"));
+    output_pass(&out, output_next(&out, KIB).size);
+    fill(&reply, &prng, MIB);
+    const uint8_t *written = reply.data;
+    output_take(&out, &reply);
+    CHECK(output_next(&out, KIB).data == written);
+    CHECK_EQ(output_next(&out, KIB).size, KIB);
+    output_pass(&out, KIB);
+    CHECK(output_next(&out, KIB).data == written + KIB);
+    output_clear(&out);
+    CHECK_EQ(out.memory, 0u);
+    buf_deinit(&reply);
+}
+
+/* A partly sent reply is never truncated, or the client would take later bytes for its rest. */
+TEST(only_replies_that_have_not_begun_are_dropped)
+{
+    struct prng prng;
+    struct output out;
+    struct buf reply;
+    prng_init(&prng, 1);
+    output_init(&out);
+    buf_init(&reply, TEXT_MAX);
+    CHECK(!output_drop_waiting(&out));
+    for (unsigned i = 0; i < 3; i++) {
+        fill(&reply, &prng, 100000 + i);
+        output_take(&out, &reply);
+    }
+    output_pass(&out, output_next(&out, 10).size);
+    CHECK(output_drop_waiting(&out));
+    CHECK_EQ(out.size, 100000u - 10u);
+    CHECK(!output_drop_waiting(&out));
+    output_pass(&out, output_next(&out, TEXT_MAX).size);
+    CHECK_EQ(out.size, 0u);
+    output_append(&out, bytes_of_text("+OK\r\n"));
+    CHECK(output_drop_waiting(&out));
+    CHECK_EQ(out.size, 0u);
+    output_clear(&out);
+    buf_deinit(&reply);
+}

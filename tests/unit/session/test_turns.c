@@ -1,0 +1,235 @@
+/* These tests give a server more work than fits into a turn (SERVER-24, PUBSUB-9). */
+#include "acl/acl_world.h"
+#include "base/level.h"
+#include "gateway/session/internal.h"
+#include "protocol/resp_writer.h"
+#include "server_world.h"
+
+#define NAMES 8000u
+#define NAMES_IN_A_TURN 2500u
+#define PINGS 10000u
+#define PONG "+PONG\r\n"
+
+static struct scene s;
+static struct caller a;
+static struct session *session; /* of `a` */
+static struct pubsub *pubsub;
+
+static void take_turn(void *owner)
+{
+    (void)owner;
+    server_resume(&s.server);
+    pubsub_flush(pubsub);
+    server_flush(&s.server);
+}
+
+/* Takes the turns that the node asks for. */
+static void rest(void)
+{
+    struct fake_env *env = &s.below.env;
+    do {
+        fake_env_advance(env, 0);
+        take_turn(NULL);
+        fake_net_run(&s.net, SCENE_STEPS_MAX);
+    } while (timers_next_due_us(&env->timers) <= env->now_us);
+}
+
+static void start(void)
+{
+    static const uint32_t level = LEVEL_NEWEST;
+    scene_start(&s);
+    pubsub = pubsub_create(&(struct pubsub_options){
+        .env = &s.below.env.base,
+        .events = server_pubsub_events(),
+        .node = 1,
+        .node_count = 1,
+        .level = &level,
+    });
+    s.server.facts.pubsub = pubsub;
+    s.below.env.base.turn = take_turn;
+    server_set_level(&s.server, level, level);
+    caller_start(&a, &s);
+    session = last_session(&s);
+}
+
+static void stop(void)
+{
+    caller_leave(&a);
+    rest();
+    CHECK(pubsub_has_room(pubsub, LIMIT_SUBSCRIPTIONS, LIMIT_SUBSCRIPTIONS_BYTES));
+    pubsub_stop(pubsub);
+    scene_stop(&s);
+    pubsub_destroy(pubsub);
+}
+
+/* Unlike say(), this does not end the turn. */
+static void feed(struct session *to, const char *text)
+{
+    to->conn->events->read(to->conn, bytes_of_text(text));
+}
+
+static void feed_subscribe(void)
+{
+    char text[64];
+    (void)snprintf(text, sizeof text, "*%u\r\n$9\r\nSUBSCRIBE\r\n", NAMES + 1);
+    feed(session, text);
+    for (unsigned i = 0; i < NAMES; i++) {
+        (void)snprintf(text, sizeof text, "$4\r\n%04u\r\n", i);
+        feed(session, text);
+    }
+}
+
+static void check_confirmations(const char *word, bool is_rising, const char *then)
+{
+    struct buf wanted;
+    buf_init(&wanted, SIZE_MAX / 2);
+    for (unsigned i = 0; i < NAMES; i++) {
+        resp_write_array(&wanted, 3);
+        resp_write_bulk_text(&wanted, word);
+        buf_printf(&wanted, "$4\r\n%04u\r\n:%u\r\n", i, is_rising ? i + 1 : NAMES - i - 1);
+    }
+    buf_append_text(&wanted, then);
+    rest();
+    CHECK(bytes_equal(buf_bytes(&a.got), buf_bytes(&wanted)));
+    buf_clear(&a.got, 0);
+    buf_deinit(&wanted);
+}
+
+TEST(bursts_take_turns)
+{
+    struct caller b;
+    start();
+    caller_start(&b, &s);
+    for (unsigned i = 0; i < 3 * PINGS; i++) {
+        feed(session, "PING\r\n");
+    }
+    feed(last_session(&s), "PING\r\n");
+    for (uint64_t turns = 1; turns <= 3; turns++) {
+        take_turn(NULL);
+        CHECK(s.below.stats.commands_processed < turns * PINGS);
+    }
+    CHECK(session_has_unrun_input(session) && !session_has_unrun_input(last_session(&s)));
+    rest();
+    CHECK_EQ(a.got.size, strlen(PONG) * 3 * PINGS);
+    caller_leave(&b);
+    stop();
+}
+
+TEST(a_turn_writes_to_a_bounded_number_of_clients)
+{
+    static struct caller callers[2 * SERVER_TURN_WRITES];
+    const size_t count = sizeof callers / sizeof callers[0];
+    start();
+    for (size_t i = 0; i < count; i++) {
+        caller_start(&callers[i], &s);
+    }
+    list_each(link, &s.server.sessions) {
+        feed(container_of(link, struct session, link), "PING\r\n");
+    }
+    take_turn(NULL);
+    CHECK_EQ(s.below.stats.output_bytes, SERVER_TURN_WRITES * strlen(PONG));
+    rest();
+    CHECK_EQ(s.below.stats.output_bytes, (count + 1) * strlen(PONG));
+    for (size_t i = 0; i < count; i++) {
+        caller_leave(&callers[i]);
+    }
+    stop();
+}
+
+TEST(a_subscriber_with_much_output_is_written_to_first)
+{
+    static struct caller callers[SERVER_TURN_WRITES];
+    static const uint8_t text[256 * KIB] = {0};
+    struct topic_name channel = {TOPIC_CHANNEL, bytes_of_text("c")};
+    start();
+    say(&a, "SUBSCRIBE c\r\n");
+    for (size_t i = 0; i < SERVER_TURN_WRITES; i++) {
+        caller_start(&callers[i], &s);
+    }
+    for (struct list *link = s.server.sessions.prev; link != &session->link; link = link->prev) {
+        feed(container_of(link, struct session, link), "PING\r\n");
+    }
+    pubsub_publish(pubsub, channel, bytes_of(text, sizeof text));
+    pubsub_publish(pubsub, channel, channel.name);
+    take_turn(NULL);
+    CHECK(s.below.stats.output_bytes >= sizeof text);
+    rest();
+    for (size_t i = 0; i < SERVER_TURN_WRITES; i++) {
+        caller_leave(&callers[i]);
+    }
+    stop();
+}
+
+TEST(a_stopping_node_delivers_its_backlog)
+{
+    const char *frame = "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nc\r\n";
+    struct topic_name channel = {TOPIC_CHANNEL, bytes_of_text("c")};
+    const size_t count = 100000;
+    start();
+    say(&a, "SUBSCRIBE c\r\n");
+    (void)heard(&a);
+    for (size_t i = 0; i < count; i++) {
+        pubsub_publish(pubsub, channel, channel.name);
+    }
+    CHECK(!pubsub_has_reached(pubsub, pubsub_ticket(pubsub)));
+    server_stop(&s.server);
+    rest();
+    CHECK_EQ(a.got.size, count * strlen(frame));
+    CHECK(server_is_stopped(&s.server));
+    stop();
+}
+
+TEST(subscriptions_change_in_pieces)
+{
+    start();
+    feed_subscribe();
+    CHECK(pubsub_topic_count(pubsub, TOPIC_CHANNEL) <= NAMES_IN_A_TURN);
+    CHECK(pubsub_has_room(pubsub, LIMIT_SUBSCRIPTIONS - NAMES, 0));
+    CHECK(!pubsub_has_room(pubsub, LIMIT_SUBSCRIPTIONS - NAMES + 1, 0));
+    check_confirmations("subscribe", true, "");
+    feed(session, "UNSUBSCRIBE\r\nPING\r\n");
+    CHECK(pubsub_topic_count(pubsub, TOPIC_CHANNEL) >= NAMES - NAMES_IN_A_TURN);
+    check_confirmations("unsubscribe", false, PONG);
+    CHECK_EQ(s.below.stats.commands_processed, 3u);
+    stop();
+}
+
+TEST(a_subscribe_ends_with_the_right_to_its_remaining_names)
+{
+    struct users users = {0};
+    start();
+    feed_subscribe();
+    (void)add_user(&users, "default", "on nopass &[0-6]* +@all");
+    acl_install(&s.server.acl, &users, s.server.acl.version + 1);
+    CHECK(session->is_closing);
+    stop();
+}
+
+TEST(what_follows_a_reset_does_not_count_its_subscriptions)
+{
+    start();
+    feed_subscribe();
+    check_confirmations("subscribe", true, "");
+    feed(session, "RESET\r\nPUBLISH 7999 x\r\n");
+    rest();
+    CHECK_TEXT(heard(&a), "+RESET\r\n:0\r\n");
+    stop();
+}
+
+TEST(unsubscribing_does_not_overtake_the_backlog)
+{
+    const char *frame = "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nc\r\n";
+    const char *end = "*3\r\n$11\r\nunsubscribe\r\n$1\r\nc\r\n:0\r\n";
+    struct topic_name channel = {TOPIC_CHANNEL, bytes_of_text("c")};
+    size_t count = 0;
+    start();
+    say(&a, "SUBSCRIBE c\r\n");
+    (void)heard(&a);
+    for (; pubsub_has_reached(pubsub, pubsub_ticket(pubsub)); count++) {
+        pubsub_publish(pubsub, channel, channel.name);
+    }
+    feed(session, "UNSUBSCRIBE\r\n");
+    rest();
+    CHECK_EQ(a.got.size, count * strlen(frame) + strlen(end));
+    stop();
+}
