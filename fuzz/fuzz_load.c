@@ -3,7 +3,7 @@
 #include <stdint.h>
 
 #include "base/assert.h"
-#include "node/load_report.h"
+#include "cluster/load_report.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "node/bootstrap.h"
+#include "cluster/bootstrap.h"
 
 #define SOLE_FAULTS_US (20 * SECOND_US)
 #define SLOW_WRITE_PER_MILLE 50

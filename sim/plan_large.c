@@ -1,6 +1,6 @@
 /* This file makes the plan for scripts on whole databases, and for transactions in pieces. */
 #include "base/limits.h"
-#include "node/bootstrap.h"
+#include "cluster/bootstrap.h"
 #include "sim/plan.h"
 
 #define FAULTS_US (15 * SECOND_US)

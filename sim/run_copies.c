@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/level.h"
-#include "node/lineage.h"
+#include "cluster/lineage.h"
 #include "sim/asker.h"
 #include "sim/run_internal.h"
 #include "sim/sim_image.h"

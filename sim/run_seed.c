@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "node/bootstrap.h"
+#include "cluster/bootstrap.h"
 #include "sim/run_internal.h"
 
 #define PURPOSE_OPTIONS 1u

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "node/identity.h"
+#include "cluster/identity.h"
 #include "sim/sim_internal.h"
 #include "store/engine.h"
 

@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "adapters/uv/uv_env.h"
+#include "cluster/identity.h"
 #include "config/options.h"
 #include "main/usage.h"
-#include "node/identity.h"
 #include "node/node.h"
 
 /* Switches to the user who wrote the identity file in the open directory, unless root did. */

@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "node/info.h"
 #include "node/node_internal.h"
+#include "node/report/info.h"
 #include "tls/tls.h"
 
 /* ---- moving between states ------------------------------------------------------------------- */

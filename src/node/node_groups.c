@@ -5,9 +5,9 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "cluster/members.h"
 #include "data/slot.h"
 #include "node/node_internal.h"
-#include "node/node_members.h"
 #include "placement/planner.h"
 
 /* ---- creating -------------------------------------------------------------------------------- */

@@ -4,23 +4,23 @@
 
 #include "base/level.h"
 #include "base/stat.h"
+#include "cluster/bootstrap.h"
+#include "cluster/identity.h"
+#include "cluster/load_report.h"
+#include "cluster/stalls.h"
+#include "cluster/status_message.h"
 #include "command/admin/admin.h"
 #include "consensus/read_index.h"
 #include "consensus/read_rounds.h"
+#include "disk/log_garbage.h"
+#include "disk/pace.h"
+#include "disk/space.h"
 #include "gateway/router/router.h"
 #include "gateway/session/server.h"
 #include "gateway/txn/txn.h"
 #include "log/log.h"
 #include "metrics/rates.h"
-#include "node/bootstrap.h"
-#include "node/disk_pace.h"
-#include "node/disk_watch.h"
-#include "node/identity.h"
-#include "node/load_report.h"
-#include "node/log_garbage.h"
 #include "node/node.h"
-#include "node/node_message.h"
-#include "node/stalls.h"
 #include "peer/peer_frame.h"
 #include "peer/peers.h"
 #include "placement/map.h"
@@ -57,7 +57,7 @@
 #define NODE_SYNC_LOOKS 8u
 /*
  * A segment is limited to these fractions of the disk and of the reserve, but the limit is at least
- * NODE_LOG_SEGMENT_BYTES_SMALL. A segment allocated near the spent threshold (disk_watch.h) then
+ * NODE_LOG_SEGMENT_BYTES_SMALL. A segment allocated near the spent threshold (disk/space.h) then
  * leaves space for the sync that frees older ones.
  */
 #define NODE_LOG_SEGMENT_DISK_PART 64u
@@ -195,25 +195,25 @@ struct presence {
     uint32_t absent_ms;  /* counts only while the metadata group has a leader */
     uint32_t emptied_ms; /* since it is being removed and has no replica */
     struct buf progress; /* its last word on the snapshots that it is taking */
-    /* These are of node_outages.c. */
+    /* These are of cluster/outages.c. */
     uint64_t heard_us;     /* peers_heard_us at the last tick */
     uint32_t silent_ms;    /* Counted in ticks, so that a pause of this node adds nothing. */
     uint32_t start_logged; /* start number of the process that the log has as connected, or 0 */
     uint32_t start_number; /* of the process that is connected, or 0 */
     bool has_stopped;      /* It said that it stops before its connection ended. */
     bool is_missed;        /* The log has it as lost or stopped. */
-    /* These are of node_sightings.c. */
+    /* These are of cluster/sightings.c. */
     struct sighting sightings[SIGHTING_SOURCE_COUNT];
     bool is_unlogged[SIGHTING_SOURCE_COUNT]; /* The log has an earlier one. */
     uint64_t batch_untold; /* The node has been told of all our batches below this one. */
-    /* These are of node_copies.c. A stamp is 0 if there is none. */
+    /* These are of cluster/copies.c. A stamp is 0 if there is none. */
     uint64_t stamp;       /* of the process that is connected, or was last */
     uint64_t asked_stamp; /* of the last claimant about which that process was asked */
     uint64_t twin_stamp;  /* of the last claimant that it has outlived; 0 unless it is connected */
     bool accuses;         /* Its last hello has shown this node to be outdated or a twin. */
 };
 
-/* This is the state of node_sightings.c, besides that in struct presence. */
+/* This is the state of cluster/sightings.c, besides that in struct presence. */
 struct sightings {
     uint32_t last;     /* No node with a higher number has been sighted. */
     bool has_unlogged; /* Some presence is_unlogged. */
@@ -221,7 +221,7 @@ struct sightings {
     struct buf scratch;
 };
 
-/* This is the state of node_copies.c, besides that in struct presence. */
+/* This is the state of cluster/copies.c, besides that in struct presence. */
 struct ban {
     enum identity_ban reason; /* Unless it is NONE, no peer is connected and the node will halt. */
     uint32_t replica_epoch_seen; /* These are the highest that the accuser knows of this node. */
@@ -230,7 +230,7 @@ struct ban {
     uint64_t twin_logged; /* stamp of the last twin of this node that it has logged */
 };
 
-/* This is the state of node_keeper.c. */
+/* This is the state of cluster/map_changes.c. */
 struct keeper {
     struct router_request request;
     struct router_stream stream;
@@ -245,7 +245,8 @@ struct keeper {
     struct map_profile applicants[PEER_GUESTS_MAX];
 };
 
-/* This is the state of node_spread.c. It is all zero unless this node leads the metadata group. */
+/* This is the state of cluster/spread.c. It is all zero unless this node leads the metadata group.
+ */
 struct spread {
     uint64_t began_ms; /* the current round */
     uint32_t hot_leader_rounds;
@@ -253,7 +254,7 @@ struct spread {
     bool is_fit[LIMIT_NODES + 1]; /* at [number]; unchanged since the round began */
 };
 
-/* This is the state of node_join.c while the node waits to join. */
+/* This is the state of cluster/join.c while the node waits to join. */
 struct joining {
     struct env_timer timer;
     uint32_t waited_ms;
@@ -334,7 +335,7 @@ struct node {
     struct env_timer members_timer;
     struct env_timer lead_timer;
     struct seat *seats; /* [0 … identity.groups] */
-    struct load *load;  /* private to node_load.c */
+    struct load *load;  /* private to cluster/load.c */
     struct stalls *stalls;
     struct peers *peers;
     struct tls *tls;      /* NULL without options.tls */
@@ -387,7 +388,7 @@ size_t node_stop_describe(const struct node *node, uint32_t number, struct node_
 /* node_peers.c: connections to other nodes, and their messages. */
 const struct peer_events *node_peer_events(void);
 
-/* node_sightings.c: how far the other nodes are known to have come. */
+/* cluster/sightings.c: how far the other nodes are known to have come. */
 /* These follow the kind in a MESSAGE_LINEAGE, before a list of sightings. Only append to them. */
 enum lineage_message {
     LINEAGE_MESSAGE_SIGHTINGS = 1,
@@ -424,7 +425,7 @@ void node_sightings_tell(struct node *node);
 void node_sightings_tick(struct node *node);
 void node_sightings_stop(struct node *node);
 
-/* node_copies.c: twins, outdated directories and emptied ones are kept out. */
+/* cluster/copies.c: twins, outdated directories and emptied ones are kept out. */
 /* Call this for a hello to which nothing else objects. */
 enum peer_verdict node_copies_judge(struct node *node,
                                     const struct peer_hello *hello,
@@ -465,7 +466,7 @@ static inline uint32_t node_groups(const struct node *node)
 /* Returns a group's first slot, as in router_group_of_slot, or SLOT_COUNT for groups + 1. */
 uint32_t node_first_slot(uint32_t groups, uint32_t group);
 
-/* node_map.c: the newest map, and how it spreads. */
+/* cluster/map_exchange.c: the newest map, and how it spreads. */
 /* These numbers follow the kind in a MESSAGE_MAP, so only append to them. */
 enum map_message {
     MAP_MESSAGE_EPOCH = 1, /* with the groups led, and the progress of incoming snapshots */
@@ -501,7 +502,7 @@ bool node_map_progress(const struct node *node,
                        uint32_t group,
                        struct snapshot_progress *out);
 
-/* node_keeper.c: the changes of the map that nodes make by themselves. */
+/* cluster/map_changes.c: the changes of the map that nodes make by themselves. */
 void node_keeper_init(struct node *node);
 void node_keeper_deinit(struct node *node);
 /* Call this every NODE_MEMBERS_MS. */
@@ -511,12 +512,12 @@ void node_keeper_apply(struct node *node, const struct map_profile *profile);
 /* Returns true if this map has the node as removed, and without replicas. */
 bool node_is_dismissed(const struct map *map, uint32_t number);
 
-/* node_spread.c: leaderships and load are spread over the nodes. */
+/* cluster/spread.c: leaderships and load are spread over the nodes. */
 /* The leader of the metadata group calls this periodically. Returns a draft to propose, or NULL. */
 struct map *node_spread(struct node *node);
 MUST_CHECK enum status node_spread_receive(struct node *node, struct bytes body);
 
-/* node_join.c */
+/* cluster/join.c */
 void node_join_start(struct node *node);
 /* Asks a seed that has just connected, or takes its answer. */
 void node_join_ask(struct node *node, uint32_t number);
@@ -575,7 +576,7 @@ void node_write_back_starts(void *owner, bool is_sync);
 void node_written_back(void *owner);
 void node_synced(void *owner);
 
-/* node_status.c: the node status exchange and the decisions based on it. */
+/* cluster/status_exchange.c: the node status exchange and the decisions based on it. */
 void node_status_init(struct node *node);
 void node_status_start(struct node *node);
 /* Starts what a cluster of one does not need, once the map has another node. */
@@ -588,7 +589,7 @@ void node_status_broadcast(struct node *node);
 void node_status_send(struct node *node, uint32_t number);
 MUST_CHECK enum status node_status_receive(struct node *node, uint32_t from, struct bytes message);
 
-/* node_lead.c: a leader that stops or has a bad disk hands over. */
+/* cluster/hand_over.c: a leader that stops or has a bad disk hands over. */
 void node_lead_start(struct node *node);
 void node_lead_stop(struct node *node);
 /* Decides for each group whether to yield or hand over. Call it when the disk's health changes. */
@@ -612,7 +613,7 @@ void node_lead_wrote(struct node *node);
 /* Returns the average duration of a small log write, or 0 if it is unknown. */
 uint64_t node_lead_pace_us(const struct node *node);
 
-/* node_load.c: how busy the groups are, in the whole cluster. */
+/* cluster/load.c: how busy the groups are, in the whole cluster. */
 void node_load_create(struct node *node);
 void node_load_destroy(struct node *node);
 /* Measures this node's part and tells the others. Call it every NODE_MESSAGE_EVERY_MS. */
@@ -624,7 +625,7 @@ struct group_load node_group_load(const struct node *node, uint32_t group);
 /* This implements command_server.hot_keys. */
 void node_write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *reply);
 
-/* node_outages.c: what the log and the status say about lost peers, majorities and leaders. */
+/* cluster/outages.c: what the log and the status say about lost peers, majorities and leaders. */
 /* Call this every NODE_MEMBERS_MS. */
 void node_outages_tick(struct node *node);
 /* Logs the leader, unless the log has that term already. */
@@ -632,11 +633,11 @@ void node_outages_note_leader(struct node *node, uint32_t group, uint32_t leader
 /* Returns the number of groups of which this node has not heard a majority for a while. */
 uint32_t node_groups_lost(const struct node *node);
 
-/* node_stalls.c */
+/* cluster/stall_exchange.c */
 /* Looks for voters that make no progress, and tells the others. Call it with node_load_tick. */
 void node_stalls_tick(struct node *node);
 
-/* node_level.c */
+/* cluster/level.c */
 static inline uint32_t node_level_newest(const struct node *node)
 {
     return LEVEL_NEWEST - node->options.levels_unknown;
@@ -668,7 +669,7 @@ enum shard_space node_group_space(void *owner, uint32_t group);
 /* Returns true if at least half of the group's voters have full disks, so it only deletes. */
 bool node_are_most_full(const struct node *node, uint32_t group);
 
-/* node_cluster.c: command_server.cluster */
+/* report/cluster.c: command_server.cluster */
 void node_write_cluster(void *owner,
                         enum command_cluster what,
                         struct bytes key,
@@ -687,7 +688,7 @@ void node_note_rates(struct node *node);
 /* Returns the sum of the applied indexes of all local replicas. */
 uint64_t node_applied_entries(const struct node *node);
 
-/* node_announce.c */
+/* cluster/announce.c */
 void node_announce_init(struct node *node);
 void node_announce(struct node *node);
 void node_announce_deinit(struct node *node);

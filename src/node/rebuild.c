@@ -20,8 +20,8 @@
 
 #include "base/assert.h"
 #include "base/level.h"
+#include "cluster/identity.h"
 #include "consensus/replica.h"
-#include "node/identity.h"
 #include "node/node.h"
 
 #define PATH_BYTES 512u

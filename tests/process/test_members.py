@@ -54,7 +54,7 @@ def grow_and_shrink(cluster: Members) -> None:
     check_eq(cluster.stop_all(), [0, 0], "exit status")
 
 
-@long("src/node/", "src/placement/")
+@long("src/cluster/", "src/node/", "src/placement/")
 def test_one_three_five_three_nodes() -> None:
     grow_and_shrink(Members(1).start())
 
@@ -92,7 +92,7 @@ def test_two_commands_replace_a_lost_machine() -> None:
     replace_lost(Members(3, groups=4).start(), is_address_same=False)
 
 
-@long("src/node/", "src/placement/")
+@long("src/cluster/", "src/node/", "src/placement/")
 def test_the_new_machine_has_the_address_of_the_lost_one() -> None:
     replace_lost(Members(3).start(), is_address_same=True)
 

@@ -109,14 +109,14 @@ def check_first_writes(cluster: Cluster, before: list[list[int]]) -> None:
         print("    the level came too late to judge the tokens")
 
 
-@long("src/node/", "src/lock/")
+@long("src/cluster/", "src/node/", "src/lock/")
 def test_a_backup_of_one_node_of_level_8() -> None:
     cluster, before = restore_level_8(1)
     start(cluster.nodes)
     check_first_writes(cluster, before)
 
 
-@long("src/node/", "src/lock/")
+@long("src/cluster/", "src/node/", "src/lock/")
 def test_a_backup_of_level_8_with_a_late_node() -> None:
     """Two nodes are a majority, but the level rises only with the third."""
     cluster, before = restore_level_8(3)
@@ -129,7 +129,7 @@ def test_a_backup_of_level_8_with_a_late_node() -> None:
         checked.result()
 
 
-@long("src/node/", "src/lock/")
+@long("src/cluster/", "src/node/", "src/lock/")
 def test_a_backup_of_level_8_serves_without_a_node() -> None:
     cluster, _ = restore_level_8(3)
     start(cluster.nodes[:2])

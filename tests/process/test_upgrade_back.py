@@ -43,12 +43,12 @@ def upgrade_with_a_way_back(level: int, groups: int) -> None:
     check_old_refuses(first, old)
 
 
-@long("src/data/", "src/log/", "src/node/", "src/peer/", "src/shard/")
+@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
 def test_upgrade_of_the_first_release() -> None:
     upgrade_with_a_way_back(FIRST, groups=2)
 
 
-@long("src/data/", "src/log/", "src/node/", "src/peer/", "src/shard/")
+@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
 def test_upgrade_of_the_last_release() -> None:
     upgrade_with_a_way_back(levels()[-1], groups=4)
 

@@ -1,9 +1,9 @@
 #include <stdio.h>
 
 #include "base/level.h"
+#include "cluster/identity.h"
 #include "fake_env.h"
 #include "harness.h"
-#include "node/identity.h"
 #include "node/node.h"
 
 #define DIR "d"

@@ -1,4 +1,5 @@
-/* These are single cases. node/test_healing.c has random histories, with real membership steps. */
+/* These are single cases. cluster/test_healing.c has random histories, with real membership steps.
+ */
 #include "map_world.h"
 
 /* Checks the plan for group 1. */

@@ -1,0 +1,402 @@
+/*
+ * A leader whose disk is full, or much slower than the others', stalls all writes of its groups. So
+ * it hands the groups over to a voter with a better disk, and lets other nodes stand for election
+ * first until its disk recovers (cluster/leadership.h). A node that stops does the same, as if it
+ * had the worst disk of all (NODE-18).
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "cluster/leadership.h"
+#include "node/node_internal.h"
+
+static bool is_leaving(const struct node *node, uint32_t number)
+{
+    return map_node(node->map, number)->state != MAP_MEMBER;
+}
+
+static enum disk_health own_health(const struct node *node)
+{
+    if (node_is_stopping(node)) {
+        return DISK_HEALTH_STOPPING;
+    }
+    if (node_is_spent(node)) {
+        return DISK_HEALTH_SPENT;
+    }
+    if (node_is_out_of_space(node)) {
+        return DISK_HEALTH_FULL;
+    }
+    if (is_leaving(node, node->identity.number)) {
+        return DISK_HEALTH_LEAVING;
+    }
+    return node->pace.is_slow ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
+}
+
+/* A follower does not detect that its disk is slow, so its pace is compared with ours instead. */
+static bool is_as_slow(const struct node *node, const struct node_fact *f)
+{
+    return node->pace.is_slow && f->pace_us * DISK_PACE_SOUND > node->pace_told_us;
+}
+
+static enum disk_health health_of(const struct node *node, uint32_t number)
+{
+    const struct node_fact *f = &node->facts[number - 1];
+    if (f->is_stopping) {
+        return DISK_HEALTH_STOPPING;
+    }
+    if (f->is_spent) {
+        return DISK_HEALTH_SPENT;
+    }
+    if (f->is_full) {
+        return DISK_HEALTH_FULL;
+    }
+    if (is_leaving(node, number)) {
+        return DISK_HEALTH_LEAVING;
+    }
+    return f->is_slow || is_as_slow(node, f) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
+}
+
+/* An older build that is cut off while taking over disrupts leaders forever (guard G13). */
+static bool can_take_over(const struct node *node, uint32_t number)
+{
+    return node->facts[number - 1].level_newest >= LEVEL_READS;
+}
+
+/* A node without a pace has only just connected, so its disk could be in any state. */
+static bool has_known_disk(const struct node *node, uint32_t number)
+{
+    return can_take_over(node, number) && node->facts[number - 1].pace_us > 0;
+}
+
+/* A stopping leader takes any disk, but has no time to lose on a node that stands still. */
+static bool is_answering(const struct node *node, uint32_t number)
+{
+    uint64_t patience_us = (uint64_t)node->options.election_timeout_ms * 1000;
+    return can_take_over(node, number) &&
+           env_now_us(node->env) <= peers_heard_us(node->peers, number) + patience_us;
+}
+
+/* The other gateways may not have dialled such a node yet, and could not reach its groups. */
+static bool has_just_come(const struct node *node, uint32_t number)
+{
+    uint64_t since_us = node->facts[number - 1].heard_since_us;
+    return since_us == 0 || env_now_us(node->env) - since_us < (uint64_t)PEER_PATIENCE_MS * 1000;
+}
+
+static unsigned other_voters(const struct node *node,
+                             const struct replica *r,
+                             bool (*is_able)(const struct node *node, uint32_t number),
+                             struct leadership_voter out_others[ENGINE_MEMBERS_MAX])
+{
+    unsigned count = 0;
+    struct engine_config config;
+    replica_config(r, &config);
+    for (unsigned i = 0; i < config.count; i++) {
+        uint64_t id = config.members[i].id;
+        uint32_t number = replica_node(id);
+        const struct map_replica *row = map_replica(node->map, replica_group(r), number);
+        if (!config.members[i].is_voter || number == node->identity.number || row == NULL ||
+            row->wish != MAP_VOTER) {
+            continue;
+        }
+        const struct node_fact *f = &node->facts[number - 1];
+        out_others[count++] = (struct leadership_voter){
+            .id = id,
+            .health = health_of(node, number),
+            .is_able = is_able(node, number) &&
+                       id == replica_id_placed(number, f->replica_epoch, row->placed),
+            .behind = replica_last_index(r) - replica_match(r, id),
+        };
+    }
+    return count;
+}
+
+static bool may_hand_over(const struct node *node, uint32_t group)
+{
+    uint64_t since_ms = node->seats[group].leads_since_ms;
+    if (node_has_time_to_hand_over(node)) {
+        return node_reaches_majority(node, group);
+    }
+    return since_ms != 0 && env_now_us(node->env) / 1000 - since_ms >= NODE_LEAD_MS_MIN;
+}
+
+static void hand_over(struct node *node, uint32_t group, uint64_t heir, const char *why)
+{
+    struct seat *seat = &node->seats[group];
+    if (heir == 0 || !may_hand_over(node, group)) {
+        return;
+    }
+    /* A failed handover is not retried at once. */
+    seat->leads_since_ms = env_now_us(node->env) / 1000;
+    if (replica_transfer(node->groups[group].replica, heir)) {
+        seat->heir = heir;
+        env_log(node->env,
+                ENV_LEVEL_INFO,
+                "leadership handed over group=%" PRIu32 " to=%" PRIu32 " disk=%s",
+                group,
+                replica_node(heir),
+                why);
+    }
+}
+
+/* A stopping leader takes any voter, but one that it has tried in vain last of all. */
+static void rank_for_stop(const struct node *node, uint32_t group, struct leadership_voter *v)
+{
+    if (v->id == node->seats[group].heir && v->health < DISK_HEALTH_SPENT) {
+        v->health = DISK_HEALTH_SPENT;
+    } else if (v->health == DISK_HEALTH_SOUND && has_just_come(node, replica_node(v->id))) {
+        v->health = DISK_HEALTH_SLOW;
+    }
+}
+
+/* Returns true if this node has just been found to lead the group. */
+static bool check_group(struct node *node, uint32_t group, enum disk_health own)
+{
+    static const char *const names[] = {"sound", "slow", "leaving", "full", "spent", "stopping"};
+    struct replica *r = node->groups[group].replica;
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    bool is_stopping = own == DISK_HEALTH_STOPPING;
+    unsigned count = other_voters(node, r, is_stopping ? is_answering : has_known_disk, others);
+    replica_set_yielding(r, is_stopping || leadership_should_yield(own, others, count));
+    uint64_t *since_ms = &node->seats[group].leads_since_ms;
+    if (!replica_is_leader(r)) {
+        *since_ms = 0;
+        node->seats[group].heir = 0;
+        return false;
+    }
+    node_outages_note_leader(node, group, node->identity.number, replica_term(r));
+    bool is_new = *since_ms == 0;
+    *since_ms = is_new ? env_now_us(node->env) / 1000 : *since_ms;
+    for (unsigned i = 0; is_stopping && i < count; i++) {
+        rank_for_stop(node, group, &others[i]);
+    }
+    hand_over(node, group, leadership_heir(own, others, count, group), names[own]);
+    return is_new;
+}
+
+void node_lead_pass(struct node *node, uint32_t group, uint32_t number)
+{
+    struct replica *r = group < node_group_count(node) ? node->groups[group].replica : NULL;
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    if (r == NULL || !replica_is_leader(r) || node->state != NODE_STATE_RUNNING ||
+        (node->snapshots != NULL && snapshots_has_group(node->snapshots, (uint16_t)group))) {
+        return;
+    }
+    for (unsigned i = other_voters(node, r, has_known_disk, others); i-- > 0;) {
+        const struct leadership_voter *v = &others[i];
+        if (replica_node(v->id) == number && v->is_able && v->health == DISK_HEALTH_SOUND &&
+            v->behind <= LEADERSHIP_BEHIND_MAX && !has_just_come(node, number)) {
+            hand_over(node, group, v->id, "sound");
+        }
+    }
+}
+
+/* A node without a replica would go on sending to a dead leader until it hears of the new one. */
+void node_lead_update(struct node *node)
+{
+    enum disk_health own = own_health(node);
+    bool has_news = false;
+    for (uint32_t g = 0; g < node_group_count(node) && !node->env->is_halted; g++) {
+        if (node->groups[g].replica != NULL && check_group(node, g, own)) {
+            has_news = true;
+        }
+    }
+    for (uint32_t n = 1; has_news && n <= peers_last(node->peers); n++) {
+        node_map_tell(node, n);
+    }
+}
+
+void node_lead_flush(struct node *node)
+{
+    if (!node->has_company || node->state >= NODE_STATE_CLOSING) {
+        return;
+    }
+    bool is_due = node_is_stopping(node);
+    for (uint32_t g = 0; g < node_groups(node) && !is_due; g++) {
+        const struct replica *r = node->groups[g].replica;
+        is_due = r != NULL && replica_is_leader(r) != (node->seats[g].leads_since_ms != 0);
+    }
+    if (is_due) {
+        node_lead_update(node);
+    }
+}
+
+/* ---- what a stop waits for ------------------------------------------------------------------- */
+
+bool node_reaches_majority(const struct node *node, uint32_t group)
+{
+    const struct map_group *row = &node->map->groups[group];
+    uint32_t reached_count = 0;
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        bool is_here = r->node == node->identity.number;
+        if (r->role == MAP_VOTER && (is_here || peers_is_connected(node->peers, r->node))) {
+            reached_count++;
+        }
+    }
+    return reached_count > map_count_voters(row) / 2;
+}
+
+/* The heir may need this node's vote, so a handover ends only when the new leader is known. */
+static bool awaits_heir(const struct node *node, uint32_t group)
+{
+    const struct replica *r = node->groups[group].replica;
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    if (r == NULL || !node_reaches_majority(node, group)) {
+        return false;
+    }
+    bool lacks_leader = replica_leader(r) == 0 && !node->groups[group].is_passing;
+    if (!lacks_leader && !replica_is_leader(r)) {
+        return false;
+    }
+    unsigned count = other_voters(node, r, is_answering, others);
+    return leadership_should_yield(DISK_HEALTH_STOPPING, others, count);
+}
+
+bool node_lead_awaits_heirs(const struct node *node)
+{
+    for (uint32_t g = 0; node->has_company && g < node_groups(node); g++) {
+        if (awaits_heir(node, g)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A transfer that began before the news of the stop may have that node as its target. */
+static bool group_needs(const struct node *node, uint32_t group, uint32_t number)
+{
+    const struct replica *r = node->groups[group].replica;
+    const struct map_replica *row = map_replica(node->map, group, number);
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    if (r == NULL || !replica_is_leader(r) || row == NULL || row->role != MAP_VOTER) {
+        return false;
+    }
+    unsigned count = other_voters(node, r, can_take_over, others);
+    return replica_is_transferring(r) || leadership_needs_stopping(others, count);
+}
+
+bool node_lead_needs(const struct node *node, uint32_t number)
+{
+    for (uint32_t g = 0; g < node_groups(node); g++) {
+        if (group_needs(node, g, number)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the disk's pace ------------------------------------------------------------------------- */
+
+/*
+ * Returns true if `does` holds for a group that this node leads; a follower's disk delays no write.
+ * If the node is behind while the log is writing, every led group counts: none may propose, so all
+ * new writes wait for this disk.
+ */
+static bool does_any(const struct node *node, bool (*does)(const struct replica *r))
+{
+    bool is_held_up = node->is_behind && log_wait(&node->log).us > 0;
+    for (uint32_t g = 0; g < node_group_count(node); g++) {
+        const struct replica *r = node->groups[g].replica;
+        if (r != NULL && replica_is_leader(r) && (is_held_up || does(r))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int compare_paces(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left;
+    uint64_t b = *(const uint64_t *)right;
+    return a < b ? -1 : a > b;
+}
+
+/* Returns the upper median of the other nodes' paces, or 0 if none is known. */
+static uint64_t pace_of_others(const struct node *node)
+{
+    uint64_t paces[LIMIT_NODES];
+    size_t count = 0;
+    for (uint32_t n = 0; n < node->map->node_count; n++) {
+        if (node->facts[n].pace_us > 0) {
+            paces[count++] = node->facts[n].pace_us;
+        }
+    }
+    qsort(paces, count, sizeof paces[0], compare_paces);
+    return count > 0 ? paces[count / 2] : 0;
+}
+
+/* Only a leader finds out that its disk is slow, so a pace that would lead to that counts too. */
+bool node_lead_is_fit(const struct node *node, uint32_t number)
+{
+    bool is_self = number == node->identity.number;
+    const struct node_fact *f = &node->facts[number - 1];
+    uint64_t pace_us = is_self ? node_lead_pace_us(node) : f->pace_us;
+    if (is_self ? own_health(node) != DISK_HEALTH_SOUND
+                : !has_known_disk(node, number) || health_of(node, number) != DISK_HEALTH_SOUND) {
+        return false;
+    }
+    return map_node(node->map, number)->health == MAP_UP &&
+           (pace_us < DISK_PACE_SLOW_US_MIN || pace_us < DISK_PACE_SLOW * pace_of_others(node));
+}
+
+static struct disk_pace_mean pace_now(const struct node *node)
+{
+    struct log_wait wait = log_wait(&node->log);
+    return disk_pace_now(&node->pace, wait.us, wait.bytes);
+}
+
+uint64_t node_lead_pace_us(const struct node *node)
+{
+    uint64_t small_us = pace_now(node).small_us;
+    bool is_known = node->log.stats.batches > 0;
+    return is_known && small_us == 0 ? 1 : small_us;
+}
+
+/*
+ * Other nodes compare our pace with theirs, so it is sent at once when it has doubled or halved,
+ * unless the disk is fast either way. Smaller changes go out with the next periodic status.
+ */
+static bool is_news(const struct node *node)
+{
+    uint64_t told_us = node->pace_told_us;
+    uint64_t own_us = node_lead_pace_us(node);
+    told_us = told_us > DISK_PACE_SOUND_US ? told_us : DISK_PACE_SOUND_US;
+    own_us = own_us > DISK_PACE_SOUND_US ? own_us : DISK_PACE_SOUND_US;
+    return own_us / 2 > told_us || told_us / 2 > own_us;
+}
+
+static void look_due(struct env_timer *timer)
+{
+    struct node *node = container_of(timer, struct node, lead_timer);
+    bool was_slow = node->pace.is_slow;
+    env_timer_start(node->env, timer, DISK_PACE_LOOK_MS);
+    struct disk_pace_mean now = pace_now(node);
+    if (was_slow || does_any(node, replica_is_writing)) {
+        disk_pace_look(&node->pace,
+                       does_any(node, replica_awaits_disk),
+                       &now,
+                       pace_of_others(node));
+    }
+    /* Other stopping nodes keep their majority for this one only while they hear from it. */
+    if (node->pace.is_slow != was_slow || is_news(node) || node->state == NODE_STATE_DRAINING) {
+        node_status_broadcast(node);
+    }
+    node_lead_update(node);
+}
+
+void node_lead_wrote(struct node *node)
+{
+    disk_pace_wrote(&node->pace, node->log.last_write_us, log_writing_bytes(&node->log));
+}
+
+void node_lead_start(struct node *node)
+{
+    node->lead_timer.cb = look_due;
+    env_timer_start(node->env, &node->lead_timer, DISK_PACE_LOOK_MS);
+}
+
+void node_lead_stop(struct node *node)
+{
+    env_timer_stop(node->env, &node->lead_timer);
+}

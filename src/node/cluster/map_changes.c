@@ -1,0 +1,333 @@
+/*
+ * This file makes the changes of the map that need no operator. Each node reports what only it
+ * knows, runs the planner, and proposes the result. The metadata group stores it only if it follows
+ * the stored map, so whoever comes second learns the newer map and looks again (MOVE-10).
+ *
+ *   who                        reports
+ *   any node                   its own profile, and nodes that have asked it to join
+ *   a group's leader           the roles of its replicas, and those that have left
+ *   the metadata's leader      which nodes are down, how far a removal has got, and what is hot
+ */
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "cluster/members.h"
+#include "node/node_internal.h"
+#include "placement/map_edit.h"
+#include "placement/planner.h"
+#include "protocol/resp_reply.h"
+
+/* A proposer that has lost more often in a row waits, up to twice as long each time. */
+#define LOSSES_FREE 3u
+#define LOSSES_COUNTED_MAX (LOSSES_FREE + 6u)
+
+static void run(struct node *node);
+
+void node_keeper_init(struct node *node)
+{
+    router_stream_init(&node->keeper.stream);
+    buf_init(&node->keeper.reply, SIZE_MAX / 2);
+    for (uint32_t n = 0; n < LIMIT_NODES; n++) {
+        buf_init(&node->presences[n].progress, MIB);
+    }
+}
+
+void node_keeper_deinit(struct node *node)
+{
+    map_destroy(node->keeper.draft);
+    buf_deinit(&node->keeper.reply);
+    for (uint32_t n = 0; n < LIMIT_NODES; n++) {
+        buf_deinit(&node->presences[n].progress);
+    }
+}
+
+/* Most of the time nothing changes, so the map is copied only for the first change. */
+static struct map *draft(struct node *node)
+{
+    if (node->keeper.draft == NULL) {
+        node->keeper.draft = map_draft(node->map);
+    }
+    return node->keeper.draft;
+}
+
+/* ---- what any node reports ------------------------------------------------------------------- */
+
+static void report_nodes(struct node *node)
+{
+    struct keeper *k = &node->keeper;
+    uint32_t self = node->identity.number;
+    if (!map_is_same_profile(&map_node(node->map, self)->profile, &node->profile)) {
+        map_node(draft(node), self)->profile = node->profile;
+    }
+    for (; k->applicant_count > 0; k->applicant_count--) {
+        const struct map_profile *profile = &k->applicants[k->applicant_count - 1];
+        if (map_find_id(node->map, profile->id) == 0) {
+            (void)map_join(draft(node), profile);
+        }
+    }
+}
+
+void node_keeper_apply(struct node *node, const struct map_profile *profile)
+{
+    struct keeper *k = &node->keeper;
+    uint32_t at = 0;
+    while (at < k->applicant_count &&
+           memcmp(k->applicants[at].id, profile->id, MAP_ID_BYTES) != 0) {
+        at++;
+    }
+    if (at == k->applicant_count && at < PEER_GUESTS_MAX) {
+        k->applicants[k->applicant_count++] = *profile;
+    }
+    run(node);
+}
+
+/* ---- what a group's leader reports ----------------------------------------------------------- */
+
+/*
+ * A node destroys a replica that the map lacks. So only a replica that still led after it learned
+ * of the wish may say that another has left: a later leader may have made that one a voter
+ * (MOVE-11).
+ */
+static bool still_leads(struct seat *seat, struct replica *r)
+{
+    uint64_t index = 0;
+    if (seat->round_term != replica_term(r) && replica_read_begin(r, &index, &seat->round)) {
+        seat->round_term = replica_term(r);
+    }
+    return seat->round_term == replica_term(r) && replica_confirmed(r) >= seat->round;
+}
+
+static enum member_condition condition_of(void *ctx, uint64_t id)
+{
+    return replica_condition(ctx, id);
+}
+
+static void report_group(struct node *node, uint32_t group)
+{
+    struct replica *r = node->groups[group].replica;
+    const struct map_group *row = &node->map->groups[group];
+    struct engine_config config;
+    if (r == NULL || !replica_is_settled(r) || !replica_settled_config(r, &config)) {
+        return;
+    }
+    struct map_group seen = *row;
+    node_members_observe(&config, condition_of, r, &seen);
+    if (!map_is_same_group(&seen, row) && seen.count > 0 &&
+        (seen.count == row->count || still_leads(&node->seats[group], r))) {
+        draft(node)->groups[group] = seen;
+    }
+}
+
+/* ---- what the metadata's leader reports ------------------------------------------------------ */
+
+static bool is_present(const struct node *node, uint32_t number)
+{
+    uint64_t heard_us = peers_heard_us(node->peers, number);
+    return number == node->identity.number ||
+           (heard_us > 0 && env_now_us(node->env) <= heard_us + (uint64_t)NODE_PRESENT_MS * 1000);
+}
+
+bool node_is_dismissed(const struct map *map, uint32_t number)
+{
+    return map_node(map, number)->state == MAP_REMOVING && map_count_replicas(map, number) == 0;
+}
+
+/*
+ * Time is counted in ticks, and only while there is a leader. So a node that has stood still, or
+ * was cut off itself, does not take the others for dead when it comes back.
+ */
+static void count_absences(struct node *node)
+{
+    bool has_leader = router_leader_of(node->router, NODE_GROUP_METADATA) != 0;
+    for (uint32_t n = 1; n <= node->map->node_count; n++) {
+        struct presence *p = &node->presences[n - 1];
+        if (is_present(node, n)) {
+            p->absent_ms = 0;
+        } else if (has_leader && p->absent_ms < node->options.down_out_ms) {
+            p->absent_ms += NODE_MEMBERS_MS;
+        }
+        p->emptied_ms = node_is_dismissed(node->map, n) ? p->emptied_ms + NODE_MEMBERS_MS : 0;
+    }
+}
+
+/* A new leader may have counted for less time than the last one, so only presence improves it. */
+static enum map_health health_of(const struct node *node, uint32_t number)
+{
+    uint32_t absent_ms = node->presences[number - 1].absent_ms;
+    enum map_health health = map_node(node->map, number)->health;
+    if (is_present(node, number)) {
+        return MAP_UP;
+    }
+    if (absent_ms >= node->options.down_out_ms) {
+        return MAP_OUT;
+    }
+    return health == MAP_UP && absent_ms >= node->options.down_ms ? MAP_DOWN : health;
+}
+
+/* A full disk is put in the map only if it holds up a copy, because each new map takes space. */
+static bool has_no_room(const struct node *node, uint32_t number)
+{
+    if (!node_is_disk_full(node, number)) {
+        return false;
+    }
+    bool is_held_up = map_node(node->map, number)->is_full;
+    for (uint32_t g = 0; g < node_groups(node) && !is_held_up; g++) {
+        const struct map_replica *r = map_replica(node->map, g, number);
+        is_held_up = r != NULL && r->role == MAP_NONE && r->wish != MAP_NONE;
+    }
+    return is_held_up;
+}
+
+/* A removed node answers the commands that it has accepted, so it is cut off only afterwards. */
+static void report_health(struct node *node)
+{
+    bool is_closing = false;
+    for (uint32_t n = 1; n <= node->map->node_count; n++) {
+        const struct map_node *row = map_node(node->map, n);
+        bool has_left =
+            !is_present(node, n) || node->presences[n - 1].emptied_ms >= NODE_FAREWELL_MS;
+        if (has_left && node_is_dismissed(node->map, n)) {
+            map_node(draft(node), n)->state = MAP_CLOSING;
+        } else if (row->state == MAP_CLOSING && !is_closing) {
+            is_closing = true;
+            if (txn_close_node(node->txn, n, map_start_ceiling(row))) {
+                map_node(draft(node), n)->state = MAP_GONE;
+            }
+        } else if (row->state < MAP_CLOSING && health_of(node, n) != row->health) {
+            map_node(draft(node), n)->health = health_of(node, n);
+        } else if (row->state < MAP_CLOSING && has_no_room(node, n) != row->is_full) {
+            map_node(draft(node), n)->is_full = !row->is_full;
+        }
+    }
+}
+
+/* Every proposer runs the planner, but one step may allow the next, and a new build plan better. */
+static void replan(struct node *node)
+{
+    struct keeper *k = &node->keeper;
+    if (k->draft == NULL && k->epoch_planned != node->map->epoch && !planner_run(draft(node))) {
+        k->epoch_planned = node->map->epoch;
+        map_destroy(k->draft);
+        k->draft = NULL;
+    }
+}
+
+/* ---- proposing ------------------------------------------------------------------------------- */
+
+/* Each proposal is a whole map in the log, so many leaders must not all try again at once. */
+static void note_loss(struct node *node)
+{
+    struct keeper *k = &node->keeper;
+    k->losses += k->losses < LOSSES_COUNTED_MAX ? 1 : 0;
+    if (k->losses > LOSSES_FREE) {
+        k->pause_ticks = (uint32_t)(env_random(node->env) % (1u << (k->losses - LOSSES_FREE)));
+    }
+}
+
+static void on_done(struct router_request *request)
+{
+    struct node *node = container_of(request, struct node, keeper.request);
+    struct keeper *k = &node->keeper;
+    struct map *proposed = k->draft;
+    struct bytes reply = buf_bytes(&k->reply);
+    struct resp_value value = {.type = RESP_TYPE_ERROR};
+    uint32_t epoch = node->map->epoch;
+    k->draft = NULL;
+    k->is_under_way = false;
+    if (resp_value_read(&reply, &value) != STATUS_OK || value.type == RESP_TYPE_ERROR) {
+        k->applied_read = 0;
+    } else if (value.type == RESP_TYPE_SIMPLE && proposed != NULL) {
+        node_map_adopt(node, proposed);
+        proposed = NULL;
+        k->losses = 0;
+    } else {
+        node_map_stored(node, value.text);
+        if (proposed != NULL) {
+            note_loss(node);
+        }
+    }
+    map_destroy(proposed);
+    if (node->map->epoch > epoch) {
+        run(node);
+    }
+}
+
+/* Proposes the draft, or without one reads the stored map. */
+static void submit(struct node *node)
+{
+    struct keeper *k = &node->keeper;
+    const struct command *command =
+        command_by_id(k->draft != NULL ? COMMAND_ID_MAPSWAP : COMMAND_ID_GET);
+    struct buf text;
+    buf_init(&text, MAP_TEXT_BYTES_MAX);
+    if (k->draft != NULL) {
+        (void)planner_run(k->draft);
+        map_print(k->draft, &text);
+    }
+    struct bytes args[] = {bytes_of_text(command->name), bytes_of_text(MAP_KEY), buf_bytes(&text)};
+    buf_clear(&k->reply, KIB);
+    k->is_under_way = true;
+    k->request = (struct router_request){
+        .command = command,
+        .args = args,
+        .arg_count = (size_t)command->arity_min,
+        .resp = 2,
+        .stream = &k->stream,
+        .reply = &k->reply,
+        .done = on_done,
+    };
+    router_submit_to_group(node->router, NODE_GROUP_METADATA, &k->request);
+    buf_deinit(&text);
+}
+
+/* A proposer may die before it tells anybody, so the leader reads the map after each entry. */
+static void run(struct node *node)
+{
+    struct keeper *k = &node->keeper;
+    if (k->is_under_way || node->level < LEVEL_MAP || node->state != NODE_STATE_RUNNING ||
+        node->env->is_halted) {
+        return;
+    }
+    const struct replica *metadata = node->groups[NODE_GROUP_METADATA].replica;
+    bool leads = metadata != NULL && replica_is_settled(metadata);
+    if (k->pause_ticks > 0 && !leads) {
+        return;
+    }
+    report_nodes(node);
+    for (uint32_t g = 0; g < node_groups(node); g++) {
+        report_group(node, g);
+    }
+    if (leads) {
+        report_health(node);
+        replan(node);
+        k->draft = k->draft != NULL ? k->draft : node_spread(node);
+    } else {
+        node->spread = (struct spread){0};
+    }
+    if (k->draft != NULL) {
+        submit(node);
+    } else if (leads && k->applied_read != replica_applied(metadata)) {
+        k->applied_read = replica_applied(metadata);
+        submit(node);
+    } else {
+        k->losses = 0;
+    }
+}
+
+bool node_is_proposing(const struct node *node)
+{
+    return node->keeper.is_under_way && node->keeper.draft != NULL;
+}
+
+void node_keeper_tick(struct node *node)
+{
+    const struct map *durable = node->identity.map;
+    node->keeper.pause_ticks -= node->keeper.pause_ticks > 0 ? 1 : 0;
+    count_absences(node);
+    run(node);
+    if (durable != NULL && node_is_dismissed(durable, node->identity.number) &&
+        node->options.stop_wanted != NULL) {
+        env_log(node->env, ENV_LEVEL_INFO, "this node " NODE_REMOVED);
+        node->is_stop_wanted = true;
+    }
+}

@@ -1,0 +1,16 @@
+/* This module produces the reply text of INFO. */
+#ifndef NODE_REPORT_INFO_H
+#define NODE_REPORT_INFO_H
+
+#include "node/node_internal.h"
+
+/* Call this at the end of startup. Resident memory not accounted for becomes the baseline. */
+void info_start(struct node *node);
+
+/*
+ * Appends the named sections, each once, in a fixed order; "default" (also if none is named), "all"
+ * and "everything" stand for several. Unknown names add nothing.
+ */
+void info_write(struct node *node, const struct bytes *names, size_t count, struct buf *out);
+
+#endif
