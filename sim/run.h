@@ -6,10 +6,10 @@
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
 
-#include "sim/deaths.h"
-#include "sim/plan.h"
-#include "sim/steps.h"
-#include "sim/world.h"
+#include "sim/faults/member_steps.h"
+#include "sim/faults/txn_phases.h"
+#include "sim/machine/world.h"
+#include "sim/plans/plan.h"
 
 /*
  * A multi-node run with faults is extended until it meets these minimums, and fails if it cannot.
@@ -19,7 +19,7 @@
 #define RUN_FAULTS_MIN 5u
 #define RUN_LEADER_CHANGES_MIN 1u
 
-/* What a run may contain (tally.h). What happens to pages counts only beside RUN_LISTS. */
+/* What a run may contain (checkers/tally.h). What happens to pages counts only beside RUN_LISTS. */
 enum run_content {
     RUN_LISTS,
     RUN_CONVERTED,

@@ -2,18 +2,18 @@
 #ifndef SIM_RUN_INTERNAL_H
 #define SIM_RUN_INTERNAL_H
 
-#include "sim/deals.h"
-#include "sim/failover.h"
-#include "sim/ghosts.h"
-#include "sim/glut.h"
-#include "sim/heavy.h"
-#include "sim/large.h"
-#include "sim/objects.h"
-#include "sim/orphans.h"
+#include "sim/clients/busy_groups.h"
+#include "sim/clients/disk_filler.h"
+#include "sim/clients/dying.h"
+#include "sim/clients/large.h"
+#include "sim/clients/largest_value.h"
+#include "sim/clients/objects.h"
+#include "sim/clients/slow_reads.h"
+#include "sim/clients/txn/transactions.h"
+#include "sim/clients/whole_pipelines.h"
+#include "sim/plans/failover.h"
+#include "sim/plans/orphans.h"
 #include "sim/run.h"
-#include "sim/skew.h"
-#include "sim/slow_reads.h"
-#include "sim/writers.h"
 
 struct run {
     struct world world;
@@ -50,17 +50,17 @@ struct run {
 /* Takes a run from its first boot to its last comparison of replicas. */
 void run_phases(struct run *r);
 void run_for(struct run *r, uint64_t us);
-/* Lets the cluster grow and shrink, and judges the shares after each change (run_spread.c). */
+/* Lets the cluster grow and shrink, and judges the shares after each change (plans/spread.c). */
 void run_spread(struct run *r);
 /* Judges the shares once more, after healing. */
 void run_spread_judge(struct run *r);
-/* Tells a story about named locks (run_leases.c). */
+/* Tells a story about named locks (plans/leases_stories.c). */
 void run_leases(struct run *r);
-/* Tells the story of the plan `subscribers` (run_subscribers.c). */
+/* Tells the story of the plan `subscribers` (plans/subscribers_stories.c). */
 void run_subscribers(struct run *r);
-/* Restarts the nodes in turn, and judges what the clients of the others see (run_restarts.c). */
+/* Restarts the nodes in turn, and judges what the clients of the others see (plans/restarts.c). */
 void run_restarts(struct run *r);
-/* Tells stories about copied directories (run_copies.c). The second ends the run. */
+/* Tells stories about copied directories (plans/copies_stories.c). The second ends the run. */
 void run_copies(struct run *r);
 void run_copies_restore_all(struct run *r);
 /* Returns whether the event that the plan is meant to cause has happened. */

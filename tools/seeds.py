@@ -17,7 +17,7 @@ FAST, CHECKED = (
 PINNED = ROOT / "tests/seeds.txt"
 CHUNK_SEEDS = 100  # A suite of so many seeds demands rare events by itself (sim/README.md).
 SEED_LINE = re.compile(r"^(?:ok|FAIL) .*?\bseed=(\d+)\b.*\bhash=(\w+)")
-TLS = 2_000_000  # From this seed on, nodes use TLS (sim/sim_tls.h).
+TLS = 2_000_000  # From this seed on, nodes use TLS (sim/machine/tls.h).
 SCRIPTS = 1_000_000  # From this seed on, runs have scripts.
 STEPS_OF_A_MOVE = ["proposer", "metadata_leader", "group_leader", "source", "target", "hand_over"]
 
@@ -95,7 +95,7 @@ PLANS = [
         quotas={"runs with locks": {"*": 100}},
     ),
     Plan("locks", first(1, TLS), sample=1, quick=first(1, TLS), checked=1, sources=["src/tls/"]),
-    Plan("leases", first(6), sample=6, quick=[4], sources=["src/lock", "sim/run_leases"]),
+    Plan("leases", first(6), sample=6, quick=[4], sources=["src/lock", "sim/plans/leases"]),
     Plan(
         "users",
         first(64),
@@ -111,7 +111,7 @@ PLANS = [
         sample=12,
         quick=first(6),
         checked=4,
-        sources=["src/pubsub/", "src/notify/", "sim/run_subscribers"],
+        sources=["src/pubsub/", "src/notify/", "sim/plans/subscribers"],
         quotas={"runs with subscribers": {"*": 15}},
     ),
     Plan(
@@ -120,7 +120,7 @@ PLANS = [
         sample=10,
         quick=[1, 8],
         checked=1,
-        sources=["src/cluster/", "src/node/", "src/peer/", "sim/run_copies"],
+        sources=["src/cluster/", "src/node/", "src/peer/", "sim/plans/copies"],
         quotas={"runs with copies": {"*": 20}},
     ),
     Plan(
@@ -141,7 +141,7 @@ PLANS = [
         first(20),
         sample=4,
         quick=[2, 5],
-        sources=["src/cluster/", "src/node/", "sim/run_restarts"],
+        sources=["src/cluster/", "src/node/", "sim/plans/restarts"],
     ),
     Plan(
         "spread",

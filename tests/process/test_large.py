@@ -3,7 +3,7 @@
 and one that a kill -9 meets is whole or was never there.
 
 Other work on this machine can delay any write and cause an election, so both are only shown. The
-simulator judges them in virtual time (sim/heavy.h).
+simulator judges them in virtual time (sim/clients/largest_value.h).
 
 SEED=n repeats the random choices of a run (not its timing).
 """

@@ -2,7 +2,7 @@
 """Everything waits for one leader: what clients notice when it dies, or when its disk is full or slow.
 
 Other work on this machine can lengthen any pause, so pauses are only shown. The simulator judges
-them in virtual time (sim/failover.h).
+them in virtual time (sim/plans/failover.h).
 
 KILLS=n: how often the long test kills a leader.
 """

@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "harness.h"
-#include "sim/order.h"
+#include "sim/checkers/order.h"
 
 static struct world world;
 static struct order order;

@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "harness.h"
-#include "sim/pipeline.h"
-#include "sim/values.h"
+#include "sim/checkers/pipeline.h"
+#include "sim/clients/values.h"
 
 #define BATCH 200u
 #define ROUNDS 40u

@@ -1,0 +1,41 @@
+/*
+ * Clients that work on objects of every type with pages, under all faults. One client, the
+ * keeper, writes. It has at most one write in flight per family of keys (checkers/object_model.h),
+ * so the states of a family form one known sequence. The other clients read at the same moments.
+ * Each reply must show one state, no older than any that was acknowledged or seen before the read
+ * was sent.
+ *
+ * A write with an unknown outcome may take effect at any time. The keeper goes on if a read shows
+ * that it has. Otherwise it deletes the family's keys and takes new ones.
+ */
+#ifndef SIM_CLIENTS_OBJECTS_H
+#define SIM_CLIENTS_OBJECTS_H
+
+#include "sim/checkers/tally.h"
+#include "sim/clients/workload.h"
+
+struct objects {
+    struct world *world;
+    struct workload *workload; /* decides which errors are allowed, and when clients stop */
+    bool is_on;
+    bool has_sets;
+    /* These count what has certainly happened to objects with pages. */
+    struct tally converted;
+    struct tally removed;
+    struct tally renamed;
+    struct tally on_paged_sets;
+    /* private */
+    struct prng prng;
+    struct family *families;
+    struct object_client *clients;
+    unsigned name_next;
+};
+
+void objects_init(struct objects *o, struct workload *workload, bool is_on, bool has_sets);
+void objects_deinit(struct objects *o);
+void objects_start(struct objects *o);
+/* Starts a client that reads all keys through `node`, retrying until it has all answers. */
+void objects_read_all(struct objects *o, unsigned node);
+bool objects_is_idle(const struct objects *o);
+
+#endif

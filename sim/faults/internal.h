@@ -1,0 +1,25 @@
+/* Declarations shared by the files that inject faults. */
+#ifndef SIM_FAULTS_INTERNAL_H
+#define SIM_FAULTS_INTERNAL_H
+
+#include "sim/faults/faults.h"
+
+/* Returns the leader of a random group, or NULL if none is known. */
+struct sim_env *faults_pick_leader(struct faults *f);
+/* Returns a machine that is up, preferring leaders, or NULL if all are down. */
+struct sim_env *faults_pick_machine(struct faults *f);
+/* Returns whether a majority with all data remains if one more machine stays down for long. */
+bool faults_can_spare_one(const struct faults *f);
+
+/* Fills the disks of one, some or all machines, as another program would. */
+void faults_inject_fill(struct faults *f, struct sim_env *e);
+/* Flips a bit on a machine that can be spared, whether it is up or down. */
+void faults_inject_rot(struct faults *f);
+void faults_inject_lost_rows(struct faults *f);
+/*
+ * Keeps the machine down until it needs snapshots, then kills a sender or receiver during the
+ * transfer, up to three times.
+ */
+void faults_inject_install(struct faults *f, struct sim_env *e);
+
+#endif

@@ -1,0 +1,117 @@
+/* How a machine is set up: the options of its node, and what an operator changes about it. */
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/level.h"
+#include "sim/machine/internal.h"
+
+/* Replicas must stay equal although one pauses at every page and another never does (STEP-4). */
+static uint32_t pick_step_work(struct sim_env *e)
+{
+    static const uint32_t works[] = {WORK_PAGE, 2 * WORK_PAGE, 4 * WORK_PAGE, 10 * WORK_PAGE, 0};
+    uint32_t work = works[prng_below(&e->prng, sizeof works / sizeof works[0])];
+    if (!e->options.has_large_values || work == 0) {
+        return work;
+    }
+    /* With a job for every few pages, reading 2 MiB could take longer than a request may. */
+    return e->options.request_timeout_ms == 0 ? 10 * WORK_PAGE : 0;
+}
+
+static void on_lock_seen(struct env *env, uint32_t group, const struct lock_notice *notice)
+{
+    const struct sim_env *e = sim_env_of(env);
+    const struct sim_network *n = e->network;
+    (void)group;
+    if (n->lock_seen != NULL && !e->is_copy) {
+        n->lock_seen(n->owner, notice);
+    }
+}
+
+struct node_options sim_env_node_options(struct sim_env *e)
+{
+    const struct sim_env_options *o = &e->options;
+    return (struct node_options){
+        .data_dir = e->dir,
+        .listen = e->addresses[SIM_PORT_CLIENT],
+        .log_segment_bytes = o->log_segment_bytes,
+        .log_segments = o->log_segments,
+        .store_write_back_rows = o->store_write_back_rows,
+        .store_write_back_bytes = o->store_write_back_bytes,
+        .cache_memory = o->cache_memory,
+        .buffer_memory = o->buffer_memory,
+        .trailing_bytes = o->trailing_bytes,
+        .payload_bytes = o->payload_bytes,
+        .missed_bytes = o->missed_bytes,
+        .snapshot_rate = o->snapshot_rate,
+        .snapshot_chunk_bytes = o->snapshot_chunk_bytes,
+        .disk_reserve = o->disk_reserve,
+        .open_engine = sim_engine_open,
+        .open_engine_ctx = e,
+        .cluster = o->cluster,
+        .join = e->seeds[0] != NULL ? e->seeds : NULL,
+        .peer_listen = o->cluster != NULL || o->may_grow ? e->addresses[SIM_PORT_PEER] : NULL,
+        .groups = o->groups,
+        .election_timeout_ms = o->election_timeout_ms,
+        .request_timeout_ms = o->request_timeout_ms,
+        .down_ms = o->down_ms,
+        .down_out_ms = o->down_out_ms,
+        .spread_after_ms = o->spread_after_ms,
+        .weight = o->weight,
+        .zone = o->zone,
+        .password_cost = 1,
+        .stop_wanted = sim_env_stop_wanted,
+        .stop_wanted_owner = e,
+        .is_expiry_off = o->is_expiry_off,
+        .levels_unknown = e->is_older ? LEVEL_NEWEST - e->options.older_level : 0,
+        .step_work = o->has_small_steps ? pick_step_work(e) : 0,
+        .piece_keys = o->piece_keys,
+        .lock_seen = on_lock_seen,
+    };
+}
+
+void sim_env_vacate(struct sim_env *e, enum sim_crash kind)
+{
+    e->is_kept_down = true;
+    if (e->is_up) {
+        sim_env_crash(e, kind);
+    }
+    e->is_vacant = true;
+}
+
+void sim_env_renew(struct sim_env *e)
+{
+    ensure(e->is_vacant && !e->is_up);
+    world_trace(e->world, "%s is a new machine", e->name);
+    sim_disk_wipe(&e->disk, e->root);
+    e->is_vacant = false;
+    e->is_removed = false;
+    e->has_joined = true;
+    e->number = 0;
+    e->options.cluster = NULL;
+    e->options.groups = 0;
+}
+
+void sim_env_move(struct sim_env *e)
+{
+    ensure(!e->is_up);
+    e->moves++;
+    char *client = e->addresses[SIM_PORT_CLIENT];
+    char *peer = e->addresses[SIM_PORT_PEER];
+    (void)snprintf(client, SIM_ADDRESS_BYTES, "n%u-%u:7379", e->index + 1, e->moves);
+    (void)snprintf(peer, SIM_ADDRESS_BYTES, "n%u-%u:17379", e->index + 1, e->moves);
+    world_trace(e->world, "%s moves to %s", e->name, peer);
+}
+
+void sim_env_set_seeds(struct sim_env *e, enum sim_port port)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < e->network->machine_count; i++) {
+        const struct sim_env *other = e->network->machines[i];
+        if (other != e && !other->is_vacant) {
+            e->seeds[count] =
+                memcpy(e->seed_texts[count], other->addresses[port], SIM_ADDRESS_BYTES);
+            count++;
+        }
+    }
+    e->seeds[count] = NULL;
+}

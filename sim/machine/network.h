@@ -1,0 +1,139 @@
+/*
+ * The simulated network: byte streams between machines, and between clients and machines. It
+ * resolves addresses, delays and fragments data, and breaks connections. It models TCP, so packet
+ * loss appears as delay, and a cut link holds data back until it heals.
+ */
+#ifndef SIM_MACHINE_NETWORK_H
+#define SIM_MACHINE_NETWORK_H
+
+#include "base/bytes.h"
+#include "base/list.h"
+#include "base/prng.h"
+#include "sim/machine/world.h"
+
+#define SIM_NODES_MAX 6u
+#define SIM_CLIENTS_MAX 28u
+/* Hosts are the endpoints of links. Machines are numbered first, then clients. */
+#define SIM_HOSTS_MAX (SIM_NODES_MAX + SIM_CLIENTS_MAX)
+#define SIM_ADDRESS_BYTES 32
+
+struct lock_notice;
+struct sim_env;
+struct sim_tls;
+
+enum sim_port {
+    SIM_PORT_CLIENT, /* "n1:7379" */
+    SIM_PORT_PEER,   /* "n1:17379" */
+    SIM_PORT_COUNT,
+};
+
+/* One direction from one host to another. */
+struct sim_link {
+    unsigned cuts;           /* faults that cut it now; 0 if it is open */
+    unsigned loss_per_mille; /* chance that a chunk is resent after 200 ms, then 400, ... */
+    uint64_t delay_us_max;   /* added to the latency */
+};
+
+struct sim_network_options {
+    uint64_t latency_us_max; /* one way */
+    uint64_t connect_timeout_us_max;
+    uint64_t window_bytes;          /* unread bytes beyond which writes wait for drained() */
+    unsigned short_write_per_mille; /* chance that env_conn_write returns false */
+    /* Until healing, this share of short writes waits up to 500 ms for drained(). */
+    unsigned slow_write_per_mille;
+    unsigned tiny_chunk_per_mille;
+    uint64_t link_bytes_per_s; /* sending speed of each host; 0 means unlimited */
+};
+
+struct sim_network {
+    struct world *world;
+    struct sim_network_options options;
+    struct sim_env *machines[SIM_NODES_MAX];
+    unsigned machine_count;
+    struct sim_tls *tls; /* NULL if the run has no TLS */
+    /* If set, this is called just before a machine crashes, while it is still up. */
+    void (*crashing)(void *owner, const struct sim_env *e);
+    /* If set, this is called after each turn that a node has survived. It may crash the machine. */
+    void (*turned)(void *owner, struct sim_env *e);
+    /* If set, this is called whenever any replica changes a named lock. */
+    void (*lock_seen)(void *owner, const struct lock_notice *notice);
+    void *owner;                     /* passed to these three */
+    const struct sim_env *answering; /* the machine whose bytes a client has last been given */
+    /* Up to this time, some data is on its way for longer than the usual latency. */
+    uint64_t late_until_us;
+    /* These say when the first machine last accepted, made or closed a connection to the second. */
+    uint64_t relinked_us[SIM_NODES_MAX][SIM_NODES_MAX];
+    /* private */
+    struct prng prng;
+    struct list conns; /* struct sim_conn */
+    uint64_t conn_count;
+    uint64_t sending_until_us[SIM_HOSTS_MAX]; /* when each host's wire is free again */
+    struct sim_link links[SIM_HOSTS_MAX][SIM_HOSTS_MAX];
+};
+
+void sim_network_init(struct sim_network *n,
+                      struct world *world,
+                      const struct sim_network_options *options);
+/* Call this after the machines have been deinitialized. */
+void sim_network_deinit(struct sim_network *n);
+static inline unsigned sim_host_of_client(unsigned client)
+{
+    return SIM_NODES_MAX + client;
+}
+
+/* ---- a client's end of a connection ---------------------------------------------------------- */
+
+struct sim_conn; /* lives as long as the network */
+
+struct sim_client_events {
+    void (*connected)(void *owner);
+    void (*read)(void *owner, struct bytes bytes);
+    /* This is the last callback: the connection was refused, timed out, was closed or broke. */
+    void (*ended)(void *owner);
+};
+
+/* Starts connecting; connected() or ended() follows. Send only after connected(). */
+struct sim_conn *sim_connect(struct sim_network *n,
+                             unsigned host,
+                             const char *address,
+                             const struct sim_client_events *events,
+                             void *owner);
+void sim_conn_send(struct sim_conn *conn, struct bytes bytes);
+/* A paused client reads nothing, so replies fill the window. Resuming delivers what has arrived. */
+void sim_conn_pause(struct sim_conn *conn);
+void sim_conn_resume(struct sim_conn *conn);
+/* Returns how many bytes the client has sent that the node has not read. */
+size_t sim_conn_unread(const struct sim_conn *conn);
+/* Returns the connection's number in the trace. */
+uint64_t sim_conn_id(const struct sim_conn *conn);
+/* Closes the client's end without a callback. Sent data still arrives; a reply causes a reset. */
+void sim_conn_hangup(struct sim_conn *conn);
+/* Simulates a client that dies with unread replies. The node gets a reset; no callback follows. */
+void sim_conn_reset(struct sim_conn *conn);
+/* Returns whether the node has closed its end or died. */
+bool sim_conn_is_noticed(const struct sim_conn *conn);
+/* Returns when the node was told of the end of input, closed its end or died, or UINT64_MAX. */
+uint64_t sim_conn_over_us(const struct sim_conn *conn);
+/* Returns whether two machines have an intact connection, and no fault is on their link. */
+bool sim_network_is_linked(const struct sim_network *n, unsigned a, unsigned b);
+
+/* ---- faults ---------------------------------------------------------------------------------- */
+
+/*
+ * Blocks one direction of a link until a matching sim_network_uncut; cuts nest. Data and connection
+ * attempts wait unless they time out, and some connections break in the meantime.
+ */
+void sim_network_cut(struct sim_network *n, unsigned from, unsigned to);
+void sim_network_uncut(struct sim_network *n, unsigned from, unsigned to);
+/* Heals all links. */
+void sim_network_heal(struct sim_network *n);
+/* Breaks a random connection of this machine amid its bytes in flight. Returns false if none. */
+bool sim_network_break_one(struct sim_network *n, const struct sim_env *e);
+/*
+ * Breaks a connection between machines at one end only. The data that this end had sent arrives up
+ * to seconds later, when a new connection may already exist. Returns false if there is no such
+ * connection.
+ */
+bool sim_network_delay_last_bytes(struct sim_network *n);
+
+#endif

@@ -1,0 +1,140 @@
+/* The plan of a run: all the parameters that are derived from the seed before the run starts. */
+#ifndef SIM_PLANS_PLAN_H
+#define SIM_PLANS_PLAN_H
+
+#include "sim/clients/blocking/waiters.h"
+#include "sim/clients/dying.h"
+#include "sim/clients/locks/locks.h"
+#include "sim/clients/subscribers.h"
+#include "sim/clients/txn/transactions.h"
+#include "sim/clients/users.h"
+#include "sim/clients/workload.h"
+#include "sim/faults/faults.h"
+#include "sim/plans/members_stories.h"
+
+#define PLAN_FOUNDERS_MAX 5u
+#define PLAN_WEIGHT_MAX 3u
+#define PLAN_CLUSTER_BYTES (PLAN_FOUNDERS_MAX * SIM_ADDRESS_BYTES)
+
+/* These seeds all have scripts, and neither large nor heavy values, which would only cost time. */
+#define PLAN_SCRIPTS_SEED_MIN 1000000u
+#define PLAN_SCRIPTS_SEED_MAX 1999999u
+
+static inline bool plan_is_for_scripts(uint64_t seed)
+{
+    return seed >= PLAN_SCRIPTS_SEED_MIN && seed <= PLAN_SCRIPTS_SEED_MAX;
+}
+
+enum plan_kind {
+    PLAN_SOLE,     /* a single-node cluster */
+    PLAN_CALM,     /* no faults, no elections */
+    PLAN_FAILOVER, /* measures write downtime when leaders fail */
+    PLAN_LEADERS,  /* a leader is killed every few seconds */
+    PLAN_MIXED,
+    PLAN_NETWORK,
+    PLAN_PAUSES,
+    PLAN_CRASHES,     /* one machine or all of them crash */
+    PLAN_WIPE,        /* one machine loses its disk */
+    PLAN_SNAPSHOTS,   /* replicas need snapshots, and machines die during transfers */
+    PLAN_GARBAGE,     /* crashes during the log's garbage collection */
+    PLAN_FULL,        /* disks fill up */
+    PLAN_ROT,         /* bits flip, and an operator rebuilds the node */
+    PLAN_EXPIRY,      /* many keys with a time to live, clocks that jump, leaders that die */
+    PLAN_DEALS,       /* many transactions, whose participants die or are cut off */
+    PLAN_GATEWAYS,    /* measures how long a dead gateway's keys stay locked */
+    PLAN_WAITERS,     /* a short run for blocking pops, which no seed picks by itself */
+    PLAN_LOCKS,       /* the same for named locks */
+    PLAN_USERS,       /* the same for users and passwords */
+    PLAN_SUBSCRIBERS, /* the same for pub/sub and key events */
+    PLAN_LARGE,       /* the same for scripts that list keys, and for transactions in pieces */
+    PLAN_COPIES,      /* the same for the stories of copies_stories.c */
+    PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
+    PLAN_REJOINS,     /* This and the next two are the scenarios of members_stories.h. */
+    PLAN_HEIRS,
+    PLAN_LEARNERS,
+    PLAN_SPREAD,   /* three nodes with many groups become six and then four */
+    PLAN_LEASES,   /* the stories of leases_stories.c */
+    PLAN_RESTARTS, /* measures the pauses of a rolling restart */
+    PLAN_KIND_COUNT,
+};
+
+/* These are the variations of PLAN_SPREAD. */
+struct plan_spread {
+    bool has_zones;
+    bool has_weights;
+    bool has_reweighing; /* A node restarts with another weight. */
+    bool has_death;      /* One of the two nodes that go is dead. */
+    bool has_skew;       /* In the end a few groups get most of the load. */
+};
+
+/* These are the variations of PLAN_SUBSCRIBERS that subscribers_stories.c tells. */
+enum plan_story {
+    STORY_NONE,
+    STORY_SPARED,      /* Nothing happens that excuses disconnecting a subscriber. */
+    STORY_LASTING_CUT, /* Amid other faults, two nodes stay apart for long. */
+};
+
+struct plan {
+    enum plan_kind kind;
+    unsigned nodes;    /* machines */
+    unsigned founders; /* The other machines are vacant at first. */
+    bool has_faults;
+    bool is_hard_start; /* faults begin before the cluster has formed */
+    uint64_t faults_us; /* minimum length of the fault phase */
+    char cluster[PLAN_CLUSTER_BYTES];
+    struct sim_network_options network;
+    struct sim_env_options env; /* shared by all nodes, except for clock skew */
+    int64_t skew_ppm[SIM_NODES_MAX];
+    uint32_t weights[SIM_NODES_MAX]; /* 0: the default */
+    const char *zones[SIM_NODES_MAX];
+    struct workload_options workload;
+    struct deals_options deals;
+    struct ghosts_options ghosts;
+    struct waiters_options waiters;
+    struct tenants_options tenants;
+    struct bearers_options bearers;
+    struct subscribers_options subscribers; /* Any plan may set is_on. */
+    enum plan_story story;
+    bool has_writers; /* see clients/whole_pipelines.h */
+    bool has_large;   /* see clients/large.h */
+    bool has_objects; /* see clients/objects.h */
+    bool has_sets;    /* The objects include sets and sorted sets. */
+    bool has_heavy;   /* see clients/largest_value.h */
+    struct faults_options faults;
+    struct admin_options admin;
+    enum scenario_kind scenario;
+    struct plan_spread spread;
+};
+
+static inline bool plan_is_short(const struct plan *plan)
+{
+    return plan->kind >= PLAN_WAITERS;
+}
+
+static inline bool plan_has_slow_reads(const struct plan *plan)
+{
+    return plan->nodes > 1 && plan->env.miss_per_mille > 0 && plan->env.buffer_memory == 0 &&
+           !plan_is_short(plan);
+}
+
+const char *plan_name(enum plan_kind kind);
+/* Makes the first `count` machines the founders. */
+void plan_set_founders(struct plan *plan, unsigned count);
+/* Turns a plan into one whose operator changes the members (members.c). */
+void plan_pick_members(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_COPIES (copies.c). */
+void plan_pick_copies(struct plan *plan, uint64_t seed, struct prng *p);
+/* Turns a plan into PLAN_LARGE (large.c). */
+void plan_pick_large(struct plan *plan, uint64_t seed, struct prng *p);
+/* Turns a plan into PLAN_LOCKS (locks.c). */
+void plan_pick_locks(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_USERS (users.c). */
+void plan_pick_users(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_SUBSCRIBERS (subscribers.c). */
+void plan_pick_subscribers(struct plan *plan, struct prng *p);
+/* Adds tenants to the plans of some seeds. It draws no number, so the other runs stay the same. */
+void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced);
+/* `forced` overrides the kind that the seed picks, unless it is PLAN_KIND_COUNT. */
+void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind forced);
+
+#endif
