@@ -11,9 +11,7 @@
 #include <stdint.h>
 
 #include "base/prng.h"
-
-#define MS_US ((uint64_t)1000)
-#define SECOND_US ((uint64_t)1000000)
+#include "base/units.h"
 
 /* SIM_FAULT(name, text) lists every kind of fault. README.md describes them. */
 #define SIM_FAULTS(SIM_FAULT)                                                                      \

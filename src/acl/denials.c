@@ -2,10 +2,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "protocol/resp_writer.h"
 
-#define MS_US 1000u
-#define SECOND_MS 1000.0
 /* As in Redis, a denial is counted with one of so many newest entries, if that is so young. */
 #define ALIKE_ENTRIES 10u
 #define ALIKE_US 60000000u

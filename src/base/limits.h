@@ -2,8 +2,7 @@
 #ifndef BASE_LIMITS_H
 #define BASE_LIMITS_H
 
-#define KIB (1024u)
-#define MIB (1024u * 1024u)
+#include "base/units.h"
 
 #define LIMIT_VALUE_BYTES (64u * MIB)
 #define LIMIT_KEY_BYTES (64u * KIB)

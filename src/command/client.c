@@ -4,9 +4,8 @@
 #include <stdio.h>
 
 #include "acl/users.h"
+#include "base/units.h"
 #include "command/command.h"
-
-#define SECOND_US 1000000u
 
 void client_init(struct client *c, uint64_t id, const char *peer, const char *local)
 {

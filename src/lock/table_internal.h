@@ -7,8 +7,6 @@
 #include "base/omap.h"
 #include "lock/table.h"
 
-#define MS_US 1000u
-
 /* These numbers are stored on disk, so only append to them. */
 enum lease_kind {
     LEASE_WAITER = 1,

@@ -9,7 +9,6 @@
 
 #include "base/limits.h"
 
-#define SECOND_US 1000000u
 #define LINE_BYTES 256u
 
 static uint64_t micros(const struct timeval *time)

@@ -1,8 +1,7 @@
 #include "metrics/latency.h"
 
 #include "base/assert.h"
-
-#define SECOND_MS 1000u
+#include "base/units.h"
 
 const char *latency_name(unsigned event)
 {

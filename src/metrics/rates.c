@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/units.h"
 
 #define PLACES (RATES_STEPS + 1)
-#define SECOND_US 1000000u
 
 /* Clears the steps since the last note, in which the node was idle. */
 static void advance(struct rates *r, uint64_t step)

@@ -1,12 +1,11 @@
 /* This file gives commands access to the node: settings, clock, statistics and shutdown. */
+#include "base/units.h"
 #include "node/node_internal.h"
-
-#define MILLISECOND_US 1000u
 
 static uint64_t wall_us(void *owner)
 {
     struct node *node = owner;
-    return env_wall_ms(node->env) * MILLISECOND_US;
+    return env_wall_ms(node->env) * MS_US;
 }
 
 /* An acknowledged write is on a majority of voters. Returns that number minus the leader. */

@@ -1,9 +1,9 @@
 /* This file has the lifecycle, and lets replies wait for the acknowledgements of other nodes. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "pubsub/pubsub_internal.h"
 
-#define MS_US 1000u
 /* The outbox is sent before the turn ends if it has grown this large. */
 #define OUTBOX_BYTES_MAX (256u * KIB)
 

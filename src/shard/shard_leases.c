@@ -4,10 +4,10 @@
  * so a stall of its loop or its disk ends no lease (LOCK-4).
  */
 #include "base/mem.h"
+#include "base/units.h"
 #include "command/locks.h"
 #include "shard/shard_internal.h"
 
-#define MS_US 1000u
 /* The timer fires at least this often while there are leases, because stalls show in its delay. */
 #define TICK_US ((uint64_t)250 * MS_US)
 /* A longer delay of the timer, or a longer time without an applied entry, is a stall. */

@@ -3,11 +3,10 @@
 #define WAIT_WAITS_INTERNAL_H
 
 #include "base/omap.h"
+#include "base/units.h"
 #include "peer/peers.h"
 #include "wait/record.h"
 #include "wait/waits.h"
-
-#define MS_US 1000u
 
 /* Counts the names that one gateway waits for. */
 struct wait_load {

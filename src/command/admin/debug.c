@@ -3,12 +3,12 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/units.h"
 #include "command/admin/admin.h"
 #include "command/command.h"
 #include "command/help.h"
 #include "protocol/resp_writer.h"
 
-#define SECOND_US 1000000.0
 #define SLEEP_SECONDS_MAX 86400.0
 #define NUMBER_BYTES 64u
 #define SHOWN_BYTES 128

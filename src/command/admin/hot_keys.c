@@ -4,11 +4,11 @@
 
 #include "base/assert.h"
 #include "base/crc.h"
+#include "base/units.h"
 #include "data/slot.h"
 #include "protocol/resp_writer.h"
 
 #define COUNT_DEFAULT 10
-#define SECOND_MS 1000u
 /* Each tick takes this fraction from all counts, so they stand for about as many seconds. */
 #define DECAY_PART 4u
 /* A key that has had fewer samples may have had them by chance, among very many keys. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/units.h"
 #include "command/admin/admin.h"
 #include "command/command.h"
 #include "command/version.h"
@@ -12,7 +13,6 @@
 #define INFO_BYTES_MAX (4u * MIB)
 /* INFO ignores section names beyond this count, which exceeds the number of sections. */
 #define INFO_NAMES_MAX 64u
-#define SECOND_US 1000000u
 #define TIME_TEXT_BYTES 24u
 
 static enum command_result info_run(struct command_call *call);

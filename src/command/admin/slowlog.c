@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "command/secret.h"
 #include "protocol/resp_writer.h"
 
@@ -12,7 +13,6 @@
 #define ARGS_SHOWN 32u
 #define ARG_BYTES_SHOWN 128u
 #define ENTRY_FIELDS 6u
-#define SECOND_MS 1000u
 #define MORE_BYTES 64u /* "... (n more bytes)" */
 
 static_assert(ARGS_SHOWN * (ARG_BYTES_SHOWN + MORE_BYTES + RESP_FRAME_BYTES_MAX) <

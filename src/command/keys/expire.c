@@ -1,5 +1,6 @@
 /* Commands about key expiry: the EXPIRE family, the TTL family and PERSIST. */
 #include "base/assert.h"
+#include "base/units.h"
 #include "command/command.h"
 #include "command/keys/expiry.h"
 #include "keyspace/string.h"
@@ -231,11 +232,10 @@ static enum command_result persist_run(struct command_call *call)
 
 #define TTL_NO_KEY (-2)
 #define TTL_NO_EXPIRY (-1)
-#define MS_PER_SECOND 1000u
 
 static uint64_t to_seconds(uint64_t ms)
 {
-    return (ms + MS_PER_SECOND / 2) / MS_PER_SECOND;
+    return (ms + SECOND_MS / 2) / SECOND_MS;
 }
 
 /* Replies with the key's expiry, counted from now if is_relative and from 1970 otherwise. */

@@ -6,10 +6,9 @@
 #include "command/keys/expiry.h"
 
 #include "base/assert.h"
+#include "base/units.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
-
-#define MS_PER_SECOND 1000
 
 bool expiry_option(struct bytes word, enum expiry_form *out_form)
 {
@@ -42,10 +41,10 @@ static bool to_absolute(struct command_call *call,
     ensure(call->now_ms <= INT64_MAX);
     bool in_seconds = form == EXPIRY_EX || form == EXPIRY_EXAT;
     bool is_relative = form == EXPIRY_EX || form == EXPIRY_PX;
-    if (in_seconds && (value > INT64_MAX / MS_PER_SECOND || value < INT64_MIN / MS_PER_SECOND)) {
+    if (in_seconds && (value > INT64_MAX / SECOND_MS || value < INT64_MIN / SECOND_MS)) {
         return fail_time(call);
     }
-    int64_t value_ms = in_seconds ? value * MS_PER_SECOND : value;
+    int64_t value_ms = in_seconds ? value * SECOND_MS : value;
     int64_t base_ms = is_relative ? (int64_t)call->now_ms : 0;
     if (value_ms > INT64_MAX - base_ms) {
         return fail_time(call);

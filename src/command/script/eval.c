@@ -4,6 +4,7 @@
  */
 #include "base/level.h"
 #include "base/prng.h"
+#include "base/units.h"
 #include "command/admin/admin.h"
 #include "command/pubsub.h"
 #include "command/rights.h"
@@ -11,7 +12,6 @@
 #include "protocol/resp_writer.h"
 
 #define KEYS_AT 3u
-#define MS_US 1000u
 /* A script's further refusals do not reach ACL LOG. */
 #define DENIALS_BYTES_MAX (4u * KIB)
 /* INFO asks the kernel about the process, and looks at every client. */

@@ -4,9 +4,9 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/fiber.h"
+#include "base/units.h"
 #include "protocol/resp_writer.h"
 
-#define MS_US 1000u
 #define US_WORK 1000u
 /* The paused scripts share this much of a turn, and one alone takes half of it. */
 #define SHARED_COST (8000u * US_WORK)

@@ -1,9 +1,9 @@
 /* This file runs the jobs that prepare commands, and lets them wait. */
 #include "base/mem.h"
+#include "base/units.h"
 #include "command/admin/cluster.h"
 #include "gateway/catalog/internal.h"
 
-#define MS_US 1000u
 #define STEP_PAUSE_MS 1u
 #define CLAIM_PAUSE_MS 5u
 /* A connection has one job at most, but those of clients that have gone run to their end. */

@@ -1,9 +1,9 @@
 /* This file finds the program for FCALL, and answers the subcommands of FUNCTION that only read. */
 #include "base/glob.h"
+#include "base/units.h"
 #include "command/rdb/string.h"
 #include "gateway/catalog/internal.h"
 
-#define MS_US 1000u
 /* STATS shows this much of a running command, like SLOWLOG. */
 #define SHOWN_ARGS 32u
 #define SHOWN_BYTES 128u

@@ -5,9 +5,9 @@
  */
 #include "base/endian.h"
 #include "base/level.h"
+#include "base/units.h"
 #include "gateway/catalog/internal.h"
 
-#define MS_US 1000u
 #define AT_IS_LATE 8u
 /* The seed is stored this soon after the cluster has reached its level. */
 #define SEED_PAUSE_MS 50u

@@ -3,10 +3,9 @@
 #ifndef GATEWAY_LOCKER_INTERNAL_H
 #define GATEWAY_LOCKER_INTERNAL_H
 
+#include "base/units.h"
 #include "gateway/locker/locker.h"
 #include "protocol/resp_reply.h"
-
-#define MS_US 1000u
 
 struct locker {
     struct locker_options options;

@@ -1,10 +1,9 @@
 /* This file acts on all connections of a node: CLIENT LIST, KILL, PAUSE and the idle timeout. */
 #include "base/assert.h"
+#include "base/units.h"
 #include "command/admin/admin.h"
 #include "gateway/session/internal.h"
 
-#define MS_US 1000u
-#define SECOND_US 1000000u
 #define IDLE_CHECK_MS 1000u
 
 static struct session *session_of(struct list *link)

@@ -2,6 +2,7 @@
 #include "acl/rights.h"
 #include "base/assert.h"
 #include "base/level.h"
+#include "base/units.h"
 #include "command/admin/admin.h"
 #include "command/admin/client_tracking.h"
 #include "command/admin/login.h"
@@ -11,7 +12,6 @@
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
-#define MS_US 1000u
 /* Starting a command takes about this many steps, and so many more for each argument. */
 #define COMMAND_STEPS 200u
 #define ARGUMENT_STEPS 100u

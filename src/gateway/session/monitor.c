@@ -2,10 +2,10 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/units.h"
 #include "command/monitor_text.h"
 #include "gateway/session/internal.h"
 
-#define SECOND_MS 1000u
 #define LINE_BYTES_KEPT (4u * KIB)
 #define LINE_BYTES_MAX (MONITOR_CALL_BYTES_MAX + KIB) /* with the time */
 

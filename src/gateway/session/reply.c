@@ -4,11 +4,11 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "command/admin/admin.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 
-#define MS_US 1000u
 #define FREE_REQUESTS_MAX 4096u
 #define NOTE_BYTES_KEPT 256u
 /* MULTI and QUEUED replies wait for the reply to EXEC only up to this total size. */

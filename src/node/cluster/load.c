@@ -5,12 +5,12 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "node/node_internal.h"
 #include "protocol/resp_writer.h"
 
 /* A rate is the mean over this many ticks, so it is exactly 0 that long after the last command. */
 #define STEPS 4u
-#define SECOND_MS 1000u
 
 struct load_of_group {
     struct shard_load steps[STEPS]; /* counted here */

@@ -1,17 +1,16 @@
 /* This file answers the DOUGONG subcommands with this node's view of the cluster. */
+#include "command/admin/cluster.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "command/admin/cluster.h"
+#include "base/units.h"
 #include "data/slot.h"
 #include "node/node_internal.h"
 #include "node/version.h"
 #include "placement/moves.h"
 #include "protocol/resp_writer.h"
-
-#define SECOND_US 1000000u
-#define MILLISECOND_US 1000u
 
 static struct cluster_node_list replicas_of(const struct node *node, uint32_t group)
 {
@@ -231,7 +230,7 @@ static void write_transaction(void *ctx, const struct txn_shown *shown)
         .is_coordinator = shown->is_coordinator,
         .group = shown->group,
         .state = shown->state,
-        .age_ms = shown->age_us / MILLISECOND_US,
+        .age_ms = shown->age_us / MS_US,
         .participants = shown->participants,
         .participant_count = shown->participant_count,
         .gateway = gateway_of(w->node, &shown->id),

@@ -4,11 +4,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/units.h"
 #include "command/version.h"
 #include "node/report/info_commands.h"
 #include "node/version.h"
 
-#define SECOND_US 1000000u
 #define DAY_SECONDS 86400u
 #define ARCH_BITS (8u * (unsigned)sizeof(void *))
 /* Redis ids have this many hexadecimal digits. Ours are shorter and are padded with zeros. */
