@@ -2,7 +2,19 @@
 # those below. Run one by hand: build/check/tests/unit/test_base_bytes [part of a test's name].
 unit_tests = {
     'ring': ['errors', 'ketama', 'schemes', 'score'],
-    'base': ['blob', 'bytes', 'crc', 'fiber', 'glob', 'list', 'omap', 'prng', 'shared', 'status'],
+    'base': [
+        'blob',
+        'bytes',
+        'codec',
+        'crc',
+        'fiber',
+        'glob',
+        'list',
+        'omap',
+        'prng',
+        'shared',
+        'status',
+    ],
     'env': ['timers'],
     'adapters': ['uv_connect', 'uv_env', 'uv_net'],
     'config': ['amount', 'options', 'options_access', 'options_ports', 'parser'],
