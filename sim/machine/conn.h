@@ -107,7 +107,7 @@ static inline void sim_network_note_late(struct sim_network *n, uint64_t until_u
     }
 }
 
-/* ---- pipe.c ------------------------------------------------------------------------------ */
+/* ---- pipe.c ---------------------------------------------------------------------------------- */
 
 void sim_pipe_put(struct sim_end *from, enum sim_chunk_kind kind, struct bytes bytes);
 /* Sends the bytes in random chunks: usually a few, sometimes many tiny ones. */
@@ -125,7 +125,7 @@ void sim_pipe_consumed(struct sim_end *from, size_t size);
 /* Resumes delivery after the link has healed or the receiving machine is back. */
 void sim_pipe_resume(struct sim_end *from);
 
-/* ---- network.c --------------------------------------------------------------------------- */
+/* ---- network.c ------------------------------------------------------------------------------- */
 
 struct sim_conn *sim_conn_create(struct sim_network *n, unsigned host, const char *address);
 /* Delivers a chunk from the other end. The chunk is only borrowed. */

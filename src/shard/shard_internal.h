@@ -568,7 +568,7 @@ MUST_CHECK bool shard_ahead_await(struct shard *s, struct bytes row_key);
 /* Frees memory only; no request is answered. */
 void shard_ahead_deinit(struct shard *s);
 
-/* ---- txn/walk.c ---------------------------------------------------------------------------- */
+/* ---- txn/walk.c ------------------------------------------------------------------------------ */
 /*
  * Collects the keys of these databases into apply_view, as far as the entry may walk over them;
  * they stay until shard_walk_end. On NOT_CACHED, run the fetch that shard_walk_fetch sets up and
@@ -653,8 +653,7 @@ static inline uint32_t shard_any_database(struct shard_databases databases)
  */
 uint64_t shard_rows_bytes(struct shard *s, struct bytes write);
 
-/* ---- txn/execute.c ----------------------------------------------------------------------------
- */
+/* ---- txn/execute.c --------------------------------------------------------------------------- */
 /* Runs the read in s->args on a view. wall_ms is the leader's clock. */
 enum command_result shard_read_on(struct shard *s,
                                   struct view_local *v,
@@ -696,8 +695,7 @@ uint64_t shard_txn_oldest_vote(const struct shard *s);
 /* Returns true if a head is committed, and some of its pieces are not yet. */
 bool shard_txn_is_between_pieces(const struct shard *s);
 
-/* ---- txn/lock_queue.c
- * ---------------------------------------------------------------------------- */
+/* ---- txn/lock_queue.c ------------------------------------------------------------------------ */
 void lock_queue_init(struct shard *s);
 /* Frees memory only; no request is answered. */
 void lock_queue_deinit(struct shard *s);

@@ -120,7 +120,7 @@ bool tenants_are_gone(const struct tenants *t);
 /* Starts to read the guarded keys and the lists of locks and sessions, which must be empty. */
 void tenants_read_all(struct tenants *t, unsigned node);
 
-/* ---- for ask.c and reply.c --------------------------------------------------------- */
+/* ---- for ask.c and reply.c ------------------------------------------------------------------- */
 
 /* Returns whether all nodes have had LEVEL_LOCKS at one moment. */
 bool tenants_may_begin(struct tenants *t);

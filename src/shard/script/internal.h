@@ -72,7 +72,7 @@ static inline struct bytes script_key_name(struct buf *out, uint8_t database, st
     return buf_bytes(out);
 }
 
-/* ---- run.c ---------------------------------------------------------------------------- */
+/* ---- run.c ----------------------------------------------------------------------------------- */
 
 void script_batch_init(struct script_batch *b, struct shard *s);
 void script_batch_deinit(struct script_batch *b);
@@ -92,7 +92,7 @@ MUST_CHECK enum status script_read_command(struct shard *s,
                                            const struct command **out_command);
 void script_job_add_key(struct script_job *job, uint8_t database, struct bytes key);
 
-/* ---- keys.c --------------------------------------------------------------------------- */
+/* ---- keys.c ---------------------------------------------------------------------------------- */
 
 /* Returns true if the job may use the key now: nobody has locked it, is writing it or is ahead. */
 bool script_key_is_free(struct shard *s,
@@ -107,7 +107,7 @@ void script_keys_follow_writes(struct shard *s);
 /* Notes the keys that outcomes write, which have joined this proposal. */
 void script_keys_note_outcomes(struct shard *s, struct bytes outcomes, uint64_t proposal);
 
-/* ---- solo.c --------------------------------------------------------------------------- */
+/* ---- solo.c ---------------------------------------------------------------------------------- */
 
 /* Runs the job as a task. script_queue_ran is called when it ends, possibly from inside this call.
  */
@@ -115,7 +115,7 @@ void script_solo_start(struct shard *s, struct script_job *job);
 /* Cancels the job's task, if it has one. */
 void script_solo_cancel(struct script_job *job);
 
-/* ---- queue.c -------------------------------------------------------------------------- */
+/* ---- queue.c --------------------------------------------------------------------------------- */
 
 /* Takes back a job that has run alone, in a batch of its own. */
 void script_queue_ran(struct script_batch *b, struct script_job *job, enum script_verdict verdict);

@@ -51,13 +51,13 @@ MUST_CHECK enum status shard_read_scan(struct shard *s,
                                        const struct txn_look *look,
                                        struct entry_command *out_decoded);
 
-/* ---- prepared.c ------------------------------------------------------------------------ */
+/* ---- prepared.c ------------------------------------------------------------------------------ */
 
 /* These note that a yes vote, or its outcome, has been applied just now. */
 void shard_prepared_add(struct shard *s, const struct txn_id *id);
 void shard_prepared_remove(struct shard *s, const struct txn_id *id);
 
-/* ---- votes.c ----------------------------------------------------------------------------- */
+/* ---- votes.c --------------------------------------------------------------------------------- */
 
 /* Finds the record whose effects the next COMMIT of this id writes: its own, or that of a piece. */
 bool shard_txn_next_record(const struct shard *s,
@@ -89,7 +89,7 @@ bool shard_has_space_for_work(struct shard *s, const struct txn_work *work);
 /* Returns true if some command may write more than its own size. All replicas agree on this. */
 bool shard_work_grows(struct shard *s, const struct txn_work *work);
 
-/* ---- execute.c ---------------------------------------------------------------------------- */
+/* ---- execute.c ------------------------------------------------------------------------------- */
 
 /* Holds the state for running the commands of one body in order. exec_init initializes it. */
 struct exec {
