@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
-#include "consensus/message.h"
+#include "peer/message_kind.h"
 
 /* These are the byte offsets in a bootstrap message; see docs/protocol.md. */
 enum {

@@ -6,29 +6,7 @@
 #define CONSENSUS_MESSAGE_H
 
 #include "consensus/engine.h"
-
-/* The kind is the first byte of every message between nodes. The list is append-only. */
-enum message_kind {
-    MESSAGE_RAFT = 1,       /* consensus: one engine_message of one group */
-    MESSAGE_READ_ROUND = 2, /* consensus: a read round for several groups */
-    MESSAGE_READ_ROUND_RESULT = 3,
-    MESSAGE_REQUESTS = 4,  /* router: forwarded commands */
-    MESSAGE_REPLIES = 5,   /* router */
-    MESSAGE_BOOTSTRAP = 6, /* node: bootstrap among the initial members */
-    MESSAGE_NODE = 7,      /* node: node status, such as replica epoch and a full disk */
-    MESSAGE_SNAPSHOT = 8,  /* shard: transfer of a group's state */
-    MESSAGE_PIECE = 9,     /* consensus: a piece of a large entry, or a request for it */
-    /* From LEVEL_READS on, followers ask their leader for a read index (read_index.h). */
-    MESSAGE_READ_INDEX = 10,
-    MESSAGE_READ_INDEX_RESULT = 11,
-    MESSAGE_SCRIPTS = 12, /* catalog: a question about scripts or its answer (LEVEL_SCRIPTS) */
-    MESSAGE_PUBSUB = 13,  /* pubsub: messages and subscriptions (LEVEL_PUBSUB) */
-    MESSAGE_WAITS = 14,   /* wait: registrations and notices (LEVEL_WAITS) */
-    MESSAGE_CHANGES = 15, /* notify: changes of keys for a node without a replica (LEVEL_CHANGES) */
-    MESSAGE_MAP = 16,     /* node: the map, its epoch, and requests to join (LEVEL_MAP) */
-    MESSAGE_LOCKS = 17,   /* lock: a notice for a client of the receiver (LEVEL_LOCKS) */
-    MESSAGE_LINEAGE = 18, /* node: sightings, and questions about twins (LEVEL_LINEAGE) */
-};
+#include "peer/message_kind.h"
 
 /* A message names its group and both replica ids. Any other replica drops it (MOVE-1). */
 struct message_route {

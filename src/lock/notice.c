@@ -5,7 +5,7 @@
 
 #include "base/endian.h"
 #include "base/limits.h"
-#include "consensus/message.h"
+#include "peer/message_kind.h"
 #include "protocol/resp_writer.h"
 
 #define TOKEN_TEXT_BYTES 24u

@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
-#include "consensus/message.h"
 #include "notify/notify_internal.h"
+#include "peer/message_kind.h"
 
 /* Another source is asked after this many ticks without an answer. */
 #define ANSWER_TICKS 2u

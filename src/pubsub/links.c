@@ -3,7 +3,7 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
-#include "consensus/message.h"
+#include "peer/message_kind.h"
 #include "pubsub/pubsub_internal.h"
 
 enum message_field {

@@ -1,7 +1,7 @@
 /* This file has the lifecycle, the timer, and the links that carry records between nodes. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/message.h"
+#include "peer/message_kind.h"
 #include "wait/waits_internal.h"
 
 #define OUTBOX_BYTES_KEPT (16u * KIB)

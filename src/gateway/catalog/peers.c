@@ -4,8 +4,8 @@
  */
 #include "base/endian.h"
 #include "base/level.h"
-#include "consensus/message.h"
 #include "gateway/catalog/internal.h"
+#include "peer/message_kind.h"
 
 /* A node that has not answered in this time counts as saying no. */
 #define ANSWER_MS 500u

@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
-#include "consensus/message.h"
+#include "peer/message_kind.h"
 #include "protocol/resp_reply.h"
 
 enum header_field {

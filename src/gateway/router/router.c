@@ -2,9 +2,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/message.h"
 #include "data/slot.h"
 #include "gateway/router/internal.h"
+#include "peer/message_kind.h"
 #include "protocol/resp_writer.h"
 
 static void on_tick(struct env_timer *timer);
