@@ -89,6 +89,15 @@ static inline bool decode_bool(struct decoder *d)
     return value == 1;
 }
 
+/* Skips up to eight reserved bytes. Returns false if one of them is set, as by a newer build. */
+static inline bool decode_zeros(struct decoder *d, size_t size)
+{
+    uint64_t value = 0;
+    ensure(size <= sizeof value);
+    bytes_copy(&value, decode_bytes(d, size));
+    return value == 0;
+}
+
 /* Decodes what buf_append_sized has written. */
 static inline struct bytes decode_sized(struct decoder *d)
 {

@@ -1,41 +1,30 @@
 #include "format/entry.h"
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 
 #define ENTRY_VERSION 2u
 #define ARG_HEADER_BYTES 4u
 
-enum command_field {
-    COMMAND_ID = 0,
-    COMMAND_SEMANTICS = 2,
-    COMMAND_RESP = 3,
-    COMMAND_DATABASE = 4,
-    COMMAND_ZEROS = 5, /* three bytes */
-    COMMAND_ARG_COUNT = 8,
-    COMMAND_NODE = 12,
-    COMMAND_START_NUMBER = 16,
-    COMMAND_SIZE = 20, /* size of the command with its arguments */
-    COMMAND_SEQUENCE = 24,
-    COMMAND_WATERMARK = 32,
-};
+/* The sequence and the watermark end the header of a command. */
+#define STAMP_BYTES 16u
 
 void entry_start(struct buf *entry)
 {
     ensure(entry->size == 0);
-    memset(buf_reserve(entry, ENTRY_HEADER_BYTES), 0, ENTRY_HEADER_BYTES);
-    buf_extend(entry, ENTRY_HEADER_BYTES);
+    memset(encoder_append(entry, ENTRY_HEADER_BYTES).at, 0, ENTRY_HEADER_BYTES);
 }
 
 void entry_finish(uint8_t *entry, const struct entry_header *h)
 {
     ensure(h->count > 0);
-    memset(entry, 0, ENTRY_HEADER_BYTES);
-    entry[0] = ENTRY_KIND_COMMANDS;
-    entry[1] = ENTRY_VERSION;
-    put_u32_le(entry + 4, h->count);
-    put_u64_le(entry + 8, h->stamp_ms);
-    put_u64_le(entry + 16, h->seed);
+    struct encoder e = encoder_of(entry, ENTRY_HEADER_BYTES);
+    encode_u8(&e, ENTRY_KIND_COMMANDS);
+    encode_u8(&e, ENTRY_VERSION);
+    encode_zeros(&e, 2);
+    encode_u32(&e, h->count);
+    encode_u64(&e, h->stamp_ms);
+    encode_u64(&e, h->seed);
 }
 
 size_t entry_command_size(const struct bytes *args, size_t arg_count)
@@ -50,35 +39,30 @@ size_t entry_command_size(const struct bytes *args, size_t arg_count)
 static void put_header(uint8_t *p, const struct entry_command *c, size_t size)
 {
     ensure(size <= UINT32_MAX);
-    memset(p, 0, ENTRY_COMMAND_HEADER_BYTES);
-    put_u16_le(p + COMMAND_ID, c->id);
-    p[COMMAND_SEMANTICS] = c->semantics;
-    p[COMMAND_RESP] = c->resp;
-    p[COMMAND_DATABASE] = c->database;
-    put_u32_le(p + COMMAND_ARG_COUNT, c->arg_count);
-    put_u32_le(p + COMMAND_NODE, c->request.node);
-    put_u32_le(p + COMMAND_START_NUMBER, c->request.start_number);
-    put_u32_le(p + COMMAND_SIZE, (uint32_t)size);
-    put_u64_le(p + COMMAND_SEQUENCE, c->request.sequence);
-    put_u64_le(p + COMMAND_WATERMARK, c->watermark);
+    struct encoder e = encoder_of(p, ENTRY_COMMAND_HEADER_BYTES);
+    encode_u16(&e, c->id);
+    encode_u8(&e, c->semantics);
+    encode_u8(&e, c->resp);
+    encode_u8(&e, c->database);
+    encode_zeros(&e, 3);
+    encode_u32(&e, c->arg_count);
+    encode_u32(&e, c->request.node);
+    encode_u32(&e, c->request.start_number);
+    encode_u32(&e, (uint32_t)size);
+    encode_u64(&e, c->request.sequence);
+    encode_u64(&e, c->watermark);
 }
 
 void entry_append(struct buf *out, const struct entry_command *c, const struct bytes *args)
 {
     size_t size = entry_command_size(args, c->arg_count);
-    uint8_t *p = buf_reserve(out, size);
-    put_header(p, c, size);
-    p += ENTRY_COMMAND_HEADER_BYTES;
+    struct encoder e = encoder_append(out, size);
+    put_header(encoder_advance(&e, ENTRY_COMMAND_HEADER_BYTES), c, size);
     for (uint32_t i = 0; i < c->arg_count; i++) {
-        put_u32_le(p, (uint32_t)args[i].size);
-        p += ARG_HEADER_BYTES;
-        if (args[i].size > 0) {
-            memcpy(p, args[i].data, args[i].size);
-            p += args[i].size;
-        }
+        encode_u32(&e, (uint32_t)args[i].size);
+        encode_bytes(&e, args[i]);
     }
-    ensure(p == out->data + out->size + size);
-    buf_extend(out, size);
+    ensure(e.room == 0);
 }
 
 /* Returns true if the arguments lie in `memory` in order, with space for a header between them. */
@@ -140,8 +124,9 @@ bool entry_join(struct buf *memory,
 
 void entry_stamp(uint8_t *command, uint64_t sequence, uint64_t watermark)
 {
-    put_u64_le(command + COMMAND_SEQUENCE, sequence);
-    put_u64_le(command + COMMAND_WATERMARK, watermark);
+    struct encoder e = encoder_of(command + ENTRY_COMMAND_HEADER_BYTES - STAMP_BYTES, STAMP_BYTES);
+    encode_u64(&e, sequence);
+    encode_u64(&e, watermark);
 }
 
 static size_t left(const struct entry_reader *r)
@@ -154,17 +139,16 @@ enum status entry_read(struct bytes entry, struct entry_reader *out_reader)
     if (entry.size < ENTRY_HEADER_BYTES) {
         return STATUS_CORRUPT;
     }
-    if (entry.data[0] != ENTRY_KIND_COMMANDS || entry.data[1] != ENTRY_VERSION ||
-        get_u16_le(entry.data + 2) != 0) {
+    struct decoder d = decoder_of(entry);
+    if (decode_u8(&d) != ENTRY_KIND_COMMANDS || decode_u8(&d) != ENTRY_VERSION ||
+        !decode_zeros(&d, 2)) {
         return STATUS_UNSUPPORTED;
     }
-    *out_reader = (struct entry_reader){
-        .header.count = get_u32_le(entry.data + 4),
-        .header.stamp_ms = get_u64_le(entry.data + 8),
-        .header.seed = get_u64_le(entry.data + 16),
-        .at = entry.data + ENTRY_HEADER_BYTES,
-        .end = entry.data + entry.size,
-    };
+    out_reader->header.count = decode_u32(&d);
+    out_reader->header.stamp_ms = decode_u64(&d);
+    out_reader->header.seed = decode_u64(&d);
+    out_reader->at = d.rest.data;
+    out_reader->end = entry.data + entry.size;
     return STATUS_OK;
 }
 
@@ -179,19 +163,11 @@ void entry_reader_of(struct bytes commands, struct entry_reader *out_reader)
 /* Returns true if `count` arguments fill these bytes exactly. */
 static bool args_fill(struct bytes args, uint32_t count)
 {
-    size_t at = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        if (args.size - at < ARG_HEADER_BYTES) {
-            return false;
-        }
-        size_t size = get_u32_le(args.data + at);
-        at += ARG_HEADER_BYTES;
-        if (size > args.size - at) {
-            return false;
-        }
-        at += size;
+    struct decoder d = decoder_of(args);
+    for (uint32_t i = 0; i < count && !d.has_failed; i++) {
+        decode_sized(&d);
     }
-    return at == args.size;
+    return decoder_is_done(&d);
 }
 
 enum status entry_next(struct entry_reader *r, struct entry_command *out_command)
@@ -199,46 +175,34 @@ enum status entry_next(struct entry_reader *r, struct entry_command *out_command
     if (left(r) < ENTRY_COMMAND_HEADER_BYTES) {
         return STATUS_CORRUPT;
     }
-    const uint8_t *p = r->at;
-    size_t size = get_u32_le(p + COMMAND_SIZE);
-    if (p[COMMAND_ZEROS] != 0 || get_u16_le(p + COMMAND_ZEROS + 1) != 0) {
+    struct decoder d = decoder_of(bytes_of(r->at, ENTRY_COMMAND_HEADER_BYTES));
+    struct entry_command *c = out_command;
+    c->id = decode_u16(&d);
+    c->semantics = decode_u8(&d);
+    c->resp = decode_u8(&d);
+    c->database = decode_u8(&d);
+    if (!decode_zeros(&d, 3)) {
         return STATUS_UNSUPPORTED; /* A field that a newer build added must not be ignored. */
     }
-    if (size < ENTRY_COMMAND_HEADER_BYTES || size > left(r)) {
-        return STATUS_CORRUPT;
-    }
+    c->arg_count = decode_u32(&d);
+    c->request.node = decode_u32(&d);
+    c->request.start_number = decode_u32(&d);
+    size_t size = decode_u32(&d); /* It includes the header. */
+    c->request.sequence = decode_u64(&d);
+    c->watermark = decode_u64(&d);
     /* This rejects an absurd count before it is used to size an allocation. */
-    uint32_t arg_count = get_u32_le(p + COMMAND_ARG_COUNT);
-    struct bytes args = bytes_of(p + ENTRY_COMMAND_HEADER_BYTES, size - ENTRY_COMMAND_HEADER_BYTES);
-    if (!args_fill(args, arg_count)) {
+    if (size < ENTRY_COMMAND_HEADER_BYTES || size > left(r) ||
+        !args_fill(bytes_of(d.rest.data, size - ENTRY_COMMAND_HEADER_BYTES), c->arg_count)) {
         return STATUS_CORRUPT;
     }
-    *out_command = (struct entry_command){
-        .id = get_u16_le(p + COMMAND_ID),
-        .semantics = p[COMMAND_SEMANTICS],
-        .resp = p[COMMAND_RESP],
-        .database = p[COMMAND_DATABASE],
-        .request.node = get_u32_le(p + COMMAND_NODE),
-        .request.start_number = get_u32_le(p + COMMAND_START_NUMBER),
-        .request.sequence = get_u64_le(p + COMMAND_SEQUENCE),
-        .watermark = get_u64_le(p + COMMAND_WATERMARK),
-        .arg_count = arg_count,
-    };
     r->at += ENTRY_COMMAND_HEADER_BYTES;
     return STATUS_OK;
 }
 
 enum status entry_next_arg(struct entry_reader *r, struct bytes *out_arg)
 {
-    if (left(r) < ARG_HEADER_BYTES) {
-        return STATUS_CORRUPT;
-    }
-    size_t size = get_u32_le(r->at);
-    r->at += ARG_HEADER_BYTES;
-    if (size > left(r)) {
-        return STATUS_CORRUPT;
-    }
-    *out_arg = bytes_of(r->at, size);
-    r->at += size;
-    return STATUS_OK;
+    struct decoder d = decoder_of(bytes_of(r->at, left(r)));
+    *out_arg = decode_sized(&d);
+    r->at = d.rest.data;
+    return d.has_failed ? STATUS_CORRUPT : STATUS_OK;
 }

@@ -1,18 +1,13 @@
 #include "format/script_message.h"
 
-#include "base/endian.h"
+#include "base/codec.h"
 
 #define REQUEST_HEADER_BYTES 1u /* flags; the work follows */
 #define REQUEST_REPEATED 1u
 #define REQUEST_JOINED 2u
 
-/* The id and the watermark of an outcome are in those fields of its work. */
-enum outcome_field {
-    OUTCOME_SEED = 0,
-    OUTCOME_WORK_BYTES = 8,
-    OUTCOME_REPLY_BYTES = 12,
-    OUTCOME_HEADER_BYTES = 16, /* followed by work and reply */
-};
+/* The work and the reply follow. The id and the watermark are in those fields of the work. */
+#define OUTCOME_HEADER_BYTES 16u
 
 void script_request_append(struct buf *out, const struct script_request *request)
 {
@@ -24,17 +19,14 @@ void script_request_append(struct buf *out, const struct script_request *request
 
 enum status script_request_read(struct bytes argument, struct script_request *out_request)
 {
-    if (argument.size < REQUEST_HEADER_BYTES) {
-        return STATUS_MALFORMED;
-    }
-    if (argument.data[0] > (REQUEST_REPEATED | REQUEST_JOINED)) {
+    struct decoder d = decoder_of(argument);
+    uint8_t flags = decode_u8(&d);
+    if (flags > (REQUEST_REPEATED | REQUEST_JOINED)) {
         return STATUS_UNSUPPORTED;
     }
-    out_request->is_repeated = (argument.data[0] & REQUEST_REPEATED) != 0;
-    out_request->is_joined = (argument.data[0] & REQUEST_JOINED) != 0;
-    struct bytes rest =
-        bytes_of(argument.data + REQUEST_HEADER_BYTES, argument.size - REQUEST_HEADER_BYTES);
-    enum status status = txn_work_read(rest, &out_request->work);
+    out_request->is_repeated = (flags & REQUEST_REPEATED) != 0;
+    out_request->is_joined = (flags & REQUEST_JOINED) != 0;
+    enum status status = txn_work_read(d.rest, &out_request->work);
     bool is_strange = status == STATUS_OK && (out_request->work.flags & ~(unsigned)TXN_STRICT) != 0;
     return is_strange ? STATUS_MALFORMED : status;
 }
@@ -50,42 +42,35 @@ void script_outcome_append(struct buf *out, const struct script_outcome *o)
     size_t work_bytes = txn_work_head_bytes(0, work.compares.size) + work.body.size;
     work.id = (struct txn_id){o->request.node, o->request.start_number, o->request.sequence};
     work.watermark = o->watermark;
-    uint8_t *p = buf_reserve(out, OUTCOME_HEADER_BYTES);
-    put_u64_le(p + OUTCOME_SEED, o->seed);
-    put_u32_le(p + OUTCOME_WORK_BYTES, (uint32_t)work_bytes);
-    put_u32_le(p + OUTCOME_REPLY_BYTES, (uint32_t)o->reply.size);
-    buf_extend(out, OUTCOME_HEADER_BYTES);
+    struct encoder e = encoder_append(out, OUTCOME_HEADER_BYTES);
+    encode_u64(&e, o->seed);
+    encode_u32(&e, (uint32_t)work_bytes);
+    encode_u32(&e, (uint32_t)o->reply.size);
     txn_work_append(out, &work);
     buf_append_bytes(out, o->reply);
 }
 
 enum status script_outcome_take(struct bytes *outcomes, struct script_outcome *out_outcome)
 {
-    const uint8_t *p = outcomes->data;
-    struct txn_work work;
-    if (outcomes->size < OUTCOME_HEADER_BYTES) {
+    struct decoder d = decoder_of(*outcomes);
+    struct script_outcome o = {.seed = decode_u64(&d)};
+    uint32_t work_bytes = decode_u32(&d);
+    uint32_t reply_bytes = decode_u32(&d);
+    struct bytes work = decode_bytes(&d, work_bytes);
+    o.reply = decode_bytes(&d, reply_bytes);
+    if (d.has_failed || reply_bytes > CLIENT_SESSION_REPLY_BYTES_MAX) {
         return STATUS_MALFORMED;
     }
-    size_t work_bytes = get_u32_le(p + OUTCOME_WORK_BYTES);
-    size_t reply_bytes = get_u32_le(p + OUTCOME_REPLY_BYTES);
-    uint64_t size = (uint64_t)OUTCOME_HEADER_BYTES + work_bytes + reply_bytes;
-    if (size > outcomes->size || reply_bytes > (size_t)CLIENT_SESSION_REPLY_BYTES_MAX) {
-        return STATUS_MALFORMED;
-    }
-    enum status status = txn_work_read(bytes_of(p + OUTCOME_HEADER_BYTES, work_bytes), &work);
+    enum status status = txn_work_read(work, &o.work);
     if (status != STATUS_OK) {
         return status;
     }
-    if (work.flags != 0 || work.participant_count != 0) {
+    if (o.work.flags != 0 || o.work.participant_count != 0) {
         return STATUS_MALFORMED;
     }
-    *out_outcome = (struct script_outcome){
-        .request = {work.id.node, work.id.start_number, work.id.sequence},
-        .watermark = work.watermark,
-        .seed = get_u64_le(p + OUTCOME_SEED),
-        .work = work,
-        .reply = bytes_of(p + OUTCOME_HEADER_BYTES + work_bytes, reply_bytes),
-    };
-    *outcomes = bytes_of(p + size, outcomes->size - size);
+    o.request = (struct request_id){o.work.id.node, o.work.id.start_number, o.work.id.sequence};
+    o.watermark = o.work.watermark;
+    *out_outcome = o;
+    *outcomes = d.rest;
     return STATUS_OK;
 }

@@ -3,86 +3,36 @@
 #include <xxhash.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "keyspace/effects.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
-#define ID_BYTES 16u
 #define WORK_BYTES 56u /* followed by participants, compares, body */
+#define WORK_FLAGS_AT 32u
 #define COMPARE_BYTES 16u
 #define ORDER_BYTES 24u
 #define LOOK_BYTES 28u /* id, time, and 1 for a scan; followed by the body */
-#define LOOK_TIME 16u
-#define LOOK_IS_SCAN 24u
 #define KEY_BYTES 8u
 #define ANSWER_BYTES 32u /* followed by replies, versions, rows */
-#define ROW_BYTES 4u
 #define VERSION_BYTES 8u
-#define PARTICIPANT_BYTES 2u
 #define FLAGS_ALL                                                                                  \
     ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_MUST_NOT_OVERTAKE |        \
                 TXN_HAS_RESERVED | TXN_IS_LARGE))
 
-enum work_field {
-    WORK_ID = 0,
-    WORK_WATERMARK = 16,
-    WORK_TIME = 24,
-    WORK_FLAGS = 32,
-    WORK_PARTICIPANTS = 36,
-    WORK_COMPARES = 40,
-    WORK_COMPARES_BYTES = 44,
-    WORK_COMMANDS = 48,
-    WORK_PIECE = 52,
-};
-
-enum compare_field {
-    COMPARE_DATABASE = 0,
-    COMPARE_IS_WATCHED = 1,
-    COMPARE_ZEROS = 2,
-    COMPARE_KEY_BYTES = 4,
-    COMPARE_VERSION = 8,
-};
-
-enum answer_field {
-    ANSWER_STATE = 0,
-    ANSWER_IS_WATCHED = 1,
-    ANSWER_ZEROS = 2,
-    ANSWER_REPLIES = 4,
-    ANSWER_PREPARED = 8,
-    ANSWER_REPLIES_BYTES = 16,
-    ANSWER_VERSIONS_BYTES = 20,
-    ANSWER_ROWS_BYTES = 24,
-    ANSWER_PAGES_BYTES = 28,
-};
-
-/* ---- pieces ---------------------------------------------------------------------------------- */
-
-/* Takes `size` bytes off the front of *rest. Returns false if there are too few. */
-static bool take(struct bytes *rest, uint64_t size, struct bytes *out_bytes)
+static inline void encode_id(struct encoder *e, const struct txn_id *id)
 {
-    if (size > rest->size) {
-        return false;
-    }
-    *out_bytes = bytes_of(rest->data, (size_t)size);
-    *rest = bytes_of(rest->data + size, rest->size - (size_t)size);
-    return true;
+    encode_u32(e, id->node);
+    encode_u32(e, id->start_number);
+    encode_u64(e, id->sequence);
 }
 
-static void put_id(uint8_t *out_bytes, const struct txn_id *id)
+static inline struct txn_id decode_id(struct decoder *d)
 {
-    put_u32_le(out_bytes, id->node);
-    put_u32_le(out_bytes + 4, id->start_number);
-    put_u64_le(out_bytes + 8, id->sequence);
-}
-
-static struct txn_id get_id(const uint8_t *bytes)
-{
-    return (struct txn_id){
-        .node = get_u32_le(bytes),
-        .start_number = get_u32_le(bytes + 4),
-        .sequence = get_u64_le(bytes + 8),
-    };
+    struct txn_id id = {.node = decode_u32(d)};
+    id.start_number = decode_u32(d);
+    id.sequence = decode_u64(d);
+    return id;
 }
 
 /* ---- compares -------------------------------------------------------------------------------- */
@@ -90,40 +40,36 @@ static struct txn_id get_id(const uint8_t *bytes)
 void txn_compare_append(struct buf *compares, const struct txn_compare *c)
 {
     ensure(c->database < DATABASE_COUNT && c->key.size <= LIMIT_KEY_BYTES);
-    uint8_t *p = buf_reserve(compares, COMPARE_BYTES);
-    memset(p, 0, COMPARE_BYTES);
-    p[COMPARE_DATABASE] = c->database;
-    p[COMPARE_IS_WATCHED] = c->is_watched ? 1 : 0;
-    put_u32_le(p + COMPARE_KEY_BYTES, (uint32_t)c->key.size);
-    put_u64_le(p + COMPARE_VERSION, c->version);
-    buf_extend(compares, COMPARE_BYTES);
+    struct encoder e = encoder_append(compares, COMPARE_BYTES);
+    encode_u8(&e, c->database);
+    encode_u8(&e, c->is_watched);
+    encode_zeros(&e, 2);
+    encode_u32(&e, (uint32_t)c->key.size);
+    encode_u64(&e, c->version);
     buf_append_bytes(compares, c->key);
 }
 
 enum status txn_compare_take(struct bytes *compares, struct txn_compare *out_compare)
 {
-    struct bytes head;
-    struct bytes key;
-    struct bytes rest = *compares;
-    if (!take(&rest, COMPARE_BYTES, &head)) {
+    if (compares->size < COMPARE_BYTES) {
         return STATUS_MALFORMED;
     }
-    const uint8_t *p = head.data;
-    uint32_t key_bytes = get_u32_le(p + COMPARE_KEY_BYTES);
-    if (get_u16_le(p + COMPARE_ZEROS) != 0) {
+    struct decoder d = decoder_of(*compares);
+    struct txn_compare c = {.database = decode_u8(&d)};
+    uint8_t is_watched = decode_u8(&d);
+    if (!decode_zeros(&d, 2)) {
         return STATUS_UNSUPPORTED;
     }
-    if (p[COMPARE_DATABASE] >= DATABASE_COUNT || p[COMPARE_IS_WATCHED] > 1 ||
-        key_bytes > LIMIT_KEY_BYTES || !take(&rest, key_bytes, &key)) {
+    uint32_t key_bytes = decode_u32(&d);
+    c.version = decode_u64(&d);
+    c.key = decode_bytes(&d, key_bytes);
+    c.is_watched = is_watched == 1;
+    if (d.has_failed || c.database >= DATABASE_COUNT || is_watched > 1 ||
+        key_bytes > LIMIT_KEY_BYTES) {
         return STATUS_MALFORMED;
     }
-    *out_compare = (struct txn_compare){
-        .database = p[COMPARE_DATABASE],
-        .is_watched = p[COMPARE_IS_WATCHED] == 1,
-        .version = get_u64_le(p + COMPARE_VERSION),
-        .key = key,
-    };
-    *compares = rest;
+    *out_compare = c;
+    *compares = d.rest;
     return STATUS_OK;
 }
 
@@ -143,26 +89,24 @@ static enum status check_compares(struct bytes compares, uint32_t count)
 
 size_t txn_work_head_bytes(uint32_t participant_count, size_t compares_bytes)
 {
-    return WORK_BYTES + (size_t)participant_count * PARTICIPANT_BYTES + compares_bytes;
+    return WORK_BYTES + (size_t)participant_count * TXN_PARTICIPANT_BYTES + compares_bytes;
 }
 
 void txn_work_append(struct buf *out, const struct txn_work *w)
 {
     ensure((w->flags & ~FLAGS_ALL) == 0);
-    ensure(w->participants.size == (size_t)w->participant_count * PARTICIPANT_BYTES);
+    ensure(w->participants.size == (size_t)w->participant_count * TXN_PARTICIPANT_BYTES);
     ensure((w->flags & TXN_IS_EFFECTS) == 0 || w->command_count == 0);
-    uint8_t *p = buf_reserve(out, WORK_BYTES);
-    memset(p, 0, WORK_BYTES);
-    put_id(p + WORK_ID, &w->id);
-    put_u64_le(p + WORK_WATERMARK, w->watermark);
-    put_u64_le(p + WORK_TIME, w->time_ms);
-    put_u32_le(p + WORK_FLAGS, w->flags);
-    put_u32_le(p + WORK_PARTICIPANTS, w->participant_count);
-    put_u32_le(p + WORK_COMPARES, w->compare_count);
-    put_u32_le(p + WORK_COMPARES_BYTES, (uint32_t)w->compares.size);
-    put_u32_le(p + WORK_COMMANDS, w->command_count);
-    put_u32_le(p + WORK_PIECE, w->piece);
-    buf_extend(out, WORK_BYTES);
+    struct encoder e = encoder_append(out, WORK_BYTES);
+    encode_id(&e, &w->id);
+    encode_u64(&e, w->watermark);
+    encode_u64(&e, w->time_ms);
+    encode_u32(&e, w->flags);
+    encode_u32(&e, w->participant_count);
+    encode_u32(&e, w->compare_count);
+    encode_u32(&e, (uint32_t)w->compares.size);
+    encode_u32(&e, w->command_count);
+    encode_u32(&e, w->piece);
     buf_append_bytes(out, w->participants);
     buf_append_bytes(out, w->compares);
     buf_append_bytes(out, w->body);
@@ -188,49 +132,32 @@ static enum status check_commands(struct bytes body, uint32_t count)
     return entry_is_read(&reader) ? STATUS_OK : STATUS_MALFORMED;
 }
 
-static bool are_participants(struct bytes participants)
-{
-    for (size_t i = PARTICIPANT_BYTES; i < participants.size; i += PARTICIPANT_BYTES) {
-        const uint8_t *p = participants.data + i;
-        if (get_u16_le(p) <= get_u16_le(p - PARTICIPANT_BYTES)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 enum status txn_work_read(struct bytes argument, struct txn_work *out_work)
 {
-    struct bytes head;
-    struct bytes rest = argument;
-    if (!take(&rest, WORK_BYTES, &head)) {
+    if (argument.size < WORK_BYTES) {
         return STATUS_MALFORMED;
     }
-    const uint8_t *p = head.data;
-    unsigned flags = get_u32_le(p + WORK_FLAGS);
-    uint32_t piece = get_u32_le(p + WORK_PIECE);
-    if ((flags & ~FLAGS_ALL) != 0 || (piece != 0 && (flags & TXN_IS_LARGE) == 0)) {
+    struct decoder d = decoder_of(argument);
+    struct txn_work w = {.id = decode_id(&d)};
+    w.watermark = decode_u64(&d);
+    w.time_ms = decode_u64(&d);
+    w.flags = decode_u32(&d);
+    w.participant_count = decode_u32(&d);
+    w.compare_count = decode_u32(&d);
+    uint32_t compares_bytes = decode_u32(&d);
+    w.command_count = decode_u32(&d);
+    w.piece = decode_u32(&d);
+    if ((w.flags & ~FLAGS_ALL) != 0 || (w.piece != 0 && (w.flags & TXN_IS_LARGE) == 0)) {
         return STATUS_UNSUPPORTED;
     }
-    struct txn_work w = {
-        .id = get_id(p + WORK_ID),
-        .watermark = get_u64_le(p + WORK_WATERMARK),
-        .time_ms = get_u64_le(p + WORK_TIME),
-        .flags = flags,
-        .piece = piece,
-        .participant_count = get_u32_le(p + WORK_PARTICIPANTS),
-        .compare_count = get_u32_le(p + WORK_COMPARES),
-        .command_count = get_u32_le(p + WORK_COMMANDS),
-    };
+    w.participants = decode_bytes(&d, (uint64_t)w.participant_count * TXN_PARTICIPANT_BYTES);
+    w.compares = decode_bytes(&d, compares_bytes);
+    w.body = d.rest;
     bool is_effects = (w.flags & TXN_IS_EFFECTS) != 0;
-    bool is_good =
-        take(&rest, (uint64_t)w.participant_count * PARTICIPANT_BYTES, &w.participants) &&
-        take(&rest, get_u32_le(p + WORK_COMPARES_BYTES), &w.compares);
-    if (!is_good || !are_participants(w.participants) || (is_effects && w.command_count > 0) ||
-        (piece > 0 && piece >= w.id.sequence)) {
+    if (d.has_failed || !txn_participants_ascend(w.participants) ||
+        (is_effects && w.command_count > 0) || (w.piece > 0 && w.piece >= w.id.sequence)) {
         return STATUS_MALFORMED;
     }
-    w.body = rest;
     enum status status = check_compares(w.compares, w.compare_count);
     if (status == STATUS_OK) {
         status = is_effects ? effects_check(w.body) : check_commands(w.body, w.command_count);
@@ -243,18 +170,19 @@ enum status txn_work_read(struct bytes argument, struct txn_work *out_work)
 
 void txn_work_forbid_overtaking(uint8_t *argument)
 {
-    put_u32_le(argument + WORK_FLAGS,
-               get_u32_le(argument + WORK_FLAGS) | (unsigned)TXN_MUST_NOT_OVERTAKE);
+    put_u32_le(argument + WORK_FLAGS_AT,
+               get_u32_le(argument + WORK_FLAGS_AT) | (unsigned)TXN_MUST_NOT_OVERTAKE);
 }
 
 uint64_t txn_work_hash(const struct txn_work *w)
 {
     uint8_t head[24];
-    put_u64_le(head, w->time_ms);
-    put_u32_le(head + 8, w->flags & ~(unsigned)TXN_MUST_NOT_OVERTAKE);
-    put_u32_le(head + 12, w->participant_count);
-    put_u32_le(head + 16, w->compare_count);
-    put_u32_le(head + 20, w->command_count);
+    struct encoder e = encoder_of(head, sizeof head);
+    encode_u64(&e, w->time_ms);
+    encode_u32(&e, w->flags & ~(unsigned)TXN_MUST_NOT_OVERTAKE);
+    encode_u32(&e, w->participant_count);
+    encode_u32(&e, w->compare_count);
+    encode_u32(&e, w->command_count);
     uint64_t hash = XXH3_64bits(head, sizeof head);
     hash = XXH3_64bits_withSeed(w->participants.data, w->participants.size, hash);
     hash = XXH3_64bits_withSeed(w->compares.data, w->compares.size, hash);
@@ -265,23 +193,18 @@ uint64_t txn_work_hash(const struct txn_work *w)
 
 void txn_order_append(struct buf *out, const struct txn_order *order)
 {
-    uint8_t *p = buf_reserve(out, ORDER_BYTES);
-    put_id(p, &order->id);
-    put_u64_le(p + ID_BYTES, order->watermark);
-    buf_extend(out, ORDER_BYTES);
+    struct encoder e = encoder_append(out, ORDER_BYTES);
+    encode_id(&e, &order->id);
+    encode_u64(&e, order->watermark);
 }
 
 enum status txn_order_read(struct bytes argument, struct txn_order *out_order)
 {
-    if (argument.size != ORDER_BYTES) {
-        return STATUS_MALFORMED;
-    }
-    struct txn_order order = {
-        .id = get_id(argument.data),
-        .watermark = get_u64_le(argument.data + ID_BYTES),
-    };
-    if (order.id.start_number == 0 || order.id.sequence > TXN_SEQUENCE_MAX ||
-        order.watermark > TXN_SEQUENCE_MAX) {
+    struct decoder d = decoder_of(argument);
+    struct txn_order order = {.id = decode_id(&d)};
+    order.watermark = decode_u64(&d);
+    if (!decoder_is_done(&d) || order.id.start_number == 0 ||
+        order.id.sequence > TXN_SEQUENCE_MAX || order.watermark > TXN_SEQUENCE_MAX) {
         return STATUS_MALFORMED;
     }
     *out_order = order;
@@ -290,31 +213,26 @@ enum status txn_order_read(struct bytes argument, struct txn_order *out_order)
 
 void txn_look_append(struct buf *out, const struct txn_look *look)
 {
-    uint8_t *p = buf_reserve(out, LOOK_BYTES);
-    put_id(p, &look->lock);
-    put_u64_le(p + LOOK_TIME, look->time_ms);
-    put_u32_le(p + LOOK_IS_SCAN, look->is_scan ? 1 : 0);
-    buf_extend(out, LOOK_BYTES);
+    struct encoder e = encoder_append(out, LOOK_BYTES);
+    encode_id(&e, &look->lock);
+    encode_u64(&e, look->time_ms);
+    encode_u32(&e, look->is_scan);
     buf_append_bytes(out, look->body);
 }
 
 enum status txn_look_read(struct bytes argument, struct txn_look *out_look)
 {
-    struct bytes head;
-    if (!take(&argument, LOOK_BYTES, &head)) {
+    struct decoder d = decoder_of(argument);
+    struct txn_look look = {.lock = decode_id(&d)};
+    look.time_ms = decode_u64(&d);
+    look.is_scan = decode_bool(&d);
+    decoder_require(&d, decode_zeros(&d, 3));
+    look.body = d.rest;
+    if (d.has_failed || look.lock.start_number == 0 || look.lock.sequence == 0 ||
+        look.lock.sequence > TXN_SEQUENCE_MAX) {
         return STATUS_MALFORMED;
     }
-    struct txn_id id = get_id(head.data);
-    if (id.start_number == 0 || id.sequence == 0 || id.sequence > TXN_SEQUENCE_MAX ||
-        get_u32_le(head.data + LOOK_IS_SCAN) > 1) {
-        return STATUS_MALFORMED;
-    }
-    *out_look = (struct txn_look){
-        .lock = id,
-        .time_ms = get_u64_le(head.data + LOOK_TIME),
-        .is_scan = get_u32_le(head.data + LOOK_IS_SCAN) == 1,
-        .body = argument,
-    };
+    *out_look = look;
     return STATUS_OK;
 }
 
@@ -333,11 +251,10 @@ enum wants {
 void txn_key_append(struct buf *out, const struct txn_key *key)
 {
     ensure(key->database < DATABASE_COUNT && key->key.size <= LIMIT_KEY_BYTES);
-    uint8_t *p = buf_reserve(out, KEY_BYTES);
-    put_u16_le(p, key->database);
-    put_u16_le(p + 2, key->wants_all ? WANTS_ALL : key->pages.size > 0 ? WANTS_SOME : WANTS_NONE);
-    put_u32_le(p + 4, (uint32_t)key->key.size);
-    buf_extend(out, KEY_BYTES);
+    struct encoder e = encoder_append(out, KEY_BYTES);
+    encode_u16(&e, key->database);
+    encode_u16(&e, key->wants_all ? WANTS_ALL : key->pages.size > 0 ? WANTS_SOME : WANTS_NONE);
+    encode_u32(&e, (uint32_t)key->key.size);
     buf_append_bytes(out, key->key);
     if (!key->wants_all && key->pages.size > 0) {
         txn_row_append(out, key->pages);
@@ -346,24 +263,21 @@ void txn_key_append(struct buf *out, const struct txn_key *key)
 
 enum status txn_key_take(struct bytes *keys, struct txn_key *out_key)
 {
-    struct bytes head;
-    struct bytes size;
-    struct txn_key key = {0};
-    struct bytes rest = *keys;
-    if (!take(&rest, KEY_BYTES, &head) || get_u16_le(head.data) >= DATABASE_COUNT ||
-        get_u16_le(head.data + 2) > WANTS_ALL || get_u32_le(head.data + 4) > LIMIT_KEY_BYTES ||
-        !take(&rest, get_u32_le(head.data + 4), &key.key)) {
+    struct decoder d = decoder_of(*keys);
+    uint16_t database = decode_u16(&d);
+    uint16_t wants = decode_u16(&d);
+    struct txn_key key = {.database = (uint8_t)database, .wants_all = wants == WANTS_ALL};
+    key.key = decode_sized(&d);
+    if (wants == WANTS_SOME) {
+        key.pages = decode_sized(&d);
+        decoder_require(&d, key.pages.size > 0 && key.pages.size % sizeof(uint32_t) == 0);
+    }
+    if (d.has_failed || database >= DATABASE_COUNT || wants > WANTS_ALL ||
+        key.key.size > LIMIT_KEY_BYTES) {
         return STATUS_MALFORMED;
     }
-    if (get_u16_le(head.data + 2) == WANTS_SOME &&
-        (!take(&rest, ROW_BYTES, &size) || !take(&rest, get_u32_le(size.data), &key.pages) ||
-         key.pages.size == 0 || key.pages.size % sizeof(uint32_t) != 0)) {
-        return STATUS_MALFORMED;
-    }
-    key.database = head.data[0];
-    key.wants_all = get_u16_le(head.data + 2) == WANTS_ALL;
     *out_key = key;
-    *keys = rest;
+    *keys = d.rest;
     return STATUS_OK;
 }
 
@@ -372,17 +286,16 @@ enum status txn_key_take(struct bytes *keys, struct txn_key *out_key)
 static bool write_answer(struct view *view, struct buf *out, const struct txn_answer *a)
 {
     ensure(a->versions.size % VERSION_BYTES == 0);
-    uint8_t *p = buf_reserve(out, ANSWER_BYTES);
-    memset(p, 0, ANSWER_BYTES);
-    p[ANSWER_STATE] = (uint8_t)a->state;
-    p[ANSWER_IS_WATCHED] = a->is_watched ? 1 : 0;
-    put_u32_le(p + ANSWER_REPLIES, a->reply_count);
-    put_u64_le(p + ANSWER_PREPARED, a->prepared);
-    put_u32_le(p + ANSWER_REPLIES_BYTES, (uint32_t)a->replies.size);
-    put_u32_le(p + ANSWER_VERSIONS_BYTES, (uint32_t)a->versions.size);
-    put_u32_le(p + ANSWER_ROWS_BYTES, (uint32_t)a->rows.size);
-    put_u32_le(p + ANSWER_PAGES_BYTES, (uint32_t)a->pages.size);
-    buf_extend(out, ANSWER_BYTES);
+    struct encoder e = encoder_append(out, ANSWER_BYTES);
+    encode_u8(&e, (uint8_t)a->state);
+    encode_u8(&e, a->is_watched);
+    encode_zeros(&e, 2);
+    encode_u32(&e, a->reply_count);
+    encode_u64(&e, a->prepared);
+    encode_u32(&e, (uint32_t)a->replies.size);
+    encode_u32(&e, (uint32_t)a->versions.size);
+    encode_u32(&e, (uint32_t)a->rows.size);
+    encode_u32(&e, (uint32_t)a->pages.size);
     return view_append(view, out, a->replies) && view_append(view, out, a->versions) &&
            view_append(view, out, a->rows) && view_append(view, out, a->pages);
 }
@@ -431,25 +344,18 @@ static bool are_rows(struct bytes rows)
 
 enum status txn_answer_read(struct bytes reply, struct txn_answer *out_answer)
 {
-    struct bytes head;
-    struct bytes rest = reply;
-    if (!take(&rest, ANSWER_BYTES, &head)) {
-        return STATUS_MALFORMED;
-    }
-    const uint8_t *p = head.data;
-    struct txn_answer a = {
-        .state = (enum txn_state)p[ANSWER_STATE],
-        .is_watched = p[ANSWER_IS_WATCHED] == 1,
-        .reply_count = get_u32_le(p + ANSWER_REPLIES),
-        .prepared = get_u64_le(p + ANSWER_PREPARED),
-    };
-    bool is_good = p[ANSWER_STATE] <= TXN_STATE_FINISHED && p[ANSWER_IS_WATCHED] <= 1 &&
-                   get_u16_le(p + ANSWER_ZEROS) == 0 &&
-                   take(&rest, get_u32_le(p + ANSWER_REPLIES_BYTES), &a.replies) &&
-                   take(&rest, get_u32_le(p + ANSWER_VERSIONS_BYTES), &a.versions) &&
-                   take(&rest, get_u32_le(p + ANSWER_ROWS_BYTES), &a.rows) &&
-                   take(&rest, get_u32_le(p + ANSWER_PAGES_BYTES), &a.pages) && rest.size == 0;
-    if (!is_good || a.versions.size % VERSION_BYTES != 0 || !are_rows(a.rows) ||
+    struct decoder d = decoder_of(reply);
+    struct txn_answer a = {.state = (enum txn_state)decode_u8(&d)};
+    a.is_watched = decode_bool(&d);
+    decoder_require(&d, a.state <= TXN_STATE_FINISHED && decode_zeros(&d, 2));
+    a.reply_count = decode_u32(&d);
+    a.prepared = decode_u64(&d);
+    struct decoder sizes = decoder_of(decode_bytes(&d, 4 * sizeof(uint32_t)));
+    a.replies = decode_bytes(&d, decode_u32(&sizes));
+    a.versions = decode_bytes(&d, decode_u32(&sizes));
+    a.rows = decode_bytes(&d, decode_u32(&sizes));
+    a.pages = decode_bytes(&d, decode_u32(&sizes));
+    if (!decoder_is_done(&d) || a.versions.size % VERSION_BYTES != 0 || !are_rows(a.rows) ||
         effects_check(a.pages) != STATUS_OK || !are_replies(a.replies, a.reply_count)) {
         return STATUS_MALFORMED;
     }
@@ -459,30 +365,24 @@ enum status txn_answer_read(struct bytes reply, struct txn_answer *out_answer)
 
 void txn_row_append(struct buf *out, struct bytes object)
 {
-    uint8_t *p = buf_reserve(out, ROW_BYTES);
-    put_u32_le(p, (uint32_t)object.size);
-    buf_extend(out, ROW_BYTES);
-    buf_append_bytes(out, object);
+    buf_append_sized(out, object);
 }
 
 bool txn_row_write(struct view *view, struct buf *out, const struct object *object)
 {
-    put_u32_le(buf_reserve(out, ROW_BYTES), object != NULL ? (uint32_t)object_size(object) : 0);
-    buf_extend(out, ROW_BYTES);
+    buf_append_u32(out, object != NULL ? (uint32_t)object_size(object) : 0);
     return object == NULL || view_append_object(view, out, object);
 }
 
 enum status txn_row_take(struct bytes *rows, struct bytes *out_object)
 {
-    struct bytes head;
-    struct bytes object;
     struct object decoded;
-    struct bytes rest = *rows;
-    if (!take(&rest, ROW_BYTES, &head) || !take(&rest, get_u32_le(head.data), &object) ||
-        (object.size > 0 && object_decode(object, &decoded) != STATUS_OK)) {
+    struct decoder d = decoder_of(*rows);
+    struct bytes object = decode_sized(&d);
+    if (d.has_failed || (object.size > 0 && object_decode(object, &decoded) != STATUS_OK)) {
         return STATUS_MALFORMED;
     }
     *out_object = object;
-    *rows = rest;
+    *rows = d.rest;
     return STATUS_OK;
 }

@@ -72,6 +72,10 @@ void txn_lock_append(struct buf *locks, const struct txn_lock *lock);
 /* Takes the next lock off the front of *locks. Returns MALFORMED or UNSUPPORTED on failure. */
 MUST_CHECK enum status txn_lock_take(struct bytes *locks, struct txn_lock *out_lock);
 
+#define TXN_PARTICIPANT_BYTES 2u
+/* Participants must be in ascending order, so that a set of groups has only one encoding. */
+bool txn_participants_ascend(struct bytes participants);
+
 size_t txn_record_size(const struct txn_record *record);
 /* Writes txn_record_size(record) bytes. */
 void txn_record_encode(const struct txn_record *record, uint8_t *out_bytes);
