@@ -2,15 +2,14 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "consensus/engine_internal.h"
 
-/* The encoding is a version byte, a count byte, and per member an 8-byte id and a flag byte. */
+/* A version byte and a count byte come first, and per member an 8-byte id and 1 if it votes. */
 #define CONFIG_VERSION 1u
 #define CONFIG_HEADER_BYTES 2u
 #define CONFIG_MEMBER_BYTES 9u
-#define CONFIG_FLAG_VOTER 1u
 
 bool engine_config_is_valid(const struct engine_config *config)
 {
@@ -58,38 +57,27 @@ bool engine_config_is_one_change(const struct engine_config *from, const struct 
 void engine_config_encode(const struct engine_config *config, struct buf *out)
 {
     ensure(engine_config_is_valid(config));
-    uint8_t *p = buf_reserve(out, CONFIG_HEADER_BYTES + config->count * CONFIG_MEMBER_BYTES);
-    p[0] = CONFIG_VERSION;
-    p[1] = (uint8_t)config->count;
-    p += CONFIG_HEADER_BYTES;
+    struct encoder e =
+        encoder_append(out, CONFIG_HEADER_BYTES + config->count * CONFIG_MEMBER_BYTES);
+    encode_u8(&e, CONFIG_VERSION);
+    encode_u8(&e, (uint8_t)config->count);
     for (unsigned i = 0; i < config->count; i++) {
-        put_u64_le(p, config->members[i].id);
-        p[8] = config->members[i].is_voter ? CONFIG_FLAG_VOTER : 0;
-        p += CONFIG_MEMBER_BYTES;
+        encode_u64(&e, config->members[i].id);
+        encode_u8(&e, config->members[i].is_voter);
     }
-    buf_extend(out, CONFIG_HEADER_BYTES + config->count * CONFIG_MEMBER_BYTES);
 }
 
 enum status engine_config_decode(struct bytes payload, struct engine_config *out_config)
 {
-    if (payload.size < CONFIG_HEADER_BYTES || payload.data[0] != CONFIG_VERSION) {
-        return STATUS_MALFORMED;
+    struct decoder d = decoder_of(payload);
+    decoder_require(&d, decode_u8(&d) == CONFIG_VERSION);
+    struct engine_config config = {.count = decode_u8(&d)};
+    decoder_require(&d, config.count <= ENGINE_MEMBERS_MAX);
+    for (unsigned i = 0; i < config.count && !d.has_failed; i++) {
+        config.members[i].id = decode_u64(&d);
+        config.members[i].is_voter = decode_bool(&d);
     }
-    struct engine_config config = {.count = payload.data[1]};
-    if (config.count > ENGINE_MEMBERS_MAX ||
-        payload.size != CONFIG_HEADER_BYTES + config.count * CONFIG_MEMBER_BYTES) {
-        return STATUS_MALFORMED;
-    }
-    const uint8_t *p = payload.data + CONFIG_HEADER_BYTES;
-    for (unsigned i = 0; i < config.count; i++) {
-        if (p[8] > CONFIG_FLAG_VOTER) {
-            return STATUS_MALFORMED;
-        }
-        config.members[i].id = get_u64_le(p);
-        config.members[i].is_voter = p[8] == CONFIG_FLAG_VOTER;
-        p += CONFIG_MEMBER_BYTES;
-    }
-    if (!engine_config_is_valid(&config)) {
+    if (!decoder_is_done(&d) || !engine_config_is_valid(&config)) {
         return STATUS_MALFORMED;
     }
     *out_config = config;

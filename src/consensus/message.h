@@ -5,6 +5,7 @@
 #ifndef CONSENSUS_MESSAGE_H
 #define CONSENSUS_MESSAGE_H
 
+#include "base/codec.h"
 #include "consensus/engine.h"
 #include "peer/message_kind.h"
 
@@ -14,6 +15,17 @@ struct message_route {
     uint64_t sender;
     uint64_t receiver;
 };
+
+/* All messages from one replica to another begin with this, also those of snapshots. */
+struct message_header {
+    struct message_route route;
+    uint8_t type;
+    uint8_t flags;
+};
+#define MESSAGE_HEADER_BYTES 24u
+void message_header_encode(struct encoder *e, enum message_kind kind, struct message_header h);
+/* Fails the decoder if the message is of another kind or version. */
+struct message_header message_header_decode(struct decoder *d, enum message_kind kind);
 
 /*
  * Appends a MESSAGE_RAFT to `out`. For an append, the caller must have set m->append.entries. If a
