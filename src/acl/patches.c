@@ -1,30 +1,27 @@
 #include "acl/patches.h"
 
-#include "base/endian.h"
+#include "base/codec.h"
 
 #define FORMAT 2u
 #define HEAD_BYTES 9u
-#define SIZE_BYTES 4u
 /* A byte of a whole version costs more, because nodes decode it, whereas they skip old patches. */
 #define WHOLE_WEIGHT 2u
 
 int64_t patches_base(struct bytes stored)
 {
-    bool has_head = stored.size >= HEAD_BYTES && stored.data[0] == FORMAT;
-    uint64_t base = has_head ? get_u64_le(stored.data + 1) : 0;
+    struct decoder d = decoder_of(stored);
+    uint64_t base = decode_u8(&d) == FORMAT ? decode_u64(&d) : 0;
     return base <= INT64_MAX ? (int64_t)base : 0;
 }
 
 void patches_append(struct buf *stored, int64_t version, const struct users *patch)
 {
-    uint8_t head[HEAD_BYTES] = {FORMAT};
-    uint8_t size[SIZE_BYTES] = {0};
     if (stored->size == 0) {
-        put_u64_le(head + 1, (uint64_t)version - 1);
-        buf_append(stored, head, sizeof head);
+        struct encoder e = encoder_append(stored, HEAD_BYTES);
+        encode_u8(&e, FORMAT);
+        encode_u64(&e, (uint64_t)version - 1);
     }
-    put_u32_le(size, (uint32_t)users_bytes(patch));
-    buf_append(stored, size, sizeof size);
+    buf_append_u32(stored, (uint32_t)users_bytes(patch));
     users_encode(patch, stored);
 }
 
@@ -39,18 +36,12 @@ bool patches_pay_off(struct bytes stored, int64_t version, size_t whole_bytes)
 bool patches_decode(struct bytes stored, int64_t version, int64_t known, struct users *out_patch)
 {
     int64_t last = patches_base(stored);
-    size_t at = HEAD_BYTES;
-    if (last == 0 || last >= version) {
-        return false;
+    struct decoder d = decoder_of(stored);
+    decode_bytes(&d, HEAD_BYTES);
+    decoder_require(&d, last > 0 && last < version);
+    for (; last < version && !d.has_failed; last++) {
+        struct bytes patch = decode_sized(&d);
+        decoder_require(&d, last < known || users_decode_patch(out_patch, patch));
     }
-    for (; last < version && stored.size - at >= SIZE_BYTES; last++) {
-        size_t size = get_u32_le(stored.data + at);
-        at += SIZE_BYTES;
-        if (size > stored.size - at ||
-            (last >= known && !users_decode_patch(out_patch, bytes_of(stored.data + at, size)))) {
-            return false;
-        }
-        at += size;
-    }
-    return last == version && at == stored.size;
+    return decoder_is_done(&d);
 }

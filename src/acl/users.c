@@ -2,22 +2,12 @@
 
 #include "acl/rights.h"
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 
 #define FORMAT 1u
 #define SET_HEAD_BYTES 2u
-
-enum user_field {
-    AT_BORN = 0,
-    AT_FLAGS = 8,
-    AT_PASSWORD_COUNT = 9,
-    AT_NAME_BYTES = 10,
-    AT_RIGHTS_BYTES = 14,
-    AT_COST = 18,
-    AT_SALT = 19,
-    HEAD_BYTES = AT_SALT + SALT_BYTES, /* followed by name, rights and hashes */
-};
+#define HEAD_BYTES (19u + SALT_BYTES) /* of a user; followed by name, rights and hashes */
 
 /* ---- the set --------------------------------------------------------------------------------- */
 
@@ -171,16 +161,14 @@ struct password *user_find_password(struct user *user, const struct digest *hash
 
 static void encode_user(const struct user *user, struct buf *out)
 {
-    uint8_t head[HEAD_BYTES] = {
-        [AT_FLAGS] = user->flags,
-        [AT_PASSWORD_COUNT] = (uint8_t)user->password_count,
-        [AT_COST] = user->salt.cost,
-    };
-    put_u64_le(head + AT_BORN, user->born);
-    put_u32_le(head + AT_NAME_BYTES, (uint32_t)user->name.size);
-    put_u32_le(head + AT_RIGHTS_BYTES, (uint32_t)user->rights.size);
-    memcpy(head + AT_SALT, user->salt.bytes, SALT_BYTES);
-    buf_append(out, head, sizeof head);
+    struct encoder e = encoder_append(out, HEAD_BYTES);
+    encode_u64(&e, user->born);
+    encode_u8(&e, user->flags);
+    encode_u8(&e, (uint8_t)user->password_count);
+    encode_u32(&e, (uint32_t)user->name.size);
+    encode_u32(&e, (uint32_t)user->rights.size);
+    encode_u8(&e, user->salt.cost);
+    encode_bytes(&e, bytes_of(user->salt.bytes, SALT_BYTES));
     buf_append_bytes(out, buf_bytes(&user->name));
     buf_append_bytes(out, buf_bytes(&user->rights));
     for (size_t i = 0; i < user->password_count; i++) {
@@ -233,37 +221,26 @@ size_t users_bytes(const struct users *u)
     return bytes;
 }
 
-static bool take(struct bytes *rest, size_t size, size_t size_max, struct bytes *out)
+static bool decode_user(struct users *u, struct decoder *d)
 {
-    if (size > size_max || size > rest->size) {
+    uint64_t born = decode_u64(d);
+    uint8_t flags = decode_u8(d);
+    size_t count = decode_u8(d);
+    uint32_t name_bytes = decode_u32(d);
+    uint32_t rights_bytes = decode_u32(d);
+    struct salt salt = {.cost = decode_u8(d)};
+    decode_into(d, salt.bytes, SALT_BYTES);
+    struct bytes name = decode_bytes(d, name_bytes);
+    struct bytes rights = decode_bytes(d, rights_bytes);
+    struct bytes hashes = decode_bytes(d, count * DIGEST_BYTES);
+    if (d->has_failed || salt.cost == 0 || salt.cost > PASSWORD_COST_MAX ||
+        count > LIMIT_USER_PASSWORDS || name.size > LIMIT_USER_NAME_BYTES || rights.size == 0 ||
+        rights.size > LIMIT_RIGHTS_BYTES || u->count == LIMIT_USERS ||
+        place_of(u, name) < u->count) {
         return false;
     }
-    *out = bytes_of(rest->data, size);
-    *rest = bytes_of(rest->data + size, rest->size - size);
-    return true;
-}
-
-static bool decode_user(struct users *u, struct bytes *rest)
-{
-    struct bytes head;
-    struct bytes name;
-    struct bytes rights;
-    struct bytes hashes;
-    if (!take(rest, HEAD_BYTES, HEAD_BYTES, &head)) {
-        return false;
-    }
-    size_t count = head.data[AT_PASSWORD_COUNT];
-    struct salt salt = {.cost = head.data[AT_COST]};
-    if (salt.cost == 0 || salt.cost > PASSWORD_COST_MAX || count > LIMIT_USER_PASSWORDS ||
-        !take(rest, get_u32_le(head.data + AT_NAME_BYTES), LIMIT_USER_NAME_BYTES, &name) ||
-        !take(rest, get_u32_le(head.data + AT_RIGHTS_BYTES), LIMIT_RIGHTS_BYTES, &rights) ||
-        !take(rest, count * DIGEST_BYTES, SIZE_MAX, &hashes) || rights.size == 0 ||
-        u->count == LIMIT_USERS || place_of(u, name) < u->count) {
-        return false;
-    }
-    memcpy(salt.bytes, head.data + AT_SALT, SALT_BYTES);
-    struct user *user = users_add(u, name, get_u64_le(head.data + AT_BORN), salt);
-    user->flags = head.data[AT_FLAGS];
+    struct user *user = users_add(u, name, born, salt);
+    user->flags = flags;
     user->password_count = count;
     for (size_t i = 0; i < count; i++) {
         memcpy(user->passwords[i].hash.bytes, hashes.data + i * DIGEST_BYTES, DIGEST_BYTES);
@@ -273,22 +250,18 @@ static bool decode_user(struct users *u, struct bytes *rest)
     return true;
 }
 
-static bool decode(struct users *u, struct bytes rest)
+static bool decode(struct users *u, struct bytes stored)
 {
-    struct bytes head;
-    struct bytes seeds;
     ensure(u->count == 0);
-    if (!take(&rest, SET_HEAD_BYTES, SET_HEAD_BYTES, &head) || head.data[0] != FORMAT ||
-        !take(&rest, (size_t)head.data[1] * DIGEST_BYTES, sizeof u->seeds, &seeds)) {
-        return false;
+    struct decoder d = decoder_of(stored);
+    decoder_require(&d, decode_u8(&d) == FORMAT);
+    size_t seeds_bytes = (size_t)decode_u8(&d) * DIGEST_BYTES;
+    decoder_require(&d, seeds_bytes <= sizeof u->seeds);
+    u->seed_count = bytes_copy(u->seeds, decode_bytes(&d, seeds_bytes)).size / DIGEST_BYTES;
+    while (d.rest.size > 0) {
+        decoder_require(&d, decode_user(u, &d));
     }
-    u->seed_count = bytes_copy(u->seeds, seeds).size / DIGEST_BYTES;
-    while (rest.size > 0) {
-        if (!decode_user(u, &rest)) {
-            return false;
-        }
-    }
-    return true;
+    return !d.has_failed;
 }
 
 bool users_decode(struct users *u, struct bytes stored)

@@ -1,16 +1,7 @@
 #include "data/extent.h"
 
-#include "base/endian.h"
+#include "base/codec.h"
 #include "data/slot.h"
-
-enum extent_field {
-    EXTENT_ORIGIN = 0,
-    EXTENT_SERIAL = 8,
-    EXTENT_COUNT = 16,
-    EXTENT_UNMOVED = 20,
-    EXTENT_SLOT = 24,
-    EXTENT_OLD_SLOT = 26,
-};
 
 enum name_field {
     NAME_SLOT = 0,
@@ -21,28 +12,26 @@ enum name_field {
 
 void extent_encode(const struct extent *e, uint8_t out_bytes[EXTENT_BYTES])
 {
-    put_u64_le(out_bytes + EXTENT_ORIGIN, e->id.origin);
-    put_u64_le(out_bytes + EXTENT_SERIAL, e->id.serial);
-    put_u32_le(out_bytes + EXTENT_COUNT, e->count);
-    put_u32_le(out_bytes + EXTENT_UNMOVED, e->unmoved);
-    put_u16_le(out_bytes + EXTENT_SLOT, e->slot);
-    put_u16_le(out_bytes + EXTENT_OLD_SLOT, e->old_slot);
+    struct encoder out = encoder_of(out_bytes, EXTENT_BYTES);
+    encode_u64(&out, e->id.origin);
+    encode_u64(&out, e->id.serial);
+    encode_u32(&out, e->count);
+    encode_u32(&out, e->unmoved);
+    encode_u16(&out, e->slot);
+    encode_u16(&out, e->old_slot);
 }
 
 enum status extent_decode(struct bytes bytes, struct extent *out_extent)
 {
-    if (bytes.size < EXTENT_BYTES) {
-        return STATUS_CORRUPT;
-    }
-    struct extent e = {
-        .id.origin = get_u64_le(bytes.data + EXTENT_ORIGIN),
-        .id.serial = get_u64_le(bytes.data + EXTENT_SERIAL),
-        .count = get_u32_le(bytes.data + EXTENT_COUNT),
-        .unmoved = get_u32_le(bytes.data + EXTENT_UNMOVED),
-        .slot = get_u16_le(bytes.data + EXTENT_SLOT),
-        .old_slot = get_u16_le(bytes.data + EXTENT_OLD_SLOT),
-    };
-    if (e.count == 0 || e.unmoved > e.count || e.slot >= SLOT_COUNT || e.old_slot >= SLOT_COUNT) {
+    struct decoder d = decoder_of(bytes);
+    struct extent e = {.id.origin = decode_u64(&d)};
+    e.id.serial = decode_u64(&d);
+    e.count = decode_u32(&d);
+    e.unmoved = decode_u32(&d);
+    e.slot = decode_u16(&d);
+    e.old_slot = decode_u16(&d);
+    if (d.has_failed || e.count == 0 || e.unmoved > e.count || e.slot >= SLOT_COUNT ||
+        e.old_slot >= SLOT_COUNT) {
         return STATUS_CORRUPT;
     }
     *out_extent = e;

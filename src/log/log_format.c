@@ -1,8 +1,8 @@
 #include "log/log_format.h"
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/crc.h"
-#include "base/endian.h"
 
 static const uint8_t segment_magic[8] = {'D', 'G', 'O', 'N', 'G', 'L', 'O', 'G'};
 #define BATCH_MAGIC 0x74614244u  /* "DBat" */
@@ -19,25 +19,11 @@ static uint32_t record_magic(const struct log_place *place)
 
 #define SEGMENT_CRC_AT 64u
 
-enum batch_field {
-    BATCH_CRC = 4,
-    BATCH_NUMBER = 8,
-    BATCH_SIZE = 16,
-    BATCH_COUNT = 20,
-    BATCH_FLAGS = 24,
-    BATCH_SYNCED_SEGMENT = 32,
-    BATCH_SYNCED_OFFSET = 40,
-};
-
-enum record_field {
-    RECORD_CRC = 4,
-    RECORD_SIZE = 8,
-    RECORD_GROUP = 12,
-    RECORD_KIND = 14,
-    RECORD_TERM = 16,
-    RECORD_INDEX = 24,
-    RECORD_BATCH = 32,
-};
+/* Batches and records begin with a magic and a CRC of what follows. Sealing fills these in. */
+#define CRC_AT 4u
+#define COVERED_AT 8u
+#define RECORD_SIZE_AT 8u
+#define RECORD_BATCH_AT 32u
 
 #define ENTRY_OF .needs_index = true, .is_entry = true
 
@@ -85,19 +71,25 @@ static uint32_t seeded(const struct log_place *place, uint64_t offset)
     return crc32c(0, seed, sizeof seed);
 }
 
+static uint32_t crc_of(const uint8_t *p, size_t size, const struct log_place *at, uint64_t offset)
+{
+    return crc32c(seeded(at, offset), p + COVERED_AT, size - COVERED_AT);
+}
+
 void log_segment_header_encode(const struct log_segment_header *h, uint8_t *out_bytes)
 {
     ensure(h->id > 0);
-    memset(out_bytes, 0, LOG_SEGMENT_HEADER_BYTES);
-    memcpy(out_bytes, segment_magic, sizeof segment_magic);
-    put_u32_le(out_bytes + 8, LOG_FORMAT_VERSION);
-    put_u32_le(out_bytes + 12, LOG_SEGMENT_HEADER_BYTES);
-    put_u64_le(out_bytes + 16, h->id);
-    put_u64_le(out_bytes + 24, h->batch_first);
-    put_u64_le(out_bytes + 32, h->salt);
-    memcpy(out_bytes + 40, h->node_id, LOG_NODE_ID_BYTES);
-    put_u64_le(out_bytes + 56, h->size);
-    put_u32_le(out_bytes + SEGMENT_CRC_AT, crc32c(0, out_bytes, SEGMENT_CRC_AT));
+    struct encoder e = encoder_of(out_bytes, LOG_SEGMENT_HEADER_BYTES);
+    encode_bytes(&e, bytes_of(segment_magic, sizeof segment_magic));
+    encode_u32(&e, LOG_FORMAT_VERSION);
+    encode_u32(&e, LOG_SEGMENT_HEADER_BYTES);
+    encode_u64(&e, h->id);
+    encode_u64(&e, h->batch_first);
+    encode_u64(&e, h->salt);
+    encode_bytes(&e, bytes_of(h->node_id, LOG_NODE_ID_BYTES));
+    encode_u64(&e, h->size);
+    encode_u32(&e, crc32c(0, out_bytes, SEGMENT_CRC_AT));
+    encode_zeros(&e, e.room);
 }
 
 enum status log_segment_header_decode(const uint8_t *bytes, struct log_segment_header *out_header)
@@ -106,35 +98,34 @@ enum status log_segment_header_decode(const uint8_t *bytes, struct log_segment_h
         get_u32_le(bytes + SEGMENT_CRC_AT) != crc32c(0, bytes, SEGMENT_CRC_AT)) {
         return STATUS_MALFORMED;
     }
-    if (get_u32_le(bytes + 8) != LOG_FORMAT_VERSION) {
+    struct decoder d = decoder_of(bytes_of(bytes, SEGMENT_CRC_AT));
+    decode_bytes(&d, sizeof segment_magic);
+    if (decode_u32(&d) != LOG_FORMAT_VERSION) {
         return STATUS_UNSUPPORTED;
     }
-    *out_header = (struct log_segment_header){
-        .id = get_u64_le(bytes + 16),
-        .batch_first = get_u64_le(bytes + 24),
-        .salt = get_u64_le(bytes + 32),
-        .size = get_u64_le(bytes + 56),
-    };
-    memcpy(out_header->node_id, bytes + 40, LOG_NODE_ID_BYTES);
+    decode_u32(&d); /* The size of the header follows from the version. */
+    *out_header = (struct log_segment_header){.id = decode_u64(&d)};
+    out_header->batch_first = decode_u64(&d);
+    out_header->salt = decode_u64(&d);
+    decode_into(&d, out_header->node_id, LOG_NODE_ID_BYTES);
+    out_header->size = decode_u64(&d);
     return STATUS_OK;
 }
 
 void log_record_append(struct buf *batch, const struct log_record *r, struct bytes payload)
 {
     ensure(payload.size <= UINT32_MAX);
-    size_t size = (size_t)log_record_size(payload.size);
-    uint8_t *to = buf_reserve(batch, size);
-    memset(to, 0, LOG_RECORD_HEADER_BYTES);
-    memset(to + size - 8, 0, 8);
-    put_u32_le(to + RECORD_SIZE, (uint32_t)payload.size);
-    put_u16_le(to + RECORD_GROUP, r->group);
-    to[RECORD_KIND] = r->kind;
-    put_u64_le(to + RECORD_TERM, r->term);
-    put_u64_le(to + RECORD_INDEX, r->index);
-    if (payload.size > 0) {
-        memcpy(to + LOG_RECORD_HEADER_BYTES, payload.data, payload.size);
-    }
-    buf_extend(batch, size);
+    struct encoder e = encoder_append(batch, (size_t)log_record_size(payload.size));
+    encode_zeros(&e, COVERED_AT);
+    encode_u32(&e, (uint32_t)payload.size);
+    encode_u16(&e, r->group);
+    encode_u8(&e, r->kind);
+    encode_zeros(&e, 1);
+    encode_u64(&e, r->term);
+    encode_u64(&e, r->index);
+    encode_zeros(&e, LOG_RECORD_HEADER_BYTES - RECORD_BATCH_AT);
+    encode_bytes(&e, payload);
+    encode_zeros(&e, e.room);
 }
 
 static void record_seal(uint8_t *record,
@@ -143,12 +134,9 @@ static void record_seal(uint8_t *record,
                         uint64_t offset)
 {
     put_u32_le(record, record_magic(place));
-    put_u64_le(record + RECORD_BATCH, batch);
-    uint32_t payload = get_u32_le(record + RECORD_SIZE);
-    uint32_t crc = crc32c(seeded(place, offset),
-                          record + RECORD_SIZE,
-                          LOG_RECORD_HEADER_BYTES - RECORD_SIZE + payload);
-    put_u32_le(record + RECORD_CRC, crc);
+    put_u64_le(record + RECORD_BATCH_AT, batch);
+    size_t size = LOG_RECORD_HEADER_BYTES + get_u32_le(record + RECORD_SIZE_AT);
+    put_u32_le(record + CRC_AT, crc_of(record, size, place, offset));
 }
 
 void log_batch_finish(uint8_t *batch,
@@ -157,24 +145,25 @@ void log_batch_finish(uint8_t *batch,
                       uint64_t offset)
 {
     ensure(offset % 8 == 0 && h->size % 8 == 0);
-    memset(batch, 0, LOG_BATCH_HEADER_BYTES);
-    put_u32_le(batch, BATCH_MAGIC);
-    put_u64_le(batch + BATCH_NUMBER, h->number);
-    put_u32_le(batch + BATCH_SIZE, h->size);
-    put_u32_le(batch + BATCH_COUNT, h->count);
-    put_u32_le(batch + BATCH_FLAGS, h->flags);
-    put_u64_le(batch + BATCH_SYNCED_SEGMENT, h->synced.segment);
-    put_u64_le(batch + BATCH_SYNCED_OFFSET, h->synced.offset);
-    uint32_t crc =
-        crc32c(seeded(place, offset), batch + BATCH_NUMBER, LOG_BATCH_HEADER_BYTES - BATCH_NUMBER);
-    put_u32_le(batch + BATCH_CRC, crc);
+    struct encoder e = encoder_of(batch, LOG_BATCH_HEADER_BYTES);
+    encode_u32(&e, BATCH_MAGIC);
+    uint8_t *crc = encoder_advance(&e, sizeof(uint32_t));
+    encode_u64(&e, h->number);
+    encode_u32(&e, h->size);
+    encode_u32(&e, h->count);
+    encode_u32(&e, h->flags);
+    encode_zeros(&e, 4);
+    encode_u64(&e, h->synced.segment);
+    encode_u64(&e, h->synced.offset);
+    encode_zeros(&e, e.room);
+    put_u32_le(crc, crc_of(batch, LOG_BATCH_HEADER_BYTES, place, offset));
 
     uint64_t at = LOG_BATCH_HEADER_BYTES;
     uint64_t end = LOG_BATCH_HEADER_BYTES + (uint64_t)h->size;
     for (uint32_t i = 0; i < h->count; i++) {
         ensure(at < end);
         record_seal(batch + at, h->number, place, offset + at);
-        at += log_record_size(get_u32_le(batch + at + RECORD_SIZE));
+        at += log_record_size(get_u32_le(batch + at + RECORD_SIZE_AT));
     }
     ensure(at == end);
 }
@@ -188,23 +177,18 @@ bool log_batch_decode(const uint8_t *segment,
     if (offset > size || size - offset < LOG_BATCH_HEADER_BYTES) {
         return false;
     }
-    const uint8_t *p = segment + offset;
-    if (get_u32_le(p) != BATCH_MAGIC) {
+    struct decoder d = decoder_of(bytes_of(segment + offset, LOG_BATCH_HEADER_BYTES));
+    if (decode_u32(&d) != BATCH_MAGIC ||
+        decode_u32(&d) != crc_of(segment + offset, LOG_BATCH_HEADER_BYTES, place, offset)) {
         return false;
     }
-    uint32_t crc =
-        crc32c(seeded(place, offset), p + BATCH_NUMBER, LOG_BATCH_HEADER_BYTES - BATCH_NUMBER);
-    if (crc != get_u32_le(p + BATCH_CRC)) {
-        return false;
-    }
-    *out_header = (struct log_batch_header){
-        .number = get_u64_le(p + BATCH_NUMBER),
-        .size = get_u32_le(p + BATCH_SIZE),
-        .count = get_u32_le(p + BATCH_COUNT),
-        .flags = get_u32_le(p + BATCH_FLAGS),
-        .synced.segment = get_u64_le(p + BATCH_SYNCED_SEGMENT),
-        .synced.offset = get_u64_le(p + BATCH_SYNCED_OFFSET),
-    };
+    *out_header = (struct log_batch_header){.number = decode_u64(&d)};
+    out_header->size = decode_u32(&d);
+    out_header->count = decode_u32(&d);
+    out_header->flags = decode_u32(&d);
+    decode_zeros(&d, 4);
+    out_header->synced.segment = decode_u64(&d);
+    out_header->synced.offset = decode_u64(&d);
     return true;
 }
 
@@ -220,23 +204,20 @@ bool log_record_decode(const uint8_t *segment,
         return false;
     }
     const uint8_t *p = segment + offset;
-    uint32_t payload = get_u32_le(p + RECORD_SIZE);
-    if (get_u32_le(p) != record_magic(place) || log_record_size(payload) > size - offset) {
+    struct decoder d = decoder_of(bytes_of(p, LOG_RECORD_HEADER_BYTES));
+    uint32_t magic = decode_u32(&d);
+    uint32_t crc = decode_u32(&d);
+    size_t payload = decode_u32(&d);
+    if (magic != record_magic(place) || log_record_size(payload) > size - offset ||
+        crc != crc_of(p, LOG_RECORD_HEADER_BYTES + payload, place, offset)) {
         return false;
     }
-    uint32_t crc = crc32c(seeded(place, offset),
-                          p + RECORD_SIZE,
-                          LOG_RECORD_HEADER_BYTES - RECORD_SIZE + payload);
-    if (crc != get_u32_le(p + RECORD_CRC)) {
-        return false;
-    }
-    *out_batch = get_u64_le(p + RECORD_BATCH);
-    *out_record = (struct log_record){
-        .group = get_u16_le(p + RECORD_GROUP),
-        .kind = p[RECORD_KIND],
-        .term = get_u64_le(p + RECORD_TERM),
-        .index = get_u64_le(p + RECORD_INDEX),
-    };
+    *out_record = (struct log_record){.group = decode_u16(&d)};
+    out_record->kind = decode_u8(&d);
+    decode_zeros(&d, 1);
+    out_record->term = decode_u64(&d);
+    out_record->index = decode_u64(&d);
+    *out_batch = decode_u64(&d);
     *out_payload = bytes_of(p + LOG_RECORD_HEADER_BYTES, payload);
     return true;
 }

@@ -3,10 +3,10 @@
 #include <assert.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/crc.h"
-#include "base/endian.h"
 
-/* These are the field offsets in a greeting. Only a hello has the fields from AT_ORDER on. */
+/* These are the field offsets in the header of a greeting. */
 enum {
     AT_MAGIC = 0,
     AT_SIZE = 8,
@@ -15,19 +15,6 @@ enum {
     AT_VERSION_MIN = 18,
     AT_VERSION_MAX = 20,
     AT_ZERO = 22,
-    AT_ORDER = 24,
-    AT_FLOAT = 28,
-    AT_NUMBER = 36,
-    AT_TARGET = 40,
-    AT_COUNT = 44,
-    AT_START_NUMBER = 48,
-    AT_HELLO_ZERO = 52,
-    AT_LEVEL = 56,
-    AT_NODE_ID = 64,
-    AT_CLUSTER_ID = 80,
-    AT_NONCE = 96,
-    AT_MAP_EPOCH = 112,
-    AT_END = 116, /* zeros from here */
 };
 
 #define MAGIC_BYTES 8u
@@ -37,14 +24,10 @@ static const uint8_t magic[MAGIC_BYTES] = {'D', 'G', 'O', 'N', 'G', 'P', 'E', 'R
 #define ORDER_MARK 0x01020304u
 static const double float_mark = -123456.789e-12;
 
-#define MARKS_BYTES (AT_NUMBER - AT_ORDER)
-
-#define FLAG_LAST 1u
+#define MARKS_BYTES 12u
 
 static_assert(AT_KIND + 8 == PEER_GREETING_HEADER_BYTES, "the header ends behind the zeros");
-static_assert(AT_END <= PEER_HELLO_BYTES, "a hello holds all its fields");
-static_assert(sizeof float_mark == AT_NUMBER - AT_FLOAT, "a double has eight bytes");
-static_assert(sizeof(uint32_t) == AT_FLOAT - AT_ORDER, "the marks have no gap");
+static_assert(sizeof(uint32_t) + sizeof float_mark == MARKS_BYTES, "a double has eight bytes");
 
 /* ---- greetings ------------------------------------------------------------------------------- */
 
@@ -107,11 +90,11 @@ static void put_marks(uint8_t out[MARKS_BYTES])
     memcpy(out + sizeof order_mark, &float_mark, sizeof float_mark);
 }
 
-static bool has_our_marks(const uint8_t *at)
+static bool are_our_marks(struct bytes marks)
 {
     uint8_t ours[MARKS_BYTES];
     put_marks(ours);
-    return bytes_equal(bytes_of(at, MARKS_BYTES), bytes_of(ours, MARKS_BYTES));
+    return bytes_equal(marks, bytes_of(ours, MARKS_BYTES));
 }
 
 void peer_hello_encode(const struct peer_intro *intro, uint8_t *out)
@@ -119,16 +102,19 @@ void peer_hello_encode(const struct peer_intro *intro, uint8_t *out)
     ensure(intro->about.note_size <= PEER_NOTE_BYTES_MAX);
     memset(out, 0, PEER_HELLO_BYTES);
     put_header(out, PEER_GREETING_HELLO, intro->version_min, intro->version_max);
-    put_marks(out + AT_ORDER);
-    put_u32_le(out + AT_NUMBER, intro->about.number);
-    put_u32_le(out + AT_TARGET, intro->target);
-    put_u32_le(out + AT_COUNT, intro->count);
-    put_u32_le(out + AT_START_NUMBER, intro->about.start_number);
-    put_u64_le(out + AT_LEVEL, intro->about.level_newest);
-    memcpy(out + AT_NODE_ID, intro->about.node_id, PEER_ID_BYTES);
-    memcpy(out + AT_CLUSTER_ID, intro->about.cluster_id, PEER_ID_BYTES);
-    memcpy(out + AT_NONCE, intro->nonce, PEER_NONCE_BYTES);
-    put_u32_le(out + AT_MAP_EPOCH, intro->about.map_epoch);
+    struct encoder e = encoder_of(out, PEER_HELLO_BYTES);
+    encoder_advance(&e, PEER_GREETING_HEADER_BYTES);
+    put_marks(encoder_advance(&e, MARKS_BYTES));
+    encode_u32(&e, intro->about.number);
+    encode_u32(&e, intro->target);
+    encode_u32(&e, intro->count);
+    encode_u32(&e, intro->about.start_number);
+    encode_zeros(&e, 4);
+    encode_u64(&e, intro->about.level_newest);
+    encode_bytes(&e, bytes_of(intro->about.node_id, PEER_ID_BYTES));
+    encode_bytes(&e, bytes_of(intro->about.cluster_id, PEER_ID_BYTES));
+    encode_bytes(&e, bytes_of(intro->nonce, PEER_NONCE_BYTES));
+    encode_u32(&e, intro->about.map_epoch);
     memcpy(out + PEER_HELLO_BYTES, intro->about.note, intro->about.note_size);
     put_size_and_crc(out, PEER_HELLO_BYTES + intro->about.note_size);
 }
@@ -151,17 +137,20 @@ enum status peer_hello_decode(struct bytes bytes, struct peer_intro *out_intro)
         *out_intro = intro;
         return STATUS_UNSUPPORTED;
     }
-    intro.has_same_number_format = has_our_marks(at + AT_ORDER);
-    intro.about.number = get_u32_le(at + AT_NUMBER);
-    intro.target = get_u32_le(at + AT_TARGET);
-    intro.count = get_u32_le(at + AT_COUNT);
-    intro.about.start_number = get_u32_le(at + AT_START_NUMBER);
-    uint64_t level = get_u64_le(at + AT_LEVEL);
+    struct decoder d = decoder_of(bytes);
+    decode_bytes(&d, PEER_GREETING_HEADER_BYTES);
+    intro.has_same_number_format = are_our_marks(decode_bytes(&d, MARKS_BYTES));
+    intro.about.number = decode_u32(&d);
+    intro.target = decode_u32(&d);
+    intro.count = decode_u32(&d);
+    intro.about.start_number = decode_u32(&d);
+    decode_bytes(&d, 4); /* A newer build may use these. */
+    uint64_t level = decode_u64(&d);
     intro.about.level_newest = level < UINT32_MAX ? (uint32_t)level : UINT32_MAX;
-    memcpy(intro.about.node_id, at + AT_NODE_ID, PEER_ID_BYTES);
-    memcpy(intro.about.cluster_id, at + AT_CLUSTER_ID, PEER_ID_BYTES);
-    memcpy(intro.nonce, at + AT_NONCE, PEER_NONCE_BYTES);
-    intro.about.map_epoch = get_u32_le(at + AT_MAP_EPOCH);
+    decode_into(&d, intro.about.node_id, PEER_ID_BYTES);
+    decode_into(&d, intro.about.cluster_id, PEER_ID_BYTES);
+    decode_into(&d, intro.nonce, PEER_NONCE_BYTES);
+    intro.about.map_epoch = decode_u32(&d);
     size_t rest = bytes.size - PEER_HELLO_BYTES;
     intro.about.note_size = rest < PEER_NOTE_BYTES_MAX ? (uint32_t)rest : PEER_NOTE_BYTES_MAX;
     memcpy(intro.about.note, at + PEER_HELLO_BYTES, intro.about.note_size);
@@ -239,12 +228,13 @@ void peer_frame_encode(uint32_t seed,
                        uint8_t out_header[PEER_FRAME_HEADER_BYTES])
 {
     ensure(is_allowed(payload.size, kind, is_last));
-    put_u32_le(out_header, (uint32_t)payload.size);
-    out_header[4] = (uint8_t)kind;
-    out_header[5] = is_last ? FLAG_LAST : 0;
-    put_u16_le(out_header + 6, 0);
-    put_u32_le(out_header + 8, crc32c(seed, payload.data, payload.size));
-    put_u32_le(out_header + 12, header_crc(seed, out_header));
+    struct encoder e = encoder_of(out_header, PEER_FRAME_HEADER_BYTES);
+    encode_u32(&e, (uint32_t)payload.size);
+    encode_u8(&e, (uint8_t)kind);
+    encode_u8(&e, is_last);
+    encode_zeros(&e, 2);
+    encode_u32(&e, crc32c(seed, payload.data, payload.size));
+    encode_u32(&e, header_crc(seed, out_header));
 }
 
 enum status peer_frame_decode(uint32_t seed,
@@ -254,14 +244,13 @@ enum status peer_frame_decode(uint32_t seed,
     if (get_u32_le(header + 12) != header_crc(seed, header)) {
         return STATUS_CORRUPT;
     }
-    struct peer_frame frame = {
-        .size = get_u32_le(header),
-        .kind = header[4],
-        .is_last = (header[5] & FLAG_LAST) != 0,
-        .payload_crc = get_u32_le(header + 8),
-    };
-    bool has_unknown = (header[5] & ~FLAG_LAST) != 0 || get_u16_le(header + 6) != 0;
-    if (has_unknown || !is_allowed(frame.size, frame.kind, frame.is_last)) {
+    struct decoder d = decoder_of(bytes_of(header, PEER_FRAME_HEADER_BYTES));
+    struct peer_frame frame = {.size = decode_u32(&d)};
+    frame.kind = decode_u8(&d);
+    frame.is_last = decode_bool(&d);
+    decoder_require(&d, decode_zeros(&d, 2));
+    frame.payload_crc = decode_u32(&d);
+    if (d.has_failed || !is_allowed(frame.size, frame.kind, frame.is_last)) {
         return STATUS_MALFORMED;
     }
     *out_frame = frame;

@@ -6,7 +6,7 @@
 #ifndef GATEWAY_ROUTER_FORWARD_MESSAGE_H
 #define GATEWAY_ROUTER_FORWARD_MESSAGE_H
 
-#include "base/bytes.h"
+#include "base/codec.h"
 #include "base/status.h"
 
 #define FORWARD_HEADER_BYTES 8u
@@ -52,9 +52,7 @@ void forward_reply_head_append(struct buf *out, const struct forward_reply *repl
 
 struct forward_reader {
     uint32_t start_number;
-    /* private */
-    const uint8_t *at;
-    const uint8_t *end;
+    struct decoder body; /* private */
 };
 
 /*
@@ -67,7 +65,7 @@ MUST_CHECK enum status forward_replies_read(struct bytes message, struct forward
 /* Returns whether the whole message has been read. */
 static inline bool forward_is_read(const struct forward_reader *reader)
 {
-    return reader->at == reader->end;
+    return reader->body.rest.size == 0;
 }
 /* Returns false at the end. All commands of the previous batch must have been read. */
 bool forward_next_batch(struct forward_reader *reader, struct forward_batch *out_batch);
