@@ -16,6 +16,7 @@ CAPITALS = r"[A-Z][A-Z_-]*[A-Z](?![\w-])"
 ADVICE = re.compile(rf"(?i:[;:.,] (?:see|use|try|run|send)) ({CAPITALS})")
 # A word after a bracket is an optional argument.
 TWO_WORDS = re.compile(rf"(?<![\w\[])({CAPITALS}) (?=({CAPITALS}))")
+FIRST_CELL = re.compile(r"(?m)^\|([^|]*)")
 SPAN = re.compile(r"`([^`]+)`")
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)(?:#([^)]*))?\)")
 PATH = re.compile(
@@ -69,7 +70,7 @@ class Tree:
         self.rules = set(re.findall(r"(?m)^- \*\*(\S+)\*\*", texts["docs/rules.md"]))
         self.targets = set(re.findall(r"(?m)^([a-z-]+):", texts["Makefile"]))
         self.verbs = {
-            verb: COMMON_OPTIONS | set(re.findall(r"(?m)^\| `(--[a-z-]+)", section))
+            verb: COMMON_OPTIONS | set(OPTION.findall("".join(FIRST_CELL.findall(section))))
             for section in re.findall(
                 r"(?ms)^## ([a-z].*?)(?=^## |\Z)", texts["docs/configuration.md"]
             )
