@@ -25,7 +25,7 @@ PATH = re.compile(
 # What may stand before the program in a command line: prompts, sudo, environment variables.
 PRELUDE = re.compile(r"^\s*(?:(?:\$|sudo(?: -u \w+)?|[A-Z_]+=\S*) +)*")
 # A command that is typed into redis-cli, at its prompt or as its arguments.
-TYPED = re.compile(r"\s*(?:[\d.:]*(?:\(TX\))?>|(?:\$ )?redis-cli(?: -[hnp] \S+)*) ([A-Z]+)\b")
+TYPED = re.compile(r"\s*(?:[\d.:]*(?:\(TX\))?>|(?:\$ )?redis-cli(?: -[hnp] \S+)*) ([A-Z.]+)\b")
 # Prose may name a source file by the end of its path.
 SOURCE_FILE = re.compile(r"(?<![\w./*<>-])[a-z][\w/]*\.[ch]\b(?![.>]\w)")
 COMMON_OPTIONS = {"--help", "--version"}
@@ -78,7 +78,7 @@ class Tree:
         }
         self.options = COMMON_OPTIONS.union(*self.verbs.values())
         self.mentions = {n: OPTION.findall(t) for n, t in texts.items() if not n.endswith(".md")}
-        rows = re.findall(r"(?m)^\| `([A-Z _-]+)` \| ([^|]*) \|", texts["docs/commands.md"])
+        rows = re.findall(r"(?m)^\| `([A-Z ._-]+)` \| ([^|]*) \|", texts["docs/commands.md"])
         self.commands = {name for name, _ in rows}
         self.containers = {name.split()[0] for name in self.commands if " " in name}
         self.working = {name.split()[0] for name, how in rows if how not in ("not yet", "refused")}

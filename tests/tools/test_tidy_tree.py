@@ -34,6 +34,7 @@ CASES = [
     ("md", "Run:\n\n    make run && build/dougong drain 3", "no command dougong drain"),
     ("md", "```\n> LOG x\n```", "no command LOG"),
     ("md", "`redis-cli -p 1 LOG x`", "no command LOG"),
+    ("md", "`redis-cli -p 1 GET.ALL x`", "no command GET.ALL"),
     ("md", '`DOUGONG_OPTIONS="--ipv6 --data x"`', "no option --ipv6"),
     ("md", "`room/gone.c`", "no file room/gone.c"),
     ("c", 'f("is it a dougong node? try dougong repair.");', "no command dougong repair"),
