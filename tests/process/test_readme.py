@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of README.md are typed word for word, and must print what it shows.
+"""The commands of README and tutorial are typed word for word, and must print what is shown.
 
 They run in namespaces of their own, with a private loopback, an empty /usr/local and a disposable
 layer over the checkout. So they neither meet a cluster of this machine nor change a file on it.
@@ -17,9 +17,12 @@ import termios
 import time
 from pathlib import Path
 
-from lib import ROOT, Skipped, check, check_eq, run
+from lib import BINARY, ROOT, Skipped, check, check_eq, run
 
+README = "README.md"
+TUTORIAL = "docs/tutorial.md"
 COMMAND_SECONDS = 100
+SETTLE_SECONDS = 30
 WATCHDOG_SECONDS = 200
 UNSHARE = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
 if os.geteuid() != 0:
@@ -38,6 +41,8 @@ ISOLATE = """
     HOME=$scratch exec "$@"
 """
 PROMPT = r"127\.0\.0\.1:\d+(?:\(TX\))?> "
+# These only look. They are repeated until the cluster has settled, as a reader types more slowly.
+QUERIES = ("dougong status", "dougong locate")
 # The test is root in its namespaces already.
 SUDO = 'sudo() { "$@"; }\n'
 
@@ -54,7 +59,6 @@ class Terminal:
         }
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
-            os.chdir(ROOT)
             signal.signal(signal.SIGINT, signal.SIG_DFL)
             os.execvpe("bash", ["bash", "-c", SUDO + command], environment | more)
         self.shown = ""
@@ -82,20 +86,37 @@ class Terminal:
         self.read()
 
 
+def fits(shown: str, wanted: str) -> bool:
+    """An ellipsis stands for any part of a line, or by itself for any number of lines."""
+    lines = [
+        r"(?:.*\n)*" if line == "…\n" else re.escape(line).replace("…", ".+")
+        for line in wanted.splitlines(keepends=True)
+    ]
+    return re.fullmatch("".join(lines), shown) is not None
+
+
+def play_command(command: str, wanted: str) -> str:
+    terminal = Terminal(command)
+    for typed in re.findall(rf"(?m)^{PROMPT}(.*\n)", wanted):
+        terminal.read(until=PROMPT)
+        os.write(terminal.fd, typed.encode())
+    return terminal.finish()
+
+
 def play_console(block: str) -> None:
     for command, wanted in re.findall(r"(?ms)^\$ (.*?)\n(.*?)(?=^\$ |\Z)", block):
-        terminal = Terminal(command)
-        for typed in re.findall(rf"(?m)^{PROMPT}(.*\n)", wanted):
-            terminal.read(until=PROMPT)
-            os.write(terminal.fd, typed.encode())
-        check_eq(terminal.finish(), wanted, f"what {command} shows")
+        end = time.monotonic() + SETTLE_SECONDS
+        while not fits(shown := play_command(command, wanted), wanted):
+            may_settle = command.startswith(QUERIES) and time.monotonic() < end
+            check(may_settle, f"{command} shows {shown!r}, not {wanted!r}")
+            time.sleep(0.1)
 
 
 def play_shell(block: str, serving: list[Terminal]) -> None:
     for command in block.splitlines():
         if "until Ctrl-C" in command:
             serving.append(Terminal(command))
-            serving[-1].read(until="ready: ")
+            serving[-1].read(until="ready: |info ready ")
         elif command.startswith("make test "):
             # This test is part of `make test`, so make only says what it would run.
             shown = Terminal(command, MAKEFLAGS="--dry-run").finish()
@@ -104,14 +125,21 @@ def play_shell(block: str, serving: list[Terminal]) -> None:
             Terminal(command).finish()
 
 
-def code_blocks() -> list[tuple[str, str]]:
-    return re.findall(r"(?ms)^```(\w*)\n(.*?)^```", (ROOT / "README.md").read_text())
+def code_blocks(page: str) -> list[tuple[str, str]]:
+    return re.findall(r"(?ms)^```(\w*)\n(.*?)^```", (ROOT / page).read_text())
 
 
-def play() -> None:
+def play(page: str) -> None:
     subprocess.run(["mount", "-t", "tmpfs", "prefix", "/usr/local"], check=True)
+    if page == TUTORIAL:
+        # Its reader has installed the program, and is in an empty directory.
+        Path("/usr/local/bin").mkdir()
+        Path("/usr/local/bin/dougong").symlink_to(BINARY)
+        os.chdir(tempfile.mkdtemp(dir=Path.home()))
+    else:
+        os.chdir(ROOT)
     serving: list[Terminal] = []
-    for kind, block in code_blocks():
+    for kind, block in code_blocks(page):
         if kind == "console":
             play_console(block)
         else:
@@ -123,23 +151,37 @@ def play() -> None:
 def isolated(*words: str) -> subprocess.CompletedProcess[str]:
     with tempfile.TemporaryDirectory() as scratch:
         argv = [*UNSHARE, "sh", "-ec", ISOLATE, "isolate", scratch, str(ROOT), *words]
-        return subprocess.run(argv, capture_output=True, text=True, timeout=WATCHDOG_SECONDS - 10)
+        environment = os.environ | {"DOUGONG": os.path.abspath(BINARY)}
+        return subprocess.run(
+            argv, env=environment, capture_output=True, text=True, timeout=WATCHDOG_SECONDS - 10
+        )
 
 
-def test_all_code_is_of_a_kind_that_is_run() -> None:
-    check_eq({kind for kind, _ in code_blocks()}, {"sh", "console"}, "kinds of code in the README")
-
-
-def test_the_commands_work() -> None:
+def check_page(page: str) -> None:
     trial = isolated("true")
     if trial.returncode != 0:
         raise Skipped(f"this machine does not allow the namespaces: {trial.stderr}")
-    done = isolated(sys.executable, str(Path(__file__).resolve()), "--isolated")
+    done = isolated(sys.executable, str(Path(__file__).resolve()), "--isolated", page)
     check(done.returncode == 0, done.stderr)
 
 
+def test_all_code_is_of_a_kind_that_is_run() -> None:
+    for page in (README, TUTORIAL):
+        check_eq({kind for kind, _ in code_blocks(page)}, {"sh", "console"}, f"code in {page}")
+
+
+def test_the_readme_works() -> None:
+    check_page(README)
+
+
+def test_the_tutorial_works() -> None:
+    check_page(TUTORIAL)
+
+
+TESTS = [test_all_code_is_of_a_kind_that_is_run, test_the_readme_works, test_the_tutorial_works]
+
 if __name__ == "__main__":
-    if sys.argv[1:] == ["--isolated"]:
-        play()
+    if sys.argv[1:2] == ["--isolated"]:
+        play(sys.argv[2])
     else:
-        run([test_all_code_is_of_a_kind_that_is_run, test_the_commands_work], WATCHDOG_SECONDS)
+        run(TESTS, WATCHDOG_SECONDS)
