@@ -72,9 +72,15 @@ def main() -> int:
         got = [line for line in done.stdout.splitlines() if line.startswith(f"FAIL {name}:")]
         if len(got) != (wanted is not None) or (wanted and wanted not in got[0]):
             failures.append(f"{text!r}: got {got}, wanted {wanted}")
+    full = TREE | {f"src/part{i}.c": "\n" * 500 for i in range(20)}
+    if (
+        tidy(full).returncode != 0
+        or "src: 10001 lines" not in tidy(full | {"src/a.h": "\n"}).stdout
+    ):
+        failures.append("a folder may have 10,000 lines, and no more")
     for failure in failures:
         print(f"FAIL {failure}")
-    print(f"{len(CASES) + 1 - len(failures)} passed, {len(failures)} failed")
+    print(f"{len(CASES) + 2 - len(failures)} passed, {len(failures)} failed")
     return 1 if failures else 0
 
 
