@@ -5,6 +5,7 @@ base_lib = static_library(
         'blob.c',
         'bytes.c',
         'crc.c',
+        'deadlines.c',
         'fiber.c',
         'glob.c',
         'mem.c',

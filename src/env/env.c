@@ -22,6 +22,11 @@ unsigned env_crew_size(enum env_crew crew)
     return sizes[crew];
 }
 
+void env_timer_do_nothing(struct env_timer *timer)
+{
+    (void)timer;
+}
+
 void env_log(struct env *env, enum env_level level, const char *format, ...)
 {
     char line[LINE_BYTES];

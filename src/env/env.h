@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
+#include "base/deadlines.h"
 #include "base/list.h"
 #include "base/status.h"
 
@@ -30,11 +31,7 @@ struct env;
  */
 struct env_timer {
     void (*cb)(struct env_timer *timer);
-    /* private */
-    struct list link; /* in struct timers while is_active */
-    uint64_t due_us;
-    uint64_t order;
-    bool is_active;
+    struct deadline deadline; /* private; set while the timer is active */
 };
 
 /* ---- workers --------------------------------------------------------------------------------- */
@@ -224,6 +221,19 @@ static inline void env_timer_start(struct env *env, struct env_timer *timer, uin
 {
     env->ops->timer_start(env, timer, delay_ms);
 }
+
+/* An active timer keeps its time. A timer is idle again when its callback begins. */
+static inline void env_timer_start_if_idle(struct env *env,
+                                           struct env_timer *timer,
+                                           uint64_t delay_ms)
+{
+    if (!timer->deadline.is_set) {
+        env_timer_start(env, timer, delay_ms);
+    }
+}
+
+/* This is the callback for a timer that only causes another turn. */
+void env_timer_do_nothing(struct env_timer *timer);
 
 static inline void env_timer_stop(struct env *env, struct env_timer *timer)
 {

@@ -2,59 +2,40 @@
 
 #include "base/assert.h"
 
-static struct env_timer *timer_of(struct list *link)
-{
-    return container_of(link, struct env_timer, link);
-}
-
 void timers_init(struct timers *t)
 {
     *t = (struct timers){0};
-    list_init(&t->active);
 }
 
 void timers_start(struct timers *t, struct env_timer *timer, uint64_t due_us)
 {
     ensure(timer->cb != NULL);
-    timers_stop(t, timer);
-    timer->due_us = due_us;
-    timer->order = t->next_order++;
-    timer->is_active = true;
-
-    struct list *after = t->active.prev;
-    while (after != &t->active && timer_of(after)->due_us > due_us) {
-        after = after->prev;
-    }
-    list_insert_before(after->next, &timer->link);
+    deadlines_set(&t->active, &timer->deadline, due_us, t->next_order++);
 }
 
 void timers_stop(struct timers *t, struct env_timer *timer)
 {
-    (void)t;
-    if (timer->is_active) {
-        list_remove(&timer->link);
-        timer->is_active = false;
-    }
+    deadlines_remove(&t->active, &timer->deadline);
 }
 
 uint64_t timers_next_due_us(const struct timers *t)
 {
-    return list_is_empty(&t->active) ? UINT64_MAX : timer_of(t->active.next)->due_us;
+    return deadlines_first_us(&t->active);
 }
 
 void timers_fire(struct timers *t, uint64_t now_us)
 {
     /* A timer started inside a callback waits for the next call: nothing can starve the loop. */
     uint64_t order_limit = t->next_order;
-    struct list *link = t->active.next;
-    while (link != &t->active && timer_of(link)->due_us <= now_us) {
-        struct env_timer *timer = timer_of(link);
-        if (timer->order >= order_limit) {
-            link = link->next;
+    struct deadline *d = deadlines_first(&t->active);
+    while (d != NULL && d->due_us <= now_us) {
+        if (d->order >= order_limit) {
+            d = deadlines_next(d);
             continue;
         }
+        struct env_timer *timer = container_of(d, struct env_timer, deadline);
         timers_stop(t, timer);
         timer->cb(timer);
-        link = t->active.next;
+        d = deadlines_first(&t->active);
     }
 }

@@ -1,7 +1,6 @@
 /*
- * This list orders the timers of one env by due time, then by start order. Both adapters use it, so
- * that ties are broken the same way in simulation and in production. A sorted list is enough
- * because a node has few timers.
+ * The timers of one env fire by due time, then by start order. Both adapters use this module, so
+ * that ties are broken the same way in simulation and in production.
  */
 #ifndef ENV_TIMERS_H
 #define ENV_TIMERS_H
@@ -9,7 +8,7 @@
 #include "env/env.h"
 
 struct timers {
-    struct list active; /* struct env_timer, soonest first */
+    struct deadlines active; /* of struct env_timer */
     uint64_t next_order;
 };
 

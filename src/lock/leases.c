@@ -10,7 +10,7 @@
 #define DANGER_PART 3u
 
 struct lease_key {
-    uint8_t bytes[2 * sizeof(uint64_t)];
+    uint8_t bytes[sizeof(uint64_t)];
 };
 
 static struct bytes number_key(uint64_t number, struct lease_key *out_key)
@@ -19,31 +19,11 @@ static struct bytes number_key(uint64_t number, struct lease_key *out_key)
     return bytes_of(out_key->bytes, sizeof number);
 }
 
-static struct bytes due_key(const struct lease *l, struct lease_key *out_key)
-{
-    put_u64_be(out_key->bytes, l->filed_us);
-    put_u64_be(out_key->bytes + sizeof(uint64_t), l->number);
-    return bytes_of(out_key->bytes, sizeof out_key->bytes);
-}
-
-static void unfile(struct lock_table *t, struct lease *l)
-{
-    struct lease_key key;
-    if (l->filed_us != 0) {
-        omap_remove(&t->due, due_key(l, &key));
-        l->filed_us = 0;
-    }
-}
-
 static void file_at(struct lock_table *t, struct lease *l, uint64_t due_us)
 {
-    struct lease_key key;
-    if (l->is_ending || (l->filed_us != 0 && l->filed_us <= due_us)) {
-        return;
+    if (!l->is_ending && (!l->filed.is_set || l->filed.due_us > due_us)) {
+        deadlines_set(&t->due, &l->filed, due_us, l->number);
     }
-    unfile(t, l);
-    l->filed_us = due_us;
-    omap_put_pointer(&t->due, due_key(l, &key), l);
 }
 
 static void file(struct lock_table *t, struct lease *l)
@@ -74,7 +54,7 @@ void lease_add(struct lock_table *t, struct lease *l)
 void lease_remove(struct lock_table *t, struct lease *l)
 {
     struct lease_key key;
-    unfile(t, l);
+    deadlines_remove(&t->due, &l->filed);
     omap_remove(&t->leases, number_key(l->number, &key));
     t->options.put_row(t->options.owner, l->number, NULL);
 }
@@ -97,7 +77,7 @@ void lease_renew(struct lock_table *t, struct lease *l, uint32_t ms)
 
 void lease_clear(struct lock_table *t, struct lease *l)
 {
-    unfile(t, l);
+    deadlines_remove(&t->due, &l->filed);
     l->deadline_us = 0;
     l->danger_us = 0;
     l->is_provisional = false;
@@ -132,7 +112,9 @@ void lock_table_lead(struct lock_table *t, uint64_t term, uint64_t clock_us)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
-    omap_deinit(&t->due);
+    while (t->due.count > 0) {
+        deadlines_remove(&t->due, deadlines_first(&t->due));
+    }
     t->term = term;
     t->clock_us = clock_us;
     while (term != 0 && omap_next(&t->leases, &at, &item)) {
@@ -180,15 +162,9 @@ void leases_take_times(struct lock_table *t, const struct lock_request *r)
 
 /* ---- leases that are due --------------------------------------------------------------------- */
 
-static struct lease *first_due(const struct lock_table *t)
-{
-    return omap_seek_pointer(&t->due, bytes_of_text(""));
-}
-
 uint64_t lock_table_next_due(const struct lock_table *t)
 {
-    const struct lease *l = first_due(t);
-    return l != NULL ? l->filed_us : UINT64_MAX;
+    return deadlines_first_us(&t->due);
 }
 
 static void warn(struct lock_table *t, const struct lease *l)
@@ -206,9 +182,10 @@ static void warn(struct lock_table *t, const struct lease *l)
 
 bool lock_table_take_due(struct lock_table *t, uint64_t clock_us, struct lock_stub *out_stub)
 {
-    struct lease *l = first_due(t);
-    ensure(l != NULL && l->filed_us <= clock_us);
-    unfile(t, l);
+    struct deadline *first = deadlines_first(&t->due);
+    ensure(first != NULL && first->due_us <= clock_us);
+    struct lease *l = container_of(first, struct lease, filed);
+    deadlines_remove(&t->due, &l->filed);
     if (l->deadline_us <= clock_us) {
         l->is_ending = true;
         *out_stub = (struct lock_stub){.number = l->number, .version = l->version};

@@ -12,7 +12,7 @@ struct lock_table *lock_table_create(const struct lock_table_options *options)
 {
     struct lock_table *t = mem_alloc_zero(sizeof *t);
     t->options = *options;
-    struct omap *maps[] = {&t->leases, &t->locks, &t->sessions, &t->owners, &t->due};
+    struct omap *maps[] = {&t->leases, &t->locks, &t->sessions, &t->owners};
     for (size_t i = 0; i < sizeof maps / sizeof maps[0]; i++) {
         omap_init(maps[i]);
         maps[i]->seed = options->hash_seed;
@@ -40,7 +40,7 @@ void lock_table_destroy(struct lock_table *t)
     for (const struct omap_node *at = NULL; omap_next(&t->locks, &at, &item);) {
         lock_free(omap_pointer_of(&item));
     }
-    struct omap *maps[] = {&t->leases, &t->locks, &t->sessions, &t->owners, &t->due};
+    struct omap *maps[] = {&t->leases, &t->locks, &t->sessions, &t->owners};
     for (size_t i = 0; i < sizeof maps / sizeof maps[0]; i++) {
         omap_deinit(maps[i]);
     }

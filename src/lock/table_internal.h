@@ -2,6 +2,7 @@
 #ifndef LOCK_TABLE_INTERNAL_H
 #define LOCK_TABLE_INTERNAL_H
 
+#include "base/deadlines.h"
 #include "base/limits.h"
 #include "base/list.h"
 #include "base/omap.h"
@@ -22,12 +23,12 @@ struct lease {
     uint64_t number;  /* the operation counter when it was made */
     uint64_t version; /* that counter when its owner last asked for it through the log */
     /* Only the leader has the rest. */
-    uint64_t deadline_us; /* 0 for a holder that lives by its session alone */
-    uint64_t danger_us;   /* when to warn the holders; 0 for never */
-    uint64_t filed_us;    /* its key in table.due, which renewals leave behind; 0 if it has none */
-    bool is_provisional;  /* Its client has not been told of a grant. */
-    bool is_inherited;    /* This leader has promised nothing about it yet. */
-    bool is_ending;       /* Its END is under way. */
+    uint64_t deadline_us;  /* 0 for a holder that lives by its session alone */
+    uint64_t danger_us;    /* when to warn the holders; 0 for never */
+    struct deadline filed; /* its place in table.due, which renewals leave behind */
+    bool is_provisional;   /* Its client has not been told of a grant. */
+    bool is_inherited;     /* This leader has promised nothing about it yet. */
+    bool is_ending;        /* Its END is under way. */
 };
 
 struct lock {
@@ -80,7 +81,7 @@ struct lock_table {
     struct omap locks;    /* by the place of the name, and the name */
     struct omap sessions; /* likewise by id */
     struct omap owners;   /* waiters and holders, by the serial of the lock, and the owner */
-    struct omap due;      /* by filed_us and number */
+    struct deadlines due; /* of struct lease */
     uint64_t bytes;       /* as LIMIT_GROUP_LOCK_BYTES counts them */
     uint64_t serial_last;
     uint64_t term;

@@ -136,7 +136,6 @@ bool notify_is_ready(const struct notify *n)
 static void tick_due(struct env_timer *timer)
 {
     struct notify *n = container_of(timer, struct notify, tick);
-    n->is_ticking = false;
     n->asked_ticks -= n->asked_ticks > 0 && n->is_ready ? 1 : 0;
     feeds_tick(n);
 }
@@ -144,14 +143,8 @@ static void tick_due(struct env_timer *timer)
 static void haste_due(struct env_timer *timer)
 {
     struct notify *n = container_of(timer, struct notify, haste);
-    n->is_hasting = false;
     n->warm_rounds -= n->warm_rounds > 0 ? 1 : 0;
     (void)feeds_await_commit(n, true);
-}
-
-static void again_due(struct env_timer *timer)
-{
-    (void)timer; /* The turn that follows does the work. */
 }
 
 static void pass_on(struct notify *n)
@@ -174,9 +167,8 @@ static void pass_on(struct notify *n)
     }
     if (!feeds_await_commit(n, false)) {
         n->warm_rounds = 0;
-    } else if (!n->is_hasting) {
-        n->is_hasting = true;
-        env_timer_start(env, &n->haste, NOTIFY_HASTE_MS);
+    } else {
+        env_timer_start_if_idle(env, &n->haste, NOTIFY_HASTE_MS);
     }
     if (n->is_wanted && !n->is_ready && n->warm_rounds == 0 && feeds_are_started(n)) {
         n->is_ready = true;
@@ -195,12 +187,9 @@ void notify_flush(struct notify *n)
     }
     if (n->is_active) {
         pass_on(n);
+        env_timer_start_if_idle(n->options.env, &n->tick, NOTIFY_TICK_MS);
     } else {
         clear_queue(n);
-    }
-    if (!n->is_ticking && n->is_active) {
-        n->is_ticking = true;
-        env_timer_start(n->options.env, &n->tick, NOTIFY_TICK_MS);
     }
 }
 
@@ -222,7 +211,7 @@ struct notify *notify_create(const struct notify_options *options)
     }
     n->tick.cb = tick_due;
     n->haste.cb = haste_due;
-    n->again.cb = again_due;
+    n->again.cb = env_timer_do_nothing;
     return n;
 }
 

@@ -104,8 +104,6 @@ struct notify {
     bool is_wanted;          /* A client of this node listens, or has asked to. */
     bool is_active;          /* That is so, or another node listens. */
     bool is_ready;
-    bool is_ticking;
-    bool is_hasting;
     bool is_stopped;
     struct env_timer tick;
     struct env_timer haste;

@@ -221,9 +221,7 @@ static bool awaits_any(const struct peers *p)
 
 static void judge_later(struct peers *p)
 {
-    if (!p->judge_timer.is_active) {
-        env_timer_start(p->env, &p->judge_timer, PEER_JUDGE_MS);
-    }
+    env_timer_start_if_idle(p->env, &p->judge_timer, PEER_JUDGE_MS);
 }
 
 void peers_judge_due(struct env_timer *timer)

@@ -165,15 +165,9 @@ static void finish_waiters(struct pubsub *p)
 static void tick_due(struct env_timer *timer)
 {
     struct pubsub *p = container_of(timer, struct pubsub, tick);
-    p->is_ticking = false;
     tallies_tell_news(p);
     tallies_settle(p, true);
     finish_waiters(p);
-}
-
-static void again_due(struct env_timer *timer)
-{
-    (void)timer; /* The turn that follows does the work. */
 }
 
 /* ---- calls from the node --------------------------------------------------------------------- */
@@ -194,9 +188,8 @@ void pubsub_flush(struct pubsub *p)
     if (links_send_untold(p) || has_backlog) {
         env_timer_start(p->options.env, &p->again, 0);
     }
-    if (!p->is_ticking && !p->is_stopped && (first_waiter(p) != NULL || links_have_work(p))) {
-        p->is_ticking = true;
-        env_timer_start(p->options.env, &p->tick, PUBSUB_TICK_MS);
+    if (!p->is_stopped && (first_waiter(p) != NULL || links_have_work(p))) {
+        env_timer_start_if_idle(p->options.env, &p->tick, PUBSUB_TICK_MS);
     }
 }
 
@@ -254,7 +247,7 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
     buf_init(&p->frame, SIZE_MAX / 2);
     buf_init(&p->outbox, SIZE_MAX / 2);
     p->tick.cb = tick_due;
-    p->again.cb = again_due;
+    p->again.cb = env_timer_do_nothing;
     return p;
 }
 

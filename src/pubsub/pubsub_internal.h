@@ -124,7 +124,6 @@ struct pubsub {
     struct topic *unforgotten; /* A JOB_FORGET that has begun goes on here. Otherwise it is NULL. */
     struct env_timer again;    /* forces another turn */
     struct env_timer tick;
-    bool is_ticking;
     bool is_stopped;
     uint32_t counted;               /* links with is_counted */
     uint32_t voters;                /* links with is_voter */

@@ -3,7 +3,6 @@
  * again after each change of leader or link (WAIT-2), and passes notices and timeouts on.
  */
 #include "base/assert.h"
-#include "base/endian.h"
 #include "base/mem.h"
 #include "wait/waits_internal.h"
 
@@ -23,17 +22,6 @@ struct interest {
     bool was_sent;
     bool is_noticed; /* The leader sends no further notice until it is registered again. */
 };
-
-struct deadline_key {
-    uint8_t bytes[2 * sizeof(uint64_t)];
-};
-
-static struct bytes deadline_key(const struct waiter *waiter, struct deadline_key *out_key)
-{
-    put_u64_be(out_key->bytes, waiter->deadline_us);
-    put_u64_be(out_key->bytes + sizeof(uint64_t), waiter->interests[0].id);
-    return bytes_of(out_key->bytes, sizeof out_key->bytes);
-}
 
 static struct bytes id_key(const uint64_t *id)
 {
@@ -150,26 +138,6 @@ void waiters_hear_answer(struct waits *w, uint32_t node, const struct wait_recor
 
 /* ---- waiters --------------------------------------------------------------------------------- */
 
-static void set_deadline(struct waits *w, struct waiter *waiter, uint64_t timeout_ms)
-{
-    struct deadline_key key;
-    waiter->deadline_us = 0;
-    if (timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX) {
-        waiter->deadline_us = env_now_us(w->options.env) + timeout_ms * MS_US;
-        omap_put_pointer(&w->deadlines, deadline_key(waiter, &key), waiter);
-        waits_wake_at(w, waiter->deadline_us);
-    }
-}
-
-static void clear_deadline(struct waits *w, struct waiter *waiter)
-{
-    struct deadline_key key;
-    if (waiter->deadline_us > 0) {
-        omap_remove(&w->deadlines, deadline_key(waiter, &key));
-        waiter->deadline_us = 0;
-    }
-}
-
 bool waits_begin(struct waits *w,
                  struct waiter *waiter,
                  const struct wait_name *names,
@@ -204,7 +172,12 @@ bool waits_begin(struct waits *w,
         omap_put_pointer(&w->interests, id_key(&interest->id), interest);
         register_soon(w, interest);
     }
-    set_deadline(w, waiter, timeout_ms);
+    waiter->deadline = (struct deadline){0};
+    if (timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX) {
+        uint64_t due_us = env_now_us(w->options.env) + timeout_ms * MS_US;
+        deadlines_set(&w->deadlines, &waiter->deadline, due_us, waiter->interests[0].id);
+        waits_wake_at(w, due_us);
+    }
     return true;
 }
 
@@ -219,7 +192,7 @@ void waits_again(struct waits *w, struct waiter *waiter)
 
 void waits_end(struct waits *w, struct waiter *waiter)
 {
-    clear_deadline(w, waiter);
+    deadlines_remove(&w->deadlines, &waiter->deadline);
     for (size_t i = 0; i < waiter->interest_count; i++) {
         struct interest *interest = &waiter->interests[i];
         const struct wait_route *route = &w->routes[interest->group];
@@ -260,13 +233,14 @@ uint64_t waits_count_timed(const struct waits *w)
 
 void waiters_tick(struct waits *w, uint64_t now_us)
 {
-    struct waiter *waiter = NULL;
-    while ((waiter = omap_seek_pointer(&w->deadlines, bytes_of_text(""))) != NULL) {
-        if (waiter->deadline_us > now_us) {
-            waits_wake_at(w, waiter->deadline_us);
+    struct deadline *first = NULL;
+    while ((first = deadlines_first(&w->deadlines)) != NULL) {
+        if (first->due_us > now_us) {
+            waits_wake_at(w, first->due_us);
             return;
         }
-        clear_deadline(w, waiter);
+        struct waiter *waiter = container_of(first, struct waiter, deadline);
+        deadlines_remove(&w->deadlines, first);
         waiter->timed_out(waiter);
     }
 }

@@ -24,7 +24,7 @@ static void on_timer(struct env_timer *timer)
     waiters_tick(w, now_us);
 }
 
-/* All waiters share one timer, because env keeps its timers in a list. */
+/* All waiters share one timer, because they also end when env may not be called any more. */
 void waits_wake_at(struct waits *w, uint64_t due_us)
 {
     if (w->is_stopped || (w->timer_us != 0 && w->timer_us <= due_us)) {
@@ -64,7 +64,6 @@ struct waits *waits_create(const struct waits_options *options)
     list_init(&w->unsettled);
     list_init(&w->promises);
     omap_init(&w->interests);
-    omap_init(&w->deadlines);
     omap_init(&w->queues);
     omap_init(&w->registrations);
     w->queues.seed = options->hash_seed;
@@ -89,7 +88,6 @@ void waits_destroy(struct waits *w)
     }
     buf_deinit(&w->own);
     omap_deinit(&w->interests);
-    omap_deinit(&w->deadlines);
     mem_free(w->offices);
     mem_free(w->routes);
     mem_free(w->links);

@@ -63,7 +63,7 @@ struct waiter {
     struct interest *interests;
     size_t interest_count;
     size_t asleep_count; /* interests whose first answer was no notice */
-    uint64_t deadline_us;
+    struct deadline deadline;
 };
 
 /*

@@ -52,8 +52,8 @@ struct waits {
 
     struct wait_route *routes; /* by group number */
     struct list unsent_routes;
-    struct omap interests; /* id → struct interest */
-    struct omap deadlines; /* time and id of the first interest → struct waiter */
+    struct omap interests;      /* id → struct interest */
+    struct deadlines deadlines; /* of struct waiter */
     struct wait_load load;
     uint64_t id_last;
 

@@ -7,6 +7,7 @@ unit_tests = {
         'bytes',
         'codec',
         'crc',
+        'deadlines',
         'fiber',
         'glob',
         'list',
