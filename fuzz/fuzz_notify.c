@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "notify/tracking.h"
+#include "peer/channel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -39,23 +40,22 @@ static uint32_t source(void *owner, uint32_t group, uint32_t attempt)
     return 2;
 }
 
-/* The size of the input decides which of the two protocols the source is asked in. */
-static bool is_source_new;
-
-static bool has_level(void *owner, uint32_t node)
+static bool has_room(void *owner, uint32_t node, bool is_late)
 {
     (void)owner;
     (void)node;
-    return is_source_new;
+    (void)is_late;
+    return true;
 }
 
-static bool send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
 {
     (void)owner;
     (void)body;
     ensure(node == 2 && head.size > 1);
-    return true;
 }
+
+static struct channels channels = {.has_room = has_room, .send = send_to};
 
 static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
 {
@@ -81,7 +81,8 @@ static void take(struct notify *n, struct pubsub *p, struct tracker *t, struct b
     /* The allocation has the exact size, so that AddressSanitizer catches any overread. */
     uint8_t *copy =
         memcpy(mem_alloc(message.size > 0 ? message.size : 1), message.data, message.size);
-    enum status status = notify_received(n, 2, bytes_of(copy, message.size));
+    enum status status =
+        channels_received(&channels, MESSAGE_CHANGES, 2, bytes_of(copy, message.size));
     ensure(status == STATUS_OK || status == STATUS_MALFORMED);
     mem_free(copy);
     notify_flush(n);
@@ -97,7 +98,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct env env = {.ops = &ops};
     struct changes *watched = NULL;
     struct subscriber client = {0};
-    is_source_new = size % 2 != 0;
     struct pubsub *p =
         pubsub_create(&(struct pubsub_options){.events = &events, .node = 1, .node_count = 1});
     struct notify *n = notify_create(&(struct notify_options){
@@ -109,10 +109,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .look = look,
         .watch = watch,
         .source = source,
-        .has_level = has_level,
-        .send = send_to,
+        .channels = &channels,
         .owner = (void *)&watched,
     });
+    /* The size of the input decides which of the two protocols the source is asked in. */
+    channels_connected(&channels, 2, size % 2 != 0 ? LEVEL_FAREWELL : LEVEL_CHANGES);
     struct tracker *t = tracker_create(n, &(struct tracked_client){1, &client, &resp});
     tracker_start(t, 0, 0);
     tracker_add_prefix(t, bytes_of_text("b"));
@@ -120,7 +121,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t at = 0; at < size && data[at] < size - at; at += 1 + (size_t)data[at]) {
         take(n, p, t, bytes_of(data + at + 1, data[at]));
     }
-    notify_disconnected(n, 2);
+    channels_disconnected(&channels, 2);
     tracker_destroy(t);
     notify_flush(n);
     ensure(watched == NULL);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "peer/channel.h"
 #include "protocol/resp_reply.h"
 #include "pubsub/pubsub.h"
 
@@ -59,6 +60,8 @@ static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes 
     ensure(body.size == 0);
 }
 
+static struct channels channels = {.has_room = has_room, .send = send_to};
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
@@ -74,11 +77,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .start_number = 1,
         .nonce = 1,
         .level = &level,
-        .has_room = has_room,
-        .send = send_to,
+        .channels = &channels,
     });
     struct subscriber s = {0};
-    pubsub_connected(p, 2, level);
+    channels_connected(&channels, 2, level);
     pubsub_publish(p, (struct topic_name){TOPIC_CHANNEL, all.name}, all.name);
     for (size_t at = 0; at < size && data[at] < size - at; at += 1 + (size_t)data[at]) {
         /* A gap drops the subscriber, so it is renewed for each message. */
@@ -86,12 +88,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         pubsub_subscribe(p, &s, all);
         /* The allocation has the exact size, so that AddressSanitizer catches any overread. */
         uint8_t *copy = memcpy(mem_alloc(data[at] > 0 ? data[at] : 1), data + at + 1, data[at]);
-        enum status status = pubsub_received(p, 2, bytes_of(copy, data[at]));
+        enum status status =
+            channels_received(&channels, MESSAGE_PUBSUB, 2, bytes_of(copy, data[at]));
         ensure(status == STATUS_OK || status == STATUS_MALFORMED);
         mem_free(copy);
         pubsub_flush(p);
     }
-    pubsub_disconnected(p, 2);
+    channels_disconnected(&channels, 2);
     pubsub_leave(p, &s);
     while (!pubsub_has_reached(p, pubsub_ticket(p))) {
         pubsub_flush(p);

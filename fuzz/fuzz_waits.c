@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "peer/channel.h"
 #include "wait/waits.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -33,12 +34,22 @@ static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name
     return (struct wait_stock){bits & 3u, (bits & 4u) != 0, (bits & 8u) != 0, (bits & 16u) != 0};
 }
 
-static bool send_to(void *owner, uint32_t node, struct bytes message)
+static bool has_room(void *owner, uint32_t node, bool is_late)
 {
     (void)owner;
-    ensure(node == 2 && message.size > 1);
+    (void)node;
+    (void)is_late;
     return true;
 }
+
+static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+{
+    (void)owner;
+    (void)body;
+    ensure(node == 2 && head.size > 1);
+}
+
+static struct channels channels = {.has_room = has_room, .send = send_to};
 
 static void on_noticed(struct waiter *waiter)
 {
@@ -54,24 +65,25 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .node = 1,
         .group_count = 2,
         .stock = stock_of,
-        .send = send_to,
+        .channels = &channels,
     });
     struct waiter waiter = {.wanted = 1, .noticed = on_noticed};
     struct wait_name name = {.group = 2, .name = bytes_of_text("a")};
-    waits_connected(w, 2);
+    channels_connected(&channels, 2, LEVEL_WAITS);
     waits_set_term(w, 1, 1);
     bool has_begun = waits_begin(w, &waiter, &name, 1, 0);
     ensure(has_begun);
     for (size_t at = 0; at < size && data[at] < size - at; at += 1 + (size_t)data[at]) {
         /* The allocation has the exact size, so that AddressSanitizer catches any overread. */
         uint8_t *copy = memcpy(mem_alloc(data[at] > 0 ? data[at] : 1), data + at + 1, data[at]);
-        enum status status = waits_received(w, 2, bytes_of(copy, data[at]));
+        enum status status =
+            channels_received(&channels, MESSAGE_WAITS, 2, bytes_of(copy, data[at]));
         ensure(status == STATUS_OK || status == STATUS_MALFORMED);
         mem_free(copy);
         waits_flush(w);
         waits_again(w, &waiter);
     }
-    waits_disconnected(w, 2);
+    channels_disconnected(&channels, 2);
     waits_end(w, &waiter);
     ensure(!waits_has_queues(w));
     waits_destroy(w);

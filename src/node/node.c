@@ -267,6 +267,7 @@ static void create_peers(struct node *node)
     };
     memcpy(options.node_id, node->identity.node, PEER_ID_BYTES);
     node->peers = peers_create(node->env, &options, node_peer_events(), node);
+    node_channels_init(node);
     memcpy(node->profile.id, node->identity.node, MAP_ID_BYTES);
     node->profile.weight = o->weight > 0 ? o->weight : 1;
     map_set_word(node->profile.peer, o->peer_listen);
@@ -361,7 +362,7 @@ static void create_catalog(struct node *node)
     struct catalog_options options = {
         .env = node->env,
         .router = node->router,
-        .peers = node->peers,
+        .channels = &node->channels,
         .scripts = &node->scripts,
         .acl = &node->server.acl,
         .level = &node->level,

@@ -21,6 +21,7 @@
 #include "log/log.h"
 #include "metrics/rates.h"
 #include "node/node.h"
+#include "peer/channel.h"
 #include "peer/peer_frame.h"
 #include "peer/peers.h"
 #include "placement/map.h"
@@ -338,6 +339,7 @@ struct node {
     struct load *load;  /* private to cluster/load.c */
     struct stalls *stalls;
     struct peers *peers;
+    struct channels channels;
     struct tls *tls;      /* NULL without options.tls */
     uint64_t tls_changer; /* id of the client whose CONFIG SET is under way */
     struct read_rounds *rounds;
@@ -387,6 +389,7 @@ size_t node_stop_describe(const struct node *node, uint32_t number, struct node_
 
 /* node_peers.c: connections to other nodes, and their messages. */
 const struct peer_events *node_peer_events(void);
+void node_channels_init(struct node *node);
 
 /* cluster/sightings.c: how far the other nodes are known to have come. */
 /* These follow the kind in a MESSAGE_LINEAGE, before a list of sightings. Only append to them. */
@@ -708,7 +711,6 @@ bool node_awaits_floor(void *owner);
 /* node_waits.c */
 void node_waits_create(struct node *node);
 void node_waits_destroy(struct node *node);
-void node_waits_connected(struct node *node, const struct peer_hello *hello);
 /* Implements shard_options.key_filled. */
 void node_key_filled(void *owner, uint8_t database, struct bytes key, enum object_type type);
 /* Tells src/wait which groups this node leads, and has it send its records. */
@@ -716,8 +718,6 @@ void node_waits_flush(struct node *node);
 
 /* node_pubsub.c */
 void node_pubsub_create(struct node *node);
-void node_pubsub_connected(struct node *node, const struct peer_hello *hello);
-bool node_pubsub_has_room(void *owner, uint32_t number, bool is_late);
 
 /* node_users.c */
 struct acl_options node_users_options(struct node *node);

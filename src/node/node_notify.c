@@ -1,4 +1,4 @@
-/* This file connects src/notify to the node's replicas and peers. */
+/* This file connects src/notify to the node's replicas. */
 #include "base/endian.h"
 #include "node/node_internal.h"
 
@@ -46,27 +46,11 @@ static uint32_t source(void *owner, uint32_t group, uint32_t attempt)
     return turn == 0 ? router_leader_of(node->router, group) : node->groups[group].nodes[turn - 1];
 }
 
-static bool has_level(void *owner, uint32_t number)
-{
-    const struct node *node = owner;
-    return node_level_newest(node) >= LEVEL_FAREWELL &&
-           peers_level(node->peers, number) >= LEVEL_FAREWELL;
-}
-
-/* No write waits for a listener, so it gets only the room of a late node. */
-static bool send_to(void *owner, uint32_t number, struct bytes head, struct bytes body)
-{
-    struct node *node = owner;
-    struct bytes parts[] = {head, body};
-    return node_pubsub_has_room(node, number, true) &&
-           peers_level(node->peers, number) >= LEVEL_CHANGES &&
-           peers_send(node->peers, number, PEER_BULK, parts, body.size > 0 ? 2 : 1);
-}
-
 void node_notify_create(struct node *node)
 {
     struct notify_options options = {
         .env = node->env,
+        .channels = &node->channels,
         .pubsub = node->pubsub,
         .events = server_pubsub_events(),
         .event_flags = &node->settings.event_flags,
@@ -76,8 +60,6 @@ void node_notify_create(struct node *node)
         .watch = watch,
         .hasten = hasten,
         .source = source,
-        .has_level = has_level,
-        .send = send_to,
         .owner = node,
     };
     node->notify = notify_create(&options);

@@ -2,6 +2,35 @@
 #include "base/assert.h"
 #include "node/node_internal.h"
 
+/* ---- channels -------------------------------------------------------------------------------- */
+
+/*
+ * No publisher waits for a late node, so its queue would grow until this node is over its memory
+ * budget and stops all clients. All late nodes together get a quarter of that budget.
+ */
+static bool has_room(void *owner, uint32_t number, bool is_late)
+{
+    const struct node *node = owner;
+    uint64_t queued = peers_queued_bytes(node->peers, number, PEER_BULK);
+    uint32_t others = is_late ? map_count_nodes(node->map) - 1 : 1;
+    uint64_t share = node->server.options.buffer_memory / 4 / (others > 0 ? others : 1);
+    return peers_is_connected(node->peers, number) && queued < PEER_WINDOW_BYTES &&
+           (!is_late || (queued < share && queued < PEER_WINDOW_BYTES / 2));
+}
+
+static void send_to(void *owner, uint32_t number, struct bytes head, struct bytes body)
+{
+    struct node *node = owner;
+    struct bytes parts[] = {head, body};
+    bool is_queued = peers_send(node->peers, number, PEER_BULK, parts, 2);
+    ensure(is_queued);
+}
+
+void node_channels_init(struct node *node)
+{
+    node->channels = (struct channels){.has_room = has_room, .send = send_to, .owner = node};
+}
+
 /* ---- messages -------------------------------------------------------------------------------- */
 
 /*
@@ -71,11 +100,8 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     if (kind == MESSAGE_LINEAGE) {
         return node_sightings_receive(node, from, message);
     }
-    if (kind == MESSAGE_PUBSUB) {
-        return pubsub_received(node->pubsub, from, message);
-    }
-    if (kind == MESSAGE_WAITS) {
-        return waits_received(node->waits, from, message);
+    if (kind == MESSAGE_PUBSUB || kind == MESSAGE_WAITS) {
+        return channels_received(&node->channels, (uint8_t)kind, from, message);
     }
     if (!node->has_started_groups) {
         return STATUS_OK; /* Before the cluster is formed, the node neither replies nor votes. */
@@ -99,9 +125,8 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     case MESSAGE_SNAPSHOT:
         return receive_snapshot(node, from, message);
     case MESSAGE_SCRIPTS:
-        return catalog_received(node->catalog, from, message);
     case MESSAGE_CHANGES:
-        return notify_received(node->notify, from, message);
+        return channels_received(&node->channels, (uint8_t)kind, from, message);
     case MESSAGE_MAP:
         return node_map_receive(node, from, message);
     case MESSAGE_LOCKS:
@@ -202,9 +227,9 @@ static void on_connected(void *owner, const struct peer_hello *hello)
     bootstrap_connected(&node->bootstrap, hello->number);
     read_rounds_connected(node->rounds, hello->number);
     router_connected(node->router, hello->number);
-    catalog_connected(node->catalog, hello->number);
-    node_pubsub_connected(node, hello);
-    node_waits_connected(node, hello);
+    uint32_t own = node_level_newest(node);
+    uint32_t level = hello->level_newest < own ? hello->level_newest : own;
+    channels_connected(&node->channels, hello->number, level);
     node_locks_connected(node, hello);
     node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
     if (node->has_started_groups) {
@@ -228,9 +253,7 @@ static void on_disconnected(void *owner, uint32_t number)
     node_sightings_disconnected(node, number);
     read_index_disconnected(node->read_index, number);
     router_disconnected(node->router, number);
-    pubsub_disconnected(node->pubsub, number);
-    waits_disconnected(node->waits, number);
-    notify_disconnected(node->notify, number);
+    channels_disconnected(&node->channels, number);
     node_fact_disconnect(&node->facts[number - 1]);
     if (node->snapshots != NULL) {
         snapshots_disconnected(node->snapshots, number);

@@ -1,4 +1,4 @@
-/* This file connects src/wait to the node's shards and peers. */
+/* This file connects src/wait to the node's shards. */
 #include "base/endian.h"
 #include "command/types/blocking.h"
 #include "node/node_internal.h"
@@ -25,22 +25,16 @@ static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name
     };
 }
 
-static bool send_to(void *owner, uint32_t number, struct bytes message)
-{
-    struct node *node = owner;
-    return peers_send(node->peers, number, PEER_BULK, &message, 1);
-}
-
 void node_waits_create(struct node *node)
 {
     struct waits_options options = {
         .env = node->env,
+        .channels = &node->channels,
         .stats = &node->stats,
         .node = node->identity.number,
         .group_count = node->identity.groups,
         .hash_seed = get_u64_le(node->identity.node),
         .stock = stock_of,
-        .send = send_to,
         .owner = node,
     };
     buf_init(&node->filled_name, WAIT_NAME_BYTES_MAX);
@@ -56,13 +50,6 @@ void node_waits_destroy(struct node *node)
 const struct waits *node_waits(const struct node *node)
 {
     return node->waits;
-}
-
-void node_waits_connected(struct node *node, const struct peer_hello *hello)
-{
-    if (hello->level_newest >= LEVEL_WAITS && node_level_newest(node) >= LEVEL_WAITS) {
-        waits_connected(node->waits, hello->number);
-    }
 }
 
 /* Entries are also applied at the start, before anybody can wait. */

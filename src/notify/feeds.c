@@ -6,7 +6,6 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "notify/notify_internal.h"
-#include "peer/message_kind.h"
 
 /* Another source is asked after this many ticks without an answer. */
 #define ANSWER_TICKS 2u
@@ -75,8 +74,8 @@ static bool send_to(struct notify *n,
     uint8_t head[HEADER_BYTES];
     struct bytes body = type == FEED_CHANGES ? buf_bytes(&f->changes.records) : (struct bytes){0};
     write_header(n, f, type, token, head);
-    return !n->is_stopped &&
-           n->options.send(n->options.owner, node, bytes_of(head, sizeof head), body);
+    return !n->is_stopped && channel_has_room(&n->channel, node, true) &&
+           channel_send(&n->channel, node, bytes_of(head, sizeof head), body);
 }
 
 /* If LEAVE finds no room, it is sent again for the source's next message. */
@@ -107,7 +106,6 @@ static void set_listener(struct notify *n, struct feed *f, uint32_t node, uint64
     if (f->listeners == NULL) {
         f->listeners = mem_alloc_zero(LIMIT_NODES * sizeof f->listeners[0]);
     }
-    n->node_last = node > n->node_last ? node : n->node_last;
     struct listener *l = &f->listeners[node - 1];
     uint32_t others = f->listener_count - (l->token != 0 ? 1 : 0);
     n->listener_count -= f->listener_count;
@@ -138,7 +136,8 @@ static void serve_progress(struct notify *n, struct feed *f, uint32_t node)
     write_header(n, f, FEED_PROGRESS, l->token, head);
     put_u64_le(head + AT_FROM, l->from);
     put_u64_le(head + AT_APPLIED, r.applied);
-    if (n->options.send(n->options.owner, node, bytes_of(head, sizeof head), records)) {
+    if (channel_has_room(&n->channel, node, true) &&
+        channel_send(&n->channel, node, bytes_of(head, sizeof head), records)) {
         l->owed = FEED_NONE;
         l->applied = r.applied;
     } else if (is_anew || records.size > 0) {
@@ -205,7 +204,7 @@ void feeds_collect(struct notify *n)
 {
     bool has_audience = notify_has_audience(n);
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
-        for (uint32_t node = 1; f->listener_count > 0 && node <= n->node_last; node++) {
+        for (uint32_t node = 1; f->listener_count > 0 && node <= n->channel.last; node++) {
             serve(n, f, node);
         }
         if (f->is_arriving) {
@@ -235,7 +234,7 @@ static void tick_here(struct notify *n, struct feed *f)
     }
     f->stalled_ticks = 0;
     changes_lose(&f->changes);
-    for (uint32_t i = 0; f->listeners != NULL && i < n->node_last; i++) {
+    for (uint32_t i = 0; f->listeners != NULL && i < n->channel.last; i++) {
         f->listeners[i].owed = FEED_END;
     }
 }
@@ -284,7 +283,7 @@ static void ask_source(struct notify *n,
         if (node == 0 || node == other->node) {
             continue;
         }
-        s->has_progress = n->options.has_level(n->options.owner, node);
+        s->has_progress = channel_level(&n->channel, node) >= LEVEL_FAREWELL;
         s->token = ++n->token_last;
         if ((s->has_progress || !is_second) &&
             send_to(n, f, node, s->has_progress ? FEED_FOLLOW : FEED_LISTEN, s->token)) {
@@ -460,8 +459,9 @@ static void lose_source(struct notify *n, uint32_t node)
     }
 }
 
-void notify_disconnected(struct notify *n, uint32_t node)
+static void on_disconnected(struct channel *c, uint32_t node)
 {
+    struct notify *n = container_of(c, struct notify, channel);
     lose_source(n, node);
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
         if (f->listeners != NULL) {
@@ -488,8 +488,10 @@ static bool is_valid(const struct notify *n, struct bytes message)
            group <= n->options.group_count && get_u64_le(message.data + AT_TOKEN) != 0;
 }
 
-enum status notify_received(struct notify *n, uint32_t node, struct bytes message)
+/* No part of a malformed message is used, which counts as a gap. */
+static enum status on_received(struct channel *c, uint32_t node, struct bytes message)
 {
+    struct notify *n = container_of(c, struct notify, channel);
     if (!is_valid(n, message)) {
         lose_source(n, node);
         return STATUS_MALFORMED;
@@ -515,3 +517,10 @@ enum status notify_received(struct notify *n, uint32_t node, struct bytes messag
     }
     return STATUS_OK;
 }
+
+const struct channel_protocol feeds_protocol = {
+    .kind = MESSAGE_CHANGES,
+    .level = LEVEL_CHANGES,
+    .disconnected = on_disconnected,
+    .received = on_received,
+};

@@ -32,10 +32,10 @@ static void publish(struct notify *n,
                     struct bytes subject,
                     struct bytes text)
 {
-    buf_clear(&n->channel, NOTIFY_BYTES_KEPT);
-    buf_printf(&n->channel, "%s%u__:", start, (unsigned)database);
-    buf_append_bytes(&n->channel, subject);
-    n->steps += pubsub_deliver_here(n->options.pubsub, buf_bytes(&n->channel), text);
+    buf_clear(&n->topic, NOTIFY_BYTES_KEPT);
+    buf_printf(&n->topic, "%s%u__:", start, (unsigned)database);
+    buf_append_bytes(&n->topic, subject);
+    n->steps += pubsub_deliver_here(n->options.pubsub, buf_bytes(&n->topic), text);
 }
 
 static void announce(struct notify *n, const struct key_change *c)
@@ -199,9 +199,10 @@ struct notify *notify_create(const struct notify_options *options)
 {
     struct notify *n = mem_alloc_zero(sizeof *n + options->group_count * sizeof n->feeds[0]);
     n->options = *options;
+    channel_init(&n->channel, options->channels, &feeds_protocol);
     tracking_init(&n->tracking, options->hash_seed);
     changes_init(&n->queue);
-    buf_init(&n->channel, SIZE_MAX / 2);
+    buf_init(&n->topic, SIZE_MAX / 2);
     for (uint32_t group = 1; group <= options->group_count; group++) {
         n->feeds[group - 1].is_here = options->look(options->owner, group).is_here;
         changes_init(&n->feeds[group - 1].changes);
@@ -237,6 +238,7 @@ void notify_destroy(struct notify *n)
     }
     tracking_deinit(&n->tracking);
     changes_deinit(&n->queue);
-    buf_deinit(&n->channel);
+    buf_deinit(&n->topic);
+    channel_deinit(&n->channel);
     mem_free(n);
 }

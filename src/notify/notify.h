@@ -32,6 +32,7 @@ struct notify_replica {
 
 struct notify_options {
     struct env *env;
+    struct channels *channels;
     struct pubsub *pubsub;
     const struct pubsub_events *events; /* Invalidations reach a client as messages do. */
     const uint64_t *event_flags;        /* `notify-keyspace-events`, read anew each time */
@@ -44,10 +45,6 @@ struct notify_options {
     void (*hasten)(void *owner, uint32_t group);
     /* Names another node with a replica of the group, or returns 0. */
     uint32_t (*source)(void *owner, uint32_t group, uint32_t attempt);
-    /* Returns whether both this build and that of the node understand LEVEL_FAREWELL. */
-    bool (*has_level)(void *owner, uint32_t node);
-    /* Returns false if it has no room. What it takes arrives in order, or the connection ends. */
-    bool (*send)(void *owner, uint32_t node, struct bytes head, struct bytes body);
     void *owner;
 };
 
@@ -64,11 +61,8 @@ void notify_destroy(struct notify *n);
 MUST_CHECK bool notify_ask(struct notify *n);
 bool notify_is_ready(const struct notify *n);
 
-/* Handles a MESSAGE_CHANGES. On MALFORMED no part of it is used, which counts as a gap. */
-MUST_CHECK enum status notify_received(struct notify *n, uint32_t node, struct bytes message);
 /* Says that is_here may have changed for the group. */
 void notify_group_changed(struct notify *n, uint32_t group);
-void notify_disconnected(struct notify *n, uint32_t node);
 /* Passes on the changes of this turn. Call before the peers and the clients are flushed. */
 void notify_flush(struct notify *n);
 

@@ -2,9 +2,9 @@
 #ifndef NOTIFY_NOTIFY_INTERNAL_H
 #define NOTIFY_NOTIFY_INTERNAL_H
 
-#include "base/limits.h"
 #include "base/omap.h"
 #include "notify/tracking.h"
+#include "peer/channel.h"
 
 /* Buffers that have grown larger than this are freed after use. */
 #define NOTIFY_BYTES_KEPT (4u * KIB)
@@ -94,11 +94,10 @@ struct notify {
     struct changes queue; /* of all groups, for this node's clients */
     /* So much of the queue has waited for owed marks. It goes before further tracked reads. */
     size_t delayed_bytes;
-    struct buf channel; /* scratch */
-    uint64_t steps;     /* of this turn */
+    struct buf topic; /* scratch */
+    uint64_t steps;   /* of this turn */
     uint64_t token_last;
     uint32_t listener_count; /* over all feeds */
-    uint32_t node_last;      /* the highest number of a node that has listened */
     uint32_t asked_ticks;    /* A client has asked, so the feeds stay for this many more ticks. */
     uint32_t warm_rounds;    /* The replicas here may take this many more rounds to catch up. */
     bool is_wanted;          /* A client of this node listens, or has asked to. */
@@ -108,10 +107,12 @@ struct notify {
     struct env_timer tick;
     struct env_timer haste;
     struct env_timer again; /* forces another turn */
+    struct channel channel; /* Its gaps are not used, because each listener has its own. */
     struct feed feeds[];    /* at [group - 1] */
 };
 
 /* feeds.c */
+extern const struct channel_protocol feeds_protocol;
 /* Starts and ends feeds as they are needed. */
 void feeds_update(struct notify *n);
 /* Moves the changes of the replicas here into the queue, and sends them to their listeners. */

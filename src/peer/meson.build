@@ -1,6 +1,7 @@
 peer_lib = static_library(
     'room_peer',
     files(
+        'channel.c',
         'peer_conn.c',
         'peer_frame.c',
         'peer_queue.c',

@@ -3,7 +3,6 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
-#include "peer/message_kind.h"
 #include "pubsub/pubsub_internal.h"
 
 enum message_field {
@@ -52,11 +51,13 @@ void links_take_setting(struct pubsub *p, const struct pubsub_record *r)
 static void send_to(struct pubsub *p, uint32_t node, struct bytes records)
 {
     struct link *l = links_of(p, node);
-    uint8_t head[HEADER_BYTES] = {[AT_KIND] = MESSAGE_PUBSUB, [AT_IS_GREETING] = l->must_greet};
+    uint8_t head[HEADER_BYTES] =
+        {[AT_KIND] = MESSAGE_PUBSUB, [AT_IS_GREETING] = p->channel.links[node].has_gap};
     put_u64_le(head + AT_POSITION, p->position);
     put_u64_le(head + AT_ACKED, l->received);
-    p->options.send(p->options.owner, node, bytes_of(head, sizeof head), records);
-    l->must_greet = false;
+    bool had_room = channel_send(&p->channel, node, bytes_of(head, sizeof head), records);
+    ensure(had_room);
+    channel_set_gap(&p->channel, node, false);
     l->must_ack = false;
 }
 
@@ -96,7 +97,7 @@ static void append_untold(struct pubsub *p, struct link *l, struct buf *out)
 static void greet(struct pubsub *p, uint32_t node)
 {
     struct link *l = links_of(p, node);
-    bool has_level = l->level >= LEVEL_FAREWELL;
+    bool has_level = channel_level(&p->channel, node) >= LEVEL_FAREWELL;
     struct buf records;
     buf_init(&records, SIZE_MAX / 2);
     for (uint32_t other = 1; other <= p->link_count; other++) {
@@ -121,13 +122,14 @@ void links_send(struct pubsub *p)
 {
     for (uint32_t node = 1; node <= p->link_count && !p->is_stopped; node++) {
         struct link *l = links_of(p, node);
-        if (!l->is_connected || !(l->must_greet || l->must_ack || p->outbox.size > 0)) {
+        const struct channel_link *link = &p->channel.links[node];
+        if (!link->is_up || !(link->has_gap || l->must_ack || p->outbox.size > 0)) {
             continue;
         }
-        if (!p->options.has_room(p->options.owner, node, l->acked < l->late_until)) {
+        if (!channel_has_room(&p->channel, node, l->acked < l->late_until)) {
             /* A second greeting will repeat what that node has missed, or tell it so. */
-            l->must_greet = l->must_greet || p->outbox.size > 0;
-        } else if (l->must_greet) {
+            channel_set_gap(&p->channel, node, link->has_gap || p->outbox.size > 0);
+        } else if (link->has_gap) {
             greet(p, node);
         } else {
             send_to(p, node, buf_bytes(&p->outbox));
@@ -140,8 +142,8 @@ bool links_send_untold(struct pubsub *p)
 {
     for (uint32_t node = 1; node <= p->link_count && !p->is_stopped; node++) {
         struct link *l = links_of(p, node);
-        if (l->untold != NULL && l->is_connected && !l->must_greet &&
-            p->options.has_room(p->options.owner, node, l->acked < l->late_until)) {
+        if (l->untold != NULL && !p->channel.links[node].has_gap &&
+            channel_has_room(&p->channel, node, l->acked < l->late_until)) {
             ensure(p->outbox.size == 0); /* The position that is sent along includes the outbox. */
             append_untold(p, l, &p->outbox);
             send_to(p, node, buf_bytes(&p->outbox));
@@ -154,9 +156,11 @@ bool links_send_untold(struct pubsub *p)
 
 bool links_have_work(const struct pubsub *p)
 {
-    for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
+    for (uint32_t node = 1; node <= p->link_count; node++) {
+        const struct link *l = &p->links[node - 1];
+        const struct channel_link *link = &p->channel.links[node];
         if (tallies_have_work(l) || witnesses_need_poll(p, l) ||
-            (l->is_connected && (l->must_greet || l->must_ack || l->untold != NULL))) {
+            (link->is_up && (link->has_gap || l->must_ack || l->untold != NULL))) {
             return true;
         }
     }
@@ -186,7 +190,7 @@ void links_lose(struct pubsub *p, uint32_t node)
 void links_acknowledge(struct pubsub *p, const struct job *job)
 {
     struct link *l = links_of(p, job->node);
-    if (job->connection == l->connection) {
+    if (job->connection == p->channel.links[job->node].connection) {
         l->must_ack = l->must_ack || job->position != l->received;
         l->received = job->position;
     }
@@ -267,7 +271,7 @@ enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
         .type = JOB_ACKNOWLEDGE,
         .node = node,
         .position = position,
-        .connection = l->connection,
+        .connection = p->channel.links[node].connection,
     };
     backlog_add(p, acknowledgement);
     l->acked = acked > l->acked ? acked : l->acked;

@@ -81,16 +81,17 @@ void pubsub_share_event_flags(struct pubsub *p)
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-static bool is_awaited(const struct link *l, uint64_t position)
+static bool is_awaited(const struct pubsub *p, const struct link *l, uint64_t position)
 {
-    return l->is_connected && l->acked < position && l->acked >= l->late_until;
+    uint32_t node = (uint32_t)(l - p->links) + 1;
+    return channel_is_up(&p->channel, node) && l->acked < position && l->acked >= l->late_until;
 }
 
 static bool is_settled(const struct pubsub *p, const struct pubsub_waiter *w)
 {
     struct quorum have_it = {0};
     for (const struct link *l = p->links; l < p->links + p->link_count; l++) {
-        if (is_awaited(l, w->position)) {
+        if (is_awaited(p, l, w->position)) {
             return false;
         }
         if (l->acked >= w->position) {
@@ -139,7 +140,7 @@ void pubsub_renew_waiters(struct pubsub *p)
 static void mark_late(struct pubsub *p, uint64_t position)
 {
     for (struct link *l = p->links; l < p->links + p->link_count; l++) {
-        if (is_awaited(l, position)) {
+        if (is_awaited(p, l, position)) {
             l->late_until = p->position;
         }
     }
@@ -193,26 +194,24 @@ void pubsub_flush(struct pubsub *p)
     }
 }
 
-void pubsub_connected(struct pubsub *p, uint32_t node, uint32_t level)
+static void on_connected(struct channel *c, uint32_t node)
 {
-    struct link *l = links_of(p, node);
-    l->level = level;
-    l->connection++;
-    l->is_connected = true;
-    l->must_greet = true;
-    l->received = 0;
+    struct pubsub *p = container_of(c, struct pubsub, channel);
+    links_of(p, node)->received = 0;
     links_send(p);
 }
 
-void pubsub_disconnected(struct pubsub *p, uint32_t node)
+static void on_disconnected(struct channel *c, uint32_t node)
 {
-    p->links[node - 1].is_connected = false;
+    struct pubsub *p = container_of(c, struct pubsub, channel);
     links_lose(p, node);
     finish_waiters(p);
 }
 
-enum status pubsub_received(struct pubsub *p, uint32_t node, struct bytes message)
+/* No part of a malformed message is used, so subscribers may have missed something. */
+static enum status on_received(struct channel *c, uint32_t node, struct bytes message)
 {
+    struct pubsub *p = container_of(c, struct pubsub, channel);
     enum status status = links_receive(p, node, message);
     if (status != STATUS_OK) {
         links_lose(p, node);
@@ -222,12 +221,21 @@ enum status pubsub_received(struct pubsub *p, uint32_t node, struct bytes messag
     return status;
 }
 
+static const struct channel_protocol protocol = {
+    .kind = MESSAGE_PUBSUB,
+    .level = LEVEL_PUBSUB,
+    .connected = on_connected,
+    .disconnected = on_disconnected,
+    .received = on_received,
+};
+
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
 struct pubsub *pubsub_create(const struct pubsub_options *options)
 {
     struct pubsub *p = mem_alloc_zero(sizeof *p);
     p->options = *options;
+    channel_init(&p->channel, options->channels, &protocol);
     for (uint32_t node = 1; node <= options->node_count; node++) {
         pubsub_count_node(p, node, true);
         pubsub_set_voter(p, node, true);
@@ -271,6 +279,7 @@ void pubsub_destroy(struct pubsub *p)
         buf_deinit(&p->key);
         buf_deinit(&p->frame);
         buf_deinit(&p->outbox);
+        channel_deinit(&p->channel);
         mem_free(p);
     }
 }

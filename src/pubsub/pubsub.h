@@ -21,6 +21,7 @@
 /* One delivery takes about as long as this many steps of matching. */
 #define PUBSUB_DELIVERY_STEPS 16u
 
+struct channels;
 struct pubsub;
 
 /* The owner embeds this in a connection. It is zero until the first subscription. */
@@ -41,6 +42,7 @@ struct pubsub_events {
 
 struct pubsub_options {
     struct env *env;
+    struct channels *channels;
     const struct pubsub_events *events;
     uint32_t node;
     uint32_t node_count; /* The nodes up to this number count and vote at first. */
@@ -50,10 +52,6 @@ struct pubsub_options {
     uint32_t timeout_ms;   /* for the acknowledgements of a majority */
     uint64_t hash_seed;
     uint64_t *event_flags; /* `notify-keyspace-events`, which other nodes may set; may be NULL */
-    /* Messages to one node arrive in order, and are lost only if the connection ends. */
-    bool (*has_room)(void *owner, uint32_t node, bool is_late);
-    void (*send)(void *owner, uint32_t node, struct bytes head, struct bytes body);
-    void *owner;
 };
 
 struct pubsub *pubsub_create(const struct pubsub_options *options);
@@ -165,11 +163,6 @@ MUST_CHECK bool pubsub_each_topic(const struct pubsub *p,
 void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted);
 /* Says whether a node votes in the metadata group. Each majority needs most of those (PUBSUB-2). */
 void pubsub_set_voter(struct pubsub *p, uint32_t node, bool is_voter);
-/* `level` is the highest that both builds understand. */
-void pubsub_connected(struct pubsub *p, uint32_t node, uint32_t level);
-void pubsub_disconnected(struct pubsub *p, uint32_t node);
-/* Handles a MESSAGE_PUBSUB. On MALFORMED no part of it is used, and subscribers are dropped. */
-MUST_CHECK enum status pubsub_received(struct pubsub *p, uint32_t node, struct bytes message);
 /* Works on the backlog, and sends what this turn has gathered. Call before the peers are flushed.
  */
 void pubsub_flush(struct pubsub *p);

@@ -2,9 +2,8 @@
 #ifndef PUBSUB_PUBSUB_INTERNAL_H
 #define PUBSUB_PUBSUB_INTERNAL_H
 
-#include "base/level.h"
-#include "base/limits.h"
 #include "base/omap.h"
+#include "peer/channel.h"
 #include "pubsub/pubsub.h"
 
 /* Buffers that have grown larger than this are freed after use. */
@@ -47,18 +46,14 @@ struct link {
     /* This is the process whose greeting has come, so that its later messages arrive, or NULL. */
     struct tally *linked;
     struct topic *untold; /* It has yet to hear of our interest from this topic on; may be NULL. */
-    uint64_t connection;  /* counts the connections with that node */
     uint64_t messages;    /* of that process, up to the last one that has arrived over this link */
     uint64_t received;    /* the other node's position, as far as it has taken effect here */
     uint64_t acked;       /* our position, as far as it has arrived there */
     uint64_t late_until;  /* It is not waited for until it has acknowledged this position. */
     uint64_t poll;        /* our position after the poll that will make it a witness, or 0 */
-    uint32_t level;       /* the highest that both builds understand */
     bool is_counted;      /* It is another node, and counts for majorities. */
     bool is_voter;
     bool is_witness; /* It is linked, and tells of all that it has acknowledged for subscribers. */
-    bool is_connected;
-    bool must_greet; /* It needs our greeting, and gets nothing else before. */
     bool must_ack;
 };
 
@@ -129,6 +124,7 @@ struct pubsub {
     uint32_t voters;                /* links with is_voter */
     uint32_t link_count;            /* the highest node number so far */
     struct link links[LIMIT_NODES]; /* at [number - 1] */
+    struct channel channel;         /* A link with a gap gets nothing before its greeting. */
 };
 
 /* Below this level, other nodes neither answer polls nor wait for the voters. */

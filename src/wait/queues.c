@@ -138,7 +138,7 @@ uint32_t waits_count_queued(const struct waits *w, struct bytes name, uint32_t n
 static void registration_destroy(struct waits *w, struct registration *r)
 {
     struct wait_queue *q = r->queue;
-    struct wait_load *load = &w->links[node_of(r)].load;
+    struct wait_load *load = &w->loads[node_of(r)];
     load->count--;
     load->bytes -= q->name_size;
     if (r->lapses_us != 0) {
@@ -184,8 +184,8 @@ static void enqueue(struct waits *w, uint32_t node, const struct wait_record *re
         list_append(&r->queue->fresh, &r->link);
     }
     r->queue->count++;
-    w->links[node].load.count++;
-    w->links[node].load.bytes += record->name.size;
+    w->loads[node].count++;
+    w->loads[node].bytes += record->name.size;
     mark_changed(w, r->queue);
 }
 
@@ -217,7 +217,7 @@ void queues_register(struct waits *w, uint32_t node, const struct wait_record *r
     if (old != NULL) {
         registration_destroy(w, old);
     }
-    if (wait_load_fits(w->links[node].load, 1, record->name.size)) {
+    if (wait_load_fits(w->loads[node], 1, record->name.size)) {
         enqueue(w, node, record);
         return;
     }
@@ -317,7 +317,7 @@ static void stop_awaiting(struct waits *w, struct wait_office *office, uint32_t 
 {
     office->is_awaited[node] = false;
     if (office->opens_us != 0 &&
-        memchr(office->is_awaited, true, (size_t)w->node_last + 1) == NULL) {
+        memchr(office->is_awaited, true, (size_t)w->channel.last + 1) == NULL) {
         open_office(w, office);
     }
 }
@@ -369,8 +369,8 @@ void waits_set_term(struct waits *w, uint32_t group, uint64_t term)
     }
     office->opens_us = env_now_us(w->options.env) + (uint64_t)WAIT_GATHER_MS * MS_US;
     waits_wake_at(w, office->opens_us);
-    for (uint32_t node = 1; node <= w->node_last; node++) {
-        office->is_awaited[node] = w->links[node].is_up;
+    for (uint32_t node = 1; node <= w->channel.last; node++) {
+        office->is_awaited[node] = channel_is_up(&w->channel, node);
         announce(w, node, group);
     }
 }
@@ -389,7 +389,7 @@ void queues_greet_node(struct waits *w, uint32_t node)
 void queues_forget_node(struct waits *w, uint32_t node)
 {
     uint8_t key[KEY_BYTES];
-    while (w->links[node].load.count > 0) {
+    while (w->loads[node].count > 0) {
         registration_destroy(w, omap_seek_pointer(&w->registrations, write_id_key(key, node, 0)));
     }
     for (uint32_t g = 1; g <= w->options.group_count; g++) {

@@ -66,7 +66,7 @@ static void register_one(struct waits *w, struct wait_route *route, struct inter
 static void register_route(struct waits *w, struct wait_route *route)
 {
     while (!list_is_empty(&route->unsent)) {
-        if (w->links[route->leader].outbox.size > REGISTER_BYTES_MAX) {
+        if (w->channel.links[route->leader].outbox.size > REGISTER_BYTES_MAX) {
             return;
         }
         register_one(w, route, container_of(route->unsent.next, struct interest, link));

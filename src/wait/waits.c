@@ -1,10 +1,8 @@
 /* This file has the lifecycle, the timer, and the links that carry records between nodes. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "peer/message_kind.h"
 #include "wait/waits_internal.h"
 
-#define OUTBOX_BYTES_KEPT (16u * KIB)
 /*
  * A correct node is owed at most three records without a name for each key that it or this node
  * waits for. One that is owed far more does not read, so its records are not taken.
@@ -36,93 +34,28 @@ void waits_wake_at(struct waits *w, uint64_t due_us)
     env_timer_start(w->options.env, &w->timer, (delay_us + MS_US - 1) / MS_US);
 }
 
-/* ---- lifecycle ------------------------------------------------------------------------------- */
-
-struct waits *waits_create(const struct waits_options *options)
-{
-    struct waits *w = mem_alloc_zero(sizeof *w);
-    size_t groups = (size_t)options->group_count + 1;
-    w->options = *options;
-    w->node_last = options->node;
-    w->timer.cb = on_timer;
-    w->links = mem_alloc_zero((PEER_NODES_MAX + 1) * sizeof w->links[0]);
-    w->routes = mem_alloc_zero(groups * sizeof w->routes[0]);
-    w->offices = mem_alloc_zero(groups * sizeof w->offices[0]);
-    for (uint32_t node = 0; node <= PEER_NODES_MAX; node++) {
-        buf_init(&w->links[node].outbox, SIZE_MAX / 2);
-    }
-    for (size_t g = 0; g < groups; g++) {
-        list_init(&w->routes[g].unsent);
-        list_init(&w->routes[g].sent);
-        list_init(&w->routes[g].link);
-        list_init(&w->offices[g].queues);
-    }
-    w->links[options->node].is_up = true;
-    buf_init(&w->own, SIZE_MAX / 2);
-    list_init(&w->unsent_routes);
-    list_init(&w->changed);
-    list_init(&w->unsettled);
-    list_init(&w->promises);
-    omap_init(&w->interests);
-    omap_init(&w->queues);
-    omap_init(&w->registrations);
-    w->queues.seed = options->hash_seed;
-    return w;
-}
-
-void waits_stop(struct waits *w)
-{
-    w->is_stopped = true;
-    env_timer_stop(w->options.env, &w->timer);
-}
-
-void waits_destroy(struct waits *w)
-{
-    if (w == NULL) {
-        return;
-    }
-    ensure(w->interests.count == 0);
-    queues_deinit(w);
-    for (uint32_t node = 0; node <= w->node_last; node++) {
-        buf_deinit(&w->links[node].outbox);
-    }
-    buf_deinit(&w->own);
-    omap_deinit(&w->interests);
-    mem_free(w->offices);
-    mem_free(w->routes);
-    mem_free(w->links);
-    mem_free(w);
-}
-
 /* ---- links ----------------------------------------------------------------------------------- */
 
-void waits_connected(struct waits *w, uint32_t node)
+static void on_connected(struct channel *c, uint32_t node)
 {
-    w->node_last = node > w->node_last ? node : w->node_last;
-    w->links[node].is_up = true;
-    queues_greet_node(w, node);
+    queues_greet_node(container_of(c, struct waits, channel), node);
+    channel_set_gap(c, node, false);
 }
 
-void waits_disconnected(struct waits *w, uint32_t node)
+static void on_disconnected(struct channel *c, uint32_t node)
 {
-    w->links[node].is_up = false;
-    buf_clear(&w->links[node].outbox, 0);
+    struct waits *w = container_of(c, struct waits, channel);
     queues_forget_node(w, node);
     waiters_forget_node(w, node);
 }
 
 void waits_tell(struct waits *w, uint32_t node, const struct wait_record *record)
 {
-    static const uint8_t kind = MESSAGE_WAITS;
-    struct wait_link *link = &w->links[node];
-    if (!link->is_up) {
-        return;
+    struct buf *outbox = channel_outbox(&w->channel, node);
+    if (outbox != NULL) {
+        wait_record_append(outbox, record);
+        w->has_output = true;
     }
-    if (link->outbox.size == 0) {
-        buf_append(&link->outbox, &kind, sizeof kind);
-    }
-    wait_record_append(&link->outbox, record);
-    w->has_output = true;
 }
 
 static void handle(struct waits *w, uint32_t node, const struct wait_record *record)
@@ -170,9 +103,11 @@ static bool is_valid(const struct waits *w, struct bytes message)
     return true;
 }
 
-enum status waits_received(struct waits *w, uint32_t node, struct bytes message)
+/* No part of a malformed message is used. */
+static enum status on_received(struct channel *c, uint32_t node, struct bytes message)
 {
-    const struct wait_link *link = &w->links[node];
+    struct waits *w = container_of(c, struct waits, channel);
+    const struct channel_link *link = &c->links[node];
     if (message.size == 0 || !link->is_up || link->outbox.size > OUTBOX_BYTES_MAX ||
         !is_valid(w, message)) {
         return STATUS_MALFORMED;
@@ -181,36 +116,24 @@ enum status waits_received(struct waits *w, uint32_t node, struct bytes message)
     return STATUS_OK;
 }
 
+static const struct channel_protocol protocol = {
+    .kind = MESSAGE_WAITS,
+    .level = LEVEL_WAITS,
+    .connected = on_connected,
+    .disconnected = on_disconnected,
+    .received = on_received,
+};
+
 /* ---- turns ----------------------------------------------------------------------------------- */
 
 /* Handling a record may add to the outbox, so that is swapped out first. */
 static void hear_own(struct waits *w)
 {
-    struct buf *outbox = &w->links[w->options.node].outbox;
-    if (outbox->size > 0) {
-        struct buf records = *outbox;
-        *outbox = w->own;
-        w->own = records;
+    channel_take_own(&w->channel, &w->own);
+    if (w->own.size > 0) {
         handle_all(w, w->options.node, buf_bytes(&w->own));
-        buf_clear(&w->own, OUTBOX_BYTES_KEPT);
+        buf_clear(&w->own, CHANNEL_BYTES_KEPT);
     }
-}
-
-static void send_outboxes(struct waits *w)
-{
-    w->is_held = false;
-    for (uint32_t node = 1; node <= w->node_last; node++) {
-        struct buf *outbox = &w->links[node].outbox;
-        if (outbox->size == 0 || node == w->options.node) {
-            continue;
-        }
-        if (w->options.send(w->options.owner, node, buf_bytes(outbox))) {
-            buf_clear(outbox, OUTBOX_BYTES_KEPT);
-        } else {
-            w->is_held = true;
-        }
-    }
-    w->has_output = w->is_held || w->links[w->options.node].outbox.size > 0;
 }
 
 static bool has_work(const struct waits *w)
@@ -228,7 +151,8 @@ void waits_flush(struct waits *w)
     hear_own(w);
     queues_serve(w);
     hear_own(w);
-    send_outboxes(w);
+    w->is_held = !channel_flush(&w->channel);
+    w->has_output = w->is_held || w->channel.links[w->options.node].outbox.size > 0;
 }
 
 void waits_end_turn(struct waits *w)
@@ -236,4 +160,55 @@ void waits_end_turn(struct waits *w)
     if (has_work(w)) {
         waits_wake_at(w, env_now_us(w->options.env) + (w->is_held ? RESEND_MS * MS_US : 0));
     }
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct waits *waits_create(const struct waits_options *options)
+{
+    struct waits *w = mem_alloc_zero(sizeof *w);
+    size_t groups = (size_t)options->group_count + 1;
+    w->options = *options;
+    w->timer.cb = on_timer;
+    w->routes = mem_alloc_zero(groups * sizeof w->routes[0]);
+    w->offices = mem_alloc_zero(groups * sizeof w->offices[0]);
+    for (size_t g = 0; g < groups; g++) {
+        list_init(&w->routes[g].unsent);
+        list_init(&w->routes[g].sent);
+        list_init(&w->routes[g].link);
+        list_init(&w->offices[g].queues);
+    }
+    channel_init(&w->channel, options->channels, &protocol);
+    channel_loop_back(&w->channel, options->node);
+    buf_init(&w->own, SIZE_MAX / 2);
+    list_init(&w->unsent_routes);
+    list_init(&w->changed);
+    list_init(&w->unsettled);
+    list_init(&w->promises);
+    omap_init(&w->interests);
+    omap_init(&w->queues);
+    omap_init(&w->registrations);
+    w->queues.seed = options->hash_seed;
+    return w;
+}
+
+void waits_stop(struct waits *w)
+{
+    w->is_stopped = true;
+    env_timer_stop(w->options.env, &w->timer);
+}
+
+void waits_destroy(struct waits *w)
+{
+    if (w == NULL) {
+        return;
+    }
+    ensure(w->interests.count == 0);
+    queues_deinit(w);
+    channel_deinit(&w->channel);
+    buf_deinit(&w->own);
+    omap_deinit(&w->interests);
+    mem_free(w->offices);
+    mem_free(w->routes);
+    mem_free(w);
 }

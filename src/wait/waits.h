@@ -25,16 +25,17 @@ struct wait_stock {
     bool is_unsettled; /* A transaction that may have been answered has yet to change it. */
 };
 
+struct channels;
+
 struct waits_options {
     struct env *env;
+    struct channels *channels;
     struct stats *stats;
     uint32_t node;
     uint32_t group_count; /* Groups have the numbers 1 … group_count. */
     uint64_t hash_seed;
     /* Looks at a name in a group that this node leads. The name may have come from any peer. */
     struct wait_stock (*stock)(void *owner, uint32_t group, struct bytes name);
-    /* Queues a message for a linked node. False means that there is no room for it now. */
-    bool (*send)(void *owner, uint32_t node, struct bytes message);
     void *owner;
 };
 
@@ -96,11 +97,6 @@ void waits_set_term(struct waits *w, uint32_t group, uint64_t term);
 bool waits_has_queues(const struct waits *w);
 /* Says that the stock under a name may have grown. It is looked at by the next waits_flush. */
 void waits_filled(struct waits *w, struct bytes name);
-
-void waits_connected(struct waits *w, uint32_t node);
-void waits_disconnected(struct waits *w, uint32_t node);
-/* Handles a MESSAGE_WAITS. On MALFORMED, no part of it has been used. */
-MUST_CHECK enum status waits_received(struct waits *w, uint32_t node, struct bytes message);
 
 /* Sends registrations and notices. Call it in each turn, before commands are sent. */
 void waits_flush(struct waits *w);

@@ -4,7 +4,7 @@
 
 #include "base/omap.h"
 #include "base/units.h"
-#include "peer/peers.h"
+#include "peer/channel.h"
 #include "wait/record.h"
 #include "wait/waits.h"
 
@@ -12,13 +12,6 @@
 struct wait_load {
     uint64_t count;
     uint64_t bytes;
-};
-
-/* This node has a link to itself too, whose records never leave the process. */
-struct wait_link {
-    struct buf outbox;
-    struct wait_load load; /* of that node's registrations here */
-    bool is_up;
 };
 
 /* Holds what this node knows of a group as a gateway (waiters.c). */
@@ -36,14 +29,13 @@ struct wait_office {
     uint64_t term; /* 0 unless it leads */
     struct list queues;
     uint64_t opens_us; /* While this is not 0, no notice is sent. */
-    bool is_awaited[PEER_NODES_MAX + 1];
+    bool is_awaited[LIMIT_NODES + 1];
 };
 
 struct waits {
     struct waits_options options;
-    uint32_t node_last;      /* the highest number of a node that has been linked */
-    struct wait_link *links; /* by node number */
-    struct buf own;          /* the records from this node that it is handling */
+    struct channel channel;
+    struct buf own; /* the records from this node that it is handling */
     struct env_timer timer;
     uint64_t timer_us; /* when that fires; 0 if it is not running */
     bool has_output;   /* Some outbox may hold records. */
@@ -64,6 +56,7 @@ struct waits {
     struct list unsettled;       /* struct wait_queue, to be looked at when the timer fires */
     struct list promises;        /* struct registration with a notice, oldest first */
     uint64_t serial_last;
+    struct wait_load loads[LIMIT_NODES + 1]; /* of each node's registrations here */
 };
 
 static inline bool wait_load_fits(struct wait_load load, uint64_t count, uint64_t bytes)

@@ -71,6 +71,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
 {
     struct catalog *c = mem_alloc_zero(sizeof *c);
     c->options = *options;
+    channel_init(&c->channel, options->channels, &catalog_protocol);
     list_init(&c->jobs);
     texts_init(&c->seen);
     texts_init(&c->loaded);
@@ -113,6 +114,7 @@ void catalog_destroy(struct catalog *c)
     texts_clear(&c->seen);
     texts_clear(&c->loaded);
     omap_deinit(&c->fetching);
+    channel_deinit(&c->channel);
     libraries_deinit(&c->libraries);
     buf_deinit(&c->user_patches);
     mem_free(c);

@@ -17,7 +17,7 @@ struct catalog;
 struct catalog_options {
     struct env *env;
     struct router *router;
-    struct peers *peers;
+    struct channels *channels;
     struct scripts *scripts;
     struct acl *acl;       /* not used before catalog_start */
     const uint32_t *level; /* that all nodes have confirmed */
@@ -57,10 +57,6 @@ MUST_CHECK bool catalog_prepare(struct catalog *c,
 void catalog_cancel(struct catalog_request *r);
 /* Returns true if preparing the command changes what other commands do, or ends them. */
 bool catalog_has_effect(const struct command *command);
-
-/* Handles a MESSAGE_SCRIPTS. */
-MUST_CHECK enum status catalog_received(struct catalog *c, uint32_t node, struct bytes message);
-void catalog_connected(struct catalog *c, uint32_t node);
 
 /* These are shown by INFO. */
 struct catalog_counts {

@@ -7,18 +7,13 @@
 #include "gateway/catalog/catalog.h"
 #include "gateway/catalog/libraries.h"
 #include "gateway/catalog/texts.h"
+#include "peer/channel.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
-/* This says whether a connected node has been told that the cluster has users. */
-enum notice_debt {
-    NOTICE_OWED,
-    NOTICE_LATE, /* It has not, and it was away when this node learned it. */
-    NOTICE_PAID,
-};
-
 struct catalog {
     struct catalog_options options;
+    struct channel channel; /* A link has a gap until its node is told that there are users. */
     struct list jobs;
     uint32_t job_count;
     struct texts seen;    /* came by EVAL, and may exist nowhere else */
@@ -30,8 +25,8 @@ struct catalog {
     struct buf user_patches;     /* this node's version of the users; empty if it is stored whole */
     struct catalog_job *renewer; /* NULL while the users need no lease */
     bool is_renewer_asleep;
-    enum notice_debt debts[LIMIT_NODES];
-    bool is_stopped; /* No job may use the env or the router any more. */
+    bool was_away[LIMIT_NODES + 1]; /* That node has connected after this one learned of users. */
+    bool is_stopped;                /* No job may use the env or the router any more. */
 };
 
 /* These numbers are sent between nodes, so only append to them. */
@@ -147,6 +142,7 @@ void catalog_guard(struct catalog *c, int64_t version, bool is_late);
 void catalog_users_connected(struct catalog *c, uint32_t node);
 
 /* peers.c */
+extern const struct channel_protocol catalog_protocol;
 /* Sends a question whose answer does not matter. Returns false if there is no room for it. */
 bool catalog_tell(struct catalog *c,
                   uint32_t node,

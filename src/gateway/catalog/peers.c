@@ -5,7 +5,6 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "gateway/catalog/internal.h"
-#include "peer/message_kind.h"
 
 /* A node that has not answered in this time counts as saying no. */
 #define ANSWER_MS 500u
@@ -27,8 +26,9 @@ static void forget(struct catalog *c, struct texts *texts)
 }
 
 /* A node that was away may have missed a SCRIPT FLUSH, and can read its copies again. */
-void catalog_connected(struct catalog *c, uint32_t node)
+static void on_connected(struct channel *channel, uint32_t node)
 {
+    struct catalog *c = container_of(channel, struct catalog, channel);
     forget(c, &c->loaded);
     catalog_users_connected(c, node);
 }
@@ -65,9 +65,8 @@ static bool send_to(struct catalog *c,
                     const uint8_t header[HEADER_BYTES],
                     struct bytes body)
 {
-    struct bytes parts[] = {bytes_of(header, HEADER_BYTES), body};
-    return peers_level(c->options.peers, node) >= LEVEL_SCRIPTS &&
-           peers_send(c->options.peers, node, PEER_BULK, parts, body.size > 0 ? 2 : 1);
+    return channel_level(&c->channel, node) >= LEVEL_SCRIPTS &&
+           channel_send(&c->channel, node, bytes_of(header, HEADER_BYTES), body);
 }
 
 static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct bytes text)
@@ -86,8 +85,9 @@ static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct 
     }
 }
 
-enum status catalog_received(struct catalog *c, uint32_t node, struct bytes message)
+static enum status on_received(struct channel *channel, uint32_t node, struct bytes message)
 {
+    struct catalog *c = container_of(channel, struct catalog, channel);
     if (message.size < HEADER_BYTES || message.size - HEADER_BYTES > LIMIT_SCRIPT_BYTES) {
         return STATUS_MALFORMED;
     }
@@ -104,6 +104,14 @@ enum status catalog_received(struct catalog *c, uint32_t node, struct bytes mess
     (void)send_to(c, node, header, text);
     return STATUS_OK;
 }
+
+/* Even a build that takes no questions gets a link, because its silence counts (ACL-3). */
+const struct channel_protocol catalog_protocol = {
+    .kind = MESSAGE_SCRIPTS,
+    .level = LEVEL_FIRST,
+    .connected = on_connected,
+    .received = on_received,
+};
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
@@ -127,7 +135,7 @@ bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, stru
     job->ticket = env_random(c->options.env) | 1;
     job->awaited = 0;
     put_u64_le(header + AT_TICKET, job->ticket);
-    for (uint32_t node = 1; node <= peers_last(c->options.peers) && text.size == 0; node++) {
+    for (uint32_t node = 1; node <= c->channel.last && text.size == 0; node++) {
         job->awaited += send_to(c, node, header, about) ? 1 : 0;
     }
     bool goes_on = job->awaited == 0 || job_sleep(job, ANSWER_MS);

@@ -16,30 +16,28 @@
 
 /* ---- telling other nodes --------------------------------------------------------------------- */
 
-/* Returns whether any node is connected. */
-static bool pay_notices(struct catalog *c)
+/* Sends the version to the nodes that lack it. Returns whether any node is connected. */
+static bool send_users_version(struct catalog *c)
 {
     const struct acl *acl = c->options.acl;
     uint8_t notice[USERS_NOTICE_BYTES];
     bool has_peers = false;
     put_u64_le(notice, (uint64_t)acl->version_heard);
-    for (uint32_t node = 1; node <= peers_last(c->options.peers); node++) {
-        enum notice_debt *debt = &c->debts[node - 1];
-        bool is_connected = peers_is_connected(c->options.peers, node);
-        notice[AT_IS_LATE] = *debt == NOTICE_LATE ? 1 : 0;
-        if (is_connected && acl->state == ACL_GUARDED && *debt != NOTICE_PAID &&
+    for (uint32_t node = 1; node <= c->channel.last; node++) {
+        notice[AT_IS_LATE] = c->was_away[node];
+        if (acl->state == ACL_GUARDED && c->channel.links[node].has_gap &&
             catalog_tell(c, node, CATALOG_USERS, bytes_of(notice, sizeof notice))) {
-            *debt = NOTICE_PAID;
+            channel_set_gap(&c->channel, node, false);
         }
-        has_peers = has_peers || is_connected;
+        has_peers = has_peers || channel_is_up(&c->channel, node);
     }
     return has_peers;
 }
 
 void catalog_users_connected(struct catalog *c, uint32_t node)
 {
-    c->debts[node - 1] = c->options.acl->state == ACL_GUARDED ? NOTICE_LATE : NOTICE_OWED;
-    (void)pay_notices(c);
+    c->was_away[node] = c->options.acl->state == ACL_GUARDED;
+    (void)send_users_version(c);
 }
 
 /* ---- the renewer ----------------------------------------------------------------------------- */
@@ -89,7 +87,7 @@ static void run_renewer(struct catalog_job *job)
         uint64_t started_us = env_now_us(acl->env);
         buf_clear(&job->out, 0);
         job_renew(job);
-        (void)pay_notices(c);
+        (void)send_users_version(c);
         bool awaits_level = acl->state == ACL_OPEN && !owes_read && *c->options.level < LEVEL_USERS;
         bool is_renewed = awaits_level || renew(job, started_us);
         owes_read = owes_read && !is_renewed;
@@ -97,7 +95,7 @@ static void run_renewer(struct catalog_job *job)
             break;
         }
         /* If the metadata group is down, the silence of the other nodes has to do meanwhile. */
-        if (acl->state == ACL_UNSURE && (is_renewed || pay_notices(c))) {
+        if (acl->state == ACL_UNSURE && (is_renewed || send_users_version(c))) {
             acl->state = ACL_OPEN;
         }
         c->is_renewer_asleep = true;

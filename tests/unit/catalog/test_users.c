@@ -14,6 +14,7 @@
 
 static struct world {
     struct fake_env env;
+    struct channels channels;
     struct acl acl;
     struct catalog *catalog;
     uint32_t level;
@@ -21,8 +22,7 @@ static struct world {
     struct buf fields[VERSIONS_MAX + 1];
     int64_t newest;
     unsigned reads;
-    bool is_down; /* the metadata group */
-    bool has_peer;
+    bool is_down;       /* the metadata group */
     struct buf notices; /* for each: the newest version then, the one told, and if it is late */
 } w;
 
@@ -66,36 +66,19 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
     }
 }
 
-uint32_t peers_last(const struct peers *p)
+static bool has_room(void *owner, uint32_t node, bool is_late)
 {
-    (void)p;
-    return 1;
-}
-
-bool peers_is_connected(const struct peers *p, uint32_t number)
-{
-    (void)p;
-    (void)number;
-    return w.has_peer;
-}
-
-uint32_t peers_level(const struct peers *p, uint32_t number)
-{
-    return peers_is_connected(p, number) ? LEVEL_NEWEST : 0;
-}
-
-bool peers_send(struct peers *p,
-                uint32_t number,
-                enum peer_class class,
-                const struct bytes *parts,
-                size_t count)
-{
-    (void)p;
-    (void)number;
-    (void)class;
-    CHECK(count == 2 && parts[0].data[AT_QUESTION] == CATALOG_USERS);
-    buf_printf(&w.notices, "%d%u%s ", (int)w.newest, parts[1].data[0], parts[1].data[8] ? "L" : "");
+    (void)owner;
+    (void)node;
+    (void)is_late;
     return true;
+}
+
+static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+{
+    (void)owner;
+    CHECK(node == 1 && body.size > 0 && head.data[AT_QUESTION] == CATALOG_USERS);
+    buf_printf(&w.notices, "%d%u%s ", (int)w.newest, body.data[0], body.data[8] ? "L" : "");
 }
 
 /* ---- the world ------------------------------------------------------------------------------- */
@@ -123,14 +106,18 @@ static void boot(enum acl_state state, const char *requirepass)
 {
     fake_env_init(&w.env);
     acl_init(&w.acl, &w.env.base, &(struct acl_options){state, requirepass, 1, ACL_SEED_CHANGES});
-    w.catalog = catalog_create(
-        &(struct catalog_options){.env = &w.env.base, .acl = &w.acl, .level = &w.level});
+    w.catalog = catalog_create(&(struct catalog_options){
+        .env = &w.env.base,
+        .acl = &w.acl,
+        .level = &w.level,
+        .channels = &w.channels,
+    });
     catalog_start(w.catalog);
 }
 
 static void start(enum acl_state state, const char *requirepass)
 {
-    w = (struct world){.level = LEVEL_USERS};
+    w = (struct world){.level = LEVEL_USERS, .channels = {.has_room = has_room, .send = send_to}};
     for (size_t i = 0; i <= VERSIONS_MAX; i++) {
         buf_init(&w.fields[i], SIZE_MAX / 2);
     }
@@ -265,7 +252,7 @@ TEST(a_node_that_has_relied_on_silence_still_reads_the_users)
     w.is_down = true;
     pass(500);
     CHECK(!is_current());
-    w.has_peer = true;
+    channels_connected(&w.channels, 1, LEVEL_NEWEST);
     pass(500);
     CHECK(is_current() && w.acl.version == 0);
     w.is_down = false;
@@ -305,7 +292,7 @@ TEST(damaged_users_give_no_lease)
     start(ACL_UNSURE, NULL);
     store_default("on nopass");
     w.fields[1].size--;
-    w.has_peer = true;
+    channels_connected(&w.channels, 1, LEVEL_NEWEST);
     pass(500);
     CHECK(!is_current());
     stop();
@@ -316,9 +303,10 @@ TEST(damaged_users_give_no_lease)
 TEST(nodes_are_told_before_the_first_users_are_stored)
 {
     start(ACL_OPEN, NULL);
-    w.has_peer = true;
+    channels_connected(&w.channels, 1, LEVEL_NEWEST);
     CHECK_TEXT(ask("ACL SETUSER ann"), "+OK\r\n");
-    catalog_connected(w.catalog, 1);
+    channels_disconnected(&w.channels, 1);
+    channels_connected(&w.channels, 1, LEVEL_NEWEST);
     CHECK_BYTES(buf_bytes(&w.notices), bytes_of_text("00 00 11 11L "));
     stop();
 }

@@ -2,18 +2,20 @@
 #ifndef UNIT_NOTIFY_WORLD_H
 #define UNIT_NOTIFY_WORLD_H
 
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "fake_env.h"
 #include "harness.h"
 #include "notify/tracking.h"
+#include "peer/channel.h"
 
 #define INVALIDATE(key) ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\n" key "\r\n"
 #define EVERYTHING ">2\r\n$10\r\ninvalidate\r\n_\r\n"
 
 struct member {
     struct fake_env env;
+    struct channels channels;
     struct pubsub *pubsub;
     struct notify *notify;
     uint64_t event_flags;
@@ -21,7 +23,6 @@ struct member {
     struct changes *watch;
     unsigned questions; /* for the commit index */
     bool is_full;
-    bool has_level;
     struct buf sent; /* size and bytes of each message on its way */
 };
 
@@ -77,30 +78,27 @@ static inline uint32_t on_source(void *owner, uint32_t group, uint32_t attempt)
     return attempt % NOTIFY_SOURCES == 0 ? 0 : 1;
 }
 
-static inline bool on_has_level(void *owner, uint32_t node)
+static inline bool on_has_room(void *owner, uint32_t node, bool is_late)
 {
     (void)node;
-    return ((struct member *)owner)->has_level;
+    (void)is_late;
+    return !((struct member *)owner)->is_full;
 }
 
-static inline bool on_send(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static inline void on_send(void *owner, uint32_t node, struct bytes head, struct bytes body)
 {
     struct member *m = owner;
-    uint8_t size[4];
     (void)node;
-    if (!m->is_full) {
-        put_u32_le(size, (uint32_t)(head.size + body.size));
-        buf_append(&m->sent, size, sizeof size);
-        buf_append_bytes(&m->sent, head);
-        buf_append_bytes(&m->sent, body);
-    }
-    return !m->is_full;
+    buf_append_u32(&m->sent, (uint32_t)(head.size + body.size));
+    buf_append_bytes(&m->sent, head);
+    buf_append_bytes(&m->sent, body);
 }
 
 static inline void member_start(struct member *m)
 {
     static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
     fake_env_init(&m->env);
+    m->channels = (struct channels){.has_room = on_has_room, .send = on_send, .owner = m};
     buf_init(&m->sent, SIZE_MAX / 2);
     m->event_flags = EVENTS_KEYEVENT | EVENTS_ALL;
     m->pubsub =
@@ -115,8 +113,7 @@ static inline void member_start(struct member *m)
         .watch = on_watch,
         .hasten = on_hasten,
         .source = on_source,
-        .has_level = on_has_level,
-        .send = on_send,
+        .channels = &m->channels,
         .owner = m,
     });
 }
@@ -130,13 +127,21 @@ static inline void member_stop(struct member *m)
     fake_env_deinit(&m->env);
 }
 
+static inline void reconnect(struct world *w, uint32_t level)
+{
+    channels_disconnected(&w->near.channels, 2);
+    channels_disconnected(&w->far.channels, 1);
+    channels_connected(&w->near.channels, 2, level);
+    channels_connected(&w->far.channels, 1, level);
+}
+
 static inline struct world *world_start(void)
 {
     struct world *w = mem_alloc_zero(sizeof *w);
     w->near.replica = (struct notify_replica){.is_here = true, .has_leader = true};
-    w->far.has_level = true;
     member_start(&w->near);
     member_start(&w->far);
+    reconnect(w, LEVEL_NEWEST);
     return w;
 }
 
@@ -152,7 +157,7 @@ static inline void carry(struct member *from, uint32_t number, struct member *to
     notify_flush(from->notify);
     for (size_t at = 0; at < from->sent.size; at += 4 + get_u32_le(from->sent.data + at)) {
         struct bytes message = bytes_of(from->sent.data + at + 4, get_u32_le(from->sent.data + at));
-        CHECK_EQ(notify_received(to->notify, number, message), STATUS_OK);
+        CHECK_EQ(channels_received(&to->channels, MESSAGE_CHANGES, number, message), STATUS_OK);
     }
     buf_clear(&from->sent, 0);
 }

@@ -48,7 +48,7 @@ TEST(changes_without_room_are_a_gap)
     for (unsigned has_level = 0; has_level < 2; has_level++) {
         struct world *w = world_start();
         struct user u;
-        w->far.has_level = has_level != 0;
+        reconnect(w, has_level != 0 ? LEVEL_FAREWELL : LEVEL_CHANGES);
         track(w, &u, &w->far, TRACKING_BCAST);
         w->near.is_full = true;
         set(w, "a");
@@ -69,8 +69,7 @@ TEST(a_lost_source_is_a_gap_and_so_is_the_next_one)
     struct user u;
     track(w, &u, &w->far, TRACKING_BCAST);
     w->far.is_full = true;
-    notify_disconnected(w->near.notify, 2);
-    notify_disconnected(w->far.notify, 1);
+    reconnect(w, LEVEL_NEWEST);
     CHECK(!notify_ask(w->far.notify));
     set(w, "a");
     check_got(&u, EVERYTHING);
@@ -169,7 +168,7 @@ TEST(a_replica_that_replaces_an_older_build_is_a_gap_and_then_the_source)
 {
     struct world *w = world_start();
     struct user u;
-    w->far.has_level = false;
+    reconnect(w, LEVEL_CHANGES);
     track(w, &u, &w->far, TRACKING_BCAST);
     w->far.replica = w->near.replica;
     notify_group_changed(w->far.notify, 1);
@@ -242,7 +241,7 @@ TEST(messages_have_these_bytes_and_no_others)
     };
     struct world *w = world_start();
     struct user u;
-    w->far.has_level = false;
+    reconnect(w, LEVEL_CHANGES);
     track(w, &u, &w->far, TRACKING_BCAST);
     set_by(w, bytes_of_text("a"), 9);
     notify_flush(w->near.notify);
@@ -252,9 +251,12 @@ TEST(messages_have_these_bytes_and_no_others)
         uint8_t copy[sizeof golden];
         memcpy(copy, golden, sizeof copy);
         copy[damages[i][0]] = damages[i][1];
-        CHECK_EQ(notify_received(w->far.notify, 1, bytes_of(copy, sizeof copy)), STATUS_MALFORMED);
+        CHECK_EQ(
+            channels_received(&w->far.channels, MESSAGE_CHANGES, 1, bytes_of(copy, sizeof copy)),
+            STATUS_MALFORMED);
     }
-    CHECK_EQ(notify_received(w->far.notify, 1, bytes_of(golden, 11)), STATUS_MALFORMED);
+    CHECK_EQ(channels_received(&w->far.channels, MESSAGE_CHANGES, 1, bytes_of(golden, 11)),
+             STATUS_MALFORMED);
     notify_flush(w->far.notify);
     check_got(&u, EVERYTHING);
     leave(&u);

@@ -28,6 +28,7 @@ struct end {
 
 struct member {
     struct fake_env env;
+    struct channels channels;
     struct pubsub *pubsub; /* NULL while the node is down */
     uint32_t start_number;
     uint64_t event_flags;
@@ -96,6 +97,7 @@ static inline void start_node(struct world *w, uint32_t node)
     static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
     struct member *m = &w->members[node];
     fake_env_init(&m->env);
+    m->channels = (struct channels){.has_room = on_has_room, .send = on_send, .owner = m};
     m->pubsub = pubsub_create(&(struct pubsub_options){
         .env = &m->env.base,
         .events = &events,
@@ -106,9 +108,7 @@ static inline void start_node(struct world *w, uint32_t node)
         .level = &w->level,
         .timeout_ms = TIMEOUT_MS,
         .event_flags = &m->event_flags,
-        .has_room = on_has_room,
-        .send = on_send,
-        .owner = m,
+        .channels = &m->channels,
     });
     for (uint32_t other = 1; other <= w->count; other++) {
         m->ends[other].newest = w->connections;
@@ -145,7 +145,7 @@ static inline void close_end(struct world *w, uint32_t node, uint32_t other)
     struct member *m = &w->members[node];
     if (m->ends[other].connection != 0) {
         m->ends[other].connection = 0;
-        pubsub_disconnected(m->pubsub, other);
+        channels_disconnected(&m->channels, other);
     }
 }
 
@@ -155,7 +155,7 @@ static inline void open_end(struct world *w, uint32_t node, uint32_t other, uint
     if (m->pubsub != NULL && connection > m->ends[other].newest) {
         close_end(w, node, other);
         m->ends[other].connection = m->ends[other].newest = connection;
-        pubsub_connected(m->pubsub, other, w->level);
+        channels_connected(&m->channels, other, w->level);
     }
 }
 
@@ -182,7 +182,8 @@ static inline bool carry(struct world *w, uint32_t from, uint32_t to)
     struct bytes message = bytes_of(sent->data + 8, get_u32_le(sent->data + 4));
     open_end(w, to, from, connection);
     if (w->members[to].ends[from].connection == connection) {
-        enum status status = pubsub_received(w->members[to].pubsub, from, message);
+        enum status status =
+            channels_received(&w->members[to].channels, MESSAGE_PUBSUB, from, message);
         ensure(status == STATUS_OK);
         end_turn(&w->members[to]);
     }

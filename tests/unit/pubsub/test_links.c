@@ -312,6 +312,7 @@ TEST(a_greeting_without_the_tally_of_its_sender_is_malformed)
     static const uint8_t greeting[18] = {13, 1};
     struct world *w = world_start(3);
     struct bytes message = bytes_of(greeting, sizeof greeting);
-    CHECK_EQ(pubsub_received(w->members[2].pubsub, 1, message), STATUS_MALFORMED);
+    CHECK_EQ(channels_received(&w->members[2].channels, MESSAGE_PUBSUB, 1, message),
+             STATUS_MALFORMED);
     world_stop(w);
 }

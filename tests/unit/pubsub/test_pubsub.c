@@ -168,7 +168,8 @@ TEST(a_malformed_message_drops_the_subscribers)
     struct world *w = world_start(3);
     struct listener l;
     subscribe(w, &l, 2);
-    CHECK_EQ(pubsub_received(w->members[2].pubsub, 1, bytes_of_text("\15")), STATUS_MALFORMED);
+    CHECK_EQ(channels_received(&w->members[2].channels, MESSAGE_PUBSUB, 1, bytes_of_text("\15")),
+             STATUS_MALFORMED);
     CHECK(l.is_dropped);
     leave(w, &l);
     world_stop(w);

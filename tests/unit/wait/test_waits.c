@@ -1,8 +1,9 @@
 /* Three nodes wait for one name of one group, on a network that the test moves by hand. */
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "fake_env.h"
 #include "harness.h"
+#include "peer/channel.h"
 #include "wait/record.h"
 #include "wait/waits.h"
 
@@ -13,6 +14,7 @@
 struct member {
     struct world *world;
     struct fake_env env;
+    struct channels channels;
     struct waits *waits;
     struct buf sent[NODES + 1]; /* size and bytes of each message on its way */
     bool is_deaf;               /* Messages to it stay on their way. */
@@ -42,16 +44,17 @@ static struct wait_stock on_stock(void *owner, uint32_t group, struct bytes name
     return bytes_equal(name, NAME) ? w->stock : (struct wait_stock){0};
 }
 
-static bool on_send(void *owner, uint32_t node, struct bytes message)
+static bool on_has_room(void *owner, uint32_t node, bool is_late)
 {
-    struct member *m = owner;
-    uint8_t size[4];
-    if (!m->is_full) {
-        put_u32_le(size, (uint32_t)message.size);
-        buf_append(&m->sent[node], size, sizeof size);
-        buf_append_bytes(&m->sent[node], message);
-    }
-    return !m->is_full;
+    (void)node;
+    (void)is_late;
+    return !((struct member *)owner)->is_full;
+}
+
+static void on_send(void *owner, uint32_t node, struct bytes head, struct bytes body)
+{
+    CHECK_EQ(body.size, 0);
+    buf_append_sized(&((struct member *)owner)->sent[node], head);
 }
 
 static void note(struct world *w, char event)
@@ -78,7 +81,7 @@ static bool carry(struct world *w, uint32_t from, uint32_t to)
         return false;
     }
     struct bytes message = bytes_of(sent->data + 4, get_u32_le(sent->data));
-    CHECK_EQ(waits_received(w->members[to].waits, from, message), STATUS_OK);
+    CHECK_EQ(channels_received(&w->members[to].channels, MESSAGE_WAITS, from, message), STATUS_OK);
     buf_drop_front(sent, 4 + message.size);
     return true;
 }
@@ -114,8 +117,13 @@ static const char *happened(struct world *w)
 
 static void set_link(struct world *w, uint32_t a, uint32_t b, bool is_up)
 {
-    (is_up ? waits_connected : waits_disconnected)(w->members[a].waits, b);
-    (is_up ? waits_connected : waits_disconnected)(w->members[b].waits, a);
+    if (is_up) {
+        channels_connected(&w->members[a].channels, b, LEVEL_WAITS);
+        channels_connected(&w->members[b].channels, a, LEVEL_WAITS);
+    } else {
+        channels_disconnected(&w->members[a].channels, b);
+        channels_disconnected(&w->members[b].channels, a);
+    }
     buf_clear(&w->members[a].sent[b], 0);
     buf_clear(&w->members[b].sent[a], 0);
 }
@@ -134,6 +142,7 @@ static struct world *world_start(void)
         struct member *m = &w->members[node];
         m->world = w;
         fake_env_init(&m->env);
+        m->channels = (struct channels){.has_room = on_has_room, .send = on_send, .owner = m};
         for (uint32_t other = 1; other <= NODES; other++) {
             buf_init(&m->sent[other], SIZE_MAX / 2);
         }
@@ -143,7 +152,7 @@ static struct world *world_start(void)
             .node = node,
             .group_count = 1,
             .stock = on_stock,
-            .send = on_send,
+            .channels = &m->channels,
             .owner = m,
         });
     }
@@ -475,7 +484,8 @@ TEST(no_part_of_a_malformed_message_is_used)
         wait_record_append(&message, &good);
         wait_record_append(&message, is_cut ? &good : &bad[i]);
         message.size -= is_cut ? 1 : 0;
-        CHECK_EQ(waits_received(w->members[1].waits, 2, buf_bytes(&message)), STATUS_MALFORMED);
+        CHECK_EQ(channels_received(&w->members[1].channels, MESSAGE_WAITS, 2, buf_bytes(&message)),
+                 STATUS_MALFORMED);
         CHECK(!waits_has_queues(w->members[1].waits));
     }
     buf_deinit(&message);
