@@ -1,18 +1,10 @@
 #include "notify/changes.h"
 
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/limits.h"
 #include "base/omap.h"
 
 #define BYTES_KEPT (16u * KIB)
-
-enum change_field {
-    AT_EVENT = 0,
-    AT_DATABASE = 1,
-    AT_KEY_BYTES = 2,
-    AT_INDEX = 6,
-    AT_ORIGIN = 14,
-};
 
 void changes_init(struct changes *c)
 {
@@ -39,15 +31,16 @@ void changes_lose(struct changes *c)
 
 void changes_add(struct changes *c, const struct key_change *change)
 {
-    uint8_t head[CHANGE_HEADER_BYTES] = {(uint8_t)change->event, change->database};
-    if (sizeof head + change->key.size > buf_room(&c->records)) {
+    if (CHANGE_HEADER_BYTES + change->key.size > buf_room(&c->records)) {
         changes_lose(c);
         return;
     }
-    put_u32_le(head + AT_KEY_BYTES, (uint32_t)change->key.size);
-    put_u64_le(head + AT_INDEX, change->index);
-    put_u64_le(head + AT_ORIGIN, change->origin);
-    buf_append(&c->records, head, sizeof head);
+    struct encoder e = encoder_append(&c->records, CHANGE_HEADER_BYTES);
+    encode_u8(&e, (uint8_t)change->event);
+    encode_u8(&e, change->database);
+    encode_u32(&e, (uint32_t)change->key.size);
+    encode_u64(&e, change->index);
+    encode_u64(&e, change->origin);
     buf_append_bytes(&c->records, change->key);
 }
 
@@ -62,24 +55,18 @@ void changes_add_records(struct changes *c, struct bytes records)
 
 bool change_take(struct bytes *rest, struct key_change *out_change)
 {
-    const uint8_t *p = rest->data;
-    if (rest->size < CHANGE_HEADER_BYTES) {
+    struct decoder d = decoder_of(*rest);
+    out_change->event = (enum event)decode_u8(&d);
+    out_change->database = decode_u8(&d);
+    uint32_t key_bytes = decode_u32(&d);
+    out_change->index = decode_u64(&d);
+    out_change->origin = decode_u64(&d);
+    out_change->key = decode_bytes(&d, key_bytes);
+    if (d.has_failed || out_change->event >= EVENT_COUNT ||
+        out_change->database >= LIMIT_DATABASES || key_bytes > LIMIT_KEY_BYTES) {
         return false;
     }
-    size_t left = rest->size - CHANGE_HEADER_BYTES;
-    size_t key_bytes = get_u32_le(p + AT_KEY_BYTES);
-    if (p[AT_EVENT] >= EVENT_COUNT || p[AT_DATABASE] >= LIMIT_DATABASES ||
-        key_bytes > LIMIT_KEY_BYTES || key_bytes > left) {
-        return false;
-    }
-    *out_change = (struct key_change){
-        .event = (enum event)p[AT_EVENT],
-        .database = p[AT_DATABASE],
-        .index = get_u64_le(p + AT_INDEX),
-        .origin = get_u64_le(p + AT_ORIGIN),
-        .key = bytes_of(p + CHANGE_HEADER_BYTES, key_bytes),
-    };
-    *rest = bytes_of(p + CHANGE_HEADER_BYTES + key_bytes, left - key_bytes);
+    *rest = d.rest;
     return true;
 }
 

@@ -3,24 +3,13 @@
  * the sources. It also is a source for other nodes, and finds the gaps of both (NOTIFY-3).
  */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "notify/notify_internal.h"
 
 /* Another source is asked after this many ticks without an answer. */
 #define ANSWER_TICKS 2u
-
-enum message_field {
-    AT_KIND = 0,
-    AT_TYPE = 1,
-    AT_GROUP = 2,
-    AT_TOKEN = 4,
-    HEADER_BYTES = 12,
-    /* Only FEED_PROGRESS has these. */
-    AT_FROM = 12,
-    AT_APPLIED = 20,
-    PROGRESS_BYTES = 28,
-};
+#define HEADER_BYTES_MAX 28u
 
 /* These numbers are on the wire, so only append to them. */
 enum feed_message {
@@ -33,6 +22,15 @@ enum feed_message {
     /* These two need LEVEL_FAREWELL. */
     FEED_FOLLOW = 6, /* This is a LISTEN that asks for PROGRESS instead of CHANGES and GAP. */
     FEED_PROGRESS = 7,
+};
+
+struct message {
+    enum feed_message type;
+    uint32_t group;
+    uint64_t token;
+    uint64_t from; /* Only FEED_PROGRESS has these two. */
+    uint64_t applied;
+    struct bytes records;
 };
 
 struct listener {
@@ -53,16 +51,21 @@ static struct feed *feeds_end(struct notify *n)
     return n->feeds + n->options.group_count;
 }
 
-static void write_header(const struct notify *n,
-                         const struct feed *f,
-                         enum feed_message type,
-                         uint64_t token,
-                         uint8_t out_head[HEADER_BYTES])
+/* No write waits for a listener, so it gets only the room of a late node. */
+static bool send_message(struct notify *n, uint32_t node, const struct message *m)
 {
-    out_head[AT_KIND] = MESSAGE_CHANGES;
-    out_head[AT_TYPE] = (uint8_t)type;
-    put_u16_le(out_head + AT_GROUP, (uint16_t)group_of(n, f));
-    put_u64_le(out_head + AT_TOKEN, token);
+    uint8_t head[HEADER_BYTES_MAX];
+    struct encoder e = encoder_of(head, sizeof head);
+    encode_u8(&e, MESSAGE_CHANGES);
+    encode_u8(&e, (uint8_t)m->type);
+    encode_u16(&e, (uint16_t)m->group);
+    encode_u64(&e, m->token);
+    if (m->type == FEED_PROGRESS) {
+        encode_u64(&e, m->from);
+        encode_u64(&e, m->applied);
+    }
+    return !n->is_stopped && channel_has_room(&n->channel, node, true) &&
+           channel_send(&n->channel, node, bytes_of(head, sizeof head - e.room), m->records);
 }
 
 static bool send_to(struct notify *n,
@@ -71,11 +74,9 @@ static bool send_to(struct notify *n,
                     enum feed_message type,
                     uint64_t token)
 {
-    uint8_t head[HEADER_BYTES];
-    struct bytes body = type == FEED_CHANGES ? buf_bytes(&f->changes.records) : (struct bytes){0};
-    write_header(n, f, type, token, head);
-    return !n->is_stopped && channel_has_room(&n->channel, node, true) &&
-           channel_send(&n->channel, node, bytes_of(head, sizeof head), body);
+    struct message m = {.type = type, .group = group_of(n, f), .token = token};
+    m.records = type == FEED_CHANGES ? buf_bytes(&f->changes.records) : (struct bytes){0};
+    return send_message(n, node, &m);
 }
 
 /* If LEAVE finds no room, it is sent again for the source's next message. */
@@ -132,12 +133,8 @@ static void serve_progress(struct notify *n, struct feed *f, uint32_t node)
     } else if (records.size == 0 && r.applied == l->applied) {
         return;
     }
-    uint8_t head[PROGRESS_BYTES];
-    write_header(n, f, FEED_PROGRESS, l->token, head);
-    put_u64_le(head + AT_FROM, l->from);
-    put_u64_le(head + AT_APPLIED, r.applied);
-    if (channel_has_room(&n->channel, node, true) &&
-        channel_send(&n->channel, node, bytes_of(head, sizeof head), records)) {
+    struct message m = {FEED_PROGRESS, group_of(n, f), l->token, l->from, r.applied, records};
+    if (send_message(n, node, &m)) {
         l->owed = FEED_NONE;
         l->applied = r.applied;
     } else if (is_anew || records.size > 0) {
@@ -334,32 +331,24 @@ static void tick_elsewhere(struct notify *n, struct feed *f)
     }
 }
 
-static struct bytes records_of(struct bytes message)
+static void take_answer(struct notify *n, struct feed *f, struct source *s, const struct message *m)
 {
-    size_t at = message.data[AT_TYPE] == FEED_PROGRESS ? PROGRESS_BYTES : HEADER_BYTES;
-    return bytes_of(message.data + at, message.size - at);
-}
-
-static void take_answer(struct notify *n, struct feed *f, struct source *s, struct bytes message)
-{
-    uint8_t type = message.data[AT_TYPE];
-    if (type == FEED_END || s->has_progress != (type == FEED_PROGRESS)) {
+    if (m->type == FEED_END || s->has_progress != (m->type == FEED_PROGRESS)) {
         leave_source(n, f, s);
         f->failures++;
-    } else if (type == FEED_PROGRESS) {
-        uint64_t from = get_u64_le(message.data + AT_FROM);
-        if (merge_add(s, from, get_u64_le(message.data + AT_APPLIED), records_of(message))) {
+    } else if (m->type == FEED_PROGRESS) {
+        if (merge_add(s, m->from, m->applied, m->records)) {
             merge_sources(f, &n->queue);
         } else {
             leave_source(n, f, s);
         }
     } else {
         /* Whoever listens before the source's first message has missed the changes up to then. */
-        if (type == FEED_GAP || !f->is_started) {
+        if (m->type == FEED_GAP || !f->is_started) {
             changes_lose(&n->queue);
         }
         f->is_started = s->is_started = true;
-        changes_add_records(&n->queue, records_of(message));
+        changes_add_records(&n->queue, m->records);
     }
 }
 
@@ -472,48 +461,48 @@ static void on_disconnected(struct channel *c, uint32_t node)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
-static bool is_valid(const struct notify *n, struct bytes message)
+static bool decode_message(const struct notify *n, struct bytes message, struct message *m)
 {
-    if (message.size < HEADER_BYTES ||
-        (message.data[AT_TYPE] == FEED_PROGRESS && message.size < PROGRESS_BYTES)) {
-        return false;
-    }
-    uint8_t type = message.data[AT_TYPE];
-    uint32_t group = get_u16_le(message.data + AT_GROUP);
-    struct bytes records = records_of(message);
+    struct decoder d = decoder_of(message);
     struct key_change change;
-    while ((type == FEED_CHANGES || type == FEED_PROGRESS) && change_take(&records, &change)) {
+    (void)decode_u8(&d); /* the kind */
+    m->type = (enum feed_message)decode_u8(&d);
+    m->group = decode_u16(&d);
+    m->token = decode_u64(&d);
+    m->from = m->type == FEED_PROGRESS ? decode_u64(&d) : 0;
+    m->applied = m->type == FEED_PROGRESS ? decode_u64(&d) : 0;
+    m->records = d.rest;
+    while ((m->type == FEED_CHANGES || m->type == FEED_PROGRESS) && change_take(&d.rest, &change)) {
     }
-    return records.size == 0 && type >= FEED_LISTEN && type <= FEED_PROGRESS && group >= 1 &&
-           group <= n->options.group_count && get_u64_le(message.data + AT_TOKEN) != 0;
+    return decoder_is_done(&d) && m->type >= FEED_LISTEN && m->type <= FEED_PROGRESS &&
+           m->group >= 1 && m->group <= n->options.group_count && m->token != 0;
 }
 
 /* No part of a malformed message is used, which counts as a gap. */
 static enum status on_received(struct channel *c, uint32_t node, struct bytes message)
 {
     struct notify *n = container_of(c, struct notify, channel);
-    if (!is_valid(n, message)) {
+    struct message m;
+    if (!decode_message(n, message, &m)) {
         lose_source(n, node);
         return STATUS_MALFORMED;
     }
-    uint8_t type = message.data[AT_TYPE];
-    uint64_t token = get_u64_le(message.data + AT_TOKEN);
-    struct feed *f = &n->feeds[get_u16_le(message.data + AT_GROUP) - 1];
+    struct feed *f = &n->feeds[m.group - 1];
     struct source *s = source_at(f, node);
-    bool is_request = type == FEED_LISTEN || type == FEED_FOLLOW;
+    bool is_request = m.type == FEED_LISTEN || m.type == FEED_FOLLOW;
     if (is_request && !f->is_here) {
-        (void)send_to(n, f, node, FEED_END, token);
+        (void)send_to(n, f, node, FEED_END, m.token);
     } else if (is_request) {
-        set_listener(n, f, node, token);
-        f->listeners[node - 1].wants_progress = type == FEED_FOLLOW;
-    } else if (type == FEED_LEAVE) {
-        if (f->listeners != NULL && f->listeners[node - 1].token == token) {
+        set_listener(n, f, node, m.token);
+        f->listeners[node - 1].wants_progress = m.type == FEED_FOLLOW;
+    } else if (m.type == FEED_LEAVE) {
+        if (f->listeners != NULL && f->listeners[node - 1].token == m.token) {
             set_listener(n, f, node, 0);
         }
-    } else if (s == NULL || s->token != token) {
-        (void)send_to(n, f, node, FEED_LEAVE, token);
+    } else if (s == NULL || s->token != m.token) {
+        (void)send_to(n, f, node, FEED_LEAVE, m.token);
     } else {
-        take_answer(n, f, s, message);
+        take_answer(n, f, s, &m);
     }
     return STATUS_OK;
 }

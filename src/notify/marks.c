@@ -3,7 +3,7 @@
  * comes after the start of the read (NOTIFY-4), and goes with the invalidation.
  */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "notify/notify_internal.h"
 #include "protocol/resp_writer.h"
@@ -60,9 +60,7 @@ static struct bytes name_of(struct tracking *k, struct bytes key, uint64_t clien
 {
     uint8_t number[sizeof client_id];
     buf_clear(&k->name, NOTIFY_BYTES_KEPT);
-    put_u32_le(number, (uint32_t)key.size);
-    buf_append(&k->name, number, sizeof(uint32_t));
-    buf_append_bytes(&k->name, key);
+    buf_append_sized(&k->name, key);
     put_u64_be(number, client_id);
     buf_append(&k->name, number, sizeof number);
     return buf_bytes(&k->name);

@@ -2,16 +2,10 @@
  * This is the protocol between nodes: what they tell each other, and what the end of a link means.
  */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "pubsub/pubsub_internal.h"
 
-enum message_field {
-    AT_KIND = 0,
-    AT_IS_GREETING = 1,
-    AT_POSITION = 2, /* of the sender, after these records */
-    AT_ACKED = 10,   /* the receiver's position, as far as the sender has it */
-    HEADER_BYTES = 18,
-};
+#define HEADER_BYTES 18u
 
 struct link *links_of(struct pubsub *p, uint32_t node)
 {
@@ -51,10 +45,12 @@ void links_take_setting(struct pubsub *p, const struct pubsub_record *r)
 static void send_to(struct pubsub *p, uint32_t node, struct bytes records)
 {
     struct link *l = links_of(p, node);
-    uint8_t head[HEADER_BYTES] =
-        {[AT_KIND] = MESSAGE_PUBSUB, [AT_IS_GREETING] = p->channel.links[node].has_gap};
-    put_u64_le(head + AT_POSITION, p->position);
-    put_u64_le(head + AT_ACKED, l->received);
+    uint8_t head[HEADER_BYTES];
+    struct encoder e = encoder_of(head, sizeof head);
+    encode_u8(&e, MESSAGE_PUBSUB);
+    encode_u8(&e, p->channel.links[node].has_gap);
+    encode_u64(&e, p->position);
+    encode_u64(&e, l->received);
     bool had_room = channel_send(&p->channel, node, bytes_of(head, sizeof head), records);
     ensure(had_room);
     channel_set_gap(&p->channel, node, false);
@@ -248,14 +244,13 @@ static bool are_valid(struct bytes records, uint32_t sender, bool is_greeting)
 enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
 {
     struct link *l = links_of(p, node);
-    if (message.size < HEADER_BYTES) {
-        return STATUS_MALFORMED;
-    }
-    struct bytes records = bytes_of(message.data + HEADER_BYTES, message.size - HEADER_BYTES);
-    uint64_t position = get_u64_le(message.data + AT_POSITION);
-    uint64_t acked = get_u64_le(message.data + AT_ACKED);
-    bool is_greeting = message.data[AT_IS_GREETING] != 0;
-    if (!(is_greeting || l->linked != NULL) || acked > p->position ||
+    struct decoder d = decoder_of(message);
+    (void)decode_u8(&d); /* the kind */
+    bool is_greeting = decode_u8(&d) != 0;
+    uint64_t position = decode_u64(&d); /* of the sender, after these records */
+    uint64_t acked = decode_u64(&d);    /* our position, as far as the sender has it */
+    struct bytes records = decode_rest(&d);
+    if (d.has_failed || !(is_greeting || l->linked != NULL) || acked > p->position ||
         !are_valid(records, node, is_greeting)) {
         return STATUS_MALFORMED;
     }

@@ -2,8 +2,7 @@
 #ifndef WAIT_RECORD_H
 #define WAIT_RECORD_H
 
-#include "base/bytes.h"
-#include "base/status.h"
+#include "base/codec.h"
 
 #define WAIT_RECORD_HEADER_BYTES 43u
 
@@ -34,7 +33,7 @@ struct wait_record {
 };
 
 void wait_record_append(struct buf *out, const struct wait_record *record);
-/* Takes the next record, which borrows from the input. Returns false if there is no valid one. */
-MUST_CHECK bool wait_record_take(struct bytes *inout_rest, struct wait_record *out_record);
+/* The record borrows from the input. An invalid one fails the decoder. */
+struct wait_record wait_record_decode(struct decoder *d, uint32_t group_count);
 
 #endif

@@ -83,33 +83,26 @@ static void handle(struct waits *w, uint32_t node, const struct wait_record *rec
 
 static void handle_all(struct waits *w, uint32_t node, struct bytes message)
 {
-    struct bytes rest = bytes_of(message.data + 1, message.size - 1);
-    struct wait_record record;
-    while (wait_record_take(&rest, &record)) {
-        handle(w, node, &record);
-    }
-}
-
-static bool is_valid(const struct waits *w, struct bytes message)
-{
-    struct bytes rest = bytes_of(message.data + 1, message.size - 1);
-    struct wait_record record;
-    while (rest.size > 0) {
-        if (!wait_record_take(&rest, &record) || record.group == 0 ||
-            record.group > w->options.group_count) {
-            return false;
+    struct decoder d = decoder_of(message);
+    (void)decode_u8(&d); /* the kind */
+    while (d.rest.size > 0) {
+        struct wait_record record = wait_record_decode(&d, w->options.group_count);
+        if (!d.has_failed) {
+            handle(w, node, &record);
         }
     }
-    return true;
 }
 
 /* No part of a malformed message is used. */
 static enum status on_received(struct channel *c, uint32_t node, struct bytes message)
 {
     struct waits *w = container_of(c, struct waits, channel);
-    const struct channel_link *link = &c->links[node];
-    if (message.size == 0 || !link->is_up || link->outbox.size > OUTBOX_BYTES_MAX ||
-        !is_valid(w, message)) {
+    struct decoder d = decoder_of(message);
+    (void)decode_u8(&d); /* the kind */
+    while (d.rest.size > 0) {
+        (void)wait_record_decode(&d, w->options.group_count);
+    }
+    if (d.has_failed || !channel_is_up(c, node) || c->links[node].outbox.size > OUTBOX_BYTES_MAX) {
         return STATUS_MALFORMED;
     }
     handle_all(w, node, message);

@@ -3,12 +3,11 @@
  * version again and again, and each read is a lease (ACL-2). A cluster without users is spared
  * that, because nodes that know of users tell each node that they are connected to (ACL-3).
  */
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/level.h"
 #include "base/units.h"
 #include "gateway/catalog/internal.h"
 
-#define AT_IS_LATE 8u
 /* The seed is stored this soon after the cluster has reached its level. */
 #define SEED_PAUSE_MS 50u
 /* A connected node would have told by then that the level is confirmed. */
@@ -22,9 +21,10 @@ static bool send_users_version(struct catalog *c)
     const struct acl *acl = c->options.acl;
     uint8_t notice[USERS_NOTICE_BYTES];
     bool has_peers = false;
-    put_u64_le(notice, (uint64_t)acl->version_heard);
     for (uint32_t node = 1; node <= c->channel.last; node++) {
-        notice[AT_IS_LATE] = c->was_away[node];
+        struct encoder e = encoder_of(notice, sizeof notice);
+        encode_u64(&e, (uint64_t)acl->version_heard);
+        encode_u8(&e, c->was_away[node]);
         if (acl->state == ACL_GUARDED && c->channel.links[node].has_gap &&
             catalog_tell(c, node, CATALOG_USERS, bytes_of(notice, sizeof notice))) {
             channel_set_gap(&c->channel, node, false);
@@ -140,9 +140,12 @@ void catalog_guard(struct catalog *c, int64_t version, bool is_late)
 
 bool catalog_take_notice(struct catalog *c, struct bytes notice)
 {
-    bool is_good = notice.size == USERS_NOTICE_BYTES && get_u64_le(notice.data) <= INT64_MAX;
+    struct decoder d = decoder_of(notice);
+    uint64_t version = decode_u64(&d);
+    bool is_late = decode_u8(&d) != 0;
+    bool is_good = decoder_is_done(&d) && version <= INT64_MAX;
     if (is_good) {
-        catalog_guard(c, (int64_t)get_u64_le(notice.data), notice.data[AT_IS_LATE] != 0);
+        catalog_guard(c, (int64_t)version, is_late);
     }
     return is_good;
 }
