@@ -234,6 +234,7 @@ unit_tests = {
         'status_message',
     ],
     'disk': ['log_garbage', 'pace', 'space'],
+    'call': ['call'],
 }
 
 # libmemcached is named only here, so that the simulator can be configured without it.

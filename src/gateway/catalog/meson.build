@@ -14,10 +14,10 @@ catalog_lib = static_library(
         'users_lease.c',
     ),
     include_directories: root_inc,
-    dependencies: [router_dep],
+    dependencies: [call_dep],
 )
 catalog_dep = declare_dependency(
     link_with: catalog_lib,
     include_directories: root_inc,
-    dependencies: [router_dep],
+    dependencies: [call_dep],
 )

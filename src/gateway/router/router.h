@@ -20,6 +20,7 @@
 #include "base/stat.h"
 #include "command/command.h"
 #include "env/env.h"
+#include "gateway/router/reply_kind.h"
 #include "peer/peers.h"
 #include "shard/shard.h"
 

@@ -18,10 +18,10 @@ txn_lib = static_library(
         'whole_database.c',
     ),
     include_directories: root_inc,
-    dependencies: [router_dep],
+    dependencies: [call_dep],
 )
 txn_dep = declare_dependency(
     link_with: txn_lib,
     include_directories: root_inc,
-    dependencies: [router_dep],
+    dependencies: [call_dep],
 )

@@ -1,0 +1,57 @@
+#include "gateway/call/call.h"
+
+#include "base/assert.h"
+
+#define REPLY_BYTES_KEPT (64u * KIB)
+
+void call_init(struct call *c, void (*done)(struct call *c))
+{
+    *c = (struct call){.done = done};
+    router_stream_init(&c->stream);
+    buf_init(&c->reply, SIZE_MAX / 2); /* The router bounds replies. */
+}
+
+void call_deinit(struct call *c)
+{
+    buf_deinit(&c->reply);
+}
+
+static void on_routed(struct router_request *route)
+{
+    struct call *c = container_of(route, struct call, route);
+    c->is_busy = false;
+    c->rest = buf_bytes(&c->reply);
+    c->outcome = route->outcome == ROUTER_UNKNOWN ? REPLY_UNKNOWN : reply_kind_of(c->rest);
+    if (resp_value_read(&c->rest, &c->value) != STATUS_OK) {
+        c->value = (struct resp_value){.type = RESP_TYPE_ERROR};
+        /* An empty reply from a peer must not pass for a command that was dropped here. */
+        if (route->outcome == ROUTER_DONE && !reply_is_error(c->rest)) {
+            c->outcome = REPLY_GARBLED;
+        }
+    }
+    c->done(c);
+}
+
+void call_start(struct call *c, struct router *router, const struct call_request *request)
+{
+    const struct command *command = command_by_id((uint16_t)request->id);
+    struct bytes args[1 + CALL_ARGS_MAX] = {bytes_of_text(command->name)};
+    ensure(!c->is_busy && c->done != NULL && (size_t)command->arity_min <= 1 + CALL_ARGS_MAX);
+    memcpy(args + 1, request->args, sizeof request->args);
+    buf_clear(&c->reply, REPLY_BYTES_KEPT);
+    c->is_busy = true;
+    c->stream.writer = request->writer;
+    c->route = (struct router_request){
+        .command = command,
+        .args = args,
+        .arg_count = (size_t)command->arity_min,
+        .resp = request->resp != 0 ? request->resp : 2,
+        .stream = request->stream != NULL ? request->stream : &c->stream,
+        .reply = &c->reply,
+        .memory = request->memory,
+        .done = on_routed,
+    };
+    router_submit_to_group(router, request->group, &c->route);
+    c->route.args = NULL;
+    c->route.memory = NULL;
+}

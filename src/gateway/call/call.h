@@ -1,0 +1,61 @@
+/*
+ * A call asks a group one command at a time, on behalf of the node. It owns the request, the stream
+ * and the reply, and ends with a typed outcome. Until the request timeout, the router retries the
+ * command so that it executes at most once.
+ */
+#ifndef GATEWAY_CALL_CALL_H
+#define GATEWAY_CALL_CALL_H
+
+#include "gateway/router/router.h"
+#include "protocol/resp_reply.h"
+
+#define CALL_ARGS_MAX 3u
+
+struct call_request {
+    uint32_t group;
+    enum command_id id;
+    /* These follow the name. As many are sent as the command needs at least. */
+    struct bytes args[CALL_ARGS_MAX];
+    uint8_t resp;                 /* 0 selects RESP2 */
+    uint32_t writer;              /* for the call's own stream, see router_stream.writer */
+    struct router_stream *stream; /* a client's stream to take a place in, or NULL */
+    struct buf *memory;           /* see router_request.memory */
+};
+
+/* A call must not move. While it is busy, it may be freed only if the router never runs again. */
+struct call {
+    void (*done)(struct call *c); /* It may start the call again, or free it. */
+    bool is_busy;                 /* from call_start until just before done() */
+    /* These are valid from done() until the next start. */
+    enum reply_kind outcome;
+    struct buf reply;
+    struct resp_value value; /* the first in `reply`, or an empty error if there is none */
+    struct bytes rest;       /* what follows that value, such as the elements of an array */
+    /* private */
+    struct router_request route;
+    struct router_stream stream;
+};
+
+void call_init(struct call *c, void (*done)(struct call *c));
+void call_deinit(struct call *c);
+/* Starts a call that is not busy. It borrows nothing but the stream, and done() comes later. */
+void call_start(struct call *c, struct router *router, const struct call_request *request);
+
+/* Returns true if the command has no effect, now or later. */
+static inline bool call_is_refused(const struct call *c)
+{
+    return c->outcome >= REPLY_DROPPED;
+}
+
+/* Returns true if the refusal is the router's, so that no log has the command or will have it. */
+static inline bool call_is_undelivered(const struct call *c)
+{
+    return c->route.outcome == ROUTER_REFUSED;
+}
+
+static inline bool call_is_write(const struct call *c)
+{
+    return (c->route.command->flags & COMMAND_WRITE) != 0;
+}
+
+#endif
