@@ -18,7 +18,7 @@
 #define FOUND_KEYS_MAX 8192u
 
 /* A batch keeps this for each key that one of its runs has used. */
-struct key_use {
+struct script_key_use {
     uint64_t version; /* in the applied state; 0 if absent */
     uint64_t user;    /* the last run that has used the key */
     uint64_t writer;  /* the last run that has written it, or 0 */
@@ -118,28 +118,28 @@ static bool stop(struct run *r, enum stop why)
     return false;
 }
 
-static struct key_use *find_use(struct script_batch *b, uint8_t database, struct bytes key)
+static struct script_key_use *find_use(struct script_batch *b, uint8_t database, struct bytes key)
 {
     struct omap_item item;
     bool is_there = omap_get(&b->keys, script_key_name(&b->name, database, key), &item);
-    return is_there ? (struct key_use *)(void *)item.value->data : NULL;
+    return is_there ? (struct script_key_use *)(void *)item.value->data : NULL;
 }
 
-static struct key_use *add_use(struct script_batch *b,
-                               uint8_t database,
-                               struct bytes key,
-                               struct key_use use)
+static struct script_key_use *add_use(struct script_batch *b,
+                                      uint8_t database,
+                                      struct bytes key,
+                                      struct script_key_use use)
 {
     struct blob *blob = blob_copy(bytes_of(&use, sizeof use));
     omap_put(&b->keys, script_key_name(&b->name, database, key), blob);
-    return (struct key_use *)(void *)blob->data;
+    return (struct script_key_use *)(void *)blob->data;
 }
 
 /* Reads a key whose row is cached or kept. Returns NULL if it is not. */
-static struct key_use *load(struct script_batch *b,
-                            uint8_t database,
-                            struct bytes key,
-                            bool is_unsure)
+static struct script_key_use *load(struct script_batch *b,
+                                   uint8_t database,
+                                   struct bytes key,
+                                   bool is_unsure)
 {
     struct object object;
     bool has_expired = false;
@@ -149,7 +149,7 @@ static struct key_use *load(struct script_batch *b,
         view_local_has_expired(&b->view, key, &has_expired) != STATUS_OK) {
         return NULL;
     }
-    struct key_use use = {
+    struct script_key_use use = {
         .version = status == STATUS_OK ? object.version : 0,
         .is_unsure = is_unsure || has_expired, /* Only the log decides about an expiry (ORD-5). */
     };
@@ -163,7 +163,7 @@ static bool is_late(const struct script_batch *b)
 }
 
 /* Makes a key part of what the run has read. Its use is NULL if it could not be loaded. */
-static bool use_key(struct run *r, struct key_use *use, uint8_t database, struct bytes key)
+static bool use_key(struct run *r, struct script_key_use *use, uint8_t database, struct bytes key)
 {
     struct script_batch *b = r->batch;
     if (use == NULL || use->user == r->number) {
@@ -206,7 +206,7 @@ static bool use_known_keys(struct run *r)
     bool goes_on = r->job->solo == NULL || keep_known_keys(r);
     bool are_late = is_late(b);
     while (goes_on && keys.size > 0 && txn_key_take(&keys, &k) == STATUS_OK) {
-        struct key_use *use = find_use(b, k.database, k.key);
+        struct script_key_use *use = find_use(b, k.database, k.key);
         use = use != NULL ? use : load(b, k.database, k.key, are_late);
         goes_on = use_key(r, use, k.database, k.key);
     }
@@ -217,28 +217,31 @@ static bool use_known_keys(struct run *r)
  * A key that a script builds is often a new one. Guessing so keeps the script in the batch, and its
  * compare finds out if the guess was wrong.
  */
-static struct key_use *find_in_batch(struct run *r, uint8_t database, struct bytes key)
+static struct script_key_use *find_in_batch(struct run *r, uint8_t database, struct bytes key)
 {
     struct script_batch *b = r->batch;
     if (!script_key_is_free(b->shard, r->job, database, key)) {
         (void)stop(r, STOP_BUSY);
         return NULL;
     }
-    struct key_use *use = find_use(b, database, key);
+    struct script_key_use *use = find_use(b, database, key);
     use = use != NULL ? use : load(b, database, key, false);
     if (use != NULL || b->view.damage != STATUS_OK || r->job->guessed_runs >= GUESSED_RUNS_MAX) {
         return use;
     }
     reached("shard: a script guesses that a key is absent");
     write_set_assume_absent(&b->write_set, database, key);
-    return add_use(b, database, key, (struct key_use){.is_unsure = true, .is_guessed = true});
+    return add_use(b,
+                   database,
+                   key,
+                   (struct script_key_use){.is_unsure = true, .is_guessed = true});
 }
 
 /*
  * Only a lock stops a run that goes on alone, so that it finds all its keys at once. The lock
  * counts at the moment when the row is read (READ-4).
  */
-static struct key_use *find_alone(struct run *r, uint8_t database, struct bytes key)
+static struct script_key_use *find_alone(struct run *r, uint8_t database, struct bytes key)
 {
     struct script_batch *b = r->batch;
     struct view_local *v = &b->view;
@@ -265,7 +268,7 @@ static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_wri
 {
     struct run *r = ctx;
     const struct shard_options *o = &r->batch->shard->options;
-    const struct key_use *use = find_use(r->batch, database, key);
+    const struct script_key_use *use = find_use(r->batch, database, key);
     (void)is_written;
     if (use != NULL && use->user == r->number) {
         return true;
@@ -299,7 +302,7 @@ static void drop_writes(struct run *r)
     struct txn_compare c;
     while (r->command_count > 0 && compares.size > 0 &&
            txn_compare_take(&compares, &c) == STATUS_OK) {
-        struct key_use *use = find_use(r->batch, c.database, c.key);
+        struct script_key_use *use = find_use(r->batch, c.database, c.key);
         use->is_spoiled = use->is_spoiled || use->writer == r->number;
     }
     r->command_count = 0;
@@ -362,7 +365,7 @@ static void log_command(struct run *r, const struct command_call *call)
 static bool is_settled(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct run *r = ctx;
-    const struct key_use *use = find_use(r->batch, database, key);
+    const struct script_key_use *use = find_use(r->batch, database, key);
     (void)is_written;
     return use == NULL || use->writer == 0 || use->writer == r->number || stop(r, STOP_BUSY);
 }
