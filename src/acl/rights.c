@@ -50,11 +50,10 @@ const char *rights_find_category(struct bytes name)
     return *category;
 }
 
-bool categories_have(const char *categories, struct bytes name)
+bool categories_have(unsigned categories, struct bytes name)
 {
-    struct bytes word;
-    for (struct bytes rest = bytes_of_text(categories); rights_split(&rest, ' ', &word);) {
-        if (bytes_equal(behind_first(word), name)) {
+    for (size_t i = 0; categories != 0; i++, categories >>= 1) {
+        if ((categories & 1) != 0 && bytes_equal_text(name, categories_known[i])) {
             return true;
         }
     }

@@ -19,6 +19,31 @@ enum key_use {
     KEY_WRITE = 2,
 };
 
+/* Bit i stands for rights_category(i). */
+enum category {
+    CATEGORY_KEYSPACE = 1u << 0,
+    CATEGORY_READ = 1u << 1,
+    CATEGORY_WRITE = 1u << 2,
+    CATEGORY_SET = 1u << 3,
+    CATEGORY_SORTEDSET = 1u << 4,
+    CATEGORY_LIST = 1u << 5,
+    CATEGORY_HASH = 1u << 6,
+    CATEGORY_STRING = 1u << 7,
+    CATEGORY_BITMAP = 1u << 8,
+    CATEGORY_HYPERLOGLOG = 1u << 9,
+    CATEGORY_GEO = 1u << 10,
+    CATEGORY_STREAM = 1u << 11,
+    CATEGORY_PUBSUB = 1u << 12,
+    CATEGORY_ADMIN = 1u << 13,
+    CATEGORY_FAST = 1u << 14,
+    CATEGORY_SLOW = 1u << 15,
+    CATEGORY_BLOCKING = 1u << 16,
+    CATEGORY_DANGEROUS = 1u << 17,
+    CATEGORY_CONNECTION = 1u << 18,
+    CATEGORY_TRANSACTION = 1u << 19,
+    CATEGORY_SCRIPTING = 1u << 20,
+};
+
 /* All lists are borrowed from the rights. */
 struct selector {
     struct bytes keys;
@@ -30,7 +55,7 @@ struct selector {
 struct named_command {
     const char *container; /* NULL unless it is a subcommand */
     const char *name;
-    const char *categories; /* such as "@read @fast" */
+    unsigned categories;
     struct bytes first_arg;
 };
 
@@ -58,6 +83,6 @@ bool selector_has_channel(const struct selector *s,
 const char *rights_category(size_t i);
 /* Finds a category regardless of case, or returns NULL. */
 const char *rights_find_category(struct bytes name);
-bool categories_have(const char *categories, struct bytes name);
+bool categories_have(unsigned categories, struct bytes name);
 
 #endif

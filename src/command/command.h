@@ -6,6 +6,7 @@
 #ifndef COMMAND_COMMAND_H
 #define COMMAND_COMMAND_H
 
+#include "acl/rights.h"
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "command/client.h"
@@ -279,6 +280,26 @@ enum command_merge {
     COMMAND_MERGE_WALK,  /* WALK: the original command's reply, built from all keys */
 };
 
+/* COMMAND DOCS calls the section of the manual to which a command belongs its "group". */
+enum command_section {
+    SECTION_GENERIC = 1,
+    SECTION_STRING,
+    SECTION_BITMAP,
+    SECTION_HYPERLOGLOG,
+    SECTION_LIST,
+    SECTION_HASH,
+    SECTION_SET,
+    SECTION_SORTED_SET,
+    SECTION_GEO,
+    SECTION_PUBSUB,
+    SECTION_TRANSACTIONS,
+    SECTION_SCRIPTING,
+    SECTION_CONNECTION,
+    SECTION_SERVER,
+    SECTION_CLUSTER,
+    SECTION_LOCKS,
+};
+
 /* This describes to COMMAND INFO the keys that follow an option. */
 struct command_option_key {
     const char *access;  /* NULL ends a list of these. */
@@ -435,8 +456,12 @@ struct command {
     enum command_id id;
     uint8_t semantics; /* version of the handler's behavior, logged and sent with the id */
     uint8_t level;     /* minimum group level; older builds do not know the command */
-    int arity_min;     /* counts the name and any subcommand name */
-    int arity_max;     /* -1 for no limit */
+    /* As in Redis, this is the number of arguments, or their negated minimum. Names count too. */
+    int arity;
+    int arity_max;         /* limits a negative arity, unless it is 0 */
+    enum object_type type; /* of the keys of a command on one type of collection, or 0 */
+    unsigned form;         /* tells a handler that serves several commands what this one wants */
+    enum command_section section;
     unsigned flags;
     enum command_policy policy;
     enum command_merge merge;
@@ -460,15 +485,20 @@ struct command {
      * to the reply is discarded. NULL means that COMMAND_FREES alone decides.
      */
     bool (*frees_with)(struct command_call *call);
-    const char *group;
     const char *since;
     const char *complexity; /* NULL where Redis has none */
     const char *summary;
-    const char *acl;  /* categories, space separated */
+    /* ACL categories follow from the flags and the section, but for these (enum category). */
+    unsigned also_in;
+    unsigned not_in;
     const char *tips; /* for COMMAND INFO, space separated, or NULL */
     const char *hint; /* the error reply of a refused command */
     const struct command *subcommands;
 };
+
+/* Most commands on keys share these facts. */
+#define ONE_SHARD_COMMAND(section_)                                                                \
+    .semantics = 1, .policy = COMMAND_ONE_SHARD, .section = (section_)
 
 /* Returns true if the command works on whole databases, and therefore on all groups. */
 static inline bool command_is_of_databases(const struct command *command)
@@ -658,8 +688,14 @@ static inline size_t command_own_arg_count(const struct command *command, size_t
 {
     return arg_count - ((command->flags & COMMAND_PREPARED) != 0 ? 1 : 0);
 }
-/* Returns the arity in Redis' notation: the exact count, or the negated minimum. */
-int command_arity(const struct command *command);
+static inline size_t command_arity_min(const struct command *command)
+{
+    return (size_t)(command->arity < 0 ? -command->arity : command->arity);
+}
+
+const char *command_section_name(const struct command *command);
+/* Returns the command's ACL categories, as bits of enum category. */
+unsigned command_categories(const struct command *command);
 
 /* Aborts if the table is inconsistent. It runs at startup and in a unit test. */
 void command_table_check(void);

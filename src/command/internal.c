@@ -9,9 +9,9 @@
 
 #define TRANSACT_SINCE(lowest, text, number, flag, what)                                           \
     {                                                                                              \
-        .name = text, .id = number, .semantics = 1, .level = lowest, .arity_min = 2,               \
-        .arity_max = 2, .flags = (flag) | COMMAND_INTERNAL, .policy = COMMAND_ONE_SHARD,           \
-        .group = "transactions", .since = "1.0.0", .summary = what, .acl = "@transaction",         \
+        .name = text, .id = number, .semantics = 1, .level = lowest, .arity = 2,                   \
+        .flags = (flag) | COMMAND_INTERNAL, .policy = COMMAND_ONE_SHARD, .since = "1.0.0",         \
+        .summary = what,                                                                           \
     }
 #define TRANSACT(...) TRANSACT_SINCE(LEVEL_FIRST, __VA_ARGS__)
 

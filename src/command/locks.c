@@ -20,88 +20,88 @@ static enum command_result close_run(struct command_call *call);
 static enum command_result session_info_run(struct command_call *call);
 static enum command_result session_list_run(struct command_call *call);
 
-#define LOCKER_ROW(name_, run, least, most, flags_, acl_)                                          \
-    .name = (name_), .handler = (run), .level = LEVEL_LOCKS, .arity_min = (least),                 \
-    .arity_max = (most), .flags = (flags_) | COMMAND_NO_MULTI | COMMAND_NO_SCRIPT,                 \
-    .policy = COMMAND_LOCKER, .group = "locks", .since = "7.0.0", .acl = (acl_)
+#define LOCKER_ROW(name_, run, arity_, flags_)                                                     \
+    .name = (name_), .handler = (run), .level = LEVEL_LOCKS, .arity = (arity_),                    \
+    .flags = (flags_) | COMMAND_NO_MULTI | COMMAND_NO_SCRIPT, .policy = COMMAND_LOCKER,            \
+    .section = SECTION_LOCKS, .since = "7.0.0"
 #define ONE_NAME(access_) .keys = {.first = 1, .last = 1, .step = 1, .access = (access_)}
 
 const struct command command_table_locks[] = {
     {
-        LOCKER_ROW("lock.acquire", acquire_run, 3, -1, COMMAND_WRITE, "@write @slow @blocking"),
+        LOCKER_ROW("lock.acquire", acquire_run, -3, COMMAND_WRITE),
         ONE_NAME("RW update"),
         .complexity = "O(log N) where N is the number of locks",
         .summary = "Take a named lock, or wait for it, and get a fencing token",
+        .also_in = CATEGORY_BLOCKING,
     },
     {
-        LOCKER_ROW("lock.acquireall",
-                   acquire_all_run,
-                   4,
-                   -1,
-                   COMMAND_WRITE,
-                   "@write @slow @blocking"),
+        LOCKER_ROW("lock.acquireall", acquire_all_run, -4, COMMAND_WRITE),
         .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RW update"},
         .complexity = "O(M log N) where M is the number of names and N that of all locks",
         .summary = "Take all of several named locks, or none",
+        .also_in = CATEGORY_BLOCKING,
     },
     {
-        LOCKER_ROW("lock.extend", extend_run, 4, 6, COMMAND_READ | COMMAND_FAST, "@write @fast"),
+        LOCKER_ROW("lock.extend", extend_run, -4, COMMAND_READ | COMMAND_FAST),
+        .arity_max = 6,
         ONE_NAME("RW update"),
         .complexity = "O(1)",
         .summary = "Renew the lease of a lock that is still held",
+        .also_in = CATEGORY_WRITE,
+        .not_in = CATEGORY_READ,
     },
     {
-        LOCKER_ROW("lock.release", release_run, 4, 4, COMMAND_WRITE, "@write @slow"),
+        LOCKER_ROW("lock.release", release_run, 4, COMMAND_WRITE),
         ONE_NAME("RW update"),
         .complexity = "O(M log N) where M is the number of waiters that are granted the lock",
         .summary = "Release a lock, and pass it on to those who wait",
     },
     {
-        LOCKER_ROW("lock.info", info_run, 2, 2, COMMAND_READ, "@read @slow"),
+        LOCKER_ROW("lock.info", info_run, 2, COMMAND_READ),
         ONE_NAME("RO access"),
         .complexity = "O(M) where M is the number of holders and waiters",
         .summary = "Show who holds a lock, with what data, and who waits for it",
     },
     {
-        LOCKER_ROW("lock.list", list_run, 1, -1, COMMAND_READ, "@read @slow"),
+        LOCKER_ROW("lock.list", list_run, -1, COMMAND_READ),
         .complexity = "O(N) for a complete iteration, where N is the number of locks",
         .summary = "Incrementally iterate the names of the locks that are in use",
     },
     {
-        LOCKER_ROW("lock.break", break_run, 2, 2, COMMAND_WRITE, "@write @slow @dangerous"),
+        LOCKER_ROW("lock.break", break_run, 2, COMMAND_WRITE),
         ONE_NAME("RW update"),
         .complexity = "O(M log N) where M is the number of holders",
         .summary = "Take a lock away from its holders",
+        .also_in = CATEGORY_DANGEROUS,
     },
     {
-        LOCKER_ROW("session.open", open_run, 1, 5, COMMAND_WRITE, "@write @slow"),
+        LOCKER_ROW("session.open", open_run, -1, COMMAND_WRITE),
+        .arity_max = 5,
         .complexity = "O(log N) where N is the number of sessions",
         .summary = "Open a session, whose one lease keeps all its locks",
     },
     {
-        LOCKER_ROW("session.keepalive",
-                   keepalive_run,
-                   2,
-                   2,
-                   COMMAND_READ | COMMAND_FAST,
-                   "@write @fast"),
+        LOCKER_ROW("session.keepalive", keepalive_run, 2, COMMAND_READ | COMMAND_FAST),
         .complexity = "O(G) where G is the number of groups in which the session has had locks",
         .summary = "Renew the lease of a session",
+        .also_in = CATEGORY_WRITE,
+        .not_in = CATEGORY_READ,
     },
     {
-        LOCKER_ROW("session.close", close_run, 2, 2, COMMAND_WRITE, "@write @slow"),
+        LOCKER_ROW("session.close", close_run, 2, COMMAND_WRITE),
         .complexity = "O(M log N) where M is the number of the session's locks",
         .summary = "End a session and release its locks",
     },
     {
-        LOCKER_ROW("session.info", session_info_run, 2, 2, COMMAND_READ, "@read @slow"),
+        LOCKER_ROW("session.info", session_info_run, 2, COMMAND_READ),
         .complexity = "O(M) where M is the number of the session's locks",
         .summary = "Show the lease of a session, and the locks that it holds and awaits",
     },
     {
-        LOCKER_ROW("session.list", session_list_run, 1, 1, COMMAND_READ, "@read @slow @dangerous"),
+        LOCKER_ROW("session.list", session_list_run, 1, COMMAND_READ),
         .complexity = "O(N) where N is the number of sessions",
         .summary = "List the ids of all sessions",
+        .also_in = CATEGORY_DANGEROUS,
     },
     {.name = NULL},
 };

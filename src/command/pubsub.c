@@ -20,27 +20,23 @@ static enum command_result numsub_run(struct command_call *call);
 static enum command_result numpat_run(struct command_call *call);
 static enum command_result help_run(struct command_call *call);
 
-#define ROW(name_, run, min, max, flags_, since_)                                                  \
-    .name = (name_), .handler = (run), .level = LEVEL_PUBSUB, .arity_min = (min),                  \
-    .arity_max = (max), .flags = COMMAND_PUBSUB | COMMAND_STALE_OK | (flags_), .group = "pubsub",  \
+#define ROW(name_, run, arity_, flags_, since_)                                                    \
+    .name = (name_), .handler = (run), .level = LEVEL_PUBSUB, .arity = (arity_),                   \
+    .flags = COMMAND_PUBSUB | COMMAND_STALE_OK | (flags_), .section = SECTION_PUBSUB,              \
     .since = (since_)
 #define SUBSCRIBE(name, since)                                                                     \
-    ROW(name, subscribe_run, 2, -1, COMMAND_NO_SCRIPT | COMMAND_PUSHES | COMMAND_LINKED, since),   \
-        .acl = "@pubsub @slow"
+    ROW(name, subscribe_run, -2, COMMAND_NO_SCRIPT | COMMAND_PUSHES | COMMAND_LINKED, since)
 #define UNSUBSCRIBE(name, since)                                                                   \
-    ROW(name, unsubscribe_run, 1, -1, COMMAND_NO_SCRIPT | COMMAND_PUSHES, since),                  \
-        .acl = "@pubsub @slow"
+    ROW(name, unsubscribe_run, -1, COMMAND_NO_SCRIPT | COMMAND_PUSHES, since)
 #define PUBLISH(name, since)                                                                       \
-    ROW(name, publish_run, 3, 3, COMMAND_FAST | COMMAND_PUBLISHES | COMMAND_LINKED, since),        \
-        .acl = "@pubsub @fast"
-#define QUESTION(name, run, max, since)                                                            \
-    ROW(name, run, 2, max, 0, since), .container = "pubsub", .acl = "@pubsub @slow"
+    ROW(name, publish_run, 3, COMMAND_FAST | COMMAND_PUBLISHES | COMMAND_LINKED, since)
+#define QUESTION(name, run, arity, since) ROW(name, run, arity, 0, since), .container = "pubsub"
 /* A client of Redis Cluster finds the node for a shard channel as for a key. */
 #define SHARD_CHANNELS(last_) .keys = {.first = 1, .last = (last_), .step = 1, .access = "not_key"}
 
 static const struct command pubsub_subcommands[] = {
     {
-        QUESTION("channels", channels_run, -1, "2.8.0"),
+        QUESTION("channels", channels_run, -2, "2.8.0"),
         .complexity = "O(N) where N is the number of active channels, and assuming constant "
                       "time pattern matching (relatively short channels and patterns)",
         .summary = "List active channels",
@@ -51,19 +47,19 @@ static const struct command pubsub_subcommands[] = {
         .summary = "Get the count of unique patterns pattern subscriptions",
     },
     {
-        QUESTION("numsub", numsub_run, -1, "2.8.0"),
+        QUESTION("numsub", numsub_run, -2, "2.8.0"),
         .complexity = "O(N) for the NUMSUB subcommand, where N is the number of requested "
                       "channels",
         .summary = "Get the count of subscribers for channels",
     },
     {
-        QUESTION("shardchannels", channels_run, -1, "7.0.0"),
+        QUESTION("shardchannels", channels_run, -2, "7.0.0"),
         .complexity = "O(N) where N is the number of active shard channels, and assuming "
                       "constant time pattern matching (relatively short shard channels).",
         .summary = "List active shard channels",
     },
     {
-        QUESTION("shardnumsub", numsub_run, -1, "7.0.0"),
+        QUESTION("shardnumsub", numsub_run, -2, "7.0.0"),
         .complexity = "O(N) for the SHARDNUMSUB subcommand, where N is the number of "
                       "requested shard channels",
         .summary = "Get the count of subscribers for shard channels",
@@ -72,14 +68,13 @@ static const struct command pubsub_subcommands[] = {
         .name = "help",
         .container = "pubsub",
         .handler = help_run,
-        .arity_min = 2,
-        .arity_max = 2,
+        .arity = 2,
         .flags = COMMAND_STALE_OK,
-        .group = "pubsub",
+        .section = SECTION_PUBSUB,
         .since = "6.2.0",
         .complexity = "O(1)",
         .summary = "Show helpful text about the different subcommands",
-        .acl = "@slow",
+        .not_in = CATEGORY_PUBSUB,
     },
     {.name = NULL},
 };
@@ -138,13 +133,11 @@ const struct command command_table_pubsub[] = {
     },
     {
         .name = "pubsub",
-        .arity_min = 2,
-        .arity_max = -1,
-        .group = "pubsub",
+        .arity = -2,
+        .section = SECTION_PUBSUB,
         .since = "2.8.0",
         .complexity = "Depends on subcommand.",
         .summary = "A container for Pub/Sub commands",
-        .acl = "@slow",
         .subcommands = pubsub_subcommands,
     },
     {.name = NULL},

@@ -77,7 +77,7 @@ static enum denial_reason judge(const struct selector *s, struct question *q)
     struct named_command named = {
         .container = c->container,
         .name = c->name,
-        .categories = c->acl,
+        .categories = command_categories(c),
         .first_arg = q->arg_count > 1 ? q->args[1] : (struct bytes){0},
     };
     q->at = 0;

@@ -227,8 +227,11 @@ static void unknown_subcommand(const struct command *c, struct bytes name, struc
 
 bool command_arity_fits(const struct command *c, size_t arg_count)
 {
-    return arg_count >= (size_t)c->arity_min &&
-           (c->arity_max < 0 || arg_count <= (size_t)c->arity_max);
+    if (c->arity > 0) {
+        return arg_count == (size_t)c->arity;
+    }
+    return arg_count >= command_arity_min(c) &&
+           (c->arity_max == 0 || arg_count <= (size_t)c->arity_max);
 }
 
 enum command_keys_verdict command_judge_keys(const struct command *command,
@@ -509,9 +512,47 @@ bool command_needs_gateway(const struct command *command,
            (command->keys.finds_more != NULL && command->keys.finds_more(args, arg_count));
 }
 
-int command_arity(const struct command *command)
+static const struct section {
+    const char *name;
+    unsigned category;
+} sections[] = {
+    [SECTION_GENERIC] = {"generic", CATEGORY_KEYSPACE},
+    [SECTION_STRING] = {"string", CATEGORY_STRING},
+    [SECTION_BITMAP] = {"bitmap", CATEGORY_BITMAP},
+    [SECTION_HYPERLOGLOG] = {"hyperloglog", CATEGORY_HYPERLOGLOG},
+    [SECTION_LIST] = {"list", CATEGORY_LIST},
+    [SECTION_HASH] = {"hash", CATEGORY_HASH},
+    [SECTION_SET] = {"set", CATEGORY_SET},
+    [SECTION_SORTED_SET] = {"sorted-set", CATEGORY_SORTEDSET},
+    [SECTION_GEO] = {"geo", CATEGORY_GEO},
+    [SECTION_PUBSUB] = {"pubsub", CATEGORY_PUBSUB},
+    [SECTION_TRANSACTIONS] = {"transactions", CATEGORY_TRANSACTION},
+    [SECTION_SCRIPTING] = {"scripting", CATEGORY_SCRIPTING},
+    [SECTION_CONNECTION] = {"connection", CATEGORY_CONNECTION},
+    [SECTION_SERVER] = {"server", 0},
+    [SECTION_CLUSTER] = {"cluster", 0},
+    [SECTION_LOCKS] = {"locks", 0},
+};
+
+const char *command_section_name(const struct command *command)
 {
-    return command->arity_min == command->arity_max ? command->arity_min : -command->arity_min;
+    return sections[command->section].name;
+}
+
+unsigned command_categories(const struct command *c)
+{
+    unsigned implied = (c->flags & COMMAND_FAST) != 0 ? CATEGORY_FAST : CATEGORY_SLOW;
+    implied |= (c->flags & COMMAND_ADMIN) != 0 ? CATEGORY_ADMIN | CATEGORY_DANGEROUS : 0;
+    implied |= (c->flags & COMMAND_BLOCKING) != 0 ? CATEGORY_BLOCKING : 0;
+    /* Whether a script may read or write is judged for each command that it calls. */
+    if ((c->flags & COMMAND_SCRIPT) == 0) {
+        implied |= (c->flags & COMMAND_READ) != 0 ? CATEGORY_READ : 0;
+        implied |= (c->flags & COMMAND_WRITE) != 0 ? CATEGORY_WRITE : 0;
+    }
+    if (c->subcommands == NULL && (c->flags & COMMAND_REFUSED) == 0) {
+        implied |= sections[c->section].category;
+    }
+    return (implied | c->also_in) & ~c->not_in;
 }
 
 void command_refuse_level(const struct command *command,
@@ -581,13 +622,12 @@ static void check_policy(const struct command *c)
         ensure((c->flags & COMMAND_NO_MULTI) != 0 && (c->flags & COMMAND_NO_SCRIPT) != 0);
         break;
     case COMMAND_BY_CURSOR:
-        ensure(reads && c->arity_min > 1); /* the cursor is args[1] */
+        ensure(reads && command_arity_min(c) > 1); /* the cursor is args[1] */
         break;
     case COMMAND_CLUSTER_SCAN:
         /* The reply is either an array of all keys that match args[1], or the first key found. */
-        ensure(reads && c->arity_min == c->arity_max);
-        ensure(c->merge == COMMAND_MERGE_ARRAY ? c->arity_min == 2
-                                               : c->merge == COMMAND_MERGE_FIRST);
+        ensure(reads && c->arity > 0);
+        ensure(c->merge == COMMAND_MERGE_ARRAY ? c->arity == 2 : c->merge == COMMAND_MERGE_FIRST);
         break;
     }
 }
@@ -602,7 +642,7 @@ static void check_shards_own(const struct command *c)
     bool writes = (c->flags & COMMAND_WRITE) != 0;
     ensure(reads != writes && c->policy == COMMAND_ONE_SHARD && c->keys.first == 0);
     ensure(c->id != COMMAND_ID_NONE && c->id < COMMAND_ID_COUNT && c->semantics > 0);
-    ensure(c->arity_min == 2 && c->arity_max == 2 && c->summary != NULL);
+    ensure(c->arity == 2 && c->summary != NULL);
 }
 
 static void check_row(const struct command *c)
@@ -612,13 +652,14 @@ static void check_row(const struct command *c)
         return;
     }
     ensure(strlen(c->name) < NAME_BYTES_MAX);
-    ensure(c->arity_min >= 1 && (c->arity_max < 0 || c->arity_max >= c->arity_min));
+    ensure(c->arity != 0 && (c->arity_max == 0 || (c->arity < 0 && c->arity_max > -c->arity)));
     ensure((c->handler != NULL) || (c->subcommands != NULL));
-    ensure(c->summary != NULL && c->group != NULL && c->since != NULL && c->acl != NULL);
+    ensure(c->summary != NULL && c->section != 0 && c->since != NULL);
     ensure(((c->flags & COMMAND_REFUSED) != 0) == (c->hint != NULL));
     check_policy(c);
     if (c->keys.first != 0) {
-        ensure(c->keys.first < c->arity_min || (c->flags & (COMMAND_SCRIPT | COMMAND_PUBSUB)) != 0);
+        ensure((size_t)c->keys.first < command_arity_min(c) ||
+               (c->flags & (COMMAND_SCRIPT | COMMAND_PUBSUB)) != 0);
         ensure(c->keys.step > 0 && c->keys.access != NULL);
     }
     ensure(c->keys.is_counted || !c->keys.has_destination);
@@ -641,7 +682,7 @@ static void check_container(const struct command *container)
     ensure(container->container == NULL && container->policy == COMMAND_LOCAL);
     for (const struct command *c = container->subcommands; c->name != NULL; c++) {
         ensure(c->container != NULL && strcmp(c->container, container->name) == 0);
-        ensure(c->arity_min >= 2 && c->subcommands == NULL);
+        ensure(command_arity_min(c) >= 2 && c->subcommands == NULL);
         check_row(c);
         check_unique(c, container->subcommands);
     }

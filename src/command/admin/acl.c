@@ -22,95 +22,92 @@ static enum command_result log_run(struct command_call *call);
 static enum command_result users_run(struct command_call *call);
 static enum command_result whoami_run(struct command_call *call);
 
-#define ROW(name_, run, min, max, since_)                                                          \
-    .name = (name_), .container = "acl", .handler = (run), .arity_min = (min), .arity_max = (max), \
-    .group = "server", .since = (since_)
-#define FOR_ALL .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK, .acl = "@slow"
-#define FOR_ADMINS(more)                                                                           \
-    .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK | (more),                        \
-    .acl = "@admin @slow @dangerous"
+#define ROW(name_, run, arity_, since_)                                                            \
+    .name = (name_), .container = "acl", .handler = (run), .arity = (arity_),                      \
+    .section = SECTION_SERVER, .since = (since_)
+#define FOR_ALL .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK
+#define FOR_ADMINS(more) .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK | (more)
 #define PER_USER "O(N). Where N is the number of configured users."
 
 static const struct command acl_subcommands[] = {
     {
-        ROW("cat", cat_run, 2, -1, "6.0.0"),
+        ROW("cat", cat_run, -2, "6.0.0"),
         FOR_ALL,
         .complexity = "O(1) since the categories and commands are a fixed set.",
         .summary = "List the ACL categories or the commands inside a category",
     },
     {
-        ROW("deluser", command_reply_prepared, 3, -1, "6.0.0"),
+        ROW("deluser", command_reply_prepared, -3, "6.0.0"),
         FOR_ADMINS(COMMAND_PREPARED),
         .level = LEVEL_USERS,
         .complexity = "O(1) amortized time considering the typical user.",
         .summary = "Remove the specified ACL users and the associated rules",
     },
     {
-        ROW("dryrun", dryrun_run, 4, -1, "7.0.0"),
+        ROW("dryrun", dryrun_run, -4, "7.0.0"),
         FOR_ADMINS(0),
         .complexity = "O(1).",
         .summary =
             "Returns whether the user can execute the given command without executing the command.",
     },
     {
-        ROW("genpass", genpass_run, 2, -1, "6.0.0"),
+        ROW("genpass", genpass_run, -2, "6.0.0"),
         FOR_ALL,
         .complexity = "O(1)",
         .summary = "Generate a pseudorandom secure password to use for ACL users",
     },
     {
-        ROW("getuser", getuser_run, 3, 3, "6.0.0"),
+        ROW("getuser", getuser_run, 3, "6.0.0"),
         FOR_ADMINS(0),
         .complexity = "O(N). Where N is the number of password, command and pattern rules that the "
                       "user has.",
         .summary = "Get the rules for a specific ACL user",
     },
     {
-        ROW("help", help_run, 2, 2, "6.0.0"),
+        ROW("help", help_run, 2, "6.0.0"),
         .flags = COMMAND_STALE_OK,
-        .acl = "@slow",
         .complexity = "O(1)",
         .summary = "Show helpful text about the different subcommands",
     },
     {
-        ROW("list", list_run, 2, 2, "6.0.0"),
+        ROW("list", list_run, 2, "6.0.0"),
         FOR_ADMINS(0),
         .complexity = PER_USER,
         .summary = "List the current ACL rules in ACL config file format",
     },
     {
-        ROW("load", file_run, 2, 2, "6.0.0"),
+        ROW("load", file_run, 2, "6.0.0"),
         FOR_ADMINS(0),
         .complexity = PER_USER,
         .summary = "Reload the ACLs from the configured ACL file",
     },
     {
-        ROW("log", log_run, 2, -1, "6.0.0"),
+        ROW("log", log_run, -2, "6.0.0"),
         FOR_ADMINS(0),
         .complexity = "O(N) with N being the number of entries shown.",
         .summary = "List latest events denied because of ACLs in place",
     },
     {
-        ROW("save", file_run, 2, 2, "6.0.0"),
+        ROW("save", file_run, 2, "6.0.0"),
         FOR_ADMINS(0),
         .complexity = PER_USER,
         .summary = "Save the current ACL rules in the configured ACL file",
     },
     {
-        ROW("setuser", command_reply_prepared, 3, -1, "6.0.0"),
+        ROW("setuser", command_reply_prepared, -3, "6.0.0"),
         FOR_ADMINS(COMMAND_PREPARED),
         .level = LEVEL_USERS,
         .complexity = "O(N). Where N is the number of rules provided.",
         .summary = "Modify or create the rules for a specific ACL user",
     },
     {
-        ROW("users", users_run, 2, 2, "6.0.0"),
+        ROW("users", users_run, 2, "6.0.0"),
         FOR_ADMINS(0),
         .complexity = PER_USER,
         .summary = "List the username of all the configured ACL rules",
     },
     {
-        ROW("whoami", whoami_run, 2, 2, "6.0.0"),
+        ROW("whoami", whoami_run, 2, "6.0.0"),
         FOR_ALL,
         .complexity = "O(1)",
         .summary = "Return the name of the user associated to the current connection",
@@ -121,13 +118,11 @@ static const struct command acl_subcommands[] = {
 const struct command command_table_acl[] = {
     {
         .name = "acl",
-        .arity_min = 2,
-        .arity_max = -1,
-        .group = "server",
+        .arity = -2,
+        .section = SECTION_SERVER,
         .since = "6.0.0",
         .complexity = "Depends on subcommand.",
         .summary = "A container for Access List Control commands ",
-        .acl = "@slow",
         .subcommands = acl_subcommands,
     },
     {.name = NULL},
@@ -138,8 +133,7 @@ const struct command command_set_password = {
     .container = "config",
     .handler = command_reply_prepared,
     .level = LEVEL_USERS,
-    .arity_min = 4,
-    .arity_max = 4,
+    .arity = 4,
     FOR_ADMINS(COMMAND_PREPARED),
 };
 
@@ -260,7 +254,7 @@ static void add_member(void *ctx, const struct command *c)
 {
     struct members *m = ctx;
     struct buf name;
-    if (categories_have(c->acl, m->category) && (c->flags & COMMAND_REFUSED) == 0) {
+    if (categories_have(command_categories(c), m->category) && (c->flags & COMMAND_REFUSED) == 0) {
         buf_init(&name, SIZE_MAX / 2);
         command_append_name(c, &name);
         resp_write_bulk(&m->replies, buf_bytes(&name));

@@ -26,22 +26,21 @@ static enum command_result map_run(struct command_call *call);
 static enum command_result help_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
 
-#define DOUGONG_ROW(name_, run, arity, complexity_, summary_)                                      \
+#define DOUGONG_ROW(name_, run, arity_, complexity_, summary_)                                     \
     {                                                                                              \
-        .name = (name_), .container = "dougong", .handler = (run), .arity_min = (arity),           \
-        .arity_max = (arity), .flags = COMMAND_STALE_OK, .group = "cluster", .since = "7.0.0",     \
-        .complexity = (complexity_), .summary = (summary_), .acl = "@slow",                        \
+        .name = (name_), .container = "dougong", .handler = (run), .arity = (arity_),              \
+        .flags = COMMAND_STALE_OK, .section = SECTION_CLUSTER, .since = "7.0.0",                   \
+        .complexity = (complexity_), .summary = (summary_),                                        \
     }
 
 /* The catalog carries these out, because they wait for the metadata group. */
 #define DOUGONG_ORDER(name_, summary_)                                                             \
     {                                                                                              \
         .name = (name_), .container = "dougong", .handler = command_reply_prepared,                \
-        .level = LEVEL_MAP, .arity_min = 3, .arity_max = 4,                                        \
+        .level = LEVEL_MAP, .arity = -3, .arity_max = 4,                                           \
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,          \
-        .group = "cluster", .since = "7.0.0",                                                      \
+        .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
-        .acl = "@admin @slow @dangerous",                                                          \
     }
 
 static const struct command dougong_subcommands[] = {
@@ -81,15 +80,14 @@ static const struct command dougong_subcommands[] = {
         .container = "dougong",
         .handler = locks_summary_run,
         .level = LEVEL_LOCKS,
-        .arity_min = 2,
-        .arity_max = 2,
+        .arity = 2,
         .flags = COMMAND_READ | COMMAND_NO_MULTI | COMMAND_NO_SCRIPT,
         .policy = COMMAND_LOCKER,
-        .group = "cluster",
+        .section = SECTION_CLUSTER,
         .since = "7.0.0",
         .complexity = "O(N) where N is the number of locks",
         .summary = "Lists the named locks that are in use, each with its oldest holder",
-        .acl = "@read @slow @dangerous",
+        .also_in = CATEGORY_DANGEROUS,
     },
     DOUGONG_ORDER("drain", "Moves a node's replicas and leaderships to other nodes"),
     DOUGONG_ORDER("remove", "Drains a node, and then takes it out of the cluster for good"),
@@ -100,13 +98,11 @@ static const struct command dougong_subcommands[] = {
 const struct command command_table_cluster[] = {
     {
         .name = "dougong",
-        .arity_min = 2,
-        .arity_max = -1,
-        .group = "cluster",
+        .arity = -2,
+        .section = SECTION_CLUSTER,
         .since = "7.0.0",
         .complexity = "Depends on subcommand.",
         .summary = "A container for commands about this cluster",
-        .acl = "@slow",
         .subcommands = dougong_subcommands,
     },
     {
@@ -114,17 +110,13 @@ const struct command command_table_cluster[] = {
         .name = "mapswap",
         .handler = map_swap_run,
         .id = COMMAND_ID_MAPSWAP,
-        .semantics = 1,
+        ONE_SHARD_COMMAND(SECTION_CLUSTER),
         .level = LEVEL_MAP,
-        .arity_min = 3,
-        .arity_max = 3,
+        .arity = 3,
         .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_INTERNAL,
-        .policy = COMMAND_ONE_SHARD,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
-        .group = "cluster",
         .since = "7.0.0",
         .summary = "Store the map if it follows the stored one, and otherwise return that",
-        .acl = "@admin @write @slow",
     },
     {.name = NULL},
 };

@@ -23,60 +23,51 @@ static enum command_result help_run(struct command_call *call);
 #define PER_PARAMETER "O(N) when N is the number of configuration parameters provided"
 #define ADMIN_FLAGS (COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK)
 
-#define ROW(name_, run, min, max, since_, complexity_, summary_)                                   \
-    .name = (name_), .container = "config", .handler = (run), .arity_min = (min),                  \
-    .arity_max = (max), .group = "server", .since = (since_), .complexity = (complexity_),         \
+#define ROW(name_, run, arity_, since_, complexity_, summary_)                                     \
+    .name = (name_), .container = "config", .handler = (run), .arity = (arity_),                   \
+    .section = SECTION_SERVER, .since = (since_), .complexity = (complexity_),                     \
     .summary = (summary_)
 
 static const struct command config_subcommands[] = {
     {
         ROW("get",
             get_run,
-            3,
-            -1,
+            -3,
             "2.0.0",
             PER_PARAMETER,
             "Get the values of configuration parameters"),
         .flags = ADMIN_FLAGS,
-        .acl = "@admin @slow @dangerous",
     },
     {
         ROW("help",
             help_run,
             2,
-            2,
             "5.0.0",
             "O(1)",
             "Show helpful text about the different subcommands"),
         .flags = COMMAND_STALE_OK,
-        .acl = "@slow",
     },
     {
-        ROW("resetstat", resetstat_run, 2, 2, "2.0.0", "O(1)", "Reset the stats returned by INFO"),
+        ROW("resetstat", resetstat_run, 2, "2.0.0", "O(1)", "Reset the stats returned by INFO"),
         .flags = ADMIN_FLAGS,
-        .acl = "@admin @slow @dangerous",
     },
     {
         ROW("rewrite",
             rewrite_run,
             2,
-            2,
             "2.8.0",
             "O(1)",
             "Rewrite the configuration file with the in memory configuration"),
         .flags = ADMIN_FLAGS,
-        .acl = "@admin @slow @dangerous",
     },
     {
         ROW("set",
             set_run,
-            4,
-            -1,
+            -4,
             "2.0.0",
             PER_PARAMETER,
             "Set configuration parameters to the given values"),
         .flags = ADMIN_FLAGS,
-        .acl = "@admin @slow @dangerous",
         .tips = "request_policy:all_nodes response_policy:all_succeeded",
     },
     {.name = NULL},
@@ -85,13 +76,11 @@ static const struct command config_subcommands[] = {
 const struct command command_table_config[] = {
     {
         .name = "config",
-        .arity_min = 2,
-        .arity_max = -1,
-        .group = "server",
+        .arity = -2,
+        .section = SECTION_SERVER,
         .since = "2.0.0",
         .complexity = "Depends on subcommand.",
         .summary = "A container for server configuration commands",
-        .acl = "@slow",
         .subcommands = config_subcommands,
     },
     {.name = NULL},

@@ -19,14 +19,12 @@ const struct command command_table_debug[] = {
     {
         .name = "debug",
         .handler = debug_run,
-        .arity_min = 2,
-        .arity_max = -1,
+        .arity = -2,
         .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .group = "server",
+        .section = SECTION_SERVER,
         .since = "1.0.0",
         .complexity = "Depends on subcommand.",
         .summary = "A container for debugging commands",
-        .acl = "@admin @slow @dangerous",
     },
     {.name = NULL},
 };

@@ -20,11 +20,11 @@ static enum command_result docs_run(struct command_call *call);
 static enum command_result list_run(struct command_call *call);
 static enum command_result help_run(struct command_call *call);
 
-#define ROW(name_, run, min, max, since_, complexity_, summary_, tips_)                            \
+#define ROW(name_, run, arity_, since_, complexity_, summary_, tips_)                              \
     {                                                                                              \
-        .name = (name_), .container = "command", .handler = (run), .arity_min = (min),             \
-        .arity_max = (max), .flags = COMMAND_STALE_OK, .group = "server", .since = (since_),       \
-        .complexity = (complexity_), .summary = (summary_), .acl = "@slow @connection",            \
+        .name = (name_), .container = "command", .handler = (run), .arity = (arity_),              \
+        .flags = COMMAND_STALE_OK, .section = SECTION_SERVER, .since = (since_),                   \
+        .complexity = (complexity_), .summary = (summary_), .also_in = CATEGORY_CONNECTION,        \
         .tips = (tips_),                                                                           \
     }
 
@@ -34,27 +34,24 @@ static enum command_result help_run(struct command_call *call);
 #define PER_COMMAND "O(N) where N is the total number of Redis commands"
 
 static const struct command command_subcommands[] = {
-    ROW("count", count_run, 2, 2, "2.8.13", "O(1)", "Get total number of Redis commands", NULL),
+    ROW("count", count_run, 2, "2.8.13", "O(1)", "Get total number of Redis commands", NULL),
     ROW("docs",
         docs_run,
-        2,
-        -1,
+        -2,
         "7.0.0",
         PER_NAME,
         "Get array of specific Redis command documentation",
         TIP_ORDER),
     ROW("getkeys",
         getkeys_run,
-        4,
-        -1,
+        -4,
         "2.8.13",
         PER_ARGUMENT,
         "Extract keys given a full Redis command",
         NULL),
     ROW("getkeysandflags",
         getkeys_run,
-        4,
-        -1,
+        -4,
         "7.0.0",
         PER_ARGUMENT,
         "Extract keys and access flags given a full Redis command",
@@ -62,23 +59,20 @@ static const struct command command_subcommands[] = {
     ROW("help",
         help_run,
         2,
-        2,
         "5.0.0",
         "O(1)",
         "Show helpful text about the different subcommands",
         NULL),
     ROW("info",
         info_run,
-        2,
-        -1,
+        -2,
         "2.8.13",
         PER_NAME,
         "Get array of specific Redis command details, or all when no argument is given.",
         TIP_ORDER),
     ROW("list",
         list_run,
-        2,
-        -1,
+        -2,
         "7.0.0",
         PER_COMMAND,
         "Get an array of Redis command names",
@@ -90,14 +84,13 @@ const struct command command_table_introspect[] = {
     {
         .name = "command",
         .handler = command_run,
-        .arity_min = 1,
-        .arity_max = -1,
+        .arity = -1,
         .flags = COMMAND_STALE_OK,
-        .group = "server",
+        .section = SECTION_SERVER,
         .since = "2.8.13",
         .complexity = PER_COMMAND,
         .summary = "Get array of Redis command details",
-        .acl = "@slow @connection",
+        .also_in = CATEGORY_CONNECTION,
         .tips = TIP_ORDER,
         .subcommands = command_subcommands,
     },
@@ -193,14 +186,6 @@ static const struct {
 
 #define FLAG_NAME_COUNT (sizeof flag_names / sizeof flag_names[0])
 
-static const char *const categories[] = {
-    "@keyspace", "@read",   "@write",    "@set",       "@sortedset",   "@list",        "@hash",
-    "@string",   "@bitmap", "@geo",      "@stream",    "@hyperloglog", "@pubsub",      "@admin",
-    "@fast",     "@slow",   "@blocking", "@dangerous", "@connection",  "@transaction", "@scripting",
-};
-
-#define CATEGORY_COUNT (sizeof categories / sizeof categories[0])
-
 static bool shows_flag(unsigned flags, size_t i)
 {
     unsigned unless = (flags & COMMAND_ADMIN) != 0 ? 0 : flag_names[i].unless;
@@ -226,17 +211,12 @@ static void write_flags(struct command_call *call, const struct command *c)
     }
 }
 
-static void write_categories(struct command_call *call, const char *acl)
+static void write_categories(struct command_call *call, unsigned categories)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < CATEGORY_COUNT; i++) {
-        count += words_have(words_of(acl), categories[i]) ? 1 : 0;
-    }
-    ensure(count == words_count(words_of(acl))); /* only Redis' categories are allowed */
-    resp_write_set(call->reply, call->resp, count);
-    for (size_t i = 0; i < CATEGORY_COUNT; i++) {
-        if (words_have(words_of(acl), categories[i])) {
-            resp_write_simple(call->reply, categories[i]);
+    resp_write_set(call->reply, call->resp, (size_t)__builtin_popcount(categories));
+    for (size_t i = 0; categories != 0; i++, categories >>= 1) {
+        if ((categories & 1) != 0) {
+            buf_printf(call->reply, "+@%s\r\n", rights_category(i));
         }
     }
 }
@@ -367,14 +347,14 @@ static void write_facts(struct command_call *call, const struct command *c)
     struct buf *out = call->reply;
     resp_write_array(out, 10);
     write_name(out, c);
-    resp_write_integer(out, command_arity(c));
+    resp_write_integer(out, c->arity);
     write_flags(call, c);
     struct command_keys fixed = c->keys.is_counted ? (struct command_keys){0} : c->keys;
     fixed = c->keys.has_destination ? first_key(&c->keys) : fixed;
     resp_write_integer(out, fixed.first);
     resp_write_integer(out, fixed.last);
     resp_write_integer(out, fixed.step);
-    write_categories(call, c->acl);
+    write_categories(call, command_categories(c));
     write_tips(call, c->tips);
     write_key_specs(call, &c->keys);
 }
@@ -460,7 +440,7 @@ static void write_doc_fields(struct command_call *call, const struct command *c)
     resp_write_map(out, call->resp, fields + (subcommand_count(c) > 0 ? 1 : 0));
     write_doc_field(out, "summary", c->summary);
     write_doc_field(out, "since", c->since);
-    write_doc_field(out, "group", c->group);
+    write_doc_field(out, "group", command_section_name(c));
     write_doc_field(out, "complexity", c->complexity);
 }
 
@@ -524,12 +504,8 @@ static bool in_no_module(struct bytes wanted, const struct command *c)
 /* `wanted` has no leading "@". */
 static bool in_category(struct bytes wanted, const struct command *c)
 {
-    for (size_t i = 0; i < CATEGORY_COUNT; i++) {
-        if (bytes_equal_nocase(wanted, categories[i] + 1)) {
-            return words_have(words_of(c->acl), categories[i]);
-        }
-    }
-    return false;
+    const char *category = rights_find_category(wanted);
+    return category != NULL && categories_have(command_categories(c), bytes_of_text(category));
 }
 
 static bool fits_pattern(struct bytes wanted, const struct command *c)

@@ -25,9 +25,8 @@ const struct command command_table_geo_search[] = {
         .name = "geosearch",
         .handler = search_run,
         .id = COMMAND_ID_GEOSEARCH,
-        SETS_COMMAND("geo"),
-        .arity_min = 7,
-        .arity_max = -1,
+        GEO_COMMAND,
+        .arity = -7,
         .flags = COMMAND_READ | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "6.2.0",
@@ -36,15 +35,13 @@ const struct command command_table_geo_search[] = {
             "around the shape provided as the filter and M is the number of items inside the shape",
         .summary = "Query a sorted set representing a geospatial index to fetch members inside an "
                    "area of a box or a circle.",
-        .acl = "@read @geo @slow",
     },
     {
         .name = "geosearchstore",
         .handler = search_run,
         .id = COMMAND_ID_GEOSEARCHSTORE,
-        SETS_COMMAND("geo"),
-        .arity_min = 8,
-        .arity_max = -1,
+        GEO_COMMAND,
+        .arity = -8,
         .flags =
             COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 2, .step = 1, .access = "OW update|RO access"},
@@ -54,15 +51,13 @@ const struct command command_table_geo_search[] = {
             "around the shape provided as the filter and M is the number of items inside the shape",
         .summary = "Query a sorted set representing a geospatial index to fetch members inside an "
                    "area of a box or a circle, and store the result in another key.",
-        .acl = "@write @geo @slow",
     },
     {
         .name = "georadius",
         .handler = search_run,
         .id = COMMAND_ID_GEORADIUS,
-        SETS_COMMAND("geo"),
-        .arity_min = 6,
-        .arity_max = -1,
+        GEO_COMMAND,
+        .arity = -6,
         .flags =
             COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_INEXACT,
         .keys =
@@ -81,15 +76,13 @@ const struct command command_table_geo_search[] = {
             "area delimited by center and radius and M is the number of items inside the index.",
         .summary = "Query a sorted set representing a geospatial index to fetch members matching a "
                    "given maximum distance from a point",
-        .acl = "@write @geo @slow",
     },
     {
         .name = "georadius_ro",
         .handler = search_run,
         .id = COMMAND_ID_GEORADIUS_RO,
-        SETS_COMMAND("geo"),
-        .arity_min = 6,
-        .arity_max = -1,
+        GEO_COMMAND,
+        .arity = -6,
         .flags = COMMAND_READ | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "3.2.10",
@@ -97,15 +90,13 @@ const struct command command_table_geo_search[] = {
             "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
             "area delimited by center and radius and M is the number of items inside the index.",
         .summary = "A read-only variant for GEORADIUS",
-        .acl = "@read @geo @slow",
     },
     {
         .name = "georadiusbymember",
         .handler = search_run,
         .id = COMMAND_ID_GEORADIUSBYMEMBER,
-        SETS_COMMAND("geo"),
-        .arity_min = 5,
-        .arity_max = -1,
+        GEO_COMMAND,
+        .arity = -5,
         .flags =
             COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_INEXACT,
         .keys =
@@ -124,15 +115,13 @@ const struct command command_table_geo_search[] = {
             "area delimited by center and radius and M is the number of items inside the index.",
         .summary = "Query a sorted set representing a geospatial index to fetch members matching a "
                    "given maximum distance from a member",
-        .acl = "@write @geo @slow",
     },
     {
         .name = "georadiusbymember_ro",
         .handler = search_run,
         .id = COMMAND_ID_GEORADIUSBYMEMBER_RO,
-        SETS_COMMAND("geo"),
-        .arity_min = 5,
-        .arity_max = -1,
+        GEO_COMMAND,
+        .arity = -5,
         .flags = COMMAND_READ | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "3.2.10",
@@ -140,7 +129,6 @@ const struct command command_table_geo_search[] = {
             "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
             "area delimited by center and radius and M is the number of items inside the index.",
         .summary = "A read-only variant for GEORADIUSBYMEMBER",
-        .acl = "@read @geo @slow",
     },
     {.name = NULL},
 };

@@ -21,19 +21,18 @@ static enum command_result persist_run(struct command_call *call);
 
 #define EXPIRE_ROW(name_, id_, since_, summary_)                                                   \
     {                                                                                              \
-        .name = (name_), .handler = expire_run, .id = (id_), .semantics = 1, .arity_min = 3,       \
-        .arity_max = -1, .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST,                 \
-        .frees_with = is_past, .policy = COMMAND_ONE_SHARD, .keys = ONE_KEY("RW update"),          \
-        .group = "generic", .since = (since_), .complexity = "O(1)", .summary = (summary_),        \
-        .acl = "@keyspace @write @fast",                                                           \
+        .name = (name_), .handler = expire_run, .id = (id_), .semantics = 1, .arity = -3,          \
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST, .frees_with = is_past,           \
+        .policy = COMMAND_ONE_SHARD, .keys = ONE_KEY("RW update"), .section = SECTION_GENERIC,     \
+        .since = (since_), .complexity = "O(1)", .summary = (summary_),                            \
     }
 
 #define TTL_ROW(name_, run, id_, since_, summary_, tips_)                                          \
     {                                                                                              \
-        .name = (name_), .handler = (run), .id = (id_), .semantics = 1, .arity_min = 2,            \
-        .arity_max = 2, .flags = COMMAND_READ | COMMAND_FAST, .policy = COMMAND_ONE_SHARD,         \
-        .keys = ONE_KEY("RO access"), .group = "generic", .since = (since_), .complexity = "O(1)", \
-        .summary = (summary_), .acl = "@keyspace @read @fast", .tips = (tips_),                    \
+        .name = (name_), .handler = (run), .id = (id_), .semantics = 1, .arity = 2,                \
+        .flags = COMMAND_READ | COMMAND_FAST, .policy = COMMAND_ONE_SHARD,                         \
+        .keys = ONE_KEY("RO access"), .section = SECTION_GENERIC, .since = (since_),               \
+        .complexity = "O(1)", .summary = (summary_), .tips = (tips_),                              \
     }
 
 #define CHANGES_WITH_TIME "nondeterministic_output"
@@ -77,17 +76,13 @@ const struct command command_table_expire[] = {
         .name = "persist",
         .handler = persist_run,
         .id = COMMAND_ID_PERSIST,
-        .semantics = 1,
-        .arity_min = 2,
-        .arity_max = 2,
+        ONE_SHARD_COMMAND(SECTION_GENERIC),
+        .arity = 2,
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST,
-        .policy = COMMAND_ONE_SHARD,
         .keys = ONE_KEY("RW update"),
-        .group = "generic",
         .since = "2.2.0",
         .complexity = "O(1)",
         .summary = "Remove the expiration from a key",
-        .acl = "@keyspace @write @fast",
     },
     {.name = NULL},
 };

@@ -18,9 +18,9 @@ static enum command_result help_run(struct command_call *call);
 
 #define MEMORY_ROW(name_, run, flags_, complexity_, summary_, tips_)                               \
     {                                                                                              \
-        .name = (name_), .container = "memory", .handler = (run), .arity_min = 2, .arity_max = 2,  \
-        .flags = (flags_), .policy = COMMAND_LOCAL, .group = "server", .since = "4.0.0",           \
-        .complexity = (complexity_), .summary = (summary_), .acl = "@slow", .tips = (tips_),       \
+        .name = (name_), .container = "memory", .handler = (run), .arity = 2, .flags = (flags_),   \
+        .policy = COMMAND_LOCAL, .section = SECTION_SERVER, .since = "4.0.0",                      \
+        .complexity = (complexity_), .summary = (summary_), .tips = (tips_),                       \
     }
 
 static const struct command memory_subcommands[] = {
@@ -49,17 +49,13 @@ static const struct command memory_subcommands[] = {
         .container = "memory",
         .handler = usage_run,
         .id = COMMAND_ID_MEMORY_USAGE,
-        .semantics = 1,
-        .arity_min = 3,
-        .arity_max = -1,
+        ONE_SHARD_COMMAND(SECTION_SERVER),
+        .arity = -3,
         .flags = COMMAND_READ,
-        .policy = COMMAND_ONE_SHARD,
         .keys = {.first = 2, .last = 2, .step = 1, .access = "RO"},
-        .group = "server",
         .since = "4.0.0",
         .complexity = "O(N) where N is the number of samples.",
         .summary = "Estimate the memory usage of a key",
-        .acl = "@read @slow",
     },
     {.name = NULL},
 };
@@ -67,14 +63,12 @@ static const struct command memory_subcommands[] = {
 const struct command command_table_memory[] = {
     {
         .name = "memory",
-        .arity_min = 2,
-        .arity_max = -1,
+        .arity = -2,
         .policy = COMMAND_LOCAL,
-        .group = "server",
+        .section = SECTION_SERVER,
         .since = "4.0.0",
         .complexity = "Depends on subcommand.",
         .summary = "A container for memory diagnostics commands",
-        .acl = "@slow",
         .subcommands = memory_subcommands,
     },
     {.name = NULL},

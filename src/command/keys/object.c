@@ -18,10 +18,10 @@ static enum command_result help_run(struct command_call *call);
 #define OBJECT_ROW(name_, run, id_, since_, summary_)                                              \
     {                                                                                              \
         .name = (name_), .container = "object", .handler = (run), .id = (id_), .semantics = 1,     \
-        .arity_min = 3, .arity_max = 3, .flags = COMMAND_READ, .policy = COMMAND_ONE_SHARD,        \
-        .keys = {.first = 2, .last = 2, .step = 1, .access = "RO"}, .group = "generic",            \
+        .arity = 3, .flags = COMMAND_READ, .policy = COMMAND_ONE_SHARD,                            \
+        .keys = {.first = 2, .last = 2, .step = 1, .access = "RO"}, .section = SECTION_GENERIC,    \
         .since = (since_), .complexity = "O(1)", .summary = (summary_),                            \
-        .acl = "@keyspace @read @slow", .tips = "nondeterministic_output",                         \
+        .tips = "nondeterministic_output",                                                         \
     }
 
 static const struct command object_subcommands[] = {
@@ -50,33 +50,27 @@ static const struct command object_subcommands[] = {
         .container = "object",
         .handler = version_run,
         .id = COMMAND_ID_OBJECT_VERSION,
-        .semantics = 1,
+        ONE_SHARD_COMMAND(SECTION_GENERIC),
         .level = LEVEL_LOCKS,
-        .arity_min = 3,
-        .arity_max = 3,
+        .arity = 3,
         .flags = COMMAND_READ,
-        .policy = COMMAND_ONE_SHARD,
         .keys = {.first = 2, .last = 2, .step = 1, .access = "RO"},
-        .group = "generic",
         .since = "7.0.0",
         .complexity = "O(1)",
         .summary = "Get a fencing token that rises each time the key is created",
-        .acl = "@keyspace @read @slow",
         .tips = "nondeterministic_output",
     },
     {
         .name = "help",
         .container = "object",
         .handler = help_run,
-        .arity_min = 2,
-        .arity_max = 2,
+        .arity = 2,
         .flags = COMMAND_STALE_OK,
         .policy = COMMAND_LOCAL,
-        .group = "generic",
+        .section = SECTION_GENERIC,
         .since = "6.2.0",
         .complexity = "O(1)",
         .summary = "Show helpful text about the different subcommands",
-        .acl = "@keyspace @slow",
     },
     {.name = NULL},
 };
@@ -84,14 +78,12 @@ static const struct command object_subcommands[] = {
 const struct command command_table_object[] = {
     {
         .name = "object",
-        .arity_min = 2,
-        .arity_max = -1,
+        .arity = -2,
         .policy = COMMAND_LOCAL,
-        .group = "generic",
+        .section = SECTION_GENERIC,
         .since = "2.2.3",
         .complexity = "Depends on subcommand.",
         .summary = "A container for object introspection commands",
-        .acl = "@slow",
         .subcommands = object_subcommands,
     },
     {.name = NULL},

@@ -16,13 +16,10 @@ const struct command command_table_dump[] = {
         .name = "dump",
         .handler = dump_run,
         .id = COMMAND_ID_DUMP,
-        .semantics = 1,
-        .arity_min = 2,
-        .arity_max = 2,
+        ONE_SHARD_COMMAND(SECTION_GENERIC),
+        .arity = 2,
         .flags = COMMAND_READ,
-        .policy = COMMAND_ONE_SHARD,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .group = "generic",
         .since = "2.6.0",
         .complexity =
             "O(1) to access the key and additional O(N*M) to serialize it, where N is the "
@@ -30,7 +27,6 @@ const struct command command_table_dump[] = {
             "small string values the time complexity is thus O(1)+O(1*M) where M is "
             "small, so simply O(1).",
         .summary = "Return a serialized version of the value stored at the specified key.",
-        .acl = "@keyspace @read @slow",
         .tips = "nondeterministic_output",
     },
     {
@@ -38,13 +34,10 @@ const struct command command_table_dump[] = {
         .handler = restore_run,
         .id = COMMAND_ID_RESTORE,
         .growth_of = restore_growth,
-        .semantics = 1,
-        .arity_min = 4,
-        .arity_max = -1,
+        ONE_SHARD_COMMAND(SECTION_GENERIC),
+        .arity = -4,
         .flags = COMMAND_WRITE | COMMAND_GROWS,
-        .policy = COMMAND_ONE_SHARD,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "OW update"},
-        .group = "generic",
         .since = "2.6.0",
         .complexity = "O(1) to create the new key and additional O(N*M) to reconstruct the "
                       "serialized value, where N is the number of Redis objects composing the "
@@ -54,7 +47,7 @@ const struct command command_table_dump[] = {
                       "sorted sets is O(log(N)).",
         .summary = "Create a key using the provided serialized value, previously obtained using "
                    "DUMP.",
-        .acl = "@keyspace @write @slow @dangerous",
+        .also_in = CATEGORY_DANGEROUS,
     },
     {.name = NULL},
 };

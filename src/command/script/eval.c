@@ -22,10 +22,10 @@ static enum command_result eval_run(struct command_call *call);
 #define WRITE_NOTE "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE"
 #define READ_NOTE "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"
 #define SCRIPT_COMMAND(flag, key_access, key_note)                                                 \
-    .handler = eval_run, .semantics = 1, .level = LEVEL_SCRIPTS, .arity_min = 3, .arity_max = -1,  \
+    .handler = eval_run, .semantics = 1, .level = LEVEL_SCRIPTS, .arity = -3,                      \
     .flags = (flag) | COMMAND_SCRIPT | COMMAND_PREPARED | COMMAND_NO_SCRIPT | COMMAND_STALE_OK |   \
              COMMAND_SKIP_MONITOR,                                                                 \
-    .policy = COMMAND_ONE_SHARD, .group = "scripting",                                             \
+    .policy = COMMAND_ONE_SHARD, .section = SECTION_SCRIPTING,                                     \
     .keys = {.first = KEYS_AT,                                                                     \
              .last = -1,                                                                           \
              .step = 1,                                                                            \
@@ -41,7 +41,6 @@ const struct command command_table_eval[] = {
         .since = "2.6.0",
         .complexity = "Depends on the script that is executed.",
         .summary = "Execute a Lua script server side",
-        .acl = "@slow @scripting",
     },
     {
         .name = "eval_ro",
@@ -50,7 +49,6 @@ const struct command command_table_eval[] = {
         .since = "7.0.0",
         .complexity = "Depends on the script that is executed.",
         .summary = "Execute a read-only Lua script server side",
-        .acl = "@slow @scripting",
     },
     {
         .name = "evalsha",
@@ -59,7 +57,6 @@ const struct command command_table_eval[] = {
         .since = "2.6.0",
         .complexity = "Depends on the script that is executed.",
         .summary = "Execute a Lua script server side",
-        .acl = "@slow @scripting",
     },
     {
         .name = "evalsha_ro",
@@ -68,7 +65,6 @@ const struct command command_table_eval[] = {
         .since = "7.0.0",
         .complexity = "Depends on the script that is executed.",
         .summary = "Execute a read-only Lua script server side",
-        .acl = "@slow @scripting",
     },
     {
         .name = "fcall",
@@ -77,7 +73,6 @@ const struct command command_table_eval[] = {
         .since = "7.0.0",
         .complexity = "Depends on the function that is executed.",
         .summary = "Invoke a function",
-        .acl = "@slow @scripting",
     },
     {
         .name = "fcall_ro",
@@ -86,7 +81,6 @@ const struct command command_table_eval[] = {
         .since = "7.0.0",
         .complexity = "Depends on the function that is executed.",
         .summary = "Invoke a read-only function",
-        .acl = "@slow @scripting",
     },
     {.name = NULL},
 };

@@ -10,9 +10,8 @@
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
-#define BLOCKING_COMMAND(group_)                                                                   \
-    .handler = blocking_run, .semantics = 1, .level = LEVEL_WAITS, .policy = COMMAND_ONE_SHARD,    \
-    .group = (group_)
+#define BLOCKING_COMMAND(section, type)                                                            \
+    .handler = blocking_run, COLLECTION_COMMAND(section, type, LEVEL_WAITS)
 #define POPS (COMMAND_WRITE | COMMAND_FREES | COMMAND_BLOCKING)
 #define MOVES (COMMAND_WRITE | COMMAND_GROWS | COMMAND_BLOCKING | COMMAND_NO_SCRIPT)
 #define KEYS_BEFORE_TIMEOUT .first = 1, .last = -2, .step = 1, .access = "RW access delete"
@@ -29,105 +28,90 @@ const struct command command_table_blocking[] = {
     {
         .name = "blpop",
         .id = COMMAND_ID_BLPOP,
-        BLOCKING_COMMAND("list"),
-        .arity_min = 3,
-        .arity_max = -1,
+        BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
+        .arity = -3,
         .flags = POPS | COMMAND_NO_SCRIPT,
         .keys = {KEYS_BEFORE_TIMEOUT},
         .since = "2.0.0",
         .complexity = "O(N) where N is the number of provided keys.",
         .summary = "Remove and get the first element in a list, or block until one is available",
-        .acl = "@write @list @slow @blocking",
     },
     {
         .name = "brpop",
         .id = COMMAND_ID_BRPOP,
-        BLOCKING_COMMAND("list"),
-        .arity_min = 3,
-        .arity_max = -1,
+        BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
+        .arity = -3,
         .flags = POPS | COMMAND_NO_SCRIPT,
         .keys = {KEYS_BEFORE_TIMEOUT},
         .since = "2.0.0",
         .complexity = "O(N) where N is the number of provided keys.",
         .summary = "Remove and get the last element in a list, or block until one is available",
-        .acl = "@write @list @slow @blocking",
     },
     {
         .name = "blmove",
         .id = COMMAND_ID_BLMOVE,
-        BLOCKING_COMMAND("list"),
-        .arity_min = 6,
-        .arity_max = 6,
+        BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
+        .arity = 6,
         .flags = MOVES,
         .keys = {KEYS_OF_MOVE},
         .since = "6.2.0",
         .complexity = "O(1)",
         .summary = "Pop an element from a list, push it to another list and return it; or block "
                    "until one is available",
-        .acl = "@write @list @slow @blocking",
     },
     {
         .name = "brpoplpush",
         .id = COMMAND_ID_BRPOPLPUSH,
-        BLOCKING_COMMAND("list"),
-        .arity_min = 4,
-        .arity_max = 4,
+        BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
+        .arity = 4,
         .flags = MOVES,
         .keys = {KEYS_OF_MOVE},
         .since = "2.2.0",
         .complexity = "O(1)",
         .summary = "Pop an element from a list, push it to another list and return it; or block "
                    "until one is available",
-        .acl = "@write @list @slow @blocking",
     },
     {
         .name = "blmpop",
         .id = COMMAND_ID_BLMPOP,
-        BLOCKING_COMMAND("list"),
-        .arity_min = 5,
-        .arity_max = -1,
+        BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
+        .arity = -5,
         .flags = POPS,
         .keys = {KEYS_COUNTED},
         .since = "7.0.0",
         .complexity = "O(N+M) where N is the number of provided keys and M is the number of "
                       "elements returned.",
         .summary = "Pop elements from a list, or block until one is available",
-        .acl = "@write @list @slow @blocking",
     },
     {
         .name = "bzpopmin",
         .id = COMMAND_ID_BZPOPMIN,
-        BLOCKING_COMMAND("sorted-set"),
-        .arity_min = 3,
-        .arity_max = -1,
+        BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),
+        .arity = -3,
         .flags = POPS | COMMAND_NO_SCRIPT | COMMAND_FAST,
         .keys = {KEYS_BEFORE_TIMEOUT},
         .since = "5.0.0",
         .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
         .summary = "Remove and return the member with the lowest score from one or more sorted "
                    "sets, or block until one is available",
-        .acl = "@write @sortedset @fast @blocking",
     },
     {
         .name = "bzpopmax",
         .id = COMMAND_ID_BZPOPMAX,
-        BLOCKING_COMMAND("sorted-set"),
-        .arity_min = 3,
-        .arity_max = -1,
+        BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),
+        .arity = -3,
         .flags = POPS | COMMAND_NO_SCRIPT | COMMAND_FAST,
         .keys = {KEYS_BEFORE_TIMEOUT},
         .since = "5.0.0",
         .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
         .summary = "Remove and return the member with the highest score from one or more sorted "
                    "sets, or block until one is available",
-        .acl = "@write @sortedset @fast @blocking",
     },
     {
         .name = "bzmpop",
         .id = COMMAND_ID_BZMPOP,
-        BLOCKING_COMMAND("sorted-set"),
-        .arity_min = 5,
-        .arity_max = -1,
+        BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),
+        .arity = -5,
         .flags = POPS,
         .keys = {KEYS_COUNTED},
         .since = "7.0.0",
@@ -136,7 +120,6 @@ const struct command command_table_blocking[] = {
             "elements in the sorted set, and M being the number of elements popped.",
         .summary = "Remove and return members with scores in a sorted set or block until one is "
                    "available",
-        .acl = "@write @sortedset @slow @blocking",
     },
     {.name = NULL},
 };

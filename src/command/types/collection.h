@@ -11,10 +11,13 @@
 #include "keyspace/zset.h"
 
 /* These are the facts that the table has for every command on a collection. */
-#define COLLECTION_COMMAND(group_)                                                                 \
-    .semantics = 1, .level = LEVEL_PAGES, .policy = COMMAND_ONE_SHARD, .group = (group_)
-#define SETS_COMMAND(group_)                                                                       \
-    .semantics = 1, .level = LEVEL_SETS, .policy = COMMAND_ONE_SHARD, .group = (group_)
+#define COLLECTION_COMMAND(section, type_, level_)                                                 \
+    ONE_SHARD_COMMAND(section), .type = (type_), .level = (level_)
+#define LIST_COMMAND COLLECTION_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST, LEVEL_PAGES)
+#define HASH_COMMAND COLLECTION_COMMAND(SECTION_HASH, OBJECT_TYPE_HASH, LEVEL_PAGES)
+#define SET_COMMAND COLLECTION_COMMAND(SECTION_SET, OBJECT_TYPE_SET, LEVEL_SETS)
+#define ZSET_COMMAND COLLECTION_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET, LEVEL_SETS)
+#define GEO_COMMAND COLLECTION_COMMAND(SECTION_GEO, OBJECT_TYPE_ZSET, LEVEL_SETS)
 
 struct collection {
     struct tree tree; /* empty if the key is absent */

@@ -37,9 +37,9 @@ const struct command command_table_sort[] = {
         .name = "sort",
         .handler = sort_run,
         .id = COMMAND_ID_SORT,
-        SETS_COMMAND("generic"),
-        .arity_min = 2,
-        .arity_max = -1,
+        ONE_SHARD_COMMAND(SECTION_GENERIC),
+        .level = LEVEL_SETS,
+        .arity = -2,
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
         .keys =
             {
@@ -57,15 +57,16 @@ const struct command command_table_sort[] = {
             "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the "
             "number of returned elements. When the elements are not sorted, complexity is O(N).",
         .summary = "Sort the elements in a list, set or sorted set",
-        .acl = "@write @set @sortedset @list @slow @dangerous",
+        .also_in = CATEGORY_SET | CATEGORY_SORTEDSET | CATEGORY_LIST | CATEGORY_DANGEROUS,
+        .not_in = CATEGORY_KEYSPACE,
     },
     {
         .name = "sort_ro",
         .handler = sort_run,
         .id = COMMAND_ID_SORT_RO,
-        SETS_COMMAND("generic"),
-        .arity_min = 2,
-        .arity_max = -1,
+        ONE_SHARD_COMMAND(SECTION_GENERIC),
+        .level = LEVEL_SETS,
+        .arity = -2,
         .flags = COMMAND_READ,
         .keys =
             {
@@ -81,7 +82,8 @@ const struct command command_table_sort[] = {
             "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the "
             "number of returned elements. When the elements are not sorted, complexity is O(N).",
         .summary = "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
-        .acl = "@read @set @sortedset @list @slow @dangerous",
+        .also_in = CATEGORY_SET | CATEGORY_SORTEDSET | CATEGORY_LIST | CATEGORY_DANGEROUS,
+        .not_in = CATEGORY_KEYSPACE,
     },
     {.name = NULL},
 };

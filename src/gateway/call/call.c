@@ -36,7 +36,7 @@ void call_start(struct call *c, struct router *router, const struct call_request
 {
     const struct command *command = command_by_id((uint16_t)request->id);
     struct bytes args[1 + CALL_ARGS_MAX] = {bytes_of_text(command->name)};
-    ensure(!c->is_busy && c->done != NULL && (size_t)command->arity_min <= 1 + CALL_ARGS_MAX);
+    ensure(!c->is_busy && c->done != NULL && command_arity_min(command) <= 1 + CALL_ARGS_MAX);
     memcpy(args + 1, request->args, sizeof request->args);
     buf_clear(&c->reply, REPLY_BYTES_KEPT);
     c->is_busy = true;
@@ -44,7 +44,7 @@ void call_start(struct call *c, struct router *router, const struct call_request
     c->route = (struct router_request){
         .command = command,
         .args = args,
-        .arg_count = (size_t)command->arity_min,
+        .arg_count = command_arity_min(command),
         .resp = request->resp != 0 ? request->resp : 2,
         .stream = request->stream != NULL ? request->stream : &c->stream,
         .reply = &c->reply,

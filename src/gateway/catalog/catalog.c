@@ -213,7 +213,7 @@ bool job_ask_metadata(struct catalog_job *job,
     job->route = (struct router_request){
         .command = command,
         .args = all,
-        .arg_count = (size_t)command->arity_min,
+        .arg_count = command_arity_min(command),
         .resp = 2,
         .stream = &job->stream,
         .reply = &job->answer,

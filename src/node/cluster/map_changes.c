@@ -270,7 +270,7 @@ static void submit(struct node *node)
     k->request = (struct router_request){
         .command = command,
         .args = args,
-        .arg_count = (size_t)command->arity_min,
+        .arg_count = command_arity_min(command),
         .resp = 2,
         .stream = &k->stream,
         .reply = &k->reply,

@@ -62,12 +62,12 @@ TEST(steps_are_limited)
 TEST(any_order_of_rules_gives_what_the_last_fitting_one_says)
 {
     static const struct named_command commands[] = {
-        {NULL, "get", "@read @fast", {0}},
-        {NULL, "getex", "@write @fast", {0}},
-        {"config", "get", "@admin @slow", {0}},
-        {"config", "set", "@admin @write", {0}},
-        {NULL, "select", "@fast", {(const uint8_t *)"A", 1}},
-        {NULL, "select", "@fast", {(const uint8_t *)"b", 1}},
+        {NULL, "get", CATEGORY_READ | CATEGORY_FAST, {0}},
+        {NULL, "getex", CATEGORY_WRITE | CATEGORY_FAST, {0}},
+        {"config", "get", CATEGORY_ADMIN | CATEGORY_SLOW, {0}},
+        {"config", "set", CATEGORY_WRITE | CATEGORY_ADMIN, {0}},
+        {NULL, "select", CATEGORY_FAST, {(const uint8_t *)"A", 1}},
+        {NULL, "select", CATEGORY_FAST, {(const uint8_t *)"b", 1}},
     };
     static const struct {
         const char *rule;

@@ -274,9 +274,9 @@ TEST(visits_and_arity)
     size_t count = 0;
     command_each(count_visit, &count);
     CHECK_EQ(count, command_count());
-    CHECK_EQ(command_arity(find("get")), 2);
-    CHECK_EQ(command_arity(find("set")), -3);
-    CHECK_EQ(command_arity(find("ping")), -1);
+    CHECK_EQ(find("get")->arity, 2);
+    CHECK_EQ(find("set")->arity, -3);
+    CHECK_EQ(find("ping")->arity, -1);
 }
 
 /* Nodes of an older build do not know it: nothing of it may reach them. */
