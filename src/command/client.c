@@ -75,7 +75,7 @@ void client_describe(const struct client *c, struct buf *out)
     buf_printf(out, " tot-mem=%" PRIu64 " events=%s", c->memory_bytes, c->is_sending ? "rw" : "r");
     buf_append_text(out, " cmd=");
     if (c->last_command != NULL) {
-        command_append_name(c->last_command, out);
+        buf_append_text(out, command_name(c->last_command).text);
     }
     buf_append_text(out, c->last_command != NULL ? " user=" : "NULL user=");
     buf_append_bytes(out, client_user_name(c));

@@ -582,8 +582,17 @@ bool command_sets_password(const struct command *command,
                            size_t arg_count,
                            const struct acl *acl);
 
-/* Appends "command", or "command|subcommand". */
-void command_append_name(const struct command *command, struct buf *out);
+#define COMMAND_WORD_BYTES 32u /* The name in a row is shorter than this. */
+
+/* A full name is "command", or "command|subcommand". */
+struct command_name {
+    char text[2 * COMMAND_WORD_BYTES];
+};
+
+struct command_name command_name(const struct command *command);
+/* Finds a client's command by its full name, ignoring case, or returns NULL. */
+const struct command *command_by_name(struct bytes name);
+
 /* Writes the error for a wrong number of arguments, and returns COMMAND_ERROR. */
 enum command_result command_refuse_arity(const struct command *command, struct buf *reply);
 /* Writes the error for a command that needs a higher level than the current one (base/level.h). */
@@ -604,8 +613,13 @@ MUST_CHECK enum status command_look_up(struct command_call *call,
 
 /* This handler passes on the reply that the catalog has prepared. */
 enum command_result command_reply_prepared(struct command_call *call);
+/* Replies OK and returns COMMAND_DONE. */
+enum command_result command_ok(struct command_call *call);
 /* Writes text as the error reply and returns COMMAND_ERROR. */
 enum command_result command_fail(struct command_call *call, const char *text);
+__attribute__((format(printf, 2, 3))) enum command_result command_failf(struct command_call *call,
+                                                                        const char *format,
+                                                                        ...);
 /*
  * Ends a command whose pages have failed with this status (keyspace/pages.h). Beyond a limit it
  * replaces what the command has replied since reply_before with an error that names the limit.

@@ -5,7 +5,6 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "command/command.h"
-#include "protocol/resp_writer.h"
 
 /* The marks of a key are one object: the number of a database and a token, for each that has one.
  */
@@ -77,14 +76,12 @@ static enum command_result fence_run(struct command_call *call)
     }
     for (size_t at = 0; at + sizeof token <= tokens.size; at += sizeof token) {
         if (get_u64_le(tokens.data + at) == token) {
-            resp_write_simple(call->reply, "OK");
-            return COMMAND_DONE;
+            return command_ok(call);
         }
     }
-    resp_write_errorf(call->reply,
-                      "FENCED token %" PRIu64 " does not hold the lock; nothing was executed",
-                      token);
-    return COMMAND_ERROR;
+    return command_failf(call,
+                         "FENCED token %" PRIu64 " does not hold the lock; nothing was executed",
+                         token);
 }
 
 static enum status put_marks(struct command_call *call, const uint64_t marks[LIMIT_DATABASES])
@@ -120,17 +117,15 @@ static enum command_result fence_min_run(struct command_call *call)
     }
     uint64_t highest = marks[call->database];
     if (token < highest && !forgets) {
-        resp_write_errorf(call->reply,
-                          "FENCED token %" PRIu64 " is below %" PRIu64
-                          ", which the key has seen; nothing was executed",
-                          token,
-                          highest);
-        return COMMAND_ERROR;
+        return command_failf(call,
+                             "FENCED token %" PRIu64 " is below %" PRIu64
+                             ", which the key has seen; nothing was executed",
+                             token,
+                             highest);
     }
     marks[call->database] = token;
     if (token != highest && put_marks(call, marks) == STATUS_NOT_CACHED) {
         return COMMAND_NOT_CACHED;
     }
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }

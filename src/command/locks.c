@@ -266,11 +266,10 @@ static enum command_result acquire_all_run(struct command_call *call)
 {
     size_t count = command_stated_key_count(call->command, call->args, call->arg_count - 1);
     if (count == 0 || count > LIMIT_LOCKS_AT_ONCE) {
-        resp_write_errorf(call->reply,
-                          "ERR the count must be from 1 to %u, and be followed by so many names "
-                          "and the owner",
-                          LIMIT_LOCKS_AT_ONCE);
-        return COMMAND_ERROR;
+        return command_failf(call,
+                             "ERR the count must be from 1 to %u, and be followed by so many names "
+                             "and the owner",
+                             LIMIT_LOCKS_AT_ONCE);
     }
     return acquire(call, 2, count);
 }

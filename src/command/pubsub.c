@@ -182,11 +182,9 @@ bool command_fits_subscriber(const struct command *c,
         return true;
     }
     resp_write_errorf(reply,
-                      "ERR Can't execute '%s%s%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
+                      "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
                       "QUIT / RESET are allowed in this context",
-                      c->container != NULL ? c->container : "",
-                      c->container != NULL ? "|" : "",
-                      c->name);
+                      command_name(c).text);
     return false;
 }
 
@@ -390,12 +388,11 @@ static enum command_result channels_run(struct command_call *call)
     enum topic_kind kind = command_topic_kind(call->command);
     const struct bytes *pattern = call->arg_count > 2 ? &call->args[2] : NULL;
     if (call->arg_count > 3) {
-        resp_write_errorf(call->reply,
-                          "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
-                          "PUBSUB HELP.",
-                          (int)call->args[1].size,
-                          (const char *)call->args[1].data);
-        return COMMAND_ERROR;
+        return command_failf(call,
+                             "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
+                             "PUBSUB HELP.",
+                             (int)call->args[1].size,
+                             (const char *)call->args[1].data);
     }
     if (pattern != NULL && !name_fits(call, (struct topic_name){TOPIC_PATTERN, *pattern})) {
         return COMMAND_ERROR;

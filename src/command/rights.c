@@ -1,7 +1,5 @@
 #include "command/rights.h"
 
-#include <stdio.h>
-
 #include "acl/rights.h"
 #include "base/endian.h"
 #include "command/admin/admin.h"
@@ -10,8 +8,6 @@
 #include "command/types/sort_pattern.h"
 #include "command/words.h"
 #include "protocol/resp_writer.h"
-
-#define NAME_BYTES 80u
 
 /* No record of pub/sub begins with a zero. */
 enum record_field {
@@ -151,20 +147,15 @@ bool rights_allow_all_keys(struct bytes rights)
 /* ---- telling --------------------------------------------------------------------------------- */
 
 /* Returns what ACL LOG calls the object, cut to the size that it keeps. */
-static struct bytes object_of(const struct verdict *v, char name[NAME_BYTES])
+static struct bytes object_of(const struct verdict *v, struct command_name *name)
 {
     const struct command *c = v->command;
     if (v->reason != DENIAL_COMMAND || c == NULL) {
         size_t size = v->object.size;
         return bytes_of(v->object.data, size < DENIAL_NAME_BYTES ? size : DENIAL_NAME_BYTES);
     }
-    (void)snprintf(name,
-                   NAME_BYTES,
-                   "%s%s%s",
-                   c->container != NULL ? c->container : "",
-                   c->container != NULL ? "|" : "",
-                   c->name);
-    return bytes_of_text(name);
+    *name = command_name(c);
+    return bytes_of_text(name->text);
 }
 
 #define AT_EXEC                                                                                    \
@@ -211,7 +202,7 @@ static const struct wording {
 
 static void append_text(const struct verdict *v, enum verdict_place place, struct buf *text)
 {
-    char name[NAME_BYTES];
+    struct command_name name;
     if (v->reason == DENIAL_SORT) {
         buf_printf(text,
                    "ERR %s option of SORT denied due to insufficient ACL permissions.",
@@ -224,7 +215,7 @@ static void append_text(const struct verdict *v, enum verdict_place place, struc
         const struct wording *w = &wordings[place][v->reason];
         buf_append_text(text, w->before);
         if (w->after != NULL) {
-            buf_append_bytes(text, object_of(v, name));
+            buf_append_bytes(text, object_of(v, &name));
             buf_append_text(text, w->after);
         }
     }
@@ -251,7 +242,7 @@ void verdict_log(const struct verdict *v,
 {
     static const struct settings defaults = SETTINGS_DEFAULT;
     const struct settings *settings = server->admin != NULL ? server->admin->settings : &defaults;
-    char name[NAME_BYTES];
+    struct command_name name;
     struct buf line;
     if (v->reason > DENIAL_AUTH) {
         return;
@@ -261,7 +252,7 @@ void verdict_log(const struct verdict *v,
     struct denial denial = {
         .reason = v->reason,
         .context = context,
-        .object = object_of(v, name),
+        .object = object_of(v, &name),
         .user = user != NULL ? *user : client_user_name(client),
         .client = bytes_of(line.data, line.size - 1),
     };
@@ -272,8 +263,8 @@ void verdict_log(const struct verdict *v,
 
 void verdict_append(const struct verdict *v, struct buf *out)
 {
-    char name[NAME_BYTES];
-    struct bytes object = object_of(v, name);
+    struct command_name name;
+    struct bytes object = object_of(v, &name);
     uint8_t head[RECORD_HEAD_BYTES] = {[AT_REASON] = (uint8_t)v->reason};
     put_u32_le(head + AT_OBJECT_BYTES, (uint32_t)object.size);
     buf_append(out, head, sizeof head);

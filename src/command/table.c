@@ -1,10 +1,12 @@
 /* Look-ups in the command table, and the checks that every command passes. */
+#include <stdarg.h>
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/command.h"
 #include "protocol/resp_writer.h"
 
-#define NAME_BYTES_MAX 32u
 #define SHOWN_NAME_BYTES 128u
 
 static const struct command *const families[] = {
@@ -121,7 +123,7 @@ static const struct command *find_top(struct bytes name)
     if (!named.is_filled) {
         fill_named(&named);
     }
-    if (name.size >= NAME_BYTES_MAX) {
+    if (name.size >= COMMAND_WORD_BYTES) {
         return NULL;
     }
     size_t at = named_place(name);
@@ -140,6 +142,14 @@ const struct command *command_find(const struct bytes *args, size_t arg_count)
         return sub != NULL ? sub : c;
     }
     return c;
+}
+
+const struct command *command_by_name(struct bytes name)
+{
+    struct bytes first;
+    struct bytes rest = name;
+    const struct command *c = rights_split(&rest, '|', &first) ? find_top(first) : NULL;
+    return c != NULL && first.size < name.size ? find_in(c->subcommands, rest) : c;
 }
 
 /* This table finds commands by number. Each thread fills an identical copy on first use. */
@@ -279,21 +289,23 @@ bool command_keys_fit(const struct command *c,
     unreachable("every verdict on keys is handled");
 }
 
-void command_append_name(const struct command *command, struct buf *out)
+struct command_name command_name(const struct command *command)
 {
+    struct command_name name;
+    char *at = name.text;
     if (command->container != NULL) {
-        buf_printf(out, "%s|", command->container);
+        at = stpcpy(at, command->container);
+        *at++ = '|';
     }
-    buf_append_text(out, command->name);
+    (void)stpcpy(at, command->name);
+    return name;
 }
 
 enum command_result command_refuse_arity(const struct command *command, struct buf *reply)
 {
     resp_write_errorf(reply,
-                      "ERR wrong number of arguments for '%s%s%s' command",
-                      command->container != NULL ? command->container : "",
-                      command->container != NULL ? "|" : "",
-                      command->name);
+                      "ERR wrong number of arguments for '%s' command",
+                      command_name(command).text);
     return COMMAND_ERROR;
 }
 
@@ -325,10 +337,27 @@ enum status command_look_up(struct command_call *call, struct bytes key, struct 
     return s;
 }
 
+enum command_result command_ok(struct command_call *call)
+{
+    resp_write_simple(call->reply, "OK");
+    return COMMAND_DONE;
+}
+
 enum command_result command_fail(struct command_call *call, const char *text)
 {
     resp_write_error(call->reply, text);
     return COMMAND_ERROR;
+}
+
+enum command_result command_failf(struct command_call *call, const char *format, ...)
+{
+    char text[RESP_ERROR_TEXT_BYTES_MAX + 1];
+    va_list args;
+    va_start(args, format);
+    int size = vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    ensure(size >= 0);
+    return command_fail(call, text);
 }
 
 enum command_result command_stop(struct command_call *call, enum status status, size_t reply_before)
@@ -338,21 +367,19 @@ enum command_result command_stop(struct command_call *call, enum status status, 
     }
     call->reply->size = reply_before;
     if (status == STATUS_TOO_MUCH_WORK) {
-        resp_write_errorf(
-            call->reply,
+        return command_failf(
+            call,
             "ERR the command is too large: it may sort or combine at most %u elements "
             "of %u bytes in all; nothing was changed",
             LIMIT_WORKTABLE_ELEMENTS,
             LIMIT_WORKTABLE_BYTES);
-        return COMMAND_ERROR;
     }
     ensure(status == STATUS_TOO_LARGE);
-    resp_write_errorf(
-        call->reply,
+    return command_failf(
+        call,
         "ERR the command is too large: it may change at most %u bytes of pages of one "
         "key; nothing was changed",
         LIMIT_CHANGED_PAGES_BYTES);
-    return COMMAND_ERROR;
 }
 
 bool command_write_bulk(struct command_call *call, struct bytes value)
@@ -651,7 +678,7 @@ static void check_row(const struct command *c)
         check_shards_own(c);
         return;
     }
-    ensure(strlen(c->name) < NAME_BYTES_MAX);
+    ensure(strlen(c->name) < COMMAND_WORD_BYTES);
     ensure(c->arity != 0 && (c->arity_max == 0 || (c->arity < 0 && c->arity_max > -c->arity)));
     ensure((c->handler != NULL) || (c->subcommands != NULL));
     ensure(c->summary != NULL && c->section != 0 && c->since != NULL);

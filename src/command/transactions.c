@@ -3,7 +3,6 @@
  * client_wish (client.h). The server acts on it, and keeps the queued commands and watched keys.
  */
 #include "command/command.h"
-#include "protocol/resp_writer.h"
 
 static enum command_result multi_run(struct command_call *call);
 static enum command_result exec_run(struct command_call *call);
@@ -73,8 +72,7 @@ const struct command command_table_transactions[] = {
 static enum command_result ok(struct command_call *call, enum client_wish wish)
 {
     call->client->wish = wish;
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 /* MULTI STRICT is a Dougong extension. Any other argument gets Redis' arity error. */

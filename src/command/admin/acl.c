@@ -155,8 +155,7 @@ static enum command_result fail_naming(struct command_call *call,
                                        const char *after)
 {
     int size = (int)(name.size < SHOWN_BYTES ? name.size : SHOWN_BYTES);
-    resp_write_errorf(call->reply, "ERR %s '%.*s'%s", before, size, (const char *)name.data, after);
-    return COMMAND_ERROR;
+    return command_failf(call, "ERR %s '%.*s'%s", before, size, (const char *)name.data, after);
 }
 
 static enum command_result refuse_more(struct command_call *call)
@@ -253,12 +252,8 @@ struct members {
 static void add_member(void *ctx, const struct command *c)
 {
     struct members *m = ctx;
-    struct buf name;
     if (categories_have(command_categories(c), m->category) && (c->flags & COMMAND_REFUSED) == 0) {
-        buf_init(&name, SIZE_MAX / 2);
-        command_append_name(c, &name);
-        resp_write_bulk(&m->replies, buf_bytes(&name));
-        buf_deinit(&name);
+        resp_write_bulk_text(&m->replies, command_name(c).text);
         m->count++;
     }
 }
@@ -330,8 +325,7 @@ static enum command_result log_run(struct command_call *call)
     }
     if (call->arg_count == 3 && bytes_equal_nocase(call->args[2], "reset")) {
         denials_trim(denials, 0);
-        resp_write_simple(call->reply, "OK");
-        return COMMAND_DONE;
+        return command_ok(call);
     }
     if (call->arg_count == 3 && !bytes_to_i64(call->args[2], &count)) {
         return command_fail(call, NOT_AN_INTEGER);

@@ -252,8 +252,7 @@ const struct command command_table_client[] = {
 
 static enum command_result ok(struct command_call *call)
 {
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 static enum command_result syntax_error(struct command_call *call)
@@ -264,12 +263,12 @@ static enum command_result syntax_error(struct command_call *call)
 /* Rejects a variadic subcommand that has too many arguments. */
 static enum command_result wrong_count(struct command_call *call)
 {
-    resp_write_errorf(call->reply,
-                      "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try CLIENT "
-                      "HELP.",
-                      (int)call->args[1].size,
-                      (const char *)call->args[1].data);
-    return COMMAND_ERROR;
+    return command_failf(
+        call,
+        "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try CLIENT "
+        "HELP.",
+        (int)call->args[1].size,
+        (const char *)call->args[1].data);
 }
 
 static enum command_result client_id_run(struct command_call *call)
@@ -305,12 +304,11 @@ static enum command_result client_setinfo_run(struct command_call *call)
     } else if (bytes_equal_nocase(call->args[2], "lib-ver")) {
         what = "lib-ver";
     } else {
-        resp_write_errorf(call->reply,
-                          "ERR Unrecognized option '%.*s'",
-                          (int)(call->args[2].size < OPTION_BYTES_SHOWN ? call->args[2].size
-                                                                        : OPTION_BYTES_SHOWN),
-                          (const char *)call->args[2].data);
-        return COMMAND_ERROR;
+        return command_failf(call,
+                             "ERR Unrecognized option '%.*s'",
+                             (int)(call->args[2].size < OPTION_BYTES_SHOWN ? call->args[2].size
+                                                                           : OPTION_BYTES_SHOWN),
+                             (const char *)call->args[2].data);
     }
     return client_text_check(call, call->args[3], what) ? ok(call) : COMMAND_ERROR;
 }

@@ -17,8 +17,7 @@ struct options {
 
 static enum command_result ok(struct command_call *call)
 {
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 bool command_listens(const struct command *command, const struct bytes *args, size_t arg_count)
@@ -231,12 +230,11 @@ enum command_result client_caching_run(struct command_call *call)
         return command_fail(call, STRING_SYNTAX_ERROR);
     }
     if (!tracker_has(t, is_yes ? TRACKING_OPTIN : TRACKING_OPTOUT)) {
-        resp_write_errorf(
-            call->reply,
+        return command_failf(
+            call,
             "ERR CLIENT CACHING %s is only valid when tracking is enabled in %s mode.",
             is_yes ? "YES" : "NO",
             is_yes ? "OPTIN" : "OPTOUT");
-        return COMMAND_ERROR;
     }
     /* Inside a transaction, the server has acted on it when EXEC began. */
     t->mode |= call->client->is_executing ? 0 : TRACKING_CACHING;

@@ -155,8 +155,7 @@ static enum command_result locate_run(struct command_call *call)
 {
     struct bytes key = call->args[2];
     if (key.size > LIMIT_KEY_BYTES) {
-        resp_write_errorf(call->reply, "ERR key is longer than %u bytes", LIMIT_KEY_BYTES);
-        return COMMAND_ERROR;
+        return command_failf(call, "ERR key is longer than %u bytes", LIMIT_KEY_BYTES);
     }
     return ask(call, COMMAND_CLUSTER_LOCATE, key);
 }

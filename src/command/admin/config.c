@@ -305,8 +305,7 @@ static enum command_result set_run(struct command_call *call)
             call->client->has_subscribed = true; /* The reply waits for the other nodes. */
         }
     }
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 /* ---- RESETSTAT, REWRITE, HELP ---------------------------------------------------------------- */
@@ -315,8 +314,7 @@ static enum command_result resetstat_run(struct command_call *call)
 {
     const struct command_admin *admin = admin_of(call);
     admin->reset_stats(admin->owner);
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 /* Options come from the command line, so this fails like a Redis started without a config file. */

@@ -95,8 +95,7 @@ const struct command command_table_connection[] = {
 
 static enum command_result ok(struct command_call *call)
 {
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 /* The handler, not the arity check, rejects extra arguments, so they do not abort a transaction. */

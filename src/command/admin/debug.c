@@ -7,7 +7,6 @@
 #include "command/admin/admin.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "protocol/resp_writer.h"
 
 #define SLEEP_SECONDS_MAX 86400.0
 #define NUMBER_BYTES 64u
@@ -94,14 +93,12 @@ static enum command_result debug_run(struct command_call *call)
         if (call->arg_count == subcommands[i].arg_count &&
             bytes_equal_nocase(name, subcommands[i].name)) {
             subcommands[i].run(call);
-            resp_write_simple(call->reply, "OK");
-            return COMMAND_DONE;
+            return command_ok(call);
         }
     }
-    resp_write_errorf(call->reply,
-                      "ERR unknown subcommand or wrong number of arguments for '%.*s'. "
-                      "Try DEBUG HELP.",
-                      (int)(name.size < SHOWN_BYTES ? name.size : SHOWN_BYTES),
-                      (const char *)name.data);
-    return COMMAND_ERROR;
+    return command_failf(call,
+                         "ERR unknown subcommand or wrong number of arguments for '%.*s'. "
+                         "Try DEBUG HELP.",
+                         (int)(name.size < SHOWN_BYTES ? name.size : SHOWN_BYTES),
+                         (const char *)name.data);
 }

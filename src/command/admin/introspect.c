@@ -1,5 +1,4 @@
 /* COMMAND and its subcommands, answered entirely from the command table. */
-#include <stdio.h>
 
 #include "base/assert.h"
 #include "base/glob.h"
@@ -10,7 +9,6 @@
 #include "protocol/resp_writer.h"
 
 #define NAMES_MAX 1024u
-#define FULL_NAME_BYTES 64u
 #define PATTERN_BYTES_MAX 1024u
 
 static enum command_result command_run(struct command_call *call);
@@ -123,39 +121,11 @@ static size_t subcommand_count(const struct command *c)
     return count;
 }
 
-/* Returns a name such as "get", or "client|id" for a subcommand. */
-static const char *full_name(const struct command *c, char text[FULL_NAME_BYTES])
-{
-    bool is_sub = c->container != NULL;
-    const char *container = is_sub ? c->container : "";
-    int size = snprintf(text, FULL_NAME_BYTES, "%s%s%s", container, is_sub ? "|" : "", c->name);
-    ensure(size > 0 && (size_t)size < FULL_NAME_BYTES);
-    return text;
-}
-
-static void write_name(struct buf *out, const struct command *c)
-{
-    char text[FULL_NAME_BYTES];
-    resp_write_bulk_text(out, full_name(c, text));
-}
-
-static const struct command *find_shown(const struct bytes *args, size_t arg_count)
-{
-    const struct command *c = command_find(args, arg_count);
-    return c != NULL && is_shown(c) ? c : NULL;
-}
-
 /* Finds a command by a name such as "get" or "client|id", ignoring case. */
 static const struct command *find_full(struct bytes name)
 {
-    const uint8_t *bar = name.size > 0 ? memchr(name.data, '|', name.size) : NULL;
-    if (bar == NULL) {
-        return find_shown(&name, 1);
-    }
-    size_t size = (size_t)(bar - name.data);
-    struct bytes words[2] = {bytes_of(name.data, size), bytes_of(bar + 1, name.size - size - 1)};
-    const struct command *c = find_shown(words, 2);
-    return c != NULL && c->container != NULL ? c : NULL;
+    const struct command *c = command_by_name(name);
+    return c != NULL && is_shown(c) ? c : NULL;
 }
 
 /* ---- one command as COMMAND INFO shows it ---------------------------------------------------- */
@@ -346,7 +316,7 @@ static void write_facts(struct command_call *call, const struct command *c)
 {
     struct buf *out = call->reply;
     resp_write_array(out, 10);
-    write_name(out, c);
+    resp_write_bulk_text(out, command_name(c).text);
     resp_write_integer(out, c->arity);
     write_flags(call, c);
     struct command_keys fixed = c->keys.is_counted ? (struct command_keys){0} : c->keys;
@@ -436,7 +406,7 @@ static void write_doc_fields(struct command_call *call, const struct command *c)
 {
     struct buf *out = call->reply;
     size_t fields = c->complexity != NULL ? 4 : 3;
-    write_name(out, c);
+    resp_write_bulk_text(out, command_name(c).text);
     resp_write_map(out, call->resp, fields + (subcommand_count(c) > 0 ? 1 : 0));
     write_doc_field(out, "summary", c->summary);
     write_doc_field(out, "since", c->since);
@@ -510,8 +480,7 @@ static bool in_category(struct bytes wanted, const struct command *c)
 
 static bool fits_pattern(struct bytes wanted, const struct command *c)
 {
-    char text[FULL_NAME_BYTES];
-    return glob_matches_nocase(wanted, bytes_of_text(full_name(c, text)));
+    return glob_matches_nocase(wanted, bytes_of_text(command_name(c).text));
 }
 
 static void list_one(struct list_filter *f, const struct command *c)
@@ -521,7 +490,7 @@ static void list_one(struct list_filter *f, const struct command *c)
     }
     f->count++;
     if (!f->is_counting) {
-        write_name(f->call->reply, c);
+        resp_write_bulk_text(f->call->reply, command_name(c).text);
     }
 }
 

@@ -1,6 +1,5 @@
 /* The SLOWLOG and LATENCY commands. */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/assert.h"
 #include "command/admin/admin.h"
@@ -188,14 +187,12 @@ const struct command command_table_diagnose[] = {
 
 #define SLOWLOG_COUNT_DEFAULT 10
 #define HISTOGRAM_NAMES_MAX 1024u
-#define HISTOGRAM_NAME_BYTES 128u
 #define GRAPH_ROWS 4u
 #define GRAPH_TEXT_BYTES (16u * KIB)
 
 static enum command_result ok(struct command_call *call)
 {
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 /* ---- SLOWLOG --------------------------------------------------------------------------------- */
@@ -210,12 +207,11 @@ static enum command_result slowlog_get_run(struct command_call *call)
 {
     int64_t count = SLOWLOG_COUNT_DEFAULT;
     if (call->arg_count > 3) {
-        resp_write_errorf(call->reply,
-                          "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
-                          "SLOWLOG HELP.",
-                          (int)call->args[1].size,
-                          (const char *)call->args[1].data);
-        return COMMAND_ERROR;
+        return command_failf(call,
+                             "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
+                             "SLOWLOG HELP.",
+                             (int)call->args[1].size,
+                             (const char *)call->args[1].data);
     }
     if (call->arg_count == 3 && (!bytes_to_i64(call->args[2], &count) || count < -1)) {
         return command_fail(call, "ERR count should be greater than or equal to -1");
@@ -350,11 +346,10 @@ static enum command_result latency_graph_run(struct command_call *call)
 {
     const struct latency_event *e = event_find(call, call->args[2]);
     if (e == NULL) {
-        resp_write_errorf(call->reply,
-                          "ERR No samples available for event '%.*s'",
-                          (int)(call->args[2].size < 128 ? call->args[2].size : 128),
-                          (const char *)call->args[2].data);
-        return COMMAND_ERROR;
+        return command_failf(call,
+                             "ERR No samples available for event '%.*s'",
+                             (int)(call->args[2].size < 128 ? call->args[2].size : 128),
+                             (const char *)call->args[2].data);
     }
     struct range_ms range = event_range(e);
     struct buf text;
@@ -452,19 +447,10 @@ static void write_histogram(const struct stat_stage *time, uint8_t resp, struct 
 static void add_histogram(void *ctx, const struct command_stat *stat)
 {
     struct histograms *h = ctx;
-    const struct command *c = stat->command;
     if (stat->time.count == 0) {
         return;
     }
-    char name[HISTOGRAM_NAME_BYTES];
-    int size = snprintf(name,
-                        sizeof name,
-                        "%s%s%s",
-                        c->container != NULL ? c->container : "",
-                        c->container != NULL ? "|" : "",
-                        c->name);
-    ensure(size > 0 && (size_t)size < sizeof name);
-    resp_write_bulk_text(&h->text, name);
+    resp_write_bulk_text(&h->text, command_name(stat->command).text);
     write_histogram(&stat->time, h->call->resp, &h->text);
     h->count++;
 }
@@ -479,14 +465,8 @@ static void add_if_run(struct histograms *h, const struct command *c)
 /* Adds the named command and its subcommands. Unknown names are skipped, as in Redis. */
 static void add_named(struct histograms *h, struct bytes name)
 {
-    const uint8_t *bar = name.size > 0 ? memchr(name.data, '|', name.size) : NULL;
-    size_t front = bar != NULL ? (size_t)(bar - name.data) : name.size;
-    struct bytes words[] = {
-        bytes_of(name.data, front),
-        bytes_of(name.data + front + 1, bar != NULL ? name.size - front - 1 : 0),
-    };
-    const struct command *c = command_find(words, bar != NULL ? 2 : 1);
-    if (c == NULL || (bar != NULL && c->container == NULL)) {
+    const struct command *c = command_by_name(name);
+    if (c == NULL) {
         return;
     }
     add_if_run(h, c);

@@ -330,8 +330,7 @@ static enum command_result rename_run(struct command_call *call)
     if (s != STATUS_OK) {
         return command_stop(call, s, call->reply->size);
     }
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 static enum command_result renamenx_run(struct command_call *call)

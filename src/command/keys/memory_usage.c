@@ -270,8 +270,7 @@ static enum command_result malloc_stats_run(struct command_call *call)
 /* PURGE does nothing, as in a Redis built without jemalloc. */
 static enum command_result purge_run(struct command_call *call)
 {
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 static enum command_result help_run(struct command_call *call)

@@ -441,8 +441,7 @@ static enum command_result flushdb_run(struct command_call *call)
         return command_fail(call, "ERR syntax error");
     }
     view_flush(call->view);
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }
 
 static enum command_result flushall_run(struct command_call *call)
@@ -454,6 +453,5 @@ static enum command_result flushall_run(struct command_call *call)
         view_select(call->view, (uint8_t)database);
         view_flush(call->view);
     }
-    resp_write_simple(call->reply, "OK");
-    return COMMAND_DONE;
+    return command_ok(call);
 }

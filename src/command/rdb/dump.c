@@ -88,11 +88,11 @@ static enum command_result dump_collection(struct command_call *call, const stru
         return collection_finish(&c);
     }
     collection_close(&c);
-    resp_write_errorf(call->reply,
-                      "ERR the payload would be larger than %u bytes: copy the key in parts with "
-                      "LRANGE, HSCAN, SSCAN or ZSCAN",
-                      LIMIT_REPLY_ELEMENTS_BYTES);
-    return COMMAND_ERROR;
+    return command_failf(
+        call,
+        "ERR the payload would be larger than %u bytes: copy the key in parts with "
+        "LRANGE, HSCAN, SSCAN or ZSCAN",
+        LIMIT_REPLY_ELEMENTS_BYTES);
 }
 
 static enum command_result dump_run(struct command_call *call)

@@ -140,10 +140,7 @@ static void append_count(struct script_trace *t, const struct trace_record *coun
     put_u32_le(numbers + AT_FAILED, count->failed);
     put_u32_le(numbers + AT_REJECTED, count->rejected);
     buf_append(&t->records, numbers, sizeof numbers);
-    if (count->command->container != NULL) {
-        buf_printf(&t->records, "%s|", count->command->container);
-    }
-    buf_append_text(&t->records, count->command->name);
+    buf_append_text(&t->records, command_name(count->command).text);
     end_record(t, at);
 }
 

@@ -465,10 +465,9 @@ static enum command_result bitop_run(struct command_call *call)
         return stop;
     }
     if (sizes.total > LIMIT_BITOP_BYTES) {
-        resp_write_errorf(call->reply,
-                          "ERR strings of more than %u bytes in one BITOP",
-                          LIMIT_BITOP_BYTES);
-        return COMMAND_ERROR;
+        return command_failf(call,
+                             "ERR strings of more than %u bytes in one BITOP",
+                             LIMIT_BITOP_BYTES);
     }
     resp_write_integer(call->reply, (int64_t)sizes.longest);
     if (sizes.longest > 0) {

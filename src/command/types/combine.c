@@ -289,10 +289,9 @@ static enum command_result read_key_count(struct request *r)
         return command_fail(call, STRING_NOT_AN_INTEGER);
     }
     if (stated < 1) {
-        resp_write_errorf(call->reply,
-                          "ERR at least 1 input key is needed for '%s' command",
-                          call->command->name);
-        return COMMAND_ERROR;
+        return command_failf(call,
+                             "ERR at least 1 input key is needed for '%s' command",
+                             call->command->name);
     }
     if ((uint64_t)stated > left) {
         return command_fail(call,

@@ -86,10 +86,9 @@ static enum command_result mget_run(struct command_call *call)
         return COMMAND_NOT_CACHED;
     }
     if (size > LIMIT_REPLY_VALUES_BYTES) {
-        resp_write_errorf(call->reply,
-                          "ERR values of more than %u bytes in one reply",
-                          LIMIT_REPLY_VALUES_BYTES);
-        return COMMAND_ERROR;
+        return command_failf(call,
+                             "ERR values of more than %u bytes in one reply",
+                             LIMIT_REPLY_VALUES_BYTES);
     }
     resp_write_array(call->reply, call->arg_count - 1);
     for (size_t i = 1; i < call->arg_count; i++) {

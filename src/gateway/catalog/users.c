@@ -98,14 +98,8 @@ struct change {
 
 static enum command_kind kind_of(struct bytes name)
 {
-    const uint8_t *bar = memchr(name.data, '|', name.size);
-    size_t size = bar != NULL ? (size_t)(bar - name.data) : name.size;
-    struct bytes words[2] = {bytes_of(name.data, size)};
-    if (bar != NULL) {
-        words[1] = bytes_of(bar + 1, name.size - size - 1);
-    }
-    const struct command *c = command_find(words, bar != NULL ? 2 : 1);
-    if (c == NULL || (bar != NULL) != (c->container != NULL)) {
+    const struct command *c = command_by_name(name);
+    if (c == NULL) {
         return COMMAND_KIND_UNKNOWN;
     }
     if (c->container != NULL) {

@@ -2,22 +2,13 @@
 
 #include <inttypes.h>
 
-/* Writes a name such as "get" or "config|set". */
-static void write_name(struct buf *out, const struct command *command)
-{
-    if (command->container != NULL) {
-        buf_printf(out, "%s|", command->container);
-    }
-    buf_append_text(out, command->name);
-}
-
 static void write_command(void *ctx, const struct command_stat *stat)
 {
     struct buf *out = ctx;
     uint64_t calls = stat->time.count + stat->scripted;
     double average_us = calls > 0 ? (double)stat->time.sum_us / (double)calls : 0;
     buf_append_text(out, "cmdstat_");
-    write_name(out, stat->command);
+    buf_append_text(out, command_name(stat->command).text);
     buf_printf(out, ":calls=%" PRIu64 ",usec=%" PRIu64, calls, stat->time.sum_us);
     buf_printf(out, ",usec_per_call=%.2f", average_us);
     buf_printf(out, ",rejected_calls=%" PRIu64, stat->rejected);
@@ -35,7 +26,7 @@ static void write_latency(void *ctx, const struct command_stat *stat)
         return;
     }
     buf_append_text(out, "latency_percentiles_usec_");
-    write_name(out, stat->command);
+    buf_append_text(out, command_name(stat->command).text);
     for (size_t i = 0; i < sizeof shown / sizeof shown[0]; i++) {
         uint64_t time_us = percentiles_at(&stat->percentiles, shown[i].per_mille);
         time_us = time_us < stat->time.max_us ? time_us : stat->time.max_us;

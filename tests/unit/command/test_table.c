@@ -293,3 +293,16 @@ TEST(commands_that_need_a_level)
                               "until all nodes are upgraded (see `dougong status`)\r\n"));
     buf_deinit(&reply);
 }
+
+TEST(a_full_name_finds_exactly_its_command)
+{
+    static const char *const unknown[] =
+        {"", "|", "|get", "get|", "get|x", "config|", "config|get|"};
+    CHECK(command_by_name(bytes_of_text("GET")) == find("get"));
+    CHECK(command_by_name(bytes_of_text("config")) == find("config"));
+    struct command_name name = command_name(command_by_name(bytes_of_text("Config|GET")));
+    CHECK(strcmp(name.text, "config|get") == 0);
+    for (size_t i = 0; i < sizeof unknown / sizeof unknown[0]; i++) {
+        CHECK(command_by_name(bytes_of_text(unknown[i])) == NULL);
+    }
+}
