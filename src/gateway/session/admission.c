@@ -33,29 +33,23 @@ static bool only_sets_context(const struct command *command)
 }
 
 /* A node that has never heard of users lets operators look at it, even without a majority. */
-static bool stays_on_node(const struct acl *acl,
-                          const struct command *command,
-                          const struct bytes *args,
-                          size_t arg_count)
+static bool stays_on_node(const struct acl *acl, const struct txn_command *c)
 {
     struct credentials credentials;
-    return command->policy == COMMAND_LOCAL &&
-           (command->flags & (COMMAND_PUBSUB | COMMAND_PREPARED)) == 0 &&
-           (command->container == NULL || strcmp(command->container, "acl") != 0) &&
-           !command_credentials(command, args, arg_count, &credentials) &&
-           !command_sets_password(command, args, arg_count, acl) &&
-           !command_listens(command, args, arg_count);
+    return c->command->policy == COMMAND_LOCAL &&
+           (c->command->flags & (COMMAND_PUBSUB | COMMAND_PREPARED)) == 0 &&
+           (c->command->container == NULL || strcmp(c->command->container, "acl") != 0) &&
+           !command_credentials(c->command, c->args, c->arg_count, &credentials) &&
+           !command_sets_password(c->command, c->args, c->arg_count, acl) &&
+           !command_listens(c->command, c->args, c->arg_count);
 }
 
-static bool needs_current_users(const struct acl *acl,
-                                const struct command *command,
-                                const struct bytes *args,
-                                size_t arg_count)
+static bool needs_current_users(const struct acl *acl, const struct txn_command *c)
 {
     if (acl->state == ACL_UNSURE) {
-        return !stays_on_node(acl, command, args, arg_count);
+        return !stays_on_node(acl, c);
     }
-    return !only_sets_context(command);
+    return !only_sets_context(c->command);
 }
 
 /* Whoever logs in to ask what is wrong would give up before the request timeout (ACL-7). */
@@ -103,32 +97,29 @@ static bool may(struct session *session,
 }
 
 enum admission session_admit(struct session *session,
-                             const struct command *command,
-                             const struct bytes *args,
-                             size_t arg_count,
+                             const struct txn_command *c,
                              struct buf *reply)
 {
     struct server *s = session->server;
-    struct client *c = &session->client;
+    struct client *client = &session->client;
     if (acl_is_current(&s->acl, session->taken_us)) {
-        if (c->login == CLIENT_LOGIN_UNDECIDED) {
-            c->login = user_is_open(c->user) ? CLIENT_LOGIN_IMPLIED : CLIENT_LOGIN_NONE;
+        if (client->login == CLIENT_LOGIN_UNDECIDED) {
+            client->login = user_is_open(client->user) ? CLIENT_LOGIN_IMPLIED : CLIENT_LOGIN_NONE;
         }
-    } else if (needs_current_users(&s->acl, command, args, arg_count)) {
+    } else if (needs_current_users(&s->acl, c)) {
         reached("server: a command waits for current users");
         s->awaits_users = true;
-        if (!has_waited_enough(session, command) && session_level_wait(session)) {
+        if (!has_waited_enough(session, c->command) && session_level_wait(session)) {
             return ADMISSION_WAITS;
         }
         refuse_without_users(s, reply);
         return ADMISSION_REFUSED;
     }
-    if (client_must_log_in(c) && (command->flags & COMMAND_NO_AUTH) == 0) {
+    if (client_must_log_in(client) && (c->command->flags & COMMAND_NO_AUTH) == 0) {
         resp_write_error(reply, "NOAUTH Authentication required.");
         return ADMISSION_REFUSED;
     }
-    struct txn_command asked = {command, args, arg_count, 0};
-    return may(session, &asked, VERDICT_DIRECT, reply) ? ADMISSION_GRANTED : ADMISSION_REFUSED;
+    return may(session, c, VERDICT_DIRECT, reply) ? ADMISSION_GRANTED : ADMISSION_REFUSED;
 }
 
 bool session_may_exec(struct session *session, struct buf *reply)
@@ -190,17 +181,14 @@ static uint32_t source_of(const struct client *c, struct bytes user)
     return crc32c(host, user.data, user.size);
 }
 
-bool session_awaits_password(struct session *session,
-                             const struct command *command,
-                             const struct bytes *args,
-                             size_t arg_count)
+bool session_awaits_password(struct session *session, const struct txn_command *c)
 {
     struct acl *acl = &session->server->acl;
     struct password_check *check = session->password_check;
     struct credentials credentials;
     struct digest digest;
     bool is_sure = true;
-    if (!command_credentials(command, args, arg_count, &credentials)) {
+    if (!command_credentials(c->command, c->args, c->arg_count, &credentials)) {
         return false;
     }
     struct user *user = users_find(&acl->users, credentials.user);
@@ -243,16 +231,18 @@ static bool is_topic_allowed(void *ctx, struct topic_name topic)
     return rights_allow_topic(rights_of(ctx), topic);
 }
 
+static bool has_rights_for(const struct session *session, const struct txn_command *c)
+{
+    return command_may(rights_of(session), c->command, c->args, c->arg_count).reason == DENIAL_NONE;
+}
+
 /* The names that a SUBSCRIBE has yet to confirm count like those that it has. */
 static bool may_finish_command(struct session *session)
 {
-    const struct client *c = &session->client;
-    if (c->names_done == 0 || c->must_close || session->is_gone) {
+    if (session->client.names_done == 0 || session->client.must_close || session->is_gone) {
         return true; /* Nothing more will run, and the arguments may be gone. */
     }
-    struct verdict v =
-        command_may(rights_of(session), c->last_command, session->args, session->arg_count);
-    return v.reason == DENIAL_NONE;
+    return has_rights_for(session, &session->current);
 }
 
 static bool may_go_on_listening(struct session *session)
@@ -272,9 +262,7 @@ static void mind_other_rights(struct session *session)
     if (!may_go_on_listening(session)) {
         reached("server: a listener has lost its rights");
         session_close(session);
-    } else if (session_awaited_command(session, &awaited) &&
-               command_may(rights_of(session), awaited.command, awaited.args, awaited.arg_count)
-                       .reason != DENIAL_NONE) {
+    } else if (session_awaited_command(session, &awaited) && !has_rights_for(session, &awaited)) {
         reached("server: a waiter has lost its rights");
         session_unblock(session,
                         "NOPERM this user has lost the permissions for what it waited for");

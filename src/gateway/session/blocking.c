@@ -387,11 +387,11 @@ static bool begin_waiting(struct session *session, struct session_block *b)
     return is_waiting;
 }
 
-void session_block(struct session_request *r, const struct bytes *args, size_t arg_count)
+void session_block(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    struct session_block *b = block_create(args, arg_count);
-    const char *error = blocking_pop_read(r->command, args, arg_count, &b->pop);
+    struct session_block *b = block_create(c->args, c->arg_count);
+    const char *error = blocking_pop_read(r->command, c->args, c->arg_count, &b->pop);
     b->request = r;
     if (error != NULL) {
         resp_write_error(&r->reply, error);

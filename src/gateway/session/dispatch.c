@@ -80,24 +80,20 @@ static void mind_client(struct session_request *r, bool was_monitor)
     }
 }
 
-void session_run_handler(struct session *session,
-                         const struct command *command,
-                         const struct bytes *args,
-                         size_t arg_count,
-                         struct buf *reply)
+void session_run_handler(struct session *session, const struct txn_command *c, struct buf *reply)
 {
     struct server *s = session->server;
     session_measure(session, env_now_us(s->env));
     struct command_call call = {
-        .command = command,
-        .args = args,
-        .arg_count = arg_count,
+        .command = c->command,
+        .args = c->args,
+        .arg_count = c->arg_count,
         .resp = session->client.resp,
         .reply = reply,
         .client = &session->client,
         .server = &s->facts,
     };
-    enum command_result result = command->handler(&call);
+    enum command_result result = c->command->handler(&call);
     ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
 }
 
@@ -116,18 +112,14 @@ void session_finish_local(struct session_request *r)
 }
 
 /* Returns false if the command has to wait and must be run again. */
-static bool run_local(struct session_request *r,
-                      const struct command *command,
-                      const struct bytes *args,
-                      size_t arg_count)
+static bool run_local(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
     r->started_us = env_now_us(session->server->env);
     bool was_monitor = session->client.is_monitor;
-    session_run_handler(session, command, args, arg_count, &r->reply);
-    enum session_multi_next next = session_multi_mind(r, args, arg_count);
+    session_run_handler(session, c, &r->reply);
+    enum session_multi_next next = session_multi_mind(r, c);
     if (next == SESSION_MULTI_WAITS) {
-        session_request_release(r);
         return false;
     }
     mind_client(r, was_monitor);
@@ -138,18 +130,17 @@ static bool run_local(struct session_request *r,
 }
 
 /* Works like run_local. A wait ends with its client, which must not drop the earlier commands. */
-static bool run_locker(struct session_request *r, const struct bytes *args, size_t arg_count)
+static bool run_locker(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
     struct lock_order order;
-    bool is_good = session_lock_read(r, args, arg_count, &order);
+    bool is_good = session_lock_read(r, c, &order);
     if (is_good && order.wait_ms > 0 && session_pubsub_awaits_place(session)) {
-        session_request_release(r);
         return false;
     }
     mind_client(r, session->client.is_monitor);
     if (is_good) {
-        session_lock(r, &order, args, arg_count);
+        session_lock(r, &order, c);
     } else {
         session_finish(r, session->taken_us);
     }
@@ -164,19 +155,15 @@ static bool may_give(const struct session *session, const struct command *comman
            list_is_empty(&session->server->monitors);
 }
 
-static void route(struct session_request *r,
-                  const struct command *command,
-                  const struct bytes *args,
-                  size_t arg_count,
-                  struct buf *memory)
+static void route(struct session_request *r, const struct txn_command *c, struct buf *memory)
 {
     struct session *session = r->session;
     r->route = (struct router_request){
-        .command = command,
-        .args = args,
-        .arg_count = arg_count,
+        .command = c->command,
+        .args = c->args,
+        .arg_count = c->arg_count,
         .resp = session->client.resp,
-        .database = session->client.database,
+        .database = c->database,
         .stream = &session->stream,
         .reply = &r->reply,
         .memory = memory,
@@ -185,30 +172,28 @@ static void route(struct session_request *r,
     router_submit(session->server->router, &r->route);
 }
 
-static void submit(struct session_request *r,
-                   const struct command *command,
-                   const struct bytes *args,
-                   size_t arg_count)
+static void submit(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
     mind_client(r, session->client.is_monitor);
-    if ((command->flags & COMMAND_BLOCKING) != 0) {
-        session_block(r, args, arg_count);
+    if ((c->command->flags & COMMAND_BLOCKING) != 0) {
+        session_block(r, c);
         return;
     }
-    command = command_variant(command, args, arg_count);
+    struct txn_command variant = *c;
+    variant.command = command_variant(c->command, c->args, c->arg_count);
     struct buf memory;
     struct buf *given = NULL;
     buf_init(&memory, SIZE_MAX / 2);
-    if (may_give(session, command)) {
+    if (may_give(session, variant.command)) {
         input_give(&session->input, session->command_bytes, &memory);
         session->command_bytes = 0;
         given = &memory;
     }
-    if (txn_needs(session->server->router, command, args, arg_count)) {
-        session_multi_submit(r, command, args, arg_count, given);
+    if (txn_needs(session->server->router, variant.command, c->args, c->arg_count)) {
+        session_multi_submit(r, &variant, given);
     } else {
-        route(r, command, args, arg_count, given);
+        route(r, &variant, given);
     }
     buf_deinit(&memory);
 }
@@ -266,24 +251,21 @@ static void take_note(struct session_request *r, const struct bytes *args, size_
 }
 
 /* Finishes a command that cannot run. Its reply already has the error. */
-static bool reject(struct session_request *r, const struct bytes *args, size_t arg_count)
+static bool reject(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    command_stats_reject(&session->server->command_stats, command_find(args, arg_count));
-    session_multi_rejected(session, args, arg_count, &r->reply);
+    command_stats_reject(&session->server->command_stats, command_find(c->args, c->arg_count));
+    session_multi_rejected(session, c, &r->reply);
     mind_client(r, session->client.is_monitor);
     session_finish(r, session->taken_us);
     return true;
 }
 
 /* Queues a command inside MULTI. */
-static bool gather(struct session_request *r,
-                   const struct command *command,
-                   const struct bytes *args,
-                   size_t arg_count)
+static bool gather(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    session_multi_add(session, command, args, arg_count, &r->reply);
+    session_multi_add(session, c, &r->reply);
     r->is_of_multi = true;
     mind_client(r, session->client.is_monitor);
     session_finish(r, session->taken_us);
@@ -295,48 +277,38 @@ static bool is_queued(const struct session *session, const struct command *comma
     return session->client.is_multi && (command->flags & COMMAND_NOT_QUEUED) == 0;
 }
 
-static void sample_keys(struct session *session,
-                        const struct command *command,
-                        const struct bytes *args,
-                        size_t arg_count)
-{
-    hot_keys_sample(&session->server->hot_keys,
-                    command,
-                    args,
-                    command_own_arg_count(command, arg_count),
-                    session->client.is_multi ? session->multi.database : session->client.database);
-}
-
 /* Returns false if the command has to wait and must be run again. */
-static bool start(struct session_request *r,
-                  const struct command *command,
-                  const struct bytes *args,
-                  size_t arg_count)
+static bool start(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    if (command->policy != COMMAND_LOCAL && hot_keys_is_due(&session->server->hot_keys)) {
-        sample_keys(session, command, args, arg_count);
+    size_t own_count = command_own_arg_count(c->command, c->arg_count);
+    if (c->command->policy != COMMAND_LOCAL && hot_keys_is_due(&session->server->hot_keys)) {
+        hot_keys_sample(&session->server->hot_keys,
+                        c->command,
+                        c->args,
+                        own_count,
+                        session->client.is_multi ? session->multi.database : c->database);
     }
-    if (is_queued(session, command)) {
-        return gather(r, command, args, arg_count);
+    if (is_queued(session, c->command)) {
+        return gather(r, c);
     }
-    r->command = command;
-    take_note(r, args, command_own_arg_count(command, arg_count));
+    r->command = c->command;
+    take_note(r, c->args, own_count);
     if (tracker_has(session->client.tracker, TRACKING_ON)) {
-        session_tracking_read(r, &(struct txn_command){command, args, arg_count, 0}, 1);
+        session_tracking_read(r, c, 1);
     }
-    if (command->policy == COMMAND_LOCKER) {
-        if (!run_locker(r, args, arg_count)) {
+    if (c->command->policy == COMMAND_LOCKER) {
+        if (!run_locker(r, c)) {
             return false;
         }
-    } else if (command->policy != COMMAND_LOCAL) {
-        submit(r, command, args, arg_count);
-    } else if (!run_local(r, command, args, arg_count)) {
+    } else if (c->command->policy != COMMAND_LOCAL) {
+        submit(r, c);
+    } else if (!run_local(r, c)) {
         return false;
     }
     if (!session->is_closing) { /* closing has freed the arguments */
         /* This must be the last use of the arguments, because it may close this connection. */
-        session_monitor_feed(session, command, args, arg_count);
+        session_monitor_feed(session, c);
     }
     return true;
 }
@@ -352,60 +324,33 @@ static bool aborts_multi(struct bytes prepared)
            !resp_value_has_code(&v, "ERR") && !resp_value_has_code(&v, "NOSCRIPT");
 }
 
-static void answer_prepared(struct session_request *r,
-                            const struct command *command,
-                            struct bytes reply)
-{
-    struct session *session = r->session;
-    r->command = command;
-    r->started_us = session->taken_us;
-    buf_append_bytes(&r->reply, reply);
-    mind_client(r, session->client.is_monitor);
-    session_finish(r, env_now_us(session->server->env));
-}
-
 /* Works like start. What MULTI refuses must not be prepared, because that would carry it out. */
-static bool prepare_and_start(struct session_request *r,
-                              const struct command *command,
-                              const struct bytes *args,
-                              size_t arg_count)
+static bool prepare_and_start(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    if (is_queued(session, command) && catalog_has_effect(command)) {
-        return gather(r, command, args, arg_count);
+    if (is_queued(session, c->command) && catalog_has_effect(c->command)) {
+        return gather(r, c);
     }
-    const struct bytes *prepared = session_prepare(session, command, args, arg_count);
-    if (prepared == NULL) {
-        session_request_release(r);
+    /* CONFIG SET gets here because the password is the cluster's, unlike its other settings. */
+    bool sets_password = (c->command->flags & COMMAND_PREPARED) == 0;
+    struct txn_command prepared = *c;
+    prepared.command = sets_password ? &command_set_password : c->command;
+    if (!session_prepare(session, &prepared)) {
         return false;
     }
-    if (is_queued(session, command) && aborts_multi(prepared[arg_count])) {
+    struct bytes result = prepared.args[c->arg_count];
+    if (is_queued(session, c->command) && aborts_multi(result)) {
         reached("server: a script in MULTI cannot be looked up");
-        buf_append_bytes(&r->reply, prepared[arg_count]);
-        (void)reject(r, args, arg_count);
-    } else if (script_is_refusal(prepared[arg_count]) && !is_queued(session, command)) {
-        answer_prepared(r, command, prepared[arg_count]);
+        buf_append_bytes(&r->reply, result);
+        (void)reject(r, c);
+    } else if (sets_password || (script_is_refusal(result) && !is_queued(session, c->command))) {
+        r->command = c->command;
+        buf_append_bytes(&r->reply, result);
+        mind_client(r, session->client.is_monitor);
+        session_finish(r, env_now_us(session->server->env));
     } else {
-        (void)start(r, command, prepared, arg_count + 1);
+        (void)start(r, &prepared);
     }
-    session_prepare_end(session);
-    return true;
-}
-
-/* Works like start. The password is the cluster's, unlike the other settings of CONFIG SET. */
-static bool set_password(struct session_request *r,
-                         const struct command *command,
-                         const struct bytes *args,
-                         size_t arg_count)
-{
-    const struct bytes *prepared =
-        session_prepare(r->session, &command_set_password, args, arg_count);
-    if (prepared == NULL) {
-        session_request_release(r);
-        return false;
-    }
-    struct session *session = r->session;
-    answer_prepared(r, command, prepared[arg_count]);
     session_prepare_end(session);
     return true;
 }
@@ -435,26 +380,24 @@ static bool needs_place(const struct session *session, const struct command *com
 
 /* Decides whether a command may start now. `level_of` is the command whose level it needs. */
 static enum admission admit(struct session_request *r,
-                            const struct command *command,
-                            const struct command *level_of,
-                            const struct bytes *args,
-                            size_t arg_count)
+                            const struct txn_command *c,
+                            const struct command *level_of)
 {
     struct session *session = r->session;
-    enum admission admission = session_admit(session, command, args, arg_count, &r->reply);
+    enum admission admission = session_admit(session, c, &r->reply);
     if (admission != ADMISSION_GRANTED) {
         return admission;
     }
-    bool listens = command_listens(command, args, arg_count);
-    if ((needs_place(session, command) && session_pubsub_awaits_place(session)) ||
+    bool listens = command_listens(c->command, c->args, c->arg_count);
+    if ((needs_place(session, c->command) && session_pubsub_awaits_place(session)) ||
         session_level_awaits(session, level_of, listens)) {
         return ADMISSION_WAITS;
     }
-    if (!command_fits_subscriber(command, &session->client, &r->reply) ||
+    if (!command_fits_subscriber(c->command, &session->client, &r->reply) ||
         !server_level_permits(session->server, level_of, listens, &r->reply)) {
         return ADMISSION_REFUSED;
     }
-    if (arg_count > LIMIT_OLD_ARGUMENTS && session->server->level < LEVEL_LARGE) {
+    if (c->arg_count > LIMIT_OLD_ARGUMENTS && session->server->level < LEVEL_LARGE) {
         resp_write_errorf(&r->reply,
                           "ERR a command has at most %u arguments until all nodes are upgraded "
                           "to level %u",
@@ -462,24 +405,51 @@ static enum admission admit(struct session_request *r,
                           (unsigned)LEVEL_LARGE);
         return ADMISSION_REFUSED;
     }
-    if ((command->flags & COMMAND_GUARDS) != 0 && !session->client.is_multi) {
+    if ((c->command->flags & COMMAND_GUARDS) != 0 && !session->client.is_multi) {
         resp_write_errorf(&r->reply,
                           "ERR '%s' guards nothing outside MULTI or a script",
-                          command->name);
+                          c->command->name);
         return ADMISSION_REFUSED;
     }
-    session->client.last_command = command;
-    if (must_postpone(session, command)) {
+    session->client.last_command = c->command;
+    if (must_postpone(session, c->command)) {
         reached("server: command held by a pause");
         session->is_postponed = true;
         return ADMISSION_WAITS;
     }
-    if (session_awaits_password(session, command, args, arg_count) ||
-        (is_of_pubsub(session, command) && session_pubsub_awaits_backlog(session))) {
+    if (session_awaits_password(session, c) ||
+        (is_of_pubsub(session, c->command) && session_pubsub_awaits_backlog(session))) {
         return ADMISSION_WAITS;
     }
-    session_audit(session, command, args, arg_count);
+    session_audit(session, c);
     return ADMISSION_GRANTED;
+}
+
+/* Works like start. A command that is NULL is invalid, and the reply has the error. */
+static bool admit_and_start(struct session_request *r, const struct txn_command *c)
+{
+    struct session *session = r->session;
+    if (c->command == NULL) {
+        return reject(r, c);
+    }
+    /* What the catalog has begun has been admitted, and may have had its effect. */
+    if (session_prepare_has_begun(session)) {
+        return prepare_and_start(r, c);
+    }
+    bool sets_password =
+        !is_queued(session, c->command) &&
+        command_sets_password(c->command, c->args, c->arg_count, &session->server->acl);
+    enum admission admission = admit(r, c, sets_password ? &command_set_password : c->command);
+    if (admission == ADMISSION_WAITS) {
+        return false;
+    }
+    if (admission == ADMISSION_REFUSED) {
+        session_forget_password(session);
+        session->pubsub.ticket = 0;
+        return reject(r, c);
+    }
+    bool needs_catalog = sets_password || (c->command->flags & COMMAND_PREPARED) != 0;
+    return needs_catalog ? prepare_and_start(r, c) : start(r, c);
 }
 
 /* Returns false if the command has to wait and must be run again. */
@@ -494,33 +464,13 @@ static bool run_command(struct session *session, const struct bytes *args, size_
     }
     struct session_request *r = session_request_create(session);
     const struct command *command = command_resolve(args, arg_count, &r->reply);
+    session->current = (struct txn_command){command, args, arg_count, session->client.database};
     session->pubsub.awaits_place = false;
-    if (command == NULL) {
-        return reject(r, args, arg_count);
+    if (admit_and_start(r, &session->current)) {
+        return true;
     }
-    bool is_prepared = (command->flags & COMMAND_PREPARED) != 0;
-    /* What the catalog has begun has been admitted, and may have had its effect. */
-    if (!session_prepare_has_begun(session)) {
-        bool sets_password = !is_queued(session, command) &&
-                             command_sets_password(command, args, arg_count, &session->server->acl);
-        switch (
-            admit(r, command, sets_password ? &command_set_password : command, args, arg_count)) {
-        case ADMISSION_WAITS:
-            session_request_release(r);
-            return false;
-        case ADMISSION_REFUSED:
-            session_forget_password(session);
-            session->pubsub.ticket = 0;
-            return reject(r, args, arg_count);
-        case ADMISSION_GRANTED:
-            break;
-        }
-        if (!is_prepared && !sets_password) {
-            return start(r, command, args, arg_count);
-        }
-    }
-    return is_prepared ? prepare_and_start(r, command, args, arg_count)
-                       : set_password(r, command, args, arg_count);
+    session_request_release(r);
+    return false;
 }
 
 /* Reports a protocol error, which is the connection's last reply. */
@@ -600,8 +550,7 @@ static void pass_command(struct session *session)
 static void run_next_piece(struct session *session)
 {
     struct session_request *r = session_request_create(session);
-    const struct command *command = session->client.last_command;
-    session_run_handler(session, command, session->args, session->arg_count, &r->reply);
+    session_run_handler(session, &session->current, &r->reply);
     session_finish_local(r);
     pass_command(session);
 }
@@ -634,8 +583,6 @@ static bool take_next(struct session *session)
         return false;
     case RESP_PARSE_COMMAND:
         session->command_bytes = used;
-        session->args = args;
-        session->arg_count = arg_count;
         s->steps += COMMAND_STEPS + arg_count * ARGUMENT_STEPS;
         if (arg_count == 0 || run_command(session, args, arg_count)) {
             pass_command(session);

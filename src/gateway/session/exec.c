@@ -1,5 +1,4 @@
-#include "gateway/session/exec.h"
-
+/* This file hands a connection's EXEC and WATCH to src/gateway/txn. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "gateway/session/internal.h"
@@ -93,11 +92,8 @@ void session_watch_start(struct session_request *r,
     w->epoch = multi->epoch;
     uint8_t *at = w->bytes;
     for (size_t i = 0; i < count; i++) {
-        if (keys[i].size > 0) {
-            memcpy(at, keys[i].data, keys[i].size);
-        }
-        w->keys[i] = (struct txn_key){.database = session->client.database,
-                                      .key = bytes_of(at, keys[i].size)};
+        w->keys[i] =
+            (struct txn_key){.database = session->client.database, .key = bytes_copy(at, keys[i])};
         at += keys[i].size;
     }
     multi->watches_pending++;
@@ -179,7 +175,7 @@ static void run_local(struct session *session, const struct txn_command *c, stru
     uint64_t sleep_us = session->client.sleep_us; /* requested by earlier commands */
     session->client.sleep_us = 0;
     session->client.is_executing = true;
-    session_run_handler(session, c->command, c->args, c->arg_count, reply);
+    session_run_handler(session, c, reply);
     session->client.is_executing = false;
     session->client.wish = CLIENT_WISH_NONE; /* UNWATCH has nothing left to clear */
     session->client.sleep_us += sleep_us;
@@ -414,7 +410,7 @@ static void show_to_monitors(struct session_exec *e)
     for (size_t i = 0; i < e->count; i++) {
         const struct txn_command *c = &e->commands[i];
         session->client.database = c->database;
-        session_monitor_feed(session, c->command, c->args, c->arg_count);
+        session_monitor_feed(session, c);
     }
     session->client.database = database;
 }
@@ -474,16 +470,13 @@ enum session_multi_next session_exec_start(struct session_request *r)
 /* ---- a single command ------------------------------------------------------------------------ */
 
 void session_multi_submit(struct session_request *r,
-                          const struct command *command,
-                          const struct bytes *args,
-                          size_t arg_count,
+                          const struct txn_command *c,
                           struct buf *memory)
 {
     struct session *session = r->session;
     struct session_exec *e = create(r);
-    struct txn_command one = {command, args, arg_count, session->client.database};
     e->request = (struct txn_request){
-        .commands = &one,
+        .commands = c,
         .command_count = 1,
         .memory = memory,
         .resp = session->client.resp,

@@ -40,11 +40,7 @@ void session_destroy_if_unused(struct session *session);
 
 /* dispatch.c */
 /* Runs a LOCAL command and appends its reply. The command may set client.sleep_us. */
-void session_run_handler(struct session *session,
-                         const struct command *command,
-                         const struct bytes *args,
-                         size_t arg_count,
-                         struct buf *reply);
+void session_run_handler(struct session *session, const struct txn_command *c, struct buf *reply);
 /* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
 void session_finish_local(struct session_request *r);
 bool session_has_unrun_input(const struct session *session);
@@ -63,9 +59,7 @@ enum admission {
     ADMISSION_WAITS,   /* The command must be run again. */
 };
 enum admission session_admit(struct session *session,
-                             const struct command *command,
-                             const struct bytes *args,
-                             size_t arg_count,
+                             const struct txn_command *c,
                              struct buf *reply);
 /* These two return false after writing the error. */
 MUST_CHECK bool session_may_exec(struct session *session, struct buf *reply);
@@ -76,28 +70,20 @@ MUST_CHECK bool session_may_use_owner(const struct session *session,
 uint32_t session_user_mark(const struct session *session);
 void session_log_denial(struct session *session, const struct verdict *v, const char *context);
 /* Returns true if the command has to wait for scrypt, and must be run again. */
-bool session_awaits_password(struct session *session,
-                             const struct command *command,
-                             const struct bytes *args,
-                             size_t arg_count);
+bool session_awaits_password(struct session *session, const struct txn_command *c);
 void session_forget_password(struct session *session);
 
 /* audit.c */
-void session_audit(const struct session *session,
-                   const struct command *command,
-                   const struct bytes *args,
-                   size_t arg_count);
+void session_audit(const struct session *session, const struct txn_command *c);
 
 /* lock.c */
 /* Parses a LOCKER command. Returns false after writing the error. */
 MUST_CHECK bool session_lock_read(struct session_request *r,
-                                  const struct bytes *args,
-                                  size_t arg_count,
+                                  const struct txn_command *c,
                                   struct lock_order *out_order);
 void session_lock(struct session_request *r,
                   const struct lock_order *order,
-                  const struct bytes *args,
-                  size_t arg_count);
+                  const struct txn_command *c);
 void session_lock_deinit(struct session *session);
 
 /* blocking.c */
@@ -113,7 +99,7 @@ struct bytes *session_copy_args(const struct bytes *args, size_t arg_count, size
 /* Lets a pop go on that has had its notice while the users were not current. */
 void session_block_mind_users(struct session *session);
 /* Starts a blocking pop, which must follow the connection's earlier commands. */
-void session_block(struct session_request *r, const struct bytes *args, size_t arg_count);
+void session_block(struct session_request *r, const struct txn_command *c);
 /*
  * Ends the connection's wait, if it has one, with this static error text or with nil. A pop that is
  * under way is finished first, and its element takes their place. A named lock is given back.
@@ -151,13 +137,10 @@ bool server_level_permits(const struct server *s,
 /* prepare.c */
 void session_prepare_deinit(struct session *session);
 /*
- * Returns the arguments with the prepared one behind them, valid until session_prepare_end. NULL
- * means that the command has to wait, and must be run again.
+ * Adds the prepared argument to the command, where it is valid until session_prepare_end. Returns
+ * false if the command has to wait, and must be run again.
  */
-const struct bytes *session_prepare(struct session *session,
-                                    const struct command *command,
-                                    const struct bytes *args,
-                                    size_t arg_count);
+bool session_prepare(struct session *session, struct txn_command *c);
 void session_prepare_end(struct session *session);
 /* Returns whether the catalog is at work on the next command, and whether it has begun to be. */
 bool session_prepare_waits(const struct session *session);
@@ -232,10 +215,7 @@ void session_monitor_stop(struct session *session);
 /* Shows a call of a script to the monitors. It closes none before the end of the turn. */
 void session_monitor_feed_line(struct server *s, struct bytes text);
 /* Shows a command of `from` to the monitors. May close any monitor, including `from`. */
-void session_monitor_feed(struct session *from,
-                          const struct command *command,
-                          const struct bytes *args,
-                          size_t arg_count);
+void session_monitor_feed(struct session *from, const struct txn_command *c);
 
 void server_monitors_init(struct server *s);
 

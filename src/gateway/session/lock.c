@@ -8,14 +8,13 @@ static struct bytes id_key(const uint64_t *id)
 }
 
 bool session_lock_read(struct session_request *r,
-                       const struct bytes *args,
-                       size_t arg_count,
+                       const struct txn_command *c,
                        struct lock_order *out_order)
 {
     struct command_call call = {
         .command = r->command,
-        .args = args,
-        .arg_count = arg_count,
+        .args = c->args,
+        .arg_count = c->arg_count,
         .reply = &r->reply,
         .order = out_order,
     };
@@ -50,8 +49,7 @@ static void on_done(struct locker_request *request)
 
 void session_lock(struct session_request *r,
                   const struct lock_order *order,
-                  const struct bytes *args,
-                  size_t arg_count)
+                  const struct txn_command *c)
 {
     struct session *session = r->session;
     struct server *s = session->server;
@@ -75,8 +73,8 @@ void session_lock(struct session_request *r,
         session->locking = r;
         session->awaits_lock = order->wait_ms > 0;
         session->lock_args =
-            session->awaits_lock ? session_copy_args(args, arg_count, &(size_t){0}) : NULL;
-        session->lock_arg_count = arg_count;
+            session->awaits_lock ? session_copy_args(c->args, c->arg_count, &(size_t){0}) : NULL;
+        session->lock_arg_count = c->arg_count;
         session_block_mind_end(session);
         break;
     case LOCKER_IN_ORDER:

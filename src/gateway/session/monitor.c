@@ -68,22 +68,19 @@ static void end_line(struct server *s, bool may_close)
     buf_clear(&s->monitor_line, LINE_BYTES_KEPT);
 }
 
-void session_monitor_feed(struct session *from,
-                          const struct command *command,
-                          const struct bytes *args,
-                          size_t arg_count)
+void session_monitor_feed(struct session *from, const struct txn_command *c)
 {
     struct server *s = from->server;
     /* Redis flags a script as skipped only because it shows it earlier than other commands. */
-    bool is_hidden = (command->flags & (COMMAND_ADMIN | COMMAND_SKIP_MONITOR)) != 0 &&
-                     (command->flags & COMMAND_SCRIPT) == 0;
+    bool is_hidden = (c->command->flags & (COMMAND_ADMIN | COMMAND_SKIP_MONITOR)) != 0 &&
+                     (c->command->flags & COMMAND_SCRIPT) == 0;
     if (list_is_empty(&s->monitors) || is_hidden) {
         return;
     }
     struct command_call call = {
-        .command = command,
-        .args = args,
-        .arg_count = command_own_arg_count(command, arg_count),
+        .command = c->command,
+        .args = c->args,
+        .arg_count = command_own_arg_count(c->command, c->arg_count),
         .database = from->client.database,
     };
     begin_line(s);

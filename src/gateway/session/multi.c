@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "gateway/session/exec.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 
@@ -60,12 +59,9 @@ static void abort_multi(struct session *session)
     multi_queue_clear(&session->multi.queue);
 }
 
-void session_multi_rejected(struct session *session,
-                            const struct bytes *args,
-                            size_t arg_count,
-                            struct buf *reply)
+void session_multi_rejected(struct session *session, const struct txn_command *c, struct buf *reply)
 {
-    if (bytes_equal_nocase(args[0], "exec")) {
+    if (bytes_equal_nocase(c->args[0], "exec")) {
         char text[256];
         size_t prefix = reply->data[1] == 'E' ? sizeof "-ERR " - 1 : 1;
         ensure(reply->size > prefix + 2);
@@ -80,7 +76,7 @@ void session_multi_rejected(struct session *session,
         session_multi_forget(session);
     } else if (session->client.is_multi) {
         abort_multi(session);
-    } else if (arg_count > 1 && bytes_equal_nocase(args[0], "watch")) {
+    } else if (c->arg_count > 1 && bytes_equal_nocase(c->args[0], "watch")) {
         session->multi.is_watch_failed = true; /* Its keys are not guarded (SERVER-15). */
     }
 }
@@ -128,17 +124,13 @@ static void mind_select(struct session_multi *multi,
     }
 }
 
-void session_multi_add(struct session *session,
-                       const struct command *command,
-                       const struct bytes *args,
-                       size_t arg_count,
-                       struct buf *reply)
+void session_multi_add(struct session *session, const struct txn_command *c, struct buf *reply)
 {
     struct session_multi *multi = &session->multi;
-    struct txn_command queued = {command, args, arg_count, multi->database};
-    const char *why = refuse(session, command, args);
+    struct txn_command queued = {c->command, c->args, c->arg_count, multi->database};
+    const char *why = refuse(session, c->command, c->args);
     if (why != NULL) {
-        command_stats_reject(&session->server->command_stats, command);
+        command_stats_reject(&session->server->command_stats, c->command);
         abort_multi(session);
         resp_write_error(reply, why);
         return;
@@ -153,7 +145,7 @@ void session_multi_add(struct session *session,
             (unsigned)LIMIT_MULTI_BYTES);
         return;
     }
-    mind_select(multi, command, args);
+    mind_select(multi, c->command, c->args);
     resp_write_simple(reply, "QUEUED");
 }
 
@@ -191,21 +183,19 @@ static enum session_multi_next exec(struct session_request *r)
         return SESSION_MULTI_ANSWERED;
     }
     if (!session_may_exec(session, &r->reply)) {
-        session_multi_rejected(session, (struct bytes[]){bytes_of_text("exec")}, 1, &r->reply);
+        session_multi_rejected(session, &session->current, &r->reply);
         return SESSION_MULTI_ANSWERED;
     }
     return session_exec_start(r);
 }
 
-static enum session_multi_next watch(struct session_request *r,
-                                     const struct bytes *args,
-                                     size_t arg_count)
+static enum session_multi_next watch(struct session_request *r, const struct txn_command *c)
 {
     const struct session_multi *multi = &r->session->multi;
-    size_t count = arg_count - 1;
+    size_t count = c->arg_count - 1;
     size_t bytes = 0;
-    for (size_t i = 1; i < arg_count; i++) {
-        bytes += args[i].size;
+    for (size_t i = 1; i < c->arg_count; i++) {
+        bytes += c->args[i].size;
     }
     if (multi->watches.count + multi->keys_pending + count > LIMIT_WATCH_KEYS ||
         watch_list_bytes(&multi->watches) + multi->bytes_pending + bytes > LIMIT_WATCH_BYTES) {
@@ -216,13 +206,11 @@ static enum session_multi_next watch(struct session_request *r,
                           LIMIT_WATCH_BYTES);
         return SESSION_MULTI_ANSWERED;
     }
-    session_watch_start(r, args + 1, count, bytes);
+    session_watch_start(r, c->args + 1, count, bytes);
     return SESSION_MULTI_GOES_ON;
 }
 
-enum session_multi_next session_multi_mind(struct session_request *r,
-                                           const struct bytes *args,
-                                           size_t arg_count)
+enum session_multi_next session_multi_mind(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
     enum client_wish wish = session->client.wish;
@@ -244,7 +232,7 @@ enum session_multi_next session_multi_mind(struct session_request *r,
         unwatch(session);
         return SESSION_MULTI_ANSWERED;
     case CLIENT_WISH_WATCH:
-        return watch(r, args, arg_count);
+        return watch(r, c);
     case CLIENT_WISH_EXEC:
         return exec(r);
     }

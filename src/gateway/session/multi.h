@@ -34,15 +34,10 @@ void session_multi_forget(struct session *session);
  * Notes that a command was refused before it ran, so that EXEC does not run the others without it.
  */
 void session_multi_rejected(struct session *session,
-                            const struct bytes *args,
-                            size_t arg_count,
+                            const struct txn_command *c,
                             struct buf *reply);
 /* Queues a command inside MULTI and writes its reply: QUEUED or an error. */
-void session_multi_add(struct session *session,
-                       const struct command *command,
-                       const struct bytes *args,
-                       size_t arg_count,
-                       struct buf *reply);
+void session_multi_add(struct session *session, const struct txn_command *c, struct buf *reply);
 
 enum session_multi_next {
     SESSION_MULTI_ANSWERED, /* the reply is complete */
@@ -50,18 +45,21 @@ enum session_multi_next {
     SESSION_MULTI_WAITS,    /* leave the command in the input and run it again later */
 };
 /* Carries out the action that the command's handler requested in client.wish. */
-enum session_multi_next session_multi_mind(struct session_request *r,
-                                           const struct bytes *args,
-                                           size_t arg_count);
+enum session_multi_next session_multi_mind(struct session_request *r, const struct txn_command *c);
 
+/* Starts EXEC. The queued commands and watched keys move from the connection into r. */
+enum session_multi_next session_exec_start(struct session_request *r);
+/* Starts a WATCH of keys whose sizes add up to `bytes`. session_finish is called later. */
+void session_watch_start(struct session_request *r,
+                         const struct bytes *keys,
+                         size_t count,
+                         size_t bytes);
 /*
  * Runs one command as a transaction (txn_needs). session_finish is called later. `memory` is that
  * of struct txn_request.
  */
 void session_multi_submit(struct session_request *r,
-                          const struct command *command,
-                          const struct bytes *args,
-                          size_t arg_count,
+                          const struct txn_command *c,
                           struct buf *memory);
 
 /* These free a request's transaction or WATCH state. They accept NULL. */

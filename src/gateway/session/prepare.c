@@ -67,36 +67,35 @@ bool session_prepare_has_effect(const struct session *session)
     return session_prepare_has_begun(session) && session->preparation->has_effect;
 }
 
-const struct bytes *session_prepare(struct session *session,
-                                    const struct command *command,
-                                    const struct bytes *args,
-                                    size_t arg_count)
+bool session_prepare(struct session *session, struct txn_command *c)
 {
     struct preparation *p = preparation_of(session);
     if (p->state == PREPARATION_NONE) {
         p->request.resp = session->client.resp;
-        p->has_effect = (command->flags & COMMAND_SCRIPT) == 0 && catalog_has_effect(command);
+        p->has_effect = (c->command->flags & COMMAND_SCRIPT) == 0 && catalog_has_effect(c->command);
         bool is_done = catalog_prepare(session->server->options.catalog,
                                        &p->request,
-                                       command,
-                                       args,
-                                       arg_count);
+                                       c->command,
+                                       c->args,
+                                       c->arg_count);
         p->state = is_done ? PREPARATION_DONE : PREPARATION_WAITING;
     }
     if (p->state != PREPARATION_DONE) {
-        return NULL;
+        return false;
     }
-    if ((command->flags & COMMAND_SCRIPT) != 0) {
+    if ((c->command->flags & COMMAND_SCRIPT) != 0) {
         script_program_restrict(&p->request.prepared, buf_bytes(&session->client.user->rights));
         script_program_ask(&p->request.prepared, session_trace_parts(session));
     }
-    if (arg_count >= p->capacity) {
-        p->capacity = arg_count + 1;
+    if (c->arg_count >= p->capacity) {
+        p->capacity = c->arg_count + 1;
         p->args = mem_realloc(p->args, p->capacity * sizeof p->args[0]);
     }
-    memcpy(p->args, args, arg_count * sizeof p->args[0]);
-    p->args[arg_count] = buf_bytes(&p->request.prepared);
-    return p->args;
+    memcpy(p->args, c->args, c->arg_count * sizeof p->args[0]);
+    p->args[c->arg_count] = buf_bytes(&p->request.prepared);
+    c->args = p->args;
+    c->arg_count++;
+    return true;
 }
 
 void session_prepare_end(struct session *session)

@@ -68,9 +68,8 @@ struct session {
     struct resp_parser parser;
     struct input input;
     size_t command_bytes; /* size of the current command in the input */
-    /* While client.names_done is not 0, these are its arguments, which stay in the input. */
-    const struct bytes *args;
-    size_t arg_count;
+    /* The last command that was offered. Its arguments stay valid while client.names_done > 0. */
+    struct txn_command current;
     struct output output;
     struct router_stream stream;
     struct session_multi multi;
