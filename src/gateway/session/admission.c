@@ -58,8 +58,8 @@ static bool has_waited_enough(const struct session *session, const struct comman
     const struct server *s = session->server;
     bool asks_for_state = command->container != NULL && strcmp(command->container, "dougong") == 0;
     return s->missing != NULL && (asks_for_state || (command->flags & COMMAND_NO_AUTH) != 0) &&
-           session->level_wait != LEVEL_WAIT_NONE &&
-           env_now_us(s->env) - session->level_wait_us >= OUTAGE_WAIT_US;
+           session->deadline.is_set &&
+           env_now_us(s->env) - session->deadline.set_us >= OUTAGE_WAIT_US;
 }
 
 static void refuse_without_users(const struct server *s, struct buf *reply)
@@ -166,11 +166,14 @@ bool session_may_use_owner(const struct session *session, struct bytes owner, st
 
 /* ---- passwords ------------------------------------------------------------------------------- */
 
+struct password_check {
+    struct hashing hashing;
+    struct session *session;
+};
+
 static void on_hashed(struct hashing *h)
 {
-    struct password_check *check = container_of(h, struct password_check, hashing);
-    check->is_done = true;
-    session_mark_dirty(check->session);
+    session_wait_resume(container_of(h, struct password_check, hashing)->session, AWAIT_PASSWORD);
 }
 
 /* Each host has its turn with each user. */
@@ -193,7 +196,7 @@ bool session_awaits_password(struct session *session, const struct txn_command *
     }
     struct user *user = users_find(&acl->users, credentials.user);
     if (user != NULL && credentials_digest(&credentials, &digest)) {
-        if (check != NULL && check->is_done && salt_equal(&check->hashing.salt, &user->salt)) {
+        if (check != NULL && salt_equal(&check->hashing.salt, &user->salt)) {
             acl_remember(acl, user, &check->hashing.digest, &check->hashing.hash);
         } else {
             (void)acl_knows_password(acl, user, &digest, &is_sure);
@@ -210,6 +213,7 @@ bool session_awaits_password(struct session *session, const struct txn_command *
             .source = source_of(&session->client, credentials.user),
             .done = on_hashed,
         };
+        session_wait_begin(session, AWAIT_PASSWORD, NULL);
         hasher_submit(&acl->hasher, &check->hashing);
     }
     return !is_sure;
@@ -221,6 +225,7 @@ void session_forget_password(struct session *session)
         hasher_cancel(&session->password_check->hashing);
         mem_free(session->password_check);
         session->password_check = NULL;
+        session_wait_end(session, AWAIT_PASSWORD);
     }
 }
 
@@ -231,9 +236,9 @@ static bool is_topic_allowed(void *ctx, struct topic_name topic)
     return rights_allow_topic(rights_of(ctx), topic);
 }
 
-static bool has_rights_for(const struct session *session, const struct txn_command *c)
+static bool has_rights_for(const struct session *session, struct txn_command c)
 {
-    return command_may(rights_of(session), c->command, c->args, c->arg_count).reason == DENIAL_NONE;
+    return command_may(rights_of(session), c.command, c.args, c.arg_count).reason == DENIAL_NONE;
 }
 
 /* The names that a SUBSCRIBE has yet to confirm count like those that it has. */
@@ -242,7 +247,7 @@ static bool may_finish_command(struct session *session)
     if (session->client.names_done == 0 || session->client.must_close || session->is_gone) {
         return true; /* Nothing more will run, and the arguments may be gone. */
     }
-    return has_rights_for(session, &session->current);
+    return has_rights_for(session, session->current);
 }
 
 static bool may_go_on_listening(struct session *session)
@@ -257,15 +262,15 @@ static bool may_go_on_listening(struct session *session)
 
 static void mind_other_rights(struct session *session)
 {
-    struct txn_command awaited;
     session->multi.has_other_rights = session->multi.queue.count > 0;
     if (!may_go_on_listening(session)) {
         reached("server: a listener has lost its rights");
         session_close(session);
-    } else if (session_awaited_command(session, &awaited) && !has_rights_for(session, &awaited)) {
+    } else if (session_is_blocked(session) &&
+               !has_rights_for(session, session_blocked_command(session))) {
         reached("server: a waiter has lost its rights");
-        session_unblock(session,
-                        "NOPERM this user has lost the permissions for what it waited for");
+        session_interrupt(session,
+                          "NOPERM this user has lost the permissions for what it waited for");
     }
 }
 

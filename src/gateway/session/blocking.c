@@ -28,14 +28,11 @@ struct session_block {
     struct waiter waiter;
     struct txn_request txn; /* replaces request->route for keys in several groups */
     struct blocking_pop pop;
-    struct env_timer hold_timer; /* limits how long it is held once its time is up */
     enum block_state state;
     bool is_held;      /* It has a notice, but its user may have lost the rights (ACL-4). */
     bool is_over;      /* No further pop starts. */
     const char *error; /* It is answered then, if not NULL, in the place of nil. */
-    size_t size;
-    size_t arg_count;
-    struct bytes *args;
+    size_t size;       /* with the arguments */
 };
 
 static struct waits *waits_of(const struct session *session)
@@ -43,54 +40,11 @@ static struct waits *waits_of(const struct session *session)
     return session->server->options.waits;
 }
 
-struct bytes *session_copy_args(const struct bytes *args, size_t arg_count, size_t *out_size)
-{
-    *out_size = arg_count * sizeof args[0];
-    for (size_t i = 0; i < arg_count; i++) {
-        *out_size += args[i].size;
-    }
-    struct bytes *copy = mem_alloc(*out_size);
-    uint8_t *at = (uint8_t *)(copy + arg_count);
-    for (size_t i = 0; i < arg_count; at += args[i++].size) {
-        copy[i] = bytes_copy(at, args[i]);
-    }
-    return copy;
-}
-
-static struct session_block *block_create(const struct bytes *args, size_t arg_count)
-{
-    struct session_block *b = mem_alloc_zero(sizeof *b);
-    b->args = session_copy_args(args, arg_count, &b->size);
-    b->size += sizeof *b;
-    b->arg_count = arg_count;
-    return b;
-}
-
-static void block_destroy(struct session_block *b)
-{
-    mem_free(b->args);
-    mem_free(b);
-}
-
-bool session_awaited_command(const struct session *session, struct txn_command *out)
-{
-    const struct session_block *b = session->block;
-    if (b != NULL) {
-        *out = (struct txn_command){b->request->command, b->args, b->arg_count, 0};
-    } else if (session->awaits_lock) {
-        *out = (struct txn_command){session->locking->command,
-                                    session->lock_args,
-                                    session->lock_arg_count,
-                                    0};
-    }
-    return session_is_blocked(session);
-}
-
 void session_block_deinit(struct session *session)
 {
     if (session->block != NULL) {
         waits_end(waits_of(session), &session->block->waiter);
-        block_destroy(session->block);
+        mem_free(session->block);
         session->block = NULL;
     }
 }
@@ -109,7 +63,7 @@ static void finish(struct session_block *b)
     struct session *session = r->session;
     session->client.active_us = env_now_us(session->server->env);
     r->started_us = b->state == BLOCK_ASLEEP ? session->client.active_us : r->started_us;
-    env_timer_stop(session->server->env, &b->hold_timer);
+    session_wait_end(session, AWAIT_KEY);
     session_block_deinit(session);
     session_finish(r, session->client.active_us);
 }
@@ -168,13 +122,13 @@ static void submit(struct session_block *b, const struct txn_command *c)
 
 static void pop(struct session_block *b)
 {
-    const struct session_request *r = b->request;
+    struct session *session = b->request->session;
+    struct txn_command c = session_blocked_command(session);
     if (waiter_has_slept(&b->waiter)) {
-        b->args[b->pop.timeout_at] = bytes_of_text(BLOCKING_HAS_SLEPT);
+        session->wait.args[b->pop.timeout_at] = bytes_of_text(BLOCKING_HAS_SLEPT);
     }
     b->state = BLOCK_POPPING;
-    submit(b,
-           &(struct txn_command){r->command, b->args, b->arg_count, r->session->client.database});
+    submit(b, &c);
 }
 
 /* Whatever precedes the keys stands in for the name of EXISTS, which is not sent. */
@@ -182,18 +136,12 @@ static void look(struct session_block *b)
 {
     struct txn_command exists = {
         .command = command_by_id(COMMAND_ID_EXISTS),
-        .args = b->args + b->pop.first_key - 1,
+        .args = b->request->session->wait.args + b->pop.first_key - 1,
         .arg_count = b->pop.key_count + 1,
         .database = b->request->session->client.database,
     };
     b->state = BLOCK_LOOKING;
     submit(b, &exists);
-}
-
-static void on_held_too_long(struct env_timer *timer)
-{
-    session_unblock(container_of(timer, struct session_block, hold_timer)->request->session,
-                    SESSION_USERS_UNKNOWN);
 }
 
 static void after_look(struct session_block *b, const struct resp_value *reply)
@@ -207,8 +155,7 @@ static void after_look(struct session_block *b, const struct resp_value *reply)
     } else if (!acl_is_current(&s->acl, env_now_us(s->env))) {
         b->state = BLOCK_ASLEEP;
         b->is_held = s->awaits_users = true;
-        b->hold_timer.cb = on_held_too_long;
-        env_timer_start(s->env, &b->hold_timer, router_request_timeout_ms(s->router));
+        session_wait_limit(b->request->session, router_request_timeout_ms(s->router));
     } else {
         reached("server: a waiter finds a key when its time is up");
         pop(b);
@@ -293,15 +240,9 @@ static void on_timed_out(struct waiter *waiter)
     }
 }
 
-void session_unblock(struct session *session, const char *error)
+void session_block_interrupt(struct session *session, const char *error)
 {
     struct session_block *b = session->block;
-    if (session->awaits_lock) {
-        locker_interrupt(&session->locking->lock, error);
-    }
-    if (b == NULL) {
-        return;
-    }
     b->is_over = true;
     b->error = error;
     if (b->state == BLOCK_ASLEEP) {
@@ -309,19 +250,11 @@ void session_unblock(struct session *session, const char *error)
     }
 }
 
-static void end_wait_and_connection(struct session *session)
-{
-    session->is_gone = true;
-    session->client.must_close = true;
-    session_unblock(session, NULL);
-}
-
 void session_block_mind_end(struct session *session)
 {
     if (session_is_blocked(session) && session->has_ended && !session->is_gone) {
         reached("server: a waiter has left");
-        end_wait_and_connection(session);
-        router_stream_drop(session->server->router, &session->stream);
+        session_end_blocked(session, true);
     }
 }
 
@@ -337,33 +270,25 @@ void session_stop_pop(struct session *session)
     if (session->block == NULL || session->is_gone) {
         return;
     }
+    struct txn_command c = session_blocked_command(session);
+    bool is_routed =
+        session->block->state != BLOCK_ASLEEP && !txn_needs(router, c.command, c.args, c.arg_count);
     session->is_parked = true;
-    end_wait_and_connection(session);
-    const struct session_block *b = session->block;
-    if (b != NULL && !txn_needs(router, b->request->command, b->args, b->arg_count)) {
-        router_stream_drop(router, &session->stream);
-    }
-}
-
-void session_stop_lock_wait(struct session *session)
-{
-    if (session->awaits_lock && !session->is_gone) {
-        end_wait_and_connection(session);
-        router_stream_drop(session->server->router, &session->stream);
-    }
+    session_end_blocked(session, is_routed);
 }
 
 bool session_block_ends_silently(const struct session *session)
 {
     const struct session_block *b = session->block;
-    return session->is_gone && (session->awaits_lock || (b != NULL && b->state == BLOCK_LOOKING));
+    return session->is_gone &&
+           (session->wait.cause == AWAIT_LOCK || (b != NULL && b->state == BLOCK_LOOKING));
 }
 
 /* ---- beginning ------------------------------------------------------------------------------- */
 
 static bool begin_waiting(struct session *session, struct session_block *b)
 {
-    const struct bytes *keys = b->args + b->pop.first_key;
+    const struct bytes *keys = session->wait.args + b->pop.first_key;
     struct wait_name *names = mem_alloc(b->pop.key_count * sizeof names[0]);
     struct buf text;
     buf_init(&text, SIZE_MAX / 2);
@@ -390,9 +315,10 @@ static bool begin_waiting(struct session *session, struct session_block *b)
 void session_block(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    struct session_block *b = block_create(c->args, c->arg_count);
+    struct session_block *b = mem_alloc_zero(sizeof *b);
     const char *error = blocking_pop_read(r->command, c->args, c->arg_count, &b->pop);
     b->request = r;
+    b->size = sizeof *b + session_wait_block(r, AWAIT_KEY, c);
     if (error != NULL) {
         resp_write_error(&r->reply, error);
     } else if (begin_waiting(session, b)) {
@@ -409,6 +335,7 @@ void session_block(struct session_request *r, const struct txn_command *c)
                           LIMIT_WAIT_KEYS,
                           LIMIT_WAIT_KEYS_BYTES);
     }
-    block_destroy(b);
+    session_wait_end(session, AWAIT_KEY);
+    mem_free(b);
     session_finish(r, session->taken_us);
 }

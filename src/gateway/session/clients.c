@@ -54,7 +54,9 @@ static bool unblock_client(void *owner, struct client *client, const char *error
     struct session *session = container_of(client, struct session, client);
     bool is_blocked = session_is_blocked(session);
     (void)owner;
-    session_unblock(session, error);
+    if (is_blocked) {
+        session_interrupt(session, error);
+    }
     return is_blocked;
 }
 
@@ -106,11 +108,7 @@ static void unpause_clients(void *owner)
     s->is_pausing = false;
     env_timer_stop(s->env, &s->pause_timer);
     list_each(link, &s->sessions) {
-        struct session *session = session_of(link);
-        if (session->is_postponed) {
-            session->is_postponed = false;
-            session_mark_dirty(session);
-        }
+        session_wait_resume(session_of(link), AWAIT_PAUSE);
     }
 }
 
@@ -205,7 +203,7 @@ void server_clients_stop(struct server *s)
     env_timer_stop(s->env, &s->stuck_timer);
     list_each(link, &s->sessions) {
         struct session *session = session_of(link);
-        session_stop_lock_wait(session);
+        session_end_blocked(session, true);
         session_wake(session);
         session_mark_dirty(session); /* It is closed as soon as it is answered. */
     }

@@ -16,37 +16,6 @@
 #define COMMAND_STEPS 200u
 #define ARGUMENT_STEPS 100u
 
-/* ---- sleeping -------------------------------------------------------------------------------- */
-
-void session_wake(struct session *session)
-{
-    struct session_request *r = session->sleeper;
-    session_level_end_wait(session);
-    session_unblock(session, NULL);
-    if (r != NULL) {
-        session->sleeper = NULL;
-        env_timer_stop(session->server->env, &session->sleep_timer);
-        session_pubsub_finish(r);
-    }
-}
-
-void session_sleep_due(struct env_timer *timer)
-{
-    session_wake(container_of(timer, struct session, sleep_timer));
-}
-
-/* DEBUG SLEEP delays only this connection, whereas in Redis it blocks the whole server. */
-static void fall_asleep(struct session_request *r, uint64_t sleep_us)
-{
-    struct session *session = r->session;
-    uint64_t sleep_ms = sleep_us / MS_US + (sleep_us % MS_US > 0 ? 1 : 0);
-    reached("server: connection sleeps");
-    session->sleeper = r;
-    env_timer_start(session->server->env,
-                    &session->sleep_timer,
-                    sleep_ms < LIMIT_SLEEP_MS ? sleep_ms : LIMIT_SLEEP_MS);
-}
-
 /* ---- running commands ------------------------------------------------------------------------ */
 
 static void on_routed(struct router_request *route)
@@ -104,7 +73,11 @@ void session_finish_local(struct session_request *r)
     session->client.sleep_us = 0;
     session_pubsub_note(r);
     if (sleep_us > 0) {
-        fall_asleep(r, sleep_us);
+        /* DEBUG SLEEP delays only this session, whereas in Redis it blocks the whole server. */
+        uint64_t sleep_ms = sleep_us / MS_US + (sleep_us % MS_US > 0 ? 1 : 0);
+        reached("server: connection sleeps");
+        session_wait_begin(session, AWAIT_SLEEP, r);
+        session_wait_limit(session, sleep_ms < LIMIT_SLEEP_MS ? sleep_ms : LIMIT_SLEEP_MS);
         session_mark_dirty(session); /* its client may have gone meanwhile */
     } else {
         session_pubsub_finish(r);
@@ -414,7 +387,7 @@ static enum admission admit(struct session_request *r,
     session->client.last_command = c->command;
     if (must_postpone(session, c->command)) {
         reached("server: command held by a pause");
-        session->is_postponed = true;
+        session_wait_begin(session, AWAIT_PAUSE, NULL);
         return ADMISSION_WAITS;
     }
     if (session_awaits_password(session, c) ||
@@ -465,7 +438,6 @@ static bool run_command(struct session *session, const struct bytes *args, size_
     struct session_request *r = session_request_create(session);
     const struct command *command = command_resolve(args, arg_count, &r->reply);
     session->current = (struct txn_command){command, args, arg_count, session->client.database};
-    session->pubsub.awaits_place = false;
     if (admit_and_start(r, &session->current)) {
         return true;
     }
@@ -486,22 +458,20 @@ static void refuse_input(struct session *session, const char *why)
 
 /* ---- taking input ---------------------------------------------------------------------------- */
 
-bool session_is_waiting(const struct session *session)
+static bool session_is_ready(const struct session *session)
 {
-    return session->is_postponed || session->sleeper != NULL || session->block != NULL ||
-           session->locking != NULL || session->level_wait == LEVEL_WAIT_WAITING ||
-           session_prepare_waits(session) ||
-           (session->password_check != NULL && !session->password_check->is_done);
+    return session->wait.cause == AWAIT_NOTHING ||
+           (session->wait.cause == AWAIT_PLACE && session_is_in_place(session, 0));
 }
 
 static bool can_take_more(const struct session *session)
 {
     const struct server *s = session->server;
     return !session->client.must_close && !session->is_closing && !s->is_stopping &&
-           !s->is_over_budget && !session_is_waiting(session) && !session->awaits_txn &&
-           !session_pubsub_waits(session) && session->request_count < LIMIT_PIPELINE_COMMANDS &&
+           !s->is_over_budget && session_is_ready(session) &&
+           session->request_count < LIMIT_PIPELINE_COMMANDS &&
            output_waiting(&session->output) + session->reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES &&
-           server_memory(s) <= s->options.buffer_memory && !session_is_queued(session);
+           server_memory(s) <= s->options.buffer_memory;
 }
 
 bool session_has_unrun_input(const struct session *session)
@@ -559,8 +529,11 @@ static void run_next_piece(struct session *session)
 static bool take_next(struct session *session)
 {
     struct server *s = session->server;
+    if (session->wait.cause != AWAIT_NOTHING) {
+        session_wait_end(session, AWAIT_PLACE);
+    }
     if (s->steps >= SERVER_TURN_STEPS || tracker_must_wait(session->client.tracker)) {
-        list_append(&s->deferred, &session->queue_link);
+        session_wait_begin(session, AWAIT_TURN, NULL);
         return false;
     }
     if (session->client.names_done > 0) {
@@ -606,7 +579,7 @@ void session_take_input(struct session *session)
         input_clear(&session->input); /* the remaining input never runs */
     }
     if (!session_has_unrun_input(session)) {
-        session_level_end_wait(session);
+        session_reset_deadline(session);
     }
     session_count_memory(session);
     session_pause_or_resume(session);

@@ -67,7 +67,9 @@ static void on_watched(struct txn_watch_request *request, bool is_good)
     if (is_good) {
         resp_write_simple(&r->reply, "OK");
     }
-    session->awaits_txn = session->awaits_txn && multi->watches_pending > 0;
+    if (multi->watches_pending == 0) {
+        session_wait_end(session, AWAIT_WATCH);
+    }
     if (session->is_gone && !is_good) {
         session_forget(r);
         return;
@@ -309,7 +311,7 @@ static void finish(struct session_exec *e, enum txn_outcome outcome)
     stat_stage_add(&s->stats->stage_reply, env_now_us(s->env) - r->started_us);
     write_outcome(e, outcome);
     if (e->keyed < e->count) {
-        session->awaits_txn = false;
+        session_wait_end(session, AWAIT_EXEC);
     }
     if (session->is_gone || s->is_stopping) {
         session->client.sleep_us = 0; /* nothing would wake the connection */
@@ -457,7 +459,9 @@ enum session_multi_next session_exec_start(struct session_request *r)
         return SESSION_MULTI_ANSWERED;
     }
     /* LOCAL commands may change the connection, so commands after EXEC must wait for them. */
-    session->awaits_txn = e->keyed < e->count;
+    if (e->keyed < e->count) {
+        session_wait_begin(session, AWAIT_EXEC, NULL);
+    }
     if (e->keyed > 0) {
         submit(e);
     } else {

@@ -19,12 +19,12 @@
 
 static inline struct session *session_of_queue(struct list *link)
 {
-    return container_of(link, struct session, queue_link);
+    return container_of(link, struct session, wait.link);
 }
 
 static inline bool session_is_queued(const struct session *session)
 {
-    return !list_is_empty(&session->queue_link);
+    return !list_is_empty(&session->wait.link);
 }
 
 /* session.c */
@@ -44,9 +44,6 @@ void session_run_handler(struct session *session, const struct txn_command *c, s
 /* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
 void session_finish_local(struct session_request *r);
 bool session_has_unrun_input(const struct session *session);
-/* Returns whether the connection sleeps, or waits for a key, level, catalog or CLIENT PAUSE. */
-bool session_is_waiting(const struct session *session);
-void session_sleep_due(struct env_timer *timer);
 
 /* admission.c */
 #define SESSION_NO_MAJORITY "CLUSTERDOWN this node does not reach a majority of group 0"
@@ -87,33 +84,22 @@ void session_lock(struct session_request *r,
 void session_lock_deinit(struct session *session);
 
 /* blocking.c */
-/* Returns whether the connection waits in a blocking pop or for a named lock. */
-static inline bool session_is_blocked(const struct session *session)
+static inline struct txn_command session_blocked_command(const struct session *session)
 {
-    return session->block != NULL || session->awaits_lock;
+    const struct session_wait *w = &session->wait;
+    return (
+        struct txn_command){w->request->command, w->args, w->arg_count, session->client.database};
 }
-/* Returns false if it does not. The arguments are borrowed. */
-bool session_awaited_command(const struct session *session, struct txn_command *out);
-/* Returns the arguments, followed by their bytes, in memory that the caller frees. */
-struct bytes *session_copy_args(const struct bytes *args, size_t arg_count, size_t *out_size);
+void session_block_interrupt(struct session *session, const char *error);
 /* Lets a pop go on that has had its notice while the users were not current. */
 void session_block_mind_users(struct session *session);
 /* Starts a blocking pop, which must follow the connection's earlier commands. */
 void session_block(struct session_request *r, const struct txn_command *c);
-/*
- * Ends the connection's wait, if it has one, with this static error text or with nil. A pop that is
- * under way is finished first, and its element takes their place. A named lock is given back.
- */
-void session_unblock(struct session *session, const char *error);
 /* A client that has ended its input may be dead, so nothing is popped for it any more (WAIT-6). */
 void session_block_mind_end(struct session *session);
 bool session_is_popping(const struct session *session);
-/*
- * These end the wait and the connection of a stopping node. There is no reply, unless a pop that is
- * under way has or may have an effect (NODE-20).
- */
+/* Ends a session that is in a blocking pop, because the node stops (NODE-20). */
 void session_stop_pop(struct session *session);
-void session_stop_lock_wait(struct session *session);
 /* Returns true if the last request is a wait that has been ended, and will get no reply. */
 bool session_block_ends_silently(const struct session *session);
 uint64_t session_block_memory(const struct session *session);
@@ -124,7 +110,7 @@ void session_block_deinit(struct session *session);
 bool session_level_awaits(struct session *session, const struct command *command, bool listens);
 /* Lets the next command wait for at most the request timeout. Returns false once that is over. */
 bool session_level_wait(struct session *session);
-void session_level_end_wait(struct session *session);
+void session_reset_deadline(struct session *session);
 /* Lets the waiting commands try again if the node has just got its majority, its changes or its
  * users. */
 void server_mind_links(struct server *s);
@@ -142,15 +128,14 @@ void session_prepare_deinit(struct session *session);
  */
 bool session_prepare(struct session *session, struct txn_command *c);
 void session_prepare_end(struct session *session);
-/* Returns whether the catalog is at work on the next command, and whether it has begun to be. */
-bool session_prepare_waits(const struct session *session);
 bool session_prepare_has_begun(const struct session *session);
 bool session_prepare_has_effect(const struct session *session);
 
 /* pubsub.c */
+/* Returns whether the earlier commands are answered, given how many requests the next one has. */
+bool session_is_in_place(const struct session *session, uint64_t own_requests);
 /* Returns true if the newest request has to wait for earlier ones, and must be run again. */
 bool session_pubsub_awaits_place(struct session *session);
-bool session_pubsub_waits(const struct session *session);
 /* Returns true if the next command has to wait for the backlog, and must be run again. */
 bool session_pubsub_awaits_backlog(struct session *session);
 /* Lets the connections go on whose part of the backlog is done. */

@@ -10,18 +10,10 @@
 #include "protocol/resp_writer.h"
 
 /* The timer keeps running, so a command that has to wait again keeps its deadline. */
-static void try_again(struct session *session)
-{
-    if (session->level_wait == LEVEL_WAIT_WAITING) {
-        session->level_wait = LEVEL_WAIT_WOKEN;
-        session_mark_dirty(session);
-    }
-}
-
 static void try_all_again(struct server *s)
 {
     list_each(link, &s->sessions) {
-        try_again(container_of(link, struct session, link));
+        session_wait_resume(container_of(link, struct session, link), AWAIT_CLUSTER);
     }
 }
 
@@ -74,23 +66,25 @@ static bool lacks_changes(const struct server *s, const struct command *command,
 
 static void level_due(struct env_timer *timer)
 {
-    struct session *session = container_of(timer, struct session, level_timer);
-    session->level_wait = LEVEL_WAIT_EXPIRED;
+    struct session *session = container_of(timer, struct session, deadline.timer);
+    session->deadline.has_passed = true;
+    session_wait_end(session, AWAIT_CLUSTER);
     session_mark_dirty(session);
 }
 
 bool session_level_wait(struct session *session)
 {
     struct server *s = session->server;
-    if (session->level_wait == LEVEL_WAIT_EXPIRED) {
+    if (session->deadline.has_passed) {
         return false;
     }
-    if (session->level_wait == LEVEL_WAIT_NONE) {
-        session->level_timer.cb = level_due;
-        session->level_wait_us = env_now_us(s->env);
-        env_timer_start(s->env, &session->level_timer, router_request_timeout_ms(s->router));
+    if (!session->deadline.is_set) {
+        session->deadline.is_set = true;
+        session->deadline.timer.cb = level_due;
+        session->deadline.set_us = env_now_us(s->env);
+        env_timer_start(s->env, &session->deadline.timer, router_request_timeout_ms(s->router));
     }
-    session->level_wait = LEVEL_WAIT_WAITING;
+    session_wait_begin(session, AWAIT_CLUSTER, NULL);
     return true;
 }
 
@@ -108,11 +102,12 @@ bool session_level_awaits(struct session *session, const struct command *command
     return true;
 }
 
-void session_level_end_wait(struct session *session)
+void session_reset_deadline(struct session *session)
 {
-    if (session->level_wait != LEVEL_WAIT_NONE) {
-        session->level_wait = LEVEL_WAIT_NONE;
-        env_timer_stop(session->server->env, &session->level_timer);
+    if (session->deadline.is_set) {
+        session->deadline.is_set = session->deadline.has_passed = false;
+        session_wait_end(session, AWAIT_CLUSTER);
+        env_timer_stop(session->server->env, &session->deadline.timer);
     }
 }
 

@@ -1,5 +1,4 @@
 /* This file hands a connection's commands about named locks to the locker, and pushes notices. */
-#include "base/mem.h"
 #include "gateway/session/internal.h"
 
 static struct bytes id_key(const uint64_t *id)
@@ -28,12 +27,9 @@ static void on_done(struct locker_request *request)
     struct session_request *r = container_of(request, struct session_request, lock);
     struct session *session = r->session;
     uint64_t now_us = env_now_us(session->server->env);
-    bool has_waited = session->locking == r && session->awaits_lock;
-    if (session->locking == r) {
-        session->locking = NULL;
-        session->awaits_lock = false;
-        mem_free(session->lock_args);
-        session->lock_args = NULL;
+    bool has_waited = session->wait.request == r && session_is_blocked(session);
+    if (session->wait.request == r) {
+        session_wait_end(session, session->wait.cause);
     }
     if (r->reply.size == 0) {
         session_forget(r);
@@ -70,12 +66,12 @@ void session_lock(struct session_request *r,
         session_finish(r, session->taken_us);
         break;
     case LOCKER_IN_STEPS:
-        session->locking = r;
-        session->awaits_lock = order->wait_ms > 0;
-        session->lock_args =
-            session->awaits_lock ? session_copy_args(c->args, c->arg_count, &(size_t){0}) : NULL;
-        session->lock_arg_count = c->arg_count;
-        session_block_mind_end(session);
+        if (order->wait_ms > 0) {
+            (void)session_wait_block(r, AWAIT_LOCK, c);
+            session_block_mind_end(session);
+        } else {
+            session_wait_begin(session, AWAIT_LOCKER, r);
+        }
         break;
     case LOCKER_IN_ORDER:
         break;
@@ -84,7 +80,6 @@ void session_lock(struct session_request *r,
 
 void session_lock_deinit(struct session *session)
 {
-    mem_free(session->lock_args);
     if (session->has_claimed) {
         omap_remove(&session->server->claimants, id_key(&session->client.id));
     }

@@ -22,6 +22,7 @@ session_lib = static_library(
         'session.c',
         'trace.c',
         'tracking.c',
+        'wait.c',
         'watch_list.c',
     ),
     include_directories: root_inc,

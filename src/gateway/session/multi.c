@@ -162,7 +162,7 @@ static enum session_multi_next exec(struct session_request *r)
 {
     struct session *session = r->session;
     if (is_postponed_by_pause(session)) {
-        session->is_postponed = true;
+        session_wait_begin(session, AWAIT_PAUSE, NULL);
         return SESSION_MULTI_WAITS;
     }
     /* No group would put a transaction that only publishes in its place. */
@@ -172,7 +172,7 @@ static enum session_multi_next exec(struct session_request *r)
     }
     if (session->multi.watches_pending > 0) {
         reached("server: EXEC waits for WATCH");
-        session->awaits_txn = true;
+        session_wait_begin(session, AWAIT_WATCH, NULL);
         return SESSION_MULTI_WAITS;
     }
     if (session->multi.is_watch_failed) {

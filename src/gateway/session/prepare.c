@@ -8,15 +8,9 @@
 #define PREPARED_BYTES_KEPT (1u * KIB)
 #define ARGS_KEPT 32u
 
-enum preparation_state {
-    PREPARATION_NONE,
-    PREPARATION_WAITING,
-    PREPARATION_DONE,
-};
-
 struct preparation {
     struct session *session;
-    enum preparation_state state;
+    bool has_begun; /* true during AWAIT_CATALOG, and from then until session_prepare_end */
     bool has_effect;
     struct catalog_request request;
     struct bytes *args; /* those of the command, and the prepared one */
@@ -26,8 +20,7 @@ struct preparation {
 static void on_prepared(struct catalog_request *request)
 {
     struct preparation *p = container_of(request, struct preparation, request);
-    p->state = PREPARATION_DONE;
-    session_mark_dirty(p->session);
+    session_wait_resume(p->session, AWAIT_CATALOG);
 }
 
 static struct preparation *preparation_of(struct session *session)
@@ -52,14 +45,9 @@ void session_prepare_deinit(struct session *session)
     }
 }
 
-bool session_prepare_waits(const struct session *session)
-{
-    return session->preparation != NULL && session->preparation->state == PREPARATION_WAITING;
-}
-
 bool session_prepare_has_begun(const struct session *session)
 {
-    return session->preparation != NULL && session->preparation->state != PREPARATION_NONE;
+    return session->preparation != NULL && session->preparation->has_begun;
 }
 
 bool session_prepare_has_effect(const struct session *session)
@@ -70,18 +58,16 @@ bool session_prepare_has_effect(const struct session *session)
 bool session_prepare(struct session *session, struct txn_command *c)
 {
     struct preparation *p = preparation_of(session);
-    if (p->state == PREPARATION_NONE) {
+    if (!p->has_begun) {
+        struct catalog *catalog = session->server->options.catalog;
         p->request.resp = session->client.resp;
         p->has_effect = (c->command->flags & COMMAND_SCRIPT) == 0 && catalog_has_effect(c->command);
-        bool is_done = catalog_prepare(session->server->options.catalog,
-                                       &p->request,
-                                       c->command,
-                                       c->args,
-                                       c->arg_count);
-        p->state = is_done ? PREPARATION_DONE : PREPARATION_WAITING;
-    }
-    if (p->state != PREPARATION_DONE) {
-        return false;
+        bool is_done = catalog_prepare(catalog, &p->request, c->command, c->args, c->arg_count);
+        p->has_begun = true;
+        if (!is_done) {
+            session_wait_begin(session, AWAIT_CATALOG, NULL);
+            return false;
+        }
     }
     if ((c->command->flags & COMMAND_SCRIPT) != 0) {
         script_program_restrict(&p->request.prepared, buf_bytes(&session->client.user->rights));
@@ -101,7 +87,7 @@ bool session_prepare(struct session *session, struct txn_command *c)
 void session_prepare_end(struct session *session)
 {
     struct preparation *p = session->preparation;
-    p->state = PREPARATION_NONE;
+    p->has_begun = false;
     session->client.must_close = session->client.must_close || session->is_dismissed;
     buf_clear(&p->request.prepared, PREPARED_BYTES_KEPT);
     if (p->capacity > ARGS_KEPT) {

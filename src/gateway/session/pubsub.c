@@ -25,7 +25,7 @@ static struct session *session_of(struct subscriber *subscriber)
 /* ---- order ----------------------------------------------------------------------------------- */
 
 /* What has been given to src/pubsub keeps its order there, so it need not be waited for. */
-static bool is_in_place(const struct session *session, uint64_t own_requests)
+bool session_is_in_place(const struct session *session, uint64_t own_requests)
 {
     return session->request_count == session->pubsub.unsettled + own_requests &&
            session->pubsub.unsettled_cost <= COST_MAX;
@@ -33,13 +33,11 @@ static bool is_in_place(const struct session *session, uint64_t own_requests)
 
 bool session_pubsub_awaits_place(struct session *session)
 {
-    session->pubsub.awaits_place = !is_in_place(session, 1);
-    return session->pubsub.awaits_place;
-}
-
-bool session_pubsub_waits(const struct session *session)
-{
-    return session->pubsub.awaits_place && !is_in_place(session, 0);
+    if (session_is_in_place(session, 1)) {
+        return false;
+    }
+    session_wait_begin(session, AWAIT_PLACE, NULL);
+    return true;
 }
 
 /* The ticket is drawn once, because under steady load the backlog may never be empty. */
@@ -53,7 +51,7 @@ bool session_pubsub_awaits_backlog(struct session *session)
         session->pubsub.ticket = 0;
         return false;
     }
-    list_append(&s->ticketed, &session->queue_link);
+    session_wait_begin(session, AWAIT_BACKLOG, NULL);
     return true;
 }
 
@@ -61,9 +59,9 @@ void server_mind_backlog(struct server *s)
 {
     while (!list_is_empty(&s->ticketed) &&
            pubsub_has_reached(s->facts.pubsub, session_of_queue(s->ticketed.next)->pubsub.ticket)) {
-        struct list *link = s->ticketed.next;
-        list_remove(link);
-        list_append(&s->deferred, link);
+        struct session *session = session_of_queue(s->ticketed.next);
+        session_wait_end(session, AWAIT_BACKLOG);
+        session_wait_begin(session, AWAIT_TURN, NULL);
     }
 }
 

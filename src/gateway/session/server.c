@@ -194,10 +194,10 @@ void server_answer_tls_change(struct server *s, uint64_t client_id, const struct
 {
     list_each(link, &s->sessions) {
         struct session *session = session_of(link);
-        if (session->client.id != client_id || session->sleeper == NULL) {
+        if (session->client.id != client_id || session->wait.cause != AWAIT_SLEEP) {
             continue;
         }
-        struct buf *reply = &session->sleeper->reply;
+        struct buf *reply = &session->wait.request->reply;
         buf_clear(reply, REPLY_BYTES_KEPT);
         if (error == NULL) {
             resp_write_simple(reply, "OK");
@@ -529,6 +529,7 @@ static void resume_deferred(struct server *s)
         if (tracker_must_wait(session->client.tracker)) {
             list_append(&passed, link);
         } else {
+            session_wait_end(session, AWAIT_TURN);
             resume(session);
         }
     }

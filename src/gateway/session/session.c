@@ -42,9 +42,8 @@ void session_accept(struct server *s, struct env_conn *conn, const char *peer, c
     session_multi_init(&session->multi);
     list_init(&session->requests);
     list_init(&session->dirty_link);
-    list_init(&session->queue_link);
+    list_init(&session->wait.link);
     list_init(&session->monitor_link);
-    session->sleep_timer.cb = session_sleep_due;
     list_append(&s->sessions, &session->link);
     s->session_count++;
     session_pause_or_resume(session);
@@ -62,7 +61,7 @@ void session_destroy(struct session *session)
     s->session_count--;
     list_remove(&session->link);
     list_remove(&session->dirty_link);
-    list_remove(&session->queue_link);
+    list_remove(&session->wait.link);
     list_remove(&session->monitor_link);
     pubsub_leave(s->facts.pubsub, &session->client.subscriber);
     client_deinit(&session->client);
@@ -71,6 +70,7 @@ void session_destroy(struct session *session)
     session_forget_password(session);
     session_block_deinit(session);
     session_lock_deinit(session);
+    mem_free(session->wait.args);
     resp_parser_deinit(&session->parser);
     input_clear(&session->input);
     output_clear(&session->output);
@@ -273,7 +273,7 @@ static bool is_finished(const struct session *session)
         return false; /* A worker that loses its connection drops the jobs that it has prefetched.
                        */
     }
-    bool has_no_more = !session_has_unrun_input(session) || session->is_postponed;
+    bool has_no_more = !session_has_unrun_input(session) || session->wait.cause == AWAIT_PAUSE;
     bool takes_no_more = session->client.must_close || (session->has_ended && has_no_more) ||
                          (session->server->is_stopping && !is_owed_messages(session));
     return takes_no_more && (!is_owed_reply(session) || session->is_cut) &&

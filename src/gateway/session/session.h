@@ -6,6 +6,7 @@
 #include "gateway/session/multi.h"
 #include "gateway/session/output.h"
 #include "gateway/session/server.h"
+#include "gateway/session/wait.h"
 #include "protocol/resp_parser.h"
 
 /*
@@ -33,18 +34,12 @@ struct session_request {
     bool is_of_multi;    /* the command is MULTI or was queued after it */
 };
 
-enum level_wait {
-    LEVEL_WAIT_NONE,
-    LEVEL_WAIT_WAITING, /* The next command lacks a level, a majority or current users. */
-    LEVEL_WAIT_WOKEN,   /* The levels have changed, so the command is tried again. */
-    LEVEL_WAIT_EXPIRED, /* The commands that have arrived by now do not wait any more. */
-};
-
-/* A connection has this while its next command needs scrypt. */
-struct password_check {
-    struct hashing hashing;
-    struct session *session;
-    bool is_done;
+/* The commands that have arrived together share one deadline for all their AWAIT_CLUSTER. */
+struct session_deadline {
+    struct env_timer timer;
+    uint64_t set_us;
+    bool is_set;     /* always true during that wait */
+    bool has_passed; /* implies is_set, and that the session is not in that wait */
 };
 
 struct session_pubsub {
@@ -53,14 +48,12 @@ struct session_pubsub {
     uint64_t unsettled_cost;
     uint64_t ticket;    /* The next command waits, or has waited, for this much backlog; 0: none. */
     uint32_t unsettled; /* requests that wait only for the acknowledgements of other nodes */
-    bool awaits_place;  /* The next command must follow the earlier ones. */
     bool is_overrun;    /* The client has left too many messages unread. */
 };
 
 struct session {
     struct list link;         /* server.sessions */
     struct list dirty_link;   /* server.dirty or server.unflushed */
-    struct list queue_link;   /* server.deferred or server.ticketed */
     struct list monitor_link; /* server.monitors */
     struct server *server;
     struct env_conn *conn; /* NULL once closed() was called */
@@ -74,12 +67,9 @@ struct session {
     struct router_stream stream;
     struct session_multi multi;
     struct session_pubsub pubsub;
-    struct preparation *preparation; /* NULL until a command has needed one */
-    struct session_block *block;     /* NULL unless the connection waits in a blocking pop */
-    struct session_request *locking; /* the command about named locks that later ones wait for */
-    struct bytes *lock_args;         /* a copy of its arguments, if awaits_lock */
-    size_t lock_arg_count;
-    struct password_check *password_check; /* may be NULL */
+    struct preparation *preparation;       /* NULL until a command has needed one */
+    struct session_block *block;           /* not NULL exactly during AWAIT_KEY */
+    struct password_check *password_check; /* NULL unless the next command needs scrypt */
     struct list requests;                  /* struct session_request, in order of arrival */
     uint64_t request_count;
     uint64_t reply_bytes;   /* finished replies that wait for an earlier request */
@@ -91,11 +81,8 @@ struct session {
     uint64_t note_bytes;    /* SLOWLOG notes of all requests */
     uint64_t memory;        /* this connection's share of server.memory */
     uint64_t taken_us;      /* when processing of the current input began */
-    struct session_request *sleeper; /* the request in DEBUG SLEEP, or NULL */
-    struct env_timer sleep_timer;
-    struct env_timer level_timer;
-    uint64_t level_wait_us; /* when that timer was started */
-    enum level_wait level_wait;
+    struct session_wait wait;
+    struct session_deadline deadline;
     bool is_paused;    /* the socket is not read */
     bool is_sending;   /* env_conn_write returned false: wait for drained() */
     bool is_stuck;     /* the client reads nothing, perhaps until it has written everything */
@@ -104,10 +91,7 @@ struct session {
     bool is_gone;      /* closing or evicted, so no more commands start */
     bool is_evicted;   /* used too much memory; gets an error and is closed */
     bool is_closing;   /* env_conn_close was called */
-    bool awaits_txn;   /* the next command must wait for a running transaction or WATCH */
-    bool awaits_lock;  /* `locking` has a WAIT */
     bool has_claimed;  /* the connection is in server.claimants */
-    bool is_postponed; /* the next command is postponed by CLIENT PAUSE */
     bool is_parked;    /* a stop has ended its blocking pop; it stays open for the grace period */
     bool is_dismissed; /* its user is gone, so it ends after the command that is being prepared */
 };
@@ -128,8 +112,6 @@ void session_pause_or_resume(struct session *session);
 void session_mind_stream(struct session *session);
 /* Updates the figures in session->client that commands such as CLIENT LIST show. */
 void session_measure(struct session *session, uint64_t now_us);
-/* Ends a DEBUG SLEEP, releasing its reply, and a wait for the level or for a key. */
-void session_wake(struct session *session);
 /* Sends output; closes the connection if nothing more is to come. */
 void session_flush(struct session *session);
 /* Frees the empty buffers that are kept for reuse. */
