@@ -107,17 +107,7 @@ static void submit(struct session_block *b, const struct txn_command *c)
         b->txn.commands = NULL;
         return;
     }
-    r->route = (struct router_request){
-        .command = c->command,
-        .args = c->args,
-        .arg_count = c->arg_count,
-        .resp = session->client.resp,
-        .database = c->database,
-        .stream = &session->stream,
-        .reply = &r->reply,
-        .done = on_routed,
-    };
-    router_submit(s->router, &r->route);
+    session_route(r, c, NULL, on_routed);
 }
 
 static void pop(struct session_block *b)
@@ -162,20 +152,15 @@ static void after_look(struct session_block *b, const struct resp_value *reply)
     }
 }
 
-/* These errors say that the pop was not executed, and may be at another time. */
-static bool is_passing(const struct resp_value *reply)
-{
-    return resp_value_has_code(reply, "CLUSTERDOWN") || resp_value_has_code(reply, "TRYAGAIN");
-}
-
 static void after_pop(struct session_block *b, const struct resp_value *reply)
 {
     bool is_nil = resp_value_is_null(reply);
-    if (!b->is_over && (is_nil || is_passing(reply))) {
+    bool is_transient = reply_kind_of(buf_bytes(&b->request->reply)) == REPLY_TRANSIENT;
+    if (!b->is_over && (is_nil || is_transient)) {
         reached("server: a waiter has got nothing, and keeps its place");
         b->state = BLOCK_ASLEEP;
         waits_again(waits_of(b->request->session), &b->waiter);
-    } else if (is_nil || (is_passing(reply) && b->request->session->is_gone)) {
+    } else if (is_nil || (is_transient && b->request->session->is_gone)) {
         finish_empty(b);
     } else {
         struct server *s = b->request->session->server;

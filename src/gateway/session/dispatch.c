@@ -9,7 +9,6 @@
 #include "command/pubsub.h"
 #include "config/address.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
 /* Starting a command takes about this many steps, and so many more for each argument. */
@@ -128,7 +127,10 @@ static bool may_give(const struct session *session, const struct command *comman
            list_is_empty(&session->server->monitors);
 }
 
-static void route(struct session_request *r, const struct txn_command *c, struct buf *memory)
+void session_route(struct session_request *r,
+                   const struct txn_command *c,
+                   struct buf *memory,
+                   void (*done)(struct router_request *route))
 {
     struct session *session = r->session;
     r->route = (struct router_request){
@@ -140,7 +142,7 @@ static void route(struct session_request *r, const struct txn_command *c, struct
         .stream = &session->stream,
         .reply = &r->reply,
         .memory = memory,
-        .done = on_routed,
+        .done = done,
     };
     router_submit(session->server->router, &r->route);
 }
@@ -166,7 +168,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
     if (txn_needs(session->server->router, variant.command, c->args, c->arg_count)) {
         session_multi_submit(r, &variant, given);
     } else {
-        route(r, &variant, given);
+        session_route(r, &variant, given, on_routed);
     }
     buf_deinit(&memory);
 }
@@ -292,9 +294,7 @@ static bool start(struct session_request *r, const struct txn_command *c)
  */
 static bool aborts_multi(struct bytes prepared)
 {
-    struct resp_value v;
-    return script_is_refusal(prepared) && resp_value_read(&prepared, &v) == STATUS_OK &&
-           !resp_value_has_code(&v, "ERR") && !resp_value_has_code(&v, "NOSCRIPT");
+    return script_is_refusal(prepared) && reply_kind_of(prepared) != REPLY_INVALID;
 }
 
 /* Works like start. What MULTI refuses must not be prepared, because that would carry it out. */

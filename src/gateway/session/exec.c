@@ -255,7 +255,7 @@ static void write_failed(const struct session_exec *e)
     struct resp_value v = {0};
     enum status status = resp_value_read(&rest, &v);
     ensure(status == STATUS_OK && v.type == RESP_TYPE_ERROR);
-    if (resp_value_has_code(&v, "FENCED")) {
+    if (reply_kind_of(buf_bytes(&e->replies)) == REPLY_FENCED) {
         buf_append_bytes(&e->owner->reply, buf_bytes(&e->replies));
         return;
     }

@@ -39,6 +39,11 @@ void session_count_memory(struct session *session);
 void session_destroy_if_unused(struct session *session);
 
 /* dispatch.c */
+/* Gives the router a command in the stream of the session. See router_request for `memory`. */
+void session_route(struct session_request *r,
+                   const struct txn_command *c,
+                   struct buf *memory,
+                   void (*done)(struct router_request *route));
 /* Runs a LOCAL command and appends its reply. The command may set client.sleep_us. */
 void session_run_handler(struct session *session, const struct txn_command *c, struct buf *reply);
 /* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
