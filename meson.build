@@ -140,6 +140,7 @@ subdir('src/gateway/txn')
 subdir('src/gateway/catalog')
 subdir('src/gateway/locker')
 subdir('src/gateway/session')
+subdir('src/front')
 subdir('src/cluster')
 subdir('src/node')
 

@@ -34,10 +34,10 @@ node_lib = static_library(
         'report/info_commands.c',
     ),
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, session_dep],
+    dependencies: [cluster_dep, disk_dep, front_dep],
 )
 node_dep = declare_dependency(
     link_with: node_lib,
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, session_dep],
+    dependencies: [cluster_dep, disk_dep, front_dep],
 )

@@ -77,7 +77,7 @@ static void turn(void *owner)
 {
     struct node *node = owner;
     node_lead_flush(node);
-    server_resume(&node->server);
+    front_resume(&node->front);
     node_waits_flush(node);
     txn_flush(node->txn);
     router_flush(node->router);
@@ -100,7 +100,7 @@ static void turn(void *owner)
     node_sightings_tell(node);
     peers_flush(node->peers);
     server_set_memory_below(&node->server, memory_below_router(node));
-    server_flush(&node->server);
+    front_flush(&node->front);
     waits_end_turn(node->waits);
     scripts_end_turn(&node->scripts);
     shard_turn_end(&node->shard_turn);
@@ -378,13 +378,15 @@ static void create_catalog(struct node *node)
 
 static enum status start_server(struct node *node, struct error *error)
 {
-    struct server_options options = {
+    struct front_options ports = {
         .listen = node->options.listen,
         .listen_also = node->options.listen_also,
         .listen_tls = node->options.listen_tls,
         .peer_address = node->profile.peer[0] != '\0' ? node->profile.peer : NULL,
         .is_plain_closed = node->options.is_plain_closed,
         .tls = node->tls,
+    };
+    struct server_options options = {
         .buffer_memory = node->options.buffer_memory,
         .txn = node->txn,
         .catalog = node->catalog,
@@ -404,7 +406,7 @@ static enum status start_server(struct node *node, struct error *error)
     server_init(&node->server, node->env, node->router, &node->stats, &options, &facts);
     node->scripts.server = &node->server.facts;
     server_set_level(&node->server, node->level, node_level_newest(node));
-    return server_start(&node->server, error);
+    return front_start(&node->front, &node->server, &ports, error);
 }
 
 /* Makes a new start number durable before any other node can see it (NODE-2). */

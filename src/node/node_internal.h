@@ -15,8 +15,8 @@
 #include "disk/log_garbage.h"
 #include "disk/pace.h"
 #include "disk/space.h"
+#include "front/front.h"
 #include "gateway/router/router.h"
-#include "gateway/session/server.h"
 #include "gateway/txn/txn.h"
 #include "log/log.h"
 #include "metrics/rates.h"
@@ -360,6 +360,7 @@ struct node {
     uint64_t floor_due_us;    /* when writes stop waiting for that level; 0 until one has waited */
     struct notify *notify;
     struct server server;
+    struct front front;
     struct announcement announcement;
 
     uint64_t ready_us;      /* how long node_start took */

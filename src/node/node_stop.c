@@ -58,7 +58,7 @@ static void close_all(struct node *node)
     waits_stop(node->waits);
     notify_stop(node->notify);
     router_stop(node->router);
-    server_close_all(&node->server);
+    front_close_all(&node->front);
     peers_close(node->peers, on_peers_closed, node);
     log_close(&node->log, on_log_closed);
 }
@@ -181,7 +181,7 @@ static bool has_work_left(const struct node *node)
 
 static void go_on_draining(struct node *node)
 {
-    if (!server_is_stopped(&node->server) || has_work_left(node)) {
+    if (!front_is_stopped(&node->front) || has_work_left(node)) {
         return;
     }
     if (!node->stop.has_asked && node->has_started_groups) {
@@ -216,7 +216,7 @@ void node_stop_flush(struct node *node)
         close_all(node);
     }
     if (node->state == NODE_STATE_CLOSING && node->is_log_closed && node->is_peers_closed &&
-        server_is_closed(&node->server) && is_disk_at_rest(node)) {
+        front_is_closed(&node->front) && is_disk_at_rest(node)) {
         node_stop_end(node);
     }
 }
@@ -236,7 +236,7 @@ void node_stop(struct node *node, void (*stopped)(void *owner), void *owner)
         peers_close(node->peers, on_peers_closed, node);
         return;
     }
-    server_stop(&node->server);
+    front_stop(&node->front);
     node_move(node, NODE_STATE_DRAINING); /* node_stop_flush continues at the end of this turn. */
     if (node->has_started_groups) {
         node_status_broadcast(node);

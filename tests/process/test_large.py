@@ -110,7 +110,7 @@ def test_values_of_several_pieces() -> None:
     check_values(SEVERAL_PIECES_BYTES)
 
 
-@long("src/consensus/", "src/peer/", "src/protocol/", "src/gateway/session/")
+@long("src/consensus/", "src/peer/", "src/protocol/", "src/front/", "src/gateway/session/")
 def test_values_at_the_limit() -> None:
     check_values(LARGE_BYTES)
 
@@ -138,7 +138,7 @@ def test_many_clients_with_a_megabyte() -> None:
     check_many_clients(1)
 
 
-@long("src/consensus/", "src/peer/", "src/protocol/", "src/gateway/session/")
+@long("src/consensus/", "src/peer/", "src/protocol/", "src/front/", "src/gateway/session/")
 def test_many_clients_with_megabytes() -> None:
     check_many_clients(24)
 
@@ -229,7 +229,7 @@ def test_death_of_the_leader_meanwhile() -> None:
     check_deaths(SEVERAL_PIECES_BYTES, kills=2)
 
 
-@long("src/consensus/", "src/peer/", "src/protocol/", "src/gateway/session/")
+@long("src/consensus/", "src/peer/", "src/protocol/", "src/front/", "src/gateway/session/")
 def test_death_of_the_leader_at_the_limit() -> None:
     check_deaths(LARGE_BYTES, kills=3)
 
@@ -257,7 +257,7 @@ def test_restart_of_all() -> None:
     check_restarts(SEVERAL_PIECES_BYTES)
 
 
-@long("src/consensus/", "src/peer/", "src/protocol/", "src/gateway/session/")
+@long("src/consensus/", "src/peer/", "src/protocol/", "src/front/", "src/gateway/session/")
 def test_restart_of_all_at_the_limit() -> None:
     check_restarts(LARGE_BYTES)
 

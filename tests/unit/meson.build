@@ -257,7 +257,7 @@ foreach room, files : unit_tests
             'test_' + room + '_' + file,
             room / 'test_' + file + '.c',
             include_directories: [root_inc, include_directories('.')],
-            dependencies: [get_variable(room + '_dep'), m_dep],
+            dependencies: [room == 'session' ? front_dep : get_variable(room + '_dep'), m_dep],
             link_args: unit_link_args.get(room + '_' + file, []),
             link_with: [harness_lib, fake_env_lib],
             c_args: [

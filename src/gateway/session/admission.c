@@ -309,7 +309,7 @@ static void on_changed(void *owner)
 {
     struct server *s = owner;
     list_each(link, &s->sessions) {
-        follow_change(container_of(link, struct session, link));
+        follow_change(session_of(link));
     }
 }
 

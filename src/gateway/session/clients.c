@@ -1,20 +1,8 @@
-/* This file acts on all connections of a node: CLIENT LIST, KILL, PAUSE and the idle timeout. */
+/* This file acts on all connections of a node: CLIENT LIST, KILL and PAUSE. */
 #include "base/assert.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
 #include "gateway/session/internal.h"
-
-#define IDLE_CHECK_MS 1000u
-
-static struct session *session_of(struct list *link)
-{
-    return container_of(link, struct session, link);
-}
-
-static bool is_open(const struct session *session)
-{
-    return session->conn != NULL && !session->is_closing;
-}
 
 const struct settings *server_settings(const struct server *s)
 {
@@ -31,7 +19,7 @@ static void each_client(void *owner, bool (*fn)(void *ctx, struct client *client
     /* closed() is called later, so no connection is freed during this loop. */
     list_each(link, &s->sessions) {
         struct session *session = session_of(link);
-        if (is_open(session)) {
+        if (!session->is_closing) {
             session_measure(session, now_us);
             if (!fn(ctx, &session->client)) {
                 break;
@@ -64,13 +52,14 @@ void server_count_clients(const struct server *s, struct server_client_counts *o
 {
     struct server_client_counts counts = {0};
     list_each(link, &s->sessions) {
-        const struct session *session = session_of(link);
-        if (is_open(session)) {
+        struct session *session = session_of(link);
+        if (!session->is_closing) {
             counts.connected++;
             counts.waiting += session_is_waiting(session) ? 1 : 0;
             counts.monitors += session->client.is_monitor ? 1 : 0;
-            uint64_t input = session->input.size;
-            uint64_t output = session->output.size + session->sending_bytes;
+            s->front->measure(session);
+            uint64_t input = session->client.input_bytes;
+            uint64_t output = s->front->unsent(session);
             counts.input_bytes_max =
                 input > counts.input_bytes_max ? input : counts.input_bytes_max;
             counts.output_bytes_max =
@@ -118,68 +107,11 @@ static void pause_due(struct env_timer *timer)
     unpause_clients(s);
 }
 
-/* ---- idle connections ------------------------------------------------------------------------ */
-
-/* Returns whether the connection's commands are waiting for the client to read earlier replies. */
-static bool keeps_us_waiting(const struct session *session)
-{
-    return session->is_sending && output_waiting(&session->output) >= LIMIT_OUTPUT_PAUSE_BYTES;
-}
-
-/* As in Redis, monitors, subscribers and clients that wait for the server are not idle. */
-static bool is_idle(const struct session *session, uint64_t now_us, uint64_t timeout_us)
-{
-    return is_open(session) && (session->request_count == 0 || keeps_us_waiting(session)) &&
-           !session_is_waiting(session) && !session_is_queued(session) &&
-           !session->client.is_monitor && !subscriber_is_active(&session->client.subscriber) &&
-           now_us > session->client.active_us && now_us - session->client.active_us > timeout_us;
-}
-
-/*
- * A client that reads a large reply slowly is not idle, although drained() comes only at the end.
- */
-static void note_progress(struct session *session, uint64_t now_us)
-{
-    if (is_open(session) && session->is_sending) {
-        size_t unsent = env_conn_unsent(session->conn);
-        if (unsent != session->unsent_bytes) {
-            session->unsent_bytes = unsent;
-            session->client.active_us = now_us;
-        }
-    }
-}
-
-static void idle_due(struct env_timer *timer)
-{
-    struct server *s = container_of(timer, struct server, idle_timer);
-    uint64_t timeout_us = server_settings(s)->client_timeout_s * SECOND_US;
-    uint64_t now_us = env_now_us(s->env);
-    s->is_watching_idle = false;
-    list_each(link, &s->sessions) {
-        struct session *session = session_of(link);
-        note_progress(session, now_us);
-        if (timeout_us > 0 && is_idle(session, now_us, timeout_us)) {
-            reached("server: idle connection closed");
-            session_close(session);
-        }
-    }
-    server_mind_idle(s);
-}
-
-void server_mind_idle(struct server *s)
-{
-    if (!s->is_watching_idle && !s->is_stopping && server_settings(s)->client_timeout_s > 0) {
-        s->is_watching_idle = true;
-        env_timer_start(s->env, &s->idle_timer, IDLE_CHECK_MS);
-    }
-}
-
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void server_clients_init(struct server *s)
 {
     s->pause_timer.cb = pause_due;
-    s->idle_timer.cb = idle_due;
     slowlog_init(&s->slowlog);
     command_stats_init(&s->command_stats);
     s->clients = (struct command_clients){
@@ -194,17 +126,4 @@ void server_clients_init(struct server *s)
         .owner = s,
     };
     s->facts.clients = &s->clients;
-}
-
-void server_clients_stop(struct server *s)
-{
-    env_timer_stop(s->env, &s->pause_timer);
-    env_timer_stop(s->env, &s->idle_timer);
-    env_timer_stop(s->env, &s->stuck_timer);
-    list_each(link, &s->sessions) {
-        struct session *session = session_of(link);
-        session_end_blocked(session, true);
-        session_wake(session);
-        session_mark_dirty(session); /* It is closed as soon as it is answered. */
-    }
 }

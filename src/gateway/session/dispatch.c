@@ -1,4 +1,4 @@
-/* This file parses a connection's input and starts its commands, unless they have to wait. */
+/* This file starts a session's commands, unless they have to wait. */
 #include "acl/rights.h"
 #include "base/assert.h"
 #include "base/level.h"
@@ -7,15 +7,12 @@
 #include "command/admin/client_tracking.h"
 #include "command/admin/login.h"
 #include "command/pubsub.h"
-#include "config/address.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 
 /* Starting a command takes about this many steps, and so many more for each argument. */
 #define COMMAND_STEPS 200u
 #define ARGUMENT_STEPS 100u
-
-/* ---- running commands ------------------------------------------------------------------------ */
 
 static void on_routed(struct router_request *route)
 {
@@ -161,7 +158,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
     struct buf *given = NULL;
     buf_init(&memory, SIZE_MAX / 2);
     if (may_give(session, variant.command)) {
-        input_give(&session->input, session->command_bytes, &memory);
+        session->server->front->give(session, &memory);
         session->command_bytes = 0;
         given = &memory;
     }
@@ -171,35 +168,6 @@ static void submit(struct session_request *r, const struct txn_command *c)
         session_route(r, &variant, given, on_routed);
     }
     buf_deinit(&memory);
-}
-
-/* These words mean that a browser was tricked into connecting. Its request body must not run. */
-static bool is_http(struct bytes name)
-{
-    return bytes_equal_nocase(name, "post") || bytes_equal_nocase(name, "host:");
-}
-
-static void refuse_http(struct session *session)
-{
-    env_log(session->server->env, ENV_LEVEL_DEBUG, "http refused client=%s", session->client.peer);
-    session->server->stats->protocol_errors++;
-    /* As in Redis, close at once, so that the browser does not even get earlier replies. */
-    session_close(session);
-}
-
-/* Returns true if the caller is a node that looks for the peer port. It is answered and closed. */
-static bool tell_peer_address(struct session *session, struct bytes name)
-{
-    const char *address = session->server->options.peer_address;
-    if (address == NULL || name.size != strlen(ADDRESS_QUESTION) ||
-        !bytes_equal_text(name, ADDRESS_QUESTION)) {
-        return false;
-    }
-    struct session_request *r = session_request_create(session);
-    buf_printf(&r->reply, ADDRESS_ANSWER "%s\r\n", address);
-    session->client.must_close = true;
-    session_finish(r, session->taken_us);
-    return true;
 }
 
 /* CLIENT PAUSE exempts monitors and CLIENT UNPAUSE. Invalid commands are refused before this. */
@@ -425,14 +393,25 @@ static bool admit_and_start(struct session_request *r, const struct txn_command 
     return needs_catalog ? prepare_and_start(r, c) : start(r, c);
 }
 
-/* Returns false if the command has to wait and must be run again. */
-static bool run_command(struct session *session, const struct bytes *args, size_t arg_count)
+bool session_take_turn(struct session *session)
 {
-    if (is_http(args[0])) {
-        refuse_http(session);
-        return true;
+    if (session->wait.cause != AWAIT_NOTHING) {
+        ensure(session->wait.cause == AWAIT_PLACE);
+        session_wait_end(session, AWAIT_PLACE);
     }
-    if (tell_peer_address(session, args[0])) {
+    if (session->server->steps >= SERVER_TURN_STEPS || tracker_must_wait(session->client.tracker)) {
+        session_wait_begin(session, AWAIT_TURN, NULL);
+        return false;
+    }
+    return true;
+}
+
+bool session_run(struct session *session, const struct bytes *args, size_t arg_count, size_t size)
+{
+    ensure_slow(session->wait.cause == AWAIT_NOTHING && session_is_ready(session));
+    session->command_bytes = size;
+    session->server->steps += COMMAND_STEPS + arg_count * ARGUMENT_STEPS;
+    if (arg_count == 0) {
         return true;
     }
     struct session_request *r = session_request_create(session);
@@ -445,142 +424,19 @@ static bool run_command(struct session *session, const struct bytes *args, size_
     return false;
 }
 
-/* Reports a protocol error, which is the connection's last reply. */
-static void refuse_input(struct session *session, const char *why)
-{
-    struct session_request *r = session_request_create(session);
-    resp_write_errorf(&r->reply, "ERR %s", why);
-    r->is_silent = session->client.is_silent || session->client.is_skipping;
-    session->client.must_close = true;
-    session->server->stats->protocol_errors++;
-    session_finish(r, session->taken_us);
-}
-
-/* ---- taking input ---------------------------------------------------------------------------- */
-
-static bool session_is_ready(const struct session *session)
-{
-    return session->wait.cause == AWAIT_NOTHING ||
-           (session->wait.cause == AWAIT_PLACE && session_is_in_place(session, 0));
-}
-
-static bool can_take_more(const struct session *session)
-{
-    const struct server *s = session->server;
-    return !session->client.must_close && !session->is_closing && !s->is_stopping &&
-           !s->is_over_budget && session_is_ready(session) &&
-           session->request_count < LIMIT_PIPELINE_COMMANDS &&
-           output_waiting(&session->output) + session->reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES &&
-           server_memory(s) <= s->options.buffer_memory;
-}
-
-bool session_has_unrun_input(const struct session *session)
-{
-    return !session->input.is_short;
-}
-
-bool session_has_work(const struct session *session)
-{
-    if (session->conn == NULL || session->is_closing) {
-        return false; /* its requests finish on their own, and its output is discarded */
-    }
-    bool can_send = session->output.size > 0 && !session->is_sending && !session_is_corked(session);
-    return can_send || (session_has_unrun_input(session) && can_take_more(session));
-}
-
-void session_pause_or_resume(struct session *session)
-{
-    bool must_pause = session_has_unrun_input(session) || !can_take_more(session);
-    must_pause = must_pause && !session_may_read_ahead(session);
-    if ((session->is_sending && (must_pause || session->is_evicted)) ||
-        (must_pause && session_is_blocked(session))) {
-        server_mind_stuck(session->server);
-    }
-    if (session->conn == NULL || session->is_closing || session->has_ended ||
-        must_pause == session->is_paused) {
-        return;
-    }
-    session->is_paused = must_pause;
-    if (must_pause) {
-        reached("server: socket paused");
-        env_conn_pause(session->conn);
-    } else {
-        env_conn_resume(session->conn);
-    }
-}
-
-static void pass_command(struct session *session)
-{
-    if (!session->is_closing && session->client.names_done == 0) {
-        input_take(&session->input, session->command_bytes); /* 0 after input_give */
-    }
-}
-
 /* The request names no command, because statistics and monitors have had the first piece. */
-static void run_next_piece(struct session *session)
+void session_run_next_piece(struct session *session)
 {
     struct session_request *r = session_request_create(session);
     session_run_handler(session, &session->current, &r->reply);
     session_finish_local(r);
-    pass_command(session);
 }
 
-/* Returns false if no more commands can run in this turn. */
-static bool take_next(struct session *session)
+void session_answer_last(struct session *session, struct bytes reply, bool is_silent)
 {
-    struct server *s = session->server;
-    if (session->wait.cause != AWAIT_NOTHING) {
-        session_wait_end(session, AWAIT_PLACE);
-    }
-    if (s->steps >= SERVER_TURN_STEPS || tracker_must_wait(session->client.tracker)) {
-        session_wait_begin(session, AWAIT_TURN, NULL);
-        return false;
-    }
-    if (session->client.names_done > 0) {
-        run_next_piece(session);
-        return true;
-    }
-    struct input *in = &session->input;
-    const struct bytes *args = NULL;
-    size_t arg_count = 0;
-    size_t used = 0;
-    switch (resp_parser_next(&session->parser, input_front(in), &used, &args, &arg_count)) {
-    case RESP_PARSE_MORE:
-        if (input_front(in).size > LIMIT_STRANGER_BYTES && client_must_log_in(&session->client)) {
-            refuse_input(session, "Protocol error: unauthenticated bulk length");
-        }
-        (void)input_refill(in); /* one block per turn, to be fair to other connections */
-        return false;
-    case RESP_PARSE_ERROR:
-        refuse_input(session, resp_parser_error(&session->parser));
-        return false;
-    case RESP_PARSE_COMMAND:
-        session->command_bytes = used;
-        s->steps += COMMAND_STEPS + arg_count * ARGUMENT_STEPS;
-        if (arg_count == 0 || run_command(session, args, arg_count)) {
-            pass_command(session);
-        }
-        return true;
-    }
-    unreachable("every outcome is handled");
-}
-
-void session_take_input(struct session *session)
-{
-    if (session_has_unrun_input(session)) {
-        session->taken_us = env_now_us(session->server->env);
-    }
-    while (session_has_unrun_input(session) && can_take_more(session) && take_next(session)) {
-    }
-    if (session->is_closing) {
-        return; /* a command closed the connection and freed its input */
-    }
-    if (session->client.must_close) {
-        input_clear(&session->input); /* the remaining input never runs */
-    }
-    if (!session_has_unrun_input(session)) {
-        session_reset_deadline(session);
-    }
-    session_count_memory(session);
-    session_pause_or_resume(session);
+    struct session_request *r = session_request_create(session);
+    buf_append_bytes(&r->reply, reply);
+    r->is_silent = is_silent;
+    session->client.must_close = true;
+    session_finish(r, session->taken_us);
 }

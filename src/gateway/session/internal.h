@@ -1,12 +1,9 @@
-/* The files that implement connections share these functions. They are private to
- * src/gateway/session. */
+/* The files of this room share these functions. A front uses only session.h and server.h. */
 #ifndef GATEWAY_SESSION_INTERNAL_H
 #define GATEWAY_SESSION_INTERNAL_H
 
-#include "command/admin/slowlog.h"
 #include "command/rights.h"
 #include "gateway/session/session.h"
-#include "metrics/latency.h"
 
 #define REPLY_BYTES_KEPT 256u
 /* An unanswered command is charged this overhead: its request and a small reply. */
@@ -14,29 +11,28 @@
 
 /* Work is counted in the steps of src/pubsub. A turn starts no command after this many. */
 #define SERVER_TURN_STEPS 2000000u
-/* A turn writes to, or closes, the sockets of at most this many connections. */
-#define SERVER_TURN_WRITES 64u
+
+static inline struct session *session_of(struct list *link)
+{
+    return container_of(link, struct session, link);
+}
 
 static inline struct session *session_of_queue(struct list *link)
 {
     return container_of(link, struct session, wait.link);
 }
 
-static inline bool session_is_queued(const struct session *session)
+/* Frees the session if its front has released it and it has no requests left (SERVER-3). */
+static inline void session_destroy_if_unused(struct session *session)
 {
-    return !list_is_empty(&session->wait.link);
+    if (session->is_released && session->request_count == 0) {
+        session->server->front->destroy(session);
+    }
 }
 
 /* session.c */
-void session_mark_dirty(struct session *session);
-/*
- * Does the same for output that the client has not asked for. Much of that is written first, or it
- * could exceed its limit without ever having been offered to the socket.
- */
-void session_mark_pushed(struct session *session);
-void session_count_memory(struct session *session);
-/* Frees the connection if it is closed and has no requests left. */
-void session_destroy_if_unused(struct session *session);
+/* Updates the figures in session->client that commands such as CLIENT LIST show. */
+void session_measure(struct session *session, uint64_t now_us);
 
 /* dispatch.c */
 /* Gives the router a command in the stream of the session. See router_request for `memory`. */
@@ -48,7 +44,6 @@ void session_route(struct session_request *r,
 void session_run_handler(struct session *session, const struct txn_command *c, struct buf *reply);
 /* Finishes a request whose reply is complete, now or after the sleep that it asked for. */
 void session_finish_local(struct session_request *r);
-bool session_has_unrun_input(const struct session *session);
 
 /* admission.c */
 #define SESSION_NO_MAJORITY "CLUSTERDOWN this node does not reach a majority of group 0"
@@ -92,8 +87,8 @@ void session_lock_deinit(struct session *session);
 static inline struct txn_command session_blocked_command(const struct session *session)
 {
     const struct session_wait *w = &session->wait;
-    return (
-        struct txn_command){w->request->command, w->args, w->arg_count, session->client.database};
+    uint8_t database = session->client.database;
+    return (struct txn_command){w->request->command, w->args, w->arg_count, database};
 }
 void session_block_interrupt(struct session *session, const char *error);
 /* Lets a pop go on that has had its notice while the users were not current. */
@@ -115,7 +110,6 @@ void session_block_deinit(struct session *session);
 bool session_level_awaits(struct session *session, const struct command *command, bool listens);
 /* Lets the next command wait for at most the request timeout. Returns false once that is over. */
 bool session_level_wait(struct session *session);
-void session_reset_deadline(struct session *session);
 /* Lets the waiting commands try again if the node has just got its majority, its changes or its
  * users. */
 void server_mind_links(struct server *s);
@@ -133,12 +127,11 @@ void session_prepare_deinit(struct session *session);
  */
 bool session_prepare(struct session *session, struct txn_command *c);
 void session_prepare_end(struct session *session);
+/* These return whether the catalog has begun on the next command, and on one with an effect. */
 bool session_prepare_has_begun(const struct session *session);
 bool session_prepare_has_effect(const struct session *session);
 
 /* pubsub.c */
-/* Returns whether the earlier commands are answered, given how many requests the next one has. */
-bool session_is_in_place(const struct session *session, uint64_t own_requests);
 /* Returns true if the newest request has to wait for earlier ones, and must be run again. */
 bool session_pubsub_awaits_place(struct session *session);
 /* Returns true if the next command has to wait for the backlog, and must be run again. */
@@ -152,8 +145,6 @@ struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply);
 void session_pubsub_note(struct session_request *r);
 /* Calls session_finish, now or once the other nodes know of that. */
 void session_pubsub_finish(struct session_request *r);
-/* Ends the turn. This may close the connection. */
-void session_pubsub_flush(struct session *session);
 
 /* trace.c */
 /* Returns the parts of a trace that the connection's next script has to bring. */
@@ -182,22 +173,8 @@ void session_request_release(struct session_request *r);
 void session_request_destroy(struct session_request *r);
 /* Discards an unexecuted request of a departed client, uncounted. May free the connection. */
 void session_forget(struct session_request *r);
-/* Returns whether the output waits to be sent together with the reply to EXEC. */
-bool session_is_corked(const struct session *session);
 /* Finishes a request whose reply is complete. */
 void session_finish(struct session_request *r, uint64_t now_us);
-/*
- * Replaces all pending replies with one error, after which the connection ends. Pass STATUS_BUSY if
- * no reply is lost, so that the error can promise that nothing more was executed.
- */
-void session_cut(struct session *session, enum status status, const char *why);
-
-/* read_ahead.c */
-void server_read_ahead_init(struct server *s);
-/* Returns whether the socket may be read although its commands cannot run yet. */
-bool session_may_read_ahead(const struct session *session);
-/* Schedules a check for clients that do not read their replies, or are blocked and not read. */
-void server_mind_stuck(struct server *s);
 
 /* monitor.c */
 void session_monitor_start(struct session *session);
@@ -207,15 +184,7 @@ void session_monitor_feed_line(struct server *s, struct bytes text);
 /* Shows a command of `from` to the monitors. May close any monitor, including `from`. */
 void session_monitor_feed(struct session *from, const struct txn_command *c);
 
-void server_monitors_init(struct server *s);
-
 /* clients.c */
 void server_clients_init(struct server *s);
-/* Ends all waits and stops the pause, idle and stuck timers, for shutdown. */
-void server_clients_stop(struct server *s);
-/* Watches for idle connections from now on, if a timeout is set. */
-void server_mind_idle(struct server *s);
-/* Returns the current settings, never NULL. They can change, so do not cache them. */
-const struct settings *server_settings(const struct server *s);
 
 #endif

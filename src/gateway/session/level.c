@@ -13,7 +13,7 @@
 static void try_all_again(struct server *s)
 {
     list_each(link, &s->sessions) {
-        session_wait_resume(container_of(link, struct session, link), AWAIT_CLUSTER);
+        session_wait_resume(session_of(link), AWAIT_CLUSTER);
     }
 }
 
@@ -48,7 +48,7 @@ void server_mind_links(struct server *s)
         s->awaits_users = false;
         try_all_again(s);
         list_each(link, &s->sessions) {
-            session_block_mind_users(container_of(link, struct session, link));
+            session_block_mind_users(session_of(link));
         }
     }
 }

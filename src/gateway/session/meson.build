@@ -16,7 +16,6 @@ session_lib = static_library(
         'output.c',
         'prepare.c',
         'pubsub.c',
-        'read_ahead.c',
         'reply.c',
         'server.c',
         'session.c',

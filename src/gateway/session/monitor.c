@@ -7,13 +7,6 @@
 #include "gateway/session/internal.h"
 
 #define LINE_BYTES_KEPT (4u * KIB)
-#define LINE_BYTES_MAX (MONITOR_CALL_BYTES_MAX + KIB) /* with the time */
-
-void server_monitors_init(struct server *s)
-{
-    list_init(&s->monitors);
-    buf_init(&s->monitor_line, LINE_BYTES_MAX);
-}
 
 void session_monitor_start(struct session *session)
 {
@@ -40,10 +33,8 @@ static void give_line(struct session *monitor, struct bytes line, bool may_close
     if (monitor->client.is_silent || monitor->client.must_close) {
         return;
     }
-    output_append(&monitor->output, line);
-    session_count_memory(monitor);
-    session_mark_pushed(monitor);
-    if (monitor->output.size + monitor->sending_bytes > LIMIT_MONITOR_BYTES) {
+    s->front->push(monitor, line);
+    if (s->front->unsent(monitor) > LIMIT_MONITOR_BYTES) {
         reached("server: monitor does not read");
         s->stats->output_overflows++;
         if (may_close) {

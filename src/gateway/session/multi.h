@@ -1,5 +1,4 @@
-/* This is the MULTI and WATCH state of one connection. Only src/gateway/session may include this
- * header. */
+/* This is the MULTI and WATCH state of one session. */
 #ifndef GATEWAY_SESSION_MULTI_H
 #define GATEWAY_SESSION_MULTI_H
 

@@ -17,7 +17,7 @@
 /* A change of subscriptions takes this many steps for each byte of its confirmation. */
 #define CONFIRMATION_STEPS 32u
 
-static struct session *session_of(struct subscriber *subscriber)
+static struct session *session_of_subscriber(struct subscriber *subscriber)
 {
     return container_of(subscriber, struct session, client.subscriber);
 }
@@ -137,7 +137,7 @@ void session_pubsub_finish(struct session_request *r)
     }
 }
 
-void session_pubsub_flush(struct session *session)
+void session_end_turn(struct session *session)
 {
     if (session->pubsub.is_overrun) {
         session_close(session);
@@ -149,21 +149,15 @@ void session_pubsub_flush(struct session *session)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
-static uint64_t unread_bytes(const struct session *session)
-{
-    return session->output.size + session->sending_bytes + session->reply_bytes +
-           session->pubsub.held_bytes;
-}
-
 static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
 {
-    struct session *session = session_of(subscriber);
+    struct session *session = session_of_subscriber(subscriber);
     struct server *s = session->server;
     if (session->client.must_close) {
         return false;
     }
-    session_mark_pushed(session);
-    uint64_t unread = unread_bytes(session) + frame->size;
+    uint64_t unread =
+        s->front->unsent(session) + session->reply_bytes + session->pubsub.held_bytes + frame->size;
     /* A client that only tracks may be reading a reply that exceeds a subscriber's limit. */
     uint64_t most = subscriber_is_active(subscriber) ? server_settings(s)->subscriber_bytes
                                                      : LIMIT_OUTPUT_BYTES;
@@ -172,6 +166,7 @@ static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
         s->stats->output_overflows++;
         session->pubsub.is_overrun = true;
         session->client.must_close = true;
+        s->front->push(session, bytes_of(NULL, 0));
         return false;
     }
     frame->data[0] = session->client.resp == 2 ? '*' : '>';
@@ -183,17 +178,15 @@ static bool on_deliver(struct subscriber *subscriber, struct buf *frame)
         before->held_bytes += held;
         session->pubsub.held_bytes += held;
         session->reply_bytes += frame->size - held;
-    } else {
-        output_append(&session->output, buf_bytes(frame));
     }
-    session_count_memory(session);
+    s->front->push(session, before == NULL ? buf_bytes(frame) : bytes_of(NULL, 0));
     return true;
 }
 
 /* The client still gets what was delivered, and the replies to commands that have started. */
 static void on_drop(struct subscriber *subscriber)
 {
-    struct session *session = session_of(subscriber);
+    struct session *session = session_of_subscriber(subscriber);
     session->server->stats->subscribers_dropped++;
     session->client.must_close = true;
     session_mark_dirty(session);

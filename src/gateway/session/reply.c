@@ -1,18 +1,12 @@
-/*
- * This file keeps each reply until all earlier commands of the connection are answered, and ends
- * the connection if too many replies go unread.
- */
+/* This file keeps each reply until all earlier commands of the session are answered. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_writer.h"
 
 #define FREE_REQUESTS_MAX 4096u
 #define NOTE_BYTES_KEPT 256u
-/* MULTI and QUEUED replies wait for the reply to EXEC only up to this total size. */
-#define CORKED_BYTES_MAX (4u * KIB)
 
 struct session_request *session_request_create(struct session *session)
 {
@@ -85,22 +79,7 @@ void session_request_release(struct session_request *r)
     s->free_request_count++;
 }
 
-/*
- * Most clients send MULTI, the commands and EXEC together and wait for the last reply. The earlier
- * replies are sent with it, because a separate socket write would cost more than the transaction.
- * They do not wait when memory is short, since unsent replies then stall commands.
- */
-bool session_is_corked(const struct session *session)
-{
-    const struct server *s = session->server;
-    size_t size = session->output.size;
-    bool is_of_multi = size > 0 && size == session->multi_bytes && size <= CORKED_BYTES_MAX;
-    return is_of_multi && !session->is_cut && !s->is_over_budget && !s->is_above_max &&
-           !list_is_empty(&session->requests) &&
-           session_request_of(session->requests.next)->exec != NULL;
-}
-
-/* Moves finished replies to the output, up to the first unfinished request. */
+/* Gives finished replies to the front, up to the first unfinished request. */
 static void move_replies(struct session *session)
 {
     while (!list_is_empty(&session->requests)) {
@@ -109,9 +88,7 @@ static void move_replies(struct session *session)
             break;
         }
         session->reply_bytes -= r->reply.size;
-        size_t multi_bytes = session->output.size > 0 ? session->multi_bytes : 0;
-        session->multi_bytes = r->is_of_multi ? multi_bytes + r->reply.size : 0;
-        output_take(&session->output, &r->reply);
+        session->server->front->reply(session, r);
         if (r->starts_monitor) {
             session_monitor_start(session); /* monitor lines must follow the +OK */
         }
@@ -119,11 +96,7 @@ static void move_replies(struct session *session)
     }
 }
 
-/*
- * Replies already in the output are still sent. The error takes the place of the next reply and the
- * connection ends, so the client cannot match a reply to the wrong command (DUP-7).
- */
-void session_cut(struct session *session, enum status status, const char *why)
+void session_cut(struct session *session)
 {
     session->is_cut = true;
     session->client.must_close = true;
@@ -131,33 +104,6 @@ void session_cut(struct session *session, enum status status, const char *why)
         struct session_request *r = session_request_of(link);
         session->reply_bytes -= r->is_done ? r->reply.size : 0;
         buf_clear(&r->reply, 0);
-    }
-    struct buf last;
-    buf_init(&last, RESP_ERROR_TEXT_BYTES_MAX + RESP_FRAME_BYTES_MAX);
-    resp_write_errorf(&last,
-                      "%s %s; this command and those behind it %s",
-                      status_prefix(status),
-                      why,
-                      status == STATUS_BUSY ? "were not executed" : "may have been executed");
-    output_append(&session->output, buf_bytes(&last));
-    buf_deinit(&last);
-}
-
-/*
- * Reads are paused because they would produce replies that the client is not reading. Writes
- * continue, because finishing them frees memory.
- */
-void session_mind_stream(struct session *session)
-{
-    const struct server *s = session->server;
-    /* reply_bytes does not count: those replies may be waiting for a read that this would pause. */
-    uint64_t held = output_waiting(&session->output);
-    bool must_pause =
-        held >= LIMIT_OUTPUT_PAUSE_BYTES || (s->is_over_budget && held > 0) || s->is_above_max;
-    must_pause = must_pause && !session->is_gone && session->conn != NULL;
-    if (must_pause != session->stream.is_paused) {
-        reached("server: reads wait until replies are taken");
-        router_stream_pause(s->router, &session->stream, must_pause);
     }
 }
 
@@ -205,20 +151,7 @@ void session_finish(struct session_request *r, uint64_t now_us)
     }
     session->reply_bytes += r->reply.size;
     move_replies(session);
-    session_count_memory(session);
-    uint64_t held = output_waiting(&session->output) + session->reply_bytes;
-    bool is_too_much = held > LIMIT_OUTPUT_BYTES ||
-                       (held > LIMIT_OUTPUT_PAUSE_BYTES && server_memory(s) > server_memory_max(s));
-    if (is_too_much && !session->is_closing && !session->is_cut &&
-        !list_is_empty(&session->requests)) {
-        reached("server: output overflow");
-        s->stats->output_overflows++;
-        session_cut(session,
-                    STATUS_OUTCOME_UNKNOWN,
-                    "more replies wait than a connection may hold");
-        session_count_memory(session);
-    }
-    session_mind_stream(session);
+    s->front->answered(session);
     session_mark_dirty(session);
 }
 
@@ -228,6 +161,6 @@ void session_forget(struct session_request *r)
     ensure(session->is_gone);
     session_request_release(r);
     move_replies(session); /* finished requests may have been waiting for this one */
-    session_count_memory(session);
+    session->server->front->answered(session);
     session_destroy_if_unused(session);
 }

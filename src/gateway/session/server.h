@@ -1,10 +1,6 @@
 /*
- * The server handles client connections: it reads commands, returns replies in order and enforces
- * limits. Each node has one.
- *
- * Memory used on behalf of clients (input, replies, proposals) counts against buffer_memory. Over
- * that budget no socket is read and no command starts. If that does not help, the connections that
- * use the most are evicted, once a second.
+ * The server is what the sessions of a node share: users, levels, statistics, the steps of a turn
+ * and the count of their memory. Each node has one.
  */
 #ifndef GATEWAY_SESSION_SERVER_H
 #define GATEWAY_SESSION_SERVER_H
@@ -25,49 +21,35 @@
 #include "metrics/latency.h"
 #include "wait/waits.h"
 
-#define SERVER_STOP_LIMIT_MS 5000u
 /* A stop serves on for this long if a blocking pop has been served within this time (NODE-20). */
 #define SERVER_GRACE_MS 500u
 
-struct tls;
+struct session;
+struct session_front;
 
 struct server_options {
-    const char *listen;             /* "host:port"; borrowed */
-    const char *const *listen_also; /* NULL-terminated further addresses, or NULL; borrowed */
-    const char *const *listen_tls;  /* the same for addresses with TLS */
-    const char *peer_address;       /* for ADDRESS_QUESTION; borrowed, and NULL if there is none */
-    bool is_plain_closed;           /* Only listen_tls is used. */
-    struct tls *tls;                /* borrowed; needed for listen_tls */
-    uint64_t buffer_memory;         /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
-    struct txn_manager *txn;        /* borrowed */
-    struct catalog *catalog;        /* borrowed; needed from LEVEL_SCRIPTS on */
-    struct waits *waits;            /* borrowed; needed from LEVEL_WAITS on */
-    struct locker *locker;          /* borrowed; needed from LEVEL_LOCKS on */
+    uint64_t buffer_memory;  /* in bytes; 0 selects LIMIT_BUFFER_MEMORY_BYTES */
+    struct txn_manager *txn; /* borrowed */
+    struct catalog *catalog; /* borrowed; needed from LEVEL_SCRIPTS on */
+    struct waits *waits;     /* borrowed; needed from LEVEL_WAITS on */
+    struct locker *locker;   /* borrowed; needed from LEVEL_LOCKS on */
     struct acl_options acl;
 };
 
-struct server_listener {
-    struct env_listener port;
-    const char *address;
-};
-
 struct server {
-    /* private */
+    const struct session_front *front; /* The front sets this before its first session. */
     struct env *env;
     struct router *router;
     struct stats *stats;
     struct error_counts errors; /* replies that were errors */
     struct server_options options;
-    struct server_listener listeners[LIMIT_LISTEN_ADDRESSES];
-    struct server_listener tls_listeners[LIMIT_LISTEN_ADDRESSES];
     struct command_server facts;    /* the interface through which commands query the server */
     struct command_clients clients; /* the target of facts.clients */
     struct slowlog slowlog;
     struct latency latency;
     struct command_stats command_stats;
     struct list sessions;  /* struct session */
-    struct list dirty;     /* connections with input or output to handle in this turn */
-    struct list unflushed; /* dirty connections for which earlier turns had no write left */
+    struct list dirty;     /* sessions that the front has to visit in this turn */
     struct list deferred;  /* connections whose input waits for a turn with steps left, in order */
     struct list ticketed;  /* connections that wait for the backlog of pub/sub, in order */
     uint64_t steps;        /* that the commands of this turn have taken (SERVER-24) */
@@ -86,25 +68,14 @@ struct server {
     bool awaits_changes; /* A command has waited until the changes of all groups arrive. */
     bool awaits_users;   /* A command has waited until the node's copy of the users is current. */
     const char *missing; /* see server_set_missing */
-    uint64_t memory_before; /* server_memory() when over_budget_timer was started */
-    struct env_timer over_budget_timer;
-    struct env_timer stop_timer; /* ends the grace period, and then the time for replies */
-    uint64_t popped_us;          /* when a blocking pop was last served; 0: never */
-    uint64_t pause_until_us;     /* end of CLIENT PAUSE, if is_pausing */
+    uint64_t popped_us;  /* when a blocking pop was last served; 0: never */
+    uint64_t pause_until_us; /* end of CLIENT PAUSE, if is_pausing */
     struct env_timer pause_timer;
-    struct env_timer idle_timer;
-    struct env_timer stuck_timer;
-    bool is_pausing;        /* CLIENT PAUSE postpones writes */
-    bool is_pausing_all;    /* CLIENT PAUSE postpones all other commands too */
-    bool is_watching_idle;  /* idle_timer runs */
-    bool is_watching_stuck; /* stuck_timer runs */
-    bool is_out_of_time;    /* stopping has taken SERVER_STOP_LIMIT_MS */
+    bool is_pausing;     /* CLIENT PAUSE postpones writes */
+    bool is_pausing_all; /* CLIENT PAUSE postpones all other commands too */
     uint64_t started_us;
-    bool is_over_budget; /* over the memory budget: no socket is read */
-    bool is_above_max;   /* over server_memory_max(): no read command starts */
-    bool is_in_grace;    /* The node stops: no blocking pop starts, but other commands still do. */
+    bool is_in_grace; /* The node stops: no blocking pop starts, but other commands still do. */
     bool is_stopping;
-    struct env_timer again;   /* forces a turn when there is work that no event will announce */
     struct hot_keys hot_keys; /* The node ticks and reads this. */
     struct acl acl;           /* The catalog keeps this current. */
 };
@@ -128,7 +99,6 @@ void server_init(struct server *s,
                  struct stats *stats,
                  const struct server_options *options,
                  const struct command_server *facts);
-MUST_CHECK enum status server_start(struct server *s, struct error *error);
 
 /*
  * Sets the confirmed level (base/level.h), and the highest that no known build rules out. Commands
@@ -150,10 +120,10 @@ void server_answer_tls_change(struct server *s, uint64_t client_id, const struct
 /* Reports the memory that commands use below the router (groups, log, peers). Call every turn. */
 void server_set_memory_below(struct server *s, uint64_t bytes);
 
-/* Runs input that had to wait. Call at the end of each turn, before the router is flushed. */
-void server_resume(struct server *s);
-/* Sends the output of this turn. */
-void server_flush(struct server *s);
+/* Ends the waits that are over, and calls `resume` for each session that may go on in this turn. */
+void server_resume(struct server *s, void (*resume)(struct session *session));
+/* Returns the current settings, never NULL. They can change, so do not cache them. */
+const struct settings *server_settings(const struct server *s);
 
 /* These return the memory used for clients, and the hard limit above which replies are dropped. */
 uint64_t server_memory(const struct server *s);
@@ -162,17 +132,10 @@ uint64_t server_memory_max(const struct server *s);
 /* Counts by visiting every connection. */
 void server_count_clients(const struct server *s, struct server_client_counts *out);
 
-/*
- * Stops accepting input and connections, at once or after SERVER_GRACE_MS. Each connection then
- * closes after its pending replies.
- */
+/* Ends all blocking pops. Returns true if other commands get SERVER_GRACE_MS before server_stop. */
+bool server_begin_stop(struct server *s);
+/* Starts no more commands, and ends the waits that could last. */
 void server_stop(struct server *s);
-/* After server_stop, returns true once all replies are sent or SERVER_STOP_LIMIT_MS has passed. */
-bool server_is_stopped(const struct server *s);
-/* Closes all connections. Call once server_is_stopped returns true. */
-void server_close_all(struct server *s);
-/* Returns whether all connections are closed. The router may still have requests of theirs. */
-bool server_is_closed(const struct server *s);
 
 /* Frees memory and does nothing else, so it is safe even after env is gone. */
 void server_deinit(struct server *s);

@@ -1,13 +1,13 @@
-/* A struct session is one client connection. Only src/gateway/session may include this header. */
+/*
+ * A session executes the commands of one client. It knows no socket and no parser: its front offers
+ * it lists of arguments, and gets one reply in RESP for each, in the same order.
+ */
 #ifndef GATEWAY_SESSION_SESSION_H
 #define GATEWAY_SESSION_SESSION_H
 
-#include "gateway/session/input.h"
 #include "gateway/session/multi.h"
-#include "gateway/session/output.h"
 #include "gateway/session/server.h"
 #include "gateway/session/wait.h"
-#include "protocol/resp_parser.h"
 
 /*
  * A request is a command whose reply is not in the output yet. Replies are sent in request order.
@@ -53,17 +53,13 @@ struct session_pubsub {
 
 struct session {
     struct list link;         /* server.sessions */
-    struct list dirty_link;   /* server.dirty or server.unflushed */
+    struct list dirty_link;   /* server.dirty, or a list of the front */
     struct list monitor_link; /* server.monitors */
     struct server *server;
-    struct env_conn *conn; /* NULL once closed() was called */
     struct client client;
-    struct resp_parser parser;
-    struct input input;
-    size_t command_bytes; /* size of the current command in the input */
+    size_t command_bytes; /* size of the current command in the front's input; 0 once given */
     /* The last command that was offered. Its arguments stay valid while client.names_done > 0. */
     struct txn_command current;
-    struct output output;
     struct router_stream stream;
     struct session_multi multi;
     struct session_pubsub pubsub;
@@ -72,61 +68,111 @@ struct session {
     struct password_check *password_check; /* NULL unless the next command needs scrypt */
     struct list requests;                  /* struct session_request, in order of arrival */
     uint64_t request_count;
-    uint64_t reply_bytes;   /* finished replies that wait for an earlier request */
-    uint64_t multi_bytes;   /* bytes of MULTI and QUEUED replies at the end of the output */
-    uint64_t sending_bytes; /* upper bound on bytes written to env but not yet drained */
-    uint64_t unsent_bytes;  /* undrained bytes at the last idle check */
-    uint64_t stuck_bytes;   /* undrained bytes at the last check for stuck clients */
-    uint64_t evicted_us;    /* time of eviction, if is_evicted */
-    uint64_t note_bytes;    /* SLOWLOG notes of all requests */
-    uint64_t memory;        /* this connection's share of server.memory */
-    uint64_t taken_us;      /* when processing of the current input began */
+    uint64_t reply_bytes; /* finished replies that wait for an earlier request */
+    uint64_t note_bytes;  /* SLOWLOG notes of all requests */
+    uint64_t memory;      /* this connection's share of server.memory */
+    uint64_t taken_us;    /* The front sets this to the time before it offers commands. */
     struct session_wait wait;
     struct session_deadline deadline;
-    bool is_paused;    /* the socket is not read */
-    bool is_sending;   /* env_conn_write returned false: wait for drained() */
-    bool is_stuck;     /* the client reads nothing, perhaps until it has written everything */
     bool is_cut;       /* a final error was queued; all further replies are dropped */
     bool has_ended;    /* the client has ended its input */
     bool is_gone;      /* closing or evicted, so no more commands start */
-    bool is_evicted;   /* used too much memory; gets an error and is closed */
-    bool is_closing;   /* env_conn_close was called */
+    bool is_closing;   /* session_close was called; implies is_gone */
+    bool is_released;  /* session_release was called; implies is_closing */
     bool has_claimed;  /* the connection is in server.claimants */
     bool is_parked;    /* a stop has ended its blocking pop; it stays open for the grace period */
     bool is_dismissed; /* its user is gone, so it ends after the command that is being prepared */
 };
 
-void session_accept(struct server *s, struct env_conn *conn, const char *peer, const char *local);
-/* Frees the connection, which must be closed unless its env is gone. */
-void session_destroy(struct session *session);
+/* A session calls its front through these. None of them may offer a command. */
+struct session_front {
+    /* The next reply, which is empty if it is dropped. The callee may take over its memory. */
+    void (*reply)(struct session *session, struct session_request *r);
+    /* Requests have ended, so the memory and the waiting replies have to be checked. */
+    void (*answered)(struct session *session);
+    /* Output that the client has not asked for. It is empty if the session has held it back. */
+    void (*push)(struct session *session, struct bytes frame);
+    /* Returns how many bytes of replies and pushes the front still holds. */
+    uint64_t (*unsent)(struct session *session);
+    /* Sets the figures about input, output and memory in session->client. */
+    void (*measure)(struct session *session);
+    /* Hands over the memory that the arguments of a large command lie in (SERVER-22). */
+    void (*give)(struct session *session, struct buf *out_memory);
+    /* The session was closed. The front calls session_release later, never from here. */
+    void (*close)(struct session *session);
+    /* The front calls session_deinit and frees the session. */
+    void (*destroy)(struct session *session);
+};
 
-/* Runs the buffered commands as far as the limits allow. */
-void session_take_input(struct session *session);
-/* Returns whether there is input to run or output to send right now. */
-bool session_has_work(const struct session *session);
-/* Returns whether all replies have reached the kernel, or the connection is closing anyway. */
-bool session_is_answered(const struct session *session);
-/* Pauses or resumes reading the socket, according to the connection's and the server's limits. */
-void session_pause_or_resume(struct session *session);
-/* Pauses or resumes the connection's read commands in the router. */
-void session_mind_stream(struct session *session);
-/* Updates the figures in session->client that commands such as CLIENT LIST show. */
-void session_measure(struct session *session, uint64_t now_us);
-/* Sends output; closes the connection if nothing more is to come. */
-void session_flush(struct session *session);
-/* Frees the empty buffers that are kept for reuse. */
-void session_trim(struct session *session);
-/* Closes at shutdown, telling the client that unanswered commands may have been executed. */
-void session_abandon(struct session *session);
+/* The session must be zeroed, and must not move. */
+void session_init(struct session *session, struct server *s, const char *peer, const char *local);
+/* Only frees memory. The session must be closed, unless its env is gone. */
+void session_deinit(struct session *session);
+
+/* ---- offering commands ----------------------------------------------------------------------- */
+
+/* Returns whether the earlier commands are answered, given how many requests the next one has. */
+bool session_is_in_place(const struct session *session, uint64_t own_requests);
+
+/* Returns whether a command may be offered. The session is marked dirty when that becomes true. */
+static inline bool session_is_ready(const struct session *session)
+{
+    enum await cause = session->wait.cause;
+    return !session->client.must_close && !session->is_closing && !session->server->is_stopping &&
+           session->request_count < LIMIT_PIPELINE_COMMANDS &&
+           (cause == AWAIT_NOTHING || (cause == AWAIT_PLACE && session_is_in_place(session, 0)));
+}
+
+/* Call this on a ready session before each offer. If it returns false, the session waits. */
+bool session_take_turn(struct session *session);
 /*
- * Closes the connection. Unprocessed input and commands that no group has received are dropped, and
- * replies not yet handed to the socket are lost.
+ * Offers a command that has `size` bytes in the input. Returns false if it has to wait, and must be
+ * offered again. The arguments are borrowed for the call, and then while client.names_done > 0.
  */
-void session_close(struct session *session);
-/*
- * Drops the connection's work like session_close, to free memory, but sends a final error after any
- * partly sent reply. A second call closes the connection immediately.
- */
+bool session_run(struct session *session, const struct bytes *args, size_t arg_count, size_t size);
+/* Takes the place of session_run while client.names_done > 0. Each piece has a reply. */
+void session_run_next_piece(struct session *session);
+/* Takes the place of session_run: the front's own reply follows all others, and is the last. */
+void session_answer_last(struct session *session, struct bytes reply, bool is_silent);
+/* Call this when no more commands have arrived: later ones get a new deadline. */
+void session_reset_deadline(struct session *session);
+
+/* ---- turns ----------------------------------------------------------------------------------- */
+
+static inline void session_mark_dirty(struct session *session)
+{
+    if (list_is_empty(&session->dirty_link)) {
+        list_append(&session->server->dirty, &session->dirty_link);
+    }
+}
+
+/* Returns whether the session waits because the node has too much work. */
+static inline bool session_is_queued(const struct session *session)
+{
+    return !list_is_empty(&session->wait.link);
+}
+
+/* Updates the session's share of server.memory, given what the front holds for it. */
+void session_count_memory(struct session *session, uint64_t front_bytes);
+/* Call this for a dirty session before its output is sent. It may close the session. */
+void session_end_turn(struct session *session);
+
+/* ---- ending ---------------------------------------------------------------------------------- */
+
+/* Returns whether a command that may have an effect has begun, and is not answered. */
+bool session_is_busy(const struct session *session);
+/* These return whether the front will get a further reply, or messages from the backlog. */
+bool session_owes_reply(const struct session *session);
+bool session_owes_messages(const struct session *session);
+/* Notes that the client will send nothing more. */
+void session_end_input(struct session *session);
+/* Drops all replies that the front has not got yet, and starts no more commands. */
+void session_cut(struct session *session);
+/* Drops the commands that no group has received. The session must have been cut. */
 void session_evict(struct session *session);
+/* Drops those commands and all replies, and has the front close the connection. */
+void session_close(struct session *session);
+/* The front has no more use for the session, which is destroyed after its last request. */
+void session_release(struct session *session);
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "command/admin/admin.h"
 #include "fake_txn.h"
-#include "gateway/session/session.h"
+#include "front/connection.h"
 #include "router/router_world.h"
 
 #define SCENE_STEPS_MAX 100000u
@@ -21,6 +21,7 @@ struct scene {
     struct fake_env outside; /* of all clients */
     struct txn_manager txn;
     struct server server;
+    struct front front;
     struct settings settings;
     struct command_admin admin;
 };
@@ -76,9 +77,9 @@ static const struct env_conn_events caller_events = {
 static inline void scene_turn(void *owner)
 {
     struct scene *s = owner;
-    server_resume(&s->server);
+    front_resume(&s->front);
     turn(&s->below);
-    server_flush(&s->server);
+    front_flush(&s->front);
 }
 
 /* Until nothing moves; a loop that never rests breaks the test. */
@@ -118,11 +119,12 @@ static inline void scene_start(struct scene *s)
     s->admin.settings = &s->settings;
     s->admin.acl = &s->server.acl;
     fake_txn_start(&s->txn);
-    struct server_options options = {.listen = SCENE_ADDRESS, .txn = &s->txn};
+    struct front_options ports = {.listen = SCENE_ADDRESS};
+    struct server_options options = {.txn = &s->txn};
     struct command_server facts = {.admin = &s->admin};
     server_init(&s->server, &s->below.env.base, s->below.router, &s->below.stats, &options, &facts);
     struct error error;
-    enum status status = server_start(&s->server, &error);
+    enum status status = front_start(&s->front, &s->server, &ports, &error);
     ensure(status == STATUS_OK);
 }
 
@@ -133,9 +135,9 @@ static inline void scene_stop(struct scene *s)
     CHECK_EQ(s->server.session_count, 0u);
     CHECK_EQ(s->server.memory, 0u);
     CHECK(list_is_empty(&s->server.monitors));
-    server_stop(&s->server);
-    env_timer_stop(&s->below.env.base, &s->server.stop_timer);
-    server_close_all(&s->server);
+    front_stop(&s->front);
+    env_timer_stop(&s->below.env.base, &s->front.stop_timer);
+    front_close_all(&s->front);
     server_deinit(&s->server);
     fake_txn_stop(&s->txn);
     fake_net_drop(&s->net, &s->below.env);
@@ -187,9 +189,14 @@ static inline const char *heard(struct caller *c)
     } while (0)
 
 /* The server's side of the connection that came last. */
+static inline struct connection *last_connection(struct scene *s)
+{
+    return connection_of(s->server.sessions.prev);
+}
+
 static inline struct session *last_session(struct scene *s)
 {
-    return container_of(s->server.sessions.prev, struct session, link);
+    return &last_connection(s)->session;
 }
 
 #endif

@@ -203,7 +203,7 @@ TEST(a_lease_that_comes_late_in_a_turn_causes_another)
     pass(&s, ACL_LEASE_MS);
     CHECK_SAYS(&a, "PING\r\n", "");
     renew();
-    server_flush(&s.server);
+    front_flush(&s.front);
     CHECK(timers_next_due_us(&s.below.env.timers) <= s.below.env.now_us);
     stop();
 }

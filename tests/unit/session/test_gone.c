@@ -91,7 +91,7 @@ TEST(gone_while_nobody_reads)
     (void)env_conn_write(a.conn, buf_bytes(&more));
     buf_deinit(&more);
     settle(&s);
-    CHECK(last_session(&s)->is_paused);
+    CHECK(last_connection(&s)->is_paused);
     CHECK_EQ(last_session(&s)->request_count, LIMIT_PIPELINE_COMMANDS);
     fake_net_reset(a.conn);
     settle(&s);
@@ -127,7 +127,8 @@ TEST(half_closed_is_not_gone)
     caller_start(&a, &s);
     say(&a, "SET b 1\r\nSET j 1\r\nGET b\r\n");
     struct session *session = last_session(&s);
-    session->conn->events->ended(session->conn);
+    struct env_conn *conn = connection_of(&session->link)->conn;
+    conn->events->ended(conn);
     settle(&s);
     answer_here(&s.below, 1, SHARD_DONE, "+OK\r\n");
     answer_here(&s.below, 1, SHARD_DONE, "+OK\r\n");

@@ -183,7 +183,7 @@ TEST(many_replies_do_not_wait_for_exec)
     (void)heard(&o.a);
     unsigned count = 500; /* 9 bytes each */
     for (unsigned i = 0; i < count; i++) {
-        input_append(&last_session(&o.s)->input, bytes_of_text("GET a\r\n"));
+        input_append(&last_connection(&o.s)->input, bytes_of_text("GET a\r\n"));
     }
     say(&o.a, "EXEC\r\n");
     CHECK_EQ(strlen(heard(&o.a)), count * strlen(Q));
@@ -582,8 +582,8 @@ TEST(the_server_ends_in_the_middle)
     say(&o.a, "MULTI\r\nGET a\r\nPING\r\n");
     say(&o.a, "EXEC\r\n");
     (void)heard(&o.a);
-    server_stop(&o.s.server);
-    server_close_all(&o.s.server);
+    front_stop(&o.s.front);
+    front_close_all(&o.s.front);
     settle(&o.s);
     CHECK(o.a.has_ended);
     watched(&o, 1);

@@ -61,7 +61,7 @@ TEST(all_is_read_though_no_reply_is_taken)
     s.net.piece_bytes = 64 * KIB;
     caller_start(&a, &s);
     write_without_reading(&a, 1000);
-    CHECK(last_session(&s)->is_paused); /* it may be about to read */
+    CHECK(last_connection(&s)->is_paused); /* it may be about to read */
     wait_until_stuck(&s);
     CHECK_EQ(env_conn_unsent(a.conn), 0u);
     env_conn_resume(a.conn);
@@ -88,7 +88,7 @@ TEST(nothing_is_read_ahead_of_a_slow_reader)
         CHECK(fake_net_step(&s.net));
         env_conn_pause(a.conn);
         pass(&s, 100);
-        CHECK(last_session(&s)->input.size <= LIMIT_INPUT_AHEAD_BYTES + 16 * KIB);
+        CHECK(last_connection(&s)->input.size <= LIMIT_INPUT_AHEAD_BYTES + 16 * KIB);
     }
     env_conn_resume(a.conn);
     settle(&s);
@@ -169,7 +169,7 @@ TEST(client_that_leaves_during_a_pause_is_noticed)
     }
     (void)env_conn_write(b.conn, buf_bytes(&all));
     settle(&s);
-    CHECK_EQ(last_session(&s)->input.size, all.size);
+    CHECK_EQ(last_connection(&s)->input.size, all.size);
     buf_deinit(&all);
     caller_leave(&b);
     CHECK_EQ(s.server.session_count, 1u);
@@ -301,7 +301,7 @@ TEST(who_tips_the_balance_is_evicted)
     CHECK_SAYS(&a, "*2\r\n$4\r\nECHO\r\n$10\r\n", "");
     server_set_memory_below(&s.server, 9 * MIB);
     CHECK_SAYS(&a, "01234", "");
-    CHECK(s.server.is_over_budget);
+    CHECK(s.front.is_over_budget);
     server_set_memory_below(&s.server, 7 * MIB);
     pass(&s, 1000);
     pass(&s, 1000);
@@ -324,7 +324,7 @@ TEST(who_connects_while_memory_is_briefly_short_is_served)
     a.conn = env_connect(&s.outside.base, SCENE_ADDRESS, &caller_events, &a);
     while (fake_net_step(&s.net)) {
     }
-    CHECK(last_session(&s)->is_paused);
+    CHECK(last_connection(&s)->is_paused);
     server_set_memory_below(&s.server, 0);
     s.below.env.base.turn = scene_turn;
     CHECK_SAYS(&a, "PING\r\n", "+PONG\r\n");

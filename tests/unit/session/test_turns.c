@@ -18,9 +18,9 @@ static struct pubsub *pubsub;
 static void take_turn(void *owner)
 {
     (void)owner;
-    server_resume(&s.server);
+    front_resume(&s.front);
     pubsub_flush(pubsub);
-    server_flush(&s.server);
+    front_flush(&s.front);
 }
 
 /* Takes the turns that the node asks for. */
@@ -65,7 +65,8 @@ static void stop(void)
 /* Unlike say(), this does not end the turn. */
 static void feed(struct session *to, const char *text)
 {
-    to->conn->events->read(to->conn, bytes_of_text(text));
+    struct env_conn *conn = connection_of(&to->link)->conn;
+    conn->events->read(conn, bytes_of_text(text));
 }
 
 static void feed_subscribe(void)
@@ -108,7 +109,8 @@ TEST(bursts_take_turns)
         take_turn(NULL);
         CHECK(s.below.stats.commands_processed < turns * PINGS);
     }
-    CHECK(session_has_unrun_input(session) && !session_has_unrun_input(last_session(&s)));
+    CHECK(connection_has_unrun_input(connection_of(&session->link)) &&
+          !connection_has_unrun_input(last_connection(&s)));
     rest();
     CHECK_EQ(a.got.size, strlen(PONG) * 3 * PINGS);
     caller_leave(&b);
@@ -172,10 +174,10 @@ TEST(a_stopping_node_delivers_its_backlog)
         pubsub_publish(pubsub, channel, channel.name);
     }
     CHECK(!pubsub_has_reached(pubsub, pubsub_ticket(pubsub)));
-    server_stop(&s.server);
+    front_stop(&s.front);
     rest();
     CHECK_EQ(a.got.size, count * strlen(frame));
-    CHECK(server_is_stopped(&s.server));
+    CHECK(front_is_stopped(&s.front));
     stop();
 }
 

@@ -1,0 +1,398 @@
+#include "front/connection.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "front/resp/requests.h"
+#include "protocol/resp_writer.h"
+
+/* These bound the size of a socket write, which env may have to copy, and the writes per turn. */
+#define OUTPUT_PIECE_BYTES (256u * KIB)
+#define OUTPUT_PIECES 8u
+/* MULTI and QUEUED replies wait for the reply to EXEC only up to this total size. */
+#define CORKED_BYTES_MAX (4u * KIB)
+
+static void count_memory(struct connection *c)
+{
+    session_count_memory(&c->session,
+                         c->input.memory + c->output.memory + c->sending_bytes +
+                             resp_parser_memory(&c->parser));
+}
+
+void connection_trim(struct connection *c)
+{
+    if (c->input.size == 0) {
+        input_clear(&c->input);
+    }
+    if (c->output.size == 0) {
+        output_clear(&c->output);
+    }
+    count_memory(c);
+}
+
+/* ---- output ---------------------------------------------------------------------------------- */
+
+/*
+ * Most clients send MULTI, the commands and EXEC together and wait for the last reply. The earlier
+ * replies are sent with it, because a separate socket write would cost more than the transaction.
+ * They do not wait when memory is short, since unsent replies then stall commands.
+ */
+static bool is_corked(const struct connection *c)
+{
+    const struct front *f = c->front;
+    size_t size = c->output.size;
+    bool is_of_multi = size > 0 && size == c->multi_bytes && size <= CORKED_BYTES_MAX;
+    return is_of_multi && !c->session.is_cut && !f->is_over_budget && !f->is_above_max &&
+           !list_is_empty(&c->session.requests) &&
+           container_of(c->session.requests.next, struct session_request, link)->exec != NULL;
+}
+
+/*
+ * Reads are paused because they would produce replies that the client is not reading. Writes
+ * continue, because finishing them frees memory.
+ */
+void connection_mind_stream(struct connection *c)
+{
+    const struct front *f = c->front;
+    /* reply_bytes does not count: those replies may be waiting for a read that this would pause. */
+    uint64_t held = output_waiting(&c->output);
+    bool must_pause =
+        held >= LIMIT_OUTPUT_PAUSE_BYTES || (f->is_over_budget && held > 0) || f->is_above_max;
+    must_pause = must_pause && !c->session.is_gone;
+    if (must_pause != c->session.stream.is_paused) {
+        reached("server: reads wait until replies are taken");
+        router_stream_pause(f->server->router, &c->session.stream, must_pause);
+    }
+}
+
+/*
+ * Returns whether all replies are sent and no more will come. As in Redis, postponed commands of a
+ * client that has ended its input do not run: the client may be dead, and CLIENT PAUSE may last
+ * long.
+ */
+static bool is_finished(const struct connection *c)
+{
+    if (c->session.is_parked && c->session.server->is_in_grace) {
+        /* A worker that loses its connection drops the jobs that it has prefetched. */
+        return false;
+    }
+    bool has_no_more = !connection_has_unrun_input(c) || c->session.wait.cause == AWAIT_PAUSE;
+    bool takes_no_more = c->session.client.must_close || (c->session.has_ended && has_no_more) ||
+                         (c->session.server->is_stopping && !session_owes_messages(&c->session));
+    return takes_no_more && (!session_owes_reply(&c->session) || c->session.is_cut) &&
+           c->output.size == 0 && !c->is_sending;
+}
+
+/* Sends as much as the socket accepts, up to a limit per turn that is fair to other clients. */
+static void send_output(struct connection *c)
+{
+    for (unsigned i = 0; i < OUTPUT_PIECES && !c->is_sending; i++) {
+        struct bytes piece = output_next(&c->output, OUTPUT_PIECE_BYTES);
+        if (piece.size == 0) {
+            break;
+        }
+        c->session.server->stats->output_bytes += piece.size;
+        c->is_sending = !env_conn_write(c->conn, piece);
+        c->sending_bytes = c->is_sending ? piece.size : 0;
+        output_pass(&c->output, piece.size);
+    }
+    count_memory(c);
+}
+
+void connection_flush(struct connection *c)
+{
+    session_end_turn(&c->session);
+    if (c->session.is_closing) {
+        return;
+    }
+    if (!is_corked(c)) {
+        send_output(c);
+    }
+    connection_mind_stream(c);
+    if (is_finished(c)) {
+        session_close(&c->session);
+    }
+}
+
+/* ---- input ----------------------------------------------------------------------------------- */
+
+static bool can_take_more(const struct connection *c)
+{
+    const struct front *f = c->front;
+    return session_is_ready(&c->session) && !f->is_over_budget &&
+           output_waiting(&c->output) + c->session.reply_bytes < LIMIT_OUTPUT_PAUSE_BYTES &&
+           server_memory(f->server) <= front_budget(f);
+}
+
+bool connection_has_work(const struct connection *c)
+{
+    if (c->session.is_closing) {
+        return false; /* its requests finish on their own, and its output is discarded */
+    }
+    bool can_send = c->output.size > 0 && !c->is_sending && !is_corked(c);
+    return can_send || (connection_has_unrun_input(c) && can_take_more(c));
+}
+
+void connection_pause_or_resume(struct connection *c)
+{
+    bool must_pause = connection_has_unrun_input(c) || !can_take_more(c);
+    must_pause = must_pause && !connection_may_read_ahead(c);
+    if ((c->is_sending && (must_pause || c->is_evicted)) ||
+        (must_pause && session_is_blocked(&c->session))) {
+        front_mind_stuck(c->front);
+    }
+    if (c->session.is_closing || c->session.has_ended || must_pause == c->is_paused) {
+        return;
+    }
+    c->is_paused = must_pause;
+    if (must_pause) {
+        reached("server: socket paused");
+        env_conn_pause(c->conn);
+    } else {
+        env_conn_resume(c->conn);
+    }
+}
+
+void connection_take_input(struct connection *c)
+{
+    if (connection_has_unrun_input(c)) {
+        c->session.taken_us = env_now_us(c->front->env);
+    }
+    while (connection_has_unrun_input(c) && can_take_more(c) && resp_take_next(c)) {
+    }
+    if (c->session.is_closing) {
+        return; /* a command closed the connection and freed its input */
+    }
+    if (c->session.client.must_close) {
+        input_clear(&c->input); /* the remaining input never runs */
+    }
+    if (!connection_has_unrun_input(c)) {
+        session_reset_deadline(&c->session);
+    }
+    count_memory(c);
+    connection_pause_or_resume(c);
+}
+
+/* ---- ending ---------------------------------------------------------------------------------- */
+
+/*
+ * Replies already in the output are still sent. The error takes the place of the next reply and the
+ * connection ends, so the client cannot match a reply to the wrong command (DUP-7).
+ * Pass STATUS_BUSY if no reply is lost, so that it can promise that nothing more was executed.
+ */
+static void cut(struct connection *c, enum status status, const char *why)
+{
+    session_cut(&c->session);
+    struct buf last;
+    buf_init(&last, RESP_ERROR_TEXT_BYTES_MAX + RESP_FRAME_BYTES_MAX);
+    resp_write_errorf(&last,
+                      "%s %s; this command and those behind it %s",
+                      status_prefix(status),
+                      why,
+                      status == STATUS_BUSY ? "were not executed" : "may have been executed");
+    output_append(&c->output, buf_bytes(&last));
+    buf_deinit(&last);
+}
+
+void connection_evict(struct connection *c)
+{
+    struct front *f = c->front;
+    if (c->session.client.must_close) {
+        session_close(&c->session); /* the client is not reading its final reply */
+        return;
+    }
+    c->is_evicted = true;
+    c->evicted_us = env_now_us(f->env);
+    input_clear(&c->input);
+    bool was_all_told = !output_drop_waiting(&c->output) && !session_is_busy(&c->session);
+    cut(c,
+        was_all_told ? STATUS_BUSY : STATUS_OUTCOME_UNKNOWN,
+        "this connection held most of the memory for all (--buffer-memory)");
+    session_evict(&c->session);
+    session_mark_dirty(&c->session);
+    env_timer_start(f->env, &f->again, 0);
+}
+
+void connection_abandon(struct connection *c)
+{
+    if (c->session.is_closing) {
+        return;
+    }
+    if (session_owes_reply(&c->session) && !c->session.is_cut) {
+        reached("server: stopped with commands undecided");
+        cut(c, STATUS_OUTCOME_UNKNOWN, "the node stops");
+    }
+    while (c->output.size > 0 && !c->is_sending && !c->session.is_closing) {
+        connection_flush(c); /* the loop ends when the socket is full */
+    }
+    session_close(&c->session);
+}
+
+/* ---- events of the session ------------------------------------------------------------------- */
+
+static void on_reply(struct session *session, struct session_request *r)
+{
+    struct connection *c = connection_of(&session->link);
+    size_t multi_bytes = c->output.size > 0 ? c->multi_bytes : 0;
+    c->multi_bytes = r->is_of_multi ? multi_bytes + r->reply.size : 0;
+    output_take(&c->output, &r->reply);
+}
+
+static void on_answered(struct session *session)
+{
+    struct connection *c = connection_of(&session->link);
+    struct server *s = session->server;
+    count_memory(c);
+    uint64_t held = output_waiting(&c->output) + session->reply_bytes;
+    bool is_too_much = held > LIMIT_OUTPUT_BYTES ||
+                       (held > LIMIT_OUTPUT_PAUSE_BYTES && server_memory(s) > server_memory_max(s));
+    if (is_too_much && !session->is_closing && !session->is_cut &&
+        !list_is_empty(&session->requests)) {
+        reached("server: output overflow");
+        s->stats->output_overflows++;
+        cut(c, STATUS_OUTCOME_UNKNOWN, "more replies wait than a connection may hold");
+        count_memory(c);
+    }
+    connection_mind_stream(c);
+}
+
+/* Much pushed output is written first, or it could exceed its limit before the socket sees it. */
+static void on_push(struct session *session, struct bytes frame)
+{
+    struct connection *c = connection_of(&session->link);
+    session_mark_dirty(session);
+    if (c->output.size >= OUTPUT_PIECE_BYTES && !c->is_sending) {
+        list_remove(&session->dirty_link);
+        list_insert_before(c->front->unflushed.next, &session->dirty_link);
+    }
+    output_append(&c->output, frame);
+    count_memory(c);
+}
+
+static uint64_t unsent(struct session *session)
+{
+    const struct connection *c = connection_of(&session->link);
+    return c->output.size + c->sending_bytes;
+}
+
+static void measure(struct session *session)
+{
+    const struct connection *c = connection_of(&session->link);
+    struct client *client = &session->client;
+    client->is_sending = c->is_sending;
+    client->input_bytes = c->input.size;
+    client->input_free_bytes = c->input.memory - c->input.size;
+    client->argument_bytes = resp_parser_memory(&c->parser);
+    client->output_bytes = c->output.size;
+    client->output_room_bytes = c->output.memory;
+    client->waiting_bytes = session->reply_bytes + c->sending_bytes;
+    client->memory_bytes = session->memory + sizeof *c;
+}
+
+static void give(struct session *session, struct buf *out_memory)
+{
+    input_give(&connection_of(&session->link)->input, session->command_bytes, out_memory);
+}
+
+static void on_close(struct session *session)
+{
+    struct connection *c = connection_of(&session->link);
+    input_clear(&c->input);
+    output_clear(&c->output);
+    count_memory(c);
+    connection_mind_stream(c);
+    env_conn_close(c->conn);
+}
+
+static void destroy(struct session *session)
+{
+    struct connection *c = connection_of(&session->link);
+    session_deinit(session);
+    resp_parser_deinit(&c->parser);
+    input_clear(&c->input);
+    output_clear(&c->output);
+    mem_free(c);
+}
+
+const struct session_front connection_front = {
+    .reply = on_reply,
+    .answered = on_answered,
+    .push = on_push,
+    .unsent = unsent,
+    .measure = measure,
+    .give = give,
+    .close = on_close,
+    .destroy = destroy,
+};
+
+/* ---- events of the socket -------------------------------------------------------------------- */
+
+static void on_read(struct env_conn *conn, struct bytes bytes)
+{
+    struct connection *c = conn->owner;
+    struct front *f = c->front;
+    f->server->stats->input_bytes += bytes.size;
+    if (c->session.client.must_close || f->server->is_stopping) {
+        return; /* input after QUIT or a protocol error is ignored */
+    }
+    uint64_t started_us = env_now_us(f->env);
+    c->session.client.active_us = started_us;
+    input_append(&c->input, bytes);
+    connection_take_input(c);
+    stat_stage_add(&f->server->stats->stage_parse, env_now_us(f->env) - started_us);
+    session_mark_dirty(&c->session);
+}
+
+static void on_ended(struct env_conn *conn)
+{
+    struct connection *c = conn->owner;
+    session_end_input(&c->session);
+}
+
+/* No reply can be delivered any more, so the connection is closed as by CLIENT KILL. */
+static void on_broken(struct env_conn *conn)
+{
+    struct connection *c = conn->owner;
+    reached("server: connection broken");
+    session_close(&c->session);
+}
+
+static void on_drained(struct env_conn *conn)
+{
+    struct connection *c = conn->owner;
+    c->is_sending = false;
+    c->is_stuck = false;
+    c->sending_bytes = 0;
+    c->session.client.active_us = env_now_us(c->front->env);
+    count_memory(c);
+    session_mark_dirty(&c->session);
+}
+
+static void on_closed(struct env_conn *conn)
+{
+    struct connection *c = conn->owner;
+    c->conn = NULL;
+    session_release(&c->session);
+}
+
+static const struct env_conn_events socket_events = {
+    .read = on_read,
+    .ended = on_ended,
+    .broken = on_broken,
+    .drained = on_drained,
+    .closed = on_closed,
+};
+
+void connection_accept(struct front *f, struct env_conn *conn, const char *peer, const char *local)
+{
+    struct connection *c = mem_alloc_zero(sizeof *c);
+    c->front = f;
+    c->conn = conn;
+    conn->events = &socket_events;
+    conn->owner = c;
+    session_init(&c->session, f->server, peer, local);
+    resp_parser_init(&c->parser);
+    input_init(&c->input);
+    output_init(&c->output);
+    connection_pause_or_resume(c);
+    session_mark_dirty(&c->session); /* Memory that is short now may be freed within this turn. */
+}

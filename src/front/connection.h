@@ -1,0 +1,85 @@
+/* A connection is a client's socket with its buffers and its session. It is private to the room. */
+#ifndef FRONT_CONNECTION_H
+#define FRONT_CONNECTION_H
+
+#include "front/front.h"
+#include "gateway/session/input.h"
+#include "gateway/session/output.h"
+#include "gateway/session/session.h"
+#include "protocol/resp_parser.h"
+
+struct connection {
+    struct session session;
+    struct front *front;
+    struct env_conn *conn; /* NULL once closed() was called, which implies session.is_closing */
+    struct resp_parser parser;
+    struct input input;
+    struct output output;
+    uint64_t multi_bytes;   /* bytes of MULTI and QUEUED replies at the end of the output */
+    uint64_t sending_bytes; /* upper bound on bytes written to env but not yet drained */
+    uint64_t unsent_bytes;  /* undrained bytes at the last idle check */
+    uint64_t stuck_bytes;   /* undrained bytes at the last check for stuck clients */
+    uint64_t evicted_us;    /* time of eviction, if is_evicted */
+    bool is_paused;         /* the socket is not read */
+    bool is_sending;        /* env_conn_write returned false: wait for drained() */
+    bool is_stuck;          /* the client reads nothing, perhaps until it has written everything */
+    bool is_evicted;        /* used too much memory; gets an error and is closed */
+};
+
+/* Takes a link of server.sessions. */
+static inline struct connection *connection_of(struct list *link)
+{
+    return container_of(link, struct connection, session.link);
+}
+
+static inline bool connection_has_unrun_input(const struct connection *c)
+{
+    return !c->input.is_short;
+}
+
+static inline uint64_t front_budget(const struct front *f)
+{
+    return f->server->options.buffer_memory;
+}
+
+/* connection.c */
+extern const struct session_front connection_front;
+void connection_accept(struct front *f, struct env_conn *conn, const char *peer, const char *local);
+/* Runs the buffered commands as far as the limits allow. */
+void connection_take_input(struct connection *c);
+/* Returns whether there is input to run or output to send right now. */
+bool connection_has_work(const struct connection *c);
+/* Pauses or resumes reading the socket, according to the connection's and the server's limits. */
+void connection_pause_or_resume(struct connection *c);
+/* Pauses or resumes the connection's read commands in the router. */
+void connection_mind_stream(struct connection *c);
+/* Sends output; closes the connection if nothing more is to come. */
+void connection_flush(struct connection *c);
+/* Frees the empty buffers that are kept for reuse. */
+void connection_trim(struct connection *c);
+/* Closes at shutdown, telling the client that unanswered commands may have been executed. */
+void connection_abandon(struct connection *c);
+/*
+ * Drops the connection's work like session_close, to free memory, but sends a final error after any
+ * partly sent reply. A second call closes the connection immediately.
+ */
+void connection_evict(struct connection *c);
+
+/* listen.c */
+MUST_CHECK enum status front_listen(struct front *f, struct error *error);
+
+/* read_ahead.c */
+/* Returns whether the socket may be read although its commands cannot run yet. */
+bool connection_may_read_ahead(const struct connection *c);
+/* Schedules a check for clients that do not read their replies, or are blocked and not read. */
+void front_mind_stuck(struct front *f);
+
+/* idle.c */
+/* Watches for idle connections from now on, if a timeout is set. */
+void front_mind_idle(struct front *f);
+
+/* budget.c */
+/* Pauses, resumes or evicts connections according to the memory in use (SERVER-6). */
+void front_check_budget(struct front *f);
+
+#endif

@@ -1,0 +1,149 @@
+#include "front/front.h"
+
+#include "front/connection.h"
+
+static struct connection *dirty_of(struct list *link)
+{
+    return container_of(link, struct connection, session.dirty_link);
+}
+
+/* This timer exists only to cause another turn. */
+static void again_due(struct env_timer *timer)
+{
+    (void)timer;
+}
+
+enum status front_start(struct front *f,
+                        struct server *server,
+                        const struct front_options *options,
+                        struct error *error)
+{
+    *f = (struct front){.env = server->env, .server = server, .options = *options};
+    list_init(&f->unflushed);
+    f->again.cb = again_due;
+    server->front = &connection_front;
+    return front_listen(f, error);
+}
+
+/* ---- turns ----------------------------------------------------------------------------------- */
+
+static void resume(struct session *session)
+{
+    session_mark_dirty(session); /* front_flush must visit it too */
+    if (!session->is_closing) {
+        connection_take_input(connection_of(&session->link));
+    }
+}
+
+void front_resume(struct front *f)
+{
+    server_resume(f->server, resume);
+}
+
+void front_flush(struct front *f)
+{
+    struct list flushed;
+    list_init(&flushed);
+    list_move_all(&f->unflushed, &f->server->dirty);
+    struct list *link = NULL;
+    unsigned writes = 0;
+    while (writes < SERVER_TURN_WRITES && (link = list_take_first(&f->unflushed)) != NULL) {
+        struct connection *c = dirty_of(link);
+        list_append(&flushed, link); /* link first, since flushing may mark it dirty */
+        bool may_close = c->session.has_ended || c->session.client.must_close;
+        writes += c->output.size > 0 || may_close ? 1 : 0;
+        connection_flush(c);
+    }
+    if (!list_is_empty(&f->unflushed) || !list_is_empty(&f->server->deferred)) {
+        env_timer_start(f->env, &f->again, 0);
+    }
+    f->server->steps = 0;
+    front_check_budget(f);
+    front_mind_idle(f);
+    /* The users may have become current since server_resume. */
+    if (f->server->awaits_users && acl_is_current(&f->server->acl, env_now_us(f->env))) {
+        env_timer_start(f->env, &f->again, 0);
+    }
+    /* Which connections may continue is known only after memory has been checked. */
+    while ((link = list_take_first(&flushed)) != NULL) {
+        struct connection *c = dirty_of(link);
+        connection_pause_or_resume(c);
+        if (connection_has_work(c)) {
+            list_append(&f->server->dirty, link);
+            env_timer_start(f->env, &f->again, 0);
+        }
+    }
+}
+
+/* ---- stopping -------------------------------------------------------------------------------- */
+
+static void stop_input(struct front *f)
+{
+    env_timer_stop(f->env, &f->idle_timer);
+    env_timer_stop(f->env, &f->stuck_timer);
+    server_stop(f->server);
+    env_timer_start(f->env, &f->stop_timer, SERVER_STOP_LIMIT_MS);
+}
+
+static void stop_due(struct env_timer *timer)
+{
+    struct front *f = container_of(timer, struct front, stop_timer);
+    if (f->server->is_in_grace) {
+        stop_input(f);
+    } else {
+        f->is_out_of_time = true;
+    }
+}
+
+void front_stop(struct front *f)
+{
+    f->stop_timer.cb = stop_due;
+    if (server_begin_stop(f->server)) {
+        env_timer_start(f->env, &f->stop_timer, SERVER_GRACE_MS);
+    } else {
+        stop_input(f);
+    }
+}
+
+/* Returns whether all replies have reached the kernel, or the connection is closing anyway. */
+static bool is_answered(const struct connection *c)
+{
+    return c->session.is_closing ||
+           (!session_owes_reply(&c->session) && !session_owes_messages(&c->session) &&
+            c->output.size == 0 && !c->is_sending);
+}
+
+bool front_is_stopped(const struct front *f)
+{
+    if (f->server->is_in_grace) {
+        return false;
+    }
+    if (f->is_out_of_time) {
+        return true;
+    }
+    list_each(link, &f->server->sessions) {
+        if (!is_answered(connection_of(link))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void front_close_all(struct front *f)
+{
+    /* closed() is called later, so no connection is freed during this loop. */
+    list_each(link, &f->server->sessions) {
+        connection_abandon(connection_of(link));
+    }
+    hasher_stop(&f->server->acl.hasher);
+}
+
+bool front_is_closed(const struct front *f)
+{
+    list_each(link, &f->server->sessions) {
+        if (connection_of(link)->conn != NULL) {
+            return false;
+        }
+    }
+    return !f->server->acl.hasher.is_busy;
+}

@@ -1,0 +1,78 @@
+/*
+ * The front has the sockets of a node's clients. It reads their requests, offers them to a session
+ * (gateway/session/session.h) as commands, and sends the replies. Each node has one.
+ *
+ * Memory used on behalf of clients (input, replies, proposals) counts against buffer_memory. Over
+ * that budget no socket is read and no command starts. If that does not help, the connections that
+ * use the most are evicted, once a second.
+ */
+#ifndef FRONT_FRONT_H
+#define FRONT_FRONT_H
+
+#include "gateway/session/server.h"
+
+#define SERVER_STOP_LIMIT_MS 5000u
+/* A turn writes to, or closes, the sockets of at most this many connections. */
+#define SERVER_TURN_WRITES 64u
+
+struct tls;
+
+struct front_options {
+    const char *listen;             /* "host:port"; borrowed */
+    const char *const *listen_also; /* NULL-terminated further addresses, or NULL; borrowed */
+    const char *const *listen_tls;  /* the same for addresses with TLS */
+    const char *peer_address;       /* for ADDRESS_QUESTION; borrowed, and NULL if there is none */
+    bool is_plain_closed;           /* Only listen_tls is used. */
+    struct tls *tls;                /* borrowed; needed for listen_tls */
+};
+
+struct front_listener {
+    struct env_listener port;
+    const char *address;
+};
+
+struct front {
+    /* private */
+    struct env *env;
+    struct server *server; /* All its sessions are part of a struct connection. */
+    struct front_options options;
+    struct front_listener listeners[2 * LIMIT_LISTEN_ADDRESSES]; /* without and with TLS */
+    size_t listener_count;
+    struct list unflushed;  /* dirty connections for which earlier turns had no write left */
+    uint64_t memory_before; /* server_memory() when over_budget_timer was started */
+    struct env_timer over_budget_timer;
+    struct env_timer stop_timer; /* ends the grace period, and then the time for replies */
+    struct env_timer idle_timer;
+    struct env_timer stuck_timer;
+    struct env_timer again; /* forces a turn when there is work that no event will announce */
+    bool is_watching_idle;  /* idle_timer runs */
+    bool is_watching_stuck; /* stuck_timer runs */
+    bool is_out_of_time;    /* stopping has taken SERVER_STOP_LIMIT_MS */
+    bool is_over_budget;    /* over the memory budget: no socket is read */
+    bool is_above_max;      /* over server_memory_max(): no read command starts */
+};
+
+/* Becomes the front of the server, and listens. server_deinit frees the connections. */
+MUST_CHECK enum status front_start(struct front *f,
+                                   struct server *server,
+                                   const struct front_options *options,
+                                   struct error *error);
+
+/* Runs input that had to wait. Call at the end of each turn, before the router is flushed. */
+void front_resume(struct front *f);
+/* Sends the output of this turn. */
+void front_flush(struct front *f);
+
+/*
+ * Stops accepting input and connections, at once or after SERVER_GRACE_MS. Each connection then
+ * closes after its pending replies.
+ */
+void front_stop(struct front *f);
+/* After front_stop, returns true once all replies are sent or SERVER_STOP_LIMIT_MS has passed. */
+bool front_is_stopped(const struct front *f);
+/* Closes all connections. Call once front_is_stopped returns true. */
+void front_close_all(struct front *f);
+/* Returns whether all connections are closed. The router may still have requests of theirs. */
+bool front_is_closed(const struct front *f);
+
+#endif

@@ -1,0 +1,19 @@
+front_lib = static_library(
+    'room_front',
+    files(
+        'budget.c',
+        'connection.c',
+        'front.c',
+        'idle.c',
+        'listen.c',
+        'read_ahead.c',
+        'resp/requests.c',
+    ),
+    include_directories: root_inc,
+    dependencies: [session_dep],
+)
+front_dep = declare_dependency(
+    link_with: front_lib,
+    include_directories: root_inc,
+    dependencies: [session_dep],
+)

@@ -1,0 +1,94 @@
+#include "front/resp/requests.h"
+
+#include "base/assert.h"
+#include "command/admin/login.h"
+#include "config/address.h"
+#include "protocol/resp_writer.h"
+
+/* These words mean that a browser was tricked into connecting. Its request body must not run. */
+static bool is_http(struct bytes name)
+{
+    return bytes_equal_nocase(name, "post") || bytes_equal_nocase(name, "host:");
+}
+
+/* A node that looks for the peer port asks this. It is answered and closed. */
+static bool is_address_question(struct bytes name)
+{
+    return name.size == strlen(ADDRESS_QUESTION) && bytes_equal_text(name, ADDRESS_QUESTION);
+}
+
+/* Returns false if the command has to wait, or if no more of the input is ever to run. */
+static bool offer(struct connection *c, const struct bytes *args, size_t arg_count, size_t size)
+{
+    struct session *session = &c->session;
+    const struct front *f = c->front;
+    if (arg_count > 0 && is_http(args[0])) {
+        env_log(f->env, ENV_LEVEL_DEBUG, "http refused client=%s", session->client.peer);
+        f->server->stats->protocol_errors++;
+        /* As in Redis, close at once, so that the browser does not even get earlier replies. */
+        session_close(session);
+        return false;
+    }
+    if (arg_count > 0 && is_address_question(args[0]) && f->options.peer_address != NULL) {
+        struct buf reply;
+        buf_init(&reply, SIZE_MAX / 2);
+        buf_printf(&reply, ADDRESS_ANSWER "%s\r\n", f->options.peer_address);
+        session_answer_last(session, buf_bytes(&reply), false);
+        buf_deinit(&reply);
+        return false;
+    }
+    return session_run(session, args, arg_count, size);
+}
+
+/* Reports a protocol error, which is the connection's last reply. */
+static void refuse_input(struct session *session, const char *why)
+{
+    bool is_silent = session->client.is_silent || session->client.is_skipping;
+    struct buf reply;
+    buf_init(&reply, SIZE_MAX / 2);
+    resp_write_errorf(&reply, "ERR %s", why);
+    session->server->stats->protocol_errors++;
+    session_answer_last(session, buf_bytes(&reply), is_silent);
+    buf_deinit(&reply);
+}
+
+static void pass_command(struct connection *c)
+{
+    if (!c->session.is_closing && c->session.client.names_done == 0) {
+        input_take(&c->input, c->session.command_bytes); /* 0 after input_give */
+    }
+}
+
+bool resp_take_next(struct connection *c)
+{
+    struct session *session = &c->session;
+    if (!session_take_turn(session)) {
+        return false;
+    }
+    if (session->client.names_done > 0) {
+        session_run_next_piece(session);
+        pass_command(c);
+        return true;
+    }
+    struct input *in = &c->input;
+    const struct bytes *args = NULL;
+    size_t arg_count = 0;
+    size_t used = 0;
+    switch (resp_parser_next(&c->parser, input_front(in), &used, &args, &arg_count)) {
+    case RESP_PARSE_MORE:
+        if (input_front(in).size > LIMIT_STRANGER_BYTES && client_must_log_in(&session->client)) {
+            refuse_input(session, "Protocol error: unauthenticated bulk length");
+        }
+        (void)input_refill(in); /* one block per turn, to be fair to other connections */
+        return false;
+    case RESP_PARSE_ERROR:
+        refuse_input(session, resp_parser_error(&c->parser));
+        return false;
+    case RESP_PARSE_COMMAND:
+        if (offer(c, args, arg_count, used)) {
+            pass_command(c);
+        }
+        return true;
+    }
+    unreachable("every outcome is handled");
+}
