@@ -3,8 +3,8 @@
 #define FRONT_CONNECTION_H
 
 #include "front/front.h"
-#include "gateway/session/input.h"
-#include "gateway/session/output.h"
+#include "front/input.h"
+#include "front/output.h"
 #include "gateway/session/session.h"
 #include "protocol/resp_parser.h"
 

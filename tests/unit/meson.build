@@ -205,20 +205,7 @@ unit_tests = {
     'format': ['entry', 'script_message', 'state_row', 'txn_message', 'txn_record'],
     'snapshot': ['faults', 'message', 'remove', 'snapshots'],
     'metrics': ['error_counts', 'percentiles', 'rates'],
-    'session': [
-        'acl',
-        'gone',
-        'input',
-        'monitor',
-        'multi',
-        'multi_queue',
-        'output',
-        'pause',
-        'read_ahead',
-        'session',
-        'turns',
-        'watch_list',
-    ],
+    'session': ['multi_queue', 'watch_list'],
     'cluster': [
         'bootstrap',
         'bootstrap_flags',
@@ -235,6 +222,18 @@ unit_tests = {
     ],
     'disk': ['log_garbage', 'pace', 'space'],
     'call': ['call'],
+    'front': [
+        'acl',
+        'connection',
+        'gone',
+        'input',
+        'monitor',
+        'multi',
+        'output',
+        'pause',
+        'read_ahead',
+        'turns',
+    ],
 }
 
 # libmemcached is named only here, so that the simulator can be configured without it.
@@ -257,7 +256,7 @@ foreach room, files : unit_tests
             'test_' + room + '_' + file,
             room / 'test_' + file + '.c',
             include_directories: [root_inc, include_directories('.')],
-            dependencies: [room == 'session' ? front_dep : get_variable(room + '_dep'), m_dep],
+            dependencies: [get_variable(room + '_dep'), m_dep],
             link_args: unit_link_args.get(room + '_' + file, []),
             link_with: [harness_lib, fake_env_lib],
             c_args: [

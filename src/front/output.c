@@ -1,4 +1,4 @@
-#include "gateway/session/output.h"
+#include "front/output.h"
 
 #include "base/assert.h"
 #include "base/limits.h"

@@ -3,8 +3,8 @@
  * command is contiguous, as the parser requires. Bytes read ahead wait in blocks and are not moved
  * until needed, so consuming a long input takes linear time even a few commands at a time.
  */
-#ifndef GATEWAY_SESSION_INPUT_H
-#define GATEWAY_SESSION_INPUT_H
+#ifndef FRONT_INPUT_H
+#define FRONT_INPUT_H
 
 #include "base/bytes.h"
 #include "base/limits.h"

@@ -1,7 +1,7 @@
 /* The output sends every byte once and in order, and does not copy large replies. */
 #include "base/limits.h"
 #include "base/prng.h"
-#include "gateway/session/output.h"
+#include "front/output.h"
 #include "harness.h"
 
 #define TEXT_MAX ((size_t)64 * MIB)

@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
-#include "gateway/session/input.h"
+#include "front/input.h"
 #include "harness.h"
 #include "protocol/resp_parser.h"
 

@@ -2,8 +2,8 @@
  * The output queues a connection's replies for its socket. Small replies are coalesced. A large
  * reply is never copied: it is sent in pieces from the memory that it was written to.
  */
-#ifndef GATEWAY_SESSION_OUTPUT_H
-#define GATEWAY_SESSION_OUTPUT_H
+#ifndef FRONT_OUTPUT_H
+#define FRONT_OUTPUT_H
 
 #include "base/bytes.h"
 #include "base/list.h"

@@ -1,4 +1,4 @@
-#include "gateway/session/input.h"
+#include "front/input.h"
 
 #include "base/assert.h"
 #include "base/mem.h"

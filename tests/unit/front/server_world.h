@@ -8,9 +8,9 @@
 #include <stdio.h>
 
 #include "command/admin/admin.h"
-#include "fake_txn.h"
 #include "front/connection.h"
 #include "router/router_world.h"
+#include "session/fake_txn.h"
 
 #define SCENE_STEPS_MAX 100000u
 #define SCENE_ADDRESS "node:1"
