@@ -205,7 +205,7 @@ unit_tests = {
     'format': ['entry', 'script_message', 'state_row', 'txn_message', 'txn_record'],
     'snapshot': ['faults', 'message', 'remove', 'snapshots'],
     'metrics': ['error_counts', 'percentiles', 'rates'],
-    'session': ['multi_queue', 'watch_list'],
+    'session': ['multi_queue', 'session', 'watch_list'],
     'cluster': [
         'bootstrap',
         'bootstrap_flags',
