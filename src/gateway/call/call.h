@@ -25,6 +25,7 @@ struct call_request {
 /* A call must not move. While it is busy, it may be freed only if the router never runs again. */
 struct call {
     void (*done)(struct call *c); /* It may start the call again, or free it. */
+    void *owner;                  /* for a user that cannot find itself by container_of */
     bool is_busy;                 /* from call_start until just before done() */
     /* These are valid from done() until the next start. */
     enum reply_kind outcome;

@@ -96,6 +96,7 @@ static void job_destroy(struct catalog_job *job)
     job->catalog->job_count--;
     buf_deinit(&job->out);
     buf_deinit(&job->answer);
+    call_deinit(&job->call);
     buf_deinit(&job->arg_bytes);
     mem_free(job->args);
     mem_free(job);
@@ -158,9 +159,9 @@ static void on_timer(struct env_timer *timer)
     job_wake(container_of(timer, struct catalog_job, timer));
 }
 
-static void on_routed(struct router_request *route)
+static void on_called(struct call *call)
 {
-    job_wake(container_of(route, struct catalog_job, route));
+    job_wake(container_of(call, struct catalog_job, call));
 }
 
 bool job_sleep(struct catalog_job *job, uint64_t delay_ms)
@@ -204,34 +205,25 @@ void job_release(struct catalog_job *job, struct bytes name)
 bool job_ask_metadata(struct catalog_job *job,
                       enum command_id id,
                       const char *key,
-                      const struct bytes args[2],
-                      struct resp_value *out_value)
+                      const struct bytes args[2])
 {
-    const struct command *command = command_by_id((uint16_t)id);
-    struct bytes all[] = {bytes_of_text(command->name), bytes_of_text(key), args[0], args[1]};
-    buf_clear(&job->answer, 0);
-    job->route = (struct router_request){
-        .command = command,
-        .args = all,
-        .arg_count = command_arity_min(command),
-        .resp = 2,
-        .stream = &job->stream,
-        .reply = &job->answer,
-        .done = on_routed,
+    struct call_request request = {
+        .group = CLUSTER_GROUP_METADATA,
+        .id = id,
+        .args = {bytes_of_text(key), args[0], args[1]},
     };
-    router_submit_to_group(job->catalog->options.router, CLUSTER_GROUP_METADATA, &job->route);
+    call_start(&job->call, job->catalog->options.router, &request);
     if (!fiber_pause(job->fiber)) {
         return false;
     }
-    struct bytes answer = buf_bytes(&job->answer);
-    if (resp_value_read(&answer, out_value) != STATUS_OK) {
+    if (job->call.outcome == REPLY_GARBLED) {
         return job_fail(job, "ERR the answer of the metadata group makes no sense");
     }
-    if (out_value->type == RESP_TYPE_ERROR) {
+    if (job->call.outcome != REPLY_VALUE) {
         buf_clear(&job->out, 0);
-        buf_append_bytes(&job->out, buf_bytes(&job->answer));
+        buf_append_bytes(&job->out, buf_bytes(&job->call.reply));
     }
-    return out_value->type != RESP_TYPE_ERROR;
+    return job->call.outcome == REPLY_VALUE;
 }
 
 /* ---- checks ---------------------------------------------------------------------------------- */
@@ -310,7 +302,7 @@ struct catalog_job *job_create(struct catalog *c, void (*run)(struct catalog_job
     buf_init(&job->out, SIZE_MAX / 2);
     buf_init(&job->answer, SIZE_MAX / 2);
     buf_init(&job->arg_bytes, SIZE_MAX / 2);
-    router_stream_init(&job->stream);
+    call_init(&job->call, on_called);
     list_append(&c->jobs, &job->link);
     c->job_count++;
     return job;

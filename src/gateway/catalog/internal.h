@@ -4,11 +4,11 @@
 #define GATEWAY_CATALOG_INTERNAL_H
 
 #include "base/fiber.h"
+#include "gateway/call/call.h"
 #include "gateway/catalog/catalog.h"
 #include "gateway/catalog/libraries.h"
 #include "gateway/catalog/texts.h"
 #include "peer/channel.h"
-#include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
 struct catalog {
@@ -54,7 +54,8 @@ struct catalog_job {
     struct buf out; /* what the request gets */
     uint64_t deadline_us;
     struct view view;  /* only takes the job's work */
-    struct buf answer; /* of the metadata group, or the first yes of a peer */
+    struct call call;  /* to the metadata group */
+    struct buf answer; /* the text in the first yes of a peer */
     struct hashing hashing;
     /* private */
     void (*run)(struct catalog_job *job);
@@ -62,8 +63,6 @@ struct catalog_job {
     struct execution execution;
     struct fiber *fiber;
     struct env_timer timer;
-    struct router_stream stream;
-    struct router_request route;
     uint64_t ticket;  /* of the open question to the peers, or 0 */
     uint32_t awaited; /* peers that have not answered it */
     bool has_yes;
@@ -83,14 +82,13 @@ MUST_CHECK bool job_sleep(struct catalog_job *job, uint64_t delay_ms);
 /* Lets a sleeping job go on. It may be freed afterwards. */
 void job_wake(struct catalog_job *job);
 /*
- * Runs a command on a key of the metadata group; `args` follow its key. The value borrows from
- * job->answer. An error of the group becomes the job's reply.
+ * Runs a command on a key of the metadata group; `args` follow its key. The result is in
+ * job->call.value. An error of the group becomes the job's reply.
  */
 MUST_CHECK bool job_ask_metadata(struct catalog_job *job,
                                  enum command_id id,
                                  const char *key,
-                                 const struct bytes args[2],
-                                 struct resp_value *out_value);
+                                 const struct bytes args[2]);
 /*
  * Keeps many jobs from fetching the same text at once. If another has claimed the name, this waits
  * until it has released it, and returns false: the text is probably in memory then.
@@ -117,7 +115,7 @@ MUST_CHECK bool job_extend_series(struct catalog_job *job,
                                   const struct series *series,
                                   int64_t version,
                                   struct bytes value);
-/* Reads one version, which is empty if it has been trimmed. It borrows from job->answer. */
+/* Reads one version, which is empty if it has been trimmed. It borrows from job->call. */
 MUST_CHECK bool job_read_version(struct catalog_job *job,
                                  const struct series *series,
                                  int64_t version,

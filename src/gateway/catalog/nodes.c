@@ -62,19 +62,19 @@ static bool draft(struct catalog_job *job,
 static bool store(struct catalog_job *job, const struct order *o, struct buf *text)
 {
     struct bytes args[2] = {{0}};
-    struct resp_value stored = {0};
-    while (stored.text.size == 0) {
-        if (!job_has_time(job) || !job_ask_metadata(job, COMMAND_ID_GET, MAP_KEY, args, &stored) ||
-            (stored.text.size == 0 && !job_sleep(job, FIRST_MAP_PAUSE_MS))) {
+    const struct resp_value *stored = &job->call.value;
+    do {
+        if (!job_has_time(job) || !job_ask_metadata(job, COMMAND_ID_GET, MAP_KEY, args) ||
+            (stored->text.size == 0 && !job_sleep(job, FIRST_MAP_PAUSE_MS))) {
             return false;
         }
-    }
-    while (stored.type != RESP_TYPE_SIMPLE) {
-        if (!job_has_time(job) || !draft(job, o, stored.text, text)) {
+    } while (stored->text.size == 0);
+    while (stored->type != RESP_TYPE_SIMPLE) {
+        if (!job_has_time(job) || !draft(job, o, stored->text, text)) {
             return false;
         }
         args[0] = buf_bytes(text);
-        if (!job_ask_metadata(job, COMMAND_ID_MAPSWAP, MAP_KEY, args, &stored)) {
+        if (!job_ask_metadata(job, COMMAND_ID_MAPSWAP, MAP_KEY, args)) {
             return false;
         }
     }

@@ -79,14 +79,10 @@ static bool fetch(struct catalog_job *job, struct found *f)
 {
     struct catalog *c = job->catalog;
     uint64_t flushes = c->flushes;
-    struct resp_value stored;
-    bool has_answer = job_ask_metadata(job,
-                                       COMMAND_ID_HGET,
-                                       SCRIPTS_KEY,
-                                       (struct bytes[2]){f->script.digest},
-                                       &stored);
-    if (has_answer && !resp_value_is_null(&stored)) {
-        f->script.text = stored.text;
+    bool has_answer =
+        job_ask_metadata(job, COMMAND_ID_HGET, SCRIPTS_KEY, (struct bytes[2]){f->script.digest});
+    if (has_answer && !resp_value_is_null(&job->call.value)) {
+        f->script.text = job->call.value.text;
         return adopt(job, f, &c->loaded, flushes);
     }
     if ((!has_answer && job->out.size == 0) ||
@@ -204,13 +200,11 @@ void catalog_script_load(struct catalog_job *job)
     struct catalog *c = job->catalog;
     uint64_t flushes = c->flushes;
     struct found f;
-    struct resp_value is_new;
     if (!compile_text(job, job->args[2], &f) ||
         !job_ask_metadata(job,
                           COMMAND_ID_HSETNX,
                           SCRIPTS_KEY,
-                          (struct bytes[2]){f.script.digest, f.script.text},
-                          &is_new)) {
+                          (struct bytes[2]){f.script.digest, f.script.text})) {
         return;
     }
     if (c->flushes == flushes) {
@@ -249,10 +243,9 @@ void catalog_script_exists(struct catalog_job *job)
 
 void catalog_script_flush(struct catalog_job *job)
 {
-    struct resp_value count;
     if (!job_has_flush_mode(job)) {
         resp_write_error(&job->out, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-    } else if (job_ask_metadata(job, COMMAND_ID_DEL, SCRIPTS_KEY, (struct bytes[2]){{0}}, &count) &&
+    } else if (job_ask_metadata(job, COMMAND_ID_DEL, SCRIPTS_KEY, (struct bytes[2]){{0}}) &&
                job_ask_nodes(job, CATALOG_FORGET, (struct bytes){0})) {
         resp_write_simple(&job->out, "OK");
     }

@@ -14,13 +14,12 @@ static bool ask(struct catalog_job *job,
                 const struct series *series,
                 enum command_id id,
                 int64_t version,
-                struct bytes value,
-                struct resp_value *out_value)
+                struct bytes value)
 {
     char field[NUMBER_BYTES];
     (void)snprintf(field, sizeof field, "%" PRId64, version);
     struct bytes args[2] = {bytes_of_text(field), value};
-    return job_ask_metadata(job, id, series->key, args, out_value);
+    return job_ask_metadata(job, id, series->key, args);
 }
 
 bool job_read_version(struct catalog_job *job,
@@ -28,9 +27,8 @@ bool job_read_version(struct catalog_job *job,
                       int64_t version,
                       struct bytes *out_stored)
 {
-    struct resp_value stored = {0};
-    bool is_good = ask(job, series, COMMAND_ID_HGET, version, (struct bytes){0}, &stored);
-    *out_stored = stored.text;
+    bool is_good = ask(job, series, COMMAND_ID_HGET, version, (struct bytes){0});
+    *out_stored = is_good ? job->call.value.text : (struct bytes){0};
     return is_good;
 }
 
@@ -49,14 +47,16 @@ static bool fetch(struct catalog_job *job, const struct series *series, int64_t 
 
 bool job_read_series(struct catalog_job *job, const struct series *series)
 {
-    struct resp_value newest;
+    int64_t newest = 0;
     do {
-        if (!job_has_time(job) ||
-            !ask(job, series, COMMAND_ID_HLEN, 0, (struct bytes){0}, &newest) ||
-            (newest.integer > series->known(job->catalog) && !fetch(job, series, newest.integer))) {
+        if (!job_has_time(job) || !ask(job, series, COMMAND_ID_HLEN, 0, (struct bytes){0})) {
             return false;
         }
-    } while (newest.integer > series->known(job->catalog));
+        newest = job->call.value.integer;
+        if (newest > series->known(job->catalog) && !fetch(job, series, newest)) {
+            return false;
+        }
+    } while (newest > series->known(job->catalog));
     return true;
 }
 
@@ -65,15 +65,13 @@ bool job_extend_series(struct catalog_job *job,
                        int64_t version,
                        struct bytes value)
 {
-    struct resp_value is_new;
-    return ask(job, series, COMMAND_ID_HSETNX, version, value, &is_new) && is_new.integer == 1;
+    return ask(job, series, COMMAND_ID_HSETNX, version, value) && job->call.value.integer == 1;
 }
 
 void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version)
 {
-    struct resp_value ignored;
     if (version > 0 && !job->catalog->is_stopped &&
-        !ask(job, series, COMMAND_ID_HSET, version, bytes_of_text(""), &ignored)) {
+        !ask(job, series, COMMAND_ID_HSET, version, bytes_of_text(""))) {
         buf_clear(&job->out, 0); /* The old version only wastes its space. */
     }
 }

@@ -106,27 +106,18 @@ static void fail_with(struct acquisition *a, const char *error)
     }
 }
 
-static bool is_passing(const struct resp_value *error)
-{
-    return resp_value_has_code(error, "CLUSTERDOWN") || resp_value_has_code(error, "TRYAGAIN") ||
-           resp_value_has_code(error, "UNKNOWNRESULT");
-}
-
 /* A wait outlasts a group without a leader: it tries again at the next tick. */
 static void meet_error(struct acquisition *a, const struct call *c)
 {
-    struct bytes rest;
-    struct resp_value error = call_value(c, &rest);
-    bool is_error = error.type == RESP_TYPE_ERROR;
-    bool is_write = (c->route.command->flags & COMMAND_WRITE) != 0;
-    a->is_unsure =
-        a->is_unsure || (is_write && (!is_error || resp_value_has_code(&error, "UNKNOWNRESULT")));
-    if (is_passing(&error) && !is_over(a) && !a->has_failed) {
+    bool is_error = c->value.type == RESP_TYPE_ERROR;
+    bool may_pass = c->outcome == REPLY_TRANSIENT || c->outcome == REPLY_UNKNOWN;
+    a->is_unsure = a->is_unsure || (call_is_write(c) && !call_is_refused(c));
+    if (may_pass && !is_over(a) && !a->has_failed) {
         reached("locker: a wait goes on after an error");
         a->is_asleep = true;
         return;
     }
-    if (!is_passing(&error) || !is_waiting(a) || is_write) {
+    if (!may_pass || !is_waiting(a) || call_is_write(c)) {
         fail(a, is_error ? buf_bytes(&c->reply) : bytes_of_text(LOCKER_STRANGE));
     }
     go_on(a);
@@ -136,11 +127,8 @@ static void meet_error(struct acquisition *a, const struct call *c)
 static void answer_failure(struct acquisition *a)
 {
     struct errand *e = &a->errand;
-    struct bytes rest = buf_bytes(&a->failure);
-    struct resp_value v = {0};
-    bool is_definite = resp_value_read(&rest, &v) != STATUS_OK ||
-                       resp_value_has_code(&v, "NOSESSION") ||
-                       resp_value_has_code(&v, "UNKNOWNRESULT");
+    enum reply_kind kind = reply_kind_of(buf_bytes(&a->failure));
+    bool is_definite = kind == REPLY_DROPPED || kind == REPLY_NO_SESSION || kind == REPLY_UNKNOWN;
     if (a->is_unsure && !is_definite) {
         resp_write_error(e->request->reply,
                          "UNKNOWNRESULT the owner may or may not have got the lock; ask again, or "
@@ -189,8 +177,7 @@ static void on_abandoned(struct errand *e)
 {
     struct acquisition *a = acquisition_of(e);
     for (const struct call *c = e->calls; c < e->calls + e->call_count; c++) {
-        struct bytes rest;
-        a->is_unsure = a->is_unsure || call_value(c, &rest).type != RESP_TYPE_SIMPLE;
+        a->is_unsure = a->is_unsure || c->value.type != RESP_TYPE_SIMPLE;
     }
     go_on(a);
 }
@@ -207,8 +194,7 @@ static void abandon(struct acquisition *a, uint32_t kept, uint32_t from)
 /* Reads the stubs of an answer about the names from `from` on, and returns how many there were. */
 static uint32_t take_stubs(struct acquisition *a, const struct call *c, uint32_t from, uint32_t end)
 {
-    struct bytes rest;
-    struct resp_value value = call_value(c, &rest);
+    struct resp_value value = c->value;
     uint32_t at = from;
     for (struct lock_stub stub;
          value.type == RESP_TYPE_BULK && at < end && lock_stub_take(&value.text, &stub);
@@ -291,9 +277,8 @@ static void cancel(struct acquisition *a)
 
 static void on_joined(struct errand *e)
 {
-    struct bytes rest;
     struct acquisition *a = acquisition_of(e);
-    if (call_value(&e->calls[0], &rest).type == RESP_TYPE_SIMPLE) {
+    if (e->calls[0].value.type == RESP_TYPE_SIMPLE) {
         go_on(a);
     } else {
         e->asked.number = 0;
@@ -317,8 +302,7 @@ static void join(struct acquisition *a, uint64_t number)
 static void on_asked(struct errand *e)
 {
     struct acquisition *a = acquisition_of(e);
-    struct bytes rest;
-    struct resp_value value = call_value(&e->calls[0], &rest);
+    struct resp_value value = e->calls[0].value;
     uint32_t count = take_stubs(a, &e->calls[0], a->claimed, a->claimed + a->asked_count);
     a->claimed += count;
     if (value.type == RESP_TYPE_INTEGER && lock_session_ttl(e->asked.owner) > 0) {

@@ -92,8 +92,8 @@ static bool is_too_much(struct gathering *g)
  */
 static bool take_session(struct gathering *g, const struct call *c, struct bytes *out_parts)
 {
-    struct bytes rest;
-    struct resp_value value = call_value(c, &rest);
+    struct bytes rest = c->rest;
+    struct resp_value value = c->value;
     struct resp_value name = {0};
     struct lock_stub own;
     if (g->errand.asked.verb == LOCK_SESSION_INFO &&
@@ -154,11 +154,10 @@ static void on_parts(struct errand *e)
     bool is_alive = true;
     for (const struct call *c = e->calls; c < e->calls + e->call_count; c++) {
         struct bytes rest;
-        struct resp_value value = call_value(c, &rest);
-        if (resp_value_has_code(&value, "NOSESSION")) {
+        if (c->outcome == REPLY_NO_SESSION) {
             reached("locker: a session has lost its lease in one group");
             is_alive = is_alive && e->asked.verb == LOCK_CLOSE;
-        } else if (value.type == RESP_TYPE_ERROR) {
+        } else if (c->outcome != REPLY_VALUE) {
             error = buf_bytes(&c->reply);
         } else if (!take_session(g, c, &rest)) {
             error = bytes_of_text(LOCKER_STRANGE);
@@ -197,10 +196,9 @@ static void ask_parts(struct errand *e, struct bytes parts)
 static void on_home(struct errand *e)
 {
     struct bytes rest;
-    struct resp_value value = call_value(&e->calls[0], &rest);
-    if (resp_value_has_code(&value, "NOSESSION")) {
+    if (e->calls[0].outcome == REPLY_NO_SESSION) {
         finish_session(gathering_of(e), false);
-    } else if (value.type == RESP_TYPE_ERROR) {
+    } else if (e->calls[0].outcome != REPLY_VALUE) {
         errand_finish(e, buf_bytes(&e->calls[0].reply));
     } else if (take_session(gathering_of(e), &e->calls[0], &rest)) {
         ask_parts(e, rest);
@@ -240,9 +238,9 @@ static void list_on(struct gathering *g)
 static void on_listed(struct errand *e)
 {
     struct gathering *g = gathering_of(e);
-    struct bytes rest;
-    struct resp_value cursor = call_value(&e->calls[0], &rest);
-    if (cursor.type == RESP_TYPE_ERROR) {
+    struct bytes rest = e->calls[0].rest;
+    struct resp_value cursor;
+    if (e->calls[0].outcome != REPLY_VALUE) {
         errand_finish(e, buf_bytes(&e->calls[0].reply));
         return;
     }

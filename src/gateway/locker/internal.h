@@ -4,8 +4,8 @@
 #define GATEWAY_LOCKER_INTERNAL_H
 
 #include "base/units.h"
+#include "gateway/call/call.h"
 #include "gateway/locker/locker.h"
-#include "protocol/resp_reply.h"
 
 struct locker {
     struct locker_options options;
@@ -17,15 +17,6 @@ struct locker {
     uint64_t memory;
     struct buf items;    /* scratch for the request that is being built */
     struct buf argument; /* scratch */
-};
-
-/* A call is one request to one group. */
-struct call {
-    struct router_request route;
-    struct router_stream stream;
-    struct errand *errand;
-    uint32_t group;
-    struct buf reply;
 };
 
 /* An errand goes in *steps*. The calls of a step run at the same time. */
@@ -65,8 +56,6 @@ void errand_answer(struct errand *e);
 void errand_finish(struct errand *e, struct bytes reply);
 
 uint32_t locker_group_of(const struct locker *l, struct bytes name);
-/* Returns the first value of a call's reply. It is an empty error if the call was dropped. */
-struct resp_value call_value(const struct call *c, struct bytes *out_rest);
 /* This is the error for an answer that no lock table would give. */
 #define LOCKER_STRANGE "-UNKNOWNRESULT the answer of a group makes no sense\r\n"
 

@@ -115,7 +115,7 @@ void *errand_create(struct locker *l,
 static void forget_calls(struct errand *e)
 {
     for (; e->call_count > 0; e->call_count--) {
-        buf_deinit(&e->calls[e->call_count - 1].reply);
+        call_deinit(&e->calls[e->call_count - 1]);
     }
 }
 
@@ -162,9 +162,9 @@ void errand_step(struct errand *e, uint32_t count_max, void (*next)(struct erran
     e->next = next;
 }
 
-static void on_routed(struct router_request *route)
+static void on_called(struct call *c)
 {
-    struct errand *e = container_of(route, struct call, route)->errand;
+    struct errand *e = c->owner;
     if (--e->busy_count == 0) {
         e->next(e);
     }
@@ -176,36 +176,22 @@ void errand_call(struct errand *e, uint32_t group, struct lock_request request)
     struct locker *l = e->locker;
     ensure(e->call_count < e->call_capacity);
     struct call *c = &e->calls[e->call_count++];
-    const struct command *carrier = lock_carrier(request.verb);
     request.items = buf_bytes(&l->items);
     lock_request_append(&l->argument, &request);
-    struct bytes args[] = {bytes_of_text(carrier->name), buf_bytes(&l->argument)};
-    *c = (struct call){.errand = e, .group = group};
-    buf_init(&c->reply, SIZE_MAX / 2);
-    router_stream_init(&c->stream);
-    c->route = (struct router_request){
-        .command = carrier,
-        .args = args,
-        .arg_count = 2,
+    struct call_request asked = {
+        .group = group,
+        .id = lock_carrier(request.verb)->id,
+        .args = {buf_bytes(&l->argument)},
         .resp = e->resp,
-        .stream = e->has_begun || e->request == NULL ? &c->stream : e->request->stream,
-        .reply = &c->reply,
-        .done = on_routed,
+        .stream = e->has_begun || e->request == NULL ? NULL : e->request->stream,
     };
     e->has_begun = true;
     e->busy_count++;
-    router_submit_to_group(l->options.router, group, &c->route);
-    c->route.args = NULL;
+    call_init(c, on_called);
+    c->owner = e;
+    call_start(c, l->options.router, &asked);
     buf_clear(&l->items, SCRATCH_BYTES_KEPT);
     buf_clear(&l->argument, SCRATCH_BYTES_KEPT);
-}
-
-struct resp_value call_value(const struct call *c, struct bytes *out_rest)
-{
-    struct resp_value value;
-    *out_rest = buf_bytes(&c->reply);
-    bool is_good = resp_value_read(out_rest, &value) == STATUS_OK;
-    return is_good ? value : (struct resp_value){.type = RESP_TYPE_ERROR};
 }
 
 /* ---- errands of one step --------------------------------------------------------------------- */

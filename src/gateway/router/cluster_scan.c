@@ -171,7 +171,7 @@ bool router_cluster_scan_goes_on(struct router_request *request)
     struct router *r = t->router;
     struct bytes reply = buf_bytes(&t->reply);
     struct step step = {0};
-    if (reply.size > 0 && reply.data[0] == '-') {
+    if (reply_is_error(reply)) {
         buf_append_bytes(request->reply, reply);
         return false;
     }

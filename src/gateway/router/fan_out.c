@@ -77,7 +77,7 @@ void router_write_unexpected(struct router_request *request)
 static const struct router_task *find_error(const struct router_request *request)
 {
     for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
-        if (t->reply.size > 0 && t->reply.data[0] == '-') {
+        if (reply_is_error(buf_bytes(&t->reply))) {
             return t;
         }
     }
@@ -89,8 +89,8 @@ void router_part_answered(struct router_task *t)
     struct fan_out *fan_out = t->request->task->fan_out;
     fan_out->bytes += t->reply.size;
     fan_out->waiting--;
-    if (fan_out_plan_is_too_large(&fan_out->plan, fan_out->bytes) && t->reply.size > 0 &&
-        t->reply.data[0] != '-') {
+    if (fan_out_plan_is_too_large(&fan_out->plan, fan_out->bytes) &&
+        !reply_is_error(buf_bytes(&t->reply))) {
         /* Without this, many groups could together use many times the reply limit. */
         buf_clear(&t->reply, 0);
     }
@@ -100,8 +100,7 @@ void router_part_answered(struct router_task *t)
 bool router_part_is_possible(const struct router_task *t)
 {
     struct bytes reply = buf_bytes(&t->reply);
-    bool is_error = reply.size > 0 && reply.data[0] == '-';
-    return !is_error || router_is_unknown(reply);
+    return !reply_is_error(reply) || reply_kind_of(reply) == REPLY_UNKNOWN;
 }
 
 /* An ordinary error promises "not executed" (DUP-6), which must hold for every part of a write. */

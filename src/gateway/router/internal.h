@@ -277,8 +277,6 @@ bool router_cluster_scan_goes_on(struct router_request *request);
 void router_cluster_scan_destroy(struct cluster_scan *cluster_scan);
 
 /* stream.c */
-/* Returns whether the reply is an UNKNOWNRESULT error. */
-bool router_is_unknown(struct bytes reply);
 void router_stream_changed(struct router *r, struct router_stream *stream);
 void router_stream_start(struct router *r, struct router_stream *stream);
 /* Turns a read that was to be logged, but is in no log, back into an ordinary read. */

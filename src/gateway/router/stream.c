@@ -353,13 +353,6 @@ void router_stream_return(struct router *r, struct router_batch *b)
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-bool router_is_unknown(struct bytes reply)
-{
-    const char *prefix = status_prefix(STATUS_OUTCOME_UNKNOWN);
-    return reply.size > strlen(prefix) && reply.data[0] == '-' &&
-           memcmp(reply.data + 1, prefix, strlen(prefix)) == 0;
-}
-
 static void move_reply(struct buf *to, struct buf *from)
 {
     if (to->size == 0 && from->size > REPLY_COPY_BYTES_MAX && from->size <= to->size_max) {
@@ -404,7 +397,7 @@ void router_task_answered(struct router_task *t)
         }
         router_merge(request);
     } else {
-        if (router_is_unknown(buf_bytes(&t->reply))) {
+        if (reply_kind_of(buf_bytes(&t->reply)) == REPLY_UNKNOWN) {
             request->outcome = ROUTER_UNKNOWN;
         }
         move_reply(request->reply, &t->reply);

@@ -56,6 +56,12 @@ bool txn_fetch_fits(struct txn *t)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
+static void ask(struct txn *t, uint32_t place, enum command_id id, struct bytes argument)
+{
+    struct call_request request = {.group = place + 1, .id = id, .args = {argument}};
+    call_start(txn_large_ask(t, place), t->m->router, &request);
+}
+
 void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes body)
 {
     struct buf *argument = txn_scratch(t->m);
@@ -67,12 +73,7 @@ void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes bo
     };
     look.lock.sequence = t->large->groups[place].lock_id;
     txn_look_append(argument, &look);
-    txn_exchange_start(txn_large_ask(t, place),
-                       COMMAND_ID_TXNREAD,
-                       place + 1,
-                       2,
-                       buf_bytes(argument),
-                       NULL);
+    ask(t, place, COMMAND_ID_TXNREAD, buf_bytes(argument));
 }
 
 static void gather(struct txn *t, const struct txn_key *key)
@@ -88,7 +89,7 @@ static void gather_key(struct txn *t, uint8_t database, struct bytes key)
 static bool record(struct txn *t, uint32_t place)
 {
     struct txn_answer answer;
-    if (!txn_exchange_answer(&t->readings[place].exchange, &answer) ||
+    if (!txn_answer_of(&t->readings[place].call, &answer) ||
         !txn_gateway_record(t, buf_bytes(&t->large->groups[place].keys), &answer) ||
         t->recorded.has_any_changed) {
         return txn_large_stop(t, LARGE_CONFLICT);
@@ -106,7 +107,7 @@ static bool fetch(struct txn *t, uint8_t database)
         if (keys.size > 0 && txn_large_has_locked(t, database)) {
             txn_fetch_look(t, i, false, keys);
         } else if (keys.size > 0) {
-            txn_exchange_start(txn_large_ask(t, i), COMMAND_ID_ROWS, i + 1, 2, keys, NULL);
+            ask(t, i, COMMAND_ID_ROWS, keys);
         }
     }
     bool goes_on = txn_large_wait(t);

@@ -9,6 +9,7 @@
 #include "base/level.h"
 #include "base/prng.h"
 #include "command/script/script.h"
+#include "gateway/call/call.h"
 #include "gateway/router/fan_out_plan.h"
 #include "gateway/txn/txn.h"
 #include "keyspace/view_recorded.h"
@@ -70,26 +71,6 @@ struct txn_due {
     struct list link; /* in manager.dues */
     uint64_t due_us;
     void (*fn)(struct txn_due *due);
-};
-
-/* ---- exchanges ------------------------------------------------------------------------------- */
-
-/* An internal command ends with one of these results. */
-enum txn_result {
-    TXN_RESULT_ANSWER,  /* the group answered */
-    TXN_RESULT_REFUSED, /* not executed and never will be; `reply` has the error */
-    TXN_RESULT_UNKNOWN, /* may have been executed, or may still be */
-};
-
-/* An exchange sends internal commands to a group, one at a time. */
-struct txn_exchange {
-    struct router_request request;
-    struct router_stream stream; /* used unless the caller supplies a stream */
-    struct txn_manager *m;
-    struct buf reply;   /* valid until the next command starts */
-    struct buf *memory; /* router_request.memory for the next command only */
-    bool is_busy;
-    void (*done)(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer);
 };
 
 /* ---- plans ----------------------------------------------------------------------------------- */
@@ -167,7 +148,7 @@ enum part_phase {
 };
 
 struct txn_part {
-    struct txn_exchange exchange;
+    struct call call;
     struct list open_link; /* in txn_group.open */
     struct txn_due again;
     struct txn_attempt *attempt;
@@ -218,10 +199,11 @@ struct txn_attempt {
 
 /* This tracks a transaction's reads from one group. */
 struct txn_reading {
-    struct txn_exchange exchange;
+    struct call call;
     struct txn *t;
-    struct buf seen;     /* for READ: the reply that awaits validation */
-    struct buf expected; /* the versions that validation must find, one u64 each */
+    struct buf seen;               /* for READ: the reply that awaits validation */
+    struct txn_answer seen_answer; /* borrows from `seen` */
+    struct buf expected;           /* the versions that validation must find, one u64 each */
 };
 
 enum txn_phase {
@@ -290,7 +272,7 @@ struct txn {
 
 /* The coordinator keeps this state for each group. */
 struct txn_group {
-    struct txn_exchange exchange; /* MARK, CLOSE, END */
+    struct call call; /* MARK, CLOSE, END */
     struct txn_manager *m;
     struct list open; /* struct txn_part of this node's attempts, by sequence */
     uint32_t group;
@@ -306,7 +288,7 @@ struct txn_group {
 
 /* This is how far txn_close_node has got. */
 struct txn_closing {
-    struct txn_exchange exchange;
+    struct call call;
     struct txn_id id;
     uint32_t step; /* CLOSE goes to the groups 0 … group_count, and then END to 1 … group_count. */
 };
@@ -380,27 +362,19 @@ void txn_due_set(struct txn_manager *m, struct txn_due *due, uint64_t delay_ms);
 void txn_due_clear(struct txn_due *due);
 /* Returns a random delay of 50 to 100% of a bound that doubles per failure from least to most. */
 uint64_t txn_delay_ms(struct txn_manager *m, unsigned failures, uint32_t least, uint32_t most);
-void txn_exchange_init(struct txn_exchange *e, struct txn_manager *m);
-void txn_exchange_deinit(struct txn_exchange *e);
-/* Sends a command in `stream`, or in the exchange's own stream if NULL. Copies the argument. */
-void txn_exchange_start(struct txn_exchange *e,
-                        enum command_id id,
-                        uint32_t group,
-                        uint8_t resp,
-                        struct bytes argument,
-                        struct router_stream *stream);
-/* Decodes the exchange's answer, valid until its next start. Returns false if there is none. */
-bool txn_exchange_answer(const struct txn_exchange *e, struct txn_answer *out_answer);
-/* Decodes the answer in a reply, borrowing from it. Returns false if there is none. */
-bool txn_answer_of(struct bytes reply, struct txn_answer *out_answer);
+/* Decodes a call's answer, valid until its next start. Returns false if there is none. */
+bool txn_answer_of(const struct call *c, struct txn_answer *out_answer);
+/* Starts a call whose one argument is in a buffer. After txn_leave_room it may be taken over. */
+void txn_call(struct txn_manager *m,
+              struct call *c,
+              struct call_request *request,
+              struct buf *argument);
 /* Clears and returns the manager's scratch buffer. */
 struct buf *txn_scratch(struct txn_manager *m);
 /* Skips room in an empty buffer for `size` bytes, and for all that precedes them in an entry. */
 void txn_leave_room(struct buf *argument, size_t size);
 /* Works like txn_work_append on an empty buffer, and leaves that room in front of large work. */
 void txn_append_work(struct buf *argument, const struct txn_work *work);
-/* Returns the bytes for the next command, which may take over their memory if it has that room. */
-struct bytes txn_exchange_lend(struct txn_exchange *e, struct buf *argument);
 /* Answers the client, whose replies must be complete. May free t. */
 void txn_finish(struct txn *t, enum txn_outcome outcome);
 /* These two append an error reply and then call txn_finish. */
@@ -505,7 +479,7 @@ MUST_CHECK bool txn_attempt_open(struct txn *t);
 /* Asks for the votes, on the attempt that is open or on a new one. */
 void txn_vote(struct txn *t);
 /* Sends a PREPARE for `share`, whose effects it may take over. `work` has id, time and flags. */
-void txn_send_prepare(struct txn_exchange *e,
+void txn_send_prepare(struct call *c,
                       const struct txn_attempt *attempt,
                       struct plan_group *share,
                       struct txn_work work);

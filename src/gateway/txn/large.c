@@ -59,35 +59,31 @@ void txn_large_give_up(struct txn *t)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-static void judge_answer(struct txn *t,
-                         const struct txn_exchange *e,
-                         enum txn_result result,
-                         const struct txn_answer *answer)
+static void judge_answer(struct txn *t, const struct call *c)
 {
     struct txn_large *l = t->large;
-    if (result == TXN_RESULT_REFUSED && l->stop == LARGE_GOES_ON) {
-        buf_append_bytes(&l->error, buf_bytes(&e->reply));
+    struct txn_answer answer;
+    if (call_is_refused(c) && l->stop == LARGE_GOES_ON) {
+        buf_append_bytes(&l->error, buf_bytes(&c->reply));
         l->stop = LARGE_ERROR;
-        l->is_error_of_group = e->request.outcome != ROUTER_REFUSED;
-    } else if (result != TXN_RESULT_ANSWER ||
-               (answer->state != TXN_STATE_YES && answer->state != TXN_STATE_COMMITTED)) {
+        l->is_error_of_group = !call_is_undelivered(c);
+    } else if (!txn_answer_of(c, &answer) ||
+               (answer.state != TXN_STATE_YES && answer.state != TXN_STATE_COMMITTED)) {
         reached("txn: a large transaction meets a conflict");
         (void)txn_large_stop(t, LARGE_CONFLICT);
     }
 }
 
-static void on_answer(struct txn_exchange *e,
-                      enum txn_result result,
-                      const struct txn_answer *answer)
+static void on_answer(struct call *c)
 {
-    struct txn *t = container_of(e, struct txn_reading, exchange)->t;
+    struct txn *t = container_of(c, struct txn_reading, call)->t;
     t->reads_busy--;
     t->large->awaited--;
     if (t->phase == TXN_PHASE_ANSWERED) {
         txn_release(t);
         return;
     }
-    judge_answer(t, e, result, answer);
+    judge_answer(t, c);
     if (t->large->stop == LARGE_GOES_ON) {
         txn_extend_deadline(t);
     }
@@ -96,13 +92,13 @@ static void on_answer(struct txn_exchange *e,
     }
 }
 
-struct txn_exchange *txn_large_ask(struct txn *t, uint32_t place)
+struct call *txn_large_ask(struct txn *t, uint32_t place)
 {
     ensure(t->large->stop == LARGE_GOES_ON);
-    t->readings[place].exchange.done = on_answer;
+    t->readings[place].call.done = on_answer;
     t->reads_busy++;
     t->large->awaited++;
-    return &t->readings[place].exchange;
+    return &t->readings[place].call;
 }
 
 /* A script is not charged for the time in which it waits for the groups. */
@@ -122,10 +118,7 @@ bool txn_large_wait(struct txn *t)
 /* ---- pieces ---------------------------------------------------------------------------------- */
 
 /* Returns the piece's sequence. The open attempt keeps all finished watermarks below it. */
-static uint64_t send_piece(struct txn *t,
-                           struct txn_exchange *e,
-                           struct plan_group *share,
-                           unsigned flag)
+static uint64_t send_piece(struct txn *t, struct call *c, struct plan_group *share, unsigned flag)
 {
     struct txn_manager *m = t->m;
     struct txn_attempt *attempt = t->attempt;
@@ -138,17 +131,14 @@ static uint64_t send_piece(struct txn *t,
     ensure(work.id.sequence - attempt->id.sequence <= UINT32_MAX); /* TXN_WINDOW bounds it. */
     work.piece = (uint32_t)(work.id.sequence - attempt->id.sequence);
     attempt->parts[share->group - 1].has_pieces = true;
-    txn_send_prepare(e, attempt, share, work);
+    txn_send_prepare(c, attempt, share, work);
     return work.id.sequence;
 }
 
-static void on_renewed(struct txn_exchange *e,
-                       enum txn_result result,
-                       const struct txn_answer *answer)
+/* The answer does not matter, because the vote on the head shows whether a group has given up. */
+static void on_renewed(struct call *c)
 {
-    struct txn *t = container_of(e, struct txn_reading, exchange)->t;
-    (void)result; /* The vote on the head shows whether a group has given up. */
-    (void)answer;
+    struct txn *t = c->owner;
     t->reads_busy--;
     txn_release(t);
 }
@@ -160,11 +150,11 @@ static void renew(struct txn_due *due)
         return;
     }
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        struct txn_exchange *e = &t->large->groups[i].renewal.exchange;
-        if (t->attempt->parts[i].has_pieces && !e->is_busy) {
+        struct call *c = &t->large->groups[i].renewal;
+        if (t->attempt->parts[i].has_pieces && !c->is_busy) {
             reached("txn: a large transaction renews its pieces");
             t->reads_busy++;
-            (void)send_piece(t, e, &(struct plan_group){.group = i + 1}, TXN_IS_EFFECTS);
+            (void)send_piece(t, c, &(struct plan_group){.group = i + 1}, TXN_IS_EFFECTS);
         }
     }
     txn_due_set(t->m, due, RENEWAL_MS);
@@ -196,7 +186,7 @@ static bool count_keys(struct txn *t, uint32_t place, uint32_t databases)
 {
     struct txn_answer answer = {0};
     struct resp_value count;
-    bool is_good = txn_exchange_answer(&t->readings[place].exchange, &answer);
+    bool is_good = txn_answer_of(&t->readings[place].call, &answer);
     for (unsigned i = 0; i < LIMIT_DATABASES && is_good; i++) {
         if ((databases & 1u << i) != 0) {
             is_good = resp_value_read(&answer.replies, &count) == STATUS_OK &&
@@ -256,9 +246,8 @@ static void create(struct txn *t)
     omap_init(&l->page_runs);
     omap_init(&l->chunks);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        l->groups[i].renewal.t = t;
-        txn_exchange_init(&l->groups[i].renewal.exchange, t->m);
-        l->groups[i].renewal.exchange.done = on_renewed;
+        call_init(&l->groups[i].renewal, on_renewed);
+        l->groups[i].renewal.owner = t;
         buf_init(&l->groups[i].keys, SIZE_MAX / 2);
     }
     t->large = l;
@@ -275,7 +264,7 @@ void txn_large_destroy(struct txn *t)
         return;
     }
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        txn_exchange_deinit(&l->groups[i].renewal.exchange);
+        call_deinit(&l->groups[i].renewal);
         buf_deinit(&l->groups[i].keys);
     }
     txn_due_clear(&l->renewal_due);

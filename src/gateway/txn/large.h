@@ -23,7 +23,7 @@ enum large_stop {
 };
 
 struct large_group {
-    struct txn_reading renewal;
+    struct call renewal;
     struct buf keys;  /* of the ROWS that is being gathered, or is in flight */
     uint64_t lock_id; /* the sequence of the piece that locks the databases */
 };
@@ -72,8 +72,8 @@ MUST_CHECK bool txn_large_pause(struct txn *t);
 /* On the fiber: these end the attempt, unless it has a reason already. They return false. */
 bool txn_large_stop(struct txn *t, enum large_stop why);
 bool txn_large_refuse(struct txn *t, const char *what, uint64_t limit);
-/* On the fiber: returns the exchange for a request to a group, which txn_large_wait waits for. */
-struct txn_exchange *txn_large_ask(struct txn *t, uint32_t place);
+/* On the fiber: returns the call for a request to a group, which txn_large_wait waits for. */
+struct call *txn_large_ask(struct txn *t, uint32_t place);
 /* On the fiber: waits for all answers. Returns false if the attempt has stopped. */
 MUST_CHECK bool txn_large_wait(struct txn *t);
 /* On the fiber: sends a piece, with TXN_IS_EFFECTS or TXN_WAITS_FOR_LOCKS as its flag. */

@@ -178,7 +178,7 @@ static bool fetch_chunk(struct txn *t,
     buf_deinit(&scan);
     buf_deinit(&cursor);
     uint64_t granted_us = t->runner.granted_us;
-    if (!txn_large_wait(t) || !txn_exchange_answer(&t->readings[place].exchange, &answer)) {
+    if (!txn_large_wait(t) || !txn_answer_of(&t->readings[place].call, &answer)) {
         return txn_large_stop(t, LARGE_CONFLICT);
     }
     struct blob *chunk = read_chunk(answer.replies, from);

@@ -25,7 +25,7 @@ static void write_merged(const struct plan_command *p,
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < p->fan_out.part_count; i++) {
         bytes += parts[i].size;
-        if (parts[i].data[0] == '-') {
+        if (reply_is_error(parts[i])) {
             buf_append_bytes(out, parts[i]);
             return;
         }

@@ -32,9 +32,7 @@ static void attempt_step(struct txn_attempt *attempt);
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-static void on_part(struct txn_exchange *e,
-                    enum txn_result result,
-                    const struct txn_answer *answer);
+static void on_part(struct call *c);
 
 struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_count)
 {
@@ -49,8 +47,7 @@ struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_coun
     for (uint32_t i = 0; i < part_count; i++) {
         attempt->parts[i].attempt = attempt;
         list_init(&attempt->parts[i].open_link);
-        txn_exchange_init(&attempt->parts[i].exchange, m);
-        attempt->parts[i].exchange.done = on_part;
+        call_init(&attempt->parts[i].call, on_part);
     }
     m->memory += sizeof *attempt + part_count * sizeof attempt->parts[0];
     return attempt;
@@ -65,7 +62,7 @@ void txn_attempt_destroy(struct txn_attempt *attempt)
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         txn_due_clear(&attempt->parts[i].again);
         list_remove(&attempt->parts[i].open_link);
-        txn_exchange_deinit(&attempt->parts[i].exchange);
+        call_deinit(&attempt->parts[i].call);
     }
     buf_deinit(&attempt->participants);
     mem_free(attempt);
@@ -93,7 +90,7 @@ const char *txn_attempt_state(const struct txn_attempt *attempt)
 /* ---- sending --------------------------------------------------------------------------------- */
 
 /* Effects serve only one attempt, so the router may take over their memory. */
-void txn_send_prepare(struct txn_exchange *e,
+void txn_send_prepare(struct call *c,
                       const struct txn_attempt *attempt,
                       struct plan_group *share,
                       struct txn_work work)
@@ -112,13 +109,13 @@ void txn_send_prepare(struct txn_exchange *e,
         memcpy(share->body.data, argument->data, argument->size);
         argument = &share->body;
     }
-    e->stream.writer = attempt->txn->writer;
-    txn_exchange_start(e,
-                       COMMAND_ID_TXNPREPARE,
-                       share->group,
-                       attempt->txn->resp,
-                       txn_exchange_lend(e, argument),
-                       NULL);
+    struct call_request request = {
+        .group = share->group,
+        .id = COMMAND_ID_TXNPREPARE,
+        .resp = attempt->txn->resp,
+        .writer = attempt->txn->writer,
+    };
+    txn_call(attempt->m, c, &request, argument);
 }
 
 static void move(struct txn_part *part, enum part_phase phase)
@@ -141,23 +138,18 @@ static void part_send(struct txn_part *part, enum part_phase phase)
             .time_ms = attempt->time_ms,
             .flags = attempt->flags,
         };
-        txn_send_prepare(&part->exchange,
-                         attempt,
-                         &plan->groups[plan_place(plan, part->group)],
-                         work);
+        txn_send_prepare(&part->call, attempt, &plan->groups[plan_place(plan, part->group)], work);
         return;
     }
     struct buf *argument = txn_scratch(m);
     txn_order_append(argument,
                      &(struct txn_order){.id = attempt->id, .watermark = part->watermark});
-    uint8_t resp = attempt->txn != NULL ? attempt->txn->resp : 2;
-    part->exchange.stream.writer = attempt->txn != NULL ? attempt->txn->writer : 0;
-    txn_exchange_start(&part->exchange,
-                       phases[phase].command,
-                       part->group,
-                       resp,
-                       buf_bytes(argument),
-                       NULL);
+    struct call_request request = {.group = part->group, .id = phases[phase].command};
+    if (attempt->txn != NULL) {
+        request.resp = attempt->txn->resp;
+        request.writer = attempt->txn->writer;
+    }
+    txn_call(m, &part->call, &request, argument);
 }
 
 static bool is_waiting(const struct txn_part *part)
@@ -233,7 +225,7 @@ static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)
 {
     struct txn_answer answer;
     *out_count = 0;
-    if (!txn_exchange_answer(&part->exchange, &answer)) {
+    if (!txn_answer_of(&part->call, &answer)) {
         return (struct bytes){0};
     }
     *out_count = answer.reply_count;
@@ -306,7 +298,7 @@ static enum verdict answer_abort(struct txn *t,
         return VERDICT_ANSWERS;
     }
     if (refused != NULL) {
-        buf_append_bytes(t->request->replies, buf_bytes(&refused->exchange.reply));
+        buf_append_bytes(t->request->replies, buf_bytes(&refused->call.reply));
         *out_outcome = TXN_NOT_EXECUTED;
         return VERDICT_ANSWERS;
     }
@@ -343,7 +335,7 @@ static void ask(struct txn_part *part)
 
 static bool is_idle(const struct txn_part *part)
 {
-    return !part->exchange.is_busy && !is_waiting(part);
+    return !part->call.is_busy && !is_waiting(part);
 }
 
 /* Asks all participants at once or, if pessimistic, each after the previous one voted (TXN-16). */
@@ -377,7 +369,7 @@ static void tell_parts(struct txn_attempt *attempt)
     enum part_phase phase = attempt->decision == TXN_COMMITS ? PART_COMMIT : PART_ABORT;
     uint32_t busy = 0;
     for (uint32_t i = 0; i < attempt->part_count; i++) {
-        busy += attempt->parts[i].exchange.is_busy ? 1 : 0;
+        busy += attempt->parts[i].call.is_busy ? 1 : 0;
     }
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         struct txn_part *part = &attempt->parts[i];
@@ -509,7 +501,7 @@ static void validate_finished(struct txn_attempt *attempt)
 static bool is_any_busy(const struct txn_attempt *attempt)
 {
     for (uint32_t i = 0; i < attempt->part_count; i++) {
-        if (attempt->parts[i].exchange.is_busy) {
+        if (attempt->parts[i].call.is_busy) {
             return true;
         }
     }
@@ -580,37 +572,25 @@ static void voted(struct txn_part *part, const struct txn_answer *answer)
     move(part, PART_VOTED);
 }
 
-static void prepared(struct txn_part *part, enum txn_result result, const struct txn_answer *answer)
+static void prepare_failed(struct txn_part *part)
 {
-    switch (result) {
-    case TXN_RESULT_ANSWER:
-        voted(part, answer);
-        return;
-    case TXN_RESULT_REFUSED:
-        /* No copy of the PREPARE will be voted on and no other node sends one, so no yes exists. */
-        part->is_refused = true;
-        part->is_untouched = part->exchange.request.outcome == ROUTER_REFUSED;
-        move(part, PART_VOTED);
-        return;
-    case TXN_RESULT_UNKNOWN:
+    if (!call_is_refused(&part->call)) {
         return; /* the phase stays, so ask() sends a CHECK */
     }
-    unreachable("every result of PREPARE means something");
+    /* No copy of the PREPARE will be voted on and no other node sends one, so no yes exists. */
+    part->is_refused = true;
+    part->is_untouched = call_is_undelivered(&part->call);
+    move(part, PART_VOTED);
 }
 
-static void settled(struct txn_part *part, enum txn_result result, const struct txn_answer *answer)
+static void settled(struct txn_part *part, enum txn_state state)
 {
-    bool is_commit = part->phase == PART_COMMIT;
-    bool is_confirmed = false;
-    if (result == TXN_RESULT_ANSWER) {
-        enum txn_state state = answer->state;
-        is_confirmed = state == TXN_STATE_FINISHED ||
-                       (is_commit ? state == TXN_STATE_COMMITTED
-                                  : state == TXN_STATE_ABORTED || txn_state_is_no(state));
-    }
-    if (is_confirmed) {
+    bool is_confirmed = part->phase == PART_COMMIT
+                            ? state == TXN_STATE_COMMITTED
+                            : state == TXN_STATE_ABORTED || txn_state_is_no(state);
+    if (is_confirmed || state == TXN_STATE_FINISHED) {
         move(part, PART_DONE);
-    } else if (result == TXN_RESULT_ANSWER && answer->state == TXN_STATE_YES) {
+    } else if (state == TXN_STATE_YES) {
         reached("txn: an outcome is told again for the next piece");
         part->has_pieces = true;
         part->failures = 0;
@@ -623,34 +603,25 @@ static void settled(struct txn_part *part, enum txn_result result, const struct 
     }
 }
 
-static void on_part(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
+static void on_part(struct call *c)
 {
-    struct txn_part *part = container_of(e, struct txn_part, exchange);
-    struct txn_attempt *attempt = part->attempt;
-    if (result == TXN_RESULT_ANSWER && part->watermark > 0) {
-        txn_watermark_told(attempt->m, part->group, part->watermark);
+    struct txn_part *part = container_of(c, struct txn_part, call);
+    struct txn_answer answer;
+    bool has_answer = txn_answer_of(c, &answer);
+    ensure(phases[part->phase].command != COMMAND_ID_NONE);
+    if (has_answer && part->watermark > 0) {
+        txn_watermark_told(part->attempt->m, part->group, part->watermark);
     }
-    switch (part->phase) {
-    case PART_PREPARE:
-        prepared(part, result, answer);
-        break;
-    case PART_CHECK:
-        if (result == TXN_RESULT_ANSWER) {
-            voted(part, answer);
-        } else {
-            part_failed(part);
-        }
-        break;
-    case PART_COMMIT:
-    case PART_ABORT:
-        settled(part, result, answer);
-        break;
-    case PART_NEW:
-    case PART_VOTED:
-    case PART_DONE:
-        unreachable("nothing is under way in this phase");
+    if (part->phase == PART_COMMIT || part->phase == PART_ABORT) {
+        settled(part, has_answer ? answer.state : TXN_STATE_NONE);
+    } else if (has_answer) {
+        voted(part, &answer);
+    } else if (part->phase == PART_PREPARE) {
+        prepare_failed(part);
+    } else {
+        part_failed(part);
     }
-    attempt_step(attempt);
+    attempt_step(part->attempt);
 }
 
 /* ---- entry points ---------------------------------------------------------------------------- */

@@ -9,9 +9,7 @@
 #include "gateway/txn/internal.h"
 #include "protocol/resp_writer.h"
 
-static void on_read(struct txn_exchange *e,
-                    enum txn_result result,
-                    const struct txn_answer *answer);
+static void on_read(struct call *c);
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
@@ -23,7 +21,7 @@ void txn_create_reads(struct txn *t)
     t->readings = mem_alloc_zero(t->plan.group_count * sizeof t->readings[0]);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         t->readings[i].t = t;
-        txn_exchange_init(&t->readings[i].exchange, t->m);
+        call_init(&t->readings[i].call, NULL);
         buf_init(&t->readings[i].seen, SIZE_MAX / 2);
         buf_init(&t->readings[i].expected, SIZE_MAX / 2);
     }
@@ -32,7 +30,7 @@ void txn_create_reads(struct txn *t)
 void txn_forget_reads(struct txn *t)
 {
     for (uint32_t i = 0; t->readings != NULL && i < t->plan.group_count; i++) {
-        txn_exchange_deinit(&t->readings[i].exchange);
+        call_deinit(&t->readings[i].call);
         buf_deinit(&t->readings[i].seen);
         buf_deinit(&t->readings[i].expected);
     }
@@ -50,14 +48,10 @@ static const struct plan_group *group_of(const struct txn_reading *reading)
 static void ask(struct txn_reading *reading, enum command_id command, struct bytes argument)
 {
     struct txn *t = reading->t;
-    reading->exchange.done = on_read;
+    reading->call.done = on_read;
     t->reads_busy++;
-    txn_exchange_start(&reading->exchange,
-                       command,
-                       group_of(reading)->group,
-                       t->resp,
-                       argument,
-                       NULL);
+    struct call_request request = {group_of(reading)->group, command, {argument}, .resp = t->resp};
+    call_start(&reading->call, t->m->router, &request);
 }
 
 /* Encodes all commands for a group as one request without a transaction id. */
@@ -87,8 +81,6 @@ static void append_work(struct txn *t,
                           &(struct script_request){.is_joined = t->joined_count > 0, .work = work});
     buf_deinit(&body);
 }
-
-static void check_reads(struct txn *t);
 
 void txn_read(struct txn *t)
 {
@@ -191,13 +183,13 @@ static bool keep_seen(struct txn_reading *reading)
     buf_clear(&reading->expected, TXN_SCRATCH_BYTES_KEPT);
     if (group->command_count > 0) {
         struct buf empty = reading->seen;
-        if (!txn_exchange_answer(&reading->exchange, &answer) ||
-            !has_versions(&answer, group->key_count)) {
+        if (!txn_answer_of(&reading->call, &answer) || !has_versions(&answer, group->key_count)) {
             return false;
         }
         buf_append_bytes(&reading->expected, answer.versions);
-        reading->seen = reading->exchange.reply;
-        reading->exchange.reply = empty;
+        reading->seen_answer = answer;
+        reading->seen = reading->call.reply;
+        reading->call.reply = empty;
     }
     buf_append_bytes(&reading->expected, buf_bytes(&group->watch_versions));
     return true;
@@ -209,8 +201,8 @@ static void write_versions(struct txn *t)
     for (size_t i = 0; i < t->watch->key_count; i++) {
         uint32_t place = t->plan.place_of[i];
         struct txn_answer answer;
-        bool is_good = txn_exchange_answer(&t->readings[place].exchange, &answer);
-        ensure(is_good); /* checked by is_read_good */
+        bool is_good = txn_answer_of(&t->readings[place].call, &answer);
+        ensure(is_good); /* checked by take_read */
         t->watch->versions[i] = txn_version(get_u64_le(answer.versions.data + taken[place]));
         taken[place] += sizeof(uint64_t);
     }
@@ -261,8 +253,8 @@ static enum validation validate_one(const struct txn_reading *reading)
     struct txn_answer answer;
     const struct plan_group *group = group_of(reading);
     uint64_t watch_bytes = group->watch_versions.size;
-    if (!txn_exchange_answer(&reading->exchange, &answer) ||
-        answer.versions.size != reading->expected.size || answer.versions.size < watch_bytes) {
+    if (!txn_answer_of(&reading->call, &answer) || answer.versions.size != reading->expected.size ||
+        answer.versions.size < watch_bytes) {
         return VALIDATION_STRANGE;
     }
     size_t own_bytes = reading->expected.size - watch_bytes;
@@ -282,11 +274,9 @@ static void answer_seen(struct txn *t)
     struct bytes *replies = mem_alloc_zero(t->plan.group_count * sizeof replies[0]);
     bool is_good = true;
     for (uint32_t i = 0; i < t->plan.group_count && is_good; i++) {
-        struct txn_answer answer;
         if (t->plan.groups[i].command_count > 0) {
-            is_good = txn_answer_of(buf_bytes(&t->readings[i].seen), &answer) &&
-                      answer.reply_count == t->plan.groups[i].command_count;
-            replies[i] = answer.replies;
+            is_good = t->readings[i].seen_answer.reply_count == t->plan.groups[i].command_count;
+            replies[i] = t->readings[i].seen_answer.replies;
         }
     }
     is_good = is_good && plan_merge(&t->plan, replies, t->request->replies);
@@ -335,57 +325,40 @@ static void validation_done(struct txn *t)
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-/* Returns true if the transaction continues, or false after answering the client. */
-static bool is_read_good(struct txn_reading *reading,
-                         enum txn_result result,
-                         const struct txn_answer *answer)
+/* The first read that fails answers the client, and the last that succeeds ends the phase. */
+static void take_read(struct txn_reading *reading)
 {
     struct txn *t = reading->t;
-    if (result == TXN_RESULT_REFUSED) {
-        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&reading->exchange.reply));
-        return false;
-    }
-    if (result == TXN_RESULT_ANSWER && answer->state == TXN_STATE_NO_ERROR) {
-        buf_append_bytes(t->request->replies, answer->replies);
-        txn_finish(t, TXN_FAILED);
-        return false;
-    }
+    struct txn_answer answer;
+    enum txn_state state = txn_answer_of(&reading->call, &answer) ? answer.state : TXN_STATE_NONE;
     bool is_watch = t->plan.way == TXN_WAY_WATCH;
-    if (result != TXN_RESULT_ANSWER || answer->state != TXN_STATE_COMMITTED ||
-        (is_watch && !has_versions(answer, group_of(reading)->key_count))) {
+    if (call_is_refused(&reading->call)) {
+        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&reading->call.reply));
+    } else if (state == TXN_STATE_NO_ERROR) {
+        txn_finish_error(t, TXN_FAILED, answer.replies);
+    } else if (state != TXN_STATE_COMMITTED ||
+               (is_watch && !has_versions(&answer, group_of(reading)->key_count))) {
         finish_strange(t);
-        return false;
-    }
-    return true;
-}
-
-static void check_reads(struct txn *t)
-{
-    if (t->reads_busy > 0) {
-        return;
-    }
-    if (t->phase == TXN_PHASE_READING) {
-        first_read_done(t);
-    } else {
-        validation_done(t);
+    } else if (t->reads_busy == 0) {
+        (t->phase == TXN_PHASE_READING ? first_read_done : validation_done)(t);
     }
 }
 
-static void on_read(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
+static void on_read(struct call *c)
 {
-    struct txn_reading *reading = container_of(e, struct txn_reading, exchange);
+    struct txn_reading *reading = container_of(c, struct txn_reading, call);
     struct txn *t = reading->t;
     t->reads_busy--;
     if (t->phase == TXN_PHASE_ANSWERED) {
         txn_release(t);
-    } else if (t->phase == TXN_PHASE_RESERVING && result != TXN_RESULT_REFUSED) {
+    } else if (t->phase == TXN_PHASE_RESERVING && !call_is_refused(c)) {
         txn_read_rows(t); /* An unknown result costs at most another attempt. */
     } else if (t->phase == TXN_PHASE_RESERVING && t->plan.is_reading) {
         t->cannot_reserve = true; /* A full disk refuses reservations, but must not end reads. */
         t->reserved = 0;
         txn_read_rows(t);
-    } else if (is_read_good(reading, result, answer)) {
-        check_reads(t);
+    } else {
+        take_read(reading);
     }
 }
 
@@ -421,13 +394,6 @@ static void joined_answered(struct txn *t, const struct txn_answer *answer)
     }
 }
 
-/* Full disks may still have space for some of the scripts. */
-static bool is_about_space(struct bytes error)
-{
-    const char *prefix = status_prefix(STATUS_NO_SPACE);
-    return error.size > strlen(prefix) && memcmp(error.data + 1, prefix, strlen(prefix)) == 0;
-}
-
 static void one_answered(struct txn *t, const struct txn_answer *answer)
 {
     if (t->joined_count > 0) {
@@ -448,48 +414,31 @@ static void one_answered(struct txn *t, const struct txn_answer *answer)
     }
 }
 
-static void on_one(struct txn_exchange *e, enum txn_result result, const struct txn_answer *answer)
+static void on_one(struct call *c)
 {
-    struct txn_reading *reading = container_of(e, struct txn_reading, exchange);
-    struct txn *t = reading->t;
+    struct txn *t = container_of(c, struct txn_reading, call)->t;
+    struct txn_answer answer;
     t->reads_busy--;
     if (t->phase == TXN_PHASE_ANSWERED) {
         txn_release(t);
-        return;
+    } else if (txn_answer_of(c, &answer)) {
+        one_answered(t, &answer);
+    } else if (c->outcome == REPLY_NO_SPACE && t->joined_count > 0) {
+        txn_split(t); /* Full disks may still have space for some of the scripts. */
+    } else if (call_is_refused(c)) {
+        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&c->reply));
+    } else if (txn_only_reads(t) && t->plan.has_script) {
+        txn_finish_text(t,
+                        TXN_NOT_EXECUTED,
+                        "TRYAGAIN the group of the script has not answered in time");
+    } else if (txn_only_reads(t)) {
+        finish_strange(t);
+    } else {
+        txn_finish_text(t,
+                        TXN_UNKNOWN,
+                        "UNKNOWNRESULT the transaction may or may not have been executed (no "
+                        "answer of its group in time, or a lost reply)");
     }
-    if (t->plan.way == TXN_WAY_WATCH) {
-        if (is_read_good(reading, result, answer)) {
-            check_reads(t);
-        }
-        return;
-    }
-    switch (result) {
-    case TXN_RESULT_ANSWER:
-        one_answered(t, answer);
-        return;
-    case TXN_RESULT_REFUSED:
-        if (t->joined_count > 0 && is_about_space(buf_bytes(&e->reply))) {
-            txn_split(t);
-        } else {
-            txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&e->reply));
-        }
-        return;
-    case TXN_RESULT_UNKNOWN:
-        if (txn_only_reads(t) && t->plan.has_script) {
-            txn_finish_text(t,
-                            TXN_NOT_EXECUTED,
-                            "TRYAGAIN the group of the script has not answered in time");
-        } else if (txn_only_reads(t)) {
-            finish_strange(t);
-        } else {
-            txn_finish_text(t,
-                            TXN_UNKNOWN,
-                            "UNKNOWNRESULT the transaction may or may not have been executed (no "
-                            "answer of its group in time, or a lost reply)");
-        }
-        return;
-    }
-    unreachable("every result means something");
 }
 
 void txn_read_one(struct txn *t, struct router_stream *stream)
@@ -506,13 +455,14 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
         command = t->plan.way == TXN_WAY_SCRIPT ? COMMAND_ID_SCRIPTRUN : command;
         append_work(t, group, true, argument);
     }
-    t->readings[0].exchange.done = on_one;
-    t->readings[0].exchange.stream.writer = t->writer;
+    struct call_request request = {
+        .group = group->group,
+        .id = command,
+        .resp = t->resp,
+        .writer = t->writer,
+        .stream = stream,
+    };
+    t->readings[0].call.done = t->plan.way == TXN_WAY_WATCH ? on_read : on_one;
     t->reads_busy = 1;
-    txn_exchange_start(&t->readings[0].exchange,
-                       command,
-                       group->group,
-                       t->resp,
-                       txn_exchange_lend(&t->readings[0].exchange, argument),
-                       stream);
+    txn_call(t->m, &t->readings[0].call, &request, argument);
 }

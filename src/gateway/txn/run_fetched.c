@@ -60,7 +60,7 @@ static bool record_rows(struct txn *t, uint32_t place)
     struct bytes keys = buf_bytes(&t->plan.groups[place].keys);
     struct buf *expected = &t->readings[place].expected;
     buf_clear(expected, TXN_SCRATCH_BYTES_KEPT);
-    if (keys.size > 0 && (!txn_exchange_answer(&t->readings[place].exchange, &answer) ||
+    if (keys.size > 0 && (!txn_answer_of(&t->readings[place].call, &answer) ||
                           !txn_gateway_record(t, keys, &answer))) {
         return false;
     }

@@ -1,13 +1,12 @@
 /*
  * This file takes a client's transaction from submission to its answer. It also provides the timers
- * and the internal command exchanges that the rest of the room uses.
+ * of the room, and the arguments and answers of its calls.
  */
 #include "gateway/txn/txn.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "gateway/txn/large.h"
-#include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
 static void on_timer(struct env_timer *timer);
@@ -92,9 +91,9 @@ void txn_destroy(struct txn_manager *m)
         txn_free(container_of(m->txns.next, struct txn, link));
     }
     for (uint32_t g = 0; g <= m->options.group_count; g++) {
-        txn_exchange_deinit(&m->groups[g].exchange);
+        call_deinit(&m->groups[g].call);
     }
-    txn_exchange_deinit(&m->closing.exchange);
+    call_deinit(&m->closing.call);
     mem_free(m->groups);
     mem_free(m->place_of_group);
     buf_deinit(&m->scratch);
@@ -190,78 +189,20 @@ void txn_flush(struct txn_manager *m)
     }
 }
 
-/* ---- exchanges ------------------------------------------------------------------------------- */
-
-void txn_exchange_init(struct txn_exchange *e, struct txn_manager *m)
-{
-    *e = (struct txn_exchange){.m = m};
-    router_stream_init(&e->stream);
-    buf_init(&e->reply, SIZE_MAX / 2); /* the router bounds replies */
-}
-
-void txn_exchange_deinit(struct txn_exchange *e)
-{
-    buf_deinit(&e->reply);
-}
+/* ---- calls ----------------------------------------------------------------------------------- */
 
 /* An answer travels as a single RESP bulk string. */
-bool txn_answer_of(struct bytes reply, struct txn_answer *out_answer)
+bool txn_answer_of(const struct call *c, struct txn_answer *out_answer)
 {
-    struct resp_value value;
-    return resp_value_read(&reply, &value) == STATUS_OK && value.type == RESP_TYPE_BULK &&
-           value.count == 0 && reply.size == 0 &&
-           txn_answer_read(value.text, out_answer) == STATUS_OK;
-}
-
-bool txn_exchange_answer(const struct txn_exchange *e, struct txn_answer *out_answer)
-{
-    return !e->is_busy && txn_answer_of(buf_bytes(&e->reply), out_answer);
-}
-
-static void on_replied(struct router_request *request)
-{
-    struct txn_exchange *e = container_of(request, struct txn_exchange, request);
-    struct txn_answer answer = {0};
-    bool is_error = e->reply.size > 0 && e->reply.data[0] == '-';
-    e->is_busy = false;
-    if (request->outcome == ROUTER_UNKNOWN) {
-        e->done(e, TXN_RESULT_UNKNOWN, NULL);
-    } else if (request->outcome == ROUTER_REFUSED || is_error) {
-        e->done(e, TXN_RESULT_REFUSED, NULL);
-    } else if (txn_answer_of(buf_bytes(&e->reply), &answer)) {
-        e->done(e, TXN_RESULT_ANSWER, &answer);
-    } else {
-        reached("txn: an answer that makes no sense");
-        e->done(e, TXN_RESULT_UNKNOWN, NULL);
+    if (c->is_busy || c->outcome != REPLY_VALUE) {
+        return false;
     }
-}
-
-void txn_exchange_start(struct txn_exchange *e,
-                        enum command_id id,
-                        uint32_t group,
-                        uint8_t resp,
-                        struct bytes argument,
-                        struct router_stream *stream)
-{
-    ensure(!e->is_busy && e->done != NULL);
-    const struct command *command = command_by_id((uint16_t)id);
-    struct bytes args[] = {bytes_of_text(command->name), argument};
-    e->is_busy = true;
-    buf_clear(&e->reply, TXN_SCRATCH_BYTES_KEPT);
-    e->request = (struct router_request){
-        .command = command,
-        .args = args,
-        .arg_count = sizeof args / sizeof args[0],
-        .resp = resp,
-        .stream = stream != NULL ? stream : &e->stream,
-        .reply = &e->reply,
-        .memory = e->memory,
-        .done = on_replied,
-    };
-    e->memory = NULL;
-    router_submit_to_group(e->m->router, group, &e->request);
-    e->request.args = NULL;
-    e->request.memory = NULL;
+    if (c->value.type != RESP_TYPE_BULK || c->value.count != 0 || c->rest.size > 0 ||
+        txn_answer_read(c->value.text, out_answer) != STATUS_OK) {
+        reached("txn: an answer that makes no sense");
+        return false;
+    }
+    return true;
 }
 
 struct buf *txn_scratch(struct txn_manager *m)
@@ -278,14 +219,17 @@ void txn_leave_room(struct buf *argument, size_t size)
     buf_skip_front(argument, ENTRY_JOIN_BYTES + size);
 }
 
-struct bytes txn_exchange_lend(struct txn_exchange *e, struct buf *argument)
+void txn_call(struct txn_manager *m,
+              struct call *c,
+              struct call_request *request,
+              struct buf *argument)
 {
-    struct bytes bytes = buf_bytes(argument);
+    request->args[0] = buf_bytes(argument);
     if (argument->head > 0) {
         buf_unskip_front(argument, ENTRY_JOIN_BYTES);
-        e->memory = argument;
+        request->memory = argument;
     }
-    return bytes;
+    call_start(c, m->router, request);
 }
 
 void txn_append_work(struct buf *argument, const struct txn_work *work)

@@ -8,12 +8,8 @@
 #include "base/mem.h"
 #include "gateway/txn/internal.h"
 
-static void on_watermark(struct txn_exchange *e,
-                         enum txn_result result,
-                         const struct txn_answer *answer);
-static void on_close(struct txn_exchange *e,
-                     enum txn_result result,
-                     const struct txn_answer *answer);
+static void on_watermark(struct call *c);
+static void on_close(struct call *c);
 static void watermark_due(struct txn_due *due);
 static void close_due(struct txn_due *due);
 
@@ -44,11 +40,15 @@ void txn_watermark_changed(struct txn_manager *m)
     }
 }
 
-static void tell(struct txn_group *group, enum command_id command, const struct txn_order *what)
+static void tell(struct txn_manager *m,
+                 struct call *c,
+                 uint32_t group,
+                 enum command_id id,
+                 const struct txn_order *order)
 {
-    struct buf *argument = txn_scratch(group->m);
-    txn_order_append(argument, what);
-    txn_exchange_start(&group->exchange, command, group->group, 2, buf_bytes(argument), NULL);
+    struct buf *argument = txn_scratch(m);
+    txn_order_append(argument, order);
+    txn_call(m, c, &(struct call_request){.group = group, .id = id}, argument);
 }
 
 static void tell_watermark(struct txn_group *group)
@@ -59,17 +59,15 @@ static void tell_watermark(struct txn_group *group)
         .watermark = txn_watermark(m, group->group),
     };
     group->sent = order.watermark;
-    group->exchange.done = on_watermark;
-    tell(group, COMMAND_ID_TXNMARK, &order);
+    group->call.done = on_watermark;
+    tell(m, &group->call, group->group, COMMAND_ID_TXNMARK, &order);
 }
 
-static void on_watermark(struct txn_exchange *e,
-                         enum txn_result result,
-                         const struct txn_answer *answer)
+static void on_watermark(struct call *c)
 {
-    (void)answer;
-    struct txn_group *group = container_of(e, struct txn_group, exchange);
-    if (result == TXN_RESULT_ANSWER) {
+    struct txn_answer answer;
+    struct txn_group *group = container_of(c, struct txn_group, call);
+    if (txn_answer_of(c, &answer)) {
         txn_watermark_told(group->m, group->group, group->sent);
     }
     if (is_behind(group)) {
@@ -89,7 +87,7 @@ static void watermark_due(struct txn_due *due)
         }
         is_any_behind = true;
         bool is_told_often = now_us < group->told_us + (uint64_t)TXN_WATERMARK_MS * 1000;
-        if (!is_told_often && !group->exchange.is_busy) {
+        if (!is_told_often && !group->call.is_busy) {
             tell_watermark(group);
         }
     }
@@ -123,21 +121,24 @@ static void close_old_starts(struct txn_group *group)
     if (group->is_ended || (group->is_closed && !is_all_closed)) {
         return;
     }
-    if (group->exchange.is_busy) {
+    if (group->call.is_busy) {
         close_again(group); /* a MARK is in flight */
         return;
     }
-    group->exchange.done = on_close;
-    tell(group, is_all_closed ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE, &order);
+    group->call.done = on_close;
+    tell(m,
+         &group->call,
+         group->group,
+         is_all_closed ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE,
+         &order);
 }
 
-static void on_close(struct txn_exchange *e,
-                     enum txn_result result,
-                     const struct txn_answer *answer)
+static void on_close(struct call *c)
 {
-    struct txn_group *group = container_of(e, struct txn_group, exchange);
+    struct txn_group *group = container_of(c, struct txn_group, call);
     struct txn_manager *m = group->m;
-    if (result != TXN_RESULT_ANSWER || answer->prepared > 0) {
+    struct txn_answer answer;
+    if (!txn_answer_of(c, &answer) || answer.prepared > 0) {
         close_again(group);
         return;
     }
@@ -169,23 +170,17 @@ static void close_next(struct txn_manager *m)
 {
     struct txn_closing *c = &m->closing;
     bool is_end = c->step > m->options.group_count;
-    struct buf *argument = txn_scratch(m);
-    txn_order_append(argument, &(struct txn_order){.id = c->id});
-    txn_exchange_start(&c->exchange,
-                       is_end ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE,
-                       is_end ? c->step - m->options.group_count : c->step,
-                       2,
-                       buf_bytes(argument),
-                       NULL);
+    uint32_t group = is_end ? c->step - m->options.group_count : c->step;
+    struct txn_order order = {.id = c->id};
+    tell(m, &c->call, group, is_end ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE, &order);
 }
 
 /* A group that still has a prepared transaction recovers it by itself, and is asked again. */
-static void on_node_closed(struct txn_exchange *e,
-                           enum txn_result result,
-                           const struct txn_answer *answer)
+static void on_node_closed(struct call *c)
 {
-    struct txn_manager *m = e->m;
-    if (result == TXN_RESULT_ANSWER && answer->prepared == 0) {
+    struct txn_manager *m = container_of(c, struct txn_manager, closing.call);
+    struct txn_answer answer;
+    if (txn_answer_of(c, &answer) && answer.prepared == 0) {
         m->closing.step++;
         if (!is_node_closed(m) && !m->is_stopped) {
             close_next(m);
@@ -196,7 +191,7 @@ static void on_node_closed(struct txn_exchange *e,
 bool txn_close_node(struct txn_manager *m, uint32_t node, uint32_t start_number)
 {
     struct txn_closing *c = &m->closing;
-    if (c->exchange.is_busy) {
+    if (c->call.is_busy) {
         return false;
     }
     if (c->id.node != node || c->id.start_number != start_number) {
@@ -213,15 +208,14 @@ bool txn_close_node(struct txn_manager *m, uint32_t node, uint32_t start_number)
 
 void txn_watermark_init(struct txn_manager *m)
 {
-    txn_exchange_init(&m->closing.exchange, m);
-    m->closing.exchange.done = on_node_closed;
+    call_init(&m->closing.call, on_node_closed);
     m->groups = mem_alloc_zero(((size_t)m->options.group_count + 1) * sizeof m->groups[0]);
     for (uint32_t g = 0; g <= m->options.group_count; g++) {
         struct txn_group *group = &m->groups[g];
         group->m = m;
         group->group = g;
         list_init(&group->open);
-        txn_exchange_init(&group->exchange, m);
+        call_init(&group->call, NULL);
         if (g > 0 && m->options.start_number > 1) {
             group->again.fn = close_due;
             txn_due_set(m, &group->again, TXN_AGAIN_MS_MAX);
