@@ -48,11 +48,10 @@ static void plan_again(struct txn *t)
     plan_deinit(&old);
 }
 
-static void go_direct(struct txn_due *due)
+static void go_direct(struct txn *t)
 {
-    struct txn *t = container_of(due, struct txn, pause);
     if (t->reads_busy > 0) { /* A renewal is still on its way. */
-        txn_due_set(t->m, due, TXN_STEP_PAUSE_MS);
+        txn_pause(t, go_direct, TXN_STEP_PAUSE_MS);
         return;
     }
     txn_large_destroy(t);
@@ -66,7 +65,7 @@ static void go_direct(struct txn_due *due)
         txn_extend_deadline(t);
         txn_begin(t);
     } else if (!txn_is_dropped(t)) {
-        list_remove(&t->deadline_link); /* Only the router can tell whether this has run (DUP-6). */
+        txn_due_clear(&t->timeout); /* Only the router can tell whether this has run (DUP-6). */
         txn_read_one(t, NULL);
     }
 }
@@ -78,7 +77,6 @@ bool txn_fall_back(struct txn *t)
     }
     txn_large_give_up(t);
     t->phase = TXN_PHASE_PAUSING;
-    t->pause.fn = go_direct;
-    txn_due_set(t->m, &t->pause, TXN_STEP_PAUSE_MS);
+    txn_pause(t, go_direct, TXN_STEP_PAUSE_MS);
     return true;
 }

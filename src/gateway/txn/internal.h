@@ -5,6 +5,7 @@
 #ifndef GATEWAY_TXN_INTERNAL_H
 #define GATEWAY_TXN_INTERNAL_H
 
+#include "base/deadlines.h"
 #include "base/fiber.h"
 #include "base/level.h"
 #include "base/prng.h"
@@ -66,11 +67,14 @@
 
 /* ---- time ------------------------------------------------------------------------------------ */
 
+struct txn_due;
+typedef void (*txn_due_fn)(struct txn_due *due);
+
 /* These one-shot timers share the manager's env timer. Zero the struct before its first use. */
 struct txn_due {
-    struct list link; /* in manager.dues */
-    uint64_t due_us;
-    void (*fn)(struct txn_due *due);
+    struct deadline deadline;
+    struct deadlines *set; /* NULL selects manager.dues */
+    txn_due_fn fn;
 };
 
 /* ---- plans ----------------------------------------------------------------------------------- */
@@ -219,8 +223,8 @@ enum txn_phase {
 
 /* A txn is one client's transaction or WATCH, across all its attempts. */
 struct txn {
-    struct list link;          /* in manager.txns */
-    struct list deadline_link; /* in manager.deadlines */
+    struct list link;       /* in manager.txns */
+    struct txn_due timeout; /* in manager.timeouts */
     struct txn_manager *m;
     struct txn_request *request;     /* NULL for a WATCH, and once answered */
     struct txn_watch_request *watch; /* NULL for a transaction, and once answered */
@@ -237,13 +241,13 @@ struct txn {
         joined_count; /* at the start of that request; the list loses those of a departed client */
     unsigned splits;  /* Each halves the number of scripts that may be joined. */
     struct txn_due pause;
+    void (*after_pause)(struct txn *t);
     struct txn_attempt *attempt;  /* the open attempt, or NULL */
     struct txn_reading *readings; /* [plan.group_count]; or NULL */
     uint32_t reads_busy;
     unsigned attempts;           /* failed attempts */
     unsigned conflicts;          /* attempts that failed on a lock conflict */
     unsigned failed_validations; /* failed validations */
-    uint64_t deadline_us;
     uint64_t charged;
     struct view_recorded recorded;  /* for GATEWAY: the fetched rows */
     struct buf replies;             /* for GATEWAY: the replies computed here */
@@ -300,13 +304,14 @@ struct txn_manager {
     struct txn_options options;
     struct txn_counts counts;
     struct list txns;
-    struct list deadlines; /* struct txn, soonest first, as all have the same timeout */
-    struct list attempts;  /* attempts that this node coordinates, by sequence */
+    struct list attempts; /* attempts that this node coordinates, by sequence */
     struct list recoveries;
     struct omap recovering; /* the set of ids in `recoveries` */
     struct list commits;    /* struct txn_attempt, see TXN_COMMIT_MS */
     struct txn_due commit_due;
-    struct list dues;
+    struct deadlines dues;
+    struct deadlines timeouts; /* They fire after the dues, which may still extend them. */
+    uint64_t due_order;
     size_t attempt_count; /* length of `attempts` */
     uint64_t sequence_last;
     uint64_t runs; /* runs of commands at this gateway, which number their extents by it */
@@ -358,7 +363,9 @@ static inline enum txn_outcome txn_outcome_of_run(const struct txn *t)
 }
 
 /* txn.c */
-void txn_due_set(struct txn_manager *m, struct txn_due *due, uint64_t delay_ms);
+void txn_due_set(struct txn_manager *m, struct txn_due *due, txn_due_fn fn, uint64_t delay_ms);
+/* Lets the transaction go on with fn after a pause. */
+void txn_pause(struct txn *t, void (*fn)(struct txn *t), uint64_t delay_ms);
 void txn_due_clear(struct txn_due *due);
 /* Returns a random delay of 50 to 100% of a bound that doubles per failure from least to most. */
 uint64_t txn_delay_ms(struct txn_manager *m, unsigned failures, uint32_t least, uint32_t most);
@@ -551,13 +558,11 @@ void txn_gateway_answer(struct txn *t);
 
 /* recover.c */
 void txn_recover_init(struct txn_manager *m);
-void txn_recover_stop(struct txn_manager *m);
 /* Removes an id from the set of running recoveries. */
 void txn_recover_forget(struct txn_manager *m, const struct txn_id *id);
 
 /* watermark.c */
 void txn_watermark_init(struct txn_manager *m);
-void txn_watermark_stop(struct txn_manager *m);
 /* Schedules a search for groups that have not confirmed the current finished watermark. */
 void txn_watermark_changed(struct txn_manager *m);
 void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermark);

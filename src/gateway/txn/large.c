@@ -157,7 +157,7 @@ static void renew(struct txn_due *due)
             (void)send_piece(t, c, &(struct plan_group){.group = i + 1}, TXN_IS_EFFECTS);
         }
     }
-    txn_due_set(t->m, due, RENEWAL_MS);
+    txn_due_set(t->m, due, renew, RENEWAL_MS);
 }
 
 bool txn_large_send_piece(struct txn *t, struct plan_group *share, unsigned flag)
@@ -172,7 +172,7 @@ bool txn_large_send_piece(struct txn *t, struct plan_group *share, unsigned flag
             resp_write_error(&l->error, TXN_TOO_MANY_OPEN);
             return txn_large_stop(t, LARGE_ERROR);
         }
-        txn_due_set(t->m, &l->renewal_due, RENEWAL_MS);
+        txn_due_set(t->m, &l->renewal_due, renew, RENEWAL_MS);
     }
     uint64_t sequence = send_piece(t, txn_large_ask(t, place), share, flag);
     l->groups[place].lock_id = flag == TXN_WAITS_FOR_LOCKS ? sequence : l->groups[place].lock_id;
@@ -238,7 +238,6 @@ static void create(struct txn *t)
     txn_create_reads(t);
     struct txn_large *l = mem_alloc_zero(sizeof *l + t->plan.group_count * sizeof l->groups[0]);
     l->t = t;
-    l->renewal_due.fn = renew;
     l->batch_keys = txn_piece_keys(t->m);
     l->patience = t->plan.is_bulk ? TXN_PATIENCE_MIN : 0; /* A run on a guess would take long. */
     buf_init(&l->error, SIZE_MAX / 2);

@@ -152,11 +152,6 @@ static void part_send(struct txn_part *part, enum part_phase phase)
     txn_call(m, &part->call, &request, argument);
 }
 
-static bool is_waiting(const struct txn_part *part)
-{
-    return part->again.link.next != NULL && !list_is_empty(&part->again.link);
-}
-
 static void again_due(struct txn_due *due)
 {
     attempt_step(container_of(due, struct txn_part, again)->attempt);
@@ -166,10 +161,8 @@ static void again_due(struct txn_due *due)
 static void part_failed(struct txn_part *part)
 {
     struct txn_manager *m = part->attempt->m;
-    part->again.fn = again_due;
-    txn_due_set(m,
-                &part->again,
-                txn_delay_ms(m, part->failures++, TXN_AGAIN_MS_MIN, TXN_AGAIN_MS_MAX));
+    uint64_t delay_ms = txn_delay_ms(m, part->failures++, TXN_AGAIN_MS_MIN, TXN_AGAIN_MS_MAX);
+    txn_due_set(m, &part->again, again_due, delay_ms);
 }
 
 /* ---- what a vote means ----------------------------------------------------------------------- */
@@ -335,7 +328,7 @@ static void ask(struct txn_part *part)
 
 static bool is_idle(const struct txn_part *part)
 {
-    return !part->call.is_busy && !is_waiting(part);
+    return !part->call.is_busy && !part->again.deadline.is_set;
 }
 
 /* Asks all participants at once or, if pessimistic, each after the previous one voted (TXN-16). */
@@ -434,8 +427,7 @@ static void commit_soon(struct txn_attempt *attempt)
 {
     struct txn_manager *m = attempt->m;
     if (list_is_empty(&m->commits)) {
-        m->commit_due.fn = commit_due;
-        txn_due_set(m, &m->commit_due, TXN_COMMIT_MS);
+        txn_due_set(m, &m->commit_due, commit_due, TXN_COMMIT_MS);
     }
     list_append(&m->commits, &attempt->commit_link);
 }

@@ -11,13 +11,7 @@ static void look_through(struct txn_due *due);
 
 void txn_recover_init(struct txn_manager *m)
 {
-    m->recovery_due.fn = look_through;
-    txn_due_set(m, &m->recovery_due, TXN_RECOVERY_TICK_MS);
-}
-
-void txn_recover_stop(struct txn_manager *m)
-{
-    txn_due_clear(&m->recovery_due);
+    txn_due_set(m, &m->recovery_due, look_through, TXN_RECOVERY_TICK_MS);
 }
 
 #define ID_BYTES 16u
@@ -109,5 +103,5 @@ static void look_through(struct txn_due *due)
         list_append(&m->recoveries, link);
         txn_attempt_recover(container_of(link, struct txn_attempt, link));
     }
-    txn_due_set(m, due, TXN_RECOVERY_TICK_MS);
+    txn_due_set(m, due, look_through, TXN_RECOVERY_TICK_MS);
 }

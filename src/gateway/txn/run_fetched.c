@@ -436,9 +436,8 @@ static bool add_missed_keys(struct txn *t)
 }
 
 /* A transaction that waits does not count, so nobody waits in a circle. */
-static void fetch_more(struct txn_due *due)
+static void fetch_more(struct txn *t)
 {
-    struct txn *t = container_of(due, struct txn, pause);
     uint64_t pages = view_recorded_wanted_pages(&t->recorded);
     uint64_t others = t->m->fetched_pages - t->fetched_pages;
     bool must_wait = pages >= MANY_PAGES && others > 0 && others + pages > FETCHED_PAGES_MAX;
@@ -447,14 +446,8 @@ static void fetch_more(struct txn_due *due)
     if (!must_wait) {
         txn_read_rows(t);
     } else if (!txn_is_dropped(t)) {
-        t->pause.fn = fetch_more;
-        txn_due_set(t->m, &t->pause, FETCH_PAUSE_MS);
+        txn_pause(t, fetch_more, FETCH_PAUSE_MS);
     }
-}
-
-static void on_step(struct txn_due *due)
-{
-    txn_gateway_run(container_of(due, struct txn, pause));
 }
 
 void txn_gateway_run(struct txn *t)
@@ -470,8 +463,7 @@ void txn_gateway_run(struct txn *t)
         t->steps++;
         if (!txn_large_is_waiting(t)) {
             txn_extend_deadline(t);
-            t->pause.fn = on_step;
-            txn_due_set(t->m, &t->pause, TXN_STEP_PAUSE_MS);
+            txn_pause(t, txn_gateway_run, TXN_STEP_PAUSE_MS);
         }
         return;
     }
@@ -499,7 +491,7 @@ void txn_gateway_run(struct txn *t)
         txn_again(t); /* Its keys still change, so the reservation has lapsed or was refused. */
     } else if (t->recorded.has_missed) {
         reached("txn: a run at the gateway needs more pages");
-        fetch_more(&t->pause);
+        fetch_more(t);
     } else {
         conclude(t);
     }

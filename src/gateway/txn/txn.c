@@ -30,12 +30,10 @@ struct txn_manager *txn_create(struct env *env,
     m->sequence_last = options->sequence_base;
     m->timer.cb = on_timer;
     list_init(&m->txns);
-    list_init(&m->deadlines);
     list_init(&m->attempts);
     list_init(&m->recoveries);
     omap_init(&m->recovering);
     list_init(&m->commits);
-    list_init(&m->dues);
     buf_init(&m->scratch, SIZE_MAX / 2); /* TXN_BYTES_MAX bounds it */
     m->place_of_group =
         mem_alloc_zero(((size_t)options->group_count + 1) * sizeof m->place_of_group[0]);
@@ -47,9 +45,6 @@ struct txn_manager *txn_create(struct env *env,
 void txn_stop(struct txn_manager *m)
 {
     m->is_stopped = true;
-    txn_watermark_stop(m);
-    txn_recover_stop(m);
-    txn_due_clear(&m->commit_due);
     env_timer_stop(m->env, &m->timer);
 }
 
@@ -62,7 +57,7 @@ static void txn_free(struct txn *t)
     list_remove(&t->join_link);
     while (list_take_first(&t->joined) != NULL) {
     }
-    list_remove(&t->deadline_link);
+    txn_due_clear(&t->timeout);
     txn_forget_reads(t);
     plan_deinit(&t->plan);
     view_recorded_deinit(&t->recorded);
@@ -114,25 +109,31 @@ static void wake_at(struct txn_manager *m, uint64_t due_us)
     env_timer_start(m->env, &m->timer, (delay_us + 999) / 1000);
 }
 
-void txn_due_set(struct txn_manager *m, struct txn_due *due, uint64_t delay_ms)
+void txn_due_set(struct txn_manager *m, struct txn_due *due, txn_due_fn fn, uint64_t delay_ms)
 {
-    txn_due_clear(due);
-    due->due_us = env_now_us(m->env) + delay_ms * 1000;
-    struct list *at = &m->dues;
-    while (at->prev != &m->dues &&
-           container_of(at->prev, struct txn_due, link)->due_us > due->due_us) {
-        at = at->prev;
-    }
-    list_insert_before(at, &due->link);
-    wake_at(m, due->due_us);
+    due->fn = fn;
+    due->set = due->set != NULL ? due->set : &m->dues;
+    deadlines_set(due->set, &due->deadline, env_now_us(m->env) + delay_ms * MS_US, m->due_order++);
+    wake_at(m, due->deadline.due_us);
 }
 
 void txn_due_clear(struct txn_due *due)
 {
-    if (due->link.next == NULL) {
-        list_init(&due->link); /* never used before */
+    if (due->deadline.is_set) {
+        deadlines_remove(due->set, &due->deadline);
     }
-    list_remove(&due->link);
+}
+
+static void on_pause_over(struct txn_due *due)
+{
+    struct txn *t = container_of(due, struct txn, pause);
+    t->after_pause(t);
+}
+
+void txn_pause(struct txn *t, void (*fn)(struct txn *t), uint64_t delay_ms)
+{
+    t->after_pause = fn;
+    txn_due_set(t->m, &t->pause, on_pause_over, delay_ms);
 }
 
 uint64_t txn_delay_ms(struct txn_manager *m, unsigned failures, uint32_t least, uint32_t most)
@@ -145,19 +146,13 @@ uint64_t txn_delay_ms(struct txn_manager *m, unsigned failures, uint32_t least, 
     return delay_ms - env_random(m->env) % (delay_ms / 2 + 1);
 }
 
-static void deadline_passed(struct txn *t);
-
-static uint64_t first_due_us(const struct txn_manager *m)
+static void fire(struct deadlines *set, uint64_t now_us)
 {
-    uint64_t due_us = UINT64_MAX;
-    if (!list_is_empty(&m->dues)) {
-        due_us = container_of(m->dues.next, struct txn_due, link)->due_us;
+    while (deadlines_first_us(set) <= now_us) {
+        struct txn_due *due = container_of(deadlines_first(set), struct txn_due, deadline);
+        txn_due_clear(due);
+        due->fn(due);
     }
-    if (!list_is_empty(&m->deadlines)) {
-        uint64_t other_us = container_of(m->deadlines.next, struct txn, deadline_link)->deadline_us;
-        due_us = other_us < due_us ? other_us : due_us;
-    }
-    return due_us;
 }
 
 static void on_timer(struct env_timer *timer)
@@ -165,20 +160,12 @@ static void on_timer(struct env_timer *timer)
     struct txn_manager *m = container_of(timer, struct txn_manager, timer);
     uint64_t now_us = env_now_us(m->env);
     m->timer_us = 0;
-    while (!list_is_empty(&m->dues) &&
-           container_of(m->dues.next, struct txn_due, link)->due_us <= now_us) {
-        struct txn_due *due = container_of(list_take_first(&m->dues), struct txn_due, link);
-        due->fn(due);
-    }
-    while (!list_is_empty(&m->deadlines)) {
-        struct txn *t = container_of(m->deadlines.next, struct txn, deadline_link);
-        if (t->deadline_us > now_us) {
-            break;
-        }
-        deadline_passed(t);
-    }
-    if (first_due_us(m) != UINT64_MAX) {
-        wake_at(m, first_due_us(m));
+    fire(&m->dues, now_us);
+    fire(&m->timeouts, now_us);
+    uint64_t due_us = deadlines_first_us(&m->dues);
+    uint64_t timeout_us = deadlines_first_us(&m->timeouts);
+    if (m->dues.count + m->timeouts.count > 0) {
+        wake_at(m, due_us < timeout_us ? due_us : timeout_us);
     }
 }
 
@@ -281,7 +268,7 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     t->request = NULL;
     t->watch = NULL;
     txn_due_clear(&t->pause);
-    list_remove(&t->deadline_link);
+    txn_due_clear(&t->timeout);
     m->counts.open--;
     if (outcome == TXN_COMMITTED) {
         m->stats->keyspace_hits += t->lookups.hits;
@@ -331,8 +318,9 @@ void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text)
  * may still commit, or a leader still run a script; either then continues without its client
  * (DUP-9).
  */
-static void deadline_passed(struct txn *t)
+static void deadline_passed(struct txn_due *due)
 {
+    struct txn *t = container_of(due, struct txn, timeout);
     struct txn_attempt *attempt = t->attempt;
     bool is_certain = t->plan.way != TXN_WAY_SCRIPT || txn_only_reads(t);
     if (attempt != NULL) {
@@ -360,12 +348,8 @@ static void deadline_passed(struct txn *t)
 
 static void set_deadline(struct txn *t)
 {
-    struct txn_manager *m = t->m;
-    uint64_t timeout_us = ((uint64_t)m->options.request_timeout_ms + TXN_GRACE_MS) * 1000;
-    t->deadline_us = env_now_us(m->env) + timeout_us;
-    list_remove(&t->deadline_link);
-    list_append(&m->deadlines, &t->deadline_link);
-    wake_at(m, t->deadline_us);
+    uint64_t timeout_ms = (uint64_t)t->m->options.request_timeout_ms + TXN_GRACE_MS;
+    txn_due_set(t->m, &t->timeout, deadline_passed, timeout_ms);
 }
 
 void txn_extend_deadline(struct txn *t)
@@ -397,11 +381,6 @@ static void on_barrier(struct router_request *request)
     txn_begin(t);
 }
 
-static void pause_over(struct txn_due *due)
-{
-    txn_begin(container_of(due, struct txn, pause));
-}
-
 /* The first pessimistic attempt needs no back-off, because it waits in the lock queues. */
 static bool goes_in_line(const struct txn *t)
 {
@@ -416,8 +395,7 @@ void txn_again(struct txn *t)
     t->steps = 0;
     t->attempts++;
     t->reserved = 0;
-    t->pause.fn = pause_over;
-    txn_due_set(t->m, &t->pause, goes_in_line(t) ? 0 : pause_ms);
+    txn_pause(t, txn_begin, goes_in_line(t) ? 0 : pause_ms);
 }
 
 bool txn_is_dropped(struct txn *t)
@@ -452,8 +430,7 @@ static bool take_portion(struct txn *t)
     plan_add_portion(&t->plan, t->m, r);
     count_memory(t);
     txn_extend_deadline(t);
-    t->pause.fn = pause_over;
-    txn_due_set(t->m, &t->pause, TXN_STEP_PAUSE_MS);
+    txn_pause(t, txn_begin, TXN_STEP_PAUSE_MS);
     return true;
 }
 
@@ -496,7 +473,7 @@ static struct txn *txn_new(struct txn_manager *m)
 {
     struct txn *t = mem_alloc_zero(sizeof *t);
     t->m = m;
-    list_init(&t->deadline_link);
+    t->timeout.set = &m->timeouts;
     list_init(&t->joined);
     list_init(&t->join_link);
     list_append(&m->txns, &t->link);

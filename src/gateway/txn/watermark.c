@@ -27,16 +27,10 @@ void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermar
     g->told_us = env_now_us(m->env);
 }
 
-static bool is_timer_set(const struct txn_due *due)
-{
-    return due->link.next != NULL && !list_is_empty(&due->link);
-}
-
 void txn_watermark_changed(struct txn_manager *m)
 {
-    if (!is_timer_set(&m->watermark_due)) {
-        m->watermark_due.fn = watermark_due;
-        txn_due_set(m, &m->watermark_due, TXN_WATERMARK_MS);
+    if (!m->watermark_due.deadline.is_set) {
+        txn_due_set(m, &m->watermark_due, watermark_due, TXN_WATERMARK_MS);
     }
 }
 
@@ -100,10 +94,9 @@ static void watermark_due(struct txn_due *due)
 
 static void close_again(struct txn_group *group)
 {
-    group->again.fn = close_due;
-    txn_due_set(group->m,
-                &group->again,
-                txn_delay_ms(group->m, group->failures++, TXN_AGAIN_MS_MIN, TXN_AGAIN_MS_MAX));
+    uint64_t delay_ms =
+        txn_delay_ms(group->m, group->failures++, TXN_AGAIN_MS_MIN, TXN_AGAIN_MS_MAX);
+    txn_due_set(group->m, &group->again, close_due, delay_ms);
 }
 
 /*
@@ -217,16 +210,7 @@ void txn_watermark_init(struct txn_manager *m)
         list_init(&group->open);
         call_init(&group->call, NULL);
         if (g > 0 && m->options.start_number > 1) {
-            group->again.fn = close_due;
-            txn_due_set(m, &group->again, TXN_AGAIN_MS_MAX);
+            txn_due_set(m, &group->again, close_due, TXN_AGAIN_MS_MAX);
         }
-    }
-}
-
-void txn_watermark_stop(struct txn_manager *m)
-{
-    txn_due_clear(&m->watermark_due);
-    for (uint32_t g = 0; g <= m->options.group_count; g++) {
-        txn_due_clear(&m->groups[g].again);
     }
 }
