@@ -332,6 +332,7 @@ static void create_router(struct node *node)
         .group_count = node->identity.groups,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
+        .slots = &node->slots,
         .wrote = node_notify_write,
         .start_closed = start_closed,
         .owner = node,

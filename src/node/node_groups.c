@@ -61,17 +61,14 @@ static uint64_t missed_bytes(const struct node *node)
     return budget / NODE_ENTRIES_PART / node->identity.groups;
 }
 
-uint32_t node_first_slot(uint32_t groups, uint32_t group)
-{
-    return ((group - 1) * SLOT_COUNT + groups - 1) / groups;
-}
-
 static void create_group(struct node *node, uint16_t number, uint32_t placed)
 {
     struct router_group *group = &node->groups[number];
     ensure(node->identity.groups > 0);
     struct shard_options shard_options = {
         .group = number,
+        .slot_first = node->slots.ranges[number].first,
+        .slot_end = node->slots.ranges[number].end,
         .leader_changed = on_leader_changed,
         .space = node_group_space,
         .key_filled = node_key_filled,
@@ -90,10 +87,6 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .is_expiring = &node->settings.is_expiring,
         .expiry_scan_us = NODE_EXPIRY_SCANS_US / node->identity.groups,
     };
-    if (number != NODE_GROUP_METADATA) {
-        shard_options.slot_first = node_first_slot(node->identity.groups, number);
-        shard_options.slot_end = node_first_slot(node->identity.groups, number + 1u);
-    }
     uint32_t election_ms = node->options.election_timeout_ms;
     struct replica_options replica_options = {
         .group = number,
@@ -142,6 +135,7 @@ void node_update_route(struct node *node, uint32_t number)
 void node_create_groups(struct node *node)
 {
     uint32_t count = node->map->group_count;
+    slot_table_init(&node->slots, node->identity.groups);
     node->groups = mem_alloc_zero(count * sizeof node->groups[0]);
     node->seats = mem_alloc_zero(count * sizeof node->seats[0]);
     for (uint32_t g = 0; g < count; g++) {

@@ -344,6 +344,7 @@ struct node {
     uint64_t tls_changer; /* id of the client whose CONFIG SET is under way */
     struct read_rounds *rounds;
     struct read_index *read_index;
+    struct slot_table slots;
     struct router_group *groups;    /* [0 … identity.groups] */
     struct message_entries entries; /* scratch */
     struct router *router;
@@ -466,9 +467,6 @@ static inline uint32_t node_groups(const struct node *node)
 {
     return node->groups == NULL ? 0 : node->identity.groups + 1;
 }
-
-/* Returns a group's first slot, as in router_group_of_slot, or SLOT_COUNT for groups + 1. */
-uint32_t node_first_slot(uint32_t groups, uint32_t group);
 
 /* cluster/map_exchange.c: the newest map, and how it spreads. */
 /* These numbers follow the kind in a MESSAGE_MAP, so only append to them. */

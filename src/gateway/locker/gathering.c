@@ -224,13 +224,9 @@ static void list_on(struct gathering *g)
 {
     struct errand *e = &g->errand;
     struct lock_request request = e->asked;
-    uint64_t slot = scan_cursor_slot(request.number);
     request.count -= (uint32_t)g->listed.count;
     errand_step(e, 1, on_listed);
-    errand_call(e,
-                router_group_of_slot(e->locker->options.router,
-                                     (uint16_t)(slot < SLOT_COUNT ? slot : SLOT_COUNT - 1)),
-                request);
+    errand_call(e, router_group_of_cursor(e->locker->options.router, request.number), request);
 }
 
 /* A page goes on into further groups, so that few locks take one call however many groups there

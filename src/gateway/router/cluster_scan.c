@@ -30,7 +30,7 @@ static void create_step(struct router *r,
     char cursor[NUMBER_TEXT_BYTES];
     char count[NUMBER_TEXT_BYTES];
     bool is_all = wants_all(request);
-    uint32_t group = router_group_of_slot(r, (uint16_t)scan_cursor_slot(cluster_scan->cursor));
+    uint32_t group = router_group_of_cursor(r, cluster_scan->cursor);
     (void)snprintf(cursor, sizeof cursor, "%" PRIu64, cluster_scan->cursor);
     (void)
         snprintf(count, sizeof count, "%u", is_all ? ROUTER_CLUSTER_SCAN_KEYS : ROUTER_RANDOM_KEYS);

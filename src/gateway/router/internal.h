@@ -4,7 +4,6 @@
 #define GATEWAY_ROUTER_INTERNAL_H
 
 #include "base/level.h"
-#include "command/keys/scan.h"
 #include "gateway/router/fan_out_plan.h"
 #include "gateway/router/forward_message.h"
 #include "gateway/router/router.h"
@@ -234,8 +233,6 @@ void router_leave(struct router *r);
 struct bytes *router_args(struct router *r, size_t count);
 /* Starts the request's timeout. Call when its run starts. */
 void router_start_deadline(struct router *r, struct router_request *request, bool has_leader);
-/* Returns the group that serves a SCAN with this cursor. */
-uint32_t router_group_of_cursor(const struct router *r, uint64_t cursor);
 /* Schedules done() for a request whose reply is complete. */
 void router_finish_request(struct router *r, struct router_request *request);
 /* `command` is the request's own command, or SCAN for a step of a cluster scan. */

@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "data/slot.h"
 #include "gateway/router/internal.h"
 #include "peer/message_kind.h"
 #include "protocol/resp_writer.h"
@@ -269,13 +268,7 @@ struct bytes *router_args(struct router *r, size_t count)
 uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
 {
     ensure(slot < SLOT_COUNT);
-    return 1 + (uint32_t)slot * r->options.group_count / SLOT_COUNT;
-}
-
-uint32_t router_group_of_cursor(const struct router *r, uint64_t cursor)
-{
-    uint64_t slot = scan_cursor_slot(cursor);
-    return router_group_of_slot(r, (uint16_t)(slot < SLOT_COUNT ? slot : SLOT_COUNT - 1));
+    return r->options.slots->owners[slot];
 }
 
 static void start_request(struct router *r, struct router_request *request)
@@ -329,26 +322,6 @@ void router_start_deadline(struct router *r, struct router_request *request, boo
     }
 }
 
-/* Returns the group of the keys, or UINT32_MAX if they span groups. There is at least one key. */
-static uint32_t group_of_keys(const struct router *r, const struct router_request *request)
-{
-    if (r->options.group_count == 1) {
-        return 1;
-    }
-    size_t count = command_key_count(request->command, request->args, request->arg_count);
-    uint32_t group = 0;
-    for (size_t i = 0; i < count; i++) {
-        size_t at = command_key_at(request->command, request->args, request->arg_count, i);
-        uint32_t other = router_group_of_slot(r, slot_of_key(request->args[at]));
-        if (i > 0 && other != group) {
-            return UINT32_MAX;
-        }
-        group = other;
-    }
-    ensure(group != 0);
-    return group;
-}
-
 void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request)
 {
     ensure(group <= r->options.group_count && request->arg_count > 0);
@@ -383,8 +356,12 @@ void router_end_barrier(struct router *r, struct router_request *request)
 
 static void submit_keys(struct router *r, struct router_request *request)
 {
-    uint32_t group = group_of_keys(r, request);
-    if (group != UINT32_MAX) {
+    uint32_t group = 1;
+    if (r->options.group_count > 1) {
+        size_t count = command_key_count(request->command, request->args, request->arg_count);
+        group = router_group_of_keys(r, request->command, request->args, request->arg_count, count);
+    }
+    if (group != 0) {
         router_submit_to_group(r, group, request);
         return;
     }
@@ -394,10 +371,6 @@ static void submit_keys(struct router *r, struct router_request *request)
     }
 }
 
-/*
- * Sends SCAN to the group of the cursor's slot. A cursor past the last slot goes to the last group,
- * which finds no more keys.
- */
 static void submit_cursor(struct router *r, struct router_request *request)
 {
     uint64_t cursor = 0;

@@ -19,6 +19,8 @@
 
 #include "base/stat.h"
 #include "command/command.h"
+#include "command/keys/scan.h"
+#include "data/slot_table.h"
 #include "env/env.h"
 #include "gateway/router/reply_kind.h"
 #include "peer/peers.h"
@@ -44,6 +46,7 @@ struct router_options {
     uint64_t sequence_base;            /* All sequences lie above it (DUP-1). */
     uint32_t group_count;              /* groups 1 … group_count hold the slots, 0 the metadata */
     const struct router_group *groups; /* [0 … group_count]; must outlive the router */
+    const struct slot_table *slots;    /* must outlive the router */
     uint32_t request_timeout_ms;       /* 0 selects the default */
     /* This reports the sequence of each write whose stream has a `writer`. */
     void (*wrote)(void *owner, uint32_t writer, uint32_t group, uint64_t sequence);
@@ -114,6 +117,34 @@ void router_destroy(struct router *r);
 
 /* Returns the group that owns a slot. Each group owns a contiguous range. */
 uint32_t router_group_of_slot(const struct router *r, uint16_t slot);
+
+/* A cursor past the last slot belongs to that slot's group, which finds nothing more. */
+static inline uint32_t router_group_of_cursor(const struct router *r, uint64_t cursor)
+{
+    uint64_t slot = scan_cursor_slot(cursor);
+    return router_group_of_slot(r, (uint16_t)(slot < SLOT_COUNT ? slot : SLOT_COUNT - 1));
+}
+
+/* Returns the group of a command's key_count keys, or 0 if they span groups. */
+static inline uint32_t router_group_of_keys(const struct router *r,
+                                            const struct command *command,
+                                            const struct bytes *args,
+                                            size_t arg_count,
+                                            size_t key_count)
+{
+    uint32_t group = 0;
+    ensure(key_count > 0);
+    for (size_t i = 0; i < key_count; i++) {
+        size_t at = command_key_at(command, args, arg_count, i);
+        uint32_t other = router_group_of_slot(r, slot_of_key(args[at]));
+        if (i > 0 && other != group) {
+            return 0;
+        }
+        group = other;
+    }
+    return group;
+}
+
 /* Returns the node believed to lead the group, or 0 if none is known. */
 uint32_t router_leader_of(const struct router *r, uint32_t group);
 

@@ -35,19 +35,7 @@ static bool spans_groups(const struct router *router,
                          size_t arg_count)
 {
     size_t count = is_keyed(command) ? command_key_count(command, args, arg_count) : 0;
-    uint32_t first = 0;
-    if (count < 2) {
-        return false;
-    }
-    for (size_t i = 0; i < count; i++) {
-        size_t at = command_key_at(command, args, arg_count, i);
-        uint32_t group = router_group_of_slot(router, slot_of_key(args[at]));
-        if (i > 0 && group != first) {
-            return true;
-        }
-        first = group;
-    }
-    return false;
+    return count > 1 && router_group_of_keys(router, command, args, arg_count, count) == 0;
 }
 
 /*

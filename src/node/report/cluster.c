@@ -150,7 +150,6 @@ static void write_nodes(struct node *node, int resp, struct buf *reply)
 
 static void write_groups(struct node *node, int resp, struct buf *reply)
 {
-    uint32_t groups = node->identity.groups;
     cluster_write_count(reply, node_groups(node));
     for (uint32_t g = 0; g < node_groups(node); g++) {
         struct node_group facts;
@@ -178,8 +177,8 @@ static void write_groups(struct node *node, int resp, struct buf *reply)
             row.voting.count += r->role == MAP_VOTER ? 1 : 0;
         }
         if (g != CLUSTER_GROUP_METADATA) {
-            row.slot_first = (uint16_t)node_first_slot(groups, g);
-            row.slot_last = (uint16_t)(node_first_slot(groups, g + 1) - 1);
+            row.slot_first = node->slots.ranges[g].first;
+            row.slot_last = (uint16_t)(node->slots.ranges[g].end - 1);
         }
         cluster_write_group(reply, resp, &row);
     }

@@ -377,10 +377,13 @@ static inline void world_start(struct world *w)
     for (size_t i = 0; i < STREAMS; i++) {
         router_stream_init(&w->streams[i]);
     }
+    static struct slot_table slots;
+    slot_table_init(&slots, GROUPS);
     struct router_options options = {
         .node = 1,
         .start_number = START_NUMBER,
         .group_count = GROUPS,
+        .slots = &slots,
         .groups = w->groups,
         .request_timeout_ms = TIMEOUT_MS,
     };

@@ -660,9 +660,12 @@ static void start(struct random_world *w, uint64_t seed)
     for (unsigned s = 0; s < STREAMS; s++) {
         router_stream_init(&w->streams[s]);
     }
+    static struct slot_table slots;
+    slot_table_init(&slots, GROUPS);
     struct router_options options = {.node = 1,
                                      .start_number = START_NUMBER,
                                      .group_count = GROUPS,
+                                     .slots = &slots,
                                      .groups = w->groups};
     w->router = router_create(&w->env.base, &w->peers, &w->stats, &options);
 }
