@@ -241,6 +241,17 @@ enum status resp_reply_size(struct bytes input, size_t *out_size)
     return STATUS_OK;
 }
 
+bool resp_reply_take(struct bytes *inout_rest, struct bytes *out_reply)
+{
+    size_t size = 0;
+    if (resp_reply_size(*inout_rest, &size) != STATUS_OK) {
+        return false;
+    }
+    *out_reply = bytes_of(inout_rest->data, size);
+    *inout_rest = bytes_of(inout_rest->data + size, inout_rest->size - size);
+    return true;
+}
+
 bool resp_value_has_code(const struct resp_value *v, const char *code)
 {
     size_t size = strlen(code);

@@ -60,6 +60,8 @@ bool resp_value_has_code(const struct resp_value *v, const char *code);
  * reply is still incomplete, and MALFORMED if it is invalid. Each call parses from the start.
  */
 MUST_CHECK enum status resp_reply_size(struct bytes input, size_t *out_size);
+/* Takes that reply off the front. Returns false, and changes nothing, if there is none. */
+MUST_CHECK bool resp_reply_take(struct bytes *inout_rest, struct bytes *out_reply);
 
 /*
  * Reads one value and advances *inout_rest past it. For an aggregate it reads only the header, and

@@ -2,10 +2,9 @@
 
 #include <ctype.h>
 
-#include "base/endian.h"
+#include "base/codec.h"
 #include "protocol/resp_writer.h"
 
-#define SIZE_BYTES 4u
 /* The first field of a function has its enum sandbox_flags, and whether it has a description. */
 #define FACTS_BYTES 2u
 
@@ -17,59 +16,43 @@ struct place {
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
-static void append_field(struct buf *out, struct bytes field)
-{
-    put_u32_le(buf_reserve(out, SIZE_BYTES), (uint32_t)field.size);
-    buf_extend(out, SIZE_BYTES);
-    buf_append_bytes(out, field);
-}
-
-static bool take_field(struct bytes *rest, struct bytes *out_field)
-{
-    if (rest->size < SIZE_BYTES || get_u32_le(rest->data) > rest->size - SIZE_BYTES) {
-        return false;
-    }
-    *out_field = bytes_of(rest->data + SIZE_BYTES, get_u32_le(rest->data));
-    *rest = bytes_of(out_field->data + out_field->size, rest->size - SIZE_BYTES - out_field->size);
-    return true;
-}
-
 void library_function_append(struct buf *functions, const struct sandbox_function *f)
 {
     uint8_t facts[FACTS_BYTES] = {(uint8_t)f->flags, f->has_description ? 1 : 0};
-    append_field(functions, bytes_of(facts, sizeof facts));
-    append_field(functions, f->name);
-    append_field(functions, f->description);
+    buf_append_sized(functions, bytes_of(facts, sizeof facts));
+    buf_append_sized(functions, f->name);
+    buf_append_sized(functions, f->description);
 }
 
 bool library_function_take(struct bytes *functions, struct sandbox_function *out_function)
 {
-    struct bytes facts;
-    *out_function = (struct sandbox_function){0};
-    if (!take_field(functions, &facts) || facts.size != FACTS_BYTES) {
-        return false;
-    }
-    out_function->flags = facts.data[0];
-    out_function->has_description = facts.data[1] != 0;
-    return take_field(functions, &out_function->name) &&
-           take_field(functions, &out_function->description);
+    struct decoder d = decoder_of(*functions);
+    decoder_require(&d, decode_u32(&d) == FACTS_BYTES);
+    *out_function = (struct sandbox_function){.flags = decode_u8(&d)};
+    out_function->has_description = decode_u8(&d) != 0;
+    out_function->name = decode_sized(&d);
+    out_function->description = decode_sized(&d);
+    *functions = d.rest;
+    return !d.has_failed;
 }
 
 void library_append(struct buf *libraries, const struct library *library)
 {
-    append_field(libraries, library->name);
-    append_field(libraries, library->digest);
-    append_field(libraries, library->text);
-    append_field(libraries, library->functions);
+    buf_append_sized(libraries, library->name);
+    buf_append_sized(libraries, library->digest);
+    buf_append_sized(libraries, library->text);
+    buf_append_sized(libraries, library->functions);
 }
 
 bool library_take(struct bytes *libraries, struct library *out_library)
 {
-    return take_field(libraries, &out_library->name) &&
-           take_field(libraries, &out_library->digest) &&
-           out_library->digest.size == SANDBOX_DIGEST_BYTES &&
-           take_field(libraries, &out_library->text) &&
-           take_field(libraries, &out_library->functions);
+    struct decoder d = decoder_of(*libraries);
+    out_library->name = decode_sized(&d);
+    out_library->digest = decode_sized(&d);
+    out_library->text = decode_sized(&d);
+    out_library->functions = decode_sized(&d);
+    *libraries = d.rest;
+    return !d.has_failed && out_library->digest.size == SANDBOX_DIGEST_BYTES;
 }
 
 /* ---- the set --------------------------------------------------------------------------------- */

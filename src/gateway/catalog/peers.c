@@ -2,19 +2,20 @@
  * Texts that came by EVAL and running scripts exist only in the memory of single nodes. This file
  * puts a question about them to all nodes, and answers those of others (docs/protocol.md).
  */
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/level.h"
 #include "gateway/catalog/internal.h"
 
 /* A node that has not answered in this time counts as saying no. */
 #define ANSWER_MS 500u
 
-enum message_field {
-    AT_KIND = 0,
-    AT_QUESTION = 1, /* 0 in an answer */
-    AT_IS_YES = 2,
-    AT_TICKET = 3,
-    HEADER_BYTES = 11, /* followed by a digest, or in an answer by its text */
+#define HEADER_BYTES 11u
+
+struct message {
+    uint8_t question; /* 0 in an answer */
+    bool is_yes;
+    uint64_t ticket;   /* 0 if nobody waits for the answer */
+    struct bytes body; /* a digest or a notice, or in an answer a text */
 };
 
 /* ---- answering ------------------------------------------------------------------------------- */
@@ -60,13 +61,16 @@ static bool answer(struct catalog *c,
     return false; /* The question is of a newer build. */
 }
 
-static bool send_to(struct catalog *c,
-                    uint32_t node,
-                    const uint8_t header[HEADER_BYTES],
-                    struct bytes body)
+static bool send_to(struct catalog *c, uint32_t node, struct message m)
 {
+    uint8_t header[HEADER_BYTES];
+    struct encoder e = encoder_of(header, sizeof header);
+    encode_u8(&e, MESSAGE_SCRIPTS);
+    encode_u8(&e, m.question);
+    encode_u8(&e, m.is_yes);
+    encode_u64(&e, m.ticket);
     return channel_level(&c->channel, node) >= LEVEL_SCRIPTS &&
-           channel_send(&c->channel, node, bytes_of(header, HEADER_BYTES), body);
+           channel_send(&c->channel, node, bytes_of(header, sizeof header), m.body);
 }
 
 static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct bytes text)
@@ -88,20 +92,20 @@ static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct 
 static enum status on_received(struct channel *channel, uint32_t node, struct bytes message)
 {
     struct catalog *c = container_of(channel, struct catalog, channel);
-    if (message.size < HEADER_BYTES || message.size - HEADER_BYTES > LIMIT_SCRIPT_BYTES) {
+    struct decoder d = decoder_of(message);
+    (void)decode_u8(&d); /* The kind has led here. */
+    uint8_t question = decode_u8(&d);
+    bool is_yes = decode_u8(&d) != 0;
+    struct message reply = {.ticket = decode_u64(&d)};
+    if (d.has_failed || d.rest.size > LIMIT_SCRIPT_BYTES) {
         return STATUS_MALFORMED;
     }
-    uint8_t header[HEADER_BYTES];
-    struct bytes body = bytes_of(message.data + HEADER_BYTES, message.size - HEADER_BYTES);
-    struct bytes text = {0};
-    memcpy(header, message.data, sizeof header);
-    if (header[AT_QUESTION] == 0) {
-        take_answer(c, get_u64_le(header + AT_TICKET), header[AT_IS_YES] != 0, body);
-        return STATUS_OK;
+    if (question == 0) {
+        take_answer(c, reply.ticket, is_yes, d.rest);
+    } else {
+        reply.is_yes = answer(c, (enum catalog_question)question, d.rest, &reply.body);
+        (void)send_to(c, node, reply);
     }
-    header[AT_IS_YES] = answer(c, (enum catalog_question)header[AT_QUESTION], body, &text) ? 1 : 0;
-    header[AT_QUESTION] = 0;
-    (void)send_to(c, node, header, text);
     return STATUS_OK;
 }
 
@@ -120,23 +124,21 @@ bool catalog_tell(struct catalog *c,
                   enum catalog_question question,
                   struct bytes about)
 {
-    uint8_t header[HEADER_BYTES] = {[AT_KIND] = MESSAGE_SCRIPTS, [AT_QUESTION] = (uint8_t)question};
-    return send_to(c, node, header, about);
+    return send_to(c, node, (struct message){.question = (uint8_t)question, .body = about});
 }
 
 bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, struct bytes about)
 {
     struct catalog *c = job->catalog;
-    uint8_t header[HEADER_BYTES] = {[AT_KIND] = MESSAGE_SCRIPTS, [AT_QUESTION] = (uint8_t)question};
     struct bytes text = {0};
     job->has_yes = answer(c, question, about, &text);
     buf_clear(&job->answer, 0);
     buf_append_bytes(&job->answer, text);
     job->ticket = env_random(c->options.env) | 1;
     job->awaited = 0;
-    put_u64_le(header + AT_TICKET, job->ticket);
+    struct message m = {.question = (uint8_t)question, .ticket = job->ticket, .body = about};
     for (uint32_t node = 1; node <= c->channel.last && text.size == 0; node++) {
-        job->awaited += send_to(c, node, header, about) ? 1 : 0;
+        job->awaited += send_to(c, node, m) ? 1 : 0;
     }
     bool goes_on = job->awaited == 0 || job_sleep(job, ANSWER_MS);
     job->ticket = 0;

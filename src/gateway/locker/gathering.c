@@ -51,14 +51,9 @@ static struct gathering *create(struct locker *l,
 static bool take_values(struct gathering *g, struct bytes *rest, struct values *to)
 {
     struct resp_value head;
-    size_t size = 0;
-    if (resp_reply_size(*rest, &size) != STATUS_OK) {
-        return false;
-    }
-    struct bytes array = bytes_of(rest->data, size);
-    *rest = bytes_of(rest->data + size, rest->size - size);
-    if (resp_value_read(&array, &head) != STATUS_OK || head.type != RESP_TYPE_ARRAY ||
-        head.count < 0) {
+    struct bytes array;
+    if (!resp_reply_take(rest, &array) || resp_value_read(&array, &head) != STATUS_OK ||
+        head.type != RESP_TYPE_ARRAY || head.count < 0) {
         return false;
     }
     buf_append_bytes(&to->bytes, array);

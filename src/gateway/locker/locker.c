@@ -1,6 +1,6 @@
 /* This file has the steps that all errands share, and the errands that take only one. */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "data/slot.h"
 #include "gateway/locker/internal.h"
@@ -68,9 +68,10 @@ uint32_t locker_group_of(const struct locker *l, struct bytes name)
 
 struct bytes locker_wait_name(uint8_t out[LOCKER_WAIT_NAME_BYTES], uint32_t group, uint64_t number)
 {
-    out[0] = 0;
-    put_u32_le(out + 1, group);
-    put_u64_le(out + 1 + sizeof group, number);
+    struct encoder e = encoder_of(out, LOCKER_WAIT_NAME_BYTES);
+    encode_u8(&e, 0);
+    encode_u32(&e, group);
+    encode_u64(&e, number);
     return bytes_of(out, LOCKER_WAIT_NAME_BYTES);
 }
 

@@ -109,17 +109,13 @@ static bool write_random_key(struct router *r, const struct step *step, struct b
 {
     struct bytes rest = step->keys;
     size_t skipped = step->count > 0 ? (size_t)(env_random(r->env) % step->count) : 0;
-    size_t size = 0;
-    for (size_t i = 0; i < skipped; i++) {
-        if (resp_reply_size(rest, &size) != STATUS_OK) {
+    struct bytes key = {0};
+    for (size_t i = 0; i <= skipped; i++) {
+        if (step->count == 0 || !resp_reply_take(&rest, &key)) {
             return false;
         }
-        rest = bytes_of(rest.data + size, rest.size - size);
     }
-    if (step->count == 0 || resp_reply_size(rest, &size) != STATUS_OK) {
-        return false;
-    }
-    buf_append(out, rest.data, size);
+    buf_append_bytes(out, key);
     return true;
 }
 

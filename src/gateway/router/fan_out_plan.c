@@ -128,13 +128,11 @@ static bool open_arrays(const struct fan_out_plan *plan, struct bytes *inout_res
 static bool append_elements(const struct fan_out_plan *plan, struct bytes *rests, struct buf *out)
 {
     for (size_t i = 0; i < plan->key_count; i++) {
-        struct bytes *rest = &rests[plan->part_of_key[i]];
-        size_t size = 0;
-        if (resp_reply_size(*rest, &size) != STATUS_OK) {
+        struct bytes element;
+        if (!resp_reply_take(&rests[plan->part_of_key[i]], &element)) {
             return false;
         }
-        buf_append(out, rest->data, size);
-        *rest = bytes_of(rest->data + size, rest->size - size);
+        buf_append_bytes(out, element);
     }
     return true;
 }

@@ -7,7 +7,7 @@
  * batches.
  */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "data/slot.h"
 #include "gateway/txn/large.h"
 #include "protocol/resp_writer.h"
@@ -238,8 +238,7 @@ static void fetch_page(struct view_recorded *v, const struct page_name *name)
     uint32_t count = next_page_run(t, &name->extent);
     for (; next.number < object.extent.count && next.number - name->number < count; next.number++) {
         if (!view_recorded_has_page(v, &next)) {
-            put_u32_le(buf_reserve(&numbers, sizeof next.number), next.number);
-            buf_extend(&numbers, sizeof next.number);
+            buf_append_u32(&numbers, next.number);
         }
     }
     key.pages = buf_bytes(&numbers);

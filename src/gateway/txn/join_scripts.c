@@ -62,13 +62,10 @@ void txn_split(struct txn *t)
 /* Gives t the next reply. An error of the whole request stays for the others. */
 static void give_reply(struct txn *t, enum txn_outcome outcome, struct bytes *replies)
 {
-    size_t size = 0;
-    enum status status = resp_reply_size(*replies, &size);
-    ensure(status == STATUS_OK); /* The answer has been checked. */
-    buf_append(t->request->replies, replies->data, size);
-    if (outcome == TXN_COMMITTED) {
-        *replies = bytes_of(replies->data + size, replies->size - size);
-    }
+    struct bytes reply = *replies;
+    bool is_there = outcome != TXN_COMMITTED || resp_reply_take(replies, &reply);
+    ensure(is_there); /* The answer has been checked. */
+    buf_append_bytes(t->request->replies, reply);
 }
 
 /* All barriers are withdrawn first, because a finished request may drop the stream. */

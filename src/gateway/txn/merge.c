@@ -5,18 +5,6 @@
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
-/* Takes the next reply off the front. Returns false if there is none. */
-static bool take_reply(struct bytes *replies, struct bytes *out_reply)
-{
-    size_t size = 0;
-    if (replies->size == 0 || resp_reply_size(*replies, &size) != STATUS_OK) {
-        return false;
-    }
-    *out_reply = bytes_of(replies->data, size);
-    *replies = bytes_of(replies->data + size, replies->size - size);
-    return true;
-}
-
 static void write_merged(const struct plan_command *p,
                          struct bytes *parts,
                          struct whole_walks *walks,
@@ -50,7 +38,7 @@ static bool merge_one(const struct txn_plan *plan,
 {
     if (p->fan_out.part_count == 0) {
         struct bytes reply;
-        bool is_good = take_reply(&replies[p->place], &reply);
+        bool is_good = resp_reply_take(&replies[p->place], &reply);
         if (is_good) {
             buf_append_bytes(out, reply);
         }
@@ -60,7 +48,7 @@ static bool merge_one(const struct txn_plan *plan,
     bool is_good = true;
     for (uint32_t i = 0; i < p->fan_out.part_count && is_good; i++) {
         uint32_t place = p->fan_out.groups != NULL ? plan_place(plan, p->fan_out.groups[i]) : i;
-        is_good = take_reply(&replies[place], &parts[i]);
+        is_good = resp_reply_take(&replies[place], &parts[i]);
     }
     if (is_good) {
         write_merged(p, parts, walks, out);

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "data/slot.h"
@@ -379,8 +379,7 @@ static void add_watches(struct txn_plan *plan, struct txn_manager *m, const stru
         group->watch_count++;
         group->watch_bytes = group->compares.size;
         txn_key_append(&group->watched, &key);
-        put_u64_le(buf_reserve(&group->watch_versions, sizeof(uint64_t)), compare.version);
-        buf_extend(&group->watch_versions, sizeof(uint64_t));
+        buf_append_u64(&group->watch_versions, compare.version);
     }
 }
 

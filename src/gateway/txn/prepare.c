@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "gateway/txn/large.h"
 
@@ -621,10 +621,9 @@ static void on_part(struct call *c)
 static void name_participants(struct txn_attempt *attempt, const struct txn_plan *plan)
 {
     for (uint32_t i = 0; i < attempt->part_count; i++) {
-        uint32_t group = plan->groups[i].group;
-        attempt->parts[i].group = group;
-        put_u16_le(buf_reserve(&attempt->participants, sizeof(uint16_t)), (uint16_t)group);
-        buf_extend(&attempt->participants, sizeof(uint16_t));
+        struct encoder e = encoder_append(&attempt->participants, sizeof(uint16_t));
+        attempt->parts[i].group = plan->groups[i].group;
+        encode_u16(&e, (uint16_t)plan->groups[i].group);
     }
 }
 

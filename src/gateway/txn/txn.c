@@ -5,6 +5,7 @@
 #include "gateway/txn/txn.h"
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "gateway/txn/large.h"
 #include "protocol/resp_writer.h"
@@ -539,11 +540,9 @@ struct show {
 
 static void copy_participants(struct txn_shown *shown, struct bytes participants)
 {
-    for (size_t i = 0; i + 1 < participants.size; i += 2) {
-        if (shown->participant_count < TXN_PARTICIPANTS_MAX) {
-            shown->participants[shown->participant_count++] =
-                (uint16_t)(participants.data[i] | participants.data[i + 1] << 8);
-        }
+    struct decoder d = decoder_of(participants);
+    while (d.rest.size > 0 && shown->participant_count < TXN_PARTICIPANTS_MAX) {
+        shown->participants[shown->participant_count++] = decode_u16(&d);
     }
 }
 

@@ -61,15 +61,14 @@ static bool append_key(struct bytes *parts, uint32_t part_count, uint64_t at, st
 {
     for (uint32_t i = 0; i < part_count; i++) {
         while (parts[i].size > 0) {
-            size_t size = 0;
-            if (resp_reply_size(parts[i], &size) != STATUS_OK) {
+            struct bytes key;
+            if (!resp_reply_take(&parts[i], &key)) {
                 return false;
             }
             if (at-- == 0) {
-                buf_append(out, parts[i].data, size);
+                buf_append_bytes(out, key);
                 return true;
             }
-            parts[i] = bytes_of(parts[i].data + size, parts[i].size - size);
         }
     }
     return false;
