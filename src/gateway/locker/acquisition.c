@@ -382,20 +382,19 @@ static bool fall_asleep(struct acquisition *a)
 
 static void watch_ticks(struct locker *l)
 {
-    if (!l->is_timed && !l->is_stopped && !list_is_empty(&l->ticking)) {
-        l->is_timed = true;
-        env_timer_start(l->options.env, &l->timer, LOCKER_TICK_MS);
+    if (!l->is_stopped && !list_is_empty(&l->ticking)) {
+        env_timer_start_if_idle(l->options.env, &l->timer, LOCKER_TICK_MS);
     }
 }
 
 /* All waiters look in the same turn, so they share a message and a read round. */
-void acquisitions_tick(struct locker *l)
+void acquisitions_tick(struct env_timer *timer)
 {
+    struct locker *l = container_of(timer, struct locker, timer);
     struct list due;
     struct list *link = NULL;
     list_init(&due);
     list_move_all(&due, &l->ticking);
-    l->is_timed = false;
     while ((link = list_take_first(&due)) != NULL) {
         list_append(&l->ticking, link);
         on_noticed(&container_of(link, struct acquisition, tick_link)->waiter);

@@ -12,7 +12,6 @@ struct locker {
     struct list errands;
     struct list ticking; /* struct acquisition: those with a WAIT */
     struct env_timer timer;
-    bool is_timed;
     bool is_stopped;
     uint64_t memory;
     struct buf items;    /* scratch for the request that is being built */
@@ -64,7 +63,7 @@ uint32_t locker_group_of(const struct locker *l, struct bytes name);
 enum locker_start acquisition_start(struct locker *l,
                                     struct locker_request *r,
                                     const struct lock_order *order);
-void acquisitions_tick(struct locker *l);
+void acquisitions_tick(struct env_timer *timer);
 
 /* These start KEEPALIVE, CLOSE or SESSION_INFO, and LIST or SESSION_LIST. */
 void gathering_start_session(struct locker *l,

@@ -9,16 +9,11 @@
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-static void on_tick(struct env_timer *timer)
-{
-    acquisitions_tick(container_of(timer, struct locker, timer));
-}
-
 struct locker *locker_create(const struct locker_options *options)
 {
     struct locker *l = mem_alloc_zero(sizeof *l);
     l->options = *options;
-    l->timer.cb = on_tick;
+    l->timer.cb = acquisitions_tick;
     list_init(&l->errands);
     list_init(&l->ticking);
     buf_init(&l->items, SIZE_MAX / 2);

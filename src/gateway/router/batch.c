@@ -595,17 +595,10 @@ static struct router_task *find_item(struct router_batch *b, uint32_t item)
 
 static enum shard_verdict verdict_of(enum forward_verdict verdict)
 {
-    switch (verdict) {
-    case FORWARD_DONE:
-        return SHARD_DONE;
-    case FORWARD_REFUSED:
-        return SHARD_REFUSED;
-    case FORWARD_LOST:
-        return SHARD_LOST;
-    case FORWARD_FULL:
-        return SHARD_FULL;
-    case FORWARD_NO_SPACE:
-        return SHARD_NO_SPACE;
+    for (size_t i = 0; i < sizeof router_verdicts / sizeof router_verdicts[0]; i++) {
+        if (router_verdicts[i] == verdict) {
+            return (enum shard_verdict)i;
+        }
     }
     unreachable("forward_replies_read lets no other verdict pass");
 }

@@ -57,6 +57,15 @@
 #define ROUTER_CLUSTER_SCAN_KEYS SCAN_KEYS_MAX
 #define ROUTER_RANDOM_KEYS 16u
 
+/* This is how the verdicts of a shard go over the wire. */
+static const enum forward_verdict router_verdicts[] = {
+    [SHARD_DONE] = FORWARD_DONE,
+    [SHARD_REFUSED] = FORWARD_REFUSED,
+    [SHARD_LOST] = FORWARD_LOST,
+    [SHARD_FULL] = FORWARD_FULL,
+    [SHARD_NO_SPACE] = FORWARD_NO_SPACE,
+};
+
 /*
  * A cluster scan answers KEYS or RANDOMKEY by scanning one group after another. The task of the
  * current step owns this state.
@@ -206,7 +215,6 @@ struct router {
     struct env_timer tick;    /* runs while there are deadlines */
     struct env_timer wake;    /* asks for another turn */
     bool is_ticking;
-    bool is_waking;
     bool is_stopped;
 
     struct list all_tasks;

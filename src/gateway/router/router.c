@@ -7,7 +7,6 @@
 #include "protocol/resp_writer.h"
 
 static void on_tick(struct env_timer *timer);
-static void on_wake(struct env_timer *timer);
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
@@ -60,7 +59,7 @@ struct router *router_create(struct env *env,
         r->options.request_timeout_ms = ROUTER_REQUEST_TIMEOUT_MS_DEFAULT;
     }
     r->tick.cb = on_tick;
-    r->wake.cb = on_wake;
+    r->wake.cb = env_timer_do_nothing;
     struct list *lists[] = {
         &r->dirty,
         &r->resting,
@@ -529,16 +528,9 @@ void router_flush_replies(struct router *r)
 
 void router_wake(struct router *r)
 {
-    if (!r->is_waking && !r->is_stopped) {
-        r->is_waking = true;
-        env_timer_start(r->env, &r->wake, 0);
+    if (!r->is_stopped) {
+        env_timer_start_if_idle(r->env, &r->wake, 0);
     }
-}
-
-static void on_wake(struct env_timer *timer)
-{
-    /* The timer exists only to cause a turn, which ends with a flush. */
-    container_of(timer, struct router, wake)->is_waking = false;
 }
 
 static void on_tick(struct env_timer *timer)

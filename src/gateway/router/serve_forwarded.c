@@ -163,23 +163,6 @@ static void refuse(struct router *r,
     append_reply(r, peer, peer->start_number, &reply, NULL);
 }
 
-static enum forward_verdict forward_verdict_of(enum shard_verdict verdict)
-{
-    switch (verdict) {
-    case SHARD_DONE:
-        return FORWARD_DONE;
-    case SHARD_REFUSED:
-        return FORWARD_REFUSED;
-    case SHARD_LOST:
-        return FORWARD_LOST;
-    case SHARD_FULL:
-        return FORWARD_FULL;
-    case SHARD_NO_SPACE:
-        return FORWARD_NO_SPACE;
-    }
-    unreachable("every verdict of a shard is handled");
-}
-
 /* Large and small commands have separate counters, so that large ones cannot crowd out the rest. */
 static uint64_t *served_bytes(struct router_peer *peer, size_t command_size)
 {
@@ -205,7 +188,7 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
         .ticket = s->ticket,
         .item = s->item,
         .leader = router_leader_of(r, s->route->group),
-        .verdict = forward_verdict_of(verdict),
+        .verdict = router_verdicts[verdict],
         .reply = buf_bytes(&s->reply),
     };
     append_reply(r, s->peer, s->start_number, &reply, &s->reply);

@@ -220,10 +220,7 @@ static void add_key(struct plan_group *group, const struct txn_key *key)
     group->key_count++;
 }
 
-static void add_fan_out(struct txn_plan *plan,
-                        struct plan_command *p,
-                        const struct txn_command *c,
-                        uint8_t resp)
+static void add_fan_out(struct txn_plan *plan, struct plan_command *p, const struct txn_command *c)
 {
     struct bytes *args = mem_alloc(c->arg_count * sizeof args[0]);
     size_t *ends = mem_alloc(p->fan_out.part_count * sizeof ends[0]);
@@ -231,7 +228,7 @@ static void add_fan_out(struct txn_plan *plan,
     for (uint32_t i = 0; i < p->fan_out.part_count; i++) {
         struct plan_group *group = &plan->groups[plan_place(plan, p->fan_out.groups[i])];
         size_t begin = i > 0 ? ends[i - 1] : 0;
-        append_command(&group->body, c, resp, args + begin, ends[i] - begin);
+        append_command(&group->body, c, plan->resp, args + begin, ends[i] - begin);
         group->command_count++;
     }
     mem_free(ends);
@@ -252,10 +249,7 @@ static void add_whole(struct txn_plan *plan, struct plan_command *p, const struc
     }
 }
 
-static void add_command(struct txn_plan *plan,
-                        struct txn_manager *m,
-                        const struct txn_command *c,
-                        uint8_t resp)
+static void add_command(struct txn_plan *plan, struct txn_manager *m, const struct txn_command *c)
 {
     struct plan_command *p = &plan->commands[plan->command_count++];
     *p = (struct plan_command){.command = c->command};
@@ -266,21 +260,14 @@ static void add_command(struct txn_plan *plan,
     p->place = plan_place(plan, group_of(m, key_of(c, 0).key));
     if (spans_groups(m->router, c->command, c->args, c->arg_count)) {
         fan_out_plan_init(&p->fan_out, m->router, c->command, c->args, c->arg_count);
-        add_fan_out(plan, p, c, resp);
+        add_fan_out(plan, p, c);
     } else {
-        append_command(&plan->groups[p->place].body, c, resp, c->args + 1, c->arg_count - 1);
+        append_command(&plan->groups[p->place].body, c, plan->resp, c->args + 1, c->arg_count - 1);
         plan->groups[p->place].command_count++;
     }
     for (size_t k = 0; k < key_count(c); k++) {
         struct txn_key key = key_of(c, k);
         add_key(&plan->groups[plan_place(plan, group_of(m, key.key))], &key);
-    }
-}
-
-static void add_commands(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
-{
-    for (size_t i = 0; i < r->command_count; i++) {
-        add_command(plan, m, &r->commands[i], r->resp);
     }
 }
 
@@ -605,7 +592,9 @@ static void divide(struct txn_plan *plan, struct txn_manager *m, const struct tx
         add_flat(plan, m, r);
     } else {
         plan->commands = mem_alloc_zero(r->command_count * sizeof plan->commands[0]);
-        add_commands(plan, m, r);
+        for (size_t i = 0; i < r->command_count; i++) {
+            add_command(plan, m, &r->commands[i]);
+        }
     }
     add_watches(plan, m, r);
 }

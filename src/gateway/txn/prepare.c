@@ -243,31 +243,22 @@ static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
     return is_good;
 }
 
-/* The votes either give the client its answer or call for another attempt. */
-enum verdict {
-    VERDICT_ANSWERS,
-    VERDICT_AGAIN
-};
-
-static enum verdict answer_commit(struct txn *t,
-                                  const struct txn_attempt *attempt,
-                                  enum txn_outcome *out_outcome)
+static enum txn_outcome answer_commit(struct txn *t, const struct txn_attempt *attempt)
 {
-    static const char lost[] = "-UNKNOWNRESULT the transaction was executed; its replies are "
-                               "lost\r\n";
-    /* A strict transaction that failed at the gateway commits only its reads. */
-    *out_outcome = txn_outcome_of_run(t);
     if (!write_replies(t, attempt)) {
         reached("txn: committed, and the replies are lost");
-        buf_append_text(t->request->replies, lost);
-        *out_outcome = TXN_UNKNOWN;
+        buf_append_text(t->request->replies,
+                        "-UNKNOWNRESULT the transaction was executed; its replies are lost\r\n");
+        return TXN_UNKNOWN;
     }
-    return VERDICT_ANSWERS;
+    /* A strict transaction that failed at the gateway commits only its reads. */
+    return txn_outcome_of_run(t);
 }
 
-static enum verdict answer_abort(struct txn *t,
-                                 const struct txn_attempt *attempt,
-                                 enum txn_outcome *out_outcome)
+/* Returns false if the votes call for another attempt instead of an answer. */
+static bool answer_abort(struct txn *t,
+                         const struct txn_attempt *attempt,
+                         enum txn_outcome *out_outcome)
 {
     const struct txn_part *refused = NULL;
     const struct txn_part *failed = NULL;
@@ -282,22 +273,22 @@ static enum verdict answer_abort(struct txn *t,
     }
     if (is_changed) {
         *out_outcome = TXN_CHANGED;
-        return VERDICT_ANSWERS;
+        return true;
     }
     if (failed != NULL) {
         uint32_t count = 0;
         buf_append_bytes(t->request->replies, replies_of(failed, &count));
         *out_outcome = TXN_FAILED;
-        return VERDICT_ANSWERS;
+        return true;
     }
     if (refused != NULL) {
         buf_append_bytes(t->request->replies, buf_bytes(&refused->call.reply));
         *out_outcome = TXN_NOT_EXECUTED;
-        return VERDICT_ANSWERS;
+        return true;
     }
     t->m->counts.conflicts += is_conflict ? 1 : 0;
     t->conflicts += is_conflict ? 1 : 0;
-    return VERDICT_AGAIN;
+    return false;
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
@@ -305,25 +296,13 @@ static enum verdict answer_abort(struct txn *t,
 /* Sends an idle participant its next request while the outcome is open. */
 static void ask(struct txn_part *part)
 {
-    switch (part->phase) {
-    case PART_NEW:
-        part_send(part, part->attempt->is_recovery ? PART_CHECK : PART_PREPARE);
-        return;
-    case PART_PREPARE: /* the result of the PREPARE is unknown (TXN-5) */
+    if (part->phase == PART_PREPARE) { /* Its result is unknown (TXN-5). */
         reached("txn: a vote that was not heard is asked for");
-        part_send(part, PART_CHECK);
-        return;
-    case PART_CHECK:
-        part_send(part, PART_CHECK);
-        return;
-    case PART_VOTED:
-        return;
-    case PART_COMMIT:
-    case PART_ABORT:
-    case PART_DONE:
-        break;
     }
-    unreachable("no outcome is told before it is known");
+    if (part->phase != PART_VOTED) {
+        bool is_first = part->phase == PART_NEW && !part->attempt->is_recovery;
+        part_send(part, is_first ? PART_PREPARE : PART_CHECK);
+    }
 }
 
 static bool is_idle(const struct txn_part *part)
@@ -356,14 +335,20 @@ static bool is_untouched(const struct txn_part *part)
            (part->phase == PART_NEW || part->is_untouched);
 }
 
-/* Groups settle only a few pieces at a time, because a node may have replicas of them all. */
-static void tell_parts(struct txn_attempt *attempt)
+static uint32_t count_busy(const struct txn_attempt *attempt)
 {
-    enum part_phase phase = attempt->decision == TXN_COMMITS ? PART_COMMIT : PART_ABORT;
     uint32_t busy = 0;
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         busy += attempt->parts[i].call.is_busy ? 1 : 0;
     }
+    return busy;
+}
+
+/* Groups settle only a few pieces at a time, because a node may have replicas of them all. */
+static void tell_parts(struct txn_attempt *attempt)
+{
+    enum part_phase phase = attempt->decision == TXN_COMMITS ? PART_COMMIT : PART_ABORT;
+    uint32_t busy = count_busy(attempt);
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         struct txn_part *part = &attempt->parts[i];
         if (part->phase != PART_DONE && is_untouched(part)) {
@@ -436,11 +421,12 @@ static void commit_soon(struct txn_attempt *attempt)
 static void decided(struct txn_attempt *attempt)
 {
     struct txn *t = attempt->txn;
-    enum verdict verdict = VERDICT_ANSWERS;
+    bool is_answered = true;
     enum txn_outcome outcome = TXN_COMMITTED;
-    if (t != NULL) {
-        verdict = attempt->decision == TXN_COMMITS ? answer_commit(t, attempt, &outcome)
-                                                   : answer_abort(t, attempt, &outcome);
+    if (t != NULL && attempt->decision == TXN_COMMITS) {
+        outcome = answer_commit(t, attempt);
+    } else if (t != NULL) {
+        is_answered = answer_abort(t, attempt, &outcome);
     }
     if (t != NULL && attempt->decision == TXN_COMMITS && txn_large_has_pieces(t)) {
         /* The client's next command would wait for the pieces anyway, and might time out. */
@@ -460,7 +446,7 @@ static void decided(struct txn_attempt *attempt)
     } else {
         tell_parts(attempt);
     }
-    if (t != NULL && verdict == VERDICT_AGAIN) {
+    if (t != NULL && !is_answered) {
         txn_again(t);
     } else if (t != NULL) {
         txn_finish(t, outcome);
@@ -490,16 +476,6 @@ static void validate_finished(struct txn_attempt *attempt)
     }
 }
 
-static bool is_any_busy(const struct txn_attempt *attempt)
-{
-    for (uint32_t i = 0; i < attempt->part_count; i++) {
-        if (attempt->parts[i].call.is_busy) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Advances the attempt as far as possible. May free it. */
 static void attempt_step(struct txn_attempt *attempt)
 {
@@ -510,7 +486,7 @@ static void attempt_step(struct txn_attempt *attempt)
         if (!attempt->is_over) {
             validate_finished(attempt);
         }
-        if (attempt->is_over && !is_any_busy(attempt)) {
+        if (attempt->is_over && count_busy(attempt) == 0) {
             end(attempt);
         }
         return;
@@ -536,27 +512,18 @@ static void attempt_step(struct txn_attempt *attempt)
 static void voted(struct txn_part *part, const struct txn_answer *answer)
 {
     struct txn_attempt *attempt = part->attempt;
-    switch (answer->state) {
-    case TXN_STATE_NONE:
+    if (answer->state == TXN_STATE_NONE) {
         reached("txn: a vote that is none");
         part_failed(part);
         return;
-    case TXN_STATE_FINISHED:
+    }
+    if (answer->state == TXN_STATE_FINISHED) {
         if (!attempt->is_recovery) {
             violated(attempt, "forgotten by a group before it was over (TXN-9)");
             return;
         }
         reached("txn: recovered by somebody else meanwhile");
         attempt->is_finished = true;
-        break;
-    case TXN_STATE_YES:
-    case TXN_STATE_NO_CONFLICT:
-    case TXN_STATE_NO_COMPARE:
-    case TXN_STATE_NO_ERROR:
-    case TXN_STATE_NO_VOTE:
-    case TXN_STATE_COMMITTED:
-    case TXN_STATE_ABORTED:
-        break;
     }
     part->state = answer->state;
     part->is_watched = answer->is_watched;

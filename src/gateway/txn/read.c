@@ -404,8 +404,7 @@ static void one_answered(struct txn *t, const struct txn_answer *answer)
     } else if (answer->state == TXN_STATE_NO_COMPARE) {
         txn_finish(t, TXN_CHANGED);
     } else if (answer->state == TXN_STATE_NO_ERROR) {
-        buf_append_bytes(t->request->replies, answer->replies);
-        txn_finish(t, TXN_FAILED);
+        txn_finish_error(t, TXN_FAILED, answer->replies);
     } else if (answer->state == TXN_STATE_COMMITTED &&
                answer->reply_count == t->plan.command_count && write_one(t, answer->replies)) {
         txn_finish(t, TXN_COMMITTED);

@@ -232,23 +232,10 @@ void txn_append_work(struct buf *argument, const struct txn_work *work)
 
 static void count_outcome(struct txn_counts *counts, enum txn_outcome outcome)
 {
-    switch (outcome) {
-    case TXN_COMMITTED:
-        counts->committed++;
-        return;
-    case TXN_CHANGED:
-        counts->changed++;
-        return;
-    case TXN_FAILED:
-        counts->failed++;
-        return;
-    case TXN_UNKNOWN:
-        counts->unknown++;
-        return;
-    case TXN_NOT_EXECUTED:
-        return;
-    }
-    unreachable("every outcome is counted");
+    counts->committed += outcome == TXN_COMMITTED ? 1 : 0;
+    counts->changed += outcome == TXN_CHANGED ? 1 : 0;
+    counts->failed += outcome == TXN_FAILED ? 1 : 0;
+    counts->unknown += outcome == TXN_UNKNOWN ? 1 : 0;
 }
 
 void txn_release(struct txn *t)
