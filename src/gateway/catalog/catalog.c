@@ -91,7 +91,9 @@ void catalog_stop(struct catalog *c)
 
 static void job_destroy(struct catalog_job *job)
 {
+    ensure(!job->is_running);
     fiber_destroy(job->fiber);
+    ensure(job->claims == 0 && job->ticket == 0 && job->catalog->job_count > 0);
     list_remove(&job->link);
     job->catalog->job_count--;
     buf_deinit(&job->out);
@@ -112,6 +114,7 @@ void catalog_destroy(struct catalog *c)
     while ((link = list_take_first(&c->jobs)) != NULL) {
         job_destroy(job_of(link));
     }
+    ensure(c->job_count == 0);
     texts_clear(&c->seen);
     texts_clear(&c->loaded);
     omap_deinit(&c->fetching);
@@ -134,10 +137,16 @@ struct catalog_counts catalog_counts(const struct catalog *c)
 /* Returns true if the job has ended, and is freed. */
 static bool resume(struct catalog_job *job)
 {
-    if (!fiber_resume(job->fiber)) {
+    ensure(!job->is_running && !job->call.is_busy);
+    job->is_running = true;
+    bool has_ended = fiber_resume(job->fiber);
+    job->is_running = false;
+    if (!has_ended) {
         return false;
     }
+    ensure(!job->call.is_busy && job != job->catalog->renewer);
     if (job->request != NULL) {
+        ensure(job->request->job == job);
         buf_take(&job->request->prepared, &job->out);
         job->request->job = NULL;
     }
@@ -190,6 +199,7 @@ bool job_claim(struct catalog_job *job, struct bytes name)
     struct omap_item item;
     if (!omap_get(fetching, name, &item)) {
         omap_put(fetching, name, NULL);
+        job->claims++;
         return true;
     }
     while (job_sleep(job, CLAIM_PAUSE_MS) && is_in_time(job) && omap_get(fetching, name, &item)) {
@@ -199,6 +209,9 @@ bool job_claim(struct catalog_job *job, struct bytes name)
 
 void job_release(struct catalog_job *job, struct bytes name)
 {
+    struct omap_item item;
+    ensure(job->claims > 0 && omap_get(&job->catalog->fetching, name, &item));
+    job->claims--;
     omap_remove(&job->catalog->fetching, name);
 }
 
@@ -342,6 +355,7 @@ bool catalog_prepare(struct catalog *c,
 void catalog_cancel(struct catalog_request *r)
 {
     if (r->job != NULL) {
+        ensure(r->job->request == r);
         r->job->request = NULL;
         r->job = NULL;
     }

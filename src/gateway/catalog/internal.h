@@ -15,13 +15,13 @@ struct catalog {
     struct catalog_options options;
     struct channel channel; /* A link has a gap until its node is told that there are users. */
     struct list jobs;
-    uint32_t job_count;
+    uint32_t job_count;   /* the length of `jobs` */
     struct texts seen;    /* came by EVAL, and may exist nowhere else */
     struct texts loaded;  /* copies of what SCRIPT LOAD has stored */
     uint64_t flushes;     /* how often those have been forgotten */
-    struct omap fetching; /* names of what jobs are fetching, see job_claim */
+    struct omap fetching; /* Each name is claimed by one living job, see job_claim. */
     struct libraries libraries;
-    int64_t libraries_version;
+    int64_t libraries_version;   /* It never falls. Version 0 has no libraries. */
     struct buf user_patches;     /* this node's version of the users; empty if it is stored whole */
     struct catalog_job *renewer; /* NULL while the users need no lease */
     bool is_renewer_asleep;
@@ -42,11 +42,14 @@ enum catalog_question {
  * A job prepares one command. It runs on a fiber, so it reads as one function although it waits for
  * other nodes. Each call that waits returns false if the job must end at once; the reply is then
  * complete. Nothing that was borrowed from the catalog is valid after such a call.
+ *
+ * A job waits for one thing at a time: its call, its hashing, or its timer, which the answers of
+ * peers may cut short. It ends with no claim and no open question.
  */
 struct catalog_job {
     struct list link; /* in catalog.jobs */
     struct catalog *catalog;
-    struct catalog_request *request; /* NULL once it is cancelled */
+    struct catalog_request *request; /* It points back here, and is NULL once it is cancelled. */
     const struct command *command;
     struct bytes *args;
     size_t arg_count;
@@ -64,7 +67,9 @@ struct catalog_job {
     struct fiber *fiber;
     struct env_timer timer;
     uint64_t ticket;  /* of the open question to the peers, or 0 */
-    uint32_t awaited; /* peers that have not answered it */
+    uint32_t awaited; /* peers that have not answered it; above 0 while the job waits */
+    uint32_t claims;  /* its names in catalog.fetching */
+    bool is_running;  /* Nothing may wake a job from its own fiber. */
     bool has_yes;
 };
 

@@ -80,6 +80,7 @@ static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct 
         if (job->ticket != ticket || ticket == 0) {
             continue;
         }
+        ensure(job->awaited > 0);
         job->has_yes = job->has_yes || is_yes;
         buf_append_bytes(&job->answer, text);
         if (--job->awaited == 0 || text.size > 0) {
@@ -131,6 +132,7 @@ bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, stru
 {
     struct catalog *c = job->catalog;
     struct bytes text = {0};
+    ensure(job->ticket == 0);
     job->has_yes = answer(c, question, about, &text);
     buf_clear(&job->answer, 0);
     buf_append_bytes(&job->answer, text);

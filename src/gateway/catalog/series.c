@@ -65,11 +65,14 @@ bool job_extend_series(struct catalog_job *job,
                        int64_t version,
                        struct bytes value)
 {
+    /* A gap would make HLEN wrong, and an empty value would pass for a trimmed one. */
+    ensure(version > 0 && version - 1 <= series->known(job->catalog) && value.size > 0);
     return ask(job, series, COMMAND_ID_HSETNX, version, value) && job->call.value.integer == 1;
 }
 
 void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version)
 {
+    ensure_slow(version < series->known(job->catalog)); /* The newest version stays. */
     if (version > 0 && !job->catalog->is_stopped &&
         !ask(job, series, COMMAND_ID_HSET, version, bytes_of_text(""))) {
         buf_clear(&job->out, 0); /* The old version only wastes its space. */

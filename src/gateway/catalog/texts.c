@@ -1,5 +1,7 @@
 #include "gateway/catalog/texts.h"
 
+#include "base/assert.h"
+
 /* This is the value of a row in by_digest. */
 struct text {
     struct list link;
@@ -24,9 +26,11 @@ void texts_clear(struct texts *t)
 
 static void drop_oldest(struct texts *t)
 {
+    ensure(!list_is_empty(&t->by_use));
     struct text *oldest = container_of(t->by_use.next, struct text, link);
     uint8_t digest[SANDBOX_DIGEST_BYTES];
     memcpy(digest, oldest->digest, sizeof digest);
+    ensure(t->bytes >= oldest->size);
     list_remove(&oldest->link);
     t->bytes -= oldest->size;
     omap_remove(&t->by_digest, bytes_of(digest, sizeof digest));
@@ -34,6 +38,7 @@ static void drop_oldest(struct texts *t)
 
 void texts_put(struct texts *t, const struct sandbox_program *script, unsigned flags)
 {
+    ensure(script->digest.size == SANDBOX_DIGEST_BYTES);
     struct sandbox_program known = *script;
     if (texts_get(t, &known, &flags)) {
         return;
@@ -43,10 +48,7 @@ void texts_put(struct texts *t, const struct sandbox_program *script, unsigned f
     text->size = script->text.size;
     text->flags = flags;
     memcpy(text->digest, script->digest.data, sizeof text->digest);
-    if (text->size > 0) {
-        memcpy(text->data, script->text.data, text->size);
-    }
-    list_init(&text->link);
+    bytes_copy(text->data, script->text);
     list_append(&t->by_use, &text->link);
     omap_put(&t->by_digest, script->digest, blob);
     t->bytes += text->size;

@@ -9,8 +9,8 @@
 
 struct texts {
     struct omap by_digest; /* at most LIMIT_SCRIPT_TEXTS, of LIMIT_SCRIPT_TEXTS_BYTES together */
-    struct list by_use;    /* least recently used first */
-    uint64_t bytes;
+    struct list by_use;    /* the same texts, least recently used first */
+    uint64_t bytes;        /* the sum of their sizes */
 };
 
 void texts_init(struct texts *t);
