@@ -1,11 +1,11 @@
 disk_lib = static_library(
     'room_disk',
-    files('log_garbage.c', 'pace.c', 'space.c'),
+    files('disk.c', 'log_garbage.c', 'pace.c', 'reclaim.c', 'space.c'),
     include_directories: root_inc,
-    dependencies: [env_dep],
+    dependencies: [router_dep],
 )
 disk_dep = declare_dependency(
     link_with: disk_lib,
     include_directories: root_inc,
-    dependencies: [env_dep],
+    dependencies: [router_dep],
 )

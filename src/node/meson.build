@@ -9,7 +9,6 @@ node_lib = static_library(
         'node_notify.c',
         'node_peers.c',
         'node_pubsub.c',
-        'node_reclaim.c',
         'node_start.c',
         'node_stop.c',
         'node_tls.c',

@@ -53,11 +53,11 @@ static bool may_propose(const struct node *node)
     if (writing_us > 0 && writing_us < NODE_GATHER_US_MAX) {
         return false; /* The end of that batch triggers another turn. */
     }
-    if (log_pending_bytes(&node->log) >= node_log_bytes_max(node)) {
+    if (log_pending_bytes(&node->log) >= disk_log_bytes_max(&node->disk)) {
         reached("node: entries wait for the log");
         return false; /* The log's next batch triggers another turn. */
     }
-    return !node->is_behind; /* The end of a write-back or sync triggers another turn. */
+    return !node->disk.is_behind; /* The end of a write-back or sync triggers another turn. */
 }
 
 static void flush_shards(struct node *node)
@@ -81,7 +81,7 @@ static void turn(void *owner)
     node_waits_flush(node);
     txn_flush(node->txn);
     router_flush(node->router);
-    node_disk_before_flush(node);
+    disk_before_flush(&node->disk);
     flush_shards(node);
     read_index_flush(node->read_index);
     read_rounds_flush(node->rounds);
@@ -90,7 +90,9 @@ static void turn(void *owner)
     }
     node_sightings_flush(node);
     log_flush(&node->log);
-    node_disk_flush(node);
+    if (node->state != NODE_STATE_CLOSING) {
+        disk_flush(&node->disk);
+    }
     if (node->has_started_groups && node->state != NODE_STATE_CLOSING) {
         store_flush(&node->store);
     }
@@ -466,7 +468,7 @@ enum status node_open_member(struct node *node, struct error *error)
     node->env->turn = turn;
     node->env->turn_owner = node;
     node_move(node, NODE_STATE_RUNNING);
-    node_disk_start(node);
+    disk_start(&node->disk);
     catalog_start(node->catalog);
     if (bootstrap_is_formed(&node->bootstrap)) {
         start_groups(node);
@@ -542,7 +544,7 @@ void node_destroy(struct node *node)
         store_deinit(&node->store);
     }
     log_deinit(&node->log);
-    buf_deinit(&node->reclaim.drops);
+    disk_deinit(&node->disk);
     node_keeper_deinit(node);
     node_sightings_deinit(node);
     node_load_destroy(node);

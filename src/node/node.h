@@ -197,14 +197,10 @@ uint32_t node_number(const struct node *node);
 uint32_t node_level(const struct node *node);
 /* All figures are zero before node_start. */
 void node_disk_stats(const struct node *node, struct node_disk_stats *out_stats);
-/* Returns the current number of log segments. */
-uint64_t node_log_segments(const struct node *node);
 /* Returns true if the disk is so full that writes other than deletions are refused. */
 bool node_is_out_of_space(const struct node *node);
 /* Returns true if the disk is so full that even deletions are refused. */
 bool node_is_spent(const struct node *node);
-/* Returns the number of group snapshots received from other nodes since the start. */
-uint64_t node_snapshots_taken(const struct node *node);
 /* Returns the number of client reads that this node has answered as a follower. */
 uint64_t node_reads_followed(const struct node *node);
 /* Returns the node's waiters and queues (wait/waits.h). */

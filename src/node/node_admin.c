@@ -49,7 +49,7 @@ static uint64_t applied_entries(void *owner)
 static void reset_stats(void *owner)
 {
     struct node *node = owner;
-    node_reclaim_recount(node);
+    disk_reclaim_recount(&node->disk);
     node->stats = (struct stats){0};
     node->rates = (struct rates){0};
     node->server.errors = (struct error_counts){0};

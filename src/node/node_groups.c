@@ -93,7 +93,7 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .id = replica_id_placed(node->identity.number, node->identity.replica_epoch, placed),
         .election_timeout_ms = election_ms,
         .heartbeat_ms = election_ms / NODE_HEARTBEATS,
-        .log_bytes_max = 2 * node_log_bytes_max(node), /* Followers lag, so they get more. */
+        .log_bytes_max = 2 * disk_log_bytes_max(&node->disk), /* Followers lag, so they get more. */
         .trailing_bytes = trailing_bytes(node),
         .payload_bytes = payload_bytes(node),
         .pinned_bytes = pinned_bytes(node),
@@ -137,6 +137,9 @@ void node_create_groups(struct node *node)
     uint32_t count = node->map->group_count;
     slot_table_init(&node->slots, node->identity.groups);
     node->groups = mem_alloc_zero(count * sizeof node->groups[0]);
+    node->disk.snapshots = node->snapshots;
+    node->disk.groups = node->groups;
+    node->disk.group_count = count;
     node->seats = mem_alloc_zero(count * sizeof node->seats[0]);
     for (uint32_t g = 0; g < count; g++) {
         const struct map_replica *own = map_replica(node->map, g, node->identity.number);
@@ -176,7 +179,7 @@ static void retire(struct node *node, uint32_t number)
     uint32_t staged =
         node->snapshots != NULL ? snapshots_remove(node->snapshots, (uint16_t)number) : 0;
     uint32_t current = replica_generation(group->replica);
-    seat->generation_end = (staged > current ? staged : current) + 1;
+    node->disk.generation_ends[number] = (staged > current ? staged : current) + 1;
     if (node->waits != NULL && number != NODE_GROUP_METADATA) {
         waits_set_term(node->waits, number, 0);
     }
@@ -216,7 +219,7 @@ static void begin(struct node *node, uint32_t number, uint32_t placed)
         }
         return;
     }
-    uint32_t generation = node->seats[number].generation_end;
+    uint32_t generation = node->disk.generation_ends[number];
     create_group(node, (uint16_t)number, placed);
     shard_begin(node->groups[number].shard, generation);
     replica_begin(node->groups[number].replica, generation);
@@ -290,7 +293,7 @@ void node_update_replicas(struct node *node)
         const struct replica *r = node->groups[g].replica;
         if (r != NULL && (own == NULL || own->placed != replica_placed(replica_id(r)))) {
             retire(node, g);
-            node->reclaim.has_retired = true;
+            node->disk.reclaim.has_retired = true;
             env_log(node->env, ENV_LEVEL_INFO, "replica dropped group=%" PRIu32, g);
         }
         free_retired(node, g);
@@ -351,20 +354,6 @@ enum status node_start_groups(struct node *node, struct error *error)
 uint32_t node_group_count(const struct node *node)
 {
     return node->has_started_groups ? node_groups(node) : 0;
-}
-
-struct shard_page_counts node_page_counts(const struct node *node)
-{
-    struct shard_page_counts sum = {0};
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].shard != NULL) {
-            struct shard_page_counts counts = shard_page_counts(node->groups[g].shard);
-            sum.pages += counts.pages;
-            sum.garbage += counts.garbage;
-            sum.chores += counts.chores;
-        }
-    }
-    return sum;
 }
 
 void node_group(const struct node *node, uint32_t number, struct node_group *out_group)
@@ -485,4 +474,30 @@ bool node_group_audit(const struct node *node, uint32_t number)
     ensure(number < node_groups(node) && node->groups[number].shard != NULL);
     const struct shard *shard = node->groups[number].shard;
     return shard_audit_pages(shard) && shard_audit_bands(shard);
+}
+
+bool node_is_out_of_space(const struct node *node)
+{
+    return disk_is_full(&node->disk);
+}
+
+bool node_is_spent(const struct node *node)
+{
+    return disk_is_spent(&node->disk);
+}
+
+void node_disk_stats(const struct node *node, struct node_disk_stats *out_stats)
+{
+    *out_stats = (struct node_disk_stats){
+        .segments = node->log.stats.segments,
+        .segments_released = node->log.stats.released,
+    };
+    if (node->snapshots != NULL) {
+        const struct snapshots_stats *s = snapshots_stats(node->snapshots);
+        out_stats->snapshots_sent = s->sent;
+        out_stats->snapshots_taken = s->taken;
+        out_stats->snapshots_failed = s->failed;
+        out_stats->snapshots_sending = s->sending;
+        out_stats->snapshots_taking = s->receiving;
+    }
 }

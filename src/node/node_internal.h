@@ -12,9 +12,7 @@
 #include "command/admin/admin.h"
 #include "consensus/read_index.h"
 #include "consensus/read_rounds.h"
-#include "disk/log_garbage.h"
-#include "disk/pace.h"
-#include "disk/space.h"
+#include "disk/disk.h"
 #include "front/front.h"
 #include "gateway/router/router.h"
 #include "gateway/txn/txn.h"
@@ -35,46 +33,10 @@
 #define NODE_EXPIRY_SCANS_US 10000u
 /* With this many heartbeats per election timeout, a few can be late without an election. */
 #define NODE_HEARTBEATS 5u
-/*
- * New entries wait while the log has this many unsynced bytes, or this fraction of the reserve. The
- * writes in flight when a disk fills up must leave space for deletions. (Each *_PART constant is a
- * divisor: 8 means one eighth.)
- */
-#define NODE_LOG_BYTES_MAX (64u * MIB)
-#define NODE_LOG_BYTES_RESERVE_PART 8u
 /* Writes gather at most this long during a log write, so followers get them if the disk hangs. */
 #define NODE_GATHER_US_MAX (100u * 1000u)
-/* With more closed segments than this, the store is synced so that they can be removed. */
-#define NODE_LOG_SEGMENTS_DEFAULT 8u
-/* The closed segments that are kept take at most this fraction of the disk. */
-#define NODE_LOG_DISK_PART 8u
-/* On a full disk, a sync starts only if this fraction of the reserve is free. */
-#define NODE_SYNC_RESERVE_PART 16u
-/* Followers of groups that keep growing leave this fraction of the reserve free. */
-#define NODE_GROWTH_RESERVE_PART 2u
-/* A follower takes at most this fraction of the free space from one append. */
-#define NODE_APPEND_FREE_PART 8u
-/* On a full disk, a sync waits until this many consecutive disk checks have found space. */
-#define NODE_SYNC_LOOKS 8u
-/*
- * A segment is limited to these fractions of the disk and of the reserve, but the limit is at least
- * NODE_LOG_SEGMENT_BYTES_SMALL. A segment allocated near the spent threshold (disk/space.h) then
- * leaves space for the sync that frees older ones.
- */
-#define NODE_LOG_SEGMENT_DISK_PART 64u
-#define NODE_LOG_SEGMENT_RESERVE_PART 8u
-#define NODE_LOG_SEGMENT_BYTES_SMALL ((uint64_t)MIB)
 /* A write-back is due when the write buffer reaches this fraction of cache_memory. */
 #define NODE_WRITE_BACK_PART 8u
-/* New entries wait when the write buffer holds this many times the size of a write-back. */
-#define NODE_WRITE_BUFFER_LONG 4u
-/*
- * A write-back is requested when the entries in memory have grown by buffer_memory /
- * NODE_ENTRIES_PART, within these bounds, since the last one. Written-back entries can then be
- * freed.
- */
-#define NODE_ENTRIES_GROWTH_MIN (32u * MIB)
-#define NODE_ENTRIES_GROWTH_MAX (64u * MIB)
 /*
  * Applied entries kept for followers may use this fraction of buffer_memory, but each group gets at
  * least NODE_ENTRIES_BYTES_MIN.
@@ -124,28 +86,6 @@ enum node_state {
     NODE_STATE_STOPPED,
 };
 
-enum reclaim_state {
-    RECLAIM_IDLE,
-    RECLAIM_SYNCING,
-    RECLAIM_COMPACTING,
-};
-
-/* This is the state of node_reclaim.c. */
-struct reclaim {
-    enum reclaim_state state;
-    bool is_unknown;        /* Removed pages, or rows deleted before this start, may take space. */
-    bool has_retired;       /* A replica has been dropped since reclaiming last began. */
-    bool is_full;           /* The disk was full at the last check. */
-    uint64_t looks_alike;   /* checks since is_full changed or compacting began */
-    uint64_t looks;         /* disk_watch.looks as last seen */
-    uint64_t bytes_deleted; /* stats.bytes_deleted when reclaiming last began */
-    uint64_t databases_flushed;
-    uint64_t pages;    /* stored pages at the last check */
-    uint64_t syncs;    /* sync count at which all deletions are in the engine's files */
-    uint64_t refusals; /* the store's count of them when compacting last began */
-    struct buf drops;  /* key ranges of flushed databases */
-};
-
 /* This is the request that publishes the node's client address below LEVEL_MAP. */
 struct announcement {
     struct router_request request;
@@ -186,7 +126,6 @@ struct seat {
     uint64_t round;          /* read round that proves its leadership for a report to the map */
     uint64_t round_term;     /* 0 if no round was asked for since the group's row changed */
     uint64_t term_logged;    /* the last term whose leader the log has */
-    uint32_t generation_end; /* Replicas that this process has retired had lower ones. */
     struct router_group retired; /* the replica that was here, while workers still use it */
 };
 
@@ -280,8 +219,6 @@ struct node {
     struct command_admin admin;
     bool is_stop_wanted; /* set by SHUTDOWN */
     enum node_state state;
-    unsigned looks_with_room; /* consecutive checks of a full disk with space for a sync */
-    uint64_t first_room;      /* free bytes at the first of them */
     bool is_store_open;
     bool has_started_groups;
     bool has_company;       /* There are or were other nodes, so their timers run. */
@@ -289,8 +226,6 @@ struct node {
     bool is_store_settled;  /* It has ended, so their generations may be used again. */
     bool is_members_warned;
     bool is_bootstrap_warned;
-    bool is_behind;    /* New entries wait until the log or the write buffer has shrunk. */
-    bool is_full_told; /* Replicas and log_garbage were told of a full disk or is_behind. */
     bool is_last_sync; /* The running sync began in NODE_STATE_SYNCING. */
     bool is_synced;    /* The final sync has completed. */
     bool is_log_closed;
@@ -304,14 +239,8 @@ struct node {
     struct store store;
     struct snapshots *snapshots; /* NULL: the store is volatile */
     char damage_hint[NODE_HINT_BYTES];
-    struct disk_watch disk;
-    struct disk_pace pace;
+    struct disk disk;
     uint64_t pace_told_us; /* node_lead_pace_us at the last status broadcast */
-    struct log_garbage garbage;
-    struct reclaim reclaim;
-    uint64_t disk_looks_seen;
-    uint64_t log_bytes_seen; /* log bytes already reported to the disk watch */
-    uint64_t entries_bytes;  /* lowest node_entries_bytes since the last write-back */
 
     struct bootstrap bootstrap;
     struct env_timer bootstrap_timer;
@@ -451,8 +380,6 @@ MUST_CHECK bool node_note_of(const struct peer_hello *hello, struct lineage_note
 enum status node_ban_error(const struct node *node, enum identity_ban ban, struct error *error);
 
 /* node_groups.c: the replicas on this node. */
-/* Sums over the groups with a replica here. */
-struct shard_page_counts node_page_counts(const struct node *node);
 void node_create_groups(struct node *node);
 /* Lets go of the replicas of which the replayed log had nothing. */
 void node_drop_unbegun(struct node *node);
@@ -547,31 +474,8 @@ MUST_CHECK enum status node_store_identity(struct node *node, struct error *erro
 /* Sets the advice for damage, which depends on the number of nodes. */
 void node_set_damage_hint(struct node *node);
 
-/* node_disk.c and node_reclaim.c: durability, freeing the log, and disk space. */
-/* Returns NO_SPACE if the disk is too full even to start. */
-MUST_CHECK enum status node_disk_init(struct node *node, struct error *error);
-/* Starts the periodic disk checks and tells the replicas the state of the disk. */
-void node_disk_start(struct node *node);
-/* These two run in every turn, before and after log_flush. */
-void node_disk_before_flush(struct node *node);
-void node_disk_flush(struct node *node);
-void node_disk_durable(struct node *node, uint64_t batch);
-void node_disk_stop(struct node *node);
-void node_reclaim_init(struct node *node);
-/* Advances the reclaiming of space. Call it in each turn in which a sync has enough space. */
-void node_reclaim(struct node *node);
-/* Call this before the statistics are reset, so that the deletions counted so far are not lost. */
-void node_reclaim_recount(struct node *node);
-uint64_t node_log_bytes_max(const struct node *node);
-/*
- * Returns the free space that segments and compaction steps are sized for: the larger of the
- * configured and the default reserve. A small reserve should not force megabyte-sized files on a
- * large disk.
- */
-uint64_t node_disk_room(const struct node *node);
-/* Returns the bytes of the entries that the replicas keep in memory. */
-uint64_t node_entries_bytes(const struct node *node);
-bool node_disk_is_busy(const struct node *node);
+/* node_disk.c: the events of disk, log and store. */
+MUST_CHECK enum status node_open_disk(struct node *node, struct error *error);
 void node_segment_starts(void *owner);
 /* These implement store_options.write_back_starts, .written_back and .synced. */
 void node_write_back_starts(void *owner, bool is_sync);
@@ -610,8 +514,6 @@ bool node_lead_is_fit(const struct node *node, uint32_t number);
 /* Hands the group over to that node, unless this one does not lead it, or the other is not ready.
  */
 void node_lead_pass(struct node *node, uint32_t group, uint32_t number);
-/* Records the duration of the log write that has just completed. */
-void node_lead_wrote(struct node *node);
 /* Returns the average duration of a small log write, or 0 if it is unknown. */
 uint64_t node_lead_pace_us(const struct node *node);
 

@@ -197,7 +197,7 @@ enum status node_open_dir(struct node *node, struct error *error)
                          dir);
     }
     /* This comes first, as deleting the reserve file may make space for identity and store. */
-    s = node_disk_init(node, error);
+    s = node_open_disk(node, error);
     if (s == STATUS_OK) {
         s = open_identity(node, error);
     }
@@ -222,14 +222,14 @@ static enum status open_engine(struct node *node,
         .dir = node->store_dir,
         .cache_bytes = o->cache_memory / 2,
         .open_files = o->store_files,
-        .room_bytes = node_disk_room(node),
+        .room_bytes = disk_room(&node->disk),
     };
     enum status s = store_engine_rocks_create(&options, out_engine, error);
     if (s != STATUS_NO_SPACE) {
         return s;
     }
-    /* The free space does not show a quota, so node_disk_init may have seen no need for this. */
-    bool has_freed = disk_watch_release(&node->disk);
+    /* The free space does not show a quota, so node_open_disk may have seen no need for this. */
+    bool has_freed = disk_watch_release(&node->disk.watch);
     if (store_engine_rocks_remove_orphans(node->env, node->store_dir) == STATUS_OK || has_freed) {
         s = store_engine_rocks_create(&options, out_engine, error);
     }
@@ -316,8 +316,7 @@ static void on_durable(void *owner, uint64_t batch)
     stat_stage_add(&node->stats.stage_log, node->log.last_write_us);
     node->stats.log_batches = node->log.stats.batches;
     node->stats.log_bytes = node->log.stats.bytes;
-    node_disk_durable(node, batch);
-    node_lead_wrote(node);
+    disk_durable(&node->disk, batch);
     for (uint32_t g = 0; g < node_groups(node) && !node->env->is_halted; g++) {
         if (node->groups[g].replica != NULL) {
             replica_durable(node->groups[g].replica, batch);
@@ -374,7 +373,7 @@ enum status node_open_log(struct node *node, struct error *error)
 {
     struct log_options options = {
         .dir = node->log_dir,
-        .segment_bytes = node->options.log_segment_bytes,
+        .segment_bytes = node->disk.options.log_segment_bytes,
         .must_exist = node->identity.has_log,
         .group_count = node_groups(node),
         .level = node->identity.level,

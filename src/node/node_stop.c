@@ -41,7 +41,7 @@ static void close_all(struct node *node)
     env_timer_stop(node->env, &node->announcement.timer);
     node_status_stop(node);
     node_lead_stop(node);
-    node_disk_stop(node);
+    disk_watch_stop(&node->disk.watch);
     for (uint32_t g = 0; g < node_groups(node); g++) {
         if (node->groups[g].replica != NULL) {
             replica_stop(node->groups[g].replica);
@@ -82,7 +82,7 @@ static bool is_sync_over(const struct node *node)
 
 static bool is_disk_at_rest(const struct node *node)
 {
-    return !store_is_busy(&node->store) && !node_disk_is_busy(node) &&
+    return !store_is_busy(&node->store) && !disk_watch_is_busy(&node->disk.watch) &&
            !node->identity_write.is_under_way && !node->users_mark.is_under_way &&
            (node->snapshots == NULL || !snapshots_is_busy(node->snapshots));
 }

@@ -60,7 +60,7 @@ def test_a_quota_on_writing_tables():
     outlast("write", ".sst")
 
 
-@long("src/store/", "src/main/quota", "src/node/node_disk")
+@long("src/store/", "src/main/quota", "src/disk/")
 def test_a_quota_on_other_calls():
     outlast("open", ".sst")
     outlast("fdatasync", ".sst")

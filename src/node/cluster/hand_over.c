@@ -30,13 +30,13 @@ static enum disk_health own_health(const struct node *node)
     if (is_leaving(node, node->identity.number)) {
         return DISK_HEALTH_LEAVING;
     }
-    return node->pace.is_slow ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
+    return node->disk.pace.is_slow ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
 }
 
 /* A follower does not detect that its disk is slow, so its pace is compared with ours instead. */
 static bool is_as_slow(const struct node *node, const struct node_fact *f)
 {
-    return node->pace.is_slow && f->pace_us * DISK_PACE_SOUND > node->pace_told_us;
+    return node->disk.pace.is_slow && f->pace_us * DISK_PACE_SOUND > node->pace_told_us;
 }
 
 static enum disk_health health_of(const struct node *node, uint32_t number)
@@ -295,7 +295,7 @@ bool node_lead_needs(const struct node *node, uint32_t number)
  */
 static bool does_any(const struct node *node, bool (*does)(const struct replica *r))
 {
-    bool is_held_up = node->is_behind && log_wait(&node->log).us > 0;
+    bool is_held_up = node->disk.is_behind && log_wait(&node->log).us > 0;
     for (uint32_t g = 0; g < node_group_count(node); g++) {
         const struct replica *r = node->groups[g].replica;
         if (r != NULL && replica_is_leader(r) && (is_held_up || does(r))) {
@@ -343,7 +343,7 @@ bool node_lead_is_fit(const struct node *node, uint32_t number)
 static struct disk_pace_mean pace_now(const struct node *node)
 {
     struct log_wait wait = log_wait(&node->log);
-    return disk_pace_now(&node->pace, wait.us, wait.bytes);
+    return disk_pace_now(&node->disk.pace, wait.us, wait.bytes);
 }
 
 uint64_t node_lead_pace_us(const struct node *node)
@@ -369,25 +369,21 @@ static bool is_news(const struct node *node)
 static void look_due(struct env_timer *timer)
 {
     struct node *node = container_of(timer, struct node, lead_timer);
-    bool was_slow = node->pace.is_slow;
+    bool was_slow = node->disk.pace.is_slow;
     env_timer_start(node->env, timer, DISK_PACE_LOOK_MS);
     struct disk_pace_mean now = pace_now(node);
     if (was_slow || does_any(node, replica_is_writing)) {
-        disk_pace_look(&node->pace,
+        disk_pace_look(&node->disk.pace,
                        does_any(node, replica_awaits_disk),
                        &now,
                        pace_of_others(node));
     }
     /* Other stopping nodes keep their majority for this one only while they hear from it. */
-    if (node->pace.is_slow != was_slow || is_news(node) || node->state == NODE_STATE_DRAINING) {
+    if (node->disk.pace.is_slow != was_slow || is_news(node) ||
+        node->state == NODE_STATE_DRAINING) {
         node_status_broadcast(node);
     }
     node_lead_update(node);
-}
-
-void node_lead_wrote(struct node *node)
-{
-    disk_pace_wrote(&node->pace, node->log.last_write_us, log_writing_bytes(&node->log));
 }
 
 void node_lead_start(struct node *node)

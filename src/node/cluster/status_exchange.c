@@ -18,7 +18,7 @@ void node_status_send(struct node *node, uint32_t number)
     struct node_message m = {
         .is_full = node_is_out_of_space(node),
         .is_spent = node_is_spent(node) && level_newest >= LEVEL_DELETIONS,
-        .is_slow = node->pace.is_slow && level_newest >= LEVEL_READS,
+        .is_slow = node->disk.pace.is_slow && level_newest >= LEVEL_READS,
         .pace_us = level_newest >= LEVEL_READS ? node_lead_pace_us(node) : 0,
         .replica_epoch = node->identity.replica_epoch,
         .level = node->identity.level,
@@ -180,7 +180,7 @@ static void members_due(struct env_timer *timer)
         node_outages_tick(node);
     }
     node_level_update(node);
-    log_garbage_tick(&node->garbage);
+    log_garbage_tick(&node->disk.garbage);
     node_sightings_tick(node);
 }
 

@@ -121,7 +121,7 @@ static uint64_t memory_of_data(struct node *node)
 static uint64_t memory_used(struct node *node)
 {
     return memory_of_data(node) + memory_of_tables(node) + server_memory(&node->server) +
-           node_entries_bytes(node) + sandbox_memory(node->scripts.sandbox) +
+           disk_entries_bytes(&node->disk) + sandbox_memory(node->scripts.sandbox) +
            catalog_counts(node->catalog).script_bytes;
 }
 
@@ -169,7 +169,7 @@ static void write_memory(struct node *node, struct buf *out)
     buf_printf(out, "buffer_memory:%" PRIu64 "\r\n", server_memory(&node->server));
     buf_printf(out, "store_memory:%" PRIu64 "\r\n", store_memory(&node->store));
     buf_printf(out, "engine_memory:%" PRIu64 "\r\n", store_engine_memory(&node->store));
-    buf_printf(out, "entries_memory:%" PRIu64 "\r\n", node_entries_bytes(node));
+    buf_printf(out, "entries_memory:%" PRIu64 "\r\n", disk_entries_bytes(&node->disk));
     buf_printf(out, "cache_memory_max:%" PRIu64 "\r\n", node->options.cache_memory);
     buf_printf(out, "buffer_memory_max:%" PRIu64 "\r\n", node->server.options.buffer_memory);
 }
@@ -199,7 +199,7 @@ static void write_store(struct node *node, struct buf *out)
 
 static void write_pages(struct node *node, struct buf *out)
 {
-    struct shard_page_counts sum = node_page_counts(node);
+    struct shard_page_counts sum = disk_page_counts(&node->disk);
     buf_printf(out, "pages:%" PRIu64 "\r\n", sum.pages);
     buf_printf(out, "pages_to_remove:%" PRIu64 "\r\n", sum.garbage);
     buf_printf(out, "chores:%" PRIu64 "\r\n", sum.chores);
@@ -208,10 +208,10 @@ static void write_pages(struct node *node, struct buf *out)
 static void write_disk(struct node *node, struct buf *out)
 {
     buf_printf(out, "disk_full:%d\r\n", node_is_out_of_space(node) ? 1 : 0);
-    buf_printf(out, "disk_slow:%d\r\n", node->pace.is_slow ? 1 : 0);
-    buf_printf(out, "disk_free_bytes:%" PRIu64 "\r\n", node->disk.free);
-    buf_printf(out, "disk_total_bytes:%" PRIu64 "\r\n", node->disk.total);
-    buf_printf(out, "disk_reserve_bytes:%" PRIu64 "\r\n", node->disk.reserve);
+    buf_printf(out, "disk_slow:%d\r\n", node->disk.pace.is_slow ? 1 : 0);
+    buf_printf(out, "disk_free_bytes:%" PRIu64 "\r\n", node->disk.watch.free);
+    buf_printf(out, "disk_total_bytes:%" PRIu64 "\r\n", node->disk.watch.total);
+    buf_printf(out, "disk_reserve_bytes:%" PRIu64 "\r\n", node->disk.watch.reserve);
 }
 
 static void write_snapshots(struct node *node, struct buf *out)

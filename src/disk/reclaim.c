@@ -13,40 +13,34 @@
  */
 #include "base/assert.h"
 #include "data/row.h"
-#include "node/node_internal.h"
+#include "disk/disk.h"
 
 /* Reclaiming less than 1/DELETED_PART of the reserve would leave the disk full anyway. */
 #define DELETED_PART 8u
 /* Compaction continues for this many disk checks after writes are accepted again. */
 #define LOOKS_WITH_SPACE_MAX (60000u / DISK_WATCH_MS)
 
-void node_reclaim_init(struct node *node)
+void disk_reclaim_recount(struct disk *d)
 {
-    buf_init(&node->reclaim.drops, SIZE_MAX / 2);
-    node->reclaim.is_unknown = true;
-}
-
-void node_reclaim_recount(struct node *node)
-{
-    node->reclaim.bytes_deleted -= node->stats.bytes_deleted;
-    node->reclaim.databases_flushed -= node->stats.databases_flushed;
+    d->reclaim.bytes_deleted -= d->stats->bytes_deleted;
+    d->reclaim.databases_flushed -= d->stats->databases_flushed;
 }
 
 /* Pages are removed without being read, so a few of them may have freed any amount of space. */
-static void mind_removed_pages(struct node *node)
+static void mind_removed_pages(struct disk *d)
 {
-    struct reclaim *r = &node->reclaim;
-    struct shard_page_counts counts = node_page_counts(node);
+    struct reclaim *r = &d->reclaim;
+    struct shard_page_counts counts = disk_page_counts(d);
     uint64_t pages = counts.pages + counts.garbage;
     r->is_unknown = r->is_unknown || pages < r->pages;
     r->pages = pages;
 }
 
-static bool was_enough_deleted(const struct node *node)
+static bool was_enough_deleted(const struct disk *d)
 {
-    const struct reclaim *r = &node->reclaim;
-    return node->stats.databases_flushed != r->databases_flushed ||
-           node->stats.bytes_deleted - r->bytes_deleted > node->disk.reserve / DELETED_PART;
+    const struct reclaim *r = &d->reclaim;
+    return d->stats->databases_flushed != r->databases_flushed ||
+           d->stats->bytes_deleted - r->bytes_deleted > d->watch.reserve / DELETED_PART;
 }
 
 static void append_retired_rows(uint16_t group, uint32_t generation_end, struct buf *drops)
@@ -62,25 +56,25 @@ static void append_retired_rows(uint16_t group, uint32_t generation_end, struct 
     buf_deinit(&to);
 }
 
-static void begin(struct node *node)
+static void begin(struct disk *d)
 {
-    struct reclaim *r = &node->reclaim;
+    struct reclaim *r = &d->reclaim;
     reached("node: room of what was deleted is wanted back");
     r->state = RECLAIM_SYNCING;
     r->is_unknown = false;
     r->has_retired = false;
-    r->bytes_deleted = node->stats.bytes_deleted;
-    r->databases_flushed = node->stats.databases_flushed;
+    r->bytes_deleted = d->stats->bytes_deleted;
+    r->databases_flushed = d->stats->databases_flushed;
     /* A running sync does not count, as it may have begun before the last deletion. */
-    r->syncs = node->store.stats.syncs + (node->store.is_syncing ? 2 : 1);
-    store_sync_soon(&node->store);
+    r->syncs = d->store->stats.syncs + (d->store->is_syncing ? 2 : 1);
+    store_sync_soon(d->store);
     buf_clear(&r->drops, 0);
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].shard != NULL) {
-            shard_flushed_rows(node->groups[g].shard, &r->drops);
+    for (uint32_t g = 0; g < d->group_count; g++) {
+        if (d->groups[g].shard != NULL) {
+            shard_flushed_rows(d->groups[g].shard, &r->drops);
         }
-        if (node->seats[g].generation_end > 0) {
-            append_retired_rows((uint16_t)g, node->seats[g].generation_end, &r->drops);
+        if (d->generation_ends[g] > 0) {
+            append_retired_rows((uint16_t)g, d->generation_ends[g], &r->drops);
         }
     }
 }
@@ -90,47 +84,47 @@ static void begin(struct node *node)
  * under constant writes it never finishes, and pushing each write to the last LSM level would
  * rewrite the store over and over. So the rest waits until the disk is full again.
  */
-static bool is_all_back(struct node *node)
+static bool is_all_back(struct disk *d)
 {
-    struct reclaim *r = &node->reclaim;
+    struct reclaim *r = &d->reclaim;
     return (r->is_full || r->looks_alike < LOOKS_WITH_SPACE_MAX) &&
-           store_compact(&node->store, &r->drops);
+           store_compact(d->store, &r->drops);
 }
 
-void node_reclaim(struct node *node)
+void disk_reclaim(struct disk *d)
 {
-    struct reclaim *r = &node->reclaim;
-    if (r->looks == node->disk.looks) {
+    struct reclaim *r = &d->reclaim;
+    if (r->looks == d->watch.looks) {
         return;
     }
-    r->looks = node->disk.looks;
-    bool is_full = disk_watch_is_full(&node->disk);
+    r->looks = d->watch.looks;
+    bool is_full = disk_is_full(d);
     r->looks_alike = is_full == r->is_full ? r->looks_alike + 1 : 0;
     r->is_full = is_full;
-    mind_removed_pages(node);
+    mind_removed_pages(d);
     if (r->state != RECLAIM_SYNCING &&
-        (r->refusals != node->store.stats.refusals || r->has_retired)) {
-        begin(node);
+        (r->refusals != d->store->stats.refusals || r->has_retired)) {
+        begin(d);
     }
     switch (r->state) {
     case RECLAIM_IDLE:
-        if (is_full && (r->is_unknown || was_enough_deleted(node))) {
-            begin(node);
+        if (is_full && (r->is_unknown || was_enough_deleted(d))) {
+            begin(d);
         }
         return;
     case RECLAIM_SYNCING:
-        if (node->store.stats.syncs >= r->syncs) {
+        if (d->store->stats.syncs >= r->syncs) {
             r->state = RECLAIM_COMPACTING;
-            r->refusals = node->store.stats.refusals;
+            r->refusals = d->store->stats.refusals;
             r->looks_alike = 0;
         }
         return;
     case RECLAIM_COMPACTING:
-        if (is_all_back(node)) {
+        if (is_all_back(d)) {
             reached("node: room of what was deleted is back");
             r->state = RECLAIM_IDLE;
-        } else if (is_full && was_enough_deleted(node)) {
-            begin(node);
+        } else if (is_full && was_enough_deleted(d)) {
+            begin(d);
         }
         return;
     }

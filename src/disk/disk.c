@@ -1,0 +1,402 @@
+#include "disk/disk.h"
+
+#include <inttypes.h>
+
+#include "base/assert.h"
+
+/*
+ * New entries wait while the log has this many unsynced bytes, or this fraction of the reserve. The
+ * writes in flight when a disk fills up must leave space for deletions. (Each *_PART constant is a
+ * divisor: 8 means one eighth.)
+ */
+#define LOG_BYTES_MAX (64u * MIB)
+#define LOG_BYTES_RESERVE_PART 8u
+/* With more closed segments than this, the store is synced so that they can be removed. */
+#define LOG_SEGMENTS_DEFAULT 8u
+/* The closed segments that are kept take at most this fraction of the disk. */
+#define LOG_DISK_PART 8u
+/* On a full disk, a sync starts only if this fraction of the reserve is free. */
+#define SYNC_RESERVE_PART 16u
+/* Followers of groups that keep growing leave this fraction of the reserve free. */
+#define GROWTH_RESERVE_PART 2u
+/* A follower takes at most this fraction of the free space from one append. */
+#define APPEND_FREE_PART 8u
+/* On a full disk, a sync waits until this many consecutive disk checks have found space. */
+#define SYNC_LOOKS 8u
+/*
+ * A segment is limited to these fractions of the disk and of the reserve, but the limit is at least
+ * LOG_SEGMENT_BYTES_SMALL. A segment allocated near the spent threshold (disk/space.h) then
+ * leaves space for the sync that frees older ones.
+ */
+#define LOG_SEGMENT_DISK_PART 64u
+#define LOG_SEGMENT_RESERVE_PART 8u
+#define LOG_SEGMENT_BYTES_SMALL ((uint64_t)MIB)
+/* New entries wait when the write buffer holds this many times the size of a write-back. */
+#define WRITE_BUFFER_LONG 4u
+/*
+ * A write-back is requested when the entries in memory have grown by entries_memory, within these
+ * bounds, since the last one. Written-back entries can then be freed.
+ */
+#define ENTRIES_GROWTH_MIN (32u * MIB)
+#define ENTRIES_GROWTH_MAX (64u * MIB)
+
+/* ---- all replicas ---------------------------------------------------------------------------- */
+
+uint64_t disk_entries_bytes(const struct disk *d)
+{
+    uint64_t bytes = 0;
+    for (uint32_t g = 0; g < d->group_count; g++) {
+        if (d->groups[g].replica != NULL) {
+            bytes += replica_memory(d->groups[g].replica);
+        }
+    }
+    return bytes;
+}
+
+/*
+ * Decides whether a replica accepts entries on a full disk. If this node leads the group, or most
+ * of its disks are full, only deletions arrive. Other groups keep growing and must leave half of
+ * the reserve, or no space would remain for deletions (NODE-14).
+ */
+static bool takes_entries(struct disk *d, uint32_t group)
+{
+    const struct replica *r = d->groups[group].replica;
+    if (d->is_behind || disk_is_spent(d)) {
+        return false;
+    }
+    return d->watch.free > d->watch.reserve / GROWTH_RESERVE_PART || replica_is_leader(r) ||
+           d->options.are_most_full(d->options.owner, group);
+}
+
+/* Tells followers whether to accept entries. Leaders put off proposals or refuse writes. */
+static void tell_replicas(struct disk *d)
+{
+    bool is_full = disk_is_full(d) || d->is_behind;
+    if (!is_full && !d->is_full_told) {
+        return;
+    }
+    d->is_full_told = is_full;
+    log_garbage_set_short(&d->garbage, is_full);
+    for (uint32_t g = 0; g < d->group_count; g++) {
+        if (d->groups[g].replica != NULL) {
+            replica_set_full(d->groups[g].replica, is_full && !takes_entries(d, g));
+        }
+    }
+}
+
+/*
+ * A follower that catches up gets many entries at once. If they did not fit on the disk, its log
+ * could write nothing more, not even the deletions that would make space (NODE-9).
+ */
+static void limit_appends(struct disk *d)
+{
+    if (d->watch.total == 0) {
+        return; /* The size of the disk is unknown. */
+    }
+    for (uint32_t g = 0; g < d->group_count; g++) {
+        if (d->groups[g].replica != NULL) {
+            replica_limit_appends(d->groups[g].replica, d->watch.free / APPEND_FREE_PART);
+        }
+    }
+}
+
+struct shard_page_counts disk_page_counts(const struct disk *d)
+{
+    struct shard_page_counts sum = {0};
+    for (uint32_t g = 0; g < d->group_count; g++) {
+        if (d->groups[g].shard != NULL) {
+            struct shard_page_counts counts = shard_page_counts(d->groups[g].shard);
+            sum.pages += counts.pages;
+            sum.garbage += counts.garbage;
+            sum.chores += counts.chores;
+        }
+    }
+    return sum;
+}
+
+/* ---- freeing the log ------------------------------------------------------------------------- */
+
+static uint64_t garbage_newest(void *owner)
+{
+    struct disk *d = owner;
+    return log_segment_newest(d->log);
+}
+
+static uint64_t garbage_oldest(void *owner)
+{
+    struct disk *d = owner;
+    return log_segment_oldest(d->log);
+}
+
+static bool garbage_is_covered(void *owner, uint64_t segment)
+{
+    struct disk *d = owner;
+    for (uint32_t g = 0; g < d->group_count; g++) {
+        const struct replica *r = d->groups[g].replica;
+        if (r != NULL && log_segment_top(d->log, segment, (uint16_t)g) > replica_synced_index(r)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool garbage_copy(void *owner, uint64_t segment)
+{
+    struct disk *d = owner;
+    uint64_t batch_last = log_segment_batch_last(d->log, segment);
+    bool is_complete = true;
+    for (uint32_t g = 0; g < d->group_count && is_complete; g++) {
+        struct replica *r = d->groups[g].replica;
+        if (r != NULL && log_segment_top(d->log, segment, (uint16_t)g) > replica_synced_index(r)) {
+            is_complete = replica_relocate(r, batch_last);
+        }
+    }
+    return is_complete;
+}
+
+static uint64_t garbage_batch(void *owner)
+{
+    struct disk *d = owner;
+    return log_is_gathering(d->log) ? log_batch_gathering(d->log) : 0;
+}
+
+static void garbage_sync(void *owner)
+{
+    struct disk *d = owner;
+    store_sync_soon(d->store);
+}
+
+static void garbage_release(void *owner, uint64_t segment)
+{
+    struct disk *d = owner;
+    log_release(d->log, segment);
+}
+
+static const struct log_garbage_port garbage_port = {
+    .newest = garbage_newest,
+    .oldest = garbage_oldest,
+    .is_covered = garbage_is_covered,
+    .copy = garbage_copy,
+    .batch = garbage_batch,
+    .sync = garbage_sync,
+    .release = garbage_release,
+};
+
+/* ---- the disk -------------------------------------------------------------------------------- */
+
+static void tell_fullness(struct disk *d)
+{
+    if (d->snapshots != NULL) {
+        snapshots_set_full(d->snapshots, disk_is_full(d));
+    }
+    tell_replicas(d);
+}
+
+static void on_disk_changed(void *owner)
+{
+    struct disk *d = owner;
+    tell_fullness(d);
+    d->options.changed(d->options.owner);
+}
+
+/* Returns how many closed segments to keep: the configured number, or fewer on a small disk. */
+static uint64_t segments_max(const struct disk *d)
+{
+    uint64_t asked = d->options.log_segments > 0 ? d->options.log_segments : LOG_SEGMENTS_DEFAULT;
+    if (d->watch.total == 0) {
+        return asked; /* The size of the disk is unknown. */
+    }
+    uint64_t room = d->watch.total / LOG_DISK_PART / d->options.log_segment_bytes;
+    room = room > 0 ? room : 1;
+    return asked < room ? asked : room;
+}
+
+uint64_t disk_room(const struct disk *d)
+{
+    uint64_t usual = disk_reserve(0, d->watch.total);
+    return d->watch.reserve > usual ? d->watch.reserve : usual;
+}
+
+/* Shrinks segments on a small disk, so that a preallocated one cannot use up the freed reserve. */
+static void limit_segment_bytes(struct disk *d)
+{
+    uint64_t of_disk = d->watch.total / LOG_SEGMENT_DISK_PART;
+    uint64_t of_reserve = disk_room(d) / LOG_SEGMENT_RESERVE_PART;
+    uint64_t most = of_disk < of_reserve ? of_disk : of_reserve;
+    most = most / LOG_SEGMENT_BYTES_MIN * LOG_SEGMENT_BYTES_MIN;
+    most = most > LOG_SEGMENT_BYTES_SMALL ? most : LOG_SEGMENT_BYTES_SMALL;
+    if (d->watch.total > 0 && d->options.log_segment_bytes > most) {
+        d->options.log_segment_bytes = most;
+    }
+}
+
+uint64_t disk_log_bytes_max(const struct disk *d)
+{
+    uint64_t segment = d->options.log_segment_bytes;
+    uint64_t most = d->watch.reserve / LOG_BYTES_RESERVE_PART;
+    most = most > segment ? most : segment; /* Even a tiny reserve must allow writes. */
+    return d->watch.total > 0 && most < LOG_BYTES_MAX ? most : LOG_BYTES_MAX;
+}
+
+static bool is_too_full_to_start(const struct disk_watch *disk)
+{
+    return disk->total > 0 &&
+           disk->free + disk->released < disk_start_bytes(disk->reserve, disk->total);
+}
+
+enum status disk_init(struct disk *d,
+                      struct env *env,
+                      const struct disk_options *options,
+                      struct error *error)
+{
+    const struct disk_options *o = &d->options;
+    ensure(options->log_segment_bytes > 0);
+    d->options = *options;
+    disk_watch_init(&d->watch, env, o->data_dir, o->reserve, on_disk_changed, d);
+    disk_watch_look(&d->watch);
+    if (is_too_full_to_start(&d->watch) && o->rocks_dir != NULL &&
+        store_engine_rocks_remove_orphans(env, o->rocks_dir) == STATUS_OK) {
+        disk_watch_look(&d->watch);
+    }
+    buf_init(&d->reclaim.drops, SIZE_MAX / 2);
+    d->reclaim.is_unknown = true;
+    limit_segment_bytes(d);
+    log_garbage_init(&d->garbage, segments_max(d), o->log_segment_bytes, &garbage_port, d);
+    if (is_too_full_to_start(&d->watch)) {
+        return error_set(error,
+                         STATUS_NO_SPACE,
+                         "%s: the disk is full; free at least %" PRIu64 " bytes on it",
+                         o->data_dir,
+                         disk_start_bytes(d->watch.reserve, d->watch.total));
+    }
+    return STATUS_OK;
+}
+
+void disk_deinit(struct disk *d)
+{
+    buf_deinit(&d->reclaim.drops);
+}
+
+void disk_start(struct disk *d)
+{
+    ensure(d->group_count > 0);
+    tell_fullness(d);
+    disk_watch_start(&d->watch);
+}
+
+/* ---- the turn -------------------------------------------------------------------------------- */
+
+/* Returns the log bytes that no sync can free: entries that wait for a majority or for rows. */
+static uint64_t pending_bytes(const struct disk *d)
+{
+    uint64_t bytes = 0;
+    for (uint32_t g = 0; g < d->group_count; g++) {
+        const struct replica *r = d->groups[g].replica;
+        if (r != NULL) {
+            bytes += replica_pending_bytes(r) + replica_pending_count(r) * log_record_size(0);
+        }
+    }
+    return bytes;
+}
+
+static bool is_log_long(const struct disk *d)
+{
+    return log_garbage_is_long(&d->garbage, log_disk_bytes(d->log), d->is_behind);
+}
+
+/* Even at half the limit a write-back is already due, so a large write buffer always shrinks. */
+static bool is_write_buffer_large(const struct disk *d)
+{
+    const struct store *s = d->store;
+    uint64_t times = d->is_behind ? WRITE_BUFFER_LONG / 2 : WRITE_BUFFER_LONG;
+    return store_waiting_bytes(s) > s->options.write_back_bytes * times ||
+           store_waiting_rows(s) > s->options.write_back_rows * times;
+}
+
+/* Both conditions have hysteresis, so that is_behind does not flap. */
+static void check_behind(struct disk *d)
+{
+    bool is_behind = !d->options.is_store_volatile && (is_log_long(d) || is_write_buffer_large(d));
+    if (is_behind && !d->is_behind) {
+        reached("node: entries wait for the disk");
+    }
+    d->is_behind = is_behind;
+}
+
+/* A quota, which the free space does not show, may stop the store while the log still has room. */
+static bool is_store_over_quota(const struct disk *d)
+{
+    return d->is_behind && store_lacks_space(d->store) && d->watch.free > d->watch.reserve;
+}
+
+void disk_before_flush(struct disk *d)
+{
+    log_garbage_set_pending(&d->garbage, pending_bytes(d));
+    check_behind(d);
+    disk_watch_set_failing(&d->watch, log_is_full(d->log) || is_store_over_quota(d));
+    limit_appends(d);
+    tell_replicas(d);
+}
+
+/*
+ * A sync needs disk space. On a full disk it starts only right after a check, once SYNC_LOOKS
+ * checks in a row have found enough. The log keeps growing meanwhile, so the wait ends early when
+ * half of the space is gone; deletions could otherwise leave none for the sync that frees them.
+ */
+static bool has_room_to_sync(struct disk *d)
+{
+    bool is_full = disk_is_full(d);
+    bool is_fresh = d->watch.looks != d->looks_seen;
+    bool has_room = d->watch.free > d->watch.reserve / SYNC_RESERVE_PART;
+    d->looks_seen = d->watch.looks;
+    if (!is_full || !has_room) {
+        d->looks_with_room = 0;
+    } else if (is_fresh) {
+        if (d->looks_with_room++ == 0) {
+            d->first_room = d->watch.free + d->watch.released;
+        } else if (d->watch.free < d->first_room / 2) {
+            d->looks_with_room = SYNC_LOOKS;
+        }
+    }
+    return !is_full || (is_fresh && d->looks_with_room >= SYNC_LOOKS);
+}
+
+/* Returns by how many bytes the entries in memory may grow between two write-backs. */
+static uint64_t entries_growth(const struct disk *d)
+{
+    uint64_t share = d->options.entries_memory;
+    share = share > ENTRIES_GROWTH_MIN ? share : ENTRIES_GROWTH_MIN;
+    return share < ENTRIES_GROWTH_MAX ? share : ENTRIES_GROWTH_MAX;
+}
+
+void disk_flush(struct disk *d)
+{
+    if (d->options.is_store_volatile) {
+        return;
+    }
+    uint64_t bytes = disk_entries_bytes(d);
+    d->entries_bytes = bytes < d->entries_bytes ? bytes : d->entries_bytes;
+    if (bytes - d->entries_bytes > entries_growth(d)) {
+        store_write_back_soon(d->store);
+    }
+    if (has_room_to_sync(d)) {
+        log_garbage_flush(&d->garbage);
+        disk_reclaim(d);
+    } else {
+        reached("node: no space to make the state durable");
+    }
+}
+
+void disk_durable(struct disk *d, uint64_t batch)
+{
+    ensure(d->log_bytes_seen <= d->log->stats.bytes);
+    log_garbage_durable(&d->garbage, batch);
+    disk_watch_wrote(&d->watch, d->log->stats.bytes - d->log_bytes_seen);
+    d->log_bytes_seen = d->log->stats.bytes;
+    disk_pace_wrote(&d->pace, d->log->last_write_us, log_writing_bytes(d->log));
+}
+
+void disk_written_back(struct disk *d)
+{
+    d->entries_bytes = disk_entries_bytes(d);
+}
