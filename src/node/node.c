@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "node/node_internal.h"
 #include "node/report/info.h"
+#include "node/version.h"
 #include "tls/tls.h"
 
 /* ---- moving between states ------------------------------------------------------------------- */
@@ -21,8 +22,8 @@ void node_move(struct node *node, enum node_state to)
         [NODE_STATE_SYNCING] = {[NODE_STATE_CLOSING] = true},
         [NODE_STATE_CLOSING] = {[NODE_STATE_STOPPED] = true},
     };
-    ensure(allowed[node->state][to]);
-    node->state = to;
+    ensure(allowed[node->cluster.state][to]);
+    node->cluster.state = to;
 }
 
 /* ---- the loop turn --------------------------------------------------------------------------- */
@@ -76,7 +77,7 @@ static void flush_shards(struct node *node)
 static void turn(void *owner)
 {
     struct node *node = owner;
-    node_lead_flush(node);
+    cluster_lead_flush(&node->cluster);
     front_resume(&node->front);
     node_waits_flush(node);
     txn_flush(node->txn);
@@ -88,18 +89,18 @@ static void turn(void *owner)
     if (node->env->is_halted) {
         return;
     }
-    node_sightings_flush(node);
+    cluster_sightings_flush(&node->cluster);
     log_flush(&node->log);
-    if (node->state != NODE_STATE_CLOSING) {
+    if (node->cluster.state != NODE_STATE_CLOSING) {
         disk_flush(&node->disk);
     }
-    if (node->has_started_groups && node->state != NODE_STATE_CLOSING) {
+    if (node->cluster.has_started_groups && node->cluster.state != NODE_STATE_CLOSING) {
         store_flush(&node->store);
     }
     router_flush_replies(node->router);
     notify_flush(node->notify);
     pubsub_flush(node->pubsub);
-    node_sightings_tell(node);
+    cluster_sightings_tell(&node->cluster);
     peers_flush(node->peers);
     server_set_memory_below(&node->server, memory_below_router(node));
     front_flush(&node->front);
@@ -109,7 +110,7 @@ static void turn(void *owner)
     node_note_rates(node);
     node_admin_flush(node);
     node_users_flush(node);
-    node_copies_flush(node);
+    cluster_copies_flush(&node->cluster);
     node_stop_flush(node);
 }
 
@@ -117,97 +118,8 @@ static void turn_of_guest(void *owner)
 {
     struct node *node = owner;
     peers_flush(node->peers);
-    if (node->state == NODE_STATE_CLOSING && node->is_peers_closed) {
+    if (node->cluster.state == NODE_STATE_CLOSING && node->is_peers_closed) {
         node_stop_end(node);
-    }
-}
-
-/* ---- becoming a member ----------------------------------------------------------------------- */
-
-static void start_groups(struct node *node)
-{
-    struct error error;
-    peers_set_cluster(node->peers, node->identity.cluster);
-    if (node_start_groups(node, &error) != STATUS_OK) {
-        env_halt(node->env, "%s", error.text);
-        return;
-    }
-    node_status_start(node);
-    if (node->state == NODE_STATE_RUNNING && node->identity.level < LEVEL_MAP) {
-        node_announce(node);
-    }
-}
-
-static void warn_bootstrap_waits(struct node *node, const char *text)
-{
-    if (!node->is_bootstrap_warned) {
-        node->is_bootstrap_warned = true;
-        env_log(node->env,
-                ENV_LEVEL_WARNING,
-                "%s: the cluster is formed when there is space again",
-                text);
-    }
-}
-
-/*
- * This blocks the loop, which is harmless because no client is served yet. On a full disk the old
- * identity stays; the other members resend their messages, and by then there may be space.
- */
-static enum status bootstrap_store(void *owner, const struct identity *identity)
-{
-    struct node *node = owner;
-    struct error error;
-    enum status s = identity_store(node->env, node->options.data_dir, identity, &error);
-    if (s == STATUS_NO_SPACE) {
-        warn_bootstrap_waits(node, error.text);
-    } else if (s != STATUS_OK) {
-        env_halt(node->env, "%s", error.text);
-    }
-    return s;
-}
-
-static void bootstrap_send(void *owner, uint32_t number, struct bytes message)
-{
-    struct node *node = owner;
-    if (!peers_send(node->peers, number, PEER_URGENT, &message, 1)) {
-        reached("node: bootstrap message dropped"); /* The timer resends it. */
-    }
-}
-
-static void bootstrap_formed(void *owner)
-{
-    struct node *node = owner;
-    env_log(node->env, ENV_LEVEL_INFO, "cluster formed nodes=%" PRIu32, node->map->node_count);
-    node_map_load(node);
-    start_groups(node);
-}
-
-static void bootstrap_is_refused(void *owner, const char *reason)
-{
-    struct node *node = owner;
-    env_halt(node->env, "%s", reason);
-}
-
-static void bootstrap_warning(void *owner, const char *text)
-{
-    struct node *node = owner;
-    env_log(node->env, ENV_LEVEL_WARNING, "%s", text);
-}
-
-static const struct bootstrap_callbacks bootstrap_callbacks = {
-    .store = bootstrap_store,
-    .send = bootstrap_send,
-    .formed = bootstrap_formed,
-    .refused = bootstrap_is_refused,
-    .warning = bootstrap_warning,
-};
-
-static void bootstrap_due(struct env_timer *timer)
-{
-    struct node *node = container_of(timer, struct node, bootstrap_timer);
-    bootstrap_tick(&node->bootstrap);
-    if (!bootstrap_is_formed(&node->bootstrap)) {
-        env_timer_start(node->env, timer, BOOTSTRAP_TICK_MS);
     }
 }
 
@@ -216,6 +128,44 @@ static void bootstrap_due(struct env_timer *timer)
 static void write_info(void *owner, const struct bytes *sections, size_t count, struct buf *out)
 {
     info_write(owner, sections, count, out);
+}
+
+static void write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *reply)
+{
+    const struct node *node = owner;
+    cluster_load_write_hot_keys(&node->cluster, count, resp, reply);
+}
+
+static void init_cluster(struct node *node)
+{
+    const struct node_options *o = &node->options;
+    struct cluster_options options = {
+        .data_dir = o->data_dir,
+        .listen = o->listen,
+        .peer_listen = o->peer_listen,
+        .join = o->join,
+        .requirepass = o->requirepass,
+        .groups = o->groups,
+        .election_timeout_ms = o->election_timeout_ms,
+        .spread_after_ms = o->spread_after_ms,
+        .down_ms = o->down_ms,
+        .down_out_ms = o->down_out_ms,
+        .initial_members = o->cluster,
+        .version = DOUGONG_VERSION,
+        .level_newest = LEVEL_NEWEST - o->levels_unknown,
+        .open_member = node_open_member,
+        .start_groups = node_start_groups,
+        .update_route = node_update_route,
+        .update_replicas = node_update_replicas,
+        .want_stop = node_want_stop,
+        .owner = node,
+    };
+    node->cluster.env = node->env;
+    node->cluster.stats = &node->stats;
+    node->cluster.disk = &node->disk;
+    node->cluster.log = &node->log;
+    node->cluster.server = &node->server;
+    cluster_init(&node->cluster, &options);
 }
 
 struct node *node_create(struct env *env, const struct node_options *options)
@@ -236,20 +186,7 @@ struct node *node_create(struct env *env, const struct node_options *options)
     if (node->options.cache_memory == 0) {
         node->options.cache_memory = NODE_CACHE_MEMORY_DEFAULT;
     }
-    if (node->options.down_ms == 0) {
-        node->options.down_ms = NODE_DOWN_MS_DEFAULT;
-    }
-    if (node->options.spread_after_ms == 0) {
-        node->options.spread_after_ms = NODE_SPREAD_AFTER_MS_DEFAULT;
-    }
-    if (node->options.down_out_ms == 0) {
-        node->options.down_out_ms = NODE_DOWN_OUT_MS_DEFAULT;
-    }
-    node_status_init(node);
-    node_keeper_init(node);
-    node_sightings_init(node);
-    node->bootstrap_timer.cb = bootstrap_due;
-    node_announce_init(node);
+    init_cluster(node);
     node_admin_init(node);
     return node;
 }
@@ -259,29 +196,30 @@ static void create_peers(struct node *node)
     const struct node_options *o = &node->options;
     struct peer_options options = {
         .listen = o->peer_listen,
-        .self = node->identity.number,
-        .count = identity_initial_member_count(&node->identity),
+        .self = node->cluster.identity.number,
+        .count = identity_initial_member_count(&node->cluster.identity),
         .seeds = o->join,
         .tls = node->tls,
         /* The start number is raised only later. */
-        .start_number = node->identity.start_number + 1,
-        .level_newest = node_level_newest(node),
+        .start_number = node->cluster.identity.start_number + 1,
+        .level_newest = node->cluster.options.level_newest,
     };
-    memcpy(options.node_id, node->identity.node, PEER_ID_BYTES);
-    node->peers = peers_create(node->env, &options, node_peer_events(), node);
+    memcpy(options.node_id, node->cluster.identity.node, PEER_ID_BYTES);
+    node->peers = peers_create(node->env, &options, node_peer_events(), &node->cluster);
     node_channels_init(node);
-    memcpy(node->profile.id, node->identity.node, MAP_ID_BYTES);
-    node->profile.weight = o->weight > 0 ? o->weight : 1;
-    map_set_word(node->profile.peer, o->peer_listen);
-    map_set_word(node->profile.client, o->listen);
-    map_set_word(node->profile.zone, o->zone);
-    map_set_word(node->profile.host, o->host);
+    node->cluster.peers = node->peers;
+    memcpy(node->cluster.profile.id, node->cluster.identity.node, MAP_ID_BYTES);
+    node->cluster.profile.weight = o->weight > 0 ? o->weight : 1;
+    map_set_word(node->cluster.profile.peer, o->peer_listen);
+    map_set_word(node->cluster.profile.client, o->listen);
+    map_set_word(node->cluster.profile.zone, o->zone);
+    map_set_word(node->cluster.profile.host, o->host);
 }
 
 /* A cluster of one needs its peer port only to be joined, so it also runs without. */
 static enum status start_peers(struct node *node, struct error *error)
 {
-    bool is_alone = identity_node_count(&node->identity) == 1;
+    bool is_alone = identity_node_count(&node->cluster.identity) == 1;
     if (!is_alone && node->options.peer_listen == NULL) {
         return error_set(
             error,
@@ -291,10 +229,11 @@ static enum status start_peers(struct node *node, struct error *error)
     enum status s = peers_start(node->peers, error);
     if (s != STATUS_OK && is_alone) {
         env_log(node->env, ENV_LEVEL_WARNING, "%s; no other node can join this one", error->text);
-        map_set_word(node->profile.peer, "");
+        map_set_word(node->cluster.profile.peer, "");
         return STATUS_OK;
     }
-    if (s == STATUS_OK && node->identity.map != NULL && node_level_newest(node) >= LEVEL_LINEAGE) {
+    if (s == STATUS_OK && node->cluster.identity.map != NULL &&
+        node->cluster.options.level_newest >= LEVEL_LINEAGE) {
         peers_call_roll(node->peers); /* Whoever knows a later state of this node speaks first. */
     }
     return s;
@@ -302,8 +241,7 @@ static enum status start_peers(struct node *node, struct error *error)
 
 static void create_members(struct node *node)
 {
-    bootstrap_init(&node->bootstrap, &node->identity, &bootstrap_callbacks, node);
-    node_map_load(node);
+    cluster_open(&node->cluster);
     node->rounds = read_rounds_create(node->env, node->peers);
     node->read_index = read_index_create(node->env, node->peers);
     if (node_store_lasts(node)) {
@@ -315,23 +253,21 @@ static void create_members(struct node *node)
             snapshots_create(node->env, &node->store, node->peers, &snapshots_options);
     }
     node_create_groups(node);
-    node_load_create(node);
-    node->stalls = stalls_create(node_groups(node));
 }
 
 static uint32_t start_closed(void *owner, uint32_t number)
 {
     const struct node *node = owner;
-    return map_start_closed(node->map, number);
+    return map_start_closed(node->cluster.map, number);
 }
 
 static void create_router(struct node *node)
 {
     struct router_options options = {
-        .node = node->identity.number,
-        .start_number = node->identity.start_number,
-        .sequence_base = node_stamp(node),
-        .group_count = node->identity.groups,
+        .node = node->cluster.identity.number,
+        .start_number = node->cluster.identity.start_number,
+        .sequence_base = cluster_stamp(&node->cluster),
+        .group_count = node->cluster.identity.groups,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
         .slots = &node->slots,
@@ -342,17 +278,17 @@ static void create_router(struct node *node)
     node->router = router_create(node->env, node->peers, &node->stats, &options);
 }
 
-/* This must follow raise_start_number, so that transaction ids never repeat (TXN-11). */
+/* This must follow the new start number, so that transaction ids never repeat (TXN-11). */
 static void create_txn(struct node *node)
 {
     struct txn_options options = {
-        .node = node->identity.number,
-        .start_number = node->identity.start_number,
-        .sequence_base = node_stamp(node),
-        .group_count = node->identity.groups,
+        .node = node->cluster.identity.number,
+        .start_number = node->cluster.identity.start_number,
+        .sequence_base = cluster_stamp(&node->cluster),
+        .group_count = node->cluster.identity.groups,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
-        .level = &node->level,
+        .level = &node->cluster.level,
         .scripts = &node->scripts,
         .script_time_ms = &node->settings.script_time_ms,
         .piece_keys = node->options.piece_keys,
@@ -368,9 +304,9 @@ static void create_catalog(struct node *node)
         .channels = &node->channels,
         .scripts = &node->scripts,
         .acl = &node->server.acl,
-        .level = &node->level,
-        .map_stored = node_map_stored,
-        .owner = node,
+        .level = &node->cluster.level,
+        .map_stored = cluster_map_stored,
+        .owner = &node->cluster,
     };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
     uint32_t script_time_ms = node->options.script_time_ms;
@@ -385,7 +321,7 @@ static enum status start_server(struct node *node, struct error *error)
         .listen = node->options.listen,
         .listen_also = node->options.listen_also,
         .listen_tls = node->options.listen_tls,
-        .peer_address = node->profile.peer[0] != '\0' ? node->profile.peer : NULL,
+        .peer_address = node->cluster.profile.peer[0] != '\0' ? node->cluster.profile.peer : NULL,
         .is_plain_closed = node->options.is_plain_closed,
         .tls = node->tls,
     };
@@ -400,7 +336,7 @@ static enum status start_server(struct node *node, struct error *error)
     struct command_server facts = {
         .info = write_info,
         .cluster = node_write_cluster,
-        .hot_keys = node_write_hot_keys,
+        .hot_keys = write_hot_keys,
         .owner = node,
         .admin = &node->admin,
         .pubsub = node->pubsub,
@@ -408,26 +344,8 @@ static enum status start_server(struct node *node, struct error *error)
     };
     server_init(&node->server, node->env, node->router, &node->stats, &options, &facts);
     node->scripts.server = &node->server.facts;
-    server_set_level(&node->server, node->level, node_level_newest(node));
+    server_set_level(&node->server, node->cluster.level, node->cluster.options.level_newest);
     return front_start(&node->front, &node->server, &ports, error);
-}
-
-/* Makes a new start number durable before any other node can see it (NODE-2). */
-static enum status raise_start_number(struct node *node, struct error *error)
-{
-    if (node->identity.start_number >=
-        map_start_ceiling(map_node(node->map, node->identity.number))) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "this node was started too often; remove it, and join a new one");
-    }
-    node->identity.start_number++;
-    lineage_add(&node->identity.lineage,
-                node->identity.start_number,
-                lineage_stamp(env_wall_ms(node->env), env_random(node->env)),
-                log_batch_reached(&node->log));
-    node->identity.has_log = true;
-    return node_store_identity(node, error);
 }
 
 static enum status open_all(struct node *node, struct error *error)
@@ -439,7 +357,7 @@ static enum status open_all(struct node *node, struct error *error)
     create_members(node);
     s = node_open_log(node, error);
     if (s == STATUS_OK) {
-        s = raise_start_number(node, error);
+        s = cluster_raise_start_number(&node->cluster, error);
     }
     if (s != STATUS_OK) {
         return s;
@@ -447,17 +365,21 @@ static enum status open_all(struct node *node, struct error *error)
     node_drop_unbegun(node);
     create_router(node);
     create_txn(node);
+    node->cluster.router = node->router;
+    node->cluster.txn = node->txn;
     create_catalog(node);
     node_pubsub_create(node);
     node_waits_create(node);
     node_locks_create(node);
     node_notify_create(node);
     s = start_server(node, error);
-    return s == STATUS_OK && node->state != NODE_STATE_JOINING ? start_peers(node, error) : s;
+    return s == STATUS_OK && node->cluster.state != NODE_STATE_JOINING ? start_peers(node, error)
+                                                                       : s;
 }
 
-enum status node_open_member(struct node *node, struct error *error)
+enum status node_open_member(void *owner, struct error *error)
 {
+    struct node *node = owner;
     uint64_t started_us = env_now_us(node->env);
     enum status s = open_all(node, error);
     if (s != STATUS_OK) {
@@ -470,11 +392,7 @@ enum status node_open_member(struct node *node, struct error *error)
     node_move(node, NODE_STATE_RUNNING);
     disk_start(&node->disk);
     catalog_start(node->catalog);
-    if (bootstrap_is_formed(&node->bootstrap)) {
-        start_groups(node);
-    } else {
-        env_timer_start(node->env, &node->bootstrap_timer, BOOTSTRAP_TICK_MS);
-    }
+    cluster_start(&node->cluster);
     /* Write the groups' first records now, as no event may trigger a turn for a while. */
     log_flush(&node->log);
     env_log(node->env,
@@ -482,9 +400,9 @@ enum status node_open_member(struct node *node, struct error *error)
             "ready listen=%s node=%" PRIu32 "/%" PRIu32 " incarnation=%" PRIu32
             " cut_bytes=%" PRIu64 " took_ms=%" PRIu64,
             node->options.listen,
-            node->identity.number,
-            map_count_nodes(node->map),
-            node->identity.start_number,
+            node->cluster.identity.number,
+            map_count_nodes(node->cluster.map),
+            node->cluster.identity.start_number,
             node->log.stats.cut_bytes,
             node->ready_us / 1000);
     return STATUS_OK;
@@ -492,14 +410,14 @@ enum status node_open_member(struct node *node, struct error *error)
 
 enum status node_start(struct node *node, struct error *error)
 {
-    ensure(node->state == NODE_STATE_CREATED);
+    ensure(node->cluster.state == NODE_STATE_CREATED);
     enum status s = node_tls_start(node, error);
     s = s == STATUS_OK ? node_open_dir(node, error) : s;
     if (s != STATUS_OK) {
         return s;
     }
     create_peers(node);
-    if (node->identity.number > 0) {
+    if (node->cluster.identity.number > 0) {
         return node_open_member(node, error);
     }
     s = start_peers(node, error);
@@ -507,7 +425,7 @@ enum status node_start(struct node *node, struct error *error)
         node->env->turn = turn_of_guest;
         node->env->turn_owner = node;
         node_move(node, NODE_STATE_JOINING);
-        node_join_start(node);
+        cluster_join_start(&node->cluster);
     }
     return s;
 }
@@ -538,19 +456,12 @@ void node_destroy(struct node *node)
     snapshots_destroy(node->snapshots);
     peers_destroy(node->peers);
     tls_destroy(node->tls);
-    node_announce_deinit(node);
     message_entries_deinit(&node->entries);
     if (node->is_store_open) {
         store_deinit(&node->store);
     }
     log_deinit(&node->log);
     disk_deinit(&node->disk);
-    node_keeper_deinit(node);
-    node_sightings_deinit(node);
-    node_load_destroy(node);
-    stalls_destroy(node->stalls);
-    map_destroy(node->map);
-    identity_deinit(&node->identity);
-    identity_deinit(&node->identity_write.identity);
+    cluster_deinit(&node->cluster);
     mem_free(node);
 }

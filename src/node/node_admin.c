@@ -13,8 +13,8 @@ static uint32_t acknowledged_replicas(void *owner)
 {
     const struct node *node = owner;
     uint32_t fewest = UINT32_MAX;
-    for (uint32_t g = NODE_GROUP_METADATA + 1; g < node->map->group_count; g++) {
-        uint32_t voters = map_count_voters(&node->map->groups[g]);
+    for (uint32_t g = NODE_GROUP_METADATA + 1; g < node->cluster.map->group_count; g++) {
+        uint32_t voters = map_count_voters(&node->cluster.map->groups[g]);
         fewest = voters < fewest ? voters : fewest;
     }
     return fewest / 2;
@@ -57,7 +57,7 @@ static void reset_stats(void *owner)
 }
 
 /* SHUTDOWN runs inside the server, which cannot stop itself there, so the stop is deferred. */
-static bool want_stop(void *owner)
+bool node_want_stop(void *owner)
 {
     struct node *node = owner;
     node->is_stop_wanted = node->options.stop_wanted != NULL;
@@ -76,7 +76,7 @@ void node_admin_init(struct node *node)
         .acknowledged_replicas = acknowledged_replicas,
         .applied_entries = applied_entries,
         .reset_stats = reset_stats,
-        .stop = want_stop,
+        .stop = node_want_stop,
         .owner = node,
     };
 }

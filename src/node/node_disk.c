@@ -7,7 +7,8 @@ void node_write_back_starts(void *owner, bool is_sync)
 {
     struct node *node = owner;
     bool is_lasting = is_sync && node_store_lasts(node);
-    node->is_store_settling = node->is_store_settling || (is_sync && node->has_started_groups);
+    node->is_store_settling =
+        node->is_store_settling || (is_sync && node->cluster.has_started_groups);
     if (node->snapshots != NULL) {
         snapshots_write_back_starts(node->snapshots, is_lasting);
     }
@@ -19,7 +20,7 @@ void node_write_back_starts(void *owner, bool is_sync)
     }
     if (is_lasting) {
         log_garbage_sync_began(&node->disk.garbage);
-        node->is_last_sync = node->state == NODE_STATE_SYNCING;
+        node->is_last_sync = node->cluster.state == NODE_STATE_SYNCING;
     }
 }
 
@@ -50,7 +51,7 @@ void node_synced(void *owner)
         }
     }
     snapshots_synced(node->snapshots);
-    if (node->state != NODE_STATE_CLOSING) {
+    if (node->cluster.state != NODE_STATE_CLOSING) {
         log_garbage_synced(&node->disk.garbage);
     }
     node->is_synced = node->is_last_sync;
@@ -64,7 +65,7 @@ void node_synced(void *owner)
 void node_segment_starts(void *owner)
 {
     struct node *node = owner;
-    if (!node->has_started_groups) {
+    if (!node->cluster.has_started_groups) {
         return;
     }
     for (uint32_t g = 0; g < node_groups(node); g++) {
@@ -72,7 +73,7 @@ void node_segment_starts(void *owner)
             replica_log_group(node->groups[g].replica);
         }
     }
-    node_sightings_repeat(node);
+    cluster_sightings_repeat(&node->cluster);
 }
 
 /* ---- from the disk --------------------------------------------------------------------------- */
@@ -80,13 +81,14 @@ void node_segment_starts(void *owner)
 static void on_changed(void *owner)
 {
     struct node *node = owner;
-    node_status_broadcast(node);
-    node_lead_update(node);
+    cluster_status_broadcast(&node->cluster);
+    cluster_lead_update(&node->cluster);
 }
 
 static bool are_most_full(void *owner, uint32_t group)
 {
-    return node_are_most_full(owner, group);
+    const struct node *node = owner;
+    return cluster_are_most_full(&node->cluster, group);
 }
 
 enum status node_open_disk(struct node *node, struct error *error)

@@ -5,7 +5,6 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "cluster/members.h"
 #include "data/slot.h"
 #include "node/node_internal.h"
 #include "placement/planner.h"
@@ -20,13 +19,20 @@ static void on_leader_changed(void *owner, uint32_t group)
     }
 }
 
+static enum shard_space space_of(void *owner, uint32_t group)
+{
+    const struct node *node = owner;
+    return cluster_group_space(&node->cluster, group);
+}
+
 /* Limits a group's applied entries in memory. All groups share a fraction of buffer_memory. */
 static uint64_t payload_bytes(const struct node *node)
 {
     if (node->options.payload_bytes > 0) {
         return node->options.payload_bytes;
     }
-    uint64_t share = node->options.buffer_memory / NODE_ENTRIES_PART / node->identity.groups;
+    uint64_t share =
+        node->options.buffer_memory / NODE_ENTRIES_PART / node->cluster.identity.groups;
     if (node->options.buffer_memory == 0 || share > REPLICA_PAYLOAD_BYTES_DEFAULT) {
         return REPLICA_PAYLOAD_BYTES_DEFAULT;
     }
@@ -36,7 +42,7 @@ static uint64_t payload_bytes(const struct node *node)
 /* Limits the entries that a group pins while it sends a snapshot. */
 static uint64_t pinned_bytes(const struct node *node)
 {
-    uint64_t share = node->options.buffer_memory / NODE_PINNED_PART / node->identity.groups;
+    uint64_t share = node->options.buffer_memory / NODE_PINNED_PART / node->cluster.identity.groups;
     return share > REPLICA_PINNED_BYTES_DEFAULT ? share : REPLICA_PINNED_BYTES_DEFAULT;
 }
 
@@ -58,19 +64,19 @@ static uint64_t missed_bytes(const struct node *node)
     }
     uint64_t budget =
         o->buffer_memory < LIMIT_BUFFER_MEMORY_BYTES ? o->buffer_memory : LIMIT_BUFFER_MEMORY_BYTES;
-    return budget / NODE_ENTRIES_PART / node->identity.groups;
+    return budget / NODE_ENTRIES_PART / node->cluster.identity.groups;
 }
 
 static void create_group(struct node *node, uint16_t number, uint32_t placed)
 {
     struct router_group *group = &node->groups[number];
-    ensure(node->identity.groups > 0);
+    ensure(node->cluster.identity.groups > 0);
     struct shard_options shard_options = {
         .group = number,
         .slot_first = node->slots.ranges[number].first,
         .slot_end = node->slots.ranges[number].end,
         .leader_changed = on_leader_changed,
-        .space = node_group_space,
+        .space = space_of,
         .key_filled = node_key_filled,
         .lock_notice = node_lock_notice,
         .lock_seen = node->options.lock_seen,
@@ -78,19 +84,21 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .expects_level = node_expects_locks,
         .awaits_floor = node_awaits_floor,
         .owner = node,
-        .hash_seed = get_u64_le(node->identity.node),
+        .hash_seed = get_u64_le(node->cluster.identity.node),
         .snapshots = node->snapshots,
         .scripts = &node->scripts,
         .turn = &node->shard_turn,
-        .level_newest = node_level_newest(node),
+        .level_newest = node->cluster.options.level_newest,
         .step_work = node->options.step_work,
         .is_expiring = &node->settings.is_expiring,
-        .expiry_scan_us = NODE_EXPIRY_SCANS_US / node->identity.groups,
+        .expiry_scan_us = NODE_EXPIRY_SCANS_US / node->cluster.identity.groups,
     };
     uint32_t election_ms = node->options.election_timeout_ms;
     struct replica_options replica_options = {
         .group = number,
-        .id = replica_id_placed(node->identity.number, node->identity.replica_epoch, placed),
+        .id = replica_id_placed(node->cluster.identity.number,
+                                node->cluster.identity.replica_epoch,
+                                placed),
         .election_timeout_ms = election_ms,
         .heartbeat_ms = election_ms / NODE_HEARTBEATS,
         .log_bytes_max = 2 * disk_log_bytes_max(&node->disk), /* Followers lag, so they get more. */
@@ -114,10 +122,12 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
     }
 }
 
-void node_update_route(struct node *node, uint32_t number)
+void node_update_route(void *owner, uint32_t number)
 {
-    const struct map_group *row = &node->map->groups[number];
-    const struct map_replica *own = map_replica(node->map, number, node->identity.number);
+    struct node *node = owner;
+    const struct map_group *row = &node->cluster.map->groups[number];
+    const struct map_replica *own =
+        map_replica(node->cluster.map, number, node->cluster.identity.number);
     struct router_group *group = &node->groups[number];
     group->node_count = row->count;
     for (uint32_t i = 0; i < row->count; i++) {
@@ -134,15 +144,18 @@ void node_update_route(struct node *node, uint32_t number)
 
 void node_create_groups(struct node *node)
 {
-    uint32_t count = node->map->group_count;
-    slot_table_init(&node->slots, node->identity.groups);
+    uint32_t count = node->cluster.map->group_count;
+    slot_table_init(&node->slots, node->cluster.identity.groups);
     node->groups = mem_alloc_zero(count * sizeof node->groups[0]);
+    node->cluster.snapshots = node->snapshots;
+    node->cluster.groups = node->groups;
     node->disk.snapshots = node->snapshots;
     node->disk.groups = node->groups;
     node->disk.group_count = count;
-    node->seats = mem_alloc_zero(count * sizeof node->seats[0]);
+    node->retired = mem_alloc_zero(count * sizeof node->retired[0]);
     for (uint32_t g = 0; g < count; g++) {
-        const struct map_replica *own = map_replica(node->map, g, node->identity.number);
+        const struct map_replica *own =
+            map_replica(node->cluster.map, g, node->cluster.identity.number);
         if (own != NULL) {
             create_group(node, (uint16_t)g, own->placed);
         }
@@ -162,12 +175,12 @@ void node_destroy_groups(struct node *node)
 {
     for (uint32_t g = 0; g < node_groups(node); g++) {
         destroy_group(&node->groups[g]);
-        destroy_group(&node->seats[g].retired);
+        destroy_group(&node->retired[g]);
     }
     mem_free(node->groups);
     node->groups = NULL;
-    mem_free(node->seats);
-    node->seats = NULL;
+    mem_free(node->retired);
+    node->retired = NULL;
 }
 
 /* ---- moving ---------------------------------------------------------------------------------- */
@@ -175,7 +188,6 @@ void node_destroy_groups(struct node *node)
 static void retire(struct node *node, uint32_t number)
 {
     struct router_group *group = &node->groups[number];
-    struct seat *seat = &node->seats[number];
     uint32_t staged =
         node->snapshots != NULL ? snapshots_remove(node->snapshots, (uint16_t)number) : 0;
     uint32_t current = replica_generation(group->replica);
@@ -184,7 +196,7 @@ static void retire(struct node *node, uint32_t number)
         waits_set_term(node->waits, number, 0);
     }
     shard_retire(group->shard);
-    seat->retired = *group;
+    node->retired[number] = *group;
     group->shard = NULL;
     group->replica = NULL;
     node_update_route(node, number);
@@ -202,7 +214,7 @@ void node_drop_unbegun(struct node *node)
 
 static void free_retired(struct node *node, uint32_t number)
 {
-    struct router_group *retired = &node->seats[number].retired;
+    struct router_group *retired = &node->retired[number];
     if (retired->shard != NULL && shard_is_idle(retired->shard) &&
         (node->snapshots == NULL || !snapshots_has_group(node->snapshots, (uint16_t)number))) {
         shard_stop(retired->shard); /* A fetch that has ended may have started a timer. */
@@ -243,8 +255,8 @@ static uint32_t count_sound_voters(const struct map *map, uint32_t group)
  */
 static bool is_arriving(const struct node *node, uint32_t group)
 {
-    const struct map *map = node->map;
-    const struct map_replica *own = map_replica(map, group, node->identity.number);
+    const struct map *map = node->cluster.map;
+    const struct map_replica *own = map_replica(map, group, node->cluster.identity.number);
     return group != NODE_GROUP_METADATA && own != NULL && own->role == MAP_NONE &&
            own->wish != MAP_NONE &&
            count_sound_voters(map, group) > map_count_voters(&map->groups[group]) / 2;
@@ -265,11 +277,11 @@ static void begin_missing(struct node *node, const struct map *durable)
     }
     for (unsigned pass = 0; pass < 2; pass++) {
         for (uint32_t g = 0; g < node_groups(node) && !node->env->is_halted; g++) {
-            if (node->groups[g].replica != NULL || node->seats[g].retired.shard != NULL) {
+            if (node->groups[g].replica != NULL || node->retired[g].shard != NULL) {
                 continue;
             }
-            const struct map_replica *own = map_replica(durable, g, node->identity.number);
-            if (own == NULL || is_needy(node->map, g) != (pass == 0)) {
+            const struct map_replica *own = map_replica(durable, g, node->cluster.identity.number);
+            if (own == NULL || is_needy(node->cluster.map, g) != (pass == 0)) {
                 continue;
             }
             if (is_arriving(node, g) && arriving++ >= NODE_ARRIVALS_MAX) {
@@ -285,11 +297,12 @@ static void begin_missing(struct node *node, const struct map *durable)
  * A replica goes only once a durable map lacks it, so the node never makes one with that id again
  * (MOVE-1). A new one is in a durable map before it is in the log, so replay can tell them apart.
  */
-void node_update_replicas(struct node *node)
+void node_update_replicas(void *owner)
 {
-    const struct map *durable = node->identity.map;
+    struct node *node = owner;
+    const struct map *durable = node->cluster.identity.map;
     for (uint32_t g = 0; durable != NULL && g < node_groups(node) && !node->env->is_halted; g++) {
-        const struct map_replica *own = map_replica(durable, g, node->identity.number);
+        const struct map_replica *own = map_replica(durable, g, node->cluster.identity.number);
         const struct replica *r = node->groups[g].replica;
         if (r != NULL && (own == NULL || own->placed != replica_placed(replica_id(r)))) {
             retire(node, g);
@@ -324,19 +337,21 @@ static void initial_members_of(const struct map_group *group, struct engine_conf
 
 static enum status start_replica(const struct node *node, struct replica *r, struct error *error)
 {
-    if (replica_id(r) != replica_id_of(node->identity.number, 0)) {
+    if (replica_id(r) != replica_id_of(node->cluster.identity.number, 0)) {
         return replica_start(r, NULL, error);
     }
     struct engine_config initial_members;
     struct map_group founding;
-    map_found_group(identity_initial_member_count(&node->identity), replica_group(r), &founding);
+    map_found_group(identity_initial_member_count(&node->cluster.identity),
+                    replica_group(r),
+                    &founding);
     initial_members_of(&founding, &initial_members);
     return replica_start(r, &initial_members, error);
 }
 
-enum status node_start_groups(struct node *node, struct error *error)
+enum status node_start_groups(void *owner, struct error *error)
 {
-    ensure(!node->has_started_groups);
+    struct node *node = owner;
     for (uint32_t g = 0; g < node_groups(node); g++) {
         struct replica *r = node->groups[g].replica;
         enum status s = r != NULL ? start_replica(node, r, error) : STATUS_OK;
@@ -345,159 +360,5 @@ enum status node_start_groups(struct node *node, struct error *error)
         }
     }
     node_finish_store(node);
-    node->has_started_groups = true; /* The node serves no requests before this point. */
     return STATUS_OK;
-}
-
-/* ---- looking --------------------------------------------------------------------------------- */
-
-uint32_t node_group_count(const struct node *node)
-{
-    return node->has_started_groups ? node_groups(node) : 0;
-}
-
-void node_group(const struct node *node, uint32_t number, struct node_group *out_group)
-{
-    *out_group = (struct node_group){0};
-    if (number >= node_group_count(node) || node->groups[number].replica == NULL) {
-        return;
-    }
-    const struct replica *r = node->groups[number].replica;
-    struct engine_config config;
-    replica_config(r, &config);
-    *out_group = (struct node_group){
-        .is_here = true,
-        .is_leader = replica_is_leader(r),
-        .term = replica_term(r),
-        .leader = replica_node(replica_leader(r)),
-        .last_index = replica_last_index(r),
-        .commit_index = replica_commit_index(r),
-        .applied_index = replica_applied(r),
-        .synced_index = replica_synced_index(r),
-        .replica_id = replica_id(r),
-        .is_transferring = replica_is_transferring(r),
-    };
-    for (unsigned i = 0; i < config.count; i++) {
-        const struct engine_member *m = &config.members[i];
-        out_group->voters += m->is_voter ? 1 : 0;
-        out_group->learners += m->is_voter ? 0 : 1;
-        out_group->is_voter = out_group->is_voter || (m->is_voter && m->id == replica_id(r));
-    }
-    out_group->is_settled =
-        config.index <= out_group->commit_index &&
-        node_members_are_placed(&config, &node->map->groups[number], replica_id(r));
-    if (node->groups[number].shard != NULL) {
-        struct shard_txn_counts counts = shard_txn_counts(node->groups[number].shard);
-        out_group->prepared = counts.prepared;
-        out_group->txn_records = counts.records;
-        out_group->level = shard_level(node->groups[number].shard);
-        out_group->is_inside_entry = shard_is_inside_entry(node->groups[number].shard);
-        out_group->leases = shard_lease_count(node->groups[number].shard);
-        out_group->pages = shard_page_counts(node->groups[number].shard);
-    }
-}
-
-unsigned node_group_members(const struct node *node,
-                            uint32_t number,
-                            struct node_member out_members[ENGINE_MEMBERS_MAX])
-{
-    const struct replica *r = number < node_group_count(node) ? node->groups[number].replica : NULL;
-    struct engine_config config;
-    if (r == NULL || !replica_settled_config(r, &config)) {
-        return 0;
-    }
-    for (unsigned i = 0; i < config.count; i++) {
-        out_members[i] = (struct node_member){
-            .id = config.members[i].id,
-            .is_voter = config.members[i].is_voter,
-            .match = replica_match(r, config.members[i].id),
-        };
-    }
-    return config.count;
-}
-
-struct prepared_of {
-    uint32_t coordinator;
-    uint64_t count;
-};
-
-static void count_prepared(void *ctx,
-                           const struct txn_id *id,
-                           const struct txn_record *record,
-                           uint64_t since_us)
-{
-    struct prepared_of *p = ctx;
-    (void)record;
-    (void)since_us;
-    p->count += id->node == p->coordinator ? 1 : 0;
-}
-
-uint64_t node_group_prepared_of(const struct node *node, uint32_t number, uint32_t coordinator)
-{
-    struct prepared_of p = {.coordinator = coordinator};
-    if (number < node_group_count(node) && node->groups[number].shard != NULL) {
-        shard_each_prepared(node->groups[number].shard, count_prepared, &p);
-    }
-    return p.count;
-}
-
-enum txn_state node_group_txn_state(const struct node *node,
-                                    uint32_t number,
-                                    const struct txn_id *id)
-{
-    bool is_here = number < node_group_count(node) && node->groups[number].shard != NULL;
-    return is_here ? shard_txn_state(node->groups[number].shard, id) : TXN_STATE_NONE;
-}
-
-void node_each_txn(const struct node *node,
-                   void (*fn)(void *ctx, const struct txn_shown *shown),
-                   void *ctx)
-{
-    if (node->txn != NULL) {
-        txn_each_own(node->txn, fn, ctx);
-    }
-}
-
-uint64_t node_reads_followed(const struct node *node)
-{
-    return node->stats.reads_followed;
-}
-
-uint64_t node_group_hash(const struct node *node, uint32_t number)
-{
-    ensure(number < node_groups(node) && node->groups[number].shard != NULL);
-    return shard_hash(node->groups[number].shard);
-}
-
-bool node_group_audit(const struct node *node, uint32_t number)
-{
-    ensure(number < node_groups(node) && node->groups[number].shard != NULL);
-    const struct shard *shard = node->groups[number].shard;
-    return shard_audit_pages(shard) && shard_audit_bands(shard);
-}
-
-bool node_is_out_of_space(const struct node *node)
-{
-    return disk_is_full(&node->disk);
-}
-
-bool node_is_spent(const struct node *node)
-{
-    return disk_is_spent(&node->disk);
-}
-
-void node_disk_stats(const struct node *node, struct node_disk_stats *out_stats)
-{
-    *out_stats = (struct node_disk_stats){
-        .segments = node->log.stats.segments,
-        .segments_released = node->log.stats.released,
-    };
-    if (node->snapshots != NULL) {
-        const struct snapshots_stats *s = snapshots_stats(node->snapshots);
-        out_stats->snapshots_sent = s->sent;
-        out_stats->snapshots_taken = s->taken;
-        out_stats->snapshots_failed = s->failed;
-        out_stats->snapshots_sending = s->sending;
-        out_stats->snapshots_taking = s->receiving;
-    }
 }

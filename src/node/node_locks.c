@@ -11,7 +11,7 @@ void node_locks_create(struct node *node)
         .env = node->env,
         .router = node->router,
         .waits = node->waits,
-        .group_count = node->identity.groups,
+        .group_count = node->cluster.identity.groups,
     };
     node->locker = locker_create(&options);
 }
@@ -42,7 +42,7 @@ static void publish(struct node *node, const struct lock_notice *notice)
 
 static void push_here(struct node *node, const struct lock_notice *notice)
 {
-    if (notice->client.start_number == node->identity.start_number) {
+    if (notice->client.start_number == node->cluster.identity.start_number) {
         server_push_notice(&node->server, notice);
     }
 }
@@ -51,9 +51,9 @@ static void push(struct node *node, const struct lock_notice *notice)
 {
     uint32_t gateway = notice->client.node;
     struct buf message;
-    if (gateway == node->identity.number) {
+    if (gateway == node->cluster.identity.number) {
         push_here(node, notice);
-    } else if (map_has_node(node->map, gateway)) {
+    } else if (map_has_node(node->cluster.map, gateway)) {
         buf_init(&message, SIZE_MAX / 2);
         lock_notice_append(&message, notice);
         if (!peers_send(node->peers,
@@ -84,7 +84,7 @@ void node_lock_notice(void *owner, uint32_t group, const struct lock_notice *not
     uint8_t name[LOCKER_WAIT_NAME_BYTES];
     bool is_news = notice->event == LOCK_EVENT_DANGER || notice->event == LOCK_EVENT_LOST ||
                    (notice->event == LOCK_EVENT_GRANTED && notice->ends_wait);
-    if (node->locker == NULL || node->state >= NODE_STATE_CLOSING) {
+    if (node->locker == NULL || node->cluster.state >= NODE_STATE_CLOSING) {
         return;
     }
     if (notice->ends_wait) {
@@ -108,7 +108,8 @@ void node_leases_passed(void *owner, uint32_t group, uint64_t term, struct bytes
 
 bool node_expects_locks(void *owner)
 {
-    return node_level_possible(owner) >= LEVEL_LOCKS;
+    const struct node *node = owner;
+    return cluster_level_possible(&node->cluster) >= LEVEL_LOCKS;
 }
 
 void node_locks_connected(struct node *node, const struct peer_hello *hello)
@@ -126,11 +127,11 @@ void node_locks_connected(struct node *node, const struct peer_hello *hello)
 bool node_awaits_floor(void *owner)
 {
     struct node *node = owner;
-    if (node_level_newest(node) < LEVEL_TERM_FLOOR || node->has_met_older_build) {
+    if (node->cluster.options.level_newest < LEVEL_TERM_FLOOR || node->has_met_older_build) {
         return false;
     }
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        if (node_is_disk_full(node, n)) {
+    for (uint32_t n = 1; n <= node->cluster.map->node_count; n++) {
+        if (cluster_is_disk_full(&node->cluster, n)) {
             return false;
         }
     }

@@ -9,7 +9,7 @@ static struct notify_replica look(void *owner, uint32_t group)
     const struct node *node = owner;
     const struct replica *r = node->groups[group].replica;
     bool is_here = r != NULL && !node->groups[group].is_passing;
-    if (!is_here || !node->has_started_groups) {
+    if (!is_here || !node->cluster.has_started_groups) {
         return (struct notify_replica){.is_here = is_here};
     }
     bool is_following = replica_can_ask_index(r);
@@ -54,8 +54,8 @@ void node_notify_create(struct node *node)
         .pubsub = node->pubsub,
         .events = server_pubsub_events(),
         .event_flags = &node->settings.event_flags,
-        .group_count = node->identity.groups,
-        .hash_seed = get_u64_le(node->identity.node),
+        .group_count = node->cluster.identity.groups,
+        .hash_seed = get_u64_le(node->cluster.identity.node),
         .look = look,
         .watch = watch,
         .hasten = hasten,
@@ -68,7 +68,7 @@ void node_notify_create(struct node *node)
 void node_notify_write(void *owner, uint32_t writer, uint32_t group, uint64_t sequence)
 {
     struct node *node = owner;
-    const struct identity *self = &node->identity;
+    const struct identity *self = &node->cluster.identity;
     tracking_note_write(node->notify,
                         writer,
                         change_origin(group, self->number, self->start_number, sequence));

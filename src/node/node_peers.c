@@ -1,4 +1,4 @@
-/* This file decides which nodes may connect, and dispatches their messages. */
+/* This file passes the connections and messages of other nodes to the rooms. */
 #include "base/assert.h"
 #include "node/node_internal.h"
 
@@ -12,7 +12,7 @@ static bool has_room(void *owner, uint32_t number, bool is_late)
 {
     const struct node *node = owner;
     uint64_t queued = peers_queued_bytes(node->peers, number, PEER_BULK);
-    uint32_t others = is_late ? map_count_nodes(node->map) - 1 : 1;
+    uint32_t others = is_late ? map_count_nodes(node->cluster.map) - 1 : 1;
     uint64_t share = node->server.options.buffer_memory / 4 / (others > 0 ? others : 1);
     return peers_is_connected(node->peers, number) && queued < PEER_WINDOW_BYTES &&
            (!is_late || (queued < share && queued < PEER_WINDOW_BYTES / 2));
@@ -40,8 +40,8 @@ void node_channels_init(struct node *node)
 static bool is_known(const struct node *node, uint32_t from, const struct message_route *route)
 {
     return replica_node(route->sender) == from && route->group < node_groups(node) &&
-           (node->identity.level >= LEVEL_MAP ||
-            map_replica(node->map, route->group, from) != NULL);
+           (node->cluster.identity.level >= LEVEL_MAP ||
+            map_replica(node->cluster.map, route->group, from) != NULL);
 }
 
 static enum status receive_raft(struct node *node, uint32_t from, struct bytes message)
@@ -59,7 +59,7 @@ static enum status receive_raft(struct node *node, uint32_t from, struct bytes m
     replica_receive(r, &route, &m);
     /* Between its vote and an append, a follower pairs the new term with the old leader. */
     if (m.type == ENGINE_APPEND && m.term == replica_term(r)) {
-        node_outages_note_leader(node, route.group, from, m.term);
+        cluster_outages_note_leader(&node->cluster, route.group, from, m.term);
     }
     return STATUS_OK;
 }
@@ -93,17 +93,17 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     }
     enum message_kind kind = (enum message_kind)message.data[0];
     if (kind == MESSAGE_BOOTSTRAP) {
-        bootstrap_received(&node->bootstrap, from, message);
+        bootstrap_received(&node->cluster.bootstrap, from, message);
         return STATUS_OK;
     }
     /* These three kinds greet only once, so they cannot wait for the cluster to form. */
     if (kind == MESSAGE_LINEAGE) {
-        return node_sightings_receive(node, from, message);
+        return cluster_sightings_receive(&node->cluster, from, message);
     }
     if (kind == MESSAGE_PUBSUB || kind == MESSAGE_WAITS) {
         return channels_received(&node->channels, (uint8_t)kind, from, message);
     }
-    if (!node->has_started_groups) {
+    if (!node->cluster.has_started_groups) {
         return STATUS_OK; /* Before the cluster is formed, the node neither replies nor votes. */
     }
     switch (kind) {
@@ -121,14 +121,14 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     case MESSAGE_REPLIES:
         return router_received(node->router, from, message);
     case MESSAGE_NODE:
-        return node_status_receive(node, from, message);
+        return cluster_status_receive(&node->cluster, from, message);
     case MESSAGE_SNAPSHOT:
         return receive_snapshot(node, from, message);
     case MESSAGE_SCRIPTS:
     case MESSAGE_CHANGES:
         return channels_received(&node->channels, (uint8_t)kind, from, message);
     case MESSAGE_MAP:
-        return node_map_receive(node, from, message);
+        return cluster_map_receive(&node->cluster, from, message);
     case MESSAGE_LOCKS:
         return node_locks_receive(node, message);
     case MESSAGE_BOOTSTRAP:
@@ -142,13 +142,13 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
 
 static void on_received(void *owner, uint32_t from, enum peer_class class, struct bytes message)
 {
-    struct node *node = owner;
+    struct node *node = container_of(owner, struct node, cluster);
     (void)class;
-    if (node->state == NODE_STATE_CREATED || node->state >= NODE_STATE_CLOSING) {
+    if (node->cluster.state == NODE_STATE_CREATED || node->cluster.state >= NODE_STATE_CLOSING) {
         return;
     }
-    if (node->state == NODE_STATE_JOINING) {
-        node_join_receive(node, message);
+    if (node->cluster.state == NODE_STATE_JOINING) {
+        cluster_join_receive(&node->cluster, message);
     } else if (receive(node, from, message) != STATUS_OK) {
         reached("node: malformed message");
         node->stats.messages_malformed++;
@@ -157,125 +157,50 @@ static void on_received(void *owner, uint32_t from, enum peer_class class, struc
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
-/*
- * Of two nodes, the one with the newer map judges the other. So a node that was away admits those
- * that have joined meanwhile, and a removed node is refused by all that know of it.
- */
-static const char *objection(struct node *node, const struct peer_hello *hello)
-{
-    const struct map *map = node->map;
-    if (hello->number == 0) {
-        return map->epoch > 0 ? NULL : NODE_TOO_EARLY;
-    }
-    if (!identity_id_is_set(hello->cluster_id)) {
-        return BOOTSTRAP_TOO_LATE;
-    }
-    if (memcmp(hello->cluster_id, map->cluster, MAP_ID_BYTES) != 0) {
-        return "this is another cluster: the cluster ids differ";
-    }
-    bool is_member =
-        map_has_node(map, hello->number) && map_find_id(map, hello->node_id) == hello->number;
-    return is_member || hello->map_epoch > map->epoch ? NULL : "this node " NODE_REMOVED;
-}
-
-static bool is_welcome(struct node *node, const struct peer_hello *hello, const char **out_reason)
-{
-    bool has_map = node->identity.is_formed && (node->map->epoch > 0 || hello->map_epoch > 0);
-    if (has_map || hello->number == 0) {
-        *out_reason = objection(node, hello);
-        return *out_reason == NULL && node_level_judge(node, hello, out_reason);
-    }
-    return bootstrap_judge(&node->bootstrap, hello, out_reason) &&
-           node_level_judge(node, hello, out_reason);
-}
-
-static enum peer_verdict on_judge(void *owner,
-                                  const struct peer_hello *hello,
-                                  const char **out_reason)
-{
-    struct node *node = owner;
-    if (node->state == NODE_STATE_JOINING) {
-        return PEER_ADMIT;
-    }
-    return is_welcome(node, hello, out_reason) ? node_copies_judge(node, hello, out_reason)
-                                               : PEER_REFUSE;
-}
-
-static void on_refused(void *owner, uint32_t number, const char *reason)
-{
-    struct node *node = owner;
-    if (node->state == NODE_STATE_JOINING) {
-        node_join_refused(node, reason);
-    } else if (strcmp(reason, "this node " NODE_REMOVED) == 0) {
-        env_halt(node->env, "%s", reason);
-    } else {
-        bootstrap_refused(&node->bootstrap, number, reason);
-    }
-}
-
 static void on_connected(void *owner, const struct peer_hello *hello)
 {
-    struct node *node = owner;
-    if (node->state == NODE_STATE_JOINING) {
-        node_join_ask(node, hello->number);
+    struct node *node = container_of(owner, struct node, cluster);
+    if (node->cluster.state == NODE_STATE_JOINING) {
+        cluster_join_ask(&node->cluster, hello->number);
         return;
     }
-    node->presences[hello->number - 1].map_epoch = hello->map_epoch;
-    node->presences[hello->number - 1].start_number = hello->start_number;
-    node_copies_connected(node, hello);
-    node_sightings_connected(node, hello->number);
-    bootstrap_connected(&node->bootstrap, hello->number);
+    cluster_connected(&node->cluster, hello);
     read_rounds_connected(node->rounds, hello->number);
     router_connected(node->router, hello->number);
-    uint32_t own = node_level_newest(node);
+    uint32_t own = node->cluster.options.level_newest;
     uint32_t level = hello->level_newest < own ? hello->level_newest : own;
     channels_connected(&node->channels, hello->number, level);
     node_locks_connected(node, hello);
-    node_fact_connect(&node->facts[hello->number - 1], hello->level_newest);
-    if (node->has_started_groups) {
-        node_status_send(node, hello->number);
-        node_level_update(node);
-    }
+    cluster_greet(&node->cluster, hello);
 }
 
 static void on_disconnected(void *owner, uint32_t number)
 {
-    struct node *node = owner;
+    struct node *node = container_of(owner, struct node, cluster);
     if (node->router == NULL) {
         return; /* This node was a guest there. */
     }
-    node->presences[number - 1].map_epoch = 0;
-    node->presences[number - 1].start_number = 0;
-    node->presences[number - 1].has_stopped = node->facts[number - 1].is_stopping;
-    buf_clear(&node->presences[number - 1].progress, 0);
-    node_load_forget(node, number);
-    node_copies_disconnected(node, number);
-    node_sightings_disconnected(node, number);
+    cluster_disconnected(&node->cluster, number);
     read_index_disconnected(node->read_index, number);
     router_disconnected(node->router, number);
     channels_disconnected(&node->channels, number);
-    node_fact_disconnect(&node->facts[number - 1]);
+    node_fact_disconnect(&node->cluster.facts[number - 1]);
     if (node->snapshots != NULL) {
         snapshots_disconnected(node->snapshots, number);
     }
 }
 
-bool node_is_connected(const struct node *node, uint32_t number)
-{
-    return peers_is_connected(node->peers, number);
-}
-
 const struct peer_events *node_peer_events(void)
 {
     static const struct peer_events events = {
-        .judge = on_judge,
-        .introduce = node_copies_introduce,
-        .mistaken = node_copies_mistaken,
-        .refused = on_refused,
+        .judge = cluster_judge,
+        .introduce = cluster_copies_introduce,
+        .mistaken = cluster_copies_mistaken,
+        .refused = cluster_refused,
         .connected = on_connected,
         .disconnected = on_disconnected,
         .received = on_received,
-        .guest = node_join_answer,
+        .guest = cluster_join_answer,
     };
     return &events;
 }

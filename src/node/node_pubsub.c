@@ -8,16 +8,17 @@ void node_pubsub_create(struct node *node)
         .env = node->env,
         .channels = &node->channels,
         .events = server_pubsub_events(),
-        .node = node->identity.number,
-        .node_count = node->map->node_count,
-        .start_number = node->identity.start_number,
+        .node = node->cluster.identity.number,
+        .node_count = node->cluster.map->node_count,
+        .start_number = node->cluster.identity.start_number,
         .nonce = env_random(node->env) | 1,
-        .level = &node->level,
+        .level = &node->cluster.level,
         .timeout_ms = router_request_timeout_ms(node->router),
-        .hash_seed = get_u64_le(node->identity.node),
+        .hash_seed = get_u64_le(node->cluster.identity.node),
         .event_flags = &node->settings.event_flags,
     };
     node->pubsub = pubsub_create(&options);
     node->scripts.pubsub = node->pubsub;
-    node_map_count_nodes(node);
+    node->cluster.pubsub = node->pubsub;
+    cluster_map_count_nodes(&node->cluster);
 }

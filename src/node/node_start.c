@@ -1,6 +1,5 @@
 /* This file opens the directory, identity, store and log. It blocks, before the loop runs. */
 #include <assert.h>
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -48,129 +47,12 @@ static enum status create_dir(struct node *node, const char *path, struct error 
     return STATUS_OK;
 }
 
-/* ---- identity -------------------------------------------------------------------------------- */
-
-static void new_id(struct env *env, uint8_t out_id[IDENTITY_ID_BYTES])
-{
-    for (unsigned half = 0; half < 2; half++) {
-        uint64_t random = env_random(env);
-        memcpy(out_id + 8 * half, &random, sizeof random);
-    }
-}
-
-enum status node_store_identity(struct node *node, struct error *error)
-{
-    return identity_store(node->env, node->options.data_dir, &node->identity, error);
-}
-
-static enum status read_flags(struct node *node, struct bootstrap_flags *out, struct error *error)
-{
-    const struct node_options *o = &node->options;
-    *out =
-        (struct bootstrap_flags){.initial_members = o->cluster, .number = 1, .groups = o->groups};
-    if (o->cluster == NULL) {
-        return STATUS_OK;
-    }
-    uint32_t count = 0;
-    return bootstrap_parse_list(o->cluster, o->peer_listen, &count, &out->number, error);
-}
-
-/* Once the map has the addresses, a node may come back under one that --cluster does not list. */
-static enum status check_flags(struct node *node, struct error *error)
-{
-    const struct node_options *o = &node->options;
-    const struct identity *identity = &node->identity;
-    if (identity->has_joined && o->cluster != NULL) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "this directory was started with --join; leave out --cluster");
-    }
-    if (identity->number == 0) {
-        return o->join != NULL
-                   ? STATUS_OK
-                   : error_set(error,
-                               STATUS_INVALID,
-                               "this directory has not joined yet; give --join ADDRESS again");
-    }
-    if (o->join != NULL && (identity->map == NULL || identity->map->node_count == 1)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "this directory belongs to a cluster already; --join needs an empty one");
-    }
-    struct bootstrap_flags flags;
-    enum status s = read_flags(node, &flags, error);
-    if (identity->map != NULL && (s != STATUS_OK || o->cluster == NULL || o->join != NULL)) {
-        flags.number = identity->number;
-        s = STATUS_OK;
-    }
-    if (o->join != NULL && o->cluster == NULL) {
-        flags.initial_members = identity->initial_members;
-    }
-    return s == STATUS_OK ? bootstrap_check_flags(identity, &flags, error) : s;
-}
-
-/* A node that joins keeps its id from the start, so that asking again admits no second node. */
-static enum status create_identity(struct node *node, struct error *error)
-{
-    const struct node_options *o = &node->options;
-    struct bootstrap_flags flags;
-    if (o->join != NULL && (o->cluster != NULL || o->groups != 0)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "a node that joins founds nothing; leave out --cluster and --groups");
-    }
-    enum status s = read_flags(node, &flags, error);
-    if (s != STATUS_OK) {
-        return s;
-    }
-    uint8_t node_id[IDENTITY_ID_BYTES];
-    uint8_t cluster_id[IDENTITY_ID_BYTES];
-    new_id(node->env, node_id);
-    new_id(node->env, cluster_id);
-    if (o->join != NULL) {
-        node->identity = (struct identity){.has_joined = true, .level = LEVEL_MAP};
-        memcpy(node->identity.node, node_id, IDENTITY_ID_BYTES);
-    } else {
-        bootstrap_identity(&node->identity, &flags, node_id, cluster_id);
-    }
-    return node_store_identity(node, error);
-}
-
-static enum status open_identity(struct node *node, struct error *error)
-{
-    const char *dir = node->options.data_dir;
-    struct identity *identity = &node->identity;
-    enum status s = identity_load(node->env, dir, node_level_newest(node), identity, error);
-    if (s != STATUS_OK) {
-        return s == STATUS_NOT_FOUND ? create_identity(node, error) : s;
-    }
-    if (identity->map != NULL && node_is_dismissed(identity->map, identity->number)) {
-        return error_set(error, STATUS_INVALID, "node %" PRIu32 " " NODE_REMOVED, identity->number);
-    }
-    if (identity->ban != IDENTITY_BAN_NONE) {
-        node_set_damage_hint(node);
-        return node_ban_error(node, identity->ban, error);
-    }
-    return check_flags(node, error);
-}
-
-/* A rebuild needs at least three nodes, so that the others are a majority (rebuild.c). */
-void node_set_damage_hint(struct node *node)
-{
-    bool can_rebuild = identity_node_count(&node->identity) > 2;
-    (void)snprintf(node->damage_hint,
-                   sizeof node->damage_hint,
-                   can_rebuild ? "rebuild this node from its peers: dougong rebuild --data %s"
-                               : "restore a backup of %s",
-                   node->options.data_dir);
-}
-
 enum status node_add_hint(struct node *node, enum status s, struct error *error)
 {
-    if (s == STATUS_CORRUPT && strstr(error->text, node->damage_hint) == NULL) {
+    if (s == STATUS_CORRUPT && strstr(error->text, node->cluster.damage_hint) == NULL) {
         char text[sizeof error->text];
         (void)snprintf(text, sizeof text, "%s", error->text);
-        return error_set(error, s, "%.*s; %s", NODE_DAMAGE_BYTES, text, node->damage_hint);
+        return error_set(error, s, "%.*s; %s", NODE_DAMAGE_BYTES, text, node->cluster.damage_hint);
     }
     return s;
 }
@@ -199,10 +81,10 @@ enum status node_open_dir(struct node *node, struct error *error)
     /* This comes first, as deleting the reserve file may make space for identity and store. */
     s = node_open_disk(node, error);
     if (s == STATUS_OK) {
-        s = open_identity(node, error);
+        s = cluster_open_identity(&node->cluster, error);
     }
     if (s == STATUS_OK) {
-        node_set_damage_hint(node);
+        cluster_set_damage_hint(&node->cluster);
         s = create_dir(node, node->log_dir, error);
     }
     return s;
@@ -274,7 +156,7 @@ enum status node_open_store(struct node *node, struct error *error)
         .written_back = node_written_back,
         .synced = node_synced,
         .owner = node,
-        .damage_hint = node->damage_hint,
+        .damage_hint = node->cluster.damage_hint,
     };
     options.write_back_rows =
         o->store_write_back_rows > 0 ? o->store_write_back_rows : options.write_back_rows;
@@ -297,7 +179,7 @@ void node_finish_store(struct node *node)
         if (shard == NULL && g < node_groups(node)) {
             continue;
         }
-        if (first_away < g && node->identity.map != NULL) {
+        if (first_away < g && node->cluster.identity.map != NULL) {
             shard_drop_groups(&node->store, first_away, g);
         }
         if (shard != NULL) {
@@ -341,10 +223,11 @@ static enum status replay(void *ctx,
 {
     struct node *node = ctx;
     if (record->kind == LOG_KIND_SIGHTINGS) {
-        return node_sightings_replay(node, record, payload, error);
+        return cluster_sightings_replay(&node->cluster, record, payload, error);
     }
     bool is_group = record->group < node_groups(node);
-    if (is_group && node->groups[record->group].replica == NULL && node->identity.map != NULL) {
+    if (is_group && node->groups[record->group].replica == NULL &&
+        node->cluster.identity.map != NULL) {
         return STATUS_OK; /* The group has moved away. */
     }
     if (!is_group || node->groups[record->group].replica == NULL) {
@@ -374,11 +257,11 @@ enum status node_open_log(struct node *node, struct error *error)
     struct log_options options = {
         .dir = node->log_dir,
         .segment_bytes = node->disk.options.log_segment_bytes,
-        .must_exist = node->identity.has_log,
+        .must_exist = node->cluster.identity.has_log,
         .group_count = node_groups(node),
-        .level = node->identity.level,
+        .level = node->cluster.identity.level,
     };
-    log_owner(&node->identity, options.node_id);
+    log_owner(&node->cluster.identity, options.node_id);
     static const struct log_events events = {
         .durable = on_durable,
         .segment_starts = node_segment_starts,

@@ -16,13 +16,13 @@ static void write_path(const char *dir, char path[DISK_PATH_BYTES])
 
 static enum acl_seeding seeding_of(const struct node *node)
 {
-    if (node->state == NODE_STATE_JOINING) {
+    if (node->cluster.state == NODE_STATE_JOINING) {
         return ACL_SEED_JOINS;
     }
     if (node->options.resets_default_user) {
         return ACL_SEED_RESETS;
     }
-    bool is_first = !node->identity.is_formed || node->identity.start_number == 1;
+    bool is_first = !node->cluster.identity.is_formed || node->cluster.identity.start_number == 1;
     return is_first ? ACL_SEED_FOUNDS : ACL_SEED_CHANGES;
 }
 
@@ -41,7 +41,7 @@ struct acl_options node_users_options(struct node *node)
     node->users_mark.is_written = s == STATUS_OK;
     if (s != STATUS_NOT_FOUND) {
         o.state = ACL_GUARDED;
-    } else if (node->identity.level >= LEVEL_USERS || node->identity.has_joined) {
+    } else if (node->cluster.identity.level >= LEVEL_USERS || node->cluster.identity.has_joined) {
         o.state = ACL_UNSURE;
     }
     return o;
@@ -78,7 +78,7 @@ void node_users_flush(struct node *node)
 {
     struct users_mark *m = &node->users_mark;
     if (node->server.acl.state == ACL_GUARDED && !m->is_written && !m->is_under_way &&
-        node->state == NODE_STATE_RUNNING && env_now_us(node->env) >= m->retry_us) {
+        node->cluster.state == NODE_STATE_RUNNING && env_now_us(node->env) >= m->retry_us) {
         *m = (struct users_mark){
             .work = {.run = write_run, .done = write_done},
             .env = node->env,

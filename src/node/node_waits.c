@@ -31,9 +31,9 @@ void node_waits_create(struct node *node)
         .env = node->env,
         .channels = &node->channels,
         .stats = &node->stats,
-        .node = node->identity.number,
-        .group_count = node->identity.groups,
-        .hash_seed = get_u64_le(node->identity.node),
+        .node = node->cluster.identity.number,
+        .group_count = node->cluster.identity.groups,
+        .hash_seed = get_u64_le(node->cluster.identity.node),
         .stock = stock_of,
         .owner = node,
     };
@@ -65,7 +65,7 @@ void node_key_filled(void *owner, uint8_t database, struct bytes key, enum objec
 
 void node_waits_flush(struct node *node)
 {
-    for (uint32_t g = 1; g < node_groups(node) && node->has_started_groups; g++) {
+    for (uint32_t g = 1; g < node_groups(node) && node->cluster.has_started_groups; g++) {
         const struct replica *r = node->groups[g].replica;
         waits_set_term(node->waits, g, r != NULL && replica_is_settled(r) ? replica_term(r) : 0);
     }

@@ -5,8 +5,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "node/node_internal.h"
-#include "node/version.h"
+#include "cluster/internal.h"
 
 #define ANNOUNCE_AGAIN_MS 1000u
 #define ROW_BYTES_MAX 4096u
@@ -14,24 +13,17 @@
 
 static void again_due(struct env_timer *timer)
 {
-    node_announce(container_of(timer, struct node, announcement.timer));
+    cluster_announce(container_of(timer, struct cluster, announcement.timer));
 }
 
-void node_announce_init(struct node *node)
+void cluster_announce_init(struct cluster *c)
 {
-    struct announcement *a = &node->announcement;
+    struct announcement *a = &c->announcement;
     a->timer.cb = again_due;
     router_stream_init(&a->stream);
     buf_init(&a->reply, ROW_BYTES_MAX);
     buf_init(&a->key, ROW_BYTES_MAX);
     buf_init(&a->value, ROW_BYTES_MAX);
-}
-
-void node_announce_deinit(struct node *node)
-{
-    buf_deinit(&node->announcement.reply);
-    buf_deinit(&node->announcement.key);
-    buf_deinit(&node->announcement.value);
 }
 
 static void write_key(uint32_t number, struct buf *out)
@@ -41,31 +33,31 @@ static void write_key(uint32_t number, struct buf *out)
 
 static void on_done(struct router_request *request)
 {
-    struct node *node = container_of(request, struct node, announcement.request);
-    struct announcement *a = &node->announcement;
+    struct cluster *c = container_of(request, struct cluster, announcement.request);
+    struct announcement *a = &c->announcement;
     a->is_under_way = false;
     bool is_done = a->reply.size > 0 && a->reply.data[0] == '+';
-    if (!is_done && node->state == NODE_STATE_RUNNING) {
-        env_timer_start(node->env, &a->timer, ANNOUNCE_AGAIN_MS);
+    if (!is_done && c->state == NODE_STATE_RUNNING) {
+        env_timer_start(c->env, &a->timer, ANNOUNCE_AGAIN_MS);
     }
 }
 
-void node_announce(struct node *node)
+void cluster_announce(struct cluster *c)
 {
-    struct announcement *a = &node->announcement;
-    if (a->is_under_way || node->state != NODE_STATE_RUNNING) {
+    struct announcement *a = &c->announcement;
+    if (a->is_under_way || c->state != NODE_STATE_RUNNING) {
         return;
     }
     a->is_under_way = true;
     buf_clear(&a->reply, ROW_BYTES_MAX);
     buf_clear(&a->key, ROW_BYTES_MAX);
     buf_clear(&a->value, ROW_BYTES_MAX);
-    write_key(node->identity.number, &a->key);
+    write_key(c->identity.number, &a->key);
     buf_printf(&a->value,
                CLIENT_FIELD "%s version=%s incarnation=%" PRIu32,
-               node->options.listen,
-               DOUGONG_VERSION,
-               node->identity.start_number);
+               c->options.listen,
+               c->options.version,
+               c->identity.start_number);
     struct bytes args[] = {bytes_of_text("set"), buf_bytes(&a->key), buf_bytes(&a->value)};
     a->request = (struct router_request){
         .command = command_by_id(COMMAND_ID_SET),
@@ -76,17 +68,17 @@ void node_announce(struct node *node)
         .reply = &a->reply,
         .done = on_done,
     };
-    router_submit_to_group(node->router, NODE_GROUP_METADATA, &a->request);
+    router_submit_to_group(c->router, NODE_GROUP_METADATA, &a->request);
 }
 
-void node_client_address(struct node *node, uint32_t number, struct buf *out)
+void cluster_client_address(struct cluster *c, uint32_t number, struct buf *out)
 {
-    const char *mapped = map_node(node->map, number)->profile.client;
-    if (number == node->identity.number || mapped[0] != '\0') {
-        buf_append_text(out, number == node->identity.number ? node->options.listen : mapped);
+    const char *mapped = map_node(c->map, number)->profile.client;
+    if (number == c->identity.number || mapped[0] != '\0') {
+        buf_append_text(out, number == c->identity.number ? c->options.listen : mapped);
         return;
     }
-    struct shard *metadata = node->groups[NODE_GROUP_METADATA].shard;
+    struct shard *metadata = c->groups[NODE_GROUP_METADATA].shard;
     struct buf key;
     struct buf row;
     buf_init(&key, ROW_BYTES_MAX);

@@ -17,7 +17,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "node/node_internal.h"
+#include "cluster/internal.h"
 
 /*
  * A node that was started alone takes itself for an emptied member if it is called for one so soon
@@ -32,23 +32,23 @@ static_assert(LINEAGE_NOTE_BYTES_MAX <= PEER_NOTE_BYTES_MAX, "a note fits into a
 /* ---- halting --------------------------------------------------------------------------------- */
 
 /* A copy from when the node was alone has led groups of its own, which the others would reject. */
-static const char *advice_for(const struct node *node)
+static const char *advice_for(const struct cluster *c)
 {
-    switch (identity_node_count(&node->identity)) {
+    switch (identity_node_count(&c->identity)) {
     case 1:
         return "empty it and start it with --join, or restore all nodes from one backup";
     case 2:
         return "restore all nodes from one backup, or accept the loss with dougong rebuild "
                "--keep-data";
     default:
-        return node->damage_hint;
+        return c->damage_hint;
     }
 }
 
-enum status node_ban_error(const struct node *node, enum identity_ban ban, struct error *error)
+enum status cluster_ban_error(const struct cluster *c, enum identity_ban ban, struct error *error)
 {
-    const char *dir = node->options.data_dir;
-    const char *advice = advice_for(node);
+    const char *dir = c->options.data_dir;
+    const char *advice = advice_for(c);
     switch (ban) {
     case IDENTITY_BAN_OUTDATED:
         return error_set(error,
@@ -56,7 +56,7 @@ enum status node_ban_error(const struct node *node, enum identity_ban ban, struc
                          "this directory has gone back in time: other nodes have seen a later "
                          "state of node %" PRIu32 ". If the newer directory exists, use that; "
                          "else %s",
-                         node->identity.number,
+                         c->identity.number,
                          advice);
     case IDENTITY_BAN_TWIN:
         return error_set(error,
@@ -64,7 +64,7 @@ enum status node_ban_error(const struct node *node, enum identity_ban ban, struc
                          "this directory is a twin: it is a copy of node %" PRIu32
                          ", which was running elsewhere. To add a node, empty it and start it with "
                          "--join. Only if that node is gone for good, %s",
-                         node->identity.number,
+                         c->identity.number,
                          advice);
     case IDENTITY_BAN_EMPTIED:
         return error_set(error,
@@ -80,57 +80,57 @@ enum status node_ban_error(const struct node *node, enum identity_ban ban, struc
     unreachable("no such ban");
 }
 
-static void halt(struct node *node)
+static void halt(struct cluster *c)
 {
     struct error error;
-    (void)node_ban_error(node, node->ban.reason, &error);
-    env_halt(node->env, "%s", error.text);
+    (void)cluster_ban_error(c, c->ban.reason, &error);
+    env_halt(c->env, "%s", error.text);
 }
 
 static void on_ban_written(struct env_work *work)
 {
-    struct node *node = container_of(work, struct node, identity_write.work);
-    if (node->identity_write.status != STATUS_OK) {
-        env_log(node->env, ENV_LEVEL_WARNING, "%s", node->identity_write.error.text);
+    struct cluster *c = container_of(work, struct cluster, identity_write.work);
+    if (c->identity_write.status != STATUS_OK) {
+        env_log(c->env, ENV_LEVEL_WARNING, "%s", c->identity_write.error.text);
     }
-    halt(node);
+    halt(c);
 }
 
 /* The ban is stored so that a restart cannot meet only nodes that know nothing (COPY-6). */
-void node_copies_flush(struct node *node)
+void cluster_copies_flush(struct cluster *c)
 {
-    if (node->ban.reason == IDENTITY_BAN_NONE || node->identity_write.is_under_way) {
+    if (c->ban.reason == IDENTITY_BAN_NONE || c->identity_write.is_under_way) {
         return;
     }
-    struct identity banned = node->identity;
-    if (node->ban.start_number_seen > 0 && banned.level < LEVEL_LINEAGE) {
+    struct identity banned = c->identity;
+    if (c->ban.start_number_seen > 0 && banned.level < LEVEL_LINEAGE) {
         banned.level = LEVEL_LINEAGE; /* The node had that level when it was sighted. */
     }
     if (banned.level < LEVEL_LINEAGE) {
-        halt(node);
+        halt(c);
         return;
     }
-    banned.ban = node->ban.reason;
-    banned.replica_epoch_seen = node->ban.replica_epoch_seen;
-    if (node->ban.start_number_seen > banned.start_number) {
-        banned.start_number = node->ban.start_number_seen;
+    banned.ban = c->ban.reason;
+    banned.replica_epoch_seen = c->ban.replica_epoch_seen;
+    if (c->ban.start_number_seen > banned.start_number) {
+        banned.start_number = c->ban.start_number_seen;
     }
-    node_write_identity(node, &banned, on_ban_written);
+    cluster_write_identity(c, &banned, on_ban_written);
 }
 
 /* The halt waits for the end of the turn, so that the other node still gets its answer. */
-static void ban(struct node *node, enum identity_ban reason)
+static void ban(struct cluster *c, enum identity_ban reason)
 {
-    ensure(node->ban.reason == IDENTITY_BAN_NONE);
-    node->ban.reason = reason;
-    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
-        peers_drop(node->peers, n);
+    ensure(c->ban.reason == IDENTITY_BAN_NONE);
+    c->ban.reason = reason;
+    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
+        peers_drop(c->peers, n);
     }
 }
 
 /* ---- twins ----------------------------------------------------------------------------------- */
 
-static void send_start(struct node *node,
+static void send_start(struct cluster *c,
                        uint32_t to,
                        enum lineage_message type,
                        uint32_t number,
@@ -139,44 +139,44 @@ static void send_start(struct node *node,
     struct buf list;
     buf_init(&list, SIGHTING_BYTES);
     sighting_append(&list, number, start);
-    node_lineage_send(node, to, type, buf_bytes(&list));
+    cluster_lineage_send(c, to, type, buf_bytes(&list));
     buf_deinit(&list);
 }
 
-void node_copies_claimed(struct node *node, uint32_t from, const struct sighting *claimant)
+void cluster_copies_claimed(struct cluster *c, uint32_t from, const struct sighting *claimant)
 {
-    if (node->ban.twin_logged != claimant->stamp) {
-        node->ban.twin_logged = claimant->stamp;
-        env_log(node->env,
+    if (c->ban.twin_logged != claimant->stamp) {
+        c->ban.twin_logged = claimant->stamp;
+        env_log(c->env,
                 ENV_LEVEL_WARNING,
                 "twin refused by=%" PRIu32 " incarnation=%" PRIu32
                 ": a second process runs on a copy of this node's directory",
                 from,
                 claimant->start_number);
     }
-    send_start(node, from, LINEAGE_MESSAGE_ALIVE, node->identity.number, claimant);
+    send_start(c, from, LINEAGE_MESSAGE_ALIVE, c->identity.number, claimant);
 }
 
 /* The answer shows that both processes ran at once, which the lock on one directory rules out. */
-void node_copies_alive(struct node *node, uint32_t from, const struct sighting *claimant)
+void cluster_copies_alive(struct cluster *c, uint32_t from, const struct sighting *claimant)
 {
-    node->presences[from - 1].twin_stamp = claimant->stamp;
+    c->presences[from - 1].twin_stamp = claimant->stamp;
 }
 
 /* The question also makes a machine that has lost power reset the old connection. */
-static void ask_original(struct node *node, const struct peer_hello *hello, uint64_t stamp)
+static void ask_original(struct cluster *c, const struct peer_hello *hello, uint64_t stamp)
 {
-    struct presence *p = &node->presences[hello->number - 1];
+    struct presence *p = &c->presences[hello->number - 1];
     if (stamp != 0 && stamp != p->asked_stamp) {
         p->asked_stamp = stamp;
         struct sighting claimant = {.start_number = hello->start_number, .stamp = stamp};
-        send_start(node, hello->number, LINEAGE_MESSAGE_CLAIMED, hello->number, &claimant);
+        send_start(c, hello->number, LINEAGE_MESSAGE_CLAIMED, hello->number, &claimant);
     }
 }
 
 /* ---- judging --------------------------------------------------------------------------------- */
 
-bool node_note_of(const struct peer_hello *hello, struct lineage_note *out_note)
+bool cluster_note_of(const struct peer_hello *hello, struct lineage_note *out_note)
 {
     return lineage_note_decode(bytes_of(hello->note, hello->note_size), out_note) &&
            lineage_newest(&out_note->lineage)->number == hello->start_number;
@@ -186,23 +186,25 @@ bool node_note_of(const struct peer_hello *hello, struct lineage_note *out_note)
 static uint64_t stamp_of(const struct peer_hello *hello)
 {
     struct lineage_note note;
-    return node_note_of(hello, &note) ? lineage_newest(&note.lineage)->stamp : 0;
+    return cluster_note_of(hello, &note) ? lineage_newest(&note.lineage)->stamp : 0;
 }
 
-uint32_t node_copies_introduce(void *owner, uint32_t number, uint8_t out_note[PEER_NOTE_BYTES_MAX])
+uint32_t cluster_copies_introduce(void *owner,
+                                  uint32_t number,
+                                  uint8_t out_note[PEER_NOTE_BYTES_MAX])
 {
-    const struct node *node = owner;
-    if (node->router == NULL || node_level_newest(node) < LEVEL_LINEAGE) {
+    const struct cluster *c = owner;
+    if (c->router == NULL || c->options.level_newest < LEVEL_LINEAGE) {
         return 0; /* A guest has no start yet. */
     }
     struct lineage_note note = {
-        .replica_epoch = node->identity.replica_epoch,
-        .lineage = node->identity.lineage,
+        .replica_epoch = c->identity.replica_epoch,
+        .lineage = c->identity.lineage,
         .has_leader =
-            node->has_started_groups && router_leader_of(node->router, NODE_GROUP_METADATA) != 0,
+            c->has_started_groups && router_leader_of(c->router, NODE_GROUP_METADATA) != 0,
     };
     if (number > 0) {
-        const struct presence *p = &node->presences[number - 1];
+        const struct presence *p = &c->presences[number - 1];
         memcpy(note.of_receiver, p->sightings, sizeof note.of_receiver);
         note.twin_stamp = p->twin_stamp;
         note.original_stamp = p->twin_stamp != 0 ? p->stamp : 0;
@@ -211,28 +213,28 @@ uint32_t node_copies_introduce(void *owner, uint32_t number, uint8_t out_note[PE
 }
 
 /* The log of a running process falls behind a sighting only if its machine was set back whole. */
-static bool is_outdated(const struct node *node, const struct sighting *s)
+static bool is_outdated(const struct cluster *c, const struct sighting *s)
 {
-    return !lineage_contains(&node->identity.lineage, node->identity.replica_epoch, s) ||
-           (s->stamp == node_stamp(node) && s->batch > log_batch_reached(&node->log));
+    return !lineage_contains(&c->identity.lineage, c->identity.replica_epoch, s) ||
+           (s->stamp == cluster_stamp(c) && s->batch > log_batch_reached(c->log));
 }
 
-static bool is_accused_by_most(const struct node *node)
+static bool is_accused_by_most(const struct cluster *c)
 {
     uint32_t count = 0;
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        count += node->presences[n - 1].accuses && map_has_node(node->map, n) ? 1 : 0;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        count += c->presences[n - 1].accuses && map_has_node(c->map, n) ? 1 : 0;
     }
-    return count > map_count_nodes(node->map) / 2;
+    return count > map_count_nodes(c->map) / 2;
 }
 
 /*
  * If the other process started while this one was a member, this one is the original. It then gives
  * way only to a majority. The clocks decide only who halts: the two nodes stay apart in any case.
  */
-static bool must_give_way(const struct node *node, uint64_t other_stamp)
+static bool must_give_way(const struct cluster *c, uint64_t other_stamp)
 {
-    return !node->ban.was_admitted || other_stamp <= node_stamp(node) || is_accused_by_most(node);
+    return !c->ban.was_admitted || other_stamp <= cluster_stamp(c) || is_accused_by_most(c);
 }
 
 static void note_seen(struct ban *ban, const struct sighting *s)
@@ -245,32 +247,31 @@ static void note_seen(struct ban *ban, const struct sighting *s)
     }
 }
 
-static enum peer_verdict judge_self(struct node *node,
+static enum peer_verdict judge_self(struct cluster *c,
                                     uint32_t from,
                                     const struct lineage_note *note,
                                     const char **out_reason)
 {
-    bool is_twin = note->twin_stamp == node_stamp(node);
+    bool is_twin = note->twin_stamp == cluster_stamp(c);
     uint64_t other_stamp = is_twin ? note->original_stamp : UINT64_MAX;
     bool is_accused = is_twin;
     for (unsigned i = 0; i < SIGHTING_SOURCE_COUNT; i++) {
         const struct sighting *s = &note->of_receiver[i];
         /* What was seen of another node with this number says nothing about this one. */
-        if (s->start_number / MAP_TENANCY_STARTS ==
-            node->identity.start_number / MAP_TENANCY_STARTS) {
-            note_seen(&node->ban, s);
+        if (s->start_number / MAP_TENANCY_STARTS == c->identity.start_number / MAP_TENANCY_STARTS) {
+            note_seen(&c->ban, s);
         }
-        if (is_outdated(node, s)) {
+        if (is_outdated(c, s)) {
             is_accused = true;
             other_stamp = s->stamp < other_stamp ? s->stamp : other_stamp;
         }
     }
-    node->presences[from - 1].accuses = is_accused;
+    c->presences[from - 1].accuses = is_accused;
     if (!is_accused) {
         return PEER_ADMIT;
     }
-    if (must_give_way(node, other_stamp)) {
-        ban(node, is_twin ? IDENTITY_BAN_TWIN : IDENTITY_BAN_OUTDATED);
+    if (must_give_way(c, other_stamp)) {
+        ban(c, is_twin ? IDENTITY_BAN_TWIN : IDENTITY_BAN_OUTDATED);
     } else {
         reached("node: the original does not give way to one accuser");
     }
@@ -283,17 +284,17 @@ static bool is_succeeded(const struct peer_hello *connected, uint32_t start_numb
 {
     struct lineage_note note;
     const struct lineage_start *start =
-        node_note_of(connected, &note) ? lineage_find(&note.lineage, start_number) : NULL;
+        cluster_note_of(connected, &note) ? lineage_find(&note.lineage, start_number) : NULL;
     return start != NULL && start->stamp == stamp;
 }
 
-static enum peer_verdict judge_rival(struct node *node,
+static enum peer_verdict judge_rival(struct cluster *c,
                                      const struct peer_hello *hello,
                                      const struct peer_hello *connected,
                                      const char **out_reason)
 {
     uint64_t stamp = stamp_of(hello);
-    if (stamp != 0 && stamp == node->presences[hello->number - 1].twin_stamp) {
+    if (stamp != 0 && stamp == c->presences[hello->number - 1].twin_stamp) {
         *out_reason = "it is a twin: another process with a copy of its directory is running";
         return PEER_REFUSE_WITH_HELLO;
     }
@@ -301,78 +302,77 @@ static enum peer_verdict judge_rival(struct node *node,
         *out_reason = "a later start of this node is connected";
         return PEER_REFUSE_WITH_HELLO;
     }
-    ask_original(node, hello, stamp);
+    ask_original(c, hello, stamp);
     *out_reason = "another process of this node is still connected; stop one if it is a twin";
     return PEER_WAIT;
 }
 
-enum peer_verdict node_copies_judge(struct node *node,
-                                    const struct peer_hello *hello,
-                                    const char **out_reason)
+enum peer_verdict cluster_copies_judge(struct cluster *c,
+                                       const struct peer_hello *hello,
+                                       const char **out_reason)
 {
-    if (node->ban.reason != IDENTITY_BAN_NONE) {
+    if (c->ban.reason != IDENTITY_BAN_NONE) {
         *out_reason = "the refusing node is halting";
         return PEER_REFUSE;
     }
     /* What others have seen is not of a directory that is not formed yet. Bootstrap judges that. */
-    if (hello->number == 0 || node_level_newest(node) < LEVEL_LINEAGE ||
-        !node->identity.is_formed) {
+    if (hello->number == 0 || c->options.level_newest < LEVEL_LINEAGE || !c->identity.is_formed) {
         return PEER_ADMIT;
     }
-    const struct presence *p = &node->presences[hello->number - 1];
-    const struct peer_hello *connected = peers_hello(node->peers, hello->number);
+    const struct presence *p = &c->presences[hello->number - 1];
+    const struct peer_hello *connected = peers_hello(c->peers, hello->number);
     if (connected != NULL &&
         (connected->start_number != hello->start_number || p->stamp != stamp_of(hello))) {
-        return judge_rival(node, hello, connected, out_reason);
+        return judge_rival(c, hello, connected, out_reason);
     }
     struct lineage_note note;
-    bool has_note = node_note_of(hello, &note);
+    bool has_note = cluster_note_of(hello, &note);
     for (const struct sighting *s = p->sightings; s < p->sightings + SIGHTING_SOURCE_COUNT; s++) {
         if (has_note ? !lineage_contains(&note.lineage, note.replica_epoch, s)
-                     : s->start_number > map_start_closed(node->map, hello->number)) {
+                     : s->start_number > map_start_closed(c->map, hello->number)) {
             *out_reason = "its directory has gone back in time: a later state of it was seen";
             return PEER_REFUSE_WITH_HELLO;
         }
     }
-    return has_note ? judge_self(node, hello->number, &note, out_reason) : PEER_ADMIT;
+    return has_note ? judge_self(c, hello->number, &note, out_reason) : PEER_ADMIT;
 }
 
-void node_copies_connected(struct node *node, const struct peer_hello *hello)
+void cluster_copies_connected(struct cluster *c, const struct peer_hello *hello)
 {
-    struct presence *p = &node->presences[hello->number - 1];
-    node->ban.was_admitted = true;
+    struct presence *p = &c->presences[hello->number - 1];
+    c->ban.was_admitted = true;
     p->stamp = stamp_of(hello);
 }
 
 /* Without its original, a twin is judged by its data like any other copy. */
-void node_copies_disconnected(struct node *node, uint32_t number)
+void cluster_copies_disconnected(struct cluster *c, uint32_t number)
 {
-    node->presences[number - 1].asked_stamp = 0;
-    node->presences[number - 1].twin_stamp = 0;
+    c->presences[number - 1].asked_stamp = 0;
+    c->presences[number - 1].twin_stamp = 0;
 }
 
 /* ---- an emptied member ----------------------------------------------------------------------- */
 
-void node_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t target)
+void cluster_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t target)
 {
-    struct node *node = owner;
-    const struct lineage_start *first = lineage_find(&node->identity.lineage, 1);
-    bool was_founded_alone = identity_initial_member_count(&node->identity) == 1;
-    if (node->state != NODE_STATE_RUNNING || !was_founded_alone || first == NULL ||
-        node->ban.reason != IDENTITY_BAN_NONE) {
+    struct cluster *c = owner;
+    const struct lineage_start *first = lineage_find(&c->identity.lineage, 1);
+    bool was_founded_alone = identity_initial_member_count(&c->identity) == 1;
+    if (c->state != NODE_STATE_RUNNING || !was_founded_alone || first == NULL ||
+        c->ban.reason != IDENTITY_BAN_NONE) {
         return;
     }
     struct lineage_note note;
-    bool has_leader = node_note_of(hello, &note) && note.has_leader;
-    uint64_t now_ms = env_wall_ms(node->env);
+    bool has_leader = cluster_note_of(hello, &note) && note.has_leader;
+    uint64_t now_ms = env_wall_ms(c->env);
     uint64_t first_ms = lineage_stamp_ms(first->stamp);
     uint64_t age_ms = now_ms > first_ms ? now_ms - first_ms : first_ms - now_ms;
     if (age_ms < (has_leader ? EMPTIED_AGE_WITH_LEADER_MS : EMPTIED_AGE_MS)) {
-        env_log(node->env,
+        env_log(c->env,
                 ENV_LEVEL_WARNING,
                 "node %" PRIu32 " of another cluster calls this address for its node %" PRIu32,
                 hello->number,
                 target);
-        ban(node, IDENTITY_BAN_EMPTIED);
+        ban(c, IDENTITY_BAN_EMPTIED);
     }
 }

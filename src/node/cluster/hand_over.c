@@ -8,40 +8,40 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "cluster/internal.h"
 #include "cluster/leadership.h"
-#include "node/node_internal.h"
 
-static bool is_leaving(const struct node *node, uint32_t number)
+static bool is_leaving(const struct cluster *c, uint32_t number)
 {
-    return map_node(node->map, number)->state != MAP_MEMBER;
+    return map_node(c->map, number)->state != MAP_MEMBER;
 }
 
-static enum disk_health own_health(const struct node *node)
+static enum disk_health own_health(const struct cluster *c)
 {
-    if (node_is_stopping(node)) {
+    if (cluster_is_stopping(c)) {
         return DISK_HEALTH_STOPPING;
     }
-    if (node_is_spent(node)) {
+    if (disk_is_spent(c->disk)) {
         return DISK_HEALTH_SPENT;
     }
-    if (node_is_out_of_space(node)) {
+    if (disk_is_full(c->disk)) {
         return DISK_HEALTH_FULL;
     }
-    if (is_leaving(node, node->identity.number)) {
+    if (is_leaving(c, c->identity.number)) {
         return DISK_HEALTH_LEAVING;
     }
-    return node->disk.pace.is_slow ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
+    return c->disk->pace.is_slow ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
 }
 
 /* A follower does not detect that its disk is slow, so its pace is compared with ours instead. */
-static bool is_as_slow(const struct node *node, const struct node_fact *f)
+static bool is_as_slow(const struct cluster *c, const struct node_fact *f)
 {
-    return node->disk.pace.is_slow && f->pace_us * DISK_PACE_SOUND > node->pace_told_us;
+    return c->disk->pace.is_slow && f->pace_us * DISK_PACE_SOUND > c->pace_told_us;
 }
 
-static enum disk_health health_of(const struct node *node, uint32_t number)
+static enum disk_health health_of(const struct cluster *c, uint32_t number)
 {
-    const struct node_fact *f = &node->facts[number - 1];
+    const struct node_fact *f = &c->facts[number - 1];
     if (f->is_stopping) {
         return DISK_HEALTH_STOPPING;
     }
@@ -51,42 +51,42 @@ static enum disk_health health_of(const struct node *node, uint32_t number)
     if (f->is_full) {
         return DISK_HEALTH_FULL;
     }
-    if (is_leaving(node, number)) {
+    if (is_leaving(c, number)) {
         return DISK_HEALTH_LEAVING;
     }
-    return f->is_slow || is_as_slow(node, f) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
+    return f->is_slow || is_as_slow(c, f) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
 }
 
 /* An older build that is cut off while taking over disrupts leaders forever (guard G13). */
-static bool can_take_over(const struct node *node, uint32_t number)
+static bool can_take_over(const struct cluster *c, uint32_t number)
 {
-    return node->facts[number - 1].level_newest >= LEVEL_READS;
+    return c->facts[number - 1].level_newest >= LEVEL_READS;
 }
 
 /* A node without a pace has only just connected, so its disk could be in any state. */
-static bool has_known_disk(const struct node *node, uint32_t number)
+static bool has_known_disk(const struct cluster *c, uint32_t number)
 {
-    return can_take_over(node, number) && node->facts[number - 1].pace_us > 0;
+    return can_take_over(c, number) && c->facts[number - 1].pace_us > 0;
 }
 
 /* A stopping leader takes any disk, but has no time to lose on a node that stands still. */
-static bool is_answering(const struct node *node, uint32_t number)
+static bool is_answering(const struct cluster *c, uint32_t number)
 {
-    uint64_t patience_us = (uint64_t)node->options.election_timeout_ms * 1000;
-    return can_take_over(node, number) &&
-           env_now_us(node->env) <= peers_heard_us(node->peers, number) + patience_us;
+    uint64_t patience_us = (uint64_t)c->options.election_timeout_ms * 1000;
+    return can_take_over(c, number) &&
+           env_now_us(c->env) <= peers_heard_us(c->peers, number) + patience_us;
 }
 
 /* The other gateways may not have dialled such a node yet, and could not reach its groups. */
-static bool has_just_come(const struct node *node, uint32_t number)
+static bool has_just_come(const struct cluster *c, uint32_t number)
 {
-    uint64_t since_us = node->facts[number - 1].heard_since_us;
-    return since_us == 0 || env_now_us(node->env) - since_us < (uint64_t)PEER_PATIENCE_MS * 1000;
+    uint64_t since_us = c->facts[number - 1].heard_since_us;
+    return since_us == 0 || env_now_us(c->env) - since_us < (uint64_t)PEER_PATIENCE_MS * 1000;
 }
 
-static unsigned other_voters(const struct node *node,
+static unsigned other_voters(const struct cluster *c,
                              const struct replica *r,
-                             bool (*is_able)(const struct node *node, uint32_t number),
+                             bool (*is_able)(const struct cluster *c, uint32_t number),
                              struct leadership_voter out_others[ENGINE_MEMBERS_MAX])
 {
     unsigned count = 0;
@@ -95,16 +95,16 @@ static unsigned other_voters(const struct node *node,
     for (unsigned i = 0; i < config.count; i++) {
         uint64_t id = config.members[i].id;
         uint32_t number = replica_node(id);
-        const struct map_replica *row = map_replica(node->map, replica_group(r), number);
-        if (!config.members[i].is_voter || number == node->identity.number || row == NULL ||
+        const struct map_replica *row = map_replica(c->map, replica_group(r), number);
+        if (!config.members[i].is_voter || number == c->identity.number || row == NULL ||
             row->wish != MAP_VOTER) {
             continue;
         }
-        const struct node_fact *f = &node->facts[number - 1];
+        const struct node_fact *f = &c->facts[number - 1];
         out_others[count++] = (struct leadership_voter){
             .id = id,
-            .health = health_of(node, number),
-            .is_able = is_able(node, number) &&
+            .health = health_of(c, number),
+            .is_able = is_able(c, number) &&
                        id == replica_id_placed(number, f->replica_epoch, row->placed),
             .behind = replica_last_index(r) - replica_match(r, id),
         };
@@ -112,26 +112,26 @@ static unsigned other_voters(const struct node *node,
     return count;
 }
 
-static bool may_hand_over(const struct node *node, uint32_t group)
+static bool may_hand_over(const struct cluster *c, uint32_t group)
 {
-    uint64_t since_ms = node->seats[group].leads_since_ms;
-    if (node_has_time_to_hand_over(node)) {
-        return node_reaches_majority(node, group);
+    uint64_t since_ms = c->seats[group].leads_since_ms;
+    if (cluster_has_time_to_hand_over(c)) {
+        return cluster_reaches_majority(c, group);
     }
-    return since_ms != 0 && env_now_us(node->env) / 1000 - since_ms >= NODE_LEAD_MS_MIN;
+    return since_ms != 0 && env_now_us(c->env) / 1000 - since_ms >= NODE_LEAD_MS_MIN;
 }
 
-static void hand_over(struct node *node, uint32_t group, uint64_t heir, const char *why)
+static void hand_over(struct cluster *c, uint32_t group, uint64_t heir, const char *why)
 {
-    struct seat *seat = &node->seats[group];
-    if (heir == 0 || !may_hand_over(node, group)) {
+    struct seat *seat = &c->seats[group];
+    if (heir == 0 || !may_hand_over(c, group)) {
         return;
     }
     /* A failed handover is not retried at once. */
-    seat->leads_since_ms = env_now_us(node->env) / 1000;
-    if (replica_transfer(node->groups[group].replica, heir)) {
+    seat->leads_since_ms = env_now_us(c->env) / 1000;
+    if (replica_transfer(c->groups[group].replica, heir)) {
         seat->heir = heir;
-        env_log(node->env,
+        env_log(c->env,
                 ENV_LEVEL_INFO,
                 "leadership handed over group=%" PRIu32 " to=%" PRIu32 " disk=%s",
                 group,
@@ -141,96 +141,96 @@ static void hand_over(struct node *node, uint32_t group, uint64_t heir, const ch
 }
 
 /* A stopping leader takes any voter, but one that it has tried in vain last of all. */
-static void rank_for_stop(const struct node *node, uint32_t group, struct leadership_voter *v)
+static void rank_for_stop(const struct cluster *c, uint32_t group, struct leadership_voter *v)
 {
-    if (v->id == node->seats[group].heir && v->health < DISK_HEALTH_SPENT) {
+    if (v->id == c->seats[group].heir && v->health < DISK_HEALTH_SPENT) {
         v->health = DISK_HEALTH_SPENT;
-    } else if (v->health == DISK_HEALTH_SOUND && has_just_come(node, replica_node(v->id))) {
+    } else if (v->health == DISK_HEALTH_SOUND && has_just_come(c, replica_node(v->id))) {
         v->health = DISK_HEALTH_SLOW;
     }
 }
 
 /* Returns true if this node has just been found to lead the group. */
-static bool check_group(struct node *node, uint32_t group, enum disk_health own)
+static bool check_group(struct cluster *c, uint32_t group, enum disk_health own)
 {
     static const char *const names[] = {"sound", "slow", "leaving", "full", "spent", "stopping"};
-    struct replica *r = node->groups[group].replica;
+    struct replica *r = c->groups[group].replica;
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
     bool is_stopping = own == DISK_HEALTH_STOPPING;
-    unsigned count = other_voters(node, r, is_stopping ? is_answering : has_known_disk, others);
+    unsigned count = other_voters(c, r, is_stopping ? is_answering : has_known_disk, others);
     replica_set_yielding(r, is_stopping || leadership_should_yield(own, others, count));
-    uint64_t *since_ms = &node->seats[group].leads_since_ms;
+    uint64_t *since_ms = &c->seats[group].leads_since_ms;
     if (!replica_is_leader(r)) {
         *since_ms = 0;
-        node->seats[group].heir = 0;
+        c->seats[group].heir = 0;
         return false;
     }
-    node_outages_note_leader(node, group, node->identity.number, replica_term(r));
+    cluster_outages_note_leader(c, group, c->identity.number, replica_term(r));
     bool is_new = *since_ms == 0;
-    *since_ms = is_new ? env_now_us(node->env) / 1000 : *since_ms;
+    *since_ms = is_new ? env_now_us(c->env) / 1000 : *since_ms;
     for (unsigned i = 0; is_stopping && i < count; i++) {
-        rank_for_stop(node, group, &others[i]);
+        rank_for_stop(c, group, &others[i]);
     }
-    hand_over(node, group, leadership_heir(own, others, count, group), names[own]);
+    hand_over(c, group, leadership_heir(own, others, count, group), names[own]);
     return is_new;
 }
 
-void node_lead_pass(struct node *node, uint32_t group, uint32_t number)
+void cluster_lead_pass(struct cluster *c, uint32_t group, uint32_t number)
 {
-    struct replica *r = group < node_group_count(node) ? node->groups[group].replica : NULL;
+    struct replica *r = group < cluster_started_groups(c) ? c->groups[group].replica : NULL;
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
-    if (r == NULL || !replica_is_leader(r) || node->state != NODE_STATE_RUNNING ||
-        (node->snapshots != NULL && snapshots_has_group(node->snapshots, (uint16_t)group))) {
+    if (r == NULL || !replica_is_leader(r) || c->state != NODE_STATE_RUNNING ||
+        (c->snapshots != NULL && snapshots_has_group(c->snapshots, (uint16_t)group))) {
         return;
     }
-    for (unsigned i = other_voters(node, r, has_known_disk, others); i-- > 0;) {
+    for (unsigned i = other_voters(c, r, has_known_disk, others); i-- > 0;) {
         const struct leadership_voter *v = &others[i];
         if (replica_node(v->id) == number && v->is_able && v->health == DISK_HEALTH_SOUND &&
-            v->behind <= LEADERSHIP_BEHIND_MAX && !has_just_come(node, number)) {
-            hand_over(node, group, v->id, "sound");
+            v->behind <= LEADERSHIP_BEHIND_MAX && !has_just_come(c, number)) {
+            hand_over(c, group, v->id, "sound");
         }
     }
 }
 
 /* A node without a replica would go on sending to a dead leader until it hears of the new one. */
-void node_lead_update(struct node *node)
+void cluster_lead_update(struct cluster *c)
 {
-    enum disk_health own = own_health(node);
+    enum disk_health own = own_health(c);
     bool has_news = false;
-    for (uint32_t g = 0; g < node_group_count(node) && !node->env->is_halted; g++) {
-        if (node->groups[g].replica != NULL && check_group(node, g, own)) {
+    for (uint32_t g = 0; g < cluster_started_groups(c) && !c->env->is_halted; g++) {
+        if (c->groups[g].replica != NULL && check_group(c, g, own)) {
             has_news = true;
         }
     }
-    for (uint32_t n = 1; has_news && n <= peers_last(node->peers); n++) {
-        node_map_tell(node, n);
+    for (uint32_t n = 1; has_news && n <= peers_last(c->peers); n++) {
+        cluster_map_tell(c, n);
     }
 }
 
-void node_lead_flush(struct node *node)
+void cluster_lead_flush(struct cluster *c)
 {
-    if (!node->has_company || node->state >= NODE_STATE_CLOSING) {
+    if (!c->has_company || c->state >= NODE_STATE_CLOSING) {
         return;
     }
-    bool is_due = node_is_stopping(node);
-    for (uint32_t g = 0; g < node_groups(node) && !is_due; g++) {
-        const struct replica *r = node->groups[g].replica;
-        is_due = r != NULL && replica_is_leader(r) != (node->seats[g].leads_since_ms != 0);
+    bool is_due = cluster_is_stopping(c);
+    for (uint32_t g = 0; g < c->group_count && !is_due; g++) {
+        const struct replica *r = c->groups[g].replica;
+        is_due = r != NULL && replica_is_leader(r) != (c->seats[g].leads_since_ms != 0);
     }
     if (is_due) {
-        node_lead_update(node);
+        cluster_lead_update(c);
     }
 }
 
 /* ---- what a stop waits for ------------------------------------------------------------------- */
 
-bool node_reaches_majority(const struct node *node, uint32_t group)
+bool cluster_reaches_majority(const struct cluster *c, uint32_t group)
 {
-    const struct map_group *row = &node->map->groups[group];
+    const struct map_group *row = &c->map->groups[group];
     uint32_t reached_count = 0;
     for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        bool is_here = r->node == node->identity.number;
-        if (r->role == MAP_VOTER && (is_here || peers_is_connected(node->peers, r->node))) {
+        bool is_here = r->node == c->identity.number;
+        if (r->role == MAP_VOTER && (is_here || peers_is_connected(c->peers, r->node))) {
             reached_count++;
         }
     }
@@ -238,25 +238,25 @@ bool node_reaches_majority(const struct node *node, uint32_t group)
 }
 
 /* The heir may need this node's vote, so a handover ends only when the new leader is known. */
-static bool awaits_heir(const struct node *node, uint32_t group)
+static bool awaits_heir(const struct cluster *c, uint32_t group)
 {
-    const struct replica *r = node->groups[group].replica;
+    const struct replica *r = c->groups[group].replica;
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
-    if (r == NULL || !node_reaches_majority(node, group)) {
+    if (r == NULL || !cluster_reaches_majority(c, group)) {
         return false;
     }
-    bool lacks_leader = replica_leader(r) == 0 && !node->groups[group].is_passing;
+    bool lacks_leader = replica_leader(r) == 0 && !c->groups[group].is_passing;
     if (!lacks_leader && !replica_is_leader(r)) {
         return false;
     }
-    unsigned count = other_voters(node, r, is_answering, others);
+    unsigned count = other_voters(c, r, is_answering, others);
     return leadership_should_yield(DISK_HEALTH_STOPPING, others, count);
 }
 
-bool node_lead_awaits_heirs(const struct node *node)
+bool cluster_lead_awaits_heirs(const struct cluster *c)
 {
-    for (uint32_t g = 0; node->has_company && g < node_groups(node); g++) {
-        if (awaits_heir(node, g)) {
+    for (uint32_t g = 0; c->has_company && g < c->group_count; g++) {
+        if (awaits_heir(c, g)) {
             return true;
         }
     }
@@ -264,22 +264,22 @@ bool node_lead_awaits_heirs(const struct node *node)
 }
 
 /* A transfer that began before the news of the stop may have that node as its target. */
-static bool group_needs(const struct node *node, uint32_t group, uint32_t number)
+static bool group_needs(const struct cluster *c, uint32_t group, uint32_t number)
 {
-    const struct replica *r = node->groups[group].replica;
-    const struct map_replica *row = map_replica(node->map, group, number);
+    const struct replica *r = c->groups[group].replica;
+    const struct map_replica *row = map_replica(c->map, group, number);
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
     if (r == NULL || !replica_is_leader(r) || row == NULL || row->role != MAP_VOTER) {
         return false;
     }
-    unsigned count = other_voters(node, r, can_take_over, others);
+    unsigned count = other_voters(c, r, can_take_over, others);
     return replica_is_transferring(r) || leadership_needs_stopping(others, count);
 }
 
-bool node_lead_needs(const struct node *node, uint32_t number)
+bool cluster_lead_needs(const struct cluster *c, uint32_t number)
 {
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (group_needs(node, g, number)) {
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        if (group_needs(c, g, number)) {
             return true;
         }
     }
@@ -293,11 +293,11 @@ bool node_lead_needs(const struct node *node, uint32_t number)
  * If the node is behind while the log is writing, every led group counts: none may propose, so all
  * new writes wait for this disk.
  */
-static bool does_any(const struct node *node, bool (*does)(const struct replica *r))
+static bool does_any(const struct cluster *c, bool (*does)(const struct replica *r))
 {
-    bool is_held_up = node->disk.is_behind && log_wait(&node->log).us > 0;
-    for (uint32_t g = 0; g < node_group_count(node); g++) {
-        const struct replica *r = node->groups[g].replica;
+    bool is_held_up = c->disk->is_behind && log_wait(c->log).us > 0;
+    for (uint32_t g = 0; g < cluster_started_groups(c); g++) {
+        const struct replica *r = c->groups[g].replica;
         if (r != NULL && replica_is_leader(r) && (is_held_up || does(r))) {
             return true;
         }
@@ -313,13 +313,13 @@ static int compare_paces(const void *left, const void *right)
 }
 
 /* Returns the upper median of the other nodes' paces, or 0 if none is known. */
-static uint64_t pace_of_others(const struct node *node)
+static uint64_t pace_of_others(const struct cluster *c)
 {
     uint64_t paces[LIMIT_NODES];
     size_t count = 0;
-    for (uint32_t n = 0; n < node->map->node_count; n++) {
-        if (node->facts[n].pace_us > 0) {
-            paces[count++] = node->facts[n].pace_us;
+    for (uint32_t n = 0; n < c->map->node_count; n++) {
+        if (c->facts[n].pace_us > 0) {
+            paces[count++] = c->facts[n].pace_us;
         }
     }
     qsort(paces, count, sizeof paces[0], compare_paces);
@@ -327,29 +327,29 @@ static uint64_t pace_of_others(const struct node *node)
 }
 
 /* Only a leader finds out that its disk is slow, so a pace that would lead to that counts too. */
-bool node_lead_is_fit(const struct node *node, uint32_t number)
+bool cluster_lead_is_fit(const struct cluster *c, uint32_t number)
 {
-    bool is_self = number == node->identity.number;
-    const struct node_fact *f = &node->facts[number - 1];
-    uint64_t pace_us = is_self ? node_lead_pace_us(node) : f->pace_us;
-    if (is_self ? own_health(node) != DISK_HEALTH_SOUND
-                : !has_known_disk(node, number) || health_of(node, number) != DISK_HEALTH_SOUND) {
+    bool is_self = number == c->identity.number;
+    const struct node_fact *f = &c->facts[number - 1];
+    uint64_t pace_us = is_self ? cluster_lead_pace_us(c) : f->pace_us;
+    if (is_self ? own_health(c) != DISK_HEALTH_SOUND
+                : !has_known_disk(c, number) || health_of(c, number) != DISK_HEALTH_SOUND) {
         return false;
     }
-    return map_node(node->map, number)->health == MAP_UP &&
-           (pace_us < DISK_PACE_SLOW_US_MIN || pace_us < DISK_PACE_SLOW * pace_of_others(node));
+    return map_node(c->map, number)->health == MAP_UP &&
+           (pace_us < DISK_PACE_SLOW_US_MIN || pace_us < DISK_PACE_SLOW * pace_of_others(c));
 }
 
-static struct disk_pace_mean pace_now(const struct node *node)
+static struct disk_pace_mean pace_now(const struct cluster *c)
 {
-    struct log_wait wait = log_wait(&node->log);
-    return disk_pace_now(&node->disk.pace, wait.us, wait.bytes);
+    struct log_wait wait = log_wait(c->log);
+    return disk_pace_now(&c->disk->pace, wait.us, wait.bytes);
 }
 
-uint64_t node_lead_pace_us(const struct node *node)
+uint64_t cluster_lead_pace_us(const struct cluster *c)
 {
-    uint64_t small_us = pace_now(node).small_us;
-    bool is_known = node->log.stats.batches > 0;
+    uint64_t small_us = pace_now(c).small_us;
+    bool is_known = c->log->stats.batches > 0;
     return is_known && small_us == 0 ? 1 : small_us;
 }
 
@@ -357,10 +357,10 @@ uint64_t node_lead_pace_us(const struct node *node)
  * Other nodes compare our pace with theirs, so it is sent at once when it has doubled or halved,
  * unless the disk is fast either way. Smaller changes go out with the next periodic status.
  */
-static bool is_news(const struct node *node)
+static bool is_news(const struct cluster *c)
 {
-    uint64_t told_us = node->pace_told_us;
-    uint64_t own_us = node_lead_pace_us(node);
+    uint64_t told_us = c->pace_told_us;
+    uint64_t own_us = cluster_lead_pace_us(c);
     told_us = told_us > DISK_PACE_SOUND_US ? told_us : DISK_PACE_SOUND_US;
     own_us = own_us > DISK_PACE_SOUND_US ? own_us : DISK_PACE_SOUND_US;
     return own_us / 2 > told_us || told_us / 2 > own_us;
@@ -368,31 +368,22 @@ static bool is_news(const struct node *node)
 
 static void look_due(struct env_timer *timer)
 {
-    struct node *node = container_of(timer, struct node, lead_timer);
-    bool was_slow = node->disk.pace.is_slow;
-    env_timer_start(node->env, timer, DISK_PACE_LOOK_MS);
-    struct disk_pace_mean now = pace_now(node);
-    if (was_slow || does_any(node, replica_is_writing)) {
-        disk_pace_look(&node->disk.pace,
-                       does_any(node, replica_awaits_disk),
-                       &now,
-                       pace_of_others(node));
+    struct cluster *c = container_of(timer, struct cluster, lead_timer);
+    bool was_slow = c->disk->pace.is_slow;
+    env_timer_start(c->env, timer, DISK_PACE_LOOK_MS);
+    struct disk_pace_mean now = pace_now(c);
+    if (was_slow || does_any(c, replica_is_writing)) {
+        disk_pace_look(&c->disk->pace, does_any(c, replica_awaits_disk), &now, pace_of_others(c));
     }
     /* Other stopping nodes keep their majority for this one only while they hear from it. */
-    if (node->disk.pace.is_slow != was_slow || is_news(node) ||
-        node->state == NODE_STATE_DRAINING) {
-        node_status_broadcast(node);
+    if (c->disk->pace.is_slow != was_slow || is_news(c) || c->state == NODE_STATE_DRAINING) {
+        cluster_status_broadcast(c);
     }
-    node_lead_update(node);
+    cluster_lead_update(c);
 }
 
-void node_lead_start(struct node *node)
+void cluster_lead_start(struct cluster *c)
 {
-    node->lead_timer.cb = look_due;
-    env_timer_start(node->env, &node->lead_timer, DISK_PACE_LOOK_MS);
-}
-
-void node_lead_stop(struct node *node)
-{
-    env_timer_stop(node->env, &node->lead_timer);
+    c->lead_timer.cb = look_due;
+    env_timer_start(c->env, &c->lead_timer, DISK_PACE_LOOK_MS);
 }

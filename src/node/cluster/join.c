@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "node/node_internal.h"
+#include "cluster/internal.h"
 #include "placement/map_edit.h"
 
 #define ASK_MS 100u
@@ -47,150 +47,149 @@ static struct salt salt_at(const uint8_t *at)
 
 /* ---- the guest ------------------------------------------------------------------------------- */
 
-static bool has_password(const struct node *node)
+static bool has_password(const struct cluster *c)
 {
-    return node->options.requirepass != NULL && node->options.requirepass[0] != '\0';
+    return c->options.requirepass != NULL && c->options.requirepass[0] != '\0';
 }
 
-void node_join_ask(struct node *node, uint32_t number)
+void cluster_join_ask(struct cluster *c, uint32_t number)
 {
     struct buf message;
-    uint8_t is_volatile = node_store_lasts(node) ? 0 : 1;
+    uint8_t is_volatile = c->disk->options.is_store_volatile ? 1 : 0;
     buf_init(&message, MAP_TEXT_BYTES_MAX);
-    if (has_password(node) && peers_level(node->peers, number) >= LEVEL_JOIN_PASSWORD) {
-        node_map_message_start(&message, MAP_MESSAGE_JOIN_HASHED);
-        append_salt(&message, &node->joining.salt);
-        buf_append(&message, node->joining.hash.bytes, DIGEST_BYTES);
+    if (has_password(c) && peers_level(c->peers, number) >= LEVEL_JOIN_PASSWORD) {
+        cluster_map_message_start(&message, MAP_MESSAGE_JOIN_HASHED);
+        append_salt(&message, &c->joining.salt);
+        buf_append(&message, c->joining.hash.bytes, DIGEST_BYTES);
     } else {
-        node_map_message_start(&message, MAP_MESSAGE_JOIN);
+        cluster_map_message_start(&message, MAP_MESSAGE_JOIN);
     }
     buf_append(&message, &is_volatile, 1);
-    map_profile_print(&node->profile, &message);
+    map_profile_print(&c->profile, &message);
     struct bytes part = buf_bytes(&message);
-    node->joining.was_answered |= peers_send(node->peers, number, PEER_URGENT, &part, 1);
+    c->joining.was_answered |= peers_send(c->peers, number, PEER_URGENT, &part, 1);
     buf_deinit(&message);
 }
 
 /* This blocks the loop, which is harmless because no client is served yet. */
-static void become_member(struct node *node)
+static void become_member(struct cluster *c)
 {
     struct error error;
-    struct identity *identity = &node->identity;
+    struct identity *identity = &c->identity;
     identity->number = map_find_id(identity->map, identity->node);
     identity->groups = identity->map->group_count - 1;
     identity->is_formed = true;
     identity->start_number = map_start_floor(map_node(identity->map, identity->number));
     memcpy(identity->cluster, identity->map->cluster, IDENTITY_ID_BYTES);
-    node_set_damage_hint(node);
-    peers_set_self(node->peers, identity->number, identity->start_number + 1);
-    env_log(node->env, ENV_LEVEL_INFO, "joined node=%" PRIu32, identity->number);
-    if (node_store_identity(node, &error) != STATUS_OK ||
-        node_open_member(node, &error) != STATUS_OK) {
-        env_halt(node->env, "%s", error.text);
+    cluster_set_damage_hint(c);
+    peers_set_self(c->peers, identity->number, identity->start_number + 1);
+    env_log(c->env, ENV_LEVEL_INFO, "joined node=%" PRIu32, identity->number);
+    if (cluster_store_identity(c, &error) != STATUS_OK ||
+        c->options.open_member(c->options.owner, &error) != STATUS_OK) {
+        env_halt(c->env, "%s", error.text);
     }
 }
 
 static void ask_due(struct env_timer *timer)
 {
-    struct node *node = container_of(timer, struct node, joining.timer);
-    struct joining *j = &node->joining;
-    if (node->identity.map != NULL) {
-        become_member(node);
+    struct cluster *c = container_of(timer, struct cluster, joining.timer);
+    struct joining *j = &c->joining;
+    if (c->identity.map != NULL) {
+        become_member(c);
         return;
     }
-    env_timer_start(node->env, timer, ASK_MS);
-    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
-        node_join_ask(node, n);
+    env_timer_start(c->env, timer, ASK_MS);
+    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
+        cluster_join_ask(c, n);
     }
     j->waited_ms += j->waited_ms <= SILENCE_MS ? ASK_MS : 0;
     if (j->waited_ms == SILENCE_MS && j->notice[0] == '\0') {
-        env_log(node->env,
+        env_log(c->env,
                 ENV_LEVEL_WARNING,
                 j->was_answered ? "not admitted yet; has the cluster of %s a majority? Still trying"
                                 : "no node answers at %s; is that its peer address? Still trying",
-                node->options.join[0]);
+                c->options.join[0]);
     }
 }
 
-void node_join_start(struct node *node)
+void cluster_join_start(struct cluster *c)
 {
-    node->joining.timer.cb = ask_due;
-    env_timer_start(node->env, &node->joining.timer, ASK_MS);
-    env_log(node->env, ENV_LEVEL_INFO, "joining join=%s", node->options.join[0]);
+    c->joining.timer.cb = ask_due;
+    env_timer_start(c->env, &c->joining.timer, ASK_MS);
+    env_log(c->env, ENV_LEVEL_INFO, "joining join=%s", c->options.join[0]);
 }
 
-static void take_map(struct node *node, struct bytes text)
+static void take_map(struct cluster *c, struct bytes text)
 {
     struct map *map = map_parse(text);
-    if (map == NULL || !map_has_node(map, map_find_id(map, node->identity.node))) {
+    if (map == NULL || !map_has_node(map, map_find_id(map, c->identity.node))) {
         map_destroy(map);
         return;
     }
-    node->identity.map = map;
-    env_timer_start(node->env, &node->joining.timer, 0);
+    c->identity.map = map;
+    env_timer_start(c->env, &c->joining.timer, 0);
 }
 
 /* This blocks the loop for one run of scrypt, which is harmless because no client is served yet. */
-static void take_salt(struct node *node, struct bytes body)
+static void take_salt(struct cluster *c, struct bytes body)
 {
-    if (body.size != SALT_MESSAGE_BYTES || !has_password(node)) {
+    if (body.size != SALT_MESSAGE_BYTES || !has_password(c)) {
         return;
     }
     struct salt salt = salt_at(body.data);
-    if (salt.cost > 0 && salt.cost <= PASSWORD_COST_MAX &&
-        !salt_equal(&salt, &node->joining.salt)) {
-        struct digest digest = password_digest(bytes_of_text(node->options.requirepass));
-        node->joining.salt = salt;
-        node->joining.hash = password_hash(&salt, &digest);
+    if (salt.cost > 0 && salt.cost <= PASSWORD_COST_MAX && !salt_equal(&salt, &c->joining.salt)) {
+        struct digest digest = password_digest(bytes_of_text(c->options.requirepass));
+        c->joining.salt = salt;
+        c->joining.hash = password_hash(&salt, &digest);
     }
 }
 
-static void take_reason(struct node *node, bool is_final, struct bytes text)
+static void take_reason(struct cluster *c, bool is_final, struct bytes text)
 {
-    char reason[sizeof node->joining.notice] = "";
+    char reason[sizeof c->joining.notice] = "";
     for (size_t i = 0; i < text.size && i + 1 < sizeof reason; i++) {
         reason[i] = (char)(text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
     }
     if (is_final) {
-        env_halt(node->env, "this node cannot join: %s", reason);
-    } else if (strcmp(reason, node->joining.notice) != 0) {
-        memcpy(node->joining.notice, reason, sizeof reason);
-        env_log(node->env, ENV_LEVEL_WARNING, "this node cannot join yet: %s", reason);
+        env_halt(c->env, "this node cannot join: %s", reason);
+    } else if (strcmp(reason, c->joining.notice) != 0) {
+        memcpy(c->joining.notice, reason, sizeof reason);
+        env_log(c->env, ENV_LEVEL_WARNING, "this node cannot join yet: %s", reason);
     }
 }
 
 /* Builds below LEVEL_MAP know no guests, and take one for a node with a wrong number. */
-void node_join_refused(struct node *node, const char *reason)
+void cluster_join_refused(struct cluster *c, const char *reason)
 {
     bool is_old = strcmp(reason, "node number out of range") == 0;
-    take_reason(node, false, bytes_of_text(is_old ? NODE_TOO_EARLY : reason));
+    take_reason(c, false, bytes_of_text(is_old ? NODE_TOO_EARLY : reason));
 }
 
-void node_join_receive(struct node *node, struct bytes message)
+void cluster_join_receive(struct cluster *c, struct bytes message)
 {
     if (message.size < MAP_MESSAGE_HEAD_BYTES || message.data[0] != MESSAGE_MAP ||
-        node->identity.map != NULL) {
+        c->identity.map != NULL) {
         return;
     }
     uint8_t type = message.data[1];
     struct bytes body =
         bytes_of(message.data + MAP_MESSAGE_HEAD_BYTES, message.size - MAP_MESSAGE_HEAD_BYTES);
     if (type == MAP_MESSAGE_MAP) {
-        take_map(node, body);
+        take_map(c, body);
     } else if (type == MAP_MESSAGE_SALT) {
-        take_salt(node, body);
+        take_salt(c, body);
     } else if (type == MAP_MESSAGE_WAIT || type == MAP_MESSAGE_NEVER) {
-        take_reason(node, type == MAP_MESSAGE_NEVER, body);
+        take_reason(c, type == MAP_MESSAGE_NEVER, body);
     }
 }
 
 /* ---- the member ------------------------------------------------------------------------------ */
 
-static bool is_address_in_use(const struct node *node, const char *address)
+static bool is_address_in_use(const struct cluster *c, const char *address)
 {
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        if ((n == node->identity.number || peers_is_connected(node->peers, n)) &&
-            strcmp(map_node(node->map, n)->profile.peer, address) == 0) {
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if ((n == c->identity.number || peers_is_connected(c->peers, n)) &&
+            strcmp(map_node(c->map, n)->profile.peer, address) == 0) {
             return true;
         }
     }
@@ -199,7 +198,7 @@ static bool is_address_in_use(const struct node *node, const char *address)
 
 static void refuse(struct buf *out_answer, enum map_message type, const char *reason)
 {
-    node_map_message_start(out_answer, type);
+    cluster_map_message_start(out_answer, type);
     buf_append_text(out_answer, reason);
 }
 
@@ -224,15 +223,15 @@ static bool decode_request(struct bytes message, struct request *out)
 }
 
 /* Without current users there is no answer, and the guest asks again. */
-static bool check_password(const struct node *node, const struct request *r, struct buf *out_answer)
+static bool check_password(const struct cluster *c, const struct request *r, struct buf *out_answer)
 {
-    const struct acl *acl = &node->server.acl;
+    const struct acl *acl = &c->server->acl;
     const struct salt *salt = &users_default(&acl->users)->salt;
-    if (!acl_is_current(acl, env_now_us(node->env))) {
+    if (!acl_is_current(acl, env_now_us(c->env))) {
         return false;
     }
     if (!salt_equal(&r->salt, salt)) {
-        node_map_message_start(out_answer, MAP_MESSAGE_SALT);
+        cluster_map_message_start(out_answer, MAP_MESSAGE_SALT);
         append_salt(out_answer, salt);
         return false;
     }
@@ -243,34 +242,34 @@ static bool check_password(const struct node *node, const struct request *r, str
     return objection == NULL;
 }
 
-void node_join_answer(void *owner,
-                      const struct peer_hello *hello,
-                      struct bytes message,
-                      struct buf *out_answer)
+void cluster_join_answer(void *owner,
+                         const struct peer_hello *hello,
+                         struct bytes message,
+                         struct buf *out_answer)
 {
-    struct node *node = owner;
+    struct cluster *c = owner;
     struct request r;
     if (!decode_request(message, &r) || memcmp(r.profile.id, hello->node_id, MAP_ID_BYTES) != 0) {
-        node->stats.messages_malformed++;
+        c->stats->messages_malformed++;
         return;
     }
-    uint32_t number = map_find_id(node->map, r.profile.id);
-    if (!peers_guest_fits(node->peers, r.profile.peer)) {
+    uint32_t number = map_find_id(c->map, r.profile.id);
+    if (!peers_guest_fits(c->peers, r.profile.peer)) {
         refuse(out_answer, MAP_MESSAGE_NEVER, "its certificate is not for the host of its --peer");
-    } else if (map_has_node(node->map, number)) {
-        node_map_message_start(out_answer, MAP_MESSAGE_MAP);
-        map_print(node->map, out_answer);
+    } else if (map_has_node(c->map, number)) {
+        cluster_map_message_start(out_answer, MAP_MESSAGE_MAP);
+        map_print(c->map, out_answer);
     } else if (number != 0) {
         refuse(out_answer, MAP_MESSAGE_NEVER, "it " NODE_REMOVED);
-    } else if (r.is_volatile && node_store_lasts(node)) {
+    } else if (r.is_volatile && !c->disk->options.is_store_volatile) {
         refuse(out_answer, MAP_MESSAGE_NEVER, "with --store mem it could not take a copy");
-    } else if (map_free_number(node->map) == 0) {
+    } else if (map_free_number(c->map) == 0) {
         refuse(out_answer,
                MAP_MESSAGE_NEVER,
                "the cluster has as many nodes as it can; remove one");
-    } else if (is_address_in_use(node, r.profile.peer)) {
+    } else if (is_address_in_use(c, r.profile.peer)) {
         refuse(out_answer, MAP_MESSAGE_WAIT, "a running node has its peer address; give --peer");
-    } else if (!r.has_password || check_password(node, &r, out_answer)) {
-        node_keeper_apply(node, &r.profile);
+    } else if (!r.has_password || check_password(c, &r, out_answer)) {
+        cluster_keeper_apply(c, &r.profile);
     }
 }

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/units.h"
-#include "node/node_internal.h"
+#include "cluster/internal.h"
 #include "protocol/resp_writer.h"
 
 /* A rate is the mean over this many ticks, so it is exactly 0 that long after the last command. */
@@ -25,69 +25,69 @@ struct load {
     struct load_of_group groups[];
 };
 
-static uint64_t now_ms(const struct node *node)
+static uint64_t now_ms(const struct cluster *c)
 {
-    return env_now_us(node->env) / 1000;
+    return env_now_us(c->env) / 1000;
 }
 
-void node_load_create(struct node *node)
+void cluster_load_create(struct cluster *c)
 {
-    struct load *l = mem_alloc_zero(sizeof *l + node_groups(node) * sizeof l->groups[0]);
-    l->ticked_ms = now_ms(node);
+    struct load *l = mem_alloc_zero(sizeof *l + c->group_count * sizeof l->groups[0]);
+    l->ticked_ms = now_ms(c);
     for (unsigned i = 0; i < STEPS; i++) {
         l->step_ms[i] = NODE_MESSAGE_EVERY_MS;
     }
     for (uint32_t n = 0; n < LIMIT_NODES; n++) {
         buf_init(&l->reports[n], MIB);
     }
-    node->load = l;
+    c->load = l;
 }
 
-void node_load_destroy(struct node *node)
+void cluster_load_destroy(struct cluster *c)
 {
-    for (uint32_t n = 0; node->load != NULL && n < LIMIT_NODES; n++) {
-        buf_deinit(&node->load->reports[n]);
+    for (uint32_t n = 0; c->load != NULL && n < LIMIT_NODES; n++) {
+        buf_deinit(&c->load->reports[n]);
     }
-    mem_free(node->load);
+    mem_free(c->load);
 }
 
 /* ---- the reports of all nodes ---------------------------------------------------------------- */
 
-static struct load_report report_of(const struct node *node, uint32_t number)
+static struct load_report report_of(const struct cluster *c, uint32_t number)
 {
     struct load_report report = {0};
-    struct bytes body = buf_bytes(&node->load->reports[number - 1]);
-    enum status s = body.size > 0 ? load_report_read(body, node_groups(node), &report) : STATUS_OK;
-    ensure(s == STATUS_OK); /* node_load_receive has checked it. */
+    struct bytes body = buf_bytes(&c->load->reports[number - 1]);
+    enum status s = body.size > 0 ? load_report_read(body, c->group_count, &report) : STATUS_OK;
+    ensure(s == STATUS_OK); /* cluster_load_receive has checked it. */
     return report;
 }
 
-void node_load_forget(struct node *node, uint32_t number)
+void cluster_load_forget(struct cluster *c, uint32_t number)
 {
-    struct load_report report = report_of(node, number);
+    struct load_report report = report_of(c, number);
     uint32_t group = 0;
     struct group_load told;
     while (load_report_next_group(&report, &group, &told)) {
-        struct group_load *sum = &node->load->groups[group].sum;
+        struct group_load *sum = &c->load->groups[group].sum;
         sum->reads -= told.reads;
         sum->writes -= told.writes;
         sum->bytes -= told.bytes;
     }
-    buf_clear(&node->load->reports[number - 1], KIB);
+    buf_clear(&c->load->reports[number - 1], KIB);
 }
 
-enum status node_load_receive(struct node *node, uint32_t from, struct bytes body)
+enum status cluster_load_receive(struct cluster *c, uint32_t from, struct bytes body)
 {
     struct load_report report;
     uint32_t group = 0;
     struct group_load told;
-    if (load_report_read(body, node_groups(node), &report) != STATUS_OK) {
+    if (load_report_read(body, c->group_count, &report) != STATUS_OK) {
         return STATUS_MALFORMED;
     }
-    node_load_forget(node, from);
-    buf_append_bytes(&node->load->reports[from - 1], body);
+    cluster_load_forget(c, from);
+    buf_append_bytes(&c->load->reports[from - 1], body);
     while (load_report_next_group(&report, &group, &told)) {
-        struct group_load *sum = &node->load->groups[group].sum;
+        struct group_load *sum = &c->load->groups[group].sum;
         sum->reads += told.reads;
         sum->writes += told.writes;
         sum->bytes += told.bytes;
@@ -95,22 +95,24 @@ enum status node_load_receive(struct node *node, uint32_t from, struct bytes bod
     return STATUS_OK;
 }
 
-struct group_load node_group_load(const struct node *node, uint32_t group)
+struct group_load cluster_group_load(const struct cluster *c, uint32_t group)
 {
-    ensure(group < node_groups(node));
-    return node->load->groups[group].sum;
+    ensure(group < c->group_count);
+    return c->load->groups[group].sum;
 }
 
 /* This node's keys come from its table, so that a client sees its own commands at once. */
-void node_write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *reply)
+void cluster_load_write_hot_keys(const struct cluster *c,
+                                 uint64_t count,
+                                 uint8_t resp,
+                                 struct buf *reply)
 {
-    const struct node *node = owner;
-    uint32_t last = peers_last(node->peers);
+    uint32_t last = peers_last(c->peers);
     struct hot_key *keys = mem_alloc(((size_t)last + 1) * LIMIT_HOT_KEYS * sizeof keys[0]);
-    size_t found = hot_keys_top(&node->server.hot_keys, now_ms(node), keys);
+    size_t found = hot_keys_top(&c->server->hot_keys, now_ms(c), keys);
     for (uint32_t n = 1; n <= last; n++) {
-        struct load_report report = report_of(node, n);
-        while (n != node->identity.number && load_report_next_key(&report, &keys[found])) {
+        struct load_report report = report_of(c, n);
+        while (n != c->identity.number && load_report_next_key(&report, &keys[found])) {
             found++;
         }
     }
@@ -118,7 +120,7 @@ void node_write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *
     found = found < count ? found : (size_t)count;
     resp_write_array(reply, found);
     for (size_t i = 0; i < found; i++) {
-        hot_keys_write(reply, resp, &keys[i], router_group_of_slot(node->router, keys[i].slot));
+        hot_keys_write(reply, resp, &keys[i], router_group_of_slot(c->router, keys[i].slot));
     }
     mem_free(keys);
 }
@@ -149,14 +151,14 @@ static struct group_load rates_of(const struct load *l, uint32_t group)
 }
 
 /* The metadata group serves the nodes and not their clients, so it is left out. */
-static void measure(struct node *node, struct buf *report)
+static void measure(struct cluster *c, struct buf *report)
 {
-    struct load *l = node->load;
-    uint64_t now = now_ms(node);
+    struct load *l = c->load;
+    uint64_t now = now_ms(c);
     l->step_ms[l->step] = now > l->ticked_ms ? now - l->ticked_ms : 1;
     l->ticked_ms = now;
-    for (uint32_t g = NODE_GROUP_METADATA + 1; g < node_groups(node); g++) {
-        struct shard *shard = node->groups[g].shard;
+    for (uint32_t g = NODE_GROUP_METADATA + 1; g < c->group_count; g++) {
+        struct shard *shard = c->groups[g].shard;
         l->groups[g].steps[l->step] =
             shard != NULL ? shard_take_load(shard) : (struct shard_load){0};
         struct group_load rates = rates_of(l, g);
@@ -167,40 +169,40 @@ static void measure(struct node *node, struct buf *report)
     l->step = (l->step + 1) % STEPS;
 }
 
-static void add_keys(struct node *node, struct buf *report)
+static void add_keys(struct cluster *c, struct buf *report)
 {
     struct hot_key keys[LIMIT_HOT_KEYS];
-    hot_keys_tick(&node->server.hot_keys, now_ms(node));
-    size_t count = hot_keys_top(&node->server.hot_keys, now_ms(node), keys);
+    hot_keys_tick(&c->server->hot_keys, now_ms(c));
+    size_t count = hot_keys_top(&c->server->hot_keys, now_ms(c), keys);
     for (size_t i = 0; i < count; i++) {
         load_report_add_key(report, &keys[i]);
     }
 }
 
 /* An empty report is sent too, so one that finds no room is made up for by the next. */
-static void tell(struct node *node, struct bytes report)
+static void tell(struct cluster *c, struct bytes report)
 {
     static const uint8_t head[MAP_MESSAGE_HEAD_BYTES] = {MESSAGE_MAP, MAP_MESSAGE_LOAD};
     const struct bytes parts[] = {bytes_of(head, sizeof head), report};
-    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
-        if (peers_is_connected(node->peers, n)) {
-            (void)peers_send(node->peers, n, PEER_URGENT, parts, 2);
+    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
+        if (peers_is_connected(c->peers, n)) {
+            (void)peers_send(c->peers, n, PEER_URGENT, parts, 2);
         }
     }
 }
 
-void node_load_tick(struct node *node)
+void cluster_load_tick(struct cluster *c)
 {
     struct buf report;
     buf_init(&report, MIB);
     load_report_start(&report);
-    measure(node, &report);
-    add_keys(node, &report);
-    enum status s = node_load_receive(node, node->identity.number, buf_bytes(&report));
+    measure(c, &report);
+    add_keys(c, &report);
+    enum status s = cluster_load_receive(c, c->identity.number, buf_bytes(&report));
     ensure(s == STATUS_OK);
     /* Without a map, other nodes may be of builds that do not know the message. */
-    if (node->map->epoch > 0) {
-        tell(node, buf_bytes(&report));
+    if (c->map->epoch > 0) {
+        tell(c, buf_bytes(&report));
     }
     buf_deinit(&report);
 }

@@ -11,8 +11,8 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "cluster/internal.h"
 #include "cluster/members.h"
-#include "node/node_internal.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
 #include "protocol/resp_reply.h"
@@ -21,55 +21,43 @@
 #define LOSSES_FREE 3u
 #define LOSSES_COUNTED_MAX (LOSSES_FREE + 6u)
 
-static void run(struct node *node);
+static void run(struct cluster *c);
 
-void node_keeper_init(struct node *node)
+void cluster_keeper_init(struct cluster *c)
 {
-    router_stream_init(&node->keeper.stream);
-    buf_init(&node->keeper.reply, SIZE_MAX / 2);
-    for (uint32_t n = 0; n < LIMIT_NODES; n++) {
-        buf_init(&node->presences[n].progress, MIB);
-    }
-}
-
-void node_keeper_deinit(struct node *node)
-{
-    map_destroy(node->keeper.draft);
-    buf_deinit(&node->keeper.reply);
-    for (uint32_t n = 0; n < LIMIT_NODES; n++) {
-        buf_deinit(&node->presences[n].progress);
-    }
+    router_stream_init(&c->keeper.stream);
+    buf_init(&c->keeper.reply, SIZE_MAX / 2);
 }
 
 /* Most of the time nothing changes, so the map is copied only for the first change. */
-static struct map *draft(struct node *node)
+static struct map *draft(struct cluster *c)
 {
-    if (node->keeper.draft == NULL) {
-        node->keeper.draft = map_draft(node->map);
+    if (c->keeper.draft == NULL) {
+        c->keeper.draft = map_draft(c->map);
     }
-    return node->keeper.draft;
+    return c->keeper.draft;
 }
 
 /* ---- what any node reports ------------------------------------------------------------------- */
 
-static void report_nodes(struct node *node)
+static void report_nodes(struct cluster *c)
 {
-    struct keeper *k = &node->keeper;
-    uint32_t self = node->identity.number;
-    if (!map_is_same_profile(&map_node(node->map, self)->profile, &node->profile)) {
-        map_node(draft(node), self)->profile = node->profile;
+    struct keeper *k = &c->keeper;
+    uint32_t self = c->identity.number;
+    if (!map_is_same_profile(&map_node(c->map, self)->profile, &c->profile)) {
+        map_node(draft(c), self)->profile = c->profile;
     }
     for (; k->applicant_count > 0; k->applicant_count--) {
         const struct map_profile *profile = &k->applicants[k->applicant_count - 1];
-        if (map_find_id(node->map, profile->id) == 0) {
-            (void)map_join(draft(node), profile);
+        if (map_find_id(c->map, profile->id) == 0) {
+            (void)map_join(draft(c), profile);
         }
     }
 }
 
-void node_keeper_apply(struct node *node, const struct map_profile *profile)
+void cluster_keeper_apply(struct cluster *c, const struct map_profile *profile)
 {
-    struct keeper *k = &node->keeper;
+    struct keeper *k = &c->keeper;
     uint32_t at = 0;
     while (at < k->applicant_count &&
            memcmp(k->applicants[at].id, profile->id, MAP_ID_BYTES) != 0) {
@@ -78,7 +66,7 @@ void node_keeper_apply(struct node *node, const struct map_profile *profile)
     if (at == k->applicant_count && at < PEER_GUESTS_MAX) {
         k->applicants[k->applicant_count++] = *profile;
     }
-    run(node);
+    run(c);
 }
 
 /* ---- what a group's leader reports ----------------------------------------------------------- */
@@ -102,10 +90,10 @@ static enum member_condition condition_of(void *ctx, uint64_t id)
     return replica_condition(ctx, id);
 }
 
-static void report_group(struct node *node, uint32_t group)
+static void report_group(struct cluster *c, uint32_t group)
 {
-    struct replica *r = node->groups[group].replica;
-    const struct map_group *row = &node->map->groups[group];
+    struct replica *r = c->groups[group].replica;
+    const struct map_group *row = &c->map->groups[group];
     struct engine_config config;
     if (r == NULL || !replica_is_settled(r) || !replica_settled_config(r, &config)) {
         return;
@@ -113,21 +101,21 @@ static void report_group(struct node *node, uint32_t group)
     struct map_group seen = *row;
     node_members_observe(&config, condition_of, r, &seen);
     if (!map_is_same_group(&seen, row) && seen.count > 0 &&
-        (seen.count == row->count || still_leads(&node->seats[group], r))) {
-        draft(node)->groups[group] = seen;
+        (seen.count == row->count || still_leads(&c->seats[group], r))) {
+        draft(c)->groups[group] = seen;
     }
 }
 
 /* ---- what the metadata's leader reports ------------------------------------------------------ */
 
-static bool is_present(const struct node *node, uint32_t number)
+static bool is_present(const struct cluster *c, uint32_t number)
 {
-    uint64_t heard_us = peers_heard_us(node->peers, number);
-    return number == node->identity.number ||
-           (heard_us > 0 && env_now_us(node->env) <= heard_us + (uint64_t)NODE_PRESENT_MS * 1000);
+    uint64_t heard_us = peers_heard_us(c->peers, number);
+    return number == c->identity.number ||
+           (heard_us > 0 && env_now_us(c->env) <= heard_us + (uint64_t)NODE_PRESENT_MS * 1000);
 }
 
-bool node_is_dismissed(const struct map *map, uint32_t number)
+bool cluster_is_dismissed(const struct map *map, uint32_t number)
 {
     return map_node(map, number)->state == MAP_REMOVING && map_count_replicas(map, number) == 0;
 }
@@ -136,77 +124,76 @@ bool node_is_dismissed(const struct map *map, uint32_t number)
  * Time is counted in ticks, and only while there is a leader. So a node that has stood still, or
  * was cut off itself, does not take the others for dead when it comes back.
  */
-static void count_absences(struct node *node)
+static void count_absences(struct cluster *c)
 {
-    bool has_leader = router_leader_of(node->router, NODE_GROUP_METADATA) != 0;
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        struct presence *p = &node->presences[n - 1];
-        if (is_present(node, n)) {
+    bool has_leader = router_leader_of(c->router, NODE_GROUP_METADATA) != 0;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        struct presence *p = &c->presences[n - 1];
+        if (is_present(c, n)) {
             p->absent_ms = 0;
-        } else if (has_leader && p->absent_ms < node->options.down_out_ms) {
+        } else if (has_leader && p->absent_ms < c->options.down_out_ms) {
             p->absent_ms += NODE_MEMBERS_MS;
         }
-        p->emptied_ms = node_is_dismissed(node->map, n) ? p->emptied_ms + NODE_MEMBERS_MS : 0;
+        p->emptied_ms = cluster_is_dismissed(c->map, n) ? p->emptied_ms + NODE_MEMBERS_MS : 0;
     }
 }
 
 /* A new leader may have counted for less time than the last one, so only presence improves it. */
-static enum map_health health_of(const struct node *node, uint32_t number)
+static enum map_health health_of(const struct cluster *c, uint32_t number)
 {
-    uint32_t absent_ms = node->presences[number - 1].absent_ms;
-    enum map_health health = map_node(node->map, number)->health;
-    if (is_present(node, number)) {
+    uint32_t absent_ms = c->presences[number - 1].absent_ms;
+    enum map_health health = map_node(c->map, number)->health;
+    if (is_present(c, number)) {
         return MAP_UP;
     }
-    if (absent_ms >= node->options.down_out_ms) {
+    if (absent_ms >= c->options.down_out_ms) {
         return MAP_OUT;
     }
-    return health == MAP_UP && absent_ms >= node->options.down_ms ? MAP_DOWN : health;
+    return health == MAP_UP && absent_ms >= c->options.down_ms ? MAP_DOWN : health;
 }
 
 /* A full disk is put in the map only if it holds up a copy, because each new map takes space. */
-static bool has_no_room(const struct node *node, uint32_t number)
+static bool has_no_room(const struct cluster *c, uint32_t number)
 {
-    if (!node_is_disk_full(node, number)) {
+    if (!cluster_is_disk_full(c, number)) {
         return false;
     }
-    bool is_held_up = map_node(node->map, number)->is_full;
-    for (uint32_t g = 0; g < node_groups(node) && !is_held_up; g++) {
-        const struct map_replica *r = map_replica(node->map, g, number);
+    bool is_held_up = map_node(c->map, number)->is_full;
+    for (uint32_t g = 0; g < c->group_count && !is_held_up; g++) {
+        const struct map_replica *r = map_replica(c->map, g, number);
         is_held_up = r != NULL && r->role == MAP_NONE && r->wish != MAP_NONE;
     }
     return is_held_up;
 }
 
 /* A removed node answers the commands that it has accepted, so it is cut off only afterwards. */
-static void report_health(struct node *node)
+static void report_health(struct cluster *c)
 {
     bool is_closing = false;
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        const struct map_node *row = map_node(node->map, n);
-        bool has_left =
-            !is_present(node, n) || node->presences[n - 1].emptied_ms >= NODE_FAREWELL_MS;
-        if (has_left && node_is_dismissed(node->map, n)) {
-            map_node(draft(node), n)->state = MAP_CLOSING;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        const struct map_node *row = map_node(c->map, n);
+        bool has_left = !is_present(c, n) || c->presences[n - 1].emptied_ms >= NODE_FAREWELL_MS;
+        if (has_left && cluster_is_dismissed(c->map, n)) {
+            map_node(draft(c), n)->state = MAP_CLOSING;
         } else if (row->state == MAP_CLOSING && !is_closing) {
             is_closing = true;
-            if (txn_close_node(node->txn, n, map_start_ceiling(row))) {
-                map_node(draft(node), n)->state = MAP_GONE;
+            if (txn_close_node(c->txn, n, map_start_ceiling(row))) {
+                map_node(draft(c), n)->state = MAP_GONE;
             }
-        } else if (row->state < MAP_CLOSING && health_of(node, n) != row->health) {
-            map_node(draft(node), n)->health = health_of(node, n);
-        } else if (row->state < MAP_CLOSING && has_no_room(node, n) != row->is_full) {
-            map_node(draft(node), n)->is_full = !row->is_full;
+        } else if (row->state < MAP_CLOSING && health_of(c, n) != row->health) {
+            map_node(draft(c), n)->health = health_of(c, n);
+        } else if (row->state < MAP_CLOSING && has_no_room(c, n) != row->is_full) {
+            map_node(draft(c), n)->is_full = !row->is_full;
         }
     }
 }
 
 /* Every proposer runs the planner, but one step may allow the next, and a new build plan better. */
-static void replan(struct node *node)
+static void replan(struct cluster *c)
 {
-    struct keeper *k = &node->keeper;
-    if (k->draft == NULL && k->epoch_planned != node->map->epoch && !planner_run(draft(node))) {
-        k->epoch_planned = node->map->epoch;
+    struct keeper *k = &c->keeper;
+    if (k->draft == NULL && k->epoch_planned != c->map->epoch && !planner_run(draft(c))) {
+        k->epoch_planned = c->map->epoch;
         map_destroy(k->draft);
         k->draft = NULL;
     }
@@ -215,47 +202,47 @@ static void replan(struct node *node)
 /* ---- proposing ------------------------------------------------------------------------------- */
 
 /* Each proposal is a whole map in the log, so many leaders must not all try again at once. */
-static void note_loss(struct node *node)
+static void note_loss(struct cluster *c)
 {
-    struct keeper *k = &node->keeper;
+    struct keeper *k = &c->keeper;
     k->losses += k->losses < LOSSES_COUNTED_MAX ? 1 : 0;
     if (k->losses > LOSSES_FREE) {
-        k->pause_ticks = (uint32_t)(env_random(node->env) % (1u << (k->losses - LOSSES_FREE)));
+        k->pause_ticks = (uint32_t)(env_random(c->env) % (1u << (k->losses - LOSSES_FREE)));
     }
 }
 
 static void on_done(struct router_request *request)
 {
-    struct node *node = container_of(request, struct node, keeper.request);
-    struct keeper *k = &node->keeper;
+    struct cluster *c = container_of(request, struct cluster, keeper.request);
+    struct keeper *k = &c->keeper;
     struct map *proposed = k->draft;
     struct bytes reply = buf_bytes(&k->reply);
     struct resp_value value = {.type = RESP_TYPE_ERROR};
-    uint32_t epoch = node->map->epoch;
+    uint32_t epoch = c->map->epoch;
     k->draft = NULL;
     k->is_under_way = false;
     if (resp_value_read(&reply, &value) != STATUS_OK || value.type == RESP_TYPE_ERROR) {
         k->applied_read = 0;
     } else if (value.type == RESP_TYPE_SIMPLE && proposed != NULL) {
-        node_map_adopt(node, proposed);
+        cluster_map_adopt(c, proposed);
         proposed = NULL;
         k->losses = 0;
     } else {
-        node_map_stored(node, value.text);
+        cluster_map_stored(c, value.text);
         if (proposed != NULL) {
-            note_loss(node);
+            note_loss(c);
         }
     }
     map_destroy(proposed);
-    if (node->map->epoch > epoch) {
-        run(node);
+    if (c->map->epoch > epoch) {
+        run(c);
     }
 }
 
 /* Proposes the draft, or without one reads the stored map. */
-static void submit(struct node *node)
+static void submit(struct cluster *c)
 {
-    struct keeper *k = &node->keeper;
+    struct keeper *k = &c->keeper;
     const struct command *command =
         command_by_id(k->draft != NULL ? COMMAND_ID_MAPSWAP : COMMAND_ID_GET);
     struct buf text;
@@ -276,58 +263,52 @@ static void submit(struct node *node)
         .reply = &k->reply,
         .done = on_done,
     };
-    router_submit_to_group(node->router, NODE_GROUP_METADATA, &k->request);
+    router_submit_to_group(c->router, NODE_GROUP_METADATA, &k->request);
     buf_deinit(&text);
 }
 
 /* A proposer may die before it tells anybody, so the leader reads the map after each entry. */
-static void run(struct node *node)
+static void run(struct cluster *c)
 {
-    struct keeper *k = &node->keeper;
-    if (k->is_under_way || node->level < LEVEL_MAP || node->state != NODE_STATE_RUNNING ||
-        node->env->is_halted) {
+    struct keeper *k = &c->keeper;
+    if (k->is_under_way || c->level < LEVEL_MAP || c->state != NODE_STATE_RUNNING ||
+        c->env->is_halted) {
         return;
     }
-    const struct replica *metadata = node->groups[NODE_GROUP_METADATA].replica;
+    const struct replica *metadata = c->groups[NODE_GROUP_METADATA].replica;
     bool leads = metadata != NULL && replica_is_settled(metadata);
     if (k->pause_ticks > 0 && !leads) {
         return;
     }
-    report_nodes(node);
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        report_group(node, g);
+    report_nodes(c);
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        report_group(c, g);
     }
     if (leads) {
-        report_health(node);
-        replan(node);
-        k->draft = k->draft != NULL ? k->draft : node_spread(node);
+        report_health(c);
+        replan(c);
+        k->draft = k->draft != NULL ? k->draft : cluster_spread(c);
     } else {
-        node->spread = (struct spread){0};
+        c->spread = (struct spread){0};
     }
     if (k->draft != NULL) {
-        submit(node);
+        submit(c);
     } else if (leads && k->applied_read != replica_applied(metadata)) {
         k->applied_read = replica_applied(metadata);
-        submit(node);
+        submit(c);
     } else {
         k->losses = 0;
     }
 }
 
-bool node_is_proposing(const struct node *node)
+void cluster_keeper_tick(struct cluster *c)
 {
-    return node->keeper.is_under_way && node->keeper.draft != NULL;
-}
-
-void node_keeper_tick(struct node *node)
-{
-    const struct map *durable = node->identity.map;
-    node->keeper.pause_ticks -= node->keeper.pause_ticks > 0 ? 1 : 0;
-    count_absences(node);
-    run(node);
-    if (durable != NULL && node_is_dismissed(durable, node->identity.number) &&
-        node->options.stop_wanted != NULL) {
-        env_log(node->env, ENV_LEVEL_INFO, "this node " NODE_REMOVED);
-        node->is_stop_wanted = true;
+    const struct map *durable = c->identity.map;
+    c->keeper.pause_ticks -= c->keeper.pause_ticks > 0 ? 1 : 0;
+    count_absences(c);
+    run(c);
+    if (durable != NULL && cluster_is_dismissed(durable, c->identity.number) &&
+        c->options.want_stop(c->options.owner)) {
+        env_log(c->env, ENV_LEVEL_INFO, "this node " NODE_REMOVED);
     }
 }

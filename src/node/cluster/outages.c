@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "node/node_internal.h"
+#include "cluster/internal.h"
 
 /* A list of nodes ends with this if it is too long. */
 #define LIST_CUT ",..."
@@ -13,18 +13,18 @@
 /* ---- peers ----------------------------------------------------------------------------------- */
 
 /* A connection that is replaced between two ticks is no news, unless the process is another. */
-static void log_peer(struct node *node, uint32_t number)
+static void log_peer(struct cluster *c, uint32_t number)
 {
-    struct presence *p = &node->presences[number - 1];
-    const struct map_node *row = map_node(node->map, number);
-    if (!map_has_node(node->map, number)) {
+    struct presence *p = &c->presences[number - 1];
+    const struct map_node *row = map_node(c->map, number);
+    if (!map_has_node(c->map, number)) {
         p->start_logged = 0;
         p->is_missed = false;
         return;
     }
     if (p->start_logged != 0 && p->start_logged != p->start_number) {
         p->is_missed = true;
-        env_log(node->env,
+        env_log(c->env,
                 p->has_stopped ? ENV_LEVEL_INFO : ENV_LEVEL_WARNING,
                 "%s node=%" PRIu32 " peer=%s",
                 p->has_stopped ? "peer_stopped" : "peer_lost",
@@ -33,7 +33,7 @@ static void log_peer(struct node *node, uint32_t number)
     }
     if (p->is_missed && p->start_number != 0) {
         p->is_missed = false;
-        env_log(node->env,
+        env_log(c->env,
                 ENV_LEVEL_INFO,
                 "peer_regained node=%" PRIu32 " peer=%s",
                 number,
@@ -43,10 +43,10 @@ static void log_peer(struct node *node, uint32_t number)
     p->has_stopped = false;
 }
 
-static void count_silence(struct node *node, uint32_t number)
+static void count_silence(struct cluster *c, uint32_t number)
 {
-    struct presence *p = &node->presences[number - 1];
-    uint64_t heard_us = peers_heard_us(node->peers, number);
+    struct presence *p = &c->presences[number - 1];
+    uint64_t heard_us = peers_heard_us(c->peers, number);
     if (heard_us > p->heard_us) {
         p->heard_us = heard_us;
         p->silent_ms = 0;
@@ -57,44 +57,42 @@ static void count_silence(struct node *node, uint32_t number)
 
 /* ---- majorities ------------------------------------------------------------------------------ */
 
-static bool is_silent(const struct node *node, uint32_t number)
+static bool is_silent(const struct cluster *c, uint32_t number)
 {
-    return map_has_node(node->map, number) &&
-           node->presences[number - 1].silent_ms >= NODE_PRESENT_MS;
+    return map_has_node(c->map, number) && c->presences[number - 1].silent_ms >= NODE_PRESENT_MS;
 }
 
-static bool lacks_majority(const struct node *node, uint32_t group)
+static bool lacks_majority(const struct cluster *c, uint32_t group)
 {
-    const struct map_group *row = &node->map->groups[group];
+    const struct map_group *row = &c->map->groups[group];
     uint32_t silent = 0;
     for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        silent += r->role == MAP_VOTER && is_silent(node, r->node) ? 1 : 0;
+        silent += r->role == MAP_VOTER && is_silent(c, r->node) ? 1 : 0;
     }
     return silent > 0 && 2 * silent >= map_count_voters(row);
 }
 
-uint32_t node_groups_lost(const struct node *node)
+uint32_t cluster_groups_lost(const struct cluster *c)
 {
     uint32_t count = 0;
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        count += lacks_majority(node, g) ? 1 : 0;
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        count += lacks_majority(c, g) ? 1 : 0;
     }
     return count;
 }
 
-static bool is_missing(const struct node *node, uint32_t number)
+static bool is_missing(const struct cluster *c, uint32_t number)
 {
-    return is_silent(node, number) ||
-           (map_has_node(node->map, number) && number != node->identity.number &&
-            !peers_is_connected(node->peers, number));
+    return is_silent(c, number) || (map_has_node(c->map, number) && number != c->identity.number &&
+                                    !peers_is_connected(c->peers, number));
 }
 
-static void list_missing(const struct node *node, char out_list[NODE_REASON_BYTES])
+static void list_missing(const struct cluster *c, char out_list[NODE_REASON_BYTES])
 {
     size_t size = 0;
     out_list[0] = '\0';
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        if (!is_missing(node, n)) {
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (!is_missing(c, n)) {
             continue;
         }
         if (size + sizeof ",256" LIST_CUT > NODE_REASON_BYTES) {
@@ -106,43 +104,42 @@ static void list_missing(const struct node *node, char out_list[NODE_REASON_BYTE
     }
 }
 
-static void log_majorities(struct node *node)
+static void log_majorities(struct cluster *c)
 {
-    uint32_t lost = node_groups_lost(node);
-    if (lost > 0 && !node->has_lost_majority) {
-        env_log(node->env,
+    uint32_t lost = cluster_groups_lost(c);
+    if (lost > 0 && !c->has_lost_majority) {
+        env_log(c->env,
                 ENV_LEVEL_WARNING,
                 "majority_lost groups=%" PRIu32 "/%" PRIu32 " missing_nodes=%s",
                 lost,
-                node_groups(node),
-                node->missing);
-    } else if (lost == 0 && node->has_lost_majority) {
-        env_log(node->env, ENV_LEVEL_INFO, "majority_regained");
+                c->group_count,
+                c->missing);
+    } else if (lost == 0 && c->has_lost_majority) {
+        env_log(c->env, ENV_LEVEL_INFO, "majority_regained");
     }
-    node->has_lost_majority = lost > 0;
+    c->has_lost_majority = lost > 0;
 }
 
-void node_outages_tick(struct node *node)
+void cluster_outages_tick(struct cluster *c)
 {
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        if (n != node->identity.number) {
-            log_peer(node, n);
-            count_silence(node, n);
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (n != c->identity.number) {
+            log_peer(c, n);
+            count_silence(c, n);
         }
     }
-    list_missing(node, node->missing);
-    log_majorities(node);
-    server_set_missing(&node->server,
-                       lacks_majority(node, NODE_GROUP_METADATA) ? node->missing : NULL);
+    list_missing(c, c->missing);
+    log_majorities(c);
+    server_set_missing(c->server, lacks_majority(c, NODE_GROUP_METADATA) ? c->missing : NULL);
 }
 
 /* ---- leaders --------------------------------------------------------------------------------- */
 
-void node_outages_note_leader(struct node *node, uint32_t group, uint32_t leader, uint64_t term)
+void cluster_outages_note_leader(struct cluster *c, uint32_t group, uint32_t leader, uint64_t term)
 {
-    if (term > node->seats[group].term_logged) {
-        node->seats[group].term_logged = term;
-        env_log(node->env,
+    if (term > c->seats[group].term_logged) {
+        c->seats[group].term_logged = term;
+        env_log(c->env,
                 ENV_LEVEL_INFO,
                 "leader_elected group=%" PRIu32 " node=%" PRIu32 " term=%" PRIu64,
                 group,

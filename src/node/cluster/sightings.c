@@ -11,57 +11,55 @@
  * sightings, and so a node that has caught up knows as much as the one that has filled it.
  */
 #include "base/assert.h"
-#include "node/node_internal.h"
+#include "cluster/internal.h"
 
-#define SIGHTINGS_BYTES_MAX (LINEAGE_MESSAGE_HEAD_BYTES + LIMIT_NODES * SIGHTING_BYTES)
-
-static struct sighting own_sighting(const struct node *node)
+static struct sighting own_sighting(const struct cluster *c)
 {
     return (struct sighting){
-        .replica_epoch = node->identity.replica_epoch,
-        .start_number = node->identity.start_number,
-        .stamp = node_stamp(node),
-        .batch = log_batch_reached(&node->log),
+        .replica_epoch = c->identity.replica_epoch,
+        .start_number = c->identity.start_number,
+        .stamp = cluster_stamp(c),
+        .batch = log_batch_reached(c->log),
     };
 }
 
-static const struct sighting *first_hand(const struct node *node, uint32_t number)
+static const struct sighting *first_hand(const struct cluster *c, uint32_t number)
 {
-    return &node->presences[number - 1].sightings[SIGHTING_FIRST_HAND];
+    return &c->presences[number - 1].sightings[SIGHTING_FIRST_HAND];
 }
 
-struct sighting node_sighting(const struct node *node, uint32_t number)
+struct sighting cluster_sighting(const struct cluster *c, uint32_t number)
 {
-    return number == node->identity.number ? own_sighting(node) : *first_hand(node, number);
+    return number == c->identity.number ? own_sighting(c) : *first_hand(c, number);
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-void node_lineage_send(struct node *node,
-                       uint32_t number,
-                       enum lineage_message type,
-                       struct bytes sightings)
+void cluster_lineage_send(struct cluster *c,
+                          uint32_t number,
+                          enum lineage_message type,
+                          struct bytes sightings)
 {
     const uint8_t head[LINEAGE_MESSAGE_HEAD_BYTES] = {MESSAGE_LINEAGE, (uint8_t)type};
     struct bytes parts[] = {bytes_of(head, sizeof head), sightings};
-    if (sightings.size > 0 && node_level_newest(node) >= LEVEL_LINEAGE &&
-        peers_level(node->peers, number) >= LEVEL_LINEAGE &&
-        !peers_send(node->peers, number, PEER_URGENT, parts, 2)) {
+    if (sightings.size > 0 && c->options.level_newest >= LEVEL_LINEAGE &&
+        peers_level(c->peers, number) >= LEVEL_LINEAGE &&
+        !peers_send(c->peers, number, PEER_URGENT, parts, 2)) {
         reached("node: sightings dropped"); /* Later ones supersede them. */
     }
 }
 
-static struct buf *begin_list(struct node *node)
+static struct buf *begin_list(struct cluster *c)
 {
-    buf_clear(&node->sightings.scratch, SIGHTINGS_BYTES_MAX);
-    return &node->sightings.scratch;
+    buf_clear(&c->sightings.scratch, SIGHTINGS_BYTES_MAX);
+    return &c->sightings.scratch;
 }
 
-static struct bytes list_known(struct node *node, enum sighting_source source, bool is_all)
+static struct bytes list_known(struct cluster *c, enum sighting_source source, bool is_all)
 {
-    struct buf *list = begin_list(node);
-    for (uint32_t n = 1; n <= node->sightings.last; n++) {
-        const struct presence *p = &node->presences[n - 1];
+    struct buf *list = begin_list(c);
+    for (uint32_t n = 1; n <= c->sightings.last; n++) {
+        const struct presence *p = &c->presences[n - 1];
         if (p->sightings[source].start_number > 0 && (is_all || p->is_unlogged[source])) {
             sighting_append(list, n, &p->sightings[source]);
         }
@@ -69,115 +67,115 @@ static struct bytes list_known(struct node *node, enum sighting_source source, b
     return buf_bytes(list);
 }
 
-static void pass_on(struct node *node, uint32_t subject)
+static void pass_on(struct cluster *c, uint32_t subject)
 {
-    struct buf *list = begin_list(node);
-    sighting_append(list, subject, first_hand(node, subject));
-    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
+    struct buf *list = begin_list(c);
+    sighting_append(list, subject, first_hand(c, subject));
+    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
         if (n != subject) {
-            node_lineage_send(node, n, LINEAGE_MESSAGE_SIGHTINGS, buf_bytes(list));
+            cluster_lineage_send(c, n, LINEAGE_MESSAGE_SIGHTINGS, buf_bytes(list));
         }
     }
 }
 
 /* Below LEVEL_LINEAGE the directory would forget this start, so nobody may remember it. */
-static void tell(struct node *node, uint32_t number)
+static void tell(struct cluster *c, uint32_t number)
 {
-    struct presence *p = &node->presences[number - 1];
-    struct sighting own = own_sighting(node);
-    if (node->identity.level < LEVEL_LINEAGE || p->batch_untold > own.batch) {
+    struct presence *p = &c->presences[number - 1];
+    struct sighting own = own_sighting(c);
+    if (c->identity.level < LEVEL_LINEAGE || p->batch_untold > own.batch) {
         return;
     }
     p->batch_untold = own.batch + 1;
-    struct buf *list = begin_list(node);
-    sighting_append(list, node->identity.number, &own);
-    node_lineage_send(node, number, LINEAGE_MESSAGE_SIGHTINGS, buf_bytes(list));
+    struct buf *list = begin_list(c);
+    sighting_append(list, c->identity.number, &own);
+    cluster_lineage_send(c, number, LINEAGE_MESSAGE_SIGHTINGS, buf_bytes(list));
 }
 
-void node_sightings_tell(struct node *node)
+void cluster_sightings_tell(struct cluster *c)
 {
-    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
-        if (node->presences[n - 1].batch_untold <= log_batch_reached(&node->log) &&
-            (peers_queued_bytes(node->peers, n, PEER_LOG) > 0 ||
-             peers_queued_bytes(node->peers, n, PEER_URGENT) > 0)) {
-            tell(node, n);
+    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
+        if (c->presences[n - 1].batch_untold <= log_batch_reached(c->log) &&
+            (peers_queued_bytes(c->peers, n, PEER_LOG) > 0 ||
+             peers_queued_bytes(c->peers, n, PEER_URGENT) > 0)) {
+            tell(c, n);
         }
     }
 }
 
-void node_sightings_connected(struct node *node, uint32_t number)
+void cluster_sightings_connected(struct cluster *c, uint32_t number)
 {
-    node->presences[number - 1].batch_untold = 0;
-    tell(node, number);
+    c->presences[number - 1].batch_untold = 0;
+    tell(c, number);
     for (enum sighting_source source = 0; source < SIGHTING_SOURCE_COUNT; source++) {
-        node_lineage_send(node, number, LINEAGE_MESSAGE_SIGHTINGS, list_known(node, source, true));
+        cluster_lineage_send(c, number, LINEAGE_MESSAGE_SIGHTINGS, list_known(c, source, true));
     }
 }
 
-void node_sightings_disconnected(struct node *node, uint32_t number)
+void cluster_sightings_disconnected(struct cluster *c, uint32_t number)
 {
-    if (first_hand(node, number)->start_number > 0) {
-        node->sightings.is_due = node->sightings.has_unlogged;
-        pass_on(node, number);
+    if (first_hand(c, number)->start_number > 0) {
+        c->sightings.is_due = c->sightings.has_unlogged;
+        pass_on(c, number);
     }
 }
 
 /* ---- learning -------------------------------------------------------------------------------- */
 
-static void set_sighting(struct node *node,
+static void set_sighting(struct cluster *c,
                          uint32_t number,
                          enum sighting_source source,
                          const struct sighting *s)
 {
-    node->presences[number - 1].sightings[source] = *s;
-    node->sightings.last = number > node->sightings.last ? number : node->sightings.last;
+    c->presences[number - 1].sightings[source] = *s;
+    c->sightings.last = number > c->sightings.last ? number : c->sightings.last;
 }
 
-static void record(struct node *node,
+static void record(struct cluster *c,
                    uint32_t number,
                    enum sighting_source source,
                    const struct sighting *s)
 {
-    struct presence *p = &node->presences[number - 1];
-    node->sightings.is_due = node->sightings.is_due || s->stamp != p->sightings[source].stamp;
-    node->sightings.has_unlogged = true;
+    struct presence *p = &c->presences[number - 1];
+    c->sightings.is_due = c->sightings.is_due || s->stamp != p->sightings[source].stamp;
+    c->sightings.has_unlogged = true;
     p->is_unlogged[source] = true;
-    set_sighting(node, number, source, s);
+    set_sighting(c, number, source, s);
 }
 
 /*
  * Hearsay counts against a connected process only if it is of an earlier time. A later start is of
  * a twin, or of a successor that this node will hear itself (COPY-5).
  */
-static void learn_by_hearsay(struct node *node, uint32_t number, const struct sighting *s)
+static void learn_by_hearsay(struct cluster *c, uint32_t number, const struct sighting *s)
 {
-    const struct peer_hello *hello = peers_hello(node->peers, number);
+    const struct peer_hello *hello = peers_hello(c->peers, number);
     struct lineage_note note;
     if (hello == NULL) {
-        if (sighting_is_later(s, &node->presences[number - 1].sightings[SIGHTING_HEARSAY])) {
-            record(node, number, SIGHTING_HEARSAY, s);
+        if (sighting_is_later(s, &c->presences[number - 1].sightings[SIGHTING_HEARSAY])) {
+            record(c, number, SIGHTING_HEARSAY, s);
         }
-    } else if (node_note_of(hello, &note) && s->stamp < lineage_newest(&note.lineage)->stamp &&
+    } else if (cluster_note_of(hello, &note) && s->stamp < lineage_newest(&note.lineage)->stamp &&
                !lineage_contains(&note.lineage, note.replica_epoch, s)) {
         reached("node: a connected node is found outdated by hearsay");
-        record(node, number, SIGHTING_HEARSAY, s);
-        peers_drop(node->peers, number);
+        record(c, number, SIGHTING_HEARSAY, s);
+        peers_drop(c->peers, number);
     }
 }
 
 /* A node that is connected has been judged, so its start descends from all that was known of it. */
-static void learn(struct node *node, uint32_t from, uint32_t number, const struct sighting *s)
+static void learn(struct cluster *c, uint32_t from, uint32_t number, const struct sighting *s)
 {
-    const struct sighting *known = first_hand(node, number);
+    const struct sighting *known = first_hand(c, number);
     if (s->stamp == known->stamp) {
         if (s->batch > known->batch) {
-            record(node, number, SIGHTING_FIRST_HAND, s);
+            record(c, number, SIGHTING_FIRST_HAND, s);
         }
     } else if (from == number) {
-        record(node, number, SIGHTING_FIRST_HAND, s);
-        pass_on(node, number);
+        record(c, number, SIGHTING_FIRST_HAND, s);
+        pass_on(c, number);
     } else {
-        learn_by_hearsay(node, number, s);
+        learn_by_hearsay(c, number, s);
     }
 }
 
@@ -197,7 +195,7 @@ static bool is_list(struct bytes list)
     return true;
 }
 
-enum status node_sightings_receive(struct node *node, uint32_t from, struct bytes message)
+enum status cluster_sightings_receive(struct cluster *c, uint32_t from, struct bytes message)
 {
     if (message.size <= LINEAGE_MESSAGE_HEAD_BYTES) {
         return STATUS_MALFORMED;
@@ -212,11 +210,11 @@ enum status node_sightings_receive(struct node *node, uint32_t from, struct byte
         struct sighting s;
         uint32_t number = sighting_decode(list.data + at, &s);
         if (type == LINEAGE_MESSAGE_CLAIMED) {
-            node_copies_claimed(node, from, &s);
+            cluster_copies_claimed(c, from, &s);
         } else if (type == LINEAGE_MESSAGE_ALIVE) {
-            node_copies_alive(node, from, &s);
-        } else if (number != node->identity.number) {
-            learn(node, from, number, &s);
+            cluster_copies_alive(c, from, &s);
+        } else if (number != c->identity.number) {
+            learn(c, from, number, &s);
         }
     }
     return STATUS_OK;
@@ -224,10 +222,10 @@ enum status node_sightings_receive(struct node *node, uint32_t from, struct byte
 
 /* ---- the log --------------------------------------------------------------------------------- */
 
-enum status node_sightings_replay(struct node *node,
-                                  const struct log_record *record,
-                                  struct bytes list,
-                                  struct error *error)
+enum status cluster_sightings_replay(struct cluster *c,
+                                     const struct log_record *record,
+                                     struct bytes list,
+                                     struct error *error)
 {
     if (!is_list(list) || record->index >= SIGHTING_SOURCE_COUNT) {
         return error_set(error, STATUS_CORRUPT, "a record of sightings is invalid");
@@ -235,88 +233,77 @@ enum status node_sightings_replay(struct node *node,
     for (size_t at = 0; at < list.size; at += SIGHTING_BYTES) {
         struct sighting s;
         uint32_t number = sighting_decode(list.data + at, &s);
-        set_sighting(node, number, (enum sighting_source)record->index, &s);
+        set_sighting(c, number, (enum sighting_source)record->index, &s);
     }
     return STATUS_OK;
 }
 
-static void append_to_log(struct node *node, bool is_all)
+static void append_to_log(struct cluster *c, bool is_all)
 {
-    if (log_level(&node->log) < LEVEL_LINEAGE) {
+    if (log_level(c->log) < LEVEL_LINEAGE) {
         return;
     }
     for (enum sighting_source source = 0; source < SIGHTING_SOURCE_COUNT; source++) {
         struct log_record record = {.kind = LOG_KIND_SIGHTINGS, .index = source};
-        struct bytes list = list_known(node, source, is_all);
+        struct bytes list = list_known(c, source, is_all);
         if (list.size > 0) {
-            (void)log_append(&node->log, &record, list);
+            (void)log_append(c->log, &record, list);
         }
-        for (uint32_t n = 1; n <= node->sightings.last; n++) {
-            node->presences[n - 1].is_unlogged[source] = false;
+        for (uint32_t n = 1; n <= c->sightings.last; n++) {
+            c->presences[n - 1].is_unlogged[source] = false;
         }
     }
-    node->sightings.has_unlogged = false;
-    node->sightings.is_due = false;
+    c->sightings.has_unlogged = false;
+    c->sightings.is_due = false;
 }
 
 /* A full disk keeps its space for deletions, so it takes sightings only along with other records.
  */
-static bool is_worth_a_batch(const struct node *node)
+static bool is_worth_a_batch(const struct cluster *c)
 {
-    return node->sightings.is_due && !node_is_out_of_space(node);
+    return c->sightings.is_due && !disk_is_full(c->disk);
 }
 
-void node_sightings_flush(struct node *node)
+void cluster_sightings_flush(struct cluster *c)
 {
-    if (node->sightings.has_unlogged && node->state < NODE_STATE_CLOSING &&
-        log_writing_us(&node->log) == 0 && !log_is_full(&node->log) &&
-        (log_is_gathering(&node->log) || is_worth_a_batch(node))) {
-        append_to_log(node, false);
+    if (c->sightings.has_unlogged && c->state < NODE_STATE_CLOSING && log_writing_us(c->log) == 0 &&
+        !log_is_full(c->log) && (log_is_gathering(c->log) || is_worth_a_batch(c))) {
+        append_to_log(c, false);
     }
 }
 
 /* Only the records of groups let old segments go, so a node without any logs little. */
-static bool has_replicas(const struct node *node)
+static bool has_replicas(const struct cluster *c)
 {
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].replica != NULL) {
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        if (c->groups[g].replica != NULL) {
             return true;
         }
     }
     return false;
 }
 
-void node_sightings_repeat(struct node *node)
+void cluster_sightings_repeat(struct cluster *c)
 {
-    if (has_replicas(node)) {
-        append_to_log(node, true);
+    if (has_replicas(c)) {
+        append_to_log(c, true);
     }
 }
 
-void node_sightings_tick(struct node *node)
+void cluster_sightings_tick(struct cluster *c)
 {
-    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
-        tell(node, n);
+    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
+        tell(c, n);
     }
-    if (node->sightings.has_unlogged && has_replicas(node)) {
-        node->sightings.is_due = true;
-    }
-}
-
-void node_sightings_stop(struct node *node)
-{
-    node_sightings_tick(node);
-    if (is_worth_a_batch(node)) {
-        append_to_log(node, false);
+    if (c->sightings.has_unlogged && has_replicas(c)) {
+        c->sightings.is_due = true;
     }
 }
 
-void node_sightings_init(struct node *node)
+void cluster_sightings_stop(struct cluster *c)
 {
-    buf_init(&node->sightings.scratch, SIGHTINGS_BYTES_MAX);
-}
-
-void node_sightings_deinit(struct node *node)
-{
-    buf_deinit(&node->sightings.scratch);
+    cluster_sightings_tick(c);
+    if (is_worth_a_batch(c)) {
+        append_to_log(c, false);
+    }
 }

@@ -10,7 +10,7 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
-#include "node/node_internal.h"
+#include "cluster/internal.h"
 #include "placement/leaders.h"
 #include "placement/moves.h"
 #include "placement/planner.h"
@@ -28,72 +28,72 @@ enum lead_field {
 
 /* ---- handing over ---------------------------------------------------------------------------- */
 
-static void ask_to_hand_over(struct node *node, uint32_t group, uint32_t leader, uint32_t heir)
+static void ask_to_hand_over(struct cluster *c, uint32_t group, uint32_t leader, uint32_t heir)
 {
     uint8_t message[MAP_MESSAGE_HEAD_BYTES + LEAD_BYTES] = {MESSAGE_MAP, MAP_MESSAGE_LEAD};
     struct bytes part = bytes_of(message, sizeof message);
     put_u16_le(message + MAP_MESSAGE_HEAD_BYTES + AT_GROUP, (uint16_t)group);
     put_u16_le(message + MAP_MESSAGE_HEAD_BYTES + AT_HEIR, (uint16_t)heir);
-    if (leader == node->identity.number) {
-        node_lead_pass(node, group, heir);
-    } else if (peers_is_connected(node->peers, leader)) {
-        (void)peers_send(node->peers, leader, PEER_URGENT, &part, 1);
+    if (leader == c->identity.number) {
+        cluster_lead_pass(c, group, heir);
+    } else if (peers_is_connected(c->peers, leader)) {
+        (void)peers_send(c->peers, leader, PEER_URGENT, &part, 1);
     }
 }
 
-enum status node_spread_receive(struct node *node, struct bytes body)
+enum status cluster_spread_receive(struct cluster *c, struct bytes body)
 {
     if (body.size != LEAD_BYTES) {
         return STATUS_MALFORMED;
     }
-    node_lead_pass(node, get_u16_le(body.data + AT_GROUP), get_u16_le(body.data + AT_HEIR));
+    cluster_lead_pass(c, get_u16_le(body.data + AT_GROUP), get_u16_le(body.data + AT_HEIR));
     return STATUS_OK;
 }
 
 /* ---- a round --------------------------------------------------------------------------------- */
 
 /* Returns false if there is too little load to care about. */
-static bool gather_loads(const struct node *node, uint64_t *out_loads)
+static bool gather_loads(const struct cluster *c, uint64_t *out_loads)
 {
     uint64_t sum = 0;
     out_loads[NODE_GROUP_METADATA] = 0;
-    for (uint32_t g = 1; g < node_groups(node); g++) {
-        struct group_load load = node_group_load(node, g);
+    for (uint32_t g = 1; g < c->group_count; g++) {
+        struct group_load load = cluster_group_load(c, g);
         out_loads[g] = load.reads + load.writes;
         sum += out_loads[g];
     }
     return sum >= LOAD_MIN;
 }
 
-static void spread_leaders(struct node *node, const uint64_t *loads)
+static void spread_leaders(struct cluster *c, const uint64_t *loads)
 {
-    struct spread *s = &node->spread;
+    struct spread *s = &c->spread;
     uint32_t leaders[LIMIT_GROUPS + 1] = {0};
     uint32_t heirs[LIMIT_GROUPS + 1] = {0};
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        leaders[g] = router_leader_of(node->router, g);
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        leaders[g] = router_leader_of(c->router, g);
         heirs[g] = leaders[g];
     }
-    if (leaders_even_out(node->map, s->is_fit, heirs)) {
+    if (leaders_even_out(c->map, s->is_fit, heirs)) {
         reached("node: leaderships are spread");
-    } else if (loads == NULL || !leaders_cool(node->map, s->is_fit, loads, heirs)) {
+    } else if (loads == NULL || !leaders_cool(c->map, s->is_fit, loads, heirs)) {
         s->hot_leader_rounds = 0;
         return;
     } else if (++s->hot_leader_rounds < HOT_LEADER_ROUNDS) {
         return;
     }
-    for (uint32_t g = 1; g < node_groups(node); g++) {
+    for (uint32_t g = 1; g < c->group_count; g++) {
         if (heirs[g] != leaders[g]) {
-            ask_to_hand_over(node, g, leaders[g], heirs[g]);
+            ask_to_hand_over(c, g, leaders[g], heirs[g]);
         }
     }
 }
 
 /* Returns a draft with an exchange of copies, once one has been called for long enough. */
-static struct map *spread_holders(struct node *node, const uint64_t *loads)
+static struct map *spread_holders(struct cluster *c, const uint64_t *loads)
 {
-    struct spread *s = &node->spread;
-    struct map *draft = loads != NULL && moves_are_done(node->map) ? map_draft(node->map) : NULL;
+    struct spread *s = &c->spread;
+    struct map *draft = loads != NULL && moves_are_done(c->map) ? map_draft(c->map) : NULL;
     s->hot_holder_rounds =
         draft != NULL && planner_cool(draft, loads) ? s->hot_holder_rounds + 1 : 0;
     if (s->hot_holder_rounds >= HOT_HOLDER_ROUNDS) {
@@ -104,29 +104,29 @@ static struct map *spread_holders(struct node *node, const uint64_t *loads)
 }
 
 /* A round begins anew when a node comes or goes, so one that flaps is given nothing to lead. */
-static bool is_round_over(struct node *node)
+static bool is_round_over(struct cluster *c)
 {
-    struct spread *s = &node->spread;
-    uint64_t now_ms = env_now_us(node->env) / 1000;
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        bool is_fit = node_lead_is_fit(node, n);
+    struct spread *s = &c->spread;
+    uint64_t now_ms = env_now_us(c->env) / 1000;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        bool is_fit = cluster_lead_is_fit(c, n);
         s->began_ms = s->is_fit[n] != is_fit ? now_ms : s->began_ms;
         s->is_fit[n] = is_fit;
     }
-    if (now_ms < s->began_ms + node->options.spread_after_ms) {
+    if (now_ms < s->began_ms + c->options.spread_after_ms) {
         return false;
     }
     s->began_ms = now_ms;
     return true;
 }
 
-struct map *node_spread(struct node *node)
+struct map *cluster_spread(struct cluster *c)
 {
     uint64_t loads[LIMIT_GROUPS + 1];
-    if (node->identity.groups == 1 || !is_round_over(node)) {
+    if (c->identity.groups == 1 || !is_round_over(c)) {
         return NULL;
     }
-    const uint64_t *if_busy = gather_loads(node, loads) ? loads : NULL;
-    spread_leaders(node, if_busy);
-    return spread_holders(node, if_busy);
+    const uint64_t *if_busy = gather_loads(c, loads) ? loads : NULL;
+    spread_leaders(c, if_busy);
+    return spread_holders(c, if_busy);
 }

@@ -6,138 +6,126 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "cluster/internal.h"
 #include "cluster/levels.h"
 #include "cluster/members.h"
-#include "node/node_internal.h"
 
 /* ---- sending and receiving ------------------------------------------------------------------- */
 
-void node_status_send(struct node *node, uint32_t number)
+void cluster_status_send(struct cluster *c, uint32_t number)
 {
-    uint32_t level_newest = node->facts[number - 1].level_newest;
+    uint32_t level_newest = c->facts[number - 1].level_newest;
     struct node_message m = {
-        .is_full = node_is_out_of_space(node),
-        .is_spent = node_is_spent(node) && level_newest >= LEVEL_DELETIONS,
-        .is_slow = node->disk.pace.is_slow && level_newest >= LEVEL_READS,
-        .pace_us = level_newest >= LEVEL_READS ? node_lead_pace_us(node) : 0,
-        .replica_epoch = node->identity.replica_epoch,
-        .level = node->identity.level,
-        .is_confirmed = node->level >= node->identity.level && level_newest >= LEVEL_PAGES,
+        .is_full = disk_is_full(c->disk),
+        .is_spent = disk_is_spent(c->disk) && level_newest >= LEVEL_DELETIONS,
+        .is_slow = c->disk->pace.is_slow && level_newest >= LEVEL_READS,
+        .pace_us = level_newest >= LEVEL_READS ? cluster_lead_pace_us(c) : 0,
+        .replica_epoch = c->identity.replica_epoch,
+        .level = c->identity.level,
+        .is_confirmed = c->level >= c->identity.level && level_newest >= LEVEL_PAGES,
     };
     uint8_t bytes[NODE_MESSAGE_BYTES];
-    size_t size = node_stop_describe(node, number, &m);
+    size_t size = cluster_stop_describe(c, number, &m);
     node_message_encode(&m, bytes);
     struct bytes part = bytes_of(bytes, size);
-    if (peers_is_connected(node->peers, number) &&
-        !peers_send(node->peers, number, PEER_URGENT, &part, 1)) {
+    if (peers_is_connected(c->peers, number) &&
+        !peers_send(c->peers, number, PEER_URGENT, &part, 1)) {
         reached("node: own facts dropped"); /* The timer resends the status. */
     }
-    node_map_tell(node, number);
+    cluster_map_tell(c, number);
 }
 
-void node_status_broadcast(struct node *node)
+void cluster_status_broadcast(struct cluster *c)
 {
-    node->pace_told_us = node_lead_pace_us(node);
-    for (uint32_t n = 1; n <= peers_last(node->peers); n++) {
-        if (n != node->identity.number) {
-            node_status_send(node, n);
+    c->pace_told_us = cluster_lead_pace_us(c);
+    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
+        if (n != c->identity.number) {
+            cluster_status_send(c, n);
         }
     }
 }
 
-enum status node_status_receive(struct node *node, uint32_t from, struct bytes message)
+enum status cluster_status_receive(struct cluster *c, uint32_t from, struct bytes message)
 {
     struct node_message m;
     enum status s = node_message_decode(message, &m);
     if (s == STATUS_OK) {
-        uint32_t level = node->facts[from - 1].level;
-        node_fact_update(&node->facts[from - 1], &m);
-        if (node->facts[from - 1].heard_since_us == 0) {
-            node->facts[from - 1].heard_since_us = env_now_us(node->env);
+        uint32_t level = c->facts[from - 1].level;
+        node_fact_update(&c->facts[from - 1], &m);
+        if (c->facts[from - 1].heard_since_us == 0) {
+            c->facts[from - 1].heard_since_us = env_now_us(c->env);
         }
         /* While a node is away, one without replicas has no other way to learn the level. */
-        bool is_news = m.is_confirmed && m.level > node->level;
+        bool is_news = m.is_confirmed && m.level > c->level;
         if (is_news) {
-            levels_reached(node->facts, node->map->node_count, m.level);
+            levels_reached(c->facts, c->map->node_count, m.level);
         }
-        if (is_news || node->facts[from - 1].level > level) {
-            node_level_update(node);
+        if (is_news || c->facts[from - 1].level > level) {
+            cluster_level_update(c);
         }
     }
     return s;
 }
 
-static void status_due(struct env_timer *timer)
-{
-    struct node *node = container_of(timer, struct node, status_timer);
-    env_timer_start(node->env, timer, NODE_MESSAGE_EVERY_MS);
-    node_status_broadcast(node);
-    node_load_tick(node);
-    node_stalls_tick(node);
-}
-
 /* ---- disk space of a group ------------------------------------------------------------------- */
 
-bool node_is_disk_full(const struct node *node, uint32_t number)
+bool cluster_is_disk_full(const struct cluster *c, uint32_t number)
 {
-    return number == node->identity.number ? node_is_out_of_space(node)
-                                           : node->facts[number - 1].is_full;
+    return number == c->identity.number ? disk_is_full(c->disk) : c->facts[number - 1].is_full;
 }
 
 /* Returns true if at least half of the group's voters have full (or, if is_spent, spent) disks. */
-static bool are_most(const struct node *node, uint32_t group, bool is_spent)
+static bool are_most(const struct cluster *c, uint32_t group, bool is_spent)
 {
     bool is_full[LIMIT_NODES];
     struct engine_config config;
-    for (uint32_t n = 0; n < node->map->node_count; n++) {
-        is_full[n] = is_spent ? node->facts[n].is_spent : node->facts[n].is_full;
+    for (uint32_t n = 0; n < c->map->node_count; n++) {
+        is_full[n] = is_spent ? c->facts[n].is_spent : c->facts[n].is_full;
     }
-    is_full[node->identity.number - 1] =
-        is_spent ? node_is_spent(node) : node_is_out_of_space(node);
-    replica_config(node->groups[group].replica, &config);
-    return !node_members_have_space(&config, is_full, node->map->node_count);
+    is_full[c->identity.number - 1] = is_spent ? disk_is_spent(c->disk) : disk_is_full(c->disk);
+    replica_config(c->groups[group].replica, &config);
+    return !node_members_have_space(&config, is_full, c->map->node_count);
 }
 
-bool node_are_most_full(const struct node *node, uint32_t group)
+bool cluster_are_most_full(const struct cluster *c, uint32_t group)
 {
-    return are_most(node, group, false);
+    return are_most(c, group, false);
 }
 
-static bool is_any_full(const struct node *node)
+static bool is_any_full(const struct cluster *c)
 {
-    bool is_full = node_is_out_of_space(node);
-    for (uint32_t n = 0; n < node->map->node_count; n++) {
-        is_full = is_full || node->facts[n].is_full;
+    bool is_full = disk_is_full(c->disk);
+    for (uint32_t n = 0; n < c->map->node_count; n++) {
+        is_full = is_full || c->facts[n].is_full;
     }
     return is_full;
 }
 
-enum shard_space node_group_space(void *owner, uint32_t group)
+enum shard_space cluster_group_space(const struct cluster *c, uint32_t group)
 {
-    const struct node *node = owner;
-    if (!is_any_full(node)) {
+    if (!is_any_full(c)) {
         return SHARD_SPACE_ENOUGH; /* This fast path runs for every write. */
     }
-    if (node_is_spent(node) || are_most(node, group, true)) {
+    if (disk_is_spent(c->disk) || are_most(c, group, true)) {
         /* Refuse even during a handover: if that failed, the write would have waited in vain. */
         return SHARD_SPACE_NONE;
     }
-    if (replica_is_transferring(node->groups[group].replica)) {
+    if (replica_is_transferring(c->groups[group].replica)) {
         return SHARD_SPACE_ENOUGH; /* The write waits here and goes to the next leader. */
     }
-    return node_is_out_of_space(node) || are_most(node, group, false) ? SHARD_SPACE_TO_FREE
-                                                                      : SHARD_SPACE_ENOUGH;
+    return disk_is_full(c->disk) || are_most(c, group, false) ? SHARD_SPACE_TO_FREE
+                                                              : SHARD_SPACE_ENOUGH;
 }
 
 /* ---- members --------------------------------------------------------------------------------- */
 
-static void warn_once(struct node *node, uint32_t group)
+static void warn_once(struct cluster *c, uint32_t group)
 {
-    if (node->is_members_warned) {
+    if (c->is_members_warned) {
         return;
     }
-    node->is_members_warned = true;
-    env_log(node->env,
+    c->is_members_warned = true;
+    env_log(c->env,
             ENV_LEVEL_WARNING,
             "members group=%" PRIu32 ": a replica cannot be replaced or dropped safely with so few "
             "nodes; join another node",
@@ -145,73 +133,22 @@ static void warn_once(struct node *node, uint32_t group)
 }
 
 /* A leader with a stale map would undo what its predecessor has done, so it waits for the new. */
-void node_update_members(struct node *node)
+void cluster_update_members(struct cluster *c)
 {
     struct node_fact facts[LIMIT_NODES];
-    if (node_map_is_stale(node)) {
+    if (cluster_map_is_stale(c)) {
         return;
     }
-    node_all_facts(node, facts);
-    for (uint32_t g = 0; g < node_group_count(node) && !node->env->is_halted; g++) {
-        struct replica *r = node->groups[g].replica;
+    cluster_all_facts(c, facts);
+    for (uint32_t g = 0; g < cluster_started_groups(c) && !c->env->is_halted; g++) {
+        struct replica *r = c->groups[g].replica;
         struct engine_config now;
         struct members_wish wish;
         if (r != NULL && replica_settled_config(r, &now) &&
-            !node_members_are_newer(&now, node->map->epoch) &&
-            node_members_wished(&now,
-                                &node->map->groups[g],
-                                map_is_forced(node->map, g),
-                                facts,
-                                &wish) &&
+            !node_members_are_newer(&now, c->map->epoch) &&
+            node_members_wished(&now, &c->map->groups[g], map_is_forced(c->map, g), facts, &wish) &&
             replica_set_members(r, &wish) == MEMBERS_BLOCKED) {
-            warn_once(node, g);
+            warn_once(c, g);
         }
     }
-}
-
-static void members_due(struct env_timer *timer)
-{
-    struct node *node = container_of(timer, struct node, members_timer);
-    env_timer_start(node->env, timer, NODE_MEMBERS_MS);
-    if (node->state == NODE_STATE_RUNNING) {
-        node_update_replicas(node);
-        node_update_members(node);
-        node_keeper_tick(node);
-        node_outages_tick(node);
-    }
-    node_level_update(node);
-    log_garbage_tick(&node->disk.garbage);
-    node_sightings_tick(node);
-}
-
-/* ---- lifecycle ------------------------------------------------------------------------------- */
-
-void node_status_init(struct node *node)
-{
-    node->status_timer.cb = status_due;
-    node->members_timer.cb = members_due;
-}
-
-void node_status_start(struct node *node)
-{
-    env_timer_start(node->env, &node->members_timer, NODE_MEMBERS_MS);
-    env_timer_start(node->env, &node->status_timer, NODE_MESSAGE_EVERY_MS);
-    node_level_update(node);
-    node_status_mind_company(node);
-}
-
-void node_status_mind_company(struct node *node)
-{
-    if (node->map->node_count > 1 && !node->has_company) {
-        node->has_company = true;
-        node_status_broadcast(node);
-        node_lead_start(node);
-    }
-}
-
-void node_status_stop(struct node *node)
-{
-    env_timer_stop(node->env, &node->status_timer);
-    env_timer_stop(node->env, &node->members_timer);
-    node_sightings_stop(node);
 }

@@ -22,22 +22,22 @@ static struct cluster_node_list replicas_of(const struct node *node, uint32_t gr
 
 static bool is_connected(const struct node *node, uint32_t number)
 {
-    return number == node->identity.number || peers_is_connected(node->peers, number);
+    return number == node->cluster.identity.number || peers_is_connected(node->peers, number);
 }
 
 static bool is_well(const struct node *node, uint32_t number)
 {
-    const struct map_node *row = map_node(node->map, number);
-    bool is_announced = node->level < LEVEL_MAP || row->profile.client[0] != '\0';
+    const struct map_node *row = map_node(node->cluster.map, number);
+    bool is_announced = node->cluster.level < LEVEL_MAP || row->profile.client[0] != '\0';
     return is_connected(node, number) && row->health == MAP_UP && is_announced &&
-           stalls_count(node->stalls, number) == 0;
+           stalls_count(node->cluster.stalls, number) == 0;
 }
 
 /* The map marks a node as down only after some seconds, and only if a majority is left. */
 static void describe_node(const struct node *node, uint32_t number, struct buf *out)
 {
     const char *gap = out->size > 0 ? "; " : "";
-    uint32_t stalled = stalls_count(node->stalls, number);
+    uint32_t stalled = stalls_count(node->cluster.stalls, number);
     if (!is_connected(node, number)) {
         buf_printf(out, "%snode %" PRIu32 " is not connected", gap, number);
     } else if (stalled > 0) {
@@ -52,13 +52,14 @@ static void describe_node(const struct node *node, uint32_t number, struct buf *
 
 static void describe(const struct node *node, struct buf *out)
 {
-    moves_describe(node->map, out);
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        if (map_has_node(node->map, n) && map_node(node->map, n)->health == MAP_UP) {
+    moves_describe(node->cluster.map, out);
+    for (uint32_t n = 1; n <= node->cluster.map->node_count; n++) {
+        if (map_has_node(node->cluster.map, n) &&
+            map_node(node->cluster.map, n)->health == MAP_UP) {
             describe_node(node, n, out);
         }
     }
-    uint32_t lost = node_groups_lost(node);
+    uint32_t lost = cluster_groups_lost(&node->cluster);
     if (lost > 0) {
         buf_printf(out,
                    "%sno majority in %" PRIu32 " of %" PRIu32 " groups",
@@ -72,16 +73,19 @@ static void describe(const struct node *node, struct buf *out)
 static void write_status(struct node *node, int resp, struct buf *reply)
 {
     char cluster_id[2 * IDENTITY_ID_BYTES + 1] = "";
-    bool is_formed = bootstrap_is_formed(&node->bootstrap);
+    bool is_formed = bootstrap_is_formed(&node->cluster.bootstrap);
     for (unsigned i = 0; is_formed && i < IDENTITY_ID_BYTES; i++) {
-        (void)snprintf(cluster_id + (size_t)2 * i, 3, "%02x", (unsigned)node->identity.cluster[i]);
+        (void)snprintf(cluster_id + (size_t)2 * i,
+                       3,
+                       "%02x",
+                       (unsigned)node->cluster.identity.cluster[i]);
     }
     struct cluster_status status = {
         .cluster_id = cluster_id,
-        .node = node->identity.number,
-        .node_count = map_count_nodes(node->map),
-        .map_epoch = node->map->epoch,
-        .moves = moves_each(node->map, NULL, NULL),
+        .node = node->cluster.identity.number,
+        .node_count = map_count_nodes(node->cluster.map),
+        .map_epoch = node->cluster.map->epoch,
+        .moves = moves_each(node->cluster.map, NULL, NULL),
         .group_count = node_groups(node),
         .is_formed = is_formed,
         .version = DOUGONG_VERSION,
@@ -90,17 +94,20 @@ static void write_status(struct node *node, int resp, struct buf *reply)
     };
     for (uint32_t g = 0; g < node_groups(node); g++) {
         uint32_t leader = router_leader_of(node->router, g);
-        status.groups_led += leader == node->identity.number ? 1 : 0;
+        status.groups_led += leader == node->cluster.identity.number ? 1 : 0;
         status.groups_without_leader += leader == CLUSTER_NODE_NONE ? 1 : 0;
     }
-    status.is_healthy = is_formed && status.groups_without_leader == 0 && moves_are_done(node->map);
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        status.disks_full += node_is_disk_full(node, n) ? 1 : 0;
-        status.is_healthy = status.is_healthy && (!map_has_node(node->map, n) || is_well(node, n));
+    status.is_healthy =
+        is_formed && status.groups_without_leader == 0 && moves_are_done(node->cluster.map);
+    for (uint32_t n = 1; n <= node->cluster.map->node_count; n++) {
+        status.disks_full += cluster_is_disk_full(&node->cluster, n) ? 1 : 0;
+        status.is_healthy =
+            status.is_healthy && (!map_has_node(node->cluster.map, n) || is_well(node, n));
     }
-    status.is_healthy = status.is_healthy && status.disks_full == 0 && !node_level_rises(node);
+    status.is_healthy =
+        status.is_healthy && status.disks_full == 0 && !cluster_level_rises(&node->cluster);
     uint32_t holders[LIMIT_NODES];
-    status.upgrades_awaited.count = node_level_holders(node, holders);
+    status.upgrades_awaited.count = cluster_level_holders(&node->cluster, holders);
     status.upgrades_awaited.nodes = holders;
     struct buf healing;
     buf_init(&healing, MIB);
@@ -122,25 +129,25 @@ static void count_groups(struct node *node, struct cluster_node *row)
 
 static void write_nodes(struct node *node, int resp, struct buf *reply)
 {
-    cluster_write_count(reply, node->map->node_count);
-    for (uint32_t n = 1; n <= node->map->node_count; n++) {
-        const struct map_node *mapped = map_node(node->map, n);
+    cluster_write_count(reply, node->cluster.map->node_count);
+    for (uint32_t n = 1; n <= node->cluster.map->node_count; n++) {
+        const struct map_node *mapped = map_node(node->cluster.map, n);
         struct buf client;
         buf_init(&client, LIMIT_VALUE_BYTES);
-        node_client_address(node, n, &client);
+        cluster_client_address(&node->cluster, n, &client);
         buf_append(&client, "", 1);
         struct cluster_node row = {
             .node = n,
             .peer = mapped->profile.peer,
             .state = map_state_name(mapped->state),
-            .health = map_has_node(node->map, n) ? map_health_name(mapped->health) : "",
+            .health = map_has_node(node->cluster.map, n) ? map_health_name(mapped->health) : "",
             .zone = mapped->profile.zone,
             .host = mapped->profile.host,
             .weight = mapped->profile.weight,
             .client = (const char *)client.data,
-            .is_self = n == node->identity.number,
+            .is_self = n == node->cluster.identity.number,
             .is_connected = is_connected(node, n),
-            .is_disk_full = node_is_disk_full(node, n),
+            .is_disk_full = cluster_is_disk_full(&node->cluster, n),
         };
         count_groups(node, &row);
         cluster_write_node(reply, resp, &row);
@@ -154,7 +161,7 @@ static void write_groups(struct node *node, int resp, struct buf *reply)
     for (uint32_t g = 0; g < node_groups(node); g++) {
         struct node_group facts;
         node_group(node, g, &facts);
-        struct group_load load = node_group_load(node, g);
+        struct group_load load = cluster_group_load(&node->cluster, g);
         struct cluster_group row = {
             .group = g,
             .leader = router_leader_of(node->router, g),
@@ -171,8 +178,8 @@ static void write_groups(struct node *node, int resp, struct buf *reply)
         };
         uint32_t voting[MAP_REPLICAS_MAX];
         row.voting.nodes = voting;
-        for (uint32_t i = 0; i < node->map->groups[g].count; i++) {
-            const struct map_replica *r = &node->map->groups[g].replicas[i];
+        for (uint32_t i = 0; i < node->cluster.map->groups[g].count; i++) {
+            const struct map_replica *r = &node->cluster.map->groups[g].replicas[i];
             voting[row.voting.count] = r->node;
             row.voting.count += r->role == MAP_VOTER ? 1 : 0;
         }
@@ -213,7 +220,7 @@ struct row_writer {
 
 static const char *gateway_of(const struct node *node, const struct txn_id *id)
 {
-    if (id->start_number <= map_start_closed(node->map, id->node)) {
+    if (id->start_number <= map_start_closed(node->cluster.map, id->node)) {
         return "gone";
     }
     return is_connected(node, id->node) ? "connected" : "absent";
@@ -251,7 +258,7 @@ static void write_move(void *ctx, const struct move *m)
     struct row_writer *w = ctx;
     struct snapshot_progress progress = {0};
     if (m->action == MOVE_COPY) {
-        (void)node_map_progress(w->node, m->node, m->group, &progress);
+        (void)cluster_map_progress(&w->node->cluster, m->node, m->group, &progress);
     }
     struct cluster_move row = {
         .group = m->group,
@@ -269,19 +276,19 @@ static void write_move(void *ctx, const struct move *m)
 static void write_moves(struct node *node, int resp, struct buf *reply)
 {
     struct row_writer w = {node, reply, resp};
-    cluster_write_count(reply, moves_each(node->map, NULL, NULL));
-    (void)moves_each(node->map, write_move, &w);
+    cluster_write_count(reply, moves_each(node->cluster.map, NULL, NULL));
+    (void)moves_each(node->cluster.map, write_move, &w);
 }
 
 static void write_map(const struct node *node, struct buf *reply)
 {
-    if (node->map->epoch == 0) {
+    if (node->cluster.map->epoch == 0) {
         resp_write_error(reply, "ERR there is no map yet; " NODE_TOO_EARLY);
         return;
     }
     struct buf text;
     buf_init(&text, MAP_TEXT_BYTES_MAX);
-    map_print(node->map, &text);
+    map_print(node->cluster.map, &text);
     resp_write_bulk(reply, buf_bytes(&text));
     buf_deinit(&text);
 }

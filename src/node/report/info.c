@@ -75,13 +75,13 @@ static void write_server(struct node *node, struct buf *out)
     buf_printf(out, "os:%s\r\narch_bits:%u\r\n", process.os, ARCH_BITS);
     buf_printf(out, "gcc_version:%s\r\n", __VERSION__);
     buf_printf(out, "process_id:%" PRId64 "\r\nprocess_supervised:no\r\n", process.id);
-    write_id(out, "run_id", node->identity.node);
+    write_id(out, "run_id", node->cluster.identity.node);
     buf_printf(out, "tcp_port:%s\r\n", colon != NULL ? colon + 1 : "0");
     buf_printf(out, "server_time_usec:%" PRIu64 "\r\n", node->admin.wall_us(node->admin.owner));
     buf_printf(out, "uptime_in_seconds:%" PRIu64 "\r\n", uptime_s(node));
     buf_printf(out, "uptime_in_days:%" PRIu64 "\r\n", uptime_s(node) / DAY_SECONDS);
     buf_printf(out, "hz:10\r\nconfigured_hz:10\r\nconfig_file:\r\nio_threads_active:0\r\n");
-    buf_printf(out, "incarnation:%" PRIu32 "\r\n", node->identity.start_number);
+    buf_printf(out, "incarnation:%" PRIu32 "\r\n", node->cluster.identity.start_number);
 }
 
 static void write_clients(struct node *node, struct buf *out)
@@ -329,7 +329,7 @@ static void write_redis_replication(struct node *node, struct buf *out)
     static const uint8_t none[IDENTITY_ID_BYTES];
     buf_printf(out, "role:master\r\nconnected_slaves:0\r\n");
     buf_printf(out, "master_failover_state:no-failover\r\n");
-    write_id(out, "master_replid", node->identity.cluster);
+    write_id(out, "master_replid", node->cluster.identity.cluster);
     write_id(out, "master_replid2", none);
     buf_printf(out, "master_repl_offset:%" PRIu64 "\r\n", node_applied_entries(node));
     buf_printf(out, "second_repl_offset:-1\r\nrepl_backlog_active:0\r\n");
@@ -401,11 +401,11 @@ static void write_errors(struct node *node, struct buf *out)
 static void write_cluster(struct node *node, struct buf *out)
 {
     buf_printf(out, "cluster_enabled:0\r\n"); /* Clients need not know where keys are. */
-    buf_printf(out, "node:%" PRIu32 "\r\n", node->identity.number);
-    buf_printf(out, "life:%" PRIu32 "\r\n", node->identity.replica_epoch);
-    buf_printf(out, "nodes:%" PRIu32 "\r\n", map_count_nodes(node->map));
-    buf_printf(out, "groups:%" PRIu32 "\r\n", node->identity.groups);
-    buf_printf(out, "formed:%d\r\n", bootstrap_is_formed(&node->bootstrap) ? 1 : 0);
+    buf_printf(out, "node:%" PRIu32 "\r\n", node->cluster.identity.number);
+    buf_printf(out, "life:%" PRIu32 "\r\n", node->cluster.identity.replica_epoch);
+    buf_printf(out, "nodes:%" PRIu32 "\r\n", map_count_nodes(node->cluster.map));
+    buf_printf(out, "groups:%" PRIu32 "\r\n", node->cluster.identity.groups);
+    buf_printf(out, "formed:%d\r\n", bootstrap_is_formed(&node->cluster.bootstrap) ? 1 : 0);
 }
 
 static void write_transactions(struct node *node, struct buf *out)

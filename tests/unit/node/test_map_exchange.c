@@ -1,6 +1,7 @@
 /* These tests run a whole node that is alone, and play a guest or another node on its peer port. */
 #include "base/level.h"
 #include "base/mem.h"
+#include "cluster/internal.h"
 #include "fake_env.h"
 #include "node/node_internal.h"
 #include "placement/map_world.h"
@@ -164,7 +165,7 @@ static void say_map(struct world *w, struct map *map)
 {
     struct buf message;
     buf_init(&message, MIB);
-    node_map_message_start(&message, MAP_MESSAGE_MAP);
+    cluster_map_message_start(&message, MAP_MESSAGE_MAP);
     map_print(map, &message);
     map_destroy(map);
     (void)say(w, buf_bytes(&message));
@@ -250,9 +251,9 @@ TEST(a_leader_that_has_missed_a_map_must_be_confirmed_again)
     for (uint32_t missed = 0; missed <= 1; missed++) {
         struct map *map = map_draft(node_map(w->node));
         map->epoch += missed;
-        w->node->seats[1].round_term = 1;
+        w->node->cluster.seats[1].round_term = 1;
         say_map(w, map);
-        CHECK_EQ(w->node->seats[1].round_term, missed == 0 ? 1 : 0);
+        CHECK_EQ(w->node->cluster.seats[1].round_term, missed == 0 ? 1 : 0);
     }
     world_stop(w);
 }
@@ -303,7 +304,7 @@ static void say_load(struct world *w, uint32_t group, uint64_t reads)
     buf_init(&message, KIB);
     load_report_start(&report);
     load_report_add_group(&report, group, &(struct group_load){.reads = reads});
-    node_map_message_start(&message, MAP_MESSAGE_LOAD);
+    cluster_map_message_start(&message, MAP_MESSAGE_LOAD);
     buf_append_bytes(&message, buf_bytes(&report));
     (void)say(w, buf_bytes(&message));
     buf_deinit(&report);
@@ -315,14 +316,14 @@ TEST(the_load_of_a_node_counts_until_its_next_report_or_its_end)
     struct world *w = world_with_member();
     say_load(w, 1, 50);
     say_load(w, 1, 70);
-    CHECK_EQ(node_group_load(w->node, 1).reads, 70);
+    CHECK_EQ(cluster_group_load(&w->node->cluster, 1).reads, 70);
     say_load(w, 2, 90);
     run(w, NODE_MESSAGE_EVERY_MS);
     CHECK_EQ(w->node->stats.messages_malformed, 1);
-    CHECK_EQ(node_group_load(w->node, 1).reads, 70);
+    CHECK_EQ(cluster_group_load(&w->node->cluster, 1).reads, 70);
     peers_drop(w->node->peers, 2);
     run(w, 20);
-    CHECK_EQ(node_group_load(w->node, 1).reads, 0);
+    CHECK_EQ(cluster_group_load(&w->node->cluster, 1).reads, 0);
     world_stop(w);
 }
 
@@ -332,13 +333,13 @@ TEST(a_stalled_voter_counts_while_a_member_reports_it)
     (void)SAY(w, "\x10\x09\x01\x00\x02\x00");
     (void)SAY(w, "\x10\x09\x02\x00\x02\x00"); /* There is no group 2. */
     CHECK_EQ(w->node->stats.messages_malformed, 1);
-    CHECK_EQ(stalls_count(w->node->stalls, 2), 1);
+    CHECK_EQ(stalls_count(w->node->cluster.stalls, 2), 1);
     (void)SAY(w, "\x10\x09");
-    CHECK_EQ(stalls_count(w->node->stalls, 2), 0);
+    CHECK_EQ(stalls_count(w->node->cluster.stalls, 2), 0);
     (void)SAY(w, "\x10\x09\x01\x00\x02\x00");
     for (unsigned i = 0; i <= STALL_REPORT_TICKS; i++) {
         run(w, NODE_MESSAGE_EVERY_MS);
     }
-    CHECK_EQ(stalls_count(w->node->stalls, 2), 0);
+    CHECK_EQ(stalls_count(w->node->cluster.stalls, 2), 0);
     world_stop(w);
 }

@@ -1,0 +1,363 @@
+/* This is a node as a member of its cluster: who it is, and what it knows of the others. */
+#ifndef CLUSTER_CLUSTER_H
+#define CLUSTER_CLUSTER_H
+
+#include "base/level.h"
+#include "cluster/bootstrap.h"
+#include "cluster/load_report.h"
+#include "cluster/stalls.h"
+#include "cluster/status_message.h"
+#include "disk/disk.h"
+#include "gateway/session/server.h"
+#include "gateway/txn/txn.h"
+#include "peer/peer_frame.h"
+
+#define NODE_PATH_BYTES 400u
+#define NODE_HINT_BYTES (NODE_PATH_BYTES + 64u)
+#define NODE_REASON_BYTES 128u
+#define NODE_GROUP_METADATA 0u
+/* A node that reads this at the end of a refusal stops, because it is no member any more. */
+#define NODE_REMOVED "was removed from the cluster; to join again, empty its directory"
+#define NODE_TOO_EARLY "all nodes must be up and upgraded first"
+
+/* The settings have the meaning of those in node_options, and their strings are borrowed. */
+struct cluster_options {
+    const char *data_dir;
+    const char *listen;
+    const char *peer_listen;
+    const char *initial_members;
+    const char *const *join;
+    const char *requirepass;
+    const char *version;
+    uint32_t groups;
+    uint32_t election_timeout_ms;
+    uint32_t spread_after_ms;
+    uint32_t down_ms;
+    uint32_t down_out_ms;
+    uint32_t level_newest;
+    /* Only the owner creates and destroys rooms and replicas. These ask it to. */
+    enum status (*open_member)(void *owner, struct error *error);  /* The node has joined. */
+    enum status (*start_groups)(void *owner, struct error *error); /* The cluster is formed. */
+    void (*update_route)(void *owner, uint32_t group); /* Its row in the map has changed. */
+    void (*update_replicas)(void *owner);              /* The durable map may have changed. */
+    bool (*want_stop)(void *owner); /* The node is removed. Returns true if it will stop. */
+    void *owner;
+};
+
+enum node_state {
+    NODE_STATE_CREATED,
+    NODE_STATE_JOINING, /* Only the peers exist, and the seeds are asked for a number. */
+    NODE_STATE_RUNNING,
+    NODE_STATE_DRAINING, /* Input has stopped; commands are answered and groups handed over. */
+    NODE_STATE_SYNCING,  /* The store is synced so that the next start has little to replay. */
+    NODE_STATE_CLOSING,  /* Connections and the log are being closed. */
+    NODE_STATE_STOPPED,
+};
+
+/* This is the request that publishes the node's client address below LEVEL_MAP. */
+struct announcement {
+    struct router_request request;
+    struct router_stream stream;
+    struct buf reply;
+    struct buf key;
+    struct buf value;
+    struct env_timer timer;
+    bool is_under_way;
+};
+
+/* This job writes a new level or map to DIR/node. A worker owns it while is_under_way is set. */
+struct identity_write {
+    struct env_work work;
+    struct env *env;
+    const char *dir;
+    struct identity identity;
+    enum status status;
+    struct error error;
+    bool is_under_way;
+};
+
+/* A node keeps this for each group, besides its struct router_group. */
+struct seat {
+    uint64_t leads_since_ms; /* when it began to lead or last tried to hand over; 0 if it follows */
+    uint64_t heir;           /* the replica that it has then tried; 0 if none */
+    uint64_t round;          /* read round that proves its leadership for a report to the map */
+    uint64_t round_term;     /* 0 if no round was asked for since the group's row changed */
+    uint64_t term_logged;    /* the last term whose leader the log has */
+};
+
+/* A node keeps this for each other node, besides its struct node_fact. */
+struct presence {
+    uint32_t map_epoch;  /* of its newest map; 0 if it is not connected */
+    uint32_t absent_ms;  /* counts only while the metadata group has a leader */
+    uint32_t emptied_ms; /* since it is being removed and has no replica */
+    struct buf progress; /* its last word on the snapshots that it is taking */
+    /* These are of outages.c. */
+    uint64_t heard_us;     /* peers_heard_us at the last tick */
+    uint32_t silent_ms;    /* Counted in ticks, so that a pause of this node adds nothing. */
+    uint32_t start_logged; /* start number of the process that the log has as connected, or 0 */
+    uint32_t start_number; /* of the process that is connected, or 0 */
+    bool has_stopped;      /* It said that it stops before its connection ended. */
+    bool is_missed;        /* The log has it as lost or stopped. */
+    /* These are of sightings.c. */
+    struct sighting sightings[SIGHTING_SOURCE_COUNT];
+    bool is_unlogged[SIGHTING_SOURCE_COUNT]; /* The log has an earlier one. */
+    uint64_t batch_untold; /* The node has been told of all our batches below this one. */
+    /* These are of copies.c. A stamp is 0 if there is none. */
+    uint64_t stamp;       /* of the process that is connected, or was last */
+    uint64_t asked_stamp; /* of the last claimant about which that process was asked */
+    uint64_t twin_stamp;  /* of the last claimant that it has outlived; 0 unless it is connected */
+    bool accuses;         /* Its last hello has shown this node to be outdated or a twin. */
+};
+
+/* This is the state of sightings.c, besides that in struct presence. */
+struct sightings {
+    uint32_t last;     /* No node with a higher number has been sighted. */
+    bool has_unlogged; /* Some presence is_unlogged. */
+    bool is_due;       /* Those are worth a batch of their own. */
+    struct buf scratch;
+};
+
+/* This is the state of copies.c, besides that in struct presence. */
+struct ban {
+    enum identity_ban reason; /* Unless it is NONE, no peer is connected and the node will halt. */
+    uint32_t replica_epoch_seen; /* These are the highest that the accuser knows of this node. */
+    uint32_t start_number_seen;
+    bool was_admitted;    /* This process has been connected to some node. */
+    uint64_t twin_logged; /* stamp of the last twin of this node that it has logged */
+};
+
+/* This is the state of map_changes.c. */
+struct keeper {
+    struct router_request request;
+    struct router_stream stream;
+    struct buf reply;
+    struct map *draft; /* the map being built or proposed, or NULL */
+    bool is_under_way;
+    uint64_t applied_read;  /* the metadata group's entry as of which its map was last read */
+    uint32_t epoch_planned; /* the last map on which this node has run the planner */
+    uint32_t losses;        /* proposals in a row that came too late */
+    uint32_t pause_ticks;
+    uint32_t applicant_count;
+    struct map_profile applicants[PEER_GUESTS_MAX];
+};
+
+/* This is the state of spread.c. It is all zero unless this node leads the metadata group. */
+struct spread {
+    uint64_t began_ms; /* the current round */
+    uint32_t hot_leader_rounds;
+    uint32_t hot_holder_rounds;
+    bool is_fit[LIMIT_NODES + 1]; /* at [number]; unchanged since the round began */
+};
+
+/* This is the state of join.c while the node waits to join. */
+struct joining {
+    struct env_timer timer;
+    uint32_t waited_ms;
+    bool was_answered;
+    struct salt salt;   /* of the cluster's default user; all zeros until a member has told it */
+    struct digest hash; /* of --requirepass, with that salt */
+    char notice[PEER_REASON_BYTES_MAX + 1]; /* the last reason to wait that was logged */
+};
+
+/* This is the state of leave.c. */
+struct stop {
+    uint64_t began_us;
+    uint64_t asked_us;
+    bool has_asked; /* The other nodes have been asked whether this one may close. */
+};
+
+struct cluster {
+    /* The owner lends these from the beginning. */
+    struct env *env;
+    struct stats *stats;
+    struct disk *disk;
+    struct log *log;
+    struct server *server;
+    /* It sets these as it creates them. A node that waits to join has only the peers. */
+    struct peers *peers;
+    struct snapshots *snapshots; /* NULL if the store is volatile */
+    const struct router_group *groups;
+    struct router *router;
+    struct txn_manager *txn;
+    struct pubsub *pubsub;
+
+    struct cluster_options options;
+    struct identity identity;
+    struct bootstrap bootstrap;
+    struct env_timer bootstrap_timer;
+    struct joining joining;
+    /* Replicas here follow identity.map, which is durable. Everything else follows this one. */
+    struct map *map; /* Invariant: it has this node, and its epoch is at least the durable one. */
+    uint64_t map_asked_us;
+    struct map_profile profile;
+    struct keeper keeper;
+    struct spread spread;
+    struct stop stop;
+    char missing[NODE_REASON_BYTES];     /* the numbers of the nodes that do not answer, as text */
+    struct node_fact facts[LIMIT_NODES]; /* status of node [number - 1] */
+    struct presence presences[LIMIT_NODES];
+    struct sightings sightings;
+    struct ban ban;
+    struct identity_write identity_write;
+    char level_reason[NODE_REASON_BYTES];
+    struct env_timer status_timer;
+    struct env_timer members_timer;
+    struct env_timer lead_timer;
+    struct seat *seats; /* [0 … identity.groups] */
+    struct load *load;  /* private to load.c */
+    struct stalls *stalls;
+    struct announcement announcement;
+    uint64_t pace_told_us; /* cluster_lead_pace_us at the last status broadcast */
+    char damage_hint[NODE_HINT_BYTES];
+    uint32_t group_count;    /* identity.groups + 1, as in every map; 0 before cluster_open */
+    uint32_t level;          /* highest known to be confirmed by all nodes; it never falls */
+    enum node_state state;   /* Only the owner changes it. */
+    bool has_started_groups; /* Invariant: the cluster is formed before this is set. */
+    bool has_company;        /* There are or were other nodes, so their timers run. */
+    bool is_members_warned;
+    bool is_bootstrap_warned;
+    bool has_lost_majority; /* The log says so of some group. */
+};
+
+static inline uint64_t cluster_stamp(const struct cluster *c)
+{
+    return lineage_newest(&c->identity.lineage)->stamp;
+}
+
+/* cluster.c: life cycle and timers. */
+/* Makes no env call. The owner has zeroed c, and set what it lends from the beginning. */
+void cluster_init(struct cluster *c, const struct cluster_options *options);
+/* Loads the map. Call it once the node has a number, before its groups are created. */
+void cluster_open(struct cluster *c);
+/* Runs the bootstrap, or starts the groups at once if the cluster is formed. */
+void cluster_start(struct cluster *c);
+/* Stops the timers. Call it just before the log is closed. */
+void cluster_stop(struct cluster *c);
+void cluster_deinit(struct cluster *c);
+
+/* directory.c: DIR/node. */
+/* Loads the identity and checks the options against it, or creates one. It blocks. */
+MUST_CHECK enum status cluster_open_identity(struct cluster *c, struct error *error);
+/* Makes a new start number durable before any other node can see it (NODE-2). */
+MUST_CHECK enum status cluster_raise_start_number(struct cluster *c, struct error *error);
+/* Sets the advice for damage, which depends on the number of nodes. */
+void cluster_set_damage_hint(struct cluster *c);
+
+/* admission.c: which nodes may connect. */
+/* These implement peer_events.judge and .refused. */
+enum peer_verdict cluster_judge(void *owner,
+                                const struct peer_hello *hello,
+                                const char **out_reason);
+void cluster_refused(void *owner, uint32_t number, const char *reason);
+/* Call these before and after the other rooms are told of a new connection. */
+void cluster_connected(struct cluster *c, const struct peer_hello *hello);
+void cluster_greet(struct cluster *c, const struct peer_hello *hello);
+void cluster_disconnected(struct cluster *c, uint32_t number);
+
+/* leave.c: a node that stops asks the others for permission to close. */
+/* Returns true during the first NODE_HAND_OVER_MS of a stop. */
+bool cluster_has_time_to_hand_over(const struct cluster *c);
+/* Asks the other nodes, once. Returns true when this one need not wait for them any longer. */
+bool cluster_ask_to_close(struct cluster *c);
+/* Answers the nodes that have asked and are not needed. Returns true if there was one. */
+bool cluster_permit_others(struct cluster *c);
+
+/* sightings.c: how far the other nodes are known to have come. */
+MUST_CHECK enum status cluster_sightings_receive(struct cluster *c,
+                                                 uint32_t from,
+                                                 struct bytes message);
+MUST_CHECK enum status cluster_sightings_replay(struct cluster *c,
+                                                const struct log_record *record,
+                                                struct bytes list,
+                                                struct error *error);
+struct sighting cluster_sighting(const struct cluster *c, uint32_t number);
+/* Appends all sightings to the log, for a new segment. */
+void cluster_sightings_repeat(struct cluster *c);
+/* These run in every turn, before log_flush and before peers_flush. */
+void cluster_sightings_flush(struct cluster *c);
+void cluster_sightings_tell(struct cluster *c);
+
+/* copies.c: twins, outdated directories and emptied ones are kept out. */
+/* Stores a ban and halts, if there is one. Call it at the end of each turn. */
+void cluster_copies_flush(struct cluster *c);
+/* These implement peer_events.introduce and .mistaken. */
+uint32_t cluster_copies_introduce(void *owner,
+                                  uint32_t number,
+                                  uint8_t out_note[PEER_NOTE_BYTES_MAX]);
+void cluster_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t target);
+
+/* map_exchange.c: the newest map, and how it spreads. */
+/* Adopts the map with this text if it is newer. This implements catalog_options.map_stored. */
+void cluster_map_stored(void *owner, struct bytes text);
+/* Tells pubsub which nodes count for majorities. */
+void cluster_map_count_nodes(struct cluster *c);
+MUST_CHECK enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes message);
+/* Returns false unless that node has reported a snapshot of the group that is on its way. */
+bool cluster_map_progress(const struct cluster *c,
+                          uint32_t number,
+                          uint32_t group,
+                          struct snapshot_progress *out);
+
+/* join.c */
+void cluster_join_start(struct cluster *c);
+/* Asks a seed that has just connected. */
+void cluster_join_ask(struct cluster *c, uint32_t number);
+void cluster_join_receive(struct cluster *c, struct bytes message);
+/* This implements peer_events.guest. */
+void cluster_join_answer(void *owner,
+                         const struct peer_hello *hello,
+                         struct bytes message,
+                         struct buf *out_answer);
+
+/* status_exchange.c: the node status exchange and the decisions based on it. */
+void cluster_status_broadcast(struct cluster *c);
+MUST_CHECK enum status cluster_status_receive(struct cluster *c,
+                                              uint32_t from,
+                                              struct bytes message);
+/* Returns true if that node is this one or connected, and accepts only deletions. */
+bool cluster_is_disk_full(const struct cluster *c, uint32_t number);
+/* This implements shard_options.space. */
+enum shard_space cluster_group_space(const struct cluster *c, uint32_t group);
+/* Returns true if at least half of the group's voters have full disks, so it only deletes. */
+bool cluster_are_most_full(const struct cluster *c, uint32_t group);
+
+/* hand_over.c: a leader that stops or has a bad disk hands over. */
+/* Decides for each group whether to yield or hand over. Call it when the disk's health changes. */
+void cluster_lead_update(struct cluster *c);
+/* Does the same if a leadership has just begun or ended, or the node stops. Call it every turn. */
+void cluster_lead_flush(struct cluster *c);
+/* Returns true if this node leads a group, or knows no leader of it, while another could lead. */
+bool cluster_lead_awaits_heirs(const struct cluster *c);
+/* Returns true if this node and those connected to it are a majority of the group's voters. */
+bool cluster_reaches_majority(const struct cluster *c, uint32_t group);
+
+/* load.c: how busy the groups are, in the whole cluster. */
+/* Returns the sum of what this node and the connected ones have last reported. It is O(1). */
+struct group_load cluster_group_load(const struct cluster *c, uint32_t group);
+/* This implements command_server.hot_keys. */
+void cluster_load_write_hot_keys(const struct cluster *c,
+                                 uint64_t count,
+                                 uint8_t resp,
+                                 struct buf *reply);
+
+/* outages.c: what the log and the status say about lost peers, majorities and leaders. */
+/* Logs the leader, unless the log has that term already. */
+void cluster_outages_note_leader(struct cluster *c, uint32_t group, uint32_t leader, uint64_t term);
+/* Returns the number of groups of which this node has not heard a majority for a while. */
+uint32_t cluster_groups_lost(const struct cluster *c);
+
+/* level.c: raising the cluster's level. */
+/* Returns the highest level that this node and those connected to it understand. */
+uint32_t cluster_level_possible(const struct cluster *c);
+/* Returns true if all nodes understand a higher level than the cluster has, so it will rise. */
+bool cluster_level_rises(const struct cluster *c);
+/* Lists the nodes that keep the cluster below this build's newest level; returns their count. */
+uint32_t cluster_level_holders(const struct cluster *c, uint32_t out_nodes[LIMIT_NODES]);
+/* Returns the level that all nodes have confirmed and all local groups have reached. */
+uint32_t cluster_level(const struct cluster *c);
+
+/* announce.c */
+/* Appends a node's client address, or nothing if it is unknown. */
+void cluster_client_address(struct cluster *c, uint32_t number, struct buf *out);
+
+#endif

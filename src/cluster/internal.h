@@ -1,0 +1,174 @@
+/* This header is private to src/cluster. */
+#ifndef CLUSTER_INTERNAL_H
+#define CLUSTER_INTERNAL_H
+
+#include "cluster/cluster.h"
+
+/* At this interval, a node compares its replicas, and a leader its members, with the map. */
+#define NODE_MEMBERS_MS 200u
+/* A node is present if it was heard within this time, in which it sends two statuses. */
+#define NODE_PRESENT_MS (2u * NODE_MESSAGE_EVERY_MS + 500u)
+/* After so long an absence a node is down, and others vote in its place. */
+#define NODE_DOWN_MS_DEFAULT 10000u
+#define NODE_DOWN_OUT_MS_DEFAULT (5u * 60u * 1000u)
+#define NODE_SPREAD_AFTER_MS_DEFAULT 5000u
+/* A removed node that is empty and has not stopped after this time is cut off. */
+#define NODE_FAREWELL_MS 30000u
+/* A leader waits this long after its election, or a failed handover, before it hands over. */
+#define NODE_LEAD_MS_MIN 2000u
+/* A stopping node waits at most this long for its heirs and for the other nodes. */
+#define NODE_HAND_OVER_MS 3000u
+
+static inline bool cluster_is_stopping(const struct cluster *c)
+{
+    return c->state >= NODE_STATE_DRAINING;
+}
+
+static inline uint32_t cluster_started_groups(const struct cluster *c)
+{
+    return c->has_started_groups ? c->group_count : 0;
+}
+
+/* cluster.c */
+/* Starts what a cluster of one does not need, once the map has another node. */
+void cluster_start_peer_timers(struct cluster *c);
+
+/* directory.c */
+MUST_CHECK enum status cluster_store_identity(struct cluster *c, struct error *error);
+
+/* leave.c */
+/* Adds the stop to a status for that node. Returns how many bytes of it that node understands. */
+size_t cluster_stop_describe(const struct cluster *c, uint32_t number, struct node_message *m);
+
+/* sightings.c */
+/* These follow the kind in a MESSAGE_LINEAGE, before a list of sightings. Only append to them. */
+enum lineage_message {
+    LINEAGE_MESSAGE_SIGHTINGS = 1,
+    LINEAGE_MESSAGE_CLAIMED = 2, /* This start claims to be the receiver's node. */
+    LINEAGE_MESSAGE_ALIVE = 3,   /* The sender has outlived that claim. */
+};
+#define LINEAGE_MESSAGE_HEAD_BYTES 2u
+#define SIGHTINGS_BYTES_MAX (LINEAGE_MESSAGE_HEAD_BYTES + LIMIT_NODES * SIGHTING_BYTES)
+/* Sends nothing unless both builds know LEVEL_LINEAGE. */
+void cluster_lineage_send(struct cluster *c,
+                          uint32_t number,
+                          enum lineage_message type,
+                          struct bytes sightings);
+void cluster_sightings_connected(struct cluster *c, uint32_t number);
+void cluster_sightings_disconnected(struct cluster *c, uint32_t number);
+/* Call this every NODE_MEMBERS_MS, and the other just before the log is closed. */
+void cluster_sightings_tick(struct cluster *c);
+void cluster_sightings_stop(struct cluster *c);
+
+/* copies.c */
+/* Call this for a hello to which nothing else objects. */
+enum peer_verdict cluster_copies_judge(struct cluster *c,
+                                       const struct peer_hello *hello,
+                                       const char **out_reason);
+void cluster_copies_connected(struct cluster *c, const struct peer_hello *hello);
+void cluster_copies_disconnected(struct cluster *c, uint32_t number);
+/* These take a LINEAGE_MESSAGE_CLAIMED and a LINEAGE_MESSAGE_ALIVE. */
+void cluster_copies_claimed(struct cluster *c, uint32_t from, const struct sighting *claimant);
+void cluster_copies_alive(struct cluster *c, uint32_t from, const struct sighting *claimant);
+/* Returns false if the hello has no valid note. */
+MUST_CHECK bool cluster_note_of(const struct peer_hello *hello, struct lineage_note *out_note);
+/* Says why the directory must not be used and what to do, and returns INVALID. */
+enum status cluster_ban_error(const struct cluster *c, enum identity_ban ban, struct error *error);
+
+/* map_exchange.c */
+/* These numbers follow the kind in a MESSAGE_MAP, so only append to them. */
+enum map_message {
+    MAP_MESSAGE_EPOCH = 1, /* with the groups led, and the progress of incoming snapshots */
+    MAP_MESSAGE_ASK = 2,
+    MAP_MESSAGE_MAP = 3,
+    MAP_MESSAGE_JOIN = 4,
+    MAP_MESSAGE_WAIT = 5,
+    MAP_MESSAGE_NEVER = 6,
+    MAP_MESSAGE_LOAD = 7,
+    MAP_MESSAGE_LEAD = 8,
+    MAP_MESSAGE_STALLS = 9,
+    MAP_MESSAGE_JOIN_HASHED = 10, /* a JOIN with the hash of the guest's password */
+    MAP_MESSAGE_SALT = 11,
+};
+#define MAP_MESSAGE_HEAD_BYTES 2u
+void cluster_map_message_start(struct buf *out, enum map_message type);
+/* Sets the map from the identity. Call it again when the cluster has formed. */
+void cluster_map_load(struct cluster *c);
+/* Takes over a stored map, and adopts it if it is newer than this node's. */
+void cluster_map_adopt(struct cluster *c, struct map *map);
+/* Sends the epoch of the map to a node. */
+void cluster_map_tell(struct cluster *c, uint32_t number);
+/* Returns true if a connected node has a newer map, and asks for it. */
+bool cluster_map_is_stale(struct cluster *c);
+
+/* map_changes.c: the changes of the map that nodes make by themselves. */
+void cluster_keeper_init(struct cluster *c);
+/* Call this every NODE_MEMBERS_MS. */
+void cluster_keeper_tick(struct cluster *c);
+/* Proposes to admit a node. The request may get lost, so the node repeats it. */
+void cluster_keeper_apply(struct cluster *c, const struct map_profile *profile);
+/* Returns true if this map has the node as removed, and without replicas. */
+bool cluster_is_dismissed(const struct map *map, uint32_t number);
+
+/* spread.c: leaderships and load are spread over the nodes. */
+/* The leader of the metadata group calls this periodically. Returns a draft to propose, or NULL. */
+struct map *cluster_spread(struct cluster *c);
+MUST_CHECK enum status cluster_spread_receive(struct cluster *c, struct bytes body);
+
+/* join.c */
+void cluster_join_refused(struct cluster *c, const char *reason);
+
+/* status_exchange.c */
+/* Lets the leaders on this node take the next step towards the map. */
+void cluster_update_members(struct cluster *c);
+void cluster_status_send(struct cluster *c, uint32_t number);
+
+/* hand_over.c */
+void cluster_lead_start(struct cluster *c);
+/* Returns true if a group that is led here would pause if that stopping node closed now. */
+bool cluster_lead_needs(const struct cluster *c, uint32_t number);
+/* Returns true if that node is connected, a member, and has a disk as good as the others'. */
+bool cluster_lead_is_fit(const struct cluster *c, uint32_t number);
+/* Hands the group over to that node, if this one leads it and the other is ready. */
+void cluster_lead_pass(struct cluster *c, uint32_t group, uint32_t number);
+/* Returns the average duration of a small log write, or 0 if it is unknown. */
+uint64_t cluster_lead_pace_us(const struct cluster *c);
+
+/* load.c */
+void cluster_load_create(struct cluster *c);
+void cluster_load_destroy(struct cluster *c);
+/* Measures this node's part and tells the others. Call it every NODE_MESSAGE_EVERY_MS. */
+void cluster_load_tick(struct cluster *c);
+MUST_CHECK enum status cluster_load_receive(struct cluster *c, uint32_t from, struct bytes body);
+void cluster_load_forget(struct cluster *c, uint32_t number);
+
+/* outages.c */
+/* Call this every NODE_MEMBERS_MS. */
+void cluster_outages_tick(struct cluster *c);
+
+/* stall_exchange.c */
+/* Looks for voters that make no progress, and tells the others. Call it with cluster_load_tick. */
+void cluster_stalls_tick(struct cluster *c);
+
+/* level.c */
+/* Has a worker store a copy of `next` with the newest map. No such write may be under way. */
+void cluster_write_identity(struct cluster *c,
+                            const struct identity *next,
+                            void (*done)(struct env_work *work));
+/* Collects the known status of all nodes, including this one. */
+void cluster_all_facts(const struct cluster *c, struct node_fact out_facts[LIMIT_NODES]);
+/*
+ * Takes the next possible steps to raise the cluster's level, and makes the newest map durable.
+ * Call it when a status or the map changes.
+ */
+void cluster_level_update(struct cluster *c);
+/* Returns false, with a reason, if the peer's build does not understand the cluster's level. */
+bool cluster_level_judge(struct cluster *c,
+                         const struct peer_hello *hello,
+                         const char **out_reason);
+
+/* announce.c */
+void cluster_announce_init(struct cluster *c);
+void cluster_announce(struct cluster *c);
+
+#endif

@@ -1,0 +1,87 @@
+/* This file decides which nodes may connect, and notes those that come and go. */
+#include "cluster/internal.h"
+
+/*
+ * Of two nodes, the one with the newer map judges the other. So a node that was away admits those
+ * that have joined meanwhile, and a removed node is refused by all that know of it.
+ */
+static const char *objection(struct cluster *c, const struct peer_hello *hello)
+{
+    const struct map *map = c->map;
+    if (hello->number == 0) {
+        return map->epoch > 0 ? NULL : NODE_TOO_EARLY;
+    }
+    if (!identity_id_is_set(hello->cluster_id)) {
+        return BOOTSTRAP_TOO_LATE;
+    }
+    if (memcmp(hello->cluster_id, map->cluster, MAP_ID_BYTES) != 0) {
+        return "this is another cluster: the cluster ids differ";
+    }
+    bool is_member =
+        map_has_node(map, hello->number) && map_find_id(map, hello->node_id) == hello->number;
+    return is_member || hello->map_epoch > map->epoch ? NULL : "this node " NODE_REMOVED;
+}
+
+static bool is_welcome(struct cluster *c, const struct peer_hello *hello, const char **out_reason)
+{
+    bool has_map = c->identity.is_formed && (c->map->epoch > 0 || hello->map_epoch > 0);
+    if (has_map || hello->number == 0) {
+        *out_reason = objection(c, hello);
+        return *out_reason == NULL && cluster_level_judge(c, hello, out_reason);
+    }
+    return bootstrap_judge(&c->bootstrap, hello, out_reason) &&
+           cluster_level_judge(c, hello, out_reason);
+}
+
+enum peer_verdict cluster_judge(void *owner,
+                                const struct peer_hello *hello,
+                                const char **out_reason)
+{
+    struct cluster *c = owner;
+    if (c->state == NODE_STATE_JOINING) {
+        return PEER_ADMIT;
+    }
+    return is_welcome(c, hello, out_reason) ? cluster_copies_judge(c, hello, out_reason)
+                                            : PEER_REFUSE;
+}
+
+void cluster_refused(void *owner, uint32_t number, const char *reason)
+{
+    struct cluster *c = owner;
+    if (c->state == NODE_STATE_JOINING) {
+        cluster_join_refused(c, reason);
+    } else if (strcmp(reason, "this node " NODE_REMOVED) == 0) {
+        env_halt(c->env, "%s", reason);
+    } else {
+        bootstrap_refused(&c->bootstrap, number, reason);
+    }
+}
+
+void cluster_connected(struct cluster *c, const struct peer_hello *hello)
+{
+    c->presences[hello->number - 1].map_epoch = hello->map_epoch;
+    c->presences[hello->number - 1].start_number = hello->start_number;
+    cluster_copies_connected(c, hello);
+    cluster_sightings_connected(c, hello->number);
+    bootstrap_connected(&c->bootstrap, hello->number);
+}
+
+void cluster_greet(struct cluster *c, const struct peer_hello *hello)
+{
+    node_fact_connect(&c->facts[hello->number - 1], hello->level_newest);
+    if (c->has_started_groups) {
+        cluster_status_send(c, hello->number);
+        cluster_level_update(c);
+    }
+}
+
+void cluster_disconnected(struct cluster *c, uint32_t number)
+{
+    c->presences[number - 1].map_epoch = 0;
+    c->presences[number - 1].start_number = 0;
+    c->presences[number - 1].has_stopped = c->facts[number - 1].is_stopping;
+    buf_clear(&c->presences[number - 1].progress, 0);
+    cluster_load_forget(c, number);
+    cluster_copies_disconnected(c, number);
+    cluster_sightings_disconnected(c, number);
+}

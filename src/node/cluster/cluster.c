@@ -1,0 +1,212 @@
+/* This file starts and stops the cluster's part of a node, and runs its timers. */
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "cluster/internal.h"
+
+/* ---- timers ---------------------------------------------------------------------------------- */
+
+static void status_due(struct env_timer *timer)
+{
+    struct cluster *c = container_of(timer, struct cluster, status_timer);
+    env_timer_start(c->env, timer, NODE_MESSAGE_EVERY_MS);
+    cluster_status_broadcast(c);
+    cluster_load_tick(c);
+    cluster_stalls_tick(c);
+}
+
+static void members_due(struct env_timer *timer)
+{
+    struct cluster *c = container_of(timer, struct cluster, members_timer);
+    env_timer_start(c->env, timer, NODE_MEMBERS_MS);
+    if (c->state == NODE_STATE_RUNNING) {
+        c->options.update_replicas(c->options.owner);
+        cluster_update_members(c);
+        cluster_keeper_tick(c);
+        cluster_outages_tick(c);
+    }
+    cluster_level_update(c);
+    log_garbage_tick(&c->disk->garbage);
+    cluster_sightings_tick(c);
+}
+
+void cluster_start_peer_timers(struct cluster *c)
+{
+    if (c->map->node_count > 1 && !c->has_company) {
+        c->has_company = true;
+        cluster_status_broadcast(c);
+        cluster_lead_start(c);
+    }
+}
+
+static void start_groups(struct cluster *c)
+{
+    struct error error;
+    ensure(c->identity.is_formed && !c->has_started_groups);
+    peers_set_cluster(c->peers, c->identity.cluster);
+    if (c->options.start_groups(c->options.owner, &error) != STATUS_OK) {
+        env_halt(c->env, "%s", error.text);
+        return;
+    }
+    c->has_started_groups = true; /* The node serves no requests before this point. */
+    env_timer_start(c->env, &c->members_timer, NODE_MEMBERS_MS);
+    env_timer_start(c->env, &c->status_timer, NODE_MESSAGE_EVERY_MS);
+    cluster_level_update(c);
+    cluster_start_peer_timers(c);
+    if (c->identity.level < LEVEL_MAP) {
+        cluster_announce(c);
+    }
+}
+
+/* ---- bootstrap ------------------------------------------------------------------------------- */
+
+static void warn_bootstrap_waits(struct cluster *c, const char *text)
+{
+    if (!c->is_bootstrap_warned) {
+        c->is_bootstrap_warned = true;
+        env_log(c->env,
+                ENV_LEVEL_WARNING,
+                "%s: the cluster is formed when there is space again",
+                text);
+    }
+}
+
+/*
+ * This blocks the loop, which is harmless because no client is served yet. On a full disk the old
+ * identity stays; the other members resend their messages, and by then there may be space.
+ */
+static enum status bootstrap_store(void *owner, const struct identity *identity)
+{
+    struct cluster *c = owner;
+    struct error error;
+    enum status s = identity_store(c->env, c->options.data_dir, identity, &error);
+    if (s == STATUS_NO_SPACE) {
+        warn_bootstrap_waits(c, error.text);
+    } else if (s != STATUS_OK) {
+        env_halt(c->env, "%s", error.text);
+    }
+    return s;
+}
+
+static void bootstrap_send(void *owner, uint32_t number, struct bytes message)
+{
+    struct cluster *c = owner;
+    if (!peers_send(c->peers, number, PEER_URGENT, &message, 1)) {
+        reached("node: bootstrap message dropped"); /* The timer resends it. */
+    }
+}
+
+static void bootstrap_formed(void *owner)
+{
+    struct cluster *c = owner;
+    env_log(c->env, ENV_LEVEL_INFO, "cluster formed nodes=%" PRIu32, c->map->node_count);
+    cluster_map_load(c);
+    start_groups(c);
+}
+
+static void bootstrap_is_refused(void *owner, const char *reason)
+{
+    struct cluster *c = owner;
+    env_halt(c->env, "%s", reason);
+}
+
+static void bootstrap_warning(void *owner, const char *text)
+{
+    struct cluster *c = owner;
+    env_log(c->env, ENV_LEVEL_WARNING, "%s", text);
+}
+
+static const struct bootstrap_callbacks bootstrap_callbacks = {
+    .store = bootstrap_store,
+    .send = bootstrap_send,
+    .formed = bootstrap_formed,
+    .refused = bootstrap_is_refused,
+    .warning = bootstrap_warning,
+};
+
+static void bootstrap_due(struct env_timer *timer)
+{
+    struct cluster *c = container_of(timer, struct cluster, bootstrap_timer);
+    bootstrap_tick(&c->bootstrap);
+    if (!bootstrap_is_formed(&c->bootstrap)) {
+        env_timer_start(c->env, timer, BOOTSTRAP_TICK_MS);
+    }
+}
+
+/* ---- life cycle ------------------------------------------------------------------------------ */
+
+void cluster_init(struct cluster *c, const struct cluster_options *options)
+{
+    c->options = *options;
+    if (c->options.down_ms == 0) {
+        c->options.down_ms = NODE_DOWN_MS_DEFAULT;
+    }
+    if (c->options.spread_after_ms == 0) {
+        c->options.spread_after_ms = NODE_SPREAD_AFTER_MS_DEFAULT;
+    }
+    if (c->options.down_out_ms == 0) {
+        c->options.down_out_ms = NODE_DOWN_OUT_MS_DEFAULT;
+    }
+    c->status_timer.cb = status_due;
+    c->members_timer.cb = members_due;
+    c->bootstrap_timer.cb = bootstrap_due;
+    buf_init(&c->sightings.scratch, SIGHTINGS_BYTES_MAX);
+    for (uint32_t n = 0; n < LIMIT_NODES; n++) {
+        buf_init(&c->presences[n].progress, MIB);
+    }
+    cluster_keeper_init(c);
+    cluster_announce_init(c);
+}
+
+void cluster_open(struct cluster *c)
+{
+    bootstrap_init(&c->bootstrap, &c->identity, &bootstrap_callbacks, c);
+    cluster_map_load(c);
+    c->group_count = c->map->group_count;
+    ensure(c->group_count == c->identity.groups + 1);
+    ensure(map_has_node(c->map, c->identity.number));
+    c->seats = mem_alloc_zero(c->group_count * sizeof c->seats[0]);
+    cluster_load_create(c);
+    c->stalls = stalls_create(c->group_count);
+}
+
+void cluster_start(struct cluster *c)
+{
+    ensure(c->groups != NULL && c->router != NULL && c->txn != NULL && c->pubsub != NULL);
+    if (bootstrap_is_formed(&c->bootstrap)) {
+        start_groups(c);
+    } else {
+        env_timer_start(c->env, &c->bootstrap_timer, BOOTSTRAP_TICK_MS);
+    }
+}
+
+void cluster_stop(struct cluster *c)
+{
+    ensure(c->state == NODE_STATE_CLOSING);
+    env_timer_stop(c->env, &c->bootstrap_timer);
+    env_timer_stop(c->env, &c->announcement.timer);
+    env_timer_stop(c->env, &c->status_timer);
+    env_timer_stop(c->env, &c->members_timer);
+    env_timer_stop(c->env, &c->lead_timer);
+    cluster_sightings_stop(c);
+}
+
+void cluster_deinit(struct cluster *c)
+{
+    for (uint32_t n = 0; n < LIMIT_NODES; n++) {
+        buf_deinit(&c->presences[n].progress);
+    }
+    buf_deinit(&c->sightings.scratch);
+    buf_deinit(&c->announcement.reply);
+    buf_deinit(&c->announcement.key);
+    buf_deinit(&c->announcement.value);
+    buf_deinit(&c->keeper.reply);
+    map_destroy(c->keeper.draft);
+    mem_free(c->seats);
+    cluster_load_destroy(c);
+    stalls_destroy(c->stalls);
+    map_destroy(c->map);
+    identity_deinit(&c->identity);
+    identity_deinit(&c->identity_write.identity);
+}

@@ -1,0 +1,138 @@
+/* This file opens DIR/node, or creates it, and counts the start in it. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/internal.h"
+
+static void new_id(struct env *env, uint8_t out_id[IDENTITY_ID_BYTES])
+{
+    for (unsigned half = 0; half < 2; half++) {
+        uint64_t random = env_random(env);
+        memcpy(out_id + 8 * half, &random, sizeof random);
+    }
+}
+
+enum status cluster_store_identity(struct cluster *c, struct error *error)
+{
+    return identity_store(c->env, c->options.data_dir, &c->identity, error);
+}
+
+static enum status read_flags(struct cluster *c, struct bootstrap_flags *out, struct error *error)
+{
+    const struct cluster_options *o = &c->options;
+    *out = (struct bootstrap_flags){.initial_members = o->initial_members,
+                                    .number = 1,
+                                    .groups = o->groups};
+    if (o->initial_members == NULL) {
+        return STATUS_OK;
+    }
+    uint32_t count = 0;
+    return bootstrap_parse_list(o->initial_members, o->peer_listen, &count, &out->number, error);
+}
+
+/* Once the map has the addresses, a node may come back under one that --cluster does not list. */
+static enum status check_flags(struct cluster *c, struct error *error)
+{
+    const struct cluster_options *o = &c->options;
+    const struct identity *identity = &c->identity;
+    if (identity->has_joined && o->initial_members != NULL) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "this directory was started with --join; leave out --cluster");
+    }
+    if (identity->number == 0) {
+        return o->join != NULL
+                   ? STATUS_OK
+                   : error_set(error,
+                               STATUS_INVALID,
+                               "this directory has not joined yet; give --join ADDRESS again");
+    }
+    if (o->join != NULL && (identity->map == NULL || identity->map->node_count == 1)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "this directory belongs to a cluster already; --join needs an empty one");
+    }
+    struct bootstrap_flags flags;
+    enum status s = read_flags(c, &flags, error);
+    if (identity->map != NULL &&
+        (s != STATUS_OK || o->initial_members == NULL || o->join != NULL)) {
+        flags.number = identity->number;
+        s = STATUS_OK;
+    }
+    if (o->join != NULL && o->initial_members == NULL) {
+        flags.initial_members = identity->initial_members;
+    }
+    return s == STATUS_OK ? bootstrap_check_flags(identity, &flags, error) : s;
+}
+
+/* A node that joins keeps its id from the start, so that asking again admits no second node. */
+static enum status create_identity(struct cluster *c, struct error *error)
+{
+    const struct cluster_options *o = &c->options;
+    struct bootstrap_flags flags;
+    if (o->join != NULL && (o->initial_members != NULL || o->groups != 0)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "a node that joins founds nothing; leave out --cluster and --groups");
+    }
+    enum status s = read_flags(c, &flags, error);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    uint8_t node_id[IDENTITY_ID_BYTES];
+    uint8_t cluster_id[IDENTITY_ID_BYTES];
+    new_id(c->env, node_id);
+    new_id(c->env, cluster_id);
+    if (o->join != NULL) {
+        c->identity = (struct identity){.has_joined = true, .level = LEVEL_MAP};
+        memcpy(c->identity.node, node_id, IDENTITY_ID_BYTES);
+    } else {
+        bootstrap_identity(&c->identity, &flags, node_id, cluster_id);
+    }
+    return cluster_store_identity(c, error);
+}
+
+enum status cluster_open_identity(struct cluster *c, struct error *error)
+{
+    const char *dir = c->options.data_dir;
+    struct identity *identity = &c->identity;
+    enum status s = identity_load(c->env, dir, c->options.level_newest, identity, error);
+    if (s != STATUS_OK) {
+        return s == STATUS_NOT_FOUND ? create_identity(c, error) : s;
+    }
+    if (identity->map != NULL && cluster_is_dismissed(identity->map, identity->number)) {
+        return error_set(error, STATUS_INVALID, "node %" PRIu32 " " NODE_REMOVED, identity->number);
+    }
+    if (identity->ban != IDENTITY_BAN_NONE) {
+        cluster_set_damage_hint(c);
+        return cluster_ban_error(c, identity->ban, error);
+    }
+    return check_flags(c, error);
+}
+
+/* A rebuild needs at least three nodes, so that the others are a majority (rebuild.c). */
+void cluster_set_damage_hint(struct cluster *c)
+{
+    bool can_rebuild = identity_node_count(&c->identity) > 2;
+    (void)snprintf(c->damage_hint,
+                   sizeof c->damage_hint,
+                   can_rebuild ? "rebuild this node from its peers: dougong rebuild --data %s"
+                               : "restore a backup of %s",
+                   c->options.data_dir);
+}
+
+enum status cluster_raise_start_number(struct cluster *c, struct error *error)
+{
+    if (c->identity.start_number >= map_start_ceiling(map_node(c->map, c->identity.number))) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "this node was started too often; remove it, and join a new one");
+    }
+    c->identity.start_number++;
+    lineage_add(&c->identity.lineage,
+                c->identity.start_number,
+                lineage_stamp(env_wall_ms(c->env), env_random(c->env)),
+                log_batch_reached(c->log));
+    c->identity.has_log = true;
+    return cluster_store_identity(c, error);
+}
