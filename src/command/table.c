@@ -683,6 +683,7 @@ static void check_row(const struct command *c)
     ensure((c->handler != NULL) || (c->subcommands != NULL));
     ensure(c->summary != NULL && c->section != 0 && c->since != NULL);
     ensure(((c->flags & COMMAND_REFUSED) != 0) == (c->hint != NULL));
+    ensure(c->type < OBJECT_TYPE_END && (c->also_in & c->not_in) == 0);
     check_policy(c);
     if (c->keys.first != 0) {
         ensure((size_t)c->keys.first < command_arity_min(c) ||

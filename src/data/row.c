@@ -359,21 +359,6 @@ enum object_field {
     OBJECT_EXPIRY = 24,
 };
 
-static const char *const type_names[] = {
-    [OBJECT_TYPE_STRING] = "string",
-    [OBJECT_TYPE_LIST] = "list",
-    [OBJECT_TYPE_HASH] = "hash",
-    [OBJECT_TYPE_SET] = "set",
-    [OBJECT_TYPE_ZSET] = "zset",
-};
-#define TYPE_END (sizeof type_names / sizeof type_names[0])
-
-const char *object_type_name(enum object_type type)
-{
-    ensure(type > 0 && type < TYPE_END);
-    return type_names[type];
-}
-
 static void encode_header(const struct object *o, uint8_t *out_bytes)
 {
     ensure(o->version > 0 && o->created_version > 0 && o->created_version <= o->version);
@@ -402,7 +387,7 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
         return STATUS_CORRUPT;
     }
     static const uint8_t zeros[OBJECT_VERSION - OBJECT_ZEROS];
-    if (bytes.data[OBJECT_TYPE] >= TYPE_END ||
+    if (bytes.data[OBJECT_TYPE] >= OBJECT_TYPE_END ||
         bytes.data[OBJECT_ENCODING] > OBJECT_ENCODING_PAGED ||
         memcmp(bytes.data + OBJECT_ZEROS, zeros, sizeof zeros) != 0) {
         return STATUS_UNSUPPORTED; /* a newer build's type, encoding or reserved bytes */

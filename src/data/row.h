@@ -170,17 +170,15 @@ MUST_CHECK enum status row_key_decode_deletions(struct bytes row_key, uint32_t *
 void row_key_append_lease(struct buf *out, uint16_t group, uint32_t generation, uint64_t number);
 MUST_CHECK enum status row_key_decode_lease(struct bytes row_key, uint64_t *out_number);
 
-/* These numbers are stored on disk, so only append to them. */
+/* These numbers are stored on disk, so only append to them. Each has a row in keyspace/type.c. */
 enum object_type {
     OBJECT_TYPE_STRING = 1,
     OBJECT_TYPE_LIST = 2,
     OBJECT_TYPE_HASH = 3,
     OBJECT_TYPE_SET = 4,
     OBJECT_TYPE_ZSET = 5,
+    OBJECT_TYPE_END
 };
-
-/* Returns the name that TYPE answers. */
-const char *object_type_name(enum object_type type);
 
 struct object {
     enum object_type type;

@@ -19,6 +19,7 @@ keyspace_lib = static_library(
         'tree.c',
         'tree_edit.c',
         'tree_loader.c',
+        'type.c',
         'view.c',
         'view_local.c',
         'view_local_pages.c',

@@ -2,7 +2,7 @@
  * This file tells the leader's queues of waiters (src/wait) how many elements a key has, and when
  * that may have grown. Both are hints, so they need neither a read round nor the log.
  */
-#include "keyspace/zset.h"
+#include "keyspace/type.h"
 #include "shard/shard_internal.h"
 
 /* A fetch reads the rows of at most this many keys. */
@@ -11,7 +11,7 @@
 void shard_object_put(void *shard, uint8_t database, struct bytes key, enum object_type type)
 {
     const struct shard *s = shard;
-    if (s->options.key_filled != NULL && (type == OBJECT_TYPE_LIST || type == OBJECT_TYPE_ZSET)) {
+    if (s->options.key_filled != NULL && type_ops(type)->is_awaited) {
         s->options.key_filled(s->options.owner, database, key, type);
     }
 }
@@ -32,8 +32,9 @@ static void on_fetched(struct store_fetch *fetch)
     struct omap_item item;
     store_fetch_deinit(fetch);
     while (omap_next(&s->stock.fetching, &at, &item)) {
-        shard_object_put(s, item.key.data[0], key_of(item.key), OBJECT_TYPE_LIST);
-        shard_object_put(s, item.key.data[0], key_of(item.key), OBJECT_TYPE_ZSET);
+        for (enum object_type type = OBJECT_TYPE_STRING; type < OBJECT_TYPE_END; type++) {
+            shard_object_put(s, item.key.data[0], key_of(item.key), type);
+        }
     }
     omap_deinit(&s->stock.fetching);
     fetch_missed(s);
@@ -80,11 +81,11 @@ void shard_stock_deinit(struct shard *s)
 static uint64_t count_elements(struct view *view, struct bytes key, const struct object *object)
 {
     struct tree tree;
-    if (object->type != OBJECT_TYPE_LIST && object->type != OBJECT_TYPE_ZSET) {
+    if (!type_ops(object->type)->is_awaited) {
         return 0;
     }
     tree_open(&tree, view, key, object);
-    uint64_t count = object->type == OBJECT_TYPE_ZSET ? zset_count(&tree) : tree.count;
+    uint64_t count = type_ops(object->type)->count(&tree);
     tree_close(&tree);
     return count;
 }

@@ -92,7 +92,7 @@ unit_tests = {
         'values',
         'vm',
     ],
-    'keyspace': ['deletions', 'effects', 'page_formats', 'pages', 'string', 'tree'],
+    'keyspace': ['deletions', 'effects', 'page_formats', 'pages', 'string', 'tree', 'type'],
     'command': [
         'bitfield',
         'bitmap',

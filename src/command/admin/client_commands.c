@@ -250,11 +250,6 @@ const struct command command_table_client[] = {
 
 /* ---- the caller's connection ----------------------------------------------------------------- */
 
-static enum command_result ok(struct command_call *call)
-{
-    return command_ok(call);
-}
-
 static enum command_result syntax_error(struct command_call *call)
 {
     return command_fail(call, "ERR syntax error");
@@ -289,7 +284,7 @@ static enum command_result client_getname_run(struct command_call *call)
 
 static enum command_result client_setname_run(struct command_call *call)
 {
-    return client_name_set(call, call->args[2]) ? ok(call) : COMMAND_ERROR;
+    return client_name_set(call, call->args[2]) ? command_ok(call) : COMMAND_ERROR;
 }
 
 /*
@@ -310,7 +305,7 @@ static enum command_result client_setinfo_run(struct command_call *call)
                                                                            : OPTION_BYTES_SHOWN),
                              (const char *)call->args[2].data);
     }
-    return client_text_check(call, call->args[3], what) ? ok(call) : COMMAND_ERROR;
+    return client_text_check(call, call->args[3], what) ? command_ok(call) : COMMAND_ERROR;
 }
 
 static enum command_result client_reply_run(struct command_call *call)
@@ -319,7 +314,7 @@ static enum command_result client_reply_run(struct command_call *call)
     if (bytes_equal_nocase(call->args[2], "on")) {
         c->is_silent = false;
         c->is_skipping = false;
-        return ok(call);
+        return command_ok(call);
     }
     if (bytes_equal_nocase(call->args[2], "off")) {
         c->is_silent = true;
@@ -339,7 +334,7 @@ static enum command_result client_no_evict_run(struct command_call *call)
         return syntax_error(call);
     }
     call->client->is_protected = is_on;
-    return ok(call);
+    return command_ok(call);
 }
 
 static enum command_result monitor_run(struct command_call *call)
@@ -351,7 +346,7 @@ static enum command_result monitor_run(struct command_call *call)
         return COMMAND_DONE; /* no reply, as in Redis */
     }
     call->client->is_monitor = true;
-    return ok(call);
+    return command_ok(call);
 }
 
 /* ---- other connections ----------------------------------------------------------------------- */
@@ -486,7 +481,7 @@ static enum command_result client_kill_run(struct command_call *call)
         resp_write_integer(call->reply, k.count);
         return COMMAND_DONE;
     }
-    return k.count > 0 ? ok(call) : command_fail(call, "ERR No such client");
+    return k.count > 0 ? command_ok(call) : command_fail(call, "ERR No such client");
 }
 
 static enum command_result client_pause_run(struct command_call *call)
@@ -507,14 +502,14 @@ static enum command_result client_pause_run(struct command_call *call)
     }
     const struct command_clients *clients = clients_of(call);
     clients->pause(clients->owner, (uint64_t)timeout_ms, is_all);
-    return ok(call);
+    return command_ok(call);
 }
 
 static enum command_result client_unpause_run(struct command_call *call)
 {
     const struct command_clients *clients = clients_of(call);
     clients->unpause(clients->owner);
-    return ok(call);
+    return command_ok(call);
 }
 
 struct unblocking {

@@ -15,11 +15,6 @@ struct options {
     bool has_long_prefix;
 };
 
-static enum command_result ok(struct command_call *call)
-{
-    return command_ok(call);
-}
-
 bool command_listens(const struct command *command, const struct bytes *args, size_t arg_count)
 {
     if (command->handler == client_tracking_run) {
@@ -197,7 +192,7 @@ static enum command_result turn_on(struct command_call *call, const struct optio
     if (is_bcast && o->prefix_count == 0) {
         tracker_add_prefix(t, bytes_of_text(""));
     }
-    return ok(call);
+    return command_ok(call);
 }
 
 enum command_result client_tracking_run(struct command_call *call)
@@ -214,7 +209,7 @@ enum command_result client_tracking_run(struct command_call *call)
         return command_fail(call, STRING_SYNTAX_ERROR);
     }
     tracker_stop(call->client->tracker);
-    return ok(call);
+    return command_ok(call);
 }
 
 enum command_result client_caching_run(struct command_call *call)
@@ -238,7 +233,7 @@ enum command_result client_caching_run(struct command_call *call)
     }
     /* Inside a transaction, the server has acted on it when EXEC began. */
     t->mode |= call->client->is_executing ? 0 : TRACKING_CACHING;
-    return ok(call);
+    return command_ok(call);
 }
 
 enum command_result client_getredir_run(struct command_call *call)

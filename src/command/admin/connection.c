@@ -93,11 +93,6 @@ const struct command command_table_connection[] = {
     {.name = NULL},
 };
 
-static enum command_result ok(struct command_call *call)
-{
-    return command_ok(call);
-}
-
 /* The handler, not the arity check, rejects extra arguments, so they do not abort a transaction. */
 static enum command_result ping_run(struct command_call *call)
 {
@@ -137,13 +132,13 @@ static enum command_result select_run(struct command_call *call)
         return command_fail(call, "ERR DB index is out of range");
     }
     call->client->database = (uint8_t)database;
-    return ok(call);
+    return command_ok(call);
 }
 
 static enum command_result quit_run(struct command_call *call)
 {
     call->client->must_close = true;
-    return ok(call);
+    return command_ok(call);
 }
 
 /* Undoes all that a client can have set, including AUTH, MULTI, WATCH and its subscriptions. */
@@ -182,7 +177,7 @@ static enum command_result auth_run(struct command_call *call)
                             "ERR AUTH <password> called without any password configured for the "
                             "default user. Are you sure your configuration is correct?");
     }
-    return client_log_in(call, &credentials) ? ok(call) : COMMAND_ERROR;
+    return client_log_in(call, &credentials) ? command_ok(call) : COMMAND_ERROR;
 }
 
 static void hello_reply(struct command_call *call)

@@ -190,11 +190,6 @@ const struct command command_table_diagnose[] = {
 #define GRAPH_ROWS 4u
 #define GRAPH_TEXT_BYTES (16u * KIB)
 
-static enum command_result ok(struct command_call *call)
-{
-    return command_ok(call);
-}
-
 /* ---- SLOWLOG --------------------------------------------------------------------------------- */
 
 static struct slowlog *slowlog_of(const struct command_call *call)
@@ -229,7 +224,7 @@ static enum command_result slowlog_len_run(struct command_call *call)
 static enum command_result slowlog_reset_run(struct command_call *call)
 {
     slowlog_clear(slowlog_of(call));
-    return ok(call);
+    return command_ok(call);
 }
 
 static enum command_result slowlog_help_run(struct command_call *call)

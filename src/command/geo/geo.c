@@ -156,7 +156,7 @@ static enum command_result tell_each(struct command_call *call,
                                      void (*write_absent)(struct buf *out, int version))
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_ZSET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     resp_write_array(call->reply, call->arg_count - 2);
@@ -196,7 +196,7 @@ static enum command_result geodist_run(struct command_call *call)
         return command_fail(call, error);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_ZSET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     double from = 0;
@@ -284,7 +284,7 @@ static enum command_result geoadd_run(struct command_call *call)
         return command_fail(call, error);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_ZSET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     return add_all(&c, &additions);

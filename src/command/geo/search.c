@@ -295,7 +295,7 @@ static enum command_result search_run(struct command_call *call)
     struct search s = {0};
     struct collection source;
     size_t source_at = call->command->id == COMMAND_ID_GEOSEARCHSTORE ? 2 : 1;
-    if (!collection_open(&source, call, call->args[source_at], OBJECT_TYPE_ZSET)) {
+    if (!collection_open(&source, call, call->args[source_at])) {
         return source.stop;
     }
     const char *error = geo_query_read(&source, &s.query);

@@ -9,9 +9,6 @@
 static enum command_result expire_run(struct command_call *call);
 static bool is_past(struct command_call *call);
 static enum command_result ttl_run(struct command_call *call);
-static enum command_result pttl_run(struct command_call *call);
-static enum command_result expiretime_run(struct command_call *call);
-static enum command_result pexpiretime_run(struct command_call *call);
 static enum command_result persist_run(struct command_call *call);
 
 #define ONE_KEY(access_)                                                                           \
@@ -19,18 +16,19 @@ static enum command_result persist_run(struct command_call *call);
         .first = 1, .last = 1, .step = 1, .access = (access_)                                      \
     }
 
-#define EXPIRE_ROW(name_, id_, since_, summary_)                                                   \
+#define EXPIRE_ROW(name_, form_, id_, since_, summary_)                                            \
     {                                                                                              \
-        .name = (name_), .handler = expire_run, .id = (id_), .semantics = 1, .arity = -3,          \
-        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST, .frees_with = is_past,           \
-        .policy = COMMAND_ONE_SHARD, .keys = ONE_KEY("RW update"), .section = SECTION_GENERIC,     \
-        .since = (since_), .complexity = "O(1)", .summary = (summary_),                            \
+        .name = (name_), .handler = expire_run, .form = (form_), .id = (id_), .semantics = 1,      \
+        .arity = -3, .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST,                     \
+        .frees_with = is_past, .policy = COMMAND_ONE_SHARD, .keys = ONE_KEY("RW update"),          \
+        .section = SECTION_GENERIC, .since = (since_), .complexity = "O(1)",                       \
+        .summary = (summary_),                                                                     \
     }
 
-#define TTL_ROW(name_, run, id_, since_, summary_, tips_)                                          \
+#define TTL_ROW(name_, form_, id_, since_, summary_, tips_)                                        \
     {                                                                                              \
-        .name = (name_), .handler = (run), .id = (id_), .semantics = 1, .arity = 2,                \
-        .flags = COMMAND_READ | COMMAND_FAST, .policy = COMMAND_ONE_SHARD,                         \
+        .name = (name_), .handler = ttl_run, .form = (form_), .id = (id_), .semantics = 1,         \
+        .arity = 2, .flags = COMMAND_READ | COMMAND_FAST, .policy = COMMAND_ONE_SHARD,             \
         .keys = ONE_KEY("RO access"), .section = SECTION_GENERIC, .since = (since_),               \
         .complexity = "O(1)", .summary = (summary_), .tips = (tips_),                              \
     }
@@ -38,36 +36,46 @@ static enum command_result persist_run(struct command_call *call);
 #define CHANGES_WITH_TIME "nondeterministic_output"
 
 const struct command command_table_expire[] = {
-    EXPIRE_ROW("expire", COMMAND_ID_EXPIRE, "1.0.0", "Set a key's time to live in seconds"),
-    EXPIRE_ROW("pexpire", COMMAND_ID_PEXPIRE, "2.6.0", "Set a key's time to live in milliseconds"),
+    EXPIRE_ROW("expire",
+               EXPIRY_EX,
+               COMMAND_ID_EXPIRE,
+               "1.0.0",
+               "Set a key's time to live in seconds"),
+    EXPIRE_ROW("pexpire",
+               EXPIRY_PX,
+               COMMAND_ID_PEXPIRE,
+               "2.6.0",
+               "Set a key's time to live in milliseconds"),
     EXPIRE_ROW("expireat",
+               EXPIRY_EXAT,
                COMMAND_ID_EXPIREAT,
                "1.2.0",
                "Set the expiration for a key as a UNIX timestamp"),
     EXPIRE_ROW("pexpireat",
+               EXPIRY_PXAT,
                COMMAND_ID_PEXPIREAT,
                "2.6.0",
                "Set the expiration for a key as a UNIX timestamp specified in milliseconds"),
     TTL_ROW("ttl",
-            ttl_run,
+            EXPIRY_EX,
             COMMAND_ID_TTL,
             "1.0.0",
             "Get the time to live for a key in seconds",
             CHANGES_WITH_TIME),
     TTL_ROW("pttl",
-            pttl_run,
+            EXPIRY_PX,
             COMMAND_ID_PTTL,
             "2.6.0",
             "Get the time to live for a key in milliseconds",
             CHANGES_WITH_TIME),
     TTL_ROW("expiretime",
-            expiretime_run,
+            EXPIRY_EXAT,
             COMMAND_ID_EXPIRETIME,
             "7.0.0",
             "Get the expiration Unix timestamp for a key",
             NULL),
     TTL_ROW("pexpiretime",
-            pexpiretime_run,
+            EXPIRY_PXAT,
             COMMAND_ID_PEXPIRETIME,
             "7.0.0",
             "Get the expiration Unix timestamp for a key in milliseconds",
@@ -151,27 +159,11 @@ static bool condition_holds(const struct expire_condition *c, int64_t new_ms, ui
            (!c->is_lt || is_earlier);
 }
 
-static enum expiry_form form_of(const struct command *command)
-{
-    switch ((int)command->id) {
-    case COMMAND_ID_EXPIRE:
-        return EXPIRY_EX;
-    case COMMAND_ID_PEXPIRE:
-        return EXPIRY_PX;
-    case COMMAND_ID_EXPIREAT:
-        return EXPIRY_EXAT;
-    case COMMAND_ID_PEXPIREAT:
-        return EXPIRY_PXAT;
-    default:
-        unreachable("no relative of EXPIRE");
-    }
-}
-
 /* Returns true if the time is past, so the command only deletes. A future time rewrites the row. */
 static bool is_past(struct command_call *call)
 {
     int64_t expires_ms = 0;
-    return expiry_parse(call, call->args[2], form_of(call->command), &expires_ms) &&
+    return expiry_parse(call, call->args[2], call->command->form, &expires_ms) &&
            expires_ms <= (int64_t)call->now_ms;
 }
 
@@ -180,7 +172,7 @@ static enum command_result expire_run(struct command_call *call)
     struct expire_condition condition;
     int64_t expires_ms = 0;
     if (!parse_condition(call, &condition) ||
-        !expiry_parse(call, call->args[2], form_of(call->command), &expires_ms)) {
+        !expiry_parse(call, call->args[2], call->command->form, &expires_ms)) {
         return COMMAND_ERROR;
     }
     struct object object;
@@ -233,9 +225,11 @@ static uint64_t to_seconds(uint64_t ms)
     return (ms + SECOND_MS / 2) / SECOND_MS;
 }
 
-/* Replies with the key's expiry, counted from now if is_relative and from 1970 otherwise. */
-static enum command_result write_time(struct command_call *call, bool is_relative, bool in_seconds)
+static enum command_result ttl_run(struct command_call *call)
 {
+    enum expiry_form form = call->command->form;
+    bool is_relative = form == EXPIRY_EX || form == EXPIRY_PX;
+    bool in_seconds = form == EXPIRY_EX || form == EXPIRY_EXAT;
     struct object object;
     enum status s = command_look_up(call, call->args[1], &object);
     if (s == STATUS_NOT_CACHED) {
@@ -251,24 +245,4 @@ static enum command_result write_time(struct command_call *call, bool is_relativ
     }
     resp_write_integer(call->reply, (int64_t)(in_seconds ? to_seconds(time_ms) : time_ms));
     return COMMAND_DONE;
-}
-
-static enum command_result ttl_run(struct command_call *call)
-{
-    return write_time(call, true, true);
-}
-
-static enum command_result pttl_run(struct command_call *call)
-{
-    return write_time(call, true, false);
-}
-
-static enum command_result expiretime_run(struct command_call *call)
-{
-    return write_time(call, false, true);
-}
-
-static enum command_result pexpiretime_run(struct command_call *call)
-{
-    return write_time(call, false, false);
 }

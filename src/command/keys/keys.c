@@ -3,6 +3,7 @@
 #include "command/command.h"
 #include "command/types/string_access.h"
 #include "keyspace/copy.h"
+#include "keyspace/type.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result del_run(struct command_call *call);
@@ -255,7 +256,7 @@ static enum command_result type_run(struct command_call *call)
     if (s == STATUS_NOT_CACHED) {
         return COMMAND_NOT_CACHED;
     }
-    resp_write_simple(call->reply, s == STATUS_OK ? object_type_name(object.type) : "none");
+    resp_write_simple(call->reply, s == STATUS_OK ? type_ops(object.type)->name : "none");
     return COMMAND_DONE;
 }
 

@@ -4,6 +4,7 @@
 #include "command/command.h"
 #include "command/help.h"
 #include "keyspace/hash.h"
+#include "keyspace/type.h"
 #include "keyspace/write_set.h"
 #include "lock/notice.h"
 #include "protocol/resp_writer.h"
@@ -130,20 +131,14 @@ static const char *string_encoding(const struct object *object)
     return object_is_plain(object) && object->value.size <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
 }
 
-/* These are the encodings of a small and of a large collection of each type. */
-static const char *const encodings[][2] = {
-    [OBJECT_TYPE_LIST] = {"quicklist", "quicklist"},
-    [OBJECT_TYPE_HASH] = {"listpack", "hashtable"},
-    [OBJECT_TYPE_SET] = {"intset", "hashtable"},
-    [OBJECT_TYPE_ZSET] = {"listpack", "skiplist"},
-};
-
 static enum command_result tell_tree_encoding(struct command_call *call,
                                               const struct object *object)
 {
+    const struct type_ops *ops = type_ops(object->type);
     struct tree tree;
     tree_open(&tree, call->view, call->args[2], object);
-    resp_write_bulk_text(call->reply, encodings[object->type][hash_is_sorted(&tree) ? 1 : 0]);
+    resp_write_bulk_text(call->reply,
+                         hash_is_sorted(&tree) ? ops->large_encoding : ops->small_encoding);
     bool is_good = tree_status(&tree) == STATUS_OK;
     tree_close(&tree);
     return is_good ? COMMAND_DONE : COMMAND_NOT_CACHED;

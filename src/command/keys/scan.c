@@ -10,6 +10,7 @@
 #include "base/glob.h"
 #include "base/level.h"
 #include "data/slot.h"
+#include "keyspace/type.h"
 #include "protocol/resp_writer.h"
 
 #define COUNT_DEFAULT 10
@@ -246,7 +247,7 @@ struct scan {
 
 static bool is_wanted(const struct scan_options *o, struct bytes key, const struct object *object)
 {
-    return (!o->has_type || bytes_equal_nocase(o->type, object_type_name(object->type))) &&
+    return (!o->has_type || bytes_equal_nocase(o->type, type_ops(object->type)->name)) &&
            (!o->has_pattern || glob_matches(o->pattern, key));
 }
 

@@ -1,8 +1,6 @@
 #include "command/rdb/collection.h"
 
-#include "base/assert.h"
-#include "keyspace/set.h"
-#include "keyspace/zset.h"
+#include "keyspace/tree_loader.h"
 
 /* The two lengths of an item, or its length and its score, take at most this much. */
 #define ITEM_EXTRA_BYTES 13u
@@ -15,24 +13,6 @@
 #define SPARE_BYTES (2u * LIMIT_PAGE_BYTES)
 
 /* ---- writing --------------------------------------------------------------------------------- */
-
-/* These types need no packing, and Redis chooses the encoding itself when it reads them. */
-static uint8_t plain_type_of(enum object_type type)
-{
-    switch (type) {
-    case OBJECT_TYPE_LIST:
-        return RDB_TYPE_LIST;
-    case OBJECT_TYPE_HASH:
-        return RDB_TYPE_HASH;
-    case OBJECT_TYPE_SET:
-        return RDB_TYPE_SET;
-    case OBJECT_TYPE_ZSET:
-        return RDB_TYPE_ZSET_2;
-    case OBJECT_TYPE_STRING:
-        break;
-    }
-    unreachable("only collections have trees");
-}
 
 static void append_string(struct tree *t, struct buf *out, struct bytes string)
 {
@@ -52,28 +32,24 @@ static void append_score(struct buf *out, double score)
 /* Returns false if the item might leave no room for the footer. */
 static bool append_item(struct tree *t, struct buf *out, struct item item)
 {
-    double score = 0;
-    if (t->type == OBJECT_TYPE_ZSET) {
-        struct bytes member;
-        zset_decode(t, &item, &member, &score);
-        item = (struct item){.field = member};
-    }
-    if (item.field.size + item.value.size + ITEM_EXTRA_BYTES + RDB_FOOTER_BYTES > buf_room(out)) {
+    const struct type_ops *ops = type_ops(t->type);
+    struct element_parts e = ops->decode(t, &item);
+    if (e.name.size + e.value.size + ITEM_EXTRA_BYTES + RDB_FOOTER_BYTES > buf_room(out)) {
         return false;
     }
-    append_string(t, out, t->type == OBJECT_TYPE_LIST ? item.value : item.field);
-    if (t->type == OBJECT_TYPE_HASH) {
-        append_string(t, out, item.value);
-    } else if (t->type == OBJECT_TYPE_ZSET) {
-        append_score(out, score);
+    append_string(t, out, e.name);
+    if (ops->has_values) {
+        append_string(t, out, e.value);
+    } else if (ops->has_scores) {
+        append_score(out, e.score);
     }
     return true;
 }
 
 bool rdb_collection_dump(struct tree *t, struct buf *out)
 {
-    uint64_t count = t->type == OBJECT_TYPE_ZSET ? zset_count(t) : t->count;
-    uint8_t type = plain_type_of(t->type);
+    uint64_t count = type_ops(t->type)->count(t);
+    uint8_t type = rdb_plain_type(t->type);
     struct item item;
     if (count + ITEM_EXTRA_BYTES + RDB_FOOTER_BYTES > buf_room(out)) {
         return false; /* Each element takes at least a byte. */
@@ -107,7 +83,7 @@ static enum rdb_verdict verdict_of(const struct rdb_reader *r, struct tree *t)
 static enum rdb_verdict restore_list(struct rdb_reader *r, struct tree *t)
 {
     struct tree_loader loader;
-    struct rdb_element element;
+    struct element_parts element;
     tree_loader_begin(&loader, t);
     while (tree_is_good(t) && rdb_reader_next(r, &element)) {
         tree_loader_add(&loader, &(struct item){.value = element.name});
@@ -119,7 +95,7 @@ static enum rdb_verdict restore_list(struct rdb_reader *r, struct tree *t)
 
 static enum rdb_verdict gather(struct rdb_reader *r, struct worktable *w)
 {
-    struct rdb_element element;
+    struct element_parts element;
     while (tree_is_good(w->tree) && rdb_reader_next(r, &element)) {
         uint32_t count = w->count;
         struct element *e = worktable_put(w, element.name, element.value);
@@ -131,24 +107,13 @@ static enum rdb_verdict gather(struct rdb_reader *r, struct worktable *w)
     return verdict_of(r, w->tree);
 }
 
-static void load(struct worktable *w)
-{
-    if (w->tree->type == OBJECT_TYPE_HASH) {
-        hash_load(w);
-    } else if (w->tree->type == OBJECT_TYPE_SET) {
-        set_load(w);
-    } else {
-        zset_load(w);
-    }
-}
-
 static enum rdb_verdict restore_named(struct rdb_reader *r, struct tree *t, uint64_t seed)
 {
     struct worktable table;
     worktable_init(&table, t, r->count, seed);
     enum rdb_verdict verdict = gather(r, &table);
     if (verdict == RDB_GOOD && tree_is_good(t)) {
-        load(&table);
+        type_ops(t->type)->load(&table);
     }
     worktable_deinit(&table);
     return verdict;
@@ -159,7 +124,7 @@ enum rdb_verdict rdb_collection_restore(struct tree *t, struct bytes payload, ui
     struct rdb_reader r;
     rdb_reader_open(&r, t->pages.view, payload);
     enum rdb_verdict verdict =
-        t->type == OBJECT_TYPE_LIST ? restore_list(&r, t) : restore_named(&r, t, seed);
+        type_ops(t->type)->load == NULL ? restore_list(&r, t) : restore_named(&r, t, seed);
     rdb_reader_close(&r);
     return verdict == RDB_GOOD && t->count == 0 ? RDB_BAD_FORMAT : verdict;
 }

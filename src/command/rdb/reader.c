@@ -84,6 +84,16 @@ enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out
     return RDB_GOOD;
 }
 
+uint8_t rdb_plain_type(enum object_type type)
+{
+    for (size_t i = 0; i < sizeof layouts / sizeof layouts[0]; i++) {
+        if (layouts[i].type == type && layouts[i].shape == SHAPE_PLAIN) {
+            return (uint8_t)i;
+        }
+    }
+    unreachable("every collection has a plain layout");
+}
+
 /* ---- parts of elements ----------------------------------------------------------------------- */
 
 /* This and the following functions return true while the reader has not failed. */
@@ -194,8 +204,8 @@ static bool open_packed(struct rdb_reader *r)
 
 static void open_only_packed(struct rdb_reader *r)
 {
-    enum object_type type = r->layout->type;
-    unsigned entries = type == OBJECT_TYPE_HASH || type == OBJECT_TYPE_ZSET ? 2 : 1;
+    const struct type_ops *ops = type_ops(r->layout->type);
+    unsigned entries = ops->has_values || ops->has_scores ? 2 : 1;
     r->parts = 1;
     if (open_packed(r) && require(r, r->packed.count % entries == 0)) {
         r->count = r->packed.count / entries;
@@ -234,17 +244,17 @@ static bool advance(struct rdb_reader *r)
     return true;
 }
 
-bool rdb_reader_next(struct rdb_reader *r, struct rdb_element *out_element)
+bool rdb_reader_next(struct rdb_reader *r, struct element_parts *out_element)
 {
-    *out_element = (struct rdb_element){0};
+    *out_element = (struct element_parts){0};
     if (r->verdict != RDB_GOOD || !advance(r) ||
         !take_text(r, &r->name_scratch, &out_element->name)) {
         return false;
     }
-    if (r->layout->type == OBJECT_TYPE_HASH) {
+    if (type_ops(r->layout->type)->has_values) {
         return take_text(r, &r->value_scratch, &out_element->value);
     }
-    return r->layout->type != OBJECT_TYPE_ZSET || take_score(r, &out_element->score);
+    return !type_ops(r->layout->type)->has_scores || take_score(r, &out_element->score);
 }
 
 void rdb_reader_close(struct rdb_reader *r)

@@ -6,12 +6,7 @@
 #define COMMAND_RDB_READER_H
 
 #include "command/rdb/packed.h"
-
-struct rdb_element {
-    struct bytes name;  /* an element of a list, a field or a member */
-    struct bytes value; /* empty except in a hash */
-    double score;       /* 0 except in a sorted set, and never NaN */
-};
+#include "keyspace/type.h"
 
 struct rdb_reader {
     enum rdb_verdict verdict; /* The first failure sticks. */
@@ -34,11 +29,13 @@ struct rdb_reader {
  * says what the payload is instead.
  */
 enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out_type);
+/* Returns the first byte of a payload without packing. Redis then chooses the encoding itself. */
+uint8_t rdb_plain_type(enum object_type type);
 
 /* Borrows a payload for which rdb_collection_type returns GOOD. */
 void rdb_reader_open(struct rdb_reader *r, struct view *view, struct bytes payload);
 /* Returns false at the end or after a failure. The element is borrowed until the next call. */
-bool rdb_reader_next(struct rdb_reader *r, struct rdb_element *out_element);
+bool rdb_reader_next(struct rdb_reader *r, struct element_parts *out_element);
 void rdb_reader_close(struct rdb_reader *r);
 
 #endif

@@ -133,17 +133,16 @@ enum shape {
 /* This table is in the order of the ids. */
 static const struct plain_pop {
     enum command_id id;
-    enum object_type type;
     enum shape shape;
 } plain_pops[] = {
-    {COMMAND_ID_LPOP, OBJECT_TYPE_LIST, SHAPE_KEYS},
-    {COMMAND_ID_RPOP, OBJECT_TYPE_LIST, SHAPE_KEYS},
-    {COMMAND_ID_LMOVE, OBJECT_TYPE_LIST, SHAPE_MOVE},
-    {COMMAND_ID_RPOPLPUSH, OBJECT_TYPE_LIST, SHAPE_MOVE},
-    {COMMAND_ID_LMPOP, OBJECT_TYPE_LIST, SHAPE_COUNTED},
-    {COMMAND_ID_ZPOPMIN, OBJECT_TYPE_ZSET, SHAPE_KEYS},
-    {COMMAND_ID_ZPOPMAX, OBJECT_TYPE_ZSET, SHAPE_KEYS},
-    {COMMAND_ID_ZMPOP, OBJECT_TYPE_ZSET, SHAPE_COUNTED},
+    {COMMAND_ID_LPOP, SHAPE_KEYS},
+    {COMMAND_ID_RPOP, SHAPE_KEYS},
+    {COMMAND_ID_LMOVE, SHAPE_MOVE},
+    {COMMAND_ID_RPOPLPUSH, SHAPE_MOVE},
+    {COMMAND_ID_LMPOP, SHAPE_COUNTED},
+    {COMMAND_ID_ZPOPMIN, SHAPE_KEYS},
+    {COMMAND_ID_ZPOPMAX, SHAPE_KEYS},
+    {COMMAND_ID_ZMPOP, SHAPE_COUNTED},
 };
 
 static const struct plain_pop *plain_of(const struct command *command)
@@ -193,7 +192,7 @@ static const char *read_shape(const struct command *command,
 {
     const struct plain_pop *plain = plain_of(command);
     *out_pop = (struct blocking_pop){
-        .type = plain->type,
+        .type = command->type,
         .first_key = 1,
         .key_count = plain->shape == SHAPE_KEYS ? arg_count - 2 : 1,
         .timeout_at = arg_count - 1,
@@ -286,7 +285,7 @@ static enum command_result pop_from(struct command_call *call,
 {
     switch (plain_of(call->command)->shape) {
     case SHAPE_KEYS:
-        return pop_one(call, key, pop->type == OBJECT_TYPE_ZSET);
+        return pop_one(call, key, type_ops(pop->type)->has_scores);
     case SHAPE_MOVE:
         return run_plain(call, call->args, call->arg_count - 1);
     case SHAPE_COUNTED:

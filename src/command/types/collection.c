@@ -35,11 +35,9 @@ bool collection_open_object(struct collection *c,
     return begin(c, call);
 }
 
-bool collection_open(struct collection *c,
-                     struct command_call *call,
-                     struct bytes key,
-                     enum object_type type)
+bool collection_open(struct collection *c, struct command_call *call, struct bytes key)
 {
+    enum object_type type = call->command->type;
     struct object object;
     enum status status = (call->command->flags & COMMAND_READ) != 0
                              ? command_look_up(call, key, &object)
@@ -211,11 +209,12 @@ void collection_write_range(struct collection *c, unsigned parts)
 {
     struct item item;
     double score = 0;
+    bool has_scores = type_ops(c->tree.type)->has_scores;
     /* A long range becomes a task before it writes, and leaves no outgrown buffers behind. */
     if (tree_left(&c->tree) >= LONG_RANGE_ITEMS && pages_spend(&c->tree.pages, WORK_STEP + 1)) {
         (void)buf_reserve(c->call->reply, LONG_RANGE_BYTES);
     }
-    while (c->tree.type == OBJECT_TYPE_ZSET && zset_next(&c->tree, &item.field, &score)) {
+    while (has_scores && zset_next(&c->tree, &item.field, &score)) {
         collection_write_member(c, item.field, score, parts);
     }
     while (tree_next(&c->tree, &item)) {
@@ -239,22 +238,20 @@ void collection_write_at(struct collection *c, uint64_t rank, unsigned parts)
 
 /* ---- whole commands -------------------------------------------------------------------------- */
 
-enum command_result collection_tell_count(struct command_call *call, enum object_type type)
+enum command_result collection_tell_count(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], type)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     resp_write_integer(call->reply, (int64_t)collection_count(&c));
     return collection_finish(&c);
 }
 
-enum command_result collection_remove_named(struct command_call *call,
-                                            enum object_type type,
-                                            bool (*remove_one)(struct tree *t, struct bytes name))
+enum command_result collection_remove_named(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], type)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     int64_t removed = 0;
@@ -262,7 +259,7 @@ enum command_result collection_remove_named(struct command_call *call,
          i < call->arg_count && c.tree.count > 0 && pages_spend(&c.tree.pages, WORK_ITEM);
          i++) {
         hash_expect(&c.tree, call->args + i, call->arg_count - i, 1);
-        removed += remove_one(&c.tree, call->args[i]) ? 1 : 0;
+        removed += type_ops(c.tree.type)->remove(&c.tree, call->args[i]) ? 1 : 0;
     }
     resp_write_integer(call->reply, removed);
     return collection_finish(&c);
@@ -273,8 +270,8 @@ const char *collection_read_pop(const struct bytes *args,
                                 enum object_type type,
                                 struct collection_pop_options *out)
 {
-    const char *first = type == OBJECT_TYPE_LIST ? "left" : "min";
-    const char *last = type == OBJECT_TYPE_LIST ? "right" : "max";
+    const char *first = type_ops(type)->has_scores ? "min" : "left";
+    const char *last = type_ops(type)->has_scores ? "max" : "right";
     *out = (struct collection_pop_options){.most = 1};
     if (!collection_read_count(args[1], 1, &out->key_count)) {
         return COLLECTION_NO_KEYS;
@@ -293,19 +290,18 @@ const char *collection_read_pop(const struct bytes *args,
     return at + 1 < arg_count ? STRING_SYNTAX_ERROR : NULL;
 }
 
-enum command_result collection_pop_any(struct command_call *call,
-                                       enum object_type type,
-                                       collection_pop_fn pop)
+enum command_result collection_pop_any(struct command_call *call, collection_pop_fn pop)
 {
     struct collection_pop_options options;
-    const char *error = collection_read_pop(call->args, call->arg_count, type, &options);
+    const char *error =
+        collection_read_pop(call->args, call->arg_count, call->command->type, &options);
     if (error != NULL) {
         return command_fail(call, error);
     }
     for (size_t i = 0; i < options.key_count; i++) {
         struct bytes key = call->args[2 + i];
         struct collection c;
-        if (!collection_open(&c, call, key, type)) {
+        if (!collection_open(&c, call, key)) {
             return c.stop;
         }
         if (c.tree.count > 0) {

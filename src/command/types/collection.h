@@ -8,6 +8,7 @@
 
 #include "base/level.h"
 #include "command/command.h"
+#include "keyspace/type.h"
 #include "keyspace/zset.h"
 
 /* These are the facts that the table has for every command on a collection. */
@@ -46,13 +47,10 @@ struct collection_span {
 };
 
 /*
- * Opens a key that must have this type or be absent, and counts a hit or miss if the command is a
+ * Opens a key that must have the command's type or be absent, and counts a hit or miss for a
  * read. After true, collection_finish, collection_refuse or collection_close must follow.
  */
-MUST_CHECK bool collection_open(struct collection *c,
-                                struct command_call *call,
-                                struct bytes key,
-                                enum object_type type);
+MUST_CHECK bool collection_open(struct collection *c, struct command_call *call, struct bytes key);
 /* Works like collection_open for an object that the command has read already. */
 MUST_CHECK bool collection_open_object(struct collection *c,
                                        struct command_call *call,
@@ -82,17 +80,15 @@ static inline bool collection_is_good(const struct collection *c)
 
 static inline uint64_t collection_count(const struct collection *c)
 {
-    return c->tree.type == OBJECT_TYPE_ZSET ? zset_count(&c->tree) : c->tree.count;
+    return type_ops(c->tree.type)->count(&c->tree);
 }
 
 /* Finds the ranks between two indexes, both included. A negative one counts from the end. */
 struct collection_span collection_span(const struct collection *c, int64_t start, int64_t stop);
 /* Answers a command that asks for the number of elements in args[1]. */
-enum command_result collection_tell_count(struct command_call *call, enum object_type type);
+enum command_result collection_tell_count(struct command_call *call);
 /* Runs a command that removes the fields or members from args[2] on, and counts them. */
-enum command_result collection_remove_named(struct command_call *call,
-                                            enum object_type type,
-                                            bool (*remove_one)(struct tree *t, struct bytes name));
+enum command_result collection_remove_named(struct command_call *call);
 
 /* Fails the collection if `size` more bytes of reply exceed LIMIT_REPLY_ELEMENTS_BYTES. */
 bool collection_reply_fits(struct collection *c, uint64_t size);
@@ -128,9 +124,7 @@ const char *collection_read_pop(const struct bytes *args,
                                 enum object_type type,
                                 struct collection_pop_options *out);
 /* Runs LMPOP or ZMPOP. */
-enum command_result collection_pop_any(struct command_call *call,
-                                       enum object_type type,
-                                       collection_pop_fn pop);
+enum command_result collection_pop_any(struct command_call *call, collection_pop_fn pop);
 
 #define COLLECTION_NOT_POSITIVE "ERR value is out of range, must be positive"
 #define COLLECTION_NO_KEYS "ERR numkeys should be greater than 0"

@@ -4,14 +4,12 @@
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
-static enum command_result hrandfield_run(struct command_call *call);
-static enum command_result srandmember_run(struct command_call *call);
-static enum command_result zrandmember_run(struct command_call *call);
+static enum command_result choose_run(struct command_call *call);
 
 const struct command command_table_collection_random[] = {
     {
         .name = "hrandfield",
-        .handler = hrandfield_run,
+        .handler = choose_run,
         .id = COMMAND_ID_HRANDFIELD,
         HASH_COMMAND,
         .arity = -2,
@@ -24,7 +22,7 @@ const struct command command_table_collection_random[] = {
     },
     {
         .name = "srandmember",
-        .handler = srandmember_run,
+        .handler = choose_run,
         .id = COMMAND_ID_SRANDMEMBER,
         SET_COMMAND,
         .arity = -2,
@@ -38,7 +36,7 @@ const struct command command_table_collection_random[] = {
     },
     {
         .name = "zrandmember",
-        .handler = zrandmember_run,
+        .handler = choose_run,
         .id = COMMAND_ID_ZRANDMEMBER,
         ZSET_COMMAND,
         .arity = -2,
@@ -107,11 +105,11 @@ static void write_random_array(struct collection *c, int64_t asked, unsigned par
 }
 
 /* Parses the count, and the word that asks for pairs. Returns an error text, or NULL. */
-static const char *read_random_count(const struct command_call *call,
-                                     const char *with,
-                                     int64_t *out_count)
+static const char *read_random_count(const struct command_call *call, int64_t *out_count)
 {
-    if (with == NULL && call->arg_count > 3) {
+    const struct type_ops *ops = type_ops(call->command->type);
+    const char *with = ops->has_scores ? "withscores" : "withvalues";
+    if (!ops->has_scores && !ops->has_values && call->arg_count > 3) {
         return STRING_SYNTAX_ERROR;
     }
     const char *error = collection_read_signed(call->args[2], out_count);
@@ -124,17 +122,15 @@ static const char *read_random_count(const struct command_call *call,
     return collection_magnitude(*out_count) > INT64_MAX / 2 ? "ERR value is out of range" : NULL;
 }
 
-static enum command_result choose(struct command_call *call,
-                                  enum object_type type,
-                                  const char *with)
+static enum command_result choose_run(struct command_call *call)
 {
     int64_t count = 0;
-    const char *error = call->arg_count > 2 ? read_random_count(call, with, &count) : NULL;
+    const char *error = call->arg_count > 2 ? read_random_count(call, &count) : NULL;
     if (error != NULL) {
         return command_fail(call, error);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], type)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     if (call->arg_count == 4) {
@@ -147,19 +143,4 @@ static enum command_result choose(struct command_call *call,
         resp_write_null(call->reply, call->resp);
     }
     return collection_finish(&c);
-}
-
-static enum command_result hrandfield_run(struct command_call *call)
-{
-    return choose(call, OBJECT_TYPE_HASH, "withvalues");
-}
-
-static enum command_result srandmember_run(struct command_call *call)
-{
-    return choose(call, OBJECT_TYPE_SET, NULL);
-}
-
-static enum command_result zrandmember_run(struct command_call *call)
-{
-    return choose(call, OBJECT_TYPE_ZSET, "withscores");
 }

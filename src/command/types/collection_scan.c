@@ -3,14 +3,13 @@
 #include "command/types/collection.h"
 #include "keyspace/element.h"
 
-static enum command_result hscan_run(struct command_call *call);
-static enum command_result sscan_run(struct command_call *call);
-static enum command_result zscan_run(struct command_call *call);
+static enum command_result scan_run(struct command_call *call);
 
 const struct command command_table_collection_scan[] = {
     {
         .name = "hscan",
-        .handler = hscan_run,
+        .handler = scan_run,
+        .form = COLLECTION_PAIRS,
         .id = COMMAND_ID_HSCAN,
         HASH_COMMAND,
         .arity = -3,
@@ -25,7 +24,8 @@ const struct command command_table_collection_scan[] = {
     },
     {
         .name = "sscan",
-        .handler = sscan_run,
+        .handler = scan_run,
+        .form = COLLECTION_FIELDS,
         .id = COMMAND_ID_SSCAN,
         SET_COMMAND,
         .arity = -3,
@@ -40,7 +40,8 @@ const struct command command_table_collection_scan[] = {
     },
     {
         .name = "zscan",
-        .handler = zscan_run,
+        .handler = scan_run,
+        .form = COLLECTION_PAIRS | COLLECTION_SCORE_TEXTS,
         .id = COMMAND_ID_ZSCAN,
         ZSET_COMMAND,
         .arity = -3,
@@ -66,7 +67,6 @@ static uint32_t scan_ranks(struct tree *t, const struct scan_options *options, s
     uint64_t bytes = 0;
     uint32_t place = 0;
     struct item item;
-    double score = 0;
     hash_range_from(t, (uint32_t)options->cursor);
     for (uint64_t passed = 0; tree_next(t, &item); passed++) {
         bytes += item.field.size + item.value.size;
@@ -75,24 +75,23 @@ static uint32_t scan_ranks(struct tree *t, const struct scan_options *options, s
             return hash_place(&item);
         }
         place = hash_place(&item);
-        if (t->type == OBJECT_TYPE_ZSET) {
-            zset_decode(t, &item, &item.field, &score);
-        }
-        if (!options->has_pattern || element_matches(t, options->pattern, item.field)) {
+        struct bytes name = type_ops(t->type)->decode(t, &item).name;
+        if (!options->has_pattern || element_matches(t, options->pattern, name)) {
             buf_append(ranks, &t->rank, sizeof t->rank);
         }
     }
     return 0;
 }
 
-static enum command_result scan(struct command_call *call, enum object_type type, unsigned parts)
+static enum command_result scan_run(struct command_call *call)
 {
+    unsigned parts = call->command->form;
     struct scan_options options = {0};
     if (!scan_cursor_read(call->args[2], &options.cursor)) {
         return command_fail(call, scan_invalid_cursor);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], type)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     /* Redis does not look at the options if the key is absent. */
@@ -113,19 +112,4 @@ static enum command_result scan(struct command_call *call, enum object_type type
     }
     buf_deinit(&ranks);
     return collection_finish(&c);
-}
-
-static enum command_result hscan_run(struct command_call *call)
-{
-    return scan(call, OBJECT_TYPE_HASH, COLLECTION_PAIRS);
-}
-
-static enum command_result sscan_run(struct command_call *call)
-{
-    return scan(call, OBJECT_TYPE_SET, COLLECTION_FIELDS);
-}
-
-static enum command_result zscan_run(struct command_call *call)
-{
-    return scan(call, OBJECT_TYPE_ZSET, COLLECTION_PAIRS | COLLECTION_SCORE_TEXTS);
 }

@@ -229,27 +229,25 @@ enum outcome {
 };
 
 struct form {
-    enum command_id id;
-    enum object_type type;
     enum algebra_kind kind;
     enum outcome outcome;
 };
 
 static const struct form forms[] = {
-    {COMMAND_ID_SUNION, OBJECT_TYPE_SET, ALGEBRA_UNION, TOLD},
-    {COMMAND_ID_SUNIONSTORE, OBJECT_TYPE_SET, ALGEBRA_UNION, STORED},
-    {COMMAND_ID_SINTER, OBJECT_TYPE_SET, ALGEBRA_INTERSECTION, TOLD},
-    {COMMAND_ID_SINTERSTORE, OBJECT_TYPE_SET, ALGEBRA_INTERSECTION, STORED},
-    {COMMAND_ID_SINTERCARD, OBJECT_TYPE_SET, ALGEBRA_INTERSECTION, COUNTED},
-    {COMMAND_ID_SDIFF, OBJECT_TYPE_SET, ALGEBRA_DIFFERENCE, TOLD},
-    {COMMAND_ID_SDIFFSTORE, OBJECT_TYPE_SET, ALGEBRA_DIFFERENCE, STORED},
-    {COMMAND_ID_ZUNION, OBJECT_TYPE_ZSET, ALGEBRA_UNION, TOLD},
-    {COMMAND_ID_ZUNIONSTORE, OBJECT_TYPE_ZSET, ALGEBRA_UNION, STORED},
-    {COMMAND_ID_ZINTER, OBJECT_TYPE_ZSET, ALGEBRA_INTERSECTION, TOLD},
-    {COMMAND_ID_ZINTERSTORE, OBJECT_TYPE_ZSET, ALGEBRA_INTERSECTION, STORED},
-    {COMMAND_ID_ZINTERCARD, OBJECT_TYPE_ZSET, ALGEBRA_INTERSECTION, COUNTED},
-    {COMMAND_ID_ZDIFF, OBJECT_TYPE_ZSET, ALGEBRA_DIFFERENCE, TOLD},
-    {COMMAND_ID_ZDIFFSTORE, OBJECT_TYPE_ZSET, ALGEBRA_DIFFERENCE, STORED},
+    [COMMAND_ID_SUNION] = {ALGEBRA_UNION, TOLD},
+    [COMMAND_ID_SUNIONSTORE] = {ALGEBRA_UNION, STORED},
+    [COMMAND_ID_SINTER] = {ALGEBRA_INTERSECTION, TOLD},
+    [COMMAND_ID_SINTERSTORE] = {ALGEBRA_INTERSECTION, STORED},
+    [COMMAND_ID_SINTERCARD] = {ALGEBRA_INTERSECTION, COUNTED},
+    [COMMAND_ID_SDIFF] = {ALGEBRA_DIFFERENCE, TOLD},
+    [COMMAND_ID_SDIFFSTORE] = {ALGEBRA_DIFFERENCE, STORED},
+    [COMMAND_ID_ZUNION] = {ALGEBRA_UNION, TOLD},
+    [COMMAND_ID_ZUNIONSTORE] = {ALGEBRA_UNION, STORED},
+    [COMMAND_ID_ZINTER] = {ALGEBRA_INTERSECTION, TOLD},
+    [COMMAND_ID_ZINTERSTORE] = {ALGEBRA_INTERSECTION, STORED},
+    [COMMAND_ID_ZINTERCARD] = {ALGEBRA_INTERSECTION, COUNTED},
+    [COMMAND_ID_ZDIFF] = {ALGEBRA_DIFFERENCE, TOLD},
+    [COMMAND_ID_ZDIFFSTORE] = {ALGEBRA_DIFFERENCE, STORED},
 };
 
 struct request {
@@ -261,16 +259,6 @@ struct request {
     uint64_t limit; /* 0 for none */
 };
 
-static const struct form *form_of(const struct command *command)
-{
-    for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
-        if (forms[i].id == command->id) {
-            return &forms[i];
-        }
-    }
-    unreachable("every command of this table has a form");
-}
-
 /* ---- arguments ------------------------------------------------------------------------------- */
 
 /* Finds out how many keys there are to combine. */
@@ -281,7 +269,7 @@ static enum command_result read_key_count(struct request *r)
     int64_t stated = (int64_t)left;
     bool is_number =
         !call->command->keys.is_counted || bytes_to_i64(call->args[r->first_key - 1], &stated);
-    bool is_set = r->form->type == OBJECT_TYPE_SET;
+    bool is_set = call->command->type == OBJECT_TYPE_SET;
     if (is_set && (!is_number || stated < 1)) {
         return command_fail(call, COLLECTION_NO_KEYS);
     }
@@ -373,7 +361,8 @@ static enum command_result read_operands(struct request *r)
         if (status == STATUS_NOT_FOUND) {
             operand->object = (struct object){.type = OBJECT_TYPE_SET};
         }
-        if (operand->object.type != OBJECT_TYPE_SET && operand->object.type != r->form->type) {
+        if (operand->object.type != OBJECT_TYPE_SET &&
+            operand->object.type != call->command->type) {
             return command_fail(call, STRING_WRONG_TYPE);
         }
         if (!collection_open_object(&c, call, operand->key, &operand->object)) {
@@ -390,7 +379,7 @@ static enum command_result read_operands(struct request *r)
 static void tell(const struct request *r, struct collection *c, struct worktable *w)
 {
     unsigned parts = r->has_scores ? collection_pairs(r->call) : COLLECTION_FIELDS;
-    if (r->form->type == OBJECT_TYPE_SET) {
+    if (c->tree.type == OBJECT_TYPE_SET) {
         (void)set_sort_small(w);
         resp_write_set(r->call->reply, r->call->resp, w->count);
     } else {
@@ -409,7 +398,10 @@ static enum command_result combine(const struct request *r)
     enum outcome outcome = r->form->outcome;
     struct collection c;
     struct worktable table;
-    if (!collection_create(&c, call, outcome == STORED ? &call->args[1] : NULL, r->form->type)) {
+    if (!collection_create(&c,
+                           call,
+                           outcome == STORED ? &call->args[1] : NULL,
+                           call->command->type)) {
         return c.stop;
     }
     if (outcome == COUNTED) {
@@ -421,7 +413,7 @@ static enum command_result combine(const struct request *r)
     if (outcome == TOLD) {
         tell(r, &c, &table);
     } else {
-        (r->form->type == OBJECT_TYPE_SET ? set_load : zset_load)(&table);
+        type_ops(c.tree.type)->load(&table);
         resp_write_integer(call->reply, table.count);
     }
     worktable_deinit(&table);
@@ -430,7 +422,7 @@ static enum command_result combine(const struct request *r)
 
 static enum command_result combine_run(struct command_call *call)
 {
-    const struct form *form = form_of(call->command);
+    const struct form *form = &forms[call->command->id];
     const struct command_keys *keys = &call->command->keys;
     struct request r = {
         .call = call,
@@ -444,7 +436,7 @@ static enum command_result combine_run(struct command_call *call)
     }
     r.algebra.operands = mem_alloc(r.algebra.operand_count * sizeof r.algebra.operands[0]);
     /* Redis finds a wrong type before a wrong option, except in SINTERCARD. */
-    bool is_set = form->type == OBJECT_TYPE_SET;
+    bool is_set = call->command->type == OBJECT_TYPE_SET;
     result = is_set ? read_options(&r) : COMMAND_DONE;
     result = result == COMMAND_DONE ? read_operands(&r) : result;
     result = result == COMMAND_DONE && !is_set ? read_options(&r) : result;

@@ -13,7 +13,6 @@ static enum command_result hexists_run(struct command_call *call);
 static enum command_result hstrlen_run(struct command_call *call);
 static enum command_result hset_run(struct command_call *call);
 static enum command_result hsetnx_run(struct command_call *call);
-static enum command_result hdel_run(struct command_call *call);
 static enum command_result hincrby_run(struct command_call *call);
 static enum command_result hincrbyfloat_run(struct command_call *call);
 
@@ -105,7 +104,7 @@ const struct command command_table_hash[] = {
     },
     {
         .name = "hdel",
-        .handler = hdel_run,
+        .handler = collection_remove_named,
         .id = COMMAND_ID_HDEL,
         HASH_COMMAND,
         .arity = -3,
@@ -147,7 +146,7 @@ const struct command command_table_hash[] = {
 static enum command_result hget_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     if (call->command->id == COMMAND_ID_HMGET) {
@@ -168,7 +167,7 @@ static enum command_result hget_run(struct command_call *call)
 static enum command_result hexists_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     struct bytes value;
@@ -179,7 +178,7 @@ static enum command_result hexists_run(struct command_call *call)
 static enum command_result hstrlen_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     struct bytes value;
@@ -196,7 +195,7 @@ static enum command_result hset_run(struct command_call *call)
         return command_refuse_arity(call->command, call->reply);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     int64_t added = 0;
@@ -215,7 +214,7 @@ static enum command_result hset_run(struct command_call *call)
 static enum command_result hsetnx_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     struct bytes old;
@@ -225,11 +224,6 @@ static enum command_result hsetnx_run(struct command_call *call)
     return collection_finish(&c);
 }
 
-static enum command_result hdel_run(struct command_call *call)
-{
-    return collection_remove_named(call, OBJECT_TYPE_HASH, hash_delete);
-}
-
 static enum command_result hincrby_run(struct command_call *call)
 {
     int64_t increment = 0;
@@ -237,7 +231,7 @@ static enum command_result hincrby_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     struct bytes old;
@@ -265,7 +259,7 @@ static enum command_result hincrbyfloat_run(struct command_call *call)
         return command_fail(call, "ERR value is NaN or Infinity");
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     struct bytes old;

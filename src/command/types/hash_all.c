@@ -2,15 +2,12 @@
 #include "command/types/collection.h"
 #include "protocol/resp_writer.h"
 
-static enum command_result hlen_run(struct command_call *call);
-static enum command_result hgetall_run(struct command_call *call);
-static enum command_result hkeys_run(struct command_call *call);
-static enum command_result hvals_run(struct command_call *call);
+static enum command_result all_run(struct command_call *call);
 
 const struct command command_table_hash_all[] = {
     {
         .name = "hlen",
-        .handler = hlen_run,
+        .handler = collection_tell_count,
         .id = COMMAND_ID_HLEN,
         HASH_COMMAND,
         .arity = 2,
@@ -22,7 +19,8 @@ const struct command command_table_hash_all[] = {
     },
     {
         .name = "hgetall",
-        .handler = hgetall_run,
+        .handler = all_run,
+        .form = COLLECTION_PAIRS,
         .id = COMMAND_ID_HGETALL,
         HASH_COMMAND,
         .arity = 2,
@@ -35,7 +33,8 @@ const struct command command_table_hash_all[] = {
     },
     {
         .name = "hkeys",
-        .handler = hkeys_run,
+        .handler = all_run,
+        .form = COLLECTION_FIELDS,
         .id = COMMAND_ID_HKEYS,
         HASH_COMMAND,
         .arity = 2,
@@ -48,7 +47,8 @@ const struct command command_table_hash_all[] = {
     },
     {
         .name = "hvals",
-        .handler = hvals_run,
+        .handler = all_run,
+        .form = COLLECTION_VALUES,
         .id = COMMAND_ID_HVALS,
         HASH_COMMAND,
         .arity = 2,
@@ -62,15 +62,11 @@ const struct command command_table_hash_all[] = {
     {.name = NULL},
 };
 
-static enum command_result hlen_run(struct command_call *call)
+static enum command_result all_run(struct command_call *call)
 {
-    return collection_tell_count(call, OBJECT_TYPE_HASH);
-}
-
-static enum command_result tell_all(struct command_call *call, unsigned parts)
-{
+    unsigned parts = call->command->form;
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_HASH)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     if (parts == COLLECTION_PAIRS) {
@@ -81,19 +77,4 @@ static enum command_result tell_all(struct command_call *call, unsigned parts)
     tree_range(&c.tree, 0, c.tree.count, TREE_FORWARD);
     collection_write_range(&c, parts);
     return collection_finish(&c);
-}
-
-static enum command_result hgetall_run(struct command_call *call)
-{
-    return tell_all(call, COLLECTION_PAIRS);
-}
-
-static enum command_result hkeys_run(struct command_call *call)
-{
-    return tell_all(call, COLLECTION_FIELDS);
-}
-
-static enum command_result hvals_run(struct command_call *call)
-{
-    return tell_all(call, COLLECTION_VALUES);
 }

@@ -5,7 +5,6 @@
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
-static enum command_result llen_run(struct command_call *call);
 static enum command_result lindex_run(struct command_call *call);
 static enum command_result lset_run(struct command_call *call);
 static enum command_result lrange_run(struct command_call *call);
@@ -17,7 +16,7 @@ static enum command_result lpos_run(struct command_call *call);
 const struct command command_table_list[] = {
     {
         .name = "llen",
-        .handler = llen_run,
+        .handler = collection_tell_count,
         .id = COMMAND_ID_LLEN,
         LIST_COMMAND,
         .arity = 2,
@@ -125,11 +124,6 @@ const struct command command_table_list[] = {
     {.name = NULL},
 };
 
-static enum command_result llen_run(struct command_call *call)
-{
-    return collection_tell_count(call, OBJECT_TYPE_LIST);
-}
-
 /* ---- by index -------------------------------------------------------------------------------- */
 
 /* A negative index counts from the tail. Returns false if there is no such element. */
@@ -142,7 +136,7 @@ static bool rank_of(const struct tree *t, int64_t index, uint64_t *out_rank)
 static enum command_result lindex_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_LIST)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     int64_t index = 0;
@@ -161,7 +155,7 @@ static enum command_result lindex_run(struct command_call *call)
 static enum command_result lset_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_LIST)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     int64_t index = 0;
@@ -189,8 +183,7 @@ static bool open_span(struct collection *c,
     int64_t stop = 0;
     c->stop = COMMAND_ERROR;
     if (!string_integer(call, call->args[2], &start) ||
-        !string_integer(call, call->args[3], &stop) ||
-        !collection_open(c, call, call->args[1], OBJECT_TYPE_LIST)) {
+        !string_integer(call, call->args[3], &stop) || !collection_open(c, call, call->args[1])) {
         return false;
     }
     *out_span = collection_span(c, start, stop);
@@ -235,7 +228,7 @@ static enum command_result linsert_run(struct command_call *call)
         return command_fail(call, STRING_SYNTAX_ERROR);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_LIST)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     list_range(&c.tree, LIST_END_HEAD, 0, c.tree.count);
@@ -267,7 +260,7 @@ static enum command_result lrem_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_LIST)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     uint64_t most = at_most(&c.tree, collection_magnitude(count));
@@ -339,7 +332,7 @@ static enum command_result lpos_run(struct command_call *call)
         }
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_LIST)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     struct bytes value = call->args[2];

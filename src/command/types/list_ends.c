@@ -4,12 +4,8 @@
 #include "keyspace/list.h"
 #include "protocol/resp_writer.h"
 
-static enum command_result lpush_run(struct command_call *call);
-static enum command_result rpush_run(struct command_call *call);
-static enum command_result lpushx_run(struct command_call *call);
-static enum command_result rpushx_run(struct command_call *call);
-static enum command_result lpop_run(struct command_call *call);
-static enum command_result rpop_run(struct command_call *call);
+static enum command_result push_run(struct command_call *call);
+static enum command_result pop_run(struct command_call *call);
 static enum command_result lmpop_run(struct command_call *call);
 static enum command_result lmove_run(struct command_call *call);
 static enum command_result rpoplpush_run(struct command_call *call);
@@ -17,7 +13,8 @@ static enum command_result rpoplpush_run(struct command_call *call);
 const struct command command_table_list_ends[] = {
     {
         .name = "lpush",
-        .handler = lpush_run,
+        .handler = push_run,
+        .form = LIST_END_HEAD,
         .id = COMMAND_ID_LPUSH,
         LIST_COMMAND,
         .arity = -3,
@@ -30,7 +27,8 @@ const struct command command_table_list_ends[] = {
     },
     {
         .name = "rpush",
-        .handler = rpush_run,
+        .handler = push_run,
+        .form = LIST_END_TAIL,
         .id = COMMAND_ID_RPUSH,
         LIST_COMMAND,
         .arity = -3,
@@ -43,7 +41,8 @@ const struct command command_table_list_ends[] = {
     },
     {
         .name = "lpushx",
-        .handler = lpushx_run,
+        .handler = push_run,
+        .form = LIST_END_HEAD,
         .id = COMMAND_ID_LPUSHX,
         LIST_COMMAND,
         .arity = -3,
@@ -56,7 +55,8 @@ const struct command command_table_list_ends[] = {
     },
     {
         .name = "rpushx",
-        .handler = rpushx_run,
+        .handler = push_run,
+        .form = LIST_END_TAIL,
         .id = COMMAND_ID_RPUSHX,
         LIST_COMMAND,
         .arity = -3,
@@ -69,7 +69,8 @@ const struct command command_table_list_ends[] = {
     },
     {
         .name = "lpop",
-        .handler = lpop_run,
+        .handler = pop_run,
+        .form = LIST_END_HEAD,
         .id = COMMAND_ID_LPOP,
         LIST_COMMAND,
         .arity = -2,
@@ -81,7 +82,8 @@ const struct command command_table_list_ends[] = {
     },
     {
         .name = "rpop",
-        .handler = rpop_run,
+        .handler = pop_run,
+        .form = LIST_END_TAIL,
         .id = COMMAND_ID_RPOP,
         LIST_COMMAND,
         .arity = -2,
@@ -140,10 +142,13 @@ static bool read_end(struct bytes text, enum list_end *out_end)
 
 /* ---- pushing --------------------------------------------------------------------------------- */
 
-static enum command_result push(struct command_call *call, enum list_end end, bool may_create)
+static enum command_result push_run(struct command_call *call)
 {
+    enum list_end end = (enum list_end)call->command->form;
+    bool may_create =
+        call->command->id == COMMAND_ID_LPUSH || call->command->id == COMMAND_ID_RPUSH;
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_LIST)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     if (may_create || c.tree.count > 0) {
@@ -153,26 +158,6 @@ static enum command_result push(struct command_call *call, enum list_end end, bo
     }
     resp_write_integer(call->reply, (int64_t)c.tree.count);
     return collection_finish(&c);
-}
-
-static enum command_result lpush_run(struct command_call *call)
-{
-    return push(call, LIST_END_HEAD, true);
-}
-
-static enum command_result rpush_run(struct command_call *call)
-{
-    return push(call, LIST_END_TAIL, true);
-}
-
-static enum command_result lpushx_run(struct command_call *call)
-{
-    return push(call, LIST_END_HEAD, false);
-}
-
-static enum command_result rpushx_run(struct command_call *call)
-{
-    return push(call, LIST_END_TAIL, false);
 }
 
 /* ---- popping --------------------------------------------------------------------------------- */
@@ -191,8 +176,9 @@ static void pop_array(struct collection *c, enum list_end end, uint64_t most)
     list_pop(&c->tree, end, count);
 }
 
-static enum command_result pop(struct command_call *call, enum list_end end)
+static enum command_result pop_run(struct command_call *call)
 {
+    enum list_end end = (enum list_end)call->command->form;
     bool has_count = call->arg_count == 3;
     uint64_t most = 0;
     if (call->arg_count > 3) {
@@ -202,7 +188,7 @@ static enum command_result pop(struct command_call *call, enum list_end end)
         return command_fail(call, COLLECTION_NOT_POSITIVE);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_LIST)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     if (c.tree.count == 0 && has_count) {
@@ -218,16 +204,6 @@ static enum command_result pop(struct command_call *call, enum list_end end)
     return collection_finish(&c);
 }
 
-static enum command_result lpop_run(struct command_call *call)
-{
-    return pop(call, LIST_END_HEAD);
-}
-
-static enum command_result rpop_run(struct command_call *call)
-{
-    return pop(call, LIST_END_TAIL);
-}
-
 static void pop_from_any(struct collection *c, bool is_last, uint64_t most)
 {
     pop_array(c, is_last ? LIST_END_TAIL : LIST_END_HEAD, most);
@@ -235,7 +211,7 @@ static void pop_from_any(struct collection *c, bool is_last, uint64_t most)
 
 static enum command_result lmpop_run(struct command_call *call)
 {
-    return collection_pop_any(call, OBJECT_TYPE_LIST, pop_from_any);
+    return collection_pop_any(call, pop_from_any);
 }
 
 /* ---- moving ---------------------------------------------------------------------------------- */
@@ -246,7 +222,7 @@ static enum command_result move(struct command_call *call,
 {
     struct collection from;
     struct collection to;
-    if (!collection_open(&from, call, call->args[1], OBJECT_TYPE_LIST)) {
+    if (!collection_open(&from, call, call->args[1])) {
         return from.stop;
     }
     if (from.tree.count == 0) {
@@ -254,7 +230,7 @@ static enum command_result move(struct command_call *call,
         return collection_finish(&from);
     }
     bool is_same = bytes_equal(call->args[1], call->args[2]);
-    if (!is_same && !collection_open(&to, call, call->args[2], OBJECT_TYPE_LIST)) {
+    if (!is_same && !collection_open(&to, call, call->args[2])) {
         collection_close(&from);
         return to.stop;
     }

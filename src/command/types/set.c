@@ -6,18 +6,16 @@
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
-static enum command_result scard_run(struct command_call *call);
 static enum command_result sismember_run(struct command_call *call);
 static enum command_result smembers_run(struct command_call *call);
 static enum command_result sadd_run(struct command_call *call);
-static enum command_result srem_run(struct command_call *call);
 static enum command_result spop_run(struct command_call *call);
 static enum command_result smove_run(struct command_call *call);
 
 const struct command command_table_set[] = {
     {
         .name = "scard",
-        .handler = scard_run,
+        .handler = collection_tell_count,
         .id = COMMAND_ID_SCARD,
         SET_COMMAND,
         .arity = 2,
@@ -79,7 +77,7 @@ const struct command command_table_set[] = {
     },
     {
         .name = "srem",
-        .handler = srem_run,
+        .handler = collection_remove_named,
         .id = COMMAND_ID_SREM,
         SET_COMMAND,
         .arity = -3,
@@ -120,15 +118,10 @@ const struct command command_table_set[] = {
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static enum command_result scard_run(struct command_call *call)
-{
-    return collection_tell_count(call, OBJECT_TYPE_SET);
-}
-
 static enum command_result sismember_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_SET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     if (call->command->id == COMMAND_ID_SMISMEMBER) {
@@ -152,7 +145,7 @@ static void write_all(struct collection *c)
 static enum command_result smembers_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_SET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     write_all(&c);
@@ -164,7 +157,7 @@ static enum command_result smembers_run(struct command_call *call)
 static enum command_result sadd_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_SET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     int64_t added = 0;
@@ -174,11 +167,6 @@ static enum command_result sadd_run(struct command_call *call)
     }
     resp_write_integer(call->reply, added);
     return collection_finish(&c);
-}
-
-static enum command_result srem_run(struct command_call *call)
-{
-    return collection_remove_named(call, OBJECT_TYPE_SET, set_remove);
 }
 
 static void pop_random(struct collection *c, uint64_t count)
@@ -202,7 +190,7 @@ static enum command_result spop_run(struct command_call *call)
         return command_fail(call, COLLECTION_NOT_POSITIVE);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_SET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     if (has_count && count >= c.tree.count) {
@@ -224,14 +212,14 @@ static enum command_result smove_run(struct command_call *call)
     struct bytes member = call->args[3];
     struct collection from;
     struct collection to;
-    if (!collection_open(&from, call, call->args[1], OBJECT_TYPE_SET)) {
+    if (!collection_open(&from, call, call->args[1])) {
         return from.stop;
     }
     if (from.tree.count == 0 || bytes_equal(call->args[1], call->args[2])) {
         resp_write_integer(call->reply, set_has(&from.tree, member) ? 1 : 0);
         return collection_finish(&from);
     }
-    if (!collection_open(&to, call, call->args[2], OBJECT_TYPE_SET)) {
+    if (!collection_open(&to, call, call->args[2])) {
         collection_close(&from);
         return to.stop;
     }

@@ -222,14 +222,10 @@ static void add_element(struct sort *s, struct bytes name)
 static void gather(struct sort *s, struct tree *t)
 {
     struct item item;
-    double score = 0;
     tree_expect_range(t);
     worktable_init(&s->table, &s->result.tree, tree_left(t), 0);
     while (collection_is_good(&s->result) && tree_next(t, &item)) {
-        if (t->type == OBJECT_TYPE_ZSET) {
-            zset_decode(t, &item, &item.field, &score);
-        }
-        add_element(s, t->type == OBJECT_TYPE_LIST ? item.value : item.field);
+        add_element(s, type_ops(t->type)->decode(t, &item).name);
     }
     pages_fail(&s->result.tree.pages, tree_status(t));
     sort_patterns_settle(&s->patterns);
@@ -355,7 +351,7 @@ static bool open_source(struct collection *c, struct command_call *call)
     if (status == STATUS_NOT_FOUND) {
         object = (struct object){.type = OBJECT_TYPE_LIST};
     }
-    if (object.type == OBJECT_TYPE_STRING || object.type == OBJECT_TYPE_HASH) {
+    if (!type_ops(object.type)->is_sortable) {
         c->stop = command_fail(call, STRING_WRONG_TYPE);
         return false;
     }

@@ -4,16 +4,14 @@
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
-static enum command_result zcard_run(struct command_call *call);
 static enum command_result zscore_run(struct command_call *call);
 static enum command_result zrank_run(struct command_call *call);
 static enum command_result zadd_run(struct command_call *call);
-static enum command_result zrem_run(struct command_call *call);
 
 const struct command command_table_zset[] = {
     {
         .name = "zcard",
-        .handler = zcard_run,
+        .handler = collection_tell_count,
         .id = COMMAND_ID_ZCARD,
         ZSET_COMMAND,
         .arity = 2,
@@ -100,7 +98,7 @@ const struct command command_table_zset[] = {
     },
     {
         .name = "zrem",
-        .handler = zrem_run,
+        .handler = collection_remove_named,
         .id = COMMAND_ID_ZREM,
         ZSET_COMMAND,
         .arity = -3,
@@ -116,15 +114,10 @@ const struct command command_table_zset[] = {
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static enum command_result zcard_run(struct command_call *call)
-{
-    return collection_tell_count(call, OBJECT_TYPE_ZSET);
-}
-
 static enum command_result zscore_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_ZSET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     if (call->command->id == COMMAND_ID_ZMSCORE) {
@@ -145,7 +138,7 @@ static enum command_result zscore_run(struct command_call *call)
 static enum command_result zrank_run(struct command_call *call)
 {
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_ZSET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     double score = 0;
@@ -258,13 +251,8 @@ static enum command_result zadd_run(struct command_call *call)
         return command_fail(call, error);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_ZSET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     return (flags & ZSET_INCREMENTS) != 0 ? increment(&c, first, flags) : put_all(&c, first, flags);
-}
-
-static enum command_result zrem_run(struct command_call *call)
-{
-    return collection_remove_named(call, OBJECT_TYPE_ZSET, zset_remove);
 }

@@ -76,7 +76,7 @@ static enum command_result zpop_run(struct command_call *call)
         return command_fail(call, COLLECTION_NOT_POSITIVE);
     }
     struct collection c;
-    if (!collection_open(&c, call, call->args[1], OBJECT_TYPE_ZSET)) {
+    if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
     }
     pop(&c,
@@ -93,5 +93,5 @@ static void pop_from_any(struct collection *c, bool is_highest, uint64_t most)
 
 static enum command_result zmpop_run(struct command_call *call)
 {
-    return collection_pop_any(call, OBJECT_TYPE_ZSET, pop_from_any);
+    return collection_pop_any(call, pop_from_any);
 }

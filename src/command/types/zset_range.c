@@ -349,7 +349,7 @@ static bool open_range(struct collection *c,
         c->stop = command_fail(call, error);
         return false;
     }
-    if (!collection_open(c, call, call->args[key_at], OBJECT_TYPE_ZSET)) {
+    if (!collection_open(c, call, call->args[key_at])) {
         return false;
     }
     *out_span = span_of(c, out_range);

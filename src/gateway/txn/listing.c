@@ -11,6 +11,7 @@
 #include "command/keys/scan.h"
 #include "data/slot.h"
 #include "gateway/txn/large.h"
+#include "keyspace/type.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
@@ -242,7 +243,7 @@ struct listing {
 static bool has_type(const struct listing *l, const struct object *object)
 {
     return !l->options.has_type ||
-           bytes_equal_nocase(l->options.type, object_type_name(object->type));
+           bytes_equal_nocase(l->options.type, type_ops(object->type)->name);
 }
 
 static bool spend(struct listing *l, uint64_t work)

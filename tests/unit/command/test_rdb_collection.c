@@ -359,7 +359,7 @@ TEST(unpacked_bytes_are_limited)
     set_hex("01 02 0161 0162");
     seal(RDB_VERSION);
     struct rdb_reader r;
-    struct rdb_element element;
+    struct element_parts element;
     rdb_reader_open(&r, &w.p.view, buf_bytes(&w.payload));
     r.unpacked_bytes = LIMIT_WORKTABLE_BYTES - 1;
     CHECK(rdb_reader_next(&r, &element));

@@ -1,0 +1,77 @@
+#include "keyspace/type.h"
+
+#include "keyspace/set.h"
+#include "keyspace/zset.h"
+
+static uint64_t count_items(const struct tree *t)
+{
+    return t->count;
+}
+
+static struct element_parts parts_of_value(struct tree *t, const struct item *item)
+{
+    (void)t;
+    return (struct element_parts){.name = item->value};
+}
+
+static struct element_parts parts_of_field(struct tree *t, const struct item *item)
+{
+    (void)t;
+    return (struct element_parts){.name = item->field, .value = item->value};
+}
+
+static struct element_parts parts_of_scored(struct tree *t, const struct item *item)
+{
+    struct element_parts parts = {0};
+    zset_decode(t, item, &parts.name, &parts.score);
+    return parts;
+}
+
+const struct type_ops type_table[OBJECT_TYPE_END] = {
+    [OBJECT_TYPE_STRING] = {.name = "string"},
+    [OBJECT_TYPE_LIST] =
+        {
+            .name = "list",
+            .small_encoding = "quicklist",
+            .large_encoding = "quicklist",
+            .count = count_items,
+            .decode = parts_of_value,
+            .is_sortable = true,
+            .is_awaited = true,
+        },
+    [OBJECT_TYPE_HASH] =
+        {
+            .name = "hash",
+            .small_encoding = "listpack",
+            .large_encoding = "hashtable",
+            .count = count_items,
+            .decode = parts_of_field,
+            .remove = hash_delete,
+            .load = hash_load,
+            .has_values = true,
+        },
+    [OBJECT_TYPE_SET] =
+        {
+            .name = "set",
+            .small_encoding = "intset",
+            .large_encoding = "hashtable",
+            .count = count_items,
+            .decode = parts_of_field,
+            .remove = set_remove,
+            .load = set_load,
+            .is_sortable = true,
+        },
+    [OBJECT_TYPE_ZSET] =
+        {
+            .name = "zset",
+            .small_encoding = "listpack",
+            .large_encoding = "skiplist",
+            .count = zset_count,
+            .decode = parts_of_scored,
+            .remove = zset_remove,
+            .load = zset_load,
+            .has_scores = true,
+            .is_sortable = true,
+            .is_awaited = true,
+        },
+};
