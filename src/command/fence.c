@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/level.h"
 #include "command/command.h"
 
@@ -74,8 +74,8 @@ static enum command_result fence_run(struct command_call *call)
     if (!read_value(call, &tokens) || !view_spend(call->view, tokens.size / sizeof token)) {
         return COMMAND_NOT_CACHED;
     }
-    for (size_t at = 0; at + sizeof token <= tokens.size; at += sizeof token) {
-        if (get_u64_le(tokens.data + at) == token) {
+    for (struct decoder d = decoder_of(tokens); d.rest.size >= sizeof token;) {
+        if (decode_u64(&d) == token) {
             return command_ok(call);
         }
     }
@@ -87,14 +87,14 @@ static enum command_result fence_run(struct command_call *call)
 static enum status put_marks(struct command_call *call, const uint64_t marks[LIMIT_DATABASES])
 {
     uint8_t value[LIMIT_DATABASES * MARK_BYTES];
-    size_t size = 0;
+    struct encoder e = encoder_of(value, sizeof value);
     for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
         if (marks[database] > 0) {
-            value[size] = database;
-            put_u64_le(value + size + 1, marks[database]);
-            size += MARK_BYTES;
+            encode_u8(&e, database);
+            encode_u64(&e, marks[database]);
         }
     }
+    size_t size = sizeof value - e.room;
     struct object object = {.type = OBJECT_TYPE_STRING, .value = bytes_of(value, size)};
     return size > 0 ? view_put(call->view, call->args[1], &object)
                     : view_delete(call->view, call->args[1]);
@@ -112,8 +112,9 @@ static enum command_result fence_min_run(struct command_call *call)
     if (!read_value(call, &value)) {
         return COMMAND_NOT_CACHED;
     }
-    for (size_t at = 0; at + MARK_BYTES <= value.size; at += MARK_BYTES) {
-        marks[value.data[at] % LIMIT_DATABASES] = get_u64_le(value.data + at + 1);
+    for (struct decoder d = decoder_of(value); d.rest.size >= MARK_BYTES;) {
+        uint8_t database = decode_u8(&d);
+        marks[database % LIMIT_DATABASES] = decode_u64(&d);
     }
     uint64_t highest = marks[call->database];
     if (token < highest && !forgets) {

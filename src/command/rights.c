@@ -1,7 +1,7 @@
 #include "command/rights.h"
 
 #include "acl/rights.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "command/admin/admin.h"
 #include "command/getkeys.h"
 #include "command/pubsub.h"
@@ -10,12 +10,7 @@
 #include "protocol/resp_writer.h"
 
 /* No record of pub/sub begins with a zero. */
-enum record_field {
-    AT_ZERO = 0,
-    AT_REASON = 1,
-    AT_OBJECT_BYTES = 2,
-    RECORD_HEAD_BYTES = 6,
-};
+#define RECORD_MARK 0u
 
 /* ---- judging --------------------------------------------------------------------------------- */
 
@@ -264,26 +259,21 @@ void verdict_log(const struct verdict *v,
 void verdict_append(const struct verdict *v, struct buf *out)
 {
     struct command_name name;
-    struct bytes object = object_of(v, &name);
-    uint8_t head[RECORD_HEAD_BYTES] = {[AT_REASON] = (uint8_t)v->reason};
-    put_u32_le(head + AT_OBJECT_BYTES, (uint32_t)object.size);
+    uint8_t head[] = {RECORD_MARK, (uint8_t)v->reason};
     buf_append(out, head, sizeof head);
-    buf_append_bytes(out, object);
+    buf_append_sized(out, object_of(v, &name));
 }
 
 bool verdict_take(struct bytes *records, struct verdict *out)
 {
-    const uint8_t *p = records->data;
-    if (records->size < RECORD_HEAD_BYTES || p[AT_ZERO] != 0 || p[AT_REASON] == DENIAL_NONE ||
-        p[AT_REASON] > DENIAL_COST ||
-        get_u32_le(p + AT_OBJECT_BYTES) > records->size - RECORD_HEAD_BYTES) {
+    struct decoder d = decoder_of(*records);
+    decoder_require(&d, decode_u8(&d) == RECORD_MARK);
+    uint8_t reason = decode_u8(&d);
+    struct bytes object = decode_sized(&d);
+    if (d.has_failed || reason == DENIAL_NONE || reason > DENIAL_COST) {
         return false;
     }
-    size_t size = get_u32_le(p + AT_OBJECT_BYTES);
-    *out = (struct verdict){
-        .reason = (enum denial_reason)p[AT_REASON],
-        .object = bytes_of(p + RECORD_HEAD_BYTES, size),
-    };
-    *records = bytes_of(p + RECORD_HEAD_BYTES + size, records->size - RECORD_HEAD_BYTES - size);
+    *out = (struct verdict){.reason = (enum denial_reason)reason, .object = object};
+    *records = d.rest;
     return true;
 }

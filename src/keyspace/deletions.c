@@ -1,7 +1,7 @@
 #include "keyspace/deletions.h"
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "base/prng.h"
 
@@ -121,9 +121,10 @@ void deletions_save(struct deletions *d,
     while (d->changed != NULL) {
         struct block *b = d->changed;
         uint8_t bytes[ROW_BYTES];
-        put_u64_le(bytes, b->base);
+        struct encoder e = encoder_of(bytes, sizeof bytes);
+        encode_u64(&e, b->base);
         for (size_t i = 0; i < DELETIONS_BLOCK; i++) {
-            put_u32_le(bytes + 8 + 4 * i, b->above[i]);
+            encode_u32(&e, b->above[i]);
         }
         struct bytes value = bytes_of(bytes, sizeof bytes);
         row(ctx, b->number, &value);
@@ -134,14 +135,16 @@ void deletions_save(struct deletions *d,
 
 enum status deletions_load(struct deletions *d, uint32_t block, struct bytes value)
 {
+    struct decoder row = decoder_of(value);
+    uint64_t base = decode_u64(&row);
     if (block >= DELETIONS_BLOCKS || block_at(d, block) != NULL || value.size != ROW_BYTES ||
-        get_u64_le(value.data) < d->floor) {
+        base < d->floor) {
         return STATUS_CORRUPT;
     }
     struct block *b = block_add(d, block);
-    b->base = get_u64_le(value.data);
+    b->base = base;
     for (size_t i = 0; i < DELETIONS_BLOCK; i++) {
-        b->above[i] = get_u32_le(value.data + 8 + 4 * i);
+        b->above[i] = decode_u32(&row);
     }
     return STATUS_OK;
 }

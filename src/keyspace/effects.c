@@ -1,21 +1,13 @@
 #include "keyspace/effects.h"
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "data/slot.h"
 
 /* The header is followed by a key or a page's name, and then by an object or the page. */
 #define EFFECT_BYTES 12u
-
-enum effect_field {
-    EFFECT_AT_KIND = 0,
-    EFFECT_AT_DATABASE = 1,
-    EFFECT_AT_ZEROS = 2,
-    EFFECT_AT_KEY_BYTES = 4,
-    EFFECT_AT_OBJECT_BYTES = 8,
-};
 
 uint16_t effect_slot(const struct effect *e)
 {
@@ -29,13 +21,13 @@ static void append_header(struct buf *out,
 {
     ensure(e->database < DATABASES_STORED && key_bytes <= LIMIT_KEY_BYTES);
     ensure(object_bytes <= UINT32_MAX);
-    uint8_t *p = buf_reserve(out, EFFECT_BYTES + key_bytes + object_bytes);
-    memset(p, 0, EFFECT_BYTES);
-    p[EFFECT_AT_KIND] = (uint8_t)e->kind;
-    p[EFFECT_AT_DATABASE] = e->database;
-    put_u32_le(p + EFFECT_AT_KEY_BYTES, (uint32_t)key_bytes);
-    put_u32_le(p + EFFECT_AT_OBJECT_BYTES, (uint32_t)object_bytes);
-    buf_extend(out, EFFECT_BYTES);
+    (void)buf_reserve(out, EFFECT_BYTES + key_bytes + object_bytes);
+    struct encoder header = encoder_append(out, EFFECT_BYTES);
+    encode_u8(&header, (uint8_t)e->kind);
+    encode_u8(&header, e->database);
+    encode_zeros(&header, sizeof(uint16_t));
+    encode_u32(&header, (uint32_t)key_bytes);
+    encode_u32(&header, (uint32_t)object_bytes);
 }
 
 bool effect_write(struct view *view, struct buf *out, const struct effect *e)
@@ -86,45 +78,38 @@ static bool is_consistent(enum effect_kind kind, uint64_t key_bytes, uint64_t ob
 
 enum status effect_take(struct bytes *effects, struct effect *out_effect)
 {
-    const uint8_t *p = effects->data;
+    struct decoder d = decoder_of(*effects);
     if (effects->size < EFFECT_BYTES) {
         return STATUS_MALFORMED;
     }
-    if (p[EFFECT_AT_KIND] > EFFECT_EVENT || get_u16_le(p + EFFECT_AT_ZEROS) != 0) {
+    struct effect e = {.kind = (enum effect_kind)decode_u8(&d)};
+    e.database = decode_u8(&d);
+    if (e.kind > EFFECT_EVENT || !decode_zeros(&d, sizeof(uint16_t))) {
         return STATUS_UNSUPPORTED;
     }
-    struct effect e = {
-        .kind = (enum effect_kind)p[EFFECT_AT_KIND],
-        .database = p[EFFECT_AT_DATABASE],
-    };
-    uint64_t key_bytes = get_u32_le(p + EFFECT_AT_KEY_BYTES);
-    uint64_t object_bytes = get_u32_le(p + EFFECT_AT_OBJECT_BYTES);
-    uint64_t rest = effects->size - EFFECT_BYTES;
-    bool is_good = e.database < DATABASES_STORED &&
-                   is_consistent(e.kind, key_bytes, object_bytes) &&
-                   key_bytes + object_bytes <= rest;
-    if (!is_good) {
+    uint32_t key_bytes = decode_u32(&d);
+    uint32_t object_bytes = decode_u32(&d);
+    e.key = decode_bytes(&d, key_bytes);
+    struct bytes object = decode_bytes(&d, object_bytes);
+    if (d.has_failed || e.database >= DATABASES_STORED ||
+        !is_consistent(e.kind, key_bytes, object_bytes)) {
         return STATUS_MALFORMED;
     }
-    p += EFFECT_BYTES;
-    e.key = bytes_of(p, (size_t)key_bytes);
-    e.event = e.kind == EFFECT_EVENT ? p[key_bytes] : 0;
+    e.event = e.kind == EFFECT_EVENT ? object.data[0] : 0;
     if (e.kind == EFFECT_PUT) {
-        struct bytes object = bytes_of(p + key_bytes, (size_t)object_bytes);
         enum status status = object_decode(object, &e.object);
         if (status != STATUS_OK) {
             return status == STATUS_UNSUPPORTED ? status : STATUS_MALFORMED;
         }
     }
     if (e.kind == EFFECT_PAGE) {
-        e.name = page_name_decode(p);
-        e.page = bytes_of(p + key_bytes, (size_t)object_bytes);
+        e.name = page_name_decode(e.key.data);
+        e.page = object;
         if (e.name.slot >= SLOT_COUNT) {
             return STATUS_MALFORMED;
         }
     }
-    p += key_bytes + object_bytes;
-    *effects = bytes_of(p, (size_t)(rest - key_bytes - object_bytes));
+    *effects = d.rest;
     *out_effect = e;
     return STATUS_OK;
 }

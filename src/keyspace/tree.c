@@ -1,12 +1,8 @@
+#include "base/codec.h"
 #include "keyspace/tree_internal.h"
 
-/* The value of the object is this header, followed by the root. */
-enum header_field {
-    HEADER_COUNT = 0,
-    HEADER_FREE_PAGE = 8,
-    HEADER_SEED = 12,
-    HEADER_BYTES = 16,
-};
+/* The value of the object is a header with count, free page and seed, followed by the root. */
+#define HEADER_BYTES 16u
 
 /* A range reads this many leaves ahead for each that it has passed, so a short one reads none. */
 #define AHEAD_GROWTH 8u
@@ -35,9 +31,10 @@ void tree_open(struct tree *t, struct view *view, struct bytes key, const struct
         pages_damaged(&t->pages);
         return;
     }
-    t->count = get_u64_le(value.data + HEADER_COUNT);
-    t->free_page = get_u32_le(value.data + HEADER_FREE_PAGE);
-    t->seed = get_u32_le(value.data + HEADER_SEED);
+    struct decoder d = decoder_of(value);
+    t->count = decode_u64(&d);
+    t->free_page = decode_u32(&d);
+    t->seed = decode_u32(&d);
     t->height = block_height(root);
     t->path[t->height].block = root;
 }
@@ -63,11 +60,11 @@ void tree_save(struct tree *t)
     }
     uint8_t value[HEADER_BYTES + BLOCK_BYTES_MAX];
     struct bytes root = t->path[t->height].block;
-    ensure(root.size <= BLOCK_BYTES_MAX);
-    put_u64_le(value + HEADER_COUNT, t->count);
-    put_u32_le(value + HEADER_FREE_PAGE, t->free_page);
-    put_u32_le(value + HEADER_SEED, t->seed);
-    memcpy(value + HEADER_BYTES, root.data, root.size);
+    struct encoder e = encoder_of(value, sizeof value);
+    encode_u64(&e, t->count);
+    encode_u32(&e, t->free_page);
+    encode_u32(&e, t->seed);
+    encode_bytes(&e, root);
     struct object object = {
         .type = t->type,
         .expires_ms = t->expires_ms,

@@ -25,8 +25,7 @@ static void append_score(struct buf *out, double score)
 {
     uint64_t bits = 0;
     memcpy(&bits, &score, sizeof bits);
-    put_u64_le(buf_reserve(out, sizeof bits), bits);
-    buf_extend(out, sizeof bits);
+    buf_append_u64(out, bits);
 }
 
 /* Returns false if the item might leave no room for the footer. */

@@ -1,7 +1,7 @@
 #include "command/rdb/packed.h"
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 
 /* All packings but the intset end with this byte, and no entry begins with it. */
 #define END_MARK 0xffu
@@ -11,7 +11,6 @@
 #define LOW_4_BITS 0x0fu
 #define INT24_BYTES 3u
 
-#define INTSET_HEADER_BYTES 8u
 #define INTSET_COUNT_AT 4u
 
 #define ZIPMAP_HEADER_BYTES 1u
@@ -54,224 +53,164 @@ enum listpack_form {
 #define BACK_SIZE_BITS 7u
 #define BACK_SIZE_MORE 0x80u
 
-static bool take_byte(struct bytes *left, unsigned *out_byte)
+static struct rdb_entry integer_entry(int64_t integer)
 {
-    struct bytes byte;
-    if (!rdb_take(left, 1, &byte)) {
-        return false;
-    }
-    *out_byte = byte.data[0];
-    return true;
+    return (struct rdb_entry){.is_integer = true, .integer = integer};
 }
 
-static bool take_integer(struct bytes *left, size_t size, struct rdb_entry *out_entry)
+/* This and the following functions fail the decoder if they find no valid entry. */
+static struct rdb_entry take_integer(struct decoder *d, size_t size)
 {
-    out_entry->is_integer = true;
-    return rdb_take_integer(left, size, &out_entry->integer);
+    return integer_entry(rdb_decode_integer(d, size));
 }
 
-static bool set_integer(int64_t integer, struct rdb_entry *out_entry)
+static struct rdb_entry take_text(struct decoder *d, uint64_t size)
 {
-    *out_entry = (struct rdb_entry){.is_integer = true, .integer = integer};
-    return true;
-}
-
-/* Takes a text whose size has these high bits, and the next byte as its low ones. */
-static bool take_medium_text(struct bytes *left, unsigned high, struct rdb_entry *out_entry)
-{
-    unsigned low = 0;
-    return take_byte(left, &low) && rdb_take(left, (high << 8) | low, &out_entry->text);
+    return (struct rdb_entry){.text = decode_bytes(d, size)};
 }
 
 /* ---- zipmaps and ziplists -------------------------------------------------------------------- */
 
-static bool take_zip_size(struct bytes *left, size_t *out_size)
+static size_t take_zip_size(struct decoder *d)
 {
-    unsigned first = 0;
-    struct bytes wide;
-    if (!take_byte(left, &first)) {
-        return false;
-    }
-    if (first == WIDE_SIZE && rdb_take(left, sizeof(uint32_t), &wide)) {
-        *out_size = get_u32_le(wide.data);
-        return true;
-    }
-    *out_size = first;
-    return first < WIDE_SIZE;
+    unsigned first = decode_u8(d);
+    decoder_require(d, first != END_MARK);
+    return first == WIDE_SIZE ? decode_u32(d) : first;
 }
 
-static bool take_zipmap_entry(struct rdb_packed *p, struct rdb_entry *out_entry)
+static struct rdb_entry take_zipmap_entry(struct rdb_packed *p)
 {
-    size_t size = 0;
-    unsigned unused_bytes = 0;
-    struct bytes unused;
-    bool is_value = p->is_at_value;
-    p->is_at_value = !is_value;
-    return take_zip_size(&p->left, &size) && (!is_value || take_byte(&p->left, &unused_bytes)) &&
-           rdb_take(&p->left, size, &out_entry->text) && rdb_take(&p->left, unused_bytes, &unused);
+    size_t size = take_zip_size(&p->left);
+    size_t unused_bytes = p->is_at_value ? decode_u8(&p->left) : 0;
+    struct rdb_entry entry = take_text(&p->left, size);
+    (void)decode_bytes(&p->left, unused_bytes);
+    p->is_at_value = !p->is_at_value;
+    return entry;
 }
 
-static bool take_ziplist_integer(struct bytes *left, unsigned form, struct rdb_entry *out_entry)
+static struct rdb_entry take_ziplist_contents(struct decoder *d)
 {
-    switch (form) {
-    case ZIPLIST_INT8:
-        return take_integer(left, sizeof(int8_t), out_entry);
-    case ZIPLIST_INT16:
-        return take_integer(left, sizeof(int16_t), out_entry);
-    case ZIPLIST_INT24:
-        return take_integer(left, INT24_BYTES, out_entry);
-    case ZIPLIST_INT32:
-        return take_integer(left, sizeof(int32_t), out_entry);
-    case ZIPLIST_INT64:
-        return take_integer(left, sizeof(int64_t), out_entry);
-    default:
-        return form >= ZIPLIST_ZERO && form < ZIPLIST_INT8 &&
-               set_integer(form - ZIPLIST_ZERO, out_entry);
-    }
-}
-
-static bool take_ziplist_contents(struct bytes *left, struct rdb_entry *out_entry)
-{
-    unsigned form = 0;
-    struct bytes size;
-    if (!take_byte(left, &form)) {
-        return false;
-    }
+    unsigned form = decode_u8(d);
     if (form < ZIPLIST_TEXT_14) {
-        return rdb_take(left, form, &out_entry->text);
+        return take_text(d, form);
     }
     if (form < ZIPLIST_TEXT_32) {
-        return take_medium_text(left, form & LOW_6_BITS, out_entry);
+        return take_text(d, (form & LOW_6_BITS) << 8 | decode_u8(d));
     }
     if (form < ZIPLIST_INT16) {
-        return rdb_take(left, sizeof(uint32_t), &size) &&
-               rdb_take(left, get_u32_be(size.data), &out_entry->text);
+        return take_text(d, rdb_decode_big_endian(d, sizeof(uint32_t)));
     }
-    return take_ziplist_integer(left, form, out_entry);
+    switch (form) {
+    case ZIPLIST_INT8:
+        return take_integer(d, sizeof(int8_t));
+    case ZIPLIST_INT16:
+        return take_integer(d, sizeof(int16_t));
+    case ZIPLIST_INT24:
+        return take_integer(d, INT24_BYTES);
+    case ZIPLIST_INT32:
+        return take_integer(d, sizeof(int32_t));
+    case ZIPLIST_INT64:
+        return take_integer(d, sizeof(int64_t));
+    default:
+        decoder_require(d, form >= ZIPLIST_ZERO && form < ZIPLIST_INT8);
+        return integer_entry((int64_t)form - ZIPLIST_ZERO);
+    }
 }
 
-static bool take_ziplist_entry(struct rdb_packed *p, struct rdb_entry *out_entry)
+static struct rdb_entry take_ziplist_entry(struct rdb_packed *p)
 {
-    size_t before = p->left.size;
-    size_t stated = 0;
-    bool is_good = take_zip_size(&p->left, &stated) && stated == p->previous_bytes &&
-                   take_ziplist_contents(&p->left, out_entry);
-    p->previous_bytes = before - p->left.size;
-    return is_good;
+    size_t before = p->left.rest.size;
+    decoder_require(&p->left, take_zip_size(&p->left) == p->previous_bytes);
+    struct rdb_entry entry = take_ziplist_contents(&p->left);
+    p->previous_bytes = before - p->left.rest.size;
+    return entry;
 }
 
 /* ---- listpacks ------------------------------------------------------------------------------- */
 
-static bool take_listpack_wide(struct bytes *left, unsigned form, struct rdb_entry *out_entry)
+static struct rdb_entry take_listpack_contents(struct decoder *d)
 {
-    struct bytes size;
-    switch (form) {
-    case LISTPACK_TEXT_32:
-        return rdb_take(left, sizeof(uint32_t), &size) &&
-               rdb_take(left, get_u32_le(size.data), &out_entry->text);
-    case LISTPACK_INT16:
-        return take_integer(left, sizeof(int16_t), out_entry);
-    case LISTPACK_INT24:
-        return take_integer(left, INT24_BYTES, out_entry);
-    case LISTPACK_INT32:
-        return take_integer(left, sizeof(int32_t), out_entry);
-    case LISTPACK_INT64:
-        return take_integer(left, sizeof(int64_t), out_entry);
-    default:
-        return false;
-    }
-}
-
-static bool take_int13(struct bytes *left, unsigned high, struct rdb_entry *out_entry)
-{
-    unsigned low = 0;
-    if (!take_byte(left, &low)) {
-        return false;
-    }
-    int64_t bits = (high << 8) | low;
-    return set_integer(bits < INT13_VALUES / 2 ? bits : bits - INT13_VALUES, out_entry);
-}
-
-static bool take_listpack_contents(struct bytes *left, struct rdb_entry *out_entry)
-{
-    unsigned form = 0;
-    if (!take_byte(left, &form)) {
-        return false;
-    }
+    unsigned form = decode_u8(d);
     if (form < LISTPACK_TEXT_6) {
-        return set_integer(form, out_entry);
+        return integer_entry(form);
     }
     if (form < LISTPACK_INT13) {
-        return rdb_take(left, form & LOW_6_BITS, &out_entry->text);
+        return take_text(d, form & LOW_6_BITS);
     }
     if (form < LISTPACK_TEXT_12) {
-        return take_int13(left, form - LISTPACK_INT13, out_entry);
+        int64_t bits = (form - LISTPACK_INT13) << 8 | decode_u8(d);
+        return integer_entry(bits < INT13_VALUES / 2 ? bits : bits - INT13_VALUES);
     }
     if (form < LISTPACK_TEXT_32) {
-        return take_medium_text(left, form & LOW_4_BITS, out_entry);
+        return take_text(d, (form & LOW_4_BITS) << 8 | decode_u8(d));
     }
-    return take_listpack_wide(left, form, out_entry);
+    switch (form) {
+    case LISTPACK_INT16:
+        return take_integer(d, sizeof(int16_t));
+    case LISTPACK_INT24:
+        return take_integer(d, INT24_BYTES);
+    case LISTPACK_INT32:
+        return take_integer(d, sizeof(int32_t));
+    case LISTPACK_INT64:
+        return take_integer(d, sizeof(int64_t));
+    default:
+        decoder_require(d, form == LISTPACK_TEXT_32);
+        return take_text(d, decode_u32(d));
+    }
 }
 
 /*
  * An entry ends with the size of its contents, made to be read backwards. Redis writes a leading
  * zero for some sizes, such as 16383, so this reads until it has found the size.
  */
-static bool take_back_size(struct bytes *left, size_t size)
+static struct rdb_entry take_listpack_entry(struct decoder *d)
 {
+    size_t before = d->rest.size;
+    struct rdb_entry entry = take_listpack_contents(d);
+    size_t size = before - d->rest.size;
     uint64_t stated = 0;
-    unsigned byte = 0;
     for (unsigned i = 0; i < BACK_SIZE_BYTES_MAX && stated < size; i++) {
-        if (!take_byte(left, &byte) || (byte >= BACK_SIZE_MORE) != (i > 0)) {
-            return false;
-        }
+        unsigned byte = decode_u8(d);
+        decoder_require(d, (byte >= BACK_SIZE_MORE) == (i > 0));
         stated = (stated << BACK_SIZE_BITS) | (byte & ~BACK_SIZE_MORE);
     }
-    return stated == size;
-}
-
-static bool take_listpack_entry(struct bytes *left, struct rdb_entry *out_entry)
-{
-    size_t before = left->size;
-    return take_listpack_contents(left, out_entry) && take_back_size(left, before - left->size);
+    decoder_require(d, stated == size);
+    return entry;
 }
 
 /* ---- whole strings --------------------------------------------------------------------------- */
 
-static bool take_entry(struct rdb_packed *p, struct rdb_entry *out_entry)
+static struct rdb_entry take_entry(struct rdb_packed *p)
 {
-    *out_entry = (struct rdb_entry){0};
     switch (p->packing) {
     case RDB_SINGLE:
-        return rdb_take(&p->left, p->left.size, &out_entry->text);
+        return take_text(&p->left, p->left.rest.size);
     case RDB_INTSET:
-        return take_integer(&p->left, p->integer_bytes, out_entry);
+        return take_integer(&p->left, p->integer_bytes);
     case RDB_ZIPMAP:
-        return take_zipmap_entry(p, out_entry);
+        return take_zipmap_entry(p);
     case RDB_ZIPLIST:
-        return take_ziplist_entry(p, out_entry);
+        return take_ziplist_entry(p);
     case RDB_LISTPACK:
-        return take_listpack_entry(&p->left, out_entry);
+        return take_listpack_entry(&p->left);
     }
     unreachable("every packing is handled");
 }
 
-static bool strip_marked(struct bytes *left, size_t header_bytes)
+static bool strip_marked(struct decoder *d, size_t header_bytes)
 {
-    if (left->size <= header_bytes || left->data[left->size - 1] != END_MARK) {
+    (void)decode_bytes(d, header_bytes);
+    if (d->rest.size == 0 || d->rest.data[d->rest.size - 1] != END_MARK) {
         return false;
     }
-    *left = bytes_of(left->data + header_bytes, left->size - header_bytes - 1);
+    d->rest.size--;
     return true;
 }
 
 static bool strip_intset(struct rdb_packed *p)
 {
-    struct bytes header;
-    if (!rdb_take(&p->left, INTSET_HEADER_BYTES, &header)) {
-        return false;
-    }
-    size_t size = p->integer_bytes = get_u32_le(header.data);
+    size_t size = p->integer_bytes = decode_u32(&p->left);
+    (void)decode_u32(&p->left); /* is_header_true checks the count. */
     return size == sizeof(int16_t) || size == sizeof(int32_t) || size == sizeof(int64_t);
 }
 
@@ -280,7 +219,7 @@ static bool strip(struct rdb_packed *p)
 {
     switch (p->packing) {
     case RDB_SINGLE:
-        return p->left.size > 0; /* Redis makes such a node only for a large element. */
+        return p->left.rest.size > 0; /* Redis makes such a node only for a large element. */
     case RDB_INTSET:
         return strip_intset(p);
     case RDB_ZIPMAP:
@@ -321,12 +260,13 @@ static bool is_header_true(const struct rdb_packed *end, struct bytes string)
 static enum rdb_verdict pass_over(struct rdb_packed *p, struct view *view)
 {
     struct rdb_entry entry = {0};
-    for (; p->left.size > 0; p->count++) {
+    for (; p->left.rest.size > 0; p->count++) {
         int64_t previous = entry.integer;
         if (!view_spend(view, WORK_ITEM)) {
             return RDB_STOPPED;
         }
-        if (!take_entry(p, &entry) ||
+        entry = take_entry(p);
+        if (p->left.has_failed ||
             (p->packing == RDB_INTSET && p->count > 0 && entry.integer <= previous)) {
             return RDB_BAD_FORMAT;
         }
@@ -339,8 +279,8 @@ enum rdb_verdict rdb_packed_open(struct rdb_packed *p,
                                  enum rdb_packing packing,
                                  struct bytes string)
 {
-    *p = (struct rdb_packed){.packing = packing, .left = string};
-    if (!strip(p)) {
+    *p = (struct rdb_packed){.packing = packing, .left = decoder_of(string)};
+    if (!strip(p) || p->left.has_failed) {
         return RDB_BAD_FORMAT;
     }
     struct rdb_packed end = *p;
@@ -354,10 +294,9 @@ enum rdb_verdict rdb_packed_open(struct rdb_packed *p,
 
 struct rdb_entry rdb_packed_next(struct rdb_packed *p)
 {
-    struct rdb_entry entry;
     ensure(p->count > 0);
     p->count--;
-    bool is_good = take_entry(p, &entry);
-    ensure(is_good); /* rdb_packed_open has passed over it. */
+    struct rdb_entry entry = take_entry(p);
+    ensure(!p->left.has_failed); /* rdb_packed_open has passed over it. */
     return entry;
 }

@@ -25,7 +25,7 @@ struct rdb_packed {
     uint64_t count; /* entries still to come */
     /* private */
     enum rdb_packing packing;
-    struct bytes left;     /* those entries, without the end mark */
+    struct decoder left;   /* those entries, without the end mark */
     size_t integer_bytes;  /* of each entry of an intset */
     size_t previous_bytes; /* of the entry before, which a ziplist repeats */
     bool is_at_value;      /* Fields and values of a zipmap have different forms. */

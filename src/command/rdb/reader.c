@@ -3,7 +3,7 @@
 #include <math.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "command/types/number.h"
 
 #define EXPIRING_HASH_VERSION_FIRST 12u
@@ -103,9 +103,10 @@ static bool judge(struct rdb_reader *r, enum rdb_verdict verdict)
     return r->verdict == RDB_GOOD;
 }
 
+/* This also requires that all fields so far were there. */
 static bool require(struct rdb_reader *r, bool condition)
 {
-    return judge(r, condition ? RDB_GOOD : RDB_BAD_FORMAT);
+    return judge(r, condition && !r->left.has_failed ? RDB_GOOD : RDB_BAD_FORMAT);
 }
 
 static bool spend(struct rdb_reader *r, uint64_t work)
@@ -150,25 +151,18 @@ static bool parse_score(struct rdb_reader *r, struct bytes text, double *out_sco
 
 static bool take_text_score(struct rdb_reader *r, double *out_score)
 {
-    struct bytes size;
-    struct bytes text;
-    if (!rdb_take(&r->left, 1, &size) || size.data[0] == SCORE_NAN) {
-        return judge(r, RDB_BAD_FORMAT);
-    }
-    if (size.data[0] == SCORE_INFINITY || size.data[0] == SCORE_MINUS_INFINITY) {
-        *out_score = size.data[0] == SCORE_INFINITY ? INFINITY : -INFINITY;
+    unsigned size = decode_u8(&r->left);
+    if (size == SCORE_INFINITY || size == SCORE_MINUS_INFINITY) {
+        *out_score = size == SCORE_INFINITY ? INFINITY : -INFINITY;
         return true;
     }
-    return require(r, rdb_take(&r->left, size.data[0], &text)) && parse_score(r, text, out_score);
+    struct bytes text = decode_bytes(&r->left, size);
+    return require(r, size != SCORE_NAN) && parse_score(r, text, out_score);
 }
 
 static bool take_binary_score(struct rdb_reader *r, double *out_score)
 {
-    struct bytes bytes;
-    if (!rdb_take(&r->left, sizeof(uint64_t), &bytes)) {
-        return judge(r, RDB_BAD_FORMAT);
-    }
-    uint64_t bits = get_u64_le(bytes.data);
+    uint64_t bits = decode_u64(&r->left);
     memcpy(out_score, &bits, sizeof *out_score);
     return require(r, !isnan(*out_score));
 }
@@ -189,16 +183,13 @@ static bool take_score(struct rdb_reader *r, double *out_score)
 
 static bool open_packed(struct rdb_reader *r)
 {
-    uint64_t node = NODE_PACKED;
+    uint64_t node =
+        r->layout->shape == SHAPE_MIXED_NODES ? rdb_decode_count(&r->left) : NODE_PACKED;
     struct bytes string;
     r->parts--;
-    if (r->layout->shape == SHAPE_MIXED_NODES &&
-        !require(r,
-                 rdb_take_count(&r->left, &node) && (node == NODE_PLAIN || node == NODE_PACKED))) {
-        return false;
-    }
     enum rdb_packing packing = node == NODE_PLAIN ? RDB_SINGLE : r->layout->packing;
-    return take_string(r, &r->packed_scratch, &string) &&
+    return require(r, node == NODE_PLAIN || node == NODE_PACKED) &&
+           take_string(r, &r->packed_scratch, &string) &&
            judge(r, rdb_packed_open(&r->packed, r->view, packing, string));
 }
 
@@ -217,14 +208,17 @@ void rdb_reader_open(struct rdb_reader *r, struct view *view, struct bytes paylo
     *r = (struct rdb_reader){
         .view = view,
         .layout = &layouts[payload.data[0]],
-        .left = bytes_of(payload.data + 1, payload.size - 1 - RDB_FOOTER_BYTES),
+        .left = decoder_of(bytes_of(payload.data + 1, payload.size - 1 - RDB_FOOTER_BYTES)),
     };
     buf_init(&r->packed_scratch, LIMIT_VALUE_BYTES);
     buf_init(&r->name_scratch, LIMIT_VALUE_BYTES);
     buf_init(&r->value_scratch, LIMIT_VALUE_BYTES);
     if (r->layout->shape == SHAPE_PACKED) {
         open_only_packed(r);
-    } else if (require(r, rdb_take_count(&r->left, &r->parts) && r->parts <= r->left.size)) {
+        return;
+    }
+    r->parts = rdb_decode_count(&r->left);
+    if (require(r, r->parts <= r->left.rest.size)) {
         r->count = r->parts; /* Each part takes a byte, so a short payload cannot claim many. */
     }
 }

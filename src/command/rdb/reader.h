@@ -16,7 +16,7 @@ struct rdb_reader {
     /* private */
     struct view *view;
     const struct rdb_layout *layout;
-    struct bytes left;
+    struct decoder left;
     uint64_t parts; /* plain elements or packed strings that are still in `left` */
     struct rdb_packed packed;
     struct buf packed_scratch;

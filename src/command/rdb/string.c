@@ -8,8 +8,8 @@
 #include <lzf.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/crc.h"
-#include "base/endian.h"
 #include "base/limits.h"
 
 /* Redis 7.2 and Valkey 8 write version 11, Redis 8.10 writes 15, and Valkey 9 starts at 80. */
@@ -184,13 +184,11 @@ bool rdb_append_string(struct view *view, struct buf *out, struct bytes value)
 
 bool rdb_append_footer(struct view *view, struct buf *out, size_t start)
 {
-    uint8_t footer[RDB_FOOTER_BYTES];
     uint64_t crc = 0;
-    put_u16_le(footer, RDB_VERSION);
-    buf_append(out, footer, RDB_FOOTER_BYTES - FOOTER_CRC_BYTES);
+    struct encoder version = encoder_append(out, sizeof(uint16_t));
+    encode_u16(&version, RDB_VERSION);
     bool is_done = checksum(view, bytes_of(out->data + start, out->size - start), &crc);
-    put_u64_le(footer, crc);
-    buf_append(out, footer, FOOTER_CRC_BYTES);
+    buf_append_u64(out, crc);
     return is_done;
 }
 
@@ -251,50 +249,43 @@ uint64_t rdb_unpacked_size_max(struct bytes payload)
  * Reads a length or an encoding number. As in Redis, an encoding number counts as a length where no
  * encoding is expected.
  */
-static bool take_length(struct bytes *left, uint64_t *out_length, bool *out_is_encoded)
+static uint64_t decode_length(struct decoder *d, bool *out_is_encoded)
 {
-    struct bytes first;
-    struct bytes rest;
-    if (!rdb_take(left, 1, &first)) {
-        return false;
-    }
-    unsigned low = first.data[0] & LENGTH_LOW_BITS;
-    enum length_form form = (enum length_form)(first.data[0] >> LENGTH_FORM_SHIFT);
+    unsigned first = decode_u8(d);
+    unsigned low = first & LENGTH_LOW_BITS;
+    enum length_form form = (enum length_form)(first >> LENGTH_FORM_SHIFT);
     *out_is_encoded = form == LENGTH_ENCODED;
-    *out_length = low;
-    if (form == LENGTH_14_BITS && rdb_take(left, 1, &rest)) {
-        *out_length = (low << 8) | rest.data[0];
-        return true;
+    if (form == LENGTH_WIDE) {
+        decoder_require(d, first == LENGTH_32_BITS || first == LENGTH_64_BITS);
+        return rdb_decode_big_endian(d,
+                                     first == LENGTH_32_BITS ? sizeof(uint32_t) : sizeof(uint64_t));
     }
-    if (first.data[0] == LENGTH_32_BITS && rdb_take(left, sizeof(uint32_t), &rest)) {
-        *out_length = get_u32_be(rest.data);
-        return true;
-    }
-    if (first.data[0] == LENGTH_64_BITS && rdb_take(left, sizeof(uint64_t), &rest)) {
-        *out_length = get_u64_be(rest.data);
-        return true;
-    }
-    return form == LENGTH_6_BITS || form == LENGTH_ENCODED;
+    return form == LENGTH_14_BITS ? (low << 8) | decode_u8(d) : low;
 }
 
-bool rdb_take_count(struct bytes *left, uint64_t *out_count)
+uint64_t rdb_decode_count(struct decoder *d)
 {
     bool is_encoded = false;
-    return take_length(left, out_count, &is_encoded);
+    return decode_length(d, &is_encoded);
 }
 
-bool rdb_take_integer(struct bytes *left, size_t size, int64_t *out_number)
+int64_t rdb_decode_integer(struct decoder *d, size_t size)
 {
-    struct bytes bytes;
-    if (!rdb_take(left, size, &bytes)) {
-        return false;
-    }
-    uint64_t bits = bytes.data[size - 1] > INT8_MAX ? UINT64_MAX : 0;
-    for (size_t i = size; i-- > 0;) {
+    struct bytes bytes = decode_bytes(d, size);
+    uint64_t bits = bytes.size > 0 && bytes.data[bytes.size - 1] > INT8_MAX ? UINT64_MAX : 0;
+    for (size_t i = bytes.size; i-- > 0;) {
         bits = (bits << 8) | bytes.data[i];
     }
-    *out_number = (int64_t)bits;
-    return true;
+    return (int64_t)bits;
+}
+
+uint64_t rdb_decode_big_endian(struct decoder *d, size_t size)
+{
+    uint64_t bits = 0;
+    for (size_t i = 0; i < size; i++) {
+        bits = (bits << 8) | decode_u8(d);
+    }
+    return bits;
 }
 
 /* With printf this would take longer than all else that a list of integers needs. */
@@ -313,42 +304,20 @@ void rdb_append_decimal(struct buf *out, int64_t number)
     buf_append(out, text + at, sizeof text - at);
 }
 
-static enum rdb_verdict restore_integer(struct bytes *left,
-                                        enum encoding encoding,
-                                        struct buf *scratch)
-{
-    int64_t number = 0;
-    if (!rdb_take_integer(left, (size_t)1 << encoding, &number)) {
-        return RDB_BAD_FORMAT;
-    }
-    rdb_append_decimal(scratch, number);
-    return RDB_GOOD;
-}
-
 /* Expands one item of LZF to out[at], within out[0 .. end). Returns its length, or 0 if it is bad.
  */
-static size_t expand_item(struct bytes *left, uint8_t *out, size_t at, size_t end)
+static size_t expand_item(struct decoder *d, uint8_t *out, size_t at, size_t end)
 {
-    struct bytes first;
-    struct bytes rest;
-    if (!rdb_take(left, 1, &first)) {
-        return 0;
-    }
-    size_t length = first.data[0] >> LZF_LENGTH_SHIFT;
-    size_t low = first.data[0] & LZF_LOW_BITS;
+    size_t first = decode_u8(d);
+    size_t length = first >> LZF_LENGTH_SHIFT;
+    size_t low = first & LZF_LOW_BITS;
     if (length == 0) {
-        if (!rdb_take(left, low + 1, &rest) || rest.size > end - at) {
-            return 0;
-        }
-        memcpy(out + at, rest.data, rest.size);
-        return rest.size;
+        struct bytes literal = decode_bytes(d, low + 1);
+        return literal.size <= end - at ? bytes_copy(out + at, literal).size : 0;
     }
-    if (!rdb_take(left, length == LZF_LENGTH_LONG ? 2 : 1, &rest)) {
-        return 0;
-    }
-    length += 2u + (length == LZF_LENGTH_LONG ? rest.data[0] : 0u);
-    size_t distance = (low << 8) + rest.data[rest.size - 1] + 1;
-    if (distance > at || length > end - at) {
+    length += 2u + (length == LZF_LENGTH_LONG ? decode_u8(d) : 0u);
+    size_t distance = (low << 8) + decode_u8(d) + 1;
+    if (d->has_failed || distance > at || length > end - at) {
         return 0;
     }
     for (size_t i = at; i < at + length; i++) {
@@ -363,8 +332,9 @@ static enum rdb_verdict expand(struct view *view,
                                uint8_t *out,
                                size_t size)
 {
+    struct decoder d = decoder_of(compressed);
     for (size_t at = 0; at < size;) {
-        size_t length = expand_item(&compressed, out, at, size);
+        size_t length = expand_item(&d, out, at, size);
         if (length == 0) {
             return RDB_BAD_FORMAT;
         }
@@ -373,20 +343,17 @@ static enum rdb_verdict expand(struct view *view,
         }
         at += length;
     }
-    return compressed.size == 0 ? RDB_GOOD : RDB_BAD_FORMAT;
+    return decoder_is_done(&d) ? RDB_GOOD : RDB_BAD_FORMAT;
 }
 
 static enum rdb_verdict restore_compressed(struct view *view,
-                                           struct bytes *left,
+                                           struct decoder *d,
                                            struct buf *scratch)
 {
-    uint64_t compressed_size = 0;
-    uint64_t size = 0;
-    bool is_encoded = false;
-    struct bytes compressed;
-    if (!take_length(left, &compressed_size, &is_encoded) ||
-        !take_length(left, &size, &is_encoded) || !rdb_take(left, compressed_size, &compressed) ||
-        size / LZF_GROWTH_MAX > compressed.size) {
+    uint64_t compressed_size = rdb_decode_count(d);
+    uint64_t size = rdb_decode_count(d);
+    struct bytes compressed = decode_bytes(d, compressed_size);
+    if (d->has_failed || size / LZF_GROWTH_MAX > compressed.size) {
         return RDB_BAD_FORMAT;
     }
     if (size > LIMIT_VALUE_BYTES) {
@@ -400,38 +367,28 @@ static enum rdb_verdict restore_compressed(struct view *view,
     return verdict;
 }
 
-static enum rdb_verdict restore_plain(struct bytes *left, uint64_t size, struct bytes *out_value)
-{
-    if (!rdb_take(left, size, out_value)) {
-        return RDB_BAD_FORMAT;
-    }
-    return size <= LIMIT_VALUE_BYTES ? RDB_GOOD : RDB_TOO_LARGE;
-}
-
 enum rdb_verdict rdb_take_string(struct view *view,
-                                 struct bytes *left,
+                                 struct decoder *d,
                                  struct buf *scratch,
                                  struct bytes *out_value)
 {
-    uint64_t length = 0;
     bool is_encoded = false;
-    if (!take_length(left, &length, &is_encoded)) {
-        return RDB_BAD_FORMAT;
-    }
-    if (!is_encoded) {
-        return restore_plain(left, length, out_value);
-    }
+    uint64_t length = decode_length(d, &is_encoded);
     enum rdb_verdict verdict = RDB_BAD_FORMAT;
-    buf_clear(scratch, SIZE_MAX);
-    if (length <= ENCODING_INT32) {
-        verdict = restore_integer(left, (enum encoding)length, scratch);
-    } else if (length == ENCODING_LZF) {
-        verdict = restore_compressed(view, left, scratch);
-    }
-    if (verdict == RDB_GOOD) {
+    if (!is_encoded) {
+        *out_value = decode_bytes(d, length);
+        verdict = length <= LIMIT_VALUE_BYTES ? RDB_GOOD : RDB_TOO_LARGE;
+    } else {
+        buf_clear(scratch, SIZE_MAX);
+        if (length <= ENCODING_INT32) {
+            rdb_append_decimal(scratch, rdb_decode_integer(d, (size_t)1 << length));
+            verdict = RDB_GOOD;
+        } else if (length == ENCODING_LZF) {
+            verdict = restore_compressed(view, d, scratch);
+        }
         *out_value = buf_bytes(scratch);
     }
-    return verdict;
+    return d->has_failed ? RDB_BAD_FORMAT : verdict;
 }
 
 /* In versions after 10, any higher type number counts as a valid type other than string. */
@@ -452,7 +409,7 @@ enum rdb_verdict rdb_string_restore(struct view *view,
                                     struct bytes *out_value)
 {
     ensure(payload.size >= RDB_FOOTER_BYTES);
-    struct bytes left = bytes_of(payload.data + 1, payload.size - 1);
-    enum rdb_verdict verdict = judge_type(payload.data[0], rdb_version_of(payload));
-    return verdict == RDB_GOOD ? rdb_take_string(view, &left, scratch, out_value) : verdict;
+    struct decoder d = decoder_of(payload);
+    enum rdb_verdict verdict = judge_type(decode_u8(&d), rdb_version_of(payload));
+    return verdict == RDB_GOOD ? rdb_take_string(view, &d, scratch, out_value) : verdict;
 }

@@ -7,6 +7,7 @@
 #ifndef COMMAND_RDB_STRING_H
 #define COMMAND_RDB_STRING_H
 
+#include "base/codec.h"
 #include "keyspace/view.h"
 
 #define RDB_VERSION 10u
@@ -102,24 +103,15 @@ enum rdb_verdict rdb_string_restore(struct view *view,
                                     struct buf *scratch,
                                     struct bytes *out_value);
 
-/* The following calls take something from the front of `left`. False means that it is not there. */
+/* Like those of base/codec.h, the next three calls fail the decoder if their field is not there. */
+uint64_t rdb_decode_count(struct decoder *d);
+/* Decodes a signed little-endian integer of 1 to 8 bytes. */
+int64_t rdb_decode_integer(struct decoder *d, size_t size);
+uint64_t rdb_decode_big_endian(struct decoder *d, size_t size);
 
-MUST_CHECK static inline bool rdb_take(struct bytes *left, uint64_t size, struct bytes *out_bytes)
-{
-    if (size > left->size) {
-        return false;
-    }
-    *out_bytes = bytes_of(left->data, (size_t)size);
-    *left = bytes_of(left->data + size, left->size - (size_t)size);
-    return true;
-}
-
-MUST_CHECK bool rdb_take_count(struct bytes *left, uint64_t *out_count);
-/* Takes a signed little-endian integer of 1 to 8 bytes. */
-MUST_CHECK bool rdb_take_integer(struct bytes *left, size_t size, int64_t *out_number);
 /* Takes a string in any encoding. The value and `scratch` are as for rdb_string_restore. */
 enum rdb_verdict rdb_take_string(struct view *view,
-                                 struct bytes *left,
+                                 struct decoder *d,
                                  struct buf *scratch,
                                  struct bytes *out_value);
 

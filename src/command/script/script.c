@@ -2,7 +2,7 @@
 
 #include "acl/rights.h"
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/fiber.h"
 #include "base/units.h"
 #include "protocol/resp_writer.h"
@@ -22,12 +22,10 @@
 #define PROGRAM_VERSION 1u
 /* This version ends with the rights of the script's user, and their size in four bytes. */
 #define PROGRAM_VERSION_RESTRICTED 2u
+/* The size of the function, the digest, the function and the text follow these two bytes. */
 enum program_field {
     PROGRAM_AT_VERSION = 0,
     PROGRAM_AT_FLAGS = 1,
-    PROGRAM_AT_FUNCTION_BYTES = 2,
-    PROGRAM_AT_DIGEST = 6,
-    PROGRAM_HEADER_BYTES = PROGRAM_AT_DIGEST + SANDBOX_DIGEST_BYTES, /* then function and text */
 };
 
 _Static_assert(SANDBOX_STACK_BYTES <= FIBER_DEEP_BYTES, "scripts run on deep fibers");
@@ -207,24 +205,20 @@ enum script_end script_end(struct script *script, enum sandbox_result result, st
 void script_program_append(struct buf *out, const struct sandbox_program *program, unsigned flags)
 {
     ensure(program->digest.size == SANDBOX_DIGEST_BYTES && flags <= UINT8_MAX);
-    uint8_t *p = buf_reserve(out, PROGRAM_HEADER_BYTES);
-    p[PROGRAM_AT_VERSION] = PROGRAM_VERSION;
-    p[PROGRAM_AT_FLAGS] = (uint8_t)flags;
-    put_u32_le(p + PROGRAM_AT_FUNCTION_BYTES, (uint32_t)program->function.size);
-    memcpy(p + PROGRAM_AT_DIGEST, program->digest.data, SANDBOX_DIGEST_BYTES);
-    buf_extend(out, PROGRAM_HEADER_BYTES);
+    uint8_t head[] = {PROGRAM_VERSION, (uint8_t)flags};
+    buf_append(out, head, sizeof head);
+    buf_append_u32(out, (uint32_t)program->function.size);
+    buf_append_bytes(out, program->digest);
     buf_append_bytes(out, program->function);
     buf_append_bytes(out, program->text);
 }
 
 void script_program_restrict(struct buf *program, struct bytes rights)
 {
-    uint8_t size[sizeof(uint32_t)];
     if (!script_is_refusal(buf_bytes(program)) && !bytes_equal_text(rights, RIGHTS_ALL)) {
         program->data[PROGRAM_AT_VERSION] = PROGRAM_VERSION_RESTRICTED;
-        put_u32_le(size, (uint32_t)rights.size);
         buf_append_bytes(program, rights);
-        buf_append(program, size, sizeof size);
+        buf_append_u32(program, (uint32_t)rights.size);
     }
 }
 
@@ -262,20 +256,15 @@ bool script_program_read(struct bytes prepared,
                          unsigned *out_flags,
                          struct bytes *out_rights)
 {
-    const uint8_t *p = prepared.data;
-    if (!take_rights(&prepared, out_rights) || prepared.size < PROGRAM_HEADER_BYTES) {
+    if (!take_rights(&prepared, out_rights)) {
         return false;
     }
-    size_t rest = prepared.size - PROGRAM_HEADER_BYTES;
-    size_t function_bytes = get_u32_le(p + PROGRAM_AT_FUNCTION_BYTES);
-    if (function_bytes > rest) {
-        return false;
-    }
-    *out_flags = p[PROGRAM_AT_FLAGS];
-    *out_program = (struct sandbox_program){
-        .digest = bytes_of(p + PROGRAM_AT_DIGEST, SANDBOX_DIGEST_BYTES),
-        .function = bytes_of(p + PROGRAM_HEADER_BYTES, function_bytes),
-        .text = bytes_of(p + PROGRAM_HEADER_BYTES + function_bytes, rest - function_bytes),
-    };
-    return true;
+    struct decoder d = decoder_of(prepared);
+    (void)decode_u8(&d); /* take_rights has checked the version. */
+    *out_flags = decode_u8(&d);
+    uint32_t function_bytes = decode_u32(&d);
+    *out_program = (struct sandbox_program){.digest = decode_bytes(&d, SANDBOX_DIGEST_BYTES)};
+    out_program->function = decode_bytes(&d, function_bytes);
+    out_program->text = decode_rest(&d);
+    return !d.has_failed;
 }

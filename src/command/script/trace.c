@@ -1,6 +1,6 @@
 #include "command/script/trace.h"
 
-#include "base/endian.h"
+#include "base/codec.h"
 #include "command/monitor_text.h"
 #include "command/pubsub.h"
 #include "protocol/resp_writer.h"
@@ -13,13 +13,6 @@ enum record_field {
     AT_TYPE = 0,
     AT_SIZE = 1,
     HEADER_BYTES = 5,
-};
-
-enum count_field {
-    AT_CALLS = 0,
-    AT_FAILED = 4,
-    AT_REJECTED = 8,
-    AT_NAME = 12, /* such as "get" or "object|encoding" */
 };
 
 /* ---- at the script --------------------------------------------------------------------------- */
@@ -134,12 +127,10 @@ uint64_t script_trace_note(struct script_trace *t, const struct command_call *ca
 
 static void append_count(struct script_trace *t, const struct trace_record *count)
 {
-    uint8_t numbers[AT_NAME];
     size_t at = begin_record(t, TRACE_COUNT);
-    put_u32_le(numbers + AT_CALLS, count->calls);
-    put_u32_le(numbers + AT_FAILED, count->failed);
-    put_u32_le(numbers + AT_REJECTED, count->rejected);
-    buf_append(&t->records, numbers, sizeof numbers);
+    buf_append_u32(&t->records, count->calls);
+    buf_append_u32(&t->records, count->failed);
+    buf_append_u32(&t->records, count->rejected);
     buf_append_text(&t->records, command_name(count->command).text);
     end_record(t, at);
 }
@@ -181,35 +172,30 @@ struct bytes script_trace_unwrap(struct bytes *reply)
 
 static bool read_count(struct trace_record *r)
 {
-    if (r->text.size <= AT_NAME) {
+    struct decoder d = decoder_of(r->text);
+    struct bytes first;
+    r->calls = decode_u32(&d);
+    r->failed = decode_u32(&d);
+    r->rejected = decode_u32(&d);
+    struct bytes name = decode_rest(&d);
+    if (!rights_split(&name, '|', &first)) {
         return false;
     }
-    struct bytes words[2] = {bytes_of(r->text.data + AT_NAME, r->text.size - AT_NAME)};
-    const uint8_t *bar = memchr(words[0].data, '|', words[0].size);
-    if (bar != NULL) {
-        size_t size = (size_t)(bar - words[0].data);
-        words[1] = bytes_of(bar + 1, words[0].size - size - 1);
-        words[0].size = size;
-    }
-    r->command = command_find(words, bar != NULL ? 2 : 1);
-    r->calls = get_u32_le(r->text.data + AT_CALLS);
-    r->failed = get_u32_le(r->text.data + AT_FAILED);
-    r->rejected = get_u32_le(r->text.data + AT_REJECTED);
+    /* A subcommand that this build does not know counts for its container. */
+    r->command = command_find((struct bytes[]){first, name}, 2);
     return true;
 }
 
 bool script_trace_take(struct bytes *records, struct trace_record *r)
 {
-    const uint8_t *p = records->data;
-    if (records->size < HEADER_BYTES || get_u32_le(p + AT_SIZE) > records->size - HEADER_BYTES) {
+    struct decoder d = decoder_of(*records);
+    *r = (struct trace_record){.type = (enum trace_record_type)decode_u8(&d)};
+    r->text = decode_sized(&d);
+    if (d.has_failed) {
         return false;
     }
-    size_t size = get_u32_le(p + AT_SIZE);
-    *r = (struct trace_record){
-        .type = (enum trace_record_type)p[AT_TYPE],
-        .text = bytes_of(p + HEADER_BYTES, size),
-    };
-    *records = bytes_of(p + HEADER_BYTES + size, records->size - HEADER_BYTES - size);
+    size_t size = r->text.size;
+    *records = d.rest;
     switch (r->type) {
     case TRACE_COUNT:
         return read_count(r);

@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "command/events.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
@@ -222,15 +223,11 @@ void awaited_key_append(struct buf *out, const struct awaited_key *awaited)
 
 bool awaited_key_read(struct bytes name, struct awaited_key *out_awaited)
 {
-    if (name.size < 2 || name.data[1] >= LIMIT_DATABASES) {
-        return false;
-    }
-    *out_awaited = (struct awaited_key){
-        .type = (enum object_type)name.data[0],
-        .database = name.data[1],
-        .key = bytes_of(name.data + 2, name.size - 2),
-    };
-    return true;
+    struct decoder d = decoder_of(name);
+    out_awaited->type = (enum object_type)decode_u8(&d);
+    out_awaited->database = decode_u8(&d);
+    out_awaited->key = decode_rest(&d);
+    return !d.has_failed && out_awaited->database < LIMIT_DATABASES;
 }
 
 /* ---- popping --------------------------------------------------------------------------------- */

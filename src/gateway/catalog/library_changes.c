@@ -207,10 +207,10 @@ static bool load(struct change *change, struct bytes text)
     return is_good;
 }
 
-static bool load_next(struct change *change, struct bytes *rest)
+static bool load_next(struct change *change, struct decoder *rest)
 {
     struct catalog_job *job = change->job;
-    uint8_t type = rest->data[0];
+    uint8_t type = decode_u8(rest);
     struct buf scratch;
     struct bytes text;
     if (type != CATALOG_RDB_LIBRARY) {
@@ -219,7 +219,6 @@ static bool load_next(struct change *change, struct bytes *rest)
                             ? "ERR Pre-GA function format not supported"
                             : "ERR given type is not a function");
     }
-    *rest = bytes_of(rest->data + 1, rest->size - 1);
     buf_init(&scratch, LIMIT_VALUE_BYTES);
     bool is_good = rdb_take_string(&job->view, rest, &scratch, &text) == RDB_GOOD
                        ? load(change, text)
@@ -240,9 +239,9 @@ static bool load_payload(struct change *change, struct bytes payload)
     if (rdb_check_footer(&job->view, payload, true) != RDB_GOOD) {
         return job_fail(job, "ERR DUMP payload version or checksum are wrong");
     }
-    struct bytes rest = bytes_of(payload.data, payload.size - RDB_FOOTER_BYTES);
-    while (rest.size > 0) {
-        if (!load_next(change, &rest)) {
+    struct decoder d = decoder_of(bytes_of(payload.data, payload.size - RDB_FOOTER_BYTES));
+    while (d.rest.size > 0) {
+        if (!load_next(change, &d)) {
             return false;
         }
     }
