@@ -5,7 +5,7 @@
  *        └─► gone                          └─► gone                            └─► gone
  */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "data/row.h"
 #include "lock/table_internal.h"
@@ -68,8 +68,7 @@ struct blob *lock_table_holders(struct lock_table *t, struct bytes name)
     if (l->tokens == NULL) {
         buf_clear(&t->row, SIZE_MAX);
         list_each(link, &l->holders) {
-            put_u64_le(buf_reserve(&t->row, sizeof(uint64_t)), claim_of(link)->token);
-            buf_extend(&t->row, sizeof(uint64_t));
+            buf_append_u64(&t->row, claim_of(link)->token);
         }
         struct object object = {
             .type = OBJECT_TYPE_STRING,

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/limits.h"
 #include "peer/message_kind.h"
 #include "protocol/resp_writer.h"
@@ -11,14 +11,7 @@
 #define TOKEN_TEXT_BYTES 24u
 
 /* The header is followed by the name. */
-enum message_field {
-    AT_KIND = 0,
-    AT_EVENT = 1,
-    AT_START_NUMBER = 2,
-    AT_CLIENT = 6,
-    AT_TOKEN = 14,
-    HEADER_BYTES = 22,
-};
+#define HEADER_BYTES 22u
 
 static const char *const words[LOCK_EVENT_COUNT] = {
     [LOCK_EVENT_GRANTED] = "granted",
@@ -53,29 +46,24 @@ void lock_notice_push(const struct lock_notice *n, struct buf *out)
 
 void lock_notice_append(struct buf *out, const struct lock_notice *n)
 {
-    uint8_t *p = buf_reserve(out, HEADER_BYTES);
-    p[AT_KIND] = MESSAGE_LOCKS;
-    p[AT_EVENT] = (uint8_t)n->event;
-    put_u32_le(p + AT_START_NUMBER, n->client.start_number);
-    put_u64_le(p + AT_CLIENT, n->client.id);
-    put_u64_le(p + AT_TOKEN, n->token);
-    buf_extend(out, HEADER_BYTES);
+    struct encoder e = encoder_append(out, HEADER_BYTES);
+    encode_u8(&e, MESSAGE_LOCKS);
+    encode_u8(&e, (uint8_t)n->event);
+    encode_u32(&e, n->client.start_number);
+    encode_u64(&e, n->client.id);
+    encode_u64(&e, n->token);
     buf_append_bytes(out, n->name);
 }
 
 bool lock_notice_read(struct bytes message, struct lock_notice *out)
 {
-    const uint8_t *p = message.data;
-    if (message.size < HEADER_BYTES || message.size - HEADER_BYTES > LIMIT_LOCK_NAME_BYTES ||
-        p[AT_KIND] != MESSAGE_LOCKS || p[AT_EVENT] >= LOCK_EVENT_COUNT) {
-        return false;
-    }
-    *out = (struct lock_notice){
-        .event = (enum lock_event)p[AT_EVENT],
-        .name = bytes_of(p + HEADER_BYTES, message.size - HEADER_BYTES),
-        .token = get_u64_le(p + AT_TOKEN),
-        .client = {.start_number = get_u32_le(p + AT_START_NUMBER),
-                   .id = get_u64_le(p + AT_CLIENT)},
-    };
-    return true;
+    struct decoder d = decoder_of(message);
+    decoder_require(&d, decode_u8(&d) == MESSAGE_LOCKS);
+    *out = (struct lock_notice){.event = (enum lock_event)decode_u8(&d)};
+    out->client.start_number = decode_u32(&d);
+    out->client.id = decode_u64(&d);
+    out->token = decode_u64(&d);
+    out->name = decode_rest(&d);
+    return !d.has_failed && out->event < LOCK_EVENT_COUNT &&
+           out->name.size <= LIMIT_LOCK_NAME_BYTES;
 }

@@ -3,37 +3,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/limits.h"
 
 #define REQUEST_VERSION 1u
-#define NAME_SIZE_BYTES 2u
 #define ID_PREFIX "session:"
 #define ID_DIGITS 24u
 
 /* The header is followed by the owner, the data and the items. */
-enum request_field {
-    AT_VERSION = 0,
-    AT_VERB = 1,
-    AT_FLAGS = 2,
-    AT_TTL = 4,
-    AT_DELAY = 8,
-    AT_COUNT = 12,
-    AT_NUMBER = 16,
-    AT_CLIENT = 24,
-    AT_OWNER_BYTES = 32,
-    AT_DATA_BYTES = 36,
-    HEADER_BYTES = 40,
-};
-
-enum stub_field {
-    STUB_NUMBER = 0,
-    STUB_VERSION = 8,
-    STUB_TOKEN = 16,
-    STUB_LEFT = 24,
-    STUB_GROUP = 28,
-    STUB_FLAGS = 30,
-};
+#define HEADER_BYTES 40u
 
 static const struct verb {
     enum lock_effect effect;
@@ -77,44 +55,37 @@ bool lock_verb_has_names(enum lock_verb verb)
     return verbs[verb].names_max > 0;
 }
 
-/* Splits `size` bytes off the front, which the caller knows to be there. */
-static struct bytes take(struct bytes *rest, size_t size)
-{
-    struct bytes front = bytes_of(rest->data, size);
-    *rest = bytes_of(rest->data + size, rest->size - size);
-    return front;
-}
-
 /* ---- items ----------------------------------------------------------------------------------- */
 
 void lock_name_append(struct buf *items, struct bytes name)
 {
     _Static_assert(LIMIT_LOCK_NAME_BYTES <= UINT16_MAX, "the size of a name has two bytes");
-    put_u16_le(buf_reserve(items, NAME_SIZE_BYTES), (uint16_t)name.size);
-    buf_extend(items, NAME_SIZE_BYTES);
-    buf_append_bytes(items, name);
+    struct encoder e = encoder_append(items, sizeof(uint16_t) + name.size);
+    encode_u16(&e, (uint16_t)name.size);
+    encode_bytes(&e, name);
 }
 
 bool lock_name_take(struct bytes *items, struct bytes *out_name)
 {
-    if (items->size < NAME_SIZE_BYTES || items->size - NAME_SIZE_BYTES < get_u16_le(items->data)) {
+    struct decoder d = decoder_of(*items);
+    struct bytes name = decode_bytes(&d, decode_u16(&d));
+    if (d.has_failed) {
         return false;
     }
-    size_t size = get_u16_le(take(items, NAME_SIZE_BYTES).data);
-    *out_name = take(items, size);
+    *out_name = name;
+    *items = d.rest;
     return true;
 }
 
 void lock_stub_append(struct buf *items, const struct lock_stub *stub)
 {
-    uint8_t *p = buf_reserve(items, LOCK_STUB_BYTES);
-    put_u64_le(p + STUB_NUMBER, stub->number);
-    put_u64_le(p + STUB_VERSION, stub->version);
-    put_u64_le(p + STUB_TOKEN, stub->token);
-    put_u32_le(p + STUB_LEFT, stub->left_ms);
-    put_u16_le(p + STUB_GROUP, stub->group);
-    put_u16_le(p + STUB_FLAGS, stub->flags);
-    buf_extend(items, LOCK_STUB_BYTES);
+    struct encoder e = encoder_append(items, LOCK_STUB_BYTES);
+    encode_u64(&e, stub->number);
+    encode_u64(&e, stub->version);
+    encode_u64(&e, stub->token);
+    encode_u32(&e, stub->left_ms);
+    encode_u16(&e, stub->group);
+    encode_u16(&e, stub->flags);
 }
 
 bool lock_stub_take(struct bytes *items, struct lock_stub *out_stub)
@@ -122,15 +93,14 @@ bool lock_stub_take(struct bytes *items, struct lock_stub *out_stub)
     if (items->size < LOCK_STUB_BYTES) {
         return false;
     }
-    const uint8_t *p = take(items, LOCK_STUB_BYTES).data;
-    *out_stub = (struct lock_stub){
-        .number = get_u64_le(p + STUB_NUMBER),
-        .version = get_u64_le(p + STUB_VERSION),
-        .token = get_u64_le(p + STUB_TOKEN),
-        .left_ms = get_u32_le(p + STUB_LEFT),
-        .group = get_u16_le(p + STUB_GROUP),
-        .flags = get_u16_le(p + STUB_FLAGS),
-    };
+    struct decoder d = decoder_of(*items);
+    out_stub->number = decode_u64(&d);
+    out_stub->version = decode_u64(&d);
+    out_stub->token = decode_u64(&d);
+    out_stub->left_ms = decode_u32(&d);
+    out_stub->group = decode_u16(&d);
+    out_stub->flags = decode_u16(&d);
+    *items = d.rest;
     return true;
 }
 
@@ -138,18 +108,17 @@ bool lock_stub_take(struct bytes *items, struct lock_stub *out_stub)
 
 void lock_request_append(struct buf *out, const struct lock_request *r)
 {
-    uint8_t *p = buf_reserve(out, HEADER_BYTES);
-    p[AT_VERSION] = REQUEST_VERSION;
-    p[AT_VERB] = (uint8_t)r->verb;
-    put_u16_le(p + AT_FLAGS, (uint16_t)r->flags);
-    put_u32_le(p + AT_TTL, r->ttl_ms);
-    put_u32_le(p + AT_DELAY, r->delay_ms);
-    put_u32_le(p + AT_COUNT, r->count);
-    put_u64_le(p + AT_NUMBER, r->number);
-    put_u64_le(p + AT_CLIENT, r->client);
-    put_u32_le(p + AT_OWNER_BYTES, (uint32_t)r->owner.size);
-    put_u32_le(p + AT_DATA_BYTES, (uint32_t)r->data.size);
-    buf_extend(out, HEADER_BYTES);
+    struct encoder e = encoder_append(out, HEADER_BYTES);
+    encode_u8(&e, REQUEST_VERSION);
+    encode_u8(&e, (uint8_t)r->verb);
+    encode_u16(&e, (uint16_t)r->flags);
+    encode_u32(&e, r->ttl_ms);
+    encode_u32(&e, r->delay_ms);
+    encode_u32(&e, r->count);
+    encode_u64(&e, r->number);
+    encode_u64(&e, r->client);
+    encode_u32(&e, (uint32_t)r->owner.size);
+    encode_u32(&e, (uint32_t)r->data.size);
     buf_append_bytes(out, r->owner);
     buf_append_bytes(out, r->data);
     buf_append_bytes(out, r->items);
@@ -192,32 +161,29 @@ static bool are_fields_good(const struct lock_request *r)
 
 enum status lock_request_read(struct bytes bytes, struct lock_request *out)
 {
-    if (bytes.size < HEADER_BYTES || bytes.data[AT_VERSION] == 0 || bytes.data[AT_VERB] == 0) {
+    struct decoder d = decoder_of(bytes);
+    uint8_t version = decode_u8(&d);
+    struct lock_request r = {.verb = (enum lock_verb)decode_u8(&d)};
+    r.flags = decode_u16(&d);
+    r.ttl_ms = decode_u32(&d);
+    r.delay_ms = decode_u32(&d);
+    r.count = decode_u32(&d);
+    r.number = decode_u64(&d);
+    r.client = decode_u64(&d);
+    uint32_t owner_bytes = decode_u32(&d);
+    uint32_t data_bytes = decode_u32(&d);
+    if (d.has_failed || version == 0 || r.verb == 0) {
         return STATUS_MALFORMED;
     }
-    const uint8_t *p = take(&bytes, HEADER_BYTES).data;
-    if (p[AT_VERSION] > REQUEST_VERSION || p[AT_VERB] >= LOCK_VERB_END ||
-        get_u16_le(p + AT_FLAGS) > LOCK_FLAGS_ALL) {
+    if (version > REQUEST_VERSION || r.verb >= LOCK_VERB_END || r.flags > LOCK_FLAGS_ALL) {
         return STATUS_UNSUPPORTED;
     }
-    uint64_t owner_bytes = get_u32_le(p + AT_OWNER_BYTES);
-    uint64_t data_bytes = get_u32_le(p + AT_DATA_BYTES);
-    if (owner_bytes + data_bytes > bytes.size) {
-        return STATUS_MALFORMED;
-    }
-    *out = (struct lock_request){
-        .verb = (enum lock_verb)p[AT_VERB],
-        .flags = get_u16_le(p + AT_FLAGS),
-        .ttl_ms = get_u32_le(p + AT_TTL),
-        .delay_ms = get_u32_le(p + AT_DELAY),
-        .count = get_u32_le(p + AT_COUNT),
-        .number = get_u64_le(p + AT_NUMBER),
-        .client = get_u64_le(p + AT_CLIENT),
-    };
-    out->owner = take(&bytes, owner_bytes);
-    out->data = take(&bytes, data_bytes);
-    out->items = bytes;
-    return are_fields_good(out) && are_items_good(out) ? STATUS_OK : STATUS_MALFORMED;
+    r.owner = decode_bytes(&d, owner_bytes);
+    r.data = decode_bytes(&d, data_bytes);
+    r.items = decode_rest(&d);
+    *out = r;
+    return !d.has_failed && are_fields_good(&r) && are_items_good(&r) ? STATUS_OK
+                                                                      : STATUS_MALFORMED;
 }
 
 /* ---- ids of sessions ------------------------------------------------------------------------- */
@@ -246,14 +212,16 @@ bool lock_session_is_of(struct bytes id, uint32_t user_mark)
 
 uint32_t lock_session_ttl(struct bytes owner)
 {
+    struct decoder d = decoder_of(owner);
     int64_t ttl_ms = 0;
     if (owner.size <= sizeof ID_PREFIX + ID_DIGITS ||
-        !bytes_equal_text(take(&owner, sizeof ID_PREFIX - 1), ID_PREFIX) ||
-        !bytes_to_i64(take(&owner, owner.size - ID_DIGITS - 1), &ttl_ms) || owner.data[0] != ':') {
+        !bytes_equal_text(decode_bytes(&d, sizeof ID_PREFIX - 1), ID_PREFIX) ||
+        !bytes_to_i64(decode_bytes(&d, d.rest.size - ID_DIGITS - 1), &ttl_ms) ||
+        decode_u8(&d) != ':') {
         return 0;
     }
-    for (size_t i = 1; i < owner.size; i++) {
-        uint8_t c = owner.data[i];
+    while (d.rest.size > 0) {
+        uint8_t c = decode_u8(&d);
         if ((c < '0' || c > '9') && (c < 'a' || c > 'f')) {
             return 0;
         }

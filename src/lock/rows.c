@@ -3,28 +3,12 @@
  * order of their numbers, sessions come before their claims, and claims in the order of their
  * queue.
  */
+#include "base/codec.h"
 #include "base/crc.h"
-#include "base/endian.h"
 #include "lock/table_internal.h"
 
 /* The header is followed by the name, the owner and the data. A session has parts, id and name. */
-enum row_field {
-    AT_KIND = 0,
-    AT_FLAGS = 1,
-    AT_OWNER_BYTES = 2,
-    AT_NAME_BYTES = 4,
-    AT_TTL = 8,
-    AT_DELAY = 12,
-    AT_PERMITS = 16,
-    AT_NODE = 20,
-    AT_START_NUMBER = 24,
-    AT_CLIENT = 28,
-    AT_VERSION = 36,
-    AT_TOKEN = 44,
-    AT_STAMP = 52,
-    AT_SINCE = 60,
-    HEADER_BYTES = 68,
-};
+#define HEADER_BYTES 68u
 
 enum row_flags {
     ROW_IS_SHARED = 1u << 0,
@@ -34,49 +18,62 @@ enum row_flags {
     ROW_FLAGS_ALL = (1u << 4) - 1,
 };
 
-struct texts {
+/* The row of a session has the same fields as that of a claim. Those that it lacks are zero. */
+struct lease_row {
+    struct claim claim; /* Its links and pointers are not stored, but for the owner. */
     struct bytes name;
-    struct bytes owner;
     struct bytes data;
+    uint32_t permits;
+    uint8_t flags;
 };
 
 /* ---- storing --------------------------------------------------------------------------------- */
 
-static struct texts put_claim(uint8_t *p, const struct claim *c)
+static struct lease_row row_of_claim(const struct claim *c)
 {
-    p[AT_FLAGS] = (c->is_shared ? ROW_IS_SHARED : 0) | (c->data != NULL ? ROW_HAS_DATA : 0);
-    put_u32_le(p + AT_DELAY, c->delay_ms);
-    put_u32_le(p + AT_PERMITS, c->lock->permits);
-    put_u32_le(p + AT_NODE, c->client.node);
-    put_u32_le(p + AT_START_NUMBER, c->client.start_number);
-    put_u64_le(p + AT_CLIENT, c->client.id);
-    put_u64_le(p + AT_TOKEN, c->token);
-    put_u64_le(p + AT_STAMP, c->stamp);
-    put_u64_le(p + AT_SINCE, c->since_ms);
-    struct bytes data = c->data != NULL ? blob_bytes(c->data) : (struct bytes){0};
-    return (struct texts){c->lock->name, c->owner, data};
+    return (struct lease_row){
+        .claim = *c,
+        .name = c->lock->name,
+        .data = c->data != NULL ? blob_bytes(c->data) : (struct bytes){0},
+        .permits = c->lock->permits,
+        .flags = (c->is_shared ? ROW_IS_SHARED : 0) | (c->data != NULL ? ROW_HAS_DATA : 0),
+    };
 }
 
-static struct texts put_session(uint8_t *p, const struct lock_session *s)
+static struct lease_row row_of_session(const struct lock_session *s)
 {
-    p[AT_FLAGS] = (s->is_home ? ROW_IS_HOME : 0) | (s->is_joined ? ROW_IS_JOINED : 0);
-    return (struct texts){buf_bytes(&s->parts), s->id, s->name};
+    return (struct lease_row){
+        .claim = {.lease = s->lease, .owner = s->id},
+        .name = buf_bytes(&s->parts),
+        .data = s->name,
+        .flags = (s->is_home ? ROW_IS_HOME : 0) | (s->is_joined ? ROW_IS_JOINED : 0),
+    };
 }
 
 static struct bytes encode(const struct lease *l, struct buf *row)
 {
-    uint8_t p[HEADER_BYTES] = {(uint8_t)l->kind};
-    struct texts texts = l->kind == LEASE_SESSION ? put_session(p, session_of_lease(l))
-                                                  : put_claim(p, claim_of_lease(l));
-    put_u16_le(p + AT_OWNER_BYTES, (uint16_t)texts.owner.size);
-    put_u32_le(p + AT_NAME_BYTES, (uint32_t)texts.name.size);
-    put_u32_le(p + AT_TTL, l->ttl_ms);
-    put_u64_le(p + AT_VERSION, l->version);
+    struct lease_row r = l->kind == LEASE_SESSION ? row_of_session(session_of_lease(l))
+                                                  : row_of_claim(claim_of_lease(l));
+    const struct claim *c = &r.claim;
     buf_clear(row, SIZE_MAX);
-    buf_append(row, p, sizeof p);
-    buf_append_bytes(row, texts.name);
-    buf_append_bytes(row, texts.owner);
-    buf_append_bytes(row, texts.data);
+    struct encoder e = encoder_append(row, HEADER_BYTES);
+    encode_u8(&e, (uint8_t)l->kind);
+    encode_u8(&e, r.flags);
+    encode_u16(&e, (uint16_t)c->owner.size);
+    encode_u32(&e, (uint32_t)r.name.size);
+    encode_u32(&e, c->lease.ttl_ms);
+    encode_u32(&e, c->delay_ms);
+    encode_u32(&e, r.permits);
+    encode_u32(&e, c->client.node);
+    encode_u32(&e, c->client.start_number);
+    encode_u64(&e, c->client.id);
+    encode_u64(&e, c->lease.version);
+    encode_u64(&e, c->token);
+    encode_u64(&e, c->stamp);
+    encode_u64(&e, c->since_ms);
+    buf_append_bytes(row, r.name);
+    buf_append_bytes(row, c->owner);
+    buf_append_bytes(row, r.data);
     return buf_bytes(row);
 }
 
@@ -103,25 +100,23 @@ uint64_t lock_table_hash(const struct lock_table *t)
 
 /* ---- loading --------------------------------------------------------------------------------- */
 
-static bool load_session(struct lock_table *t,
-                         const struct lease *lease,
-                         unsigned flags,
-                         const struct texts *texts)
+static bool load_session(struct lock_table *t, const struct lease_row *r)
 {
+    const struct lease *lease = &r->claim.lease;
     struct lock_session session = {
         .lease = *lease,
-        .is_home = (flags & ROW_IS_HOME) != 0,
-        .is_joined = (flags & ROW_IS_JOINED) != 0,
-        .id = texts->owner,
-        .name = texts->data,
+        .is_home = (r->flags & ROW_IS_HOME) != 0,
+        .is_joined = (r->flags & ROW_IS_JOINED) != 0,
+        .id = r->claim.owner,
+        .name = r->data,
     };
     if (lease->ttl_ms == 0 || lock_session_ttl(session.id) != lease->ttl_ms ||
-        lock_session_find(t, session.id) != NULL || texts->name.size % LOCK_STUB_BYTES != 0 ||
-        texts->name.size > (size_t)LIMIT_GROUPS * LOCK_STUB_BYTES) {
+        lock_session_find(t, session.id) != NULL || r->name.size % LOCK_STUB_BYTES != 0 ||
+        r->name.size > (size_t)LIMIT_GROUPS * LOCK_STUB_BYTES) {
         return false;
     }
-    buf_append_bytes(&lock_session_create(t, &session)->parts, texts->name);
-    t->bytes += texts->name.size;
+    buf_append_bytes(&lock_session_create(t, &session)->parts, r->name);
+    t->bytes += r->name.size;
     return true;
 }
 
@@ -136,35 +131,21 @@ static bool is_claim_good(struct lock_table *t, const struct claim *c, uint32_t 
            (kind == LEASE_DELAY || claim_find(t, c->lock, c->owner) == NULL);
 }
 
-static bool load_claim(struct lock_table *t,
-                       const struct lease *lease,
-                       const uint8_t *p,
-                       const struct texts *texts)
+static bool load_claim(struct lock_table *t, const struct lease_row *r)
 {
-    uint32_t permits = get_u32_le(p + AT_PERMITS);
-    struct claim claim = {
-        .lease = *lease,
-        .lock = lock_find(t, texts->name),
-        .session = lease->kind != LEASE_DELAY ? lock_session_find(t, texts->owner) : NULL,
-        .token = get_u64_le(p + AT_TOKEN),
-        .stamp = get_u64_le(p + AT_STAMP),
-        .since_ms = get_u64_le(p + AT_SINCE),
-        .delay_ms = get_u32_le(p + AT_DELAY),
-        .is_shared = (p[AT_FLAGS] & ROW_IS_SHARED) != 0,
-        .client = {get_u32_le(p + AT_NODE),
-                   get_u32_le(p + AT_START_NUMBER),
-                   get_u64_le(p + AT_CLIENT)},
-        .owner = texts->owner,
-    };
-    if (texts->name.size > LIMIT_LOCK_NAME_BYTES || !is_claim_good(t, &claim, permits)) {
+    struct claim claim = r->claim;
+    claim.lock = lock_find(t, r->name);
+    claim.session = claim.lease.kind != LEASE_DELAY ? lock_session_find(t, claim.owner) : NULL;
+    claim.is_shared = (r->flags & ROW_IS_SHARED) != 0;
+    if (r->name.size > LIMIT_LOCK_NAME_BYTES || !is_claim_good(t, &claim, r->permits)) {
         return false;
     }
-    claim.lock = claim.lock != NULL ? claim.lock : lock_create(t, texts->name, permits);
+    claim.lock = claim.lock != NULL ? claim.lock : lock_create(t, r->name, r->permits);
     struct claim *c = claim_create(t, &claim);
-    if ((p[AT_FLAGS] & ROW_HAS_DATA) != 0) {
-        claim_set_data(t, c, texts->data);
+    if ((r->flags & ROW_HAS_DATA) != 0) {
+        claim_set_data(t, c, r->data);
     }
-    if (lease->kind == LEASE_HOLDER && c->stamp > c->lock->version) {
+    if (c->lease.kind == LEASE_HOLDER && c->stamp > c->lock->version) {
         c->lock->version = c->stamp;
     }
     return true;
@@ -172,32 +153,36 @@ static bool load_claim(struct lock_table *t,
 
 enum status lock_table_load(struct lock_table *t, uint64_t number, struct bytes value)
 {
-    const uint8_t *p = value.data;
-    if (value.size < HEADER_BYTES || p[AT_KIND] == 0 || lease_find(t, number) != NULL) {
+    struct decoder d = decoder_of(value);
+    struct lease_row r = {.claim.lease.number = number};
+    struct claim *c = &r.claim;
+    c->lease.kind = (enum lease_kind)decode_u8(&d);
+    r.flags = decode_u8(&d);
+    size_t owner_bytes = decode_u16(&d);
+    size_t name_bytes = decode_u32(&d);
+    c->lease.ttl_ms = decode_u32(&d);
+    c->delay_ms = decode_u32(&d);
+    r.permits = decode_u32(&d);
+    c->client.node = decode_u32(&d);
+    c->client.start_number = decode_u32(&d);
+    c->client.id = decode_u64(&d);
+    c->lease.version = decode_u64(&d);
+    c->token = decode_u64(&d);
+    c->stamp = decode_u64(&d);
+    c->since_ms = decode_u64(&d);
+    if (d.has_failed || c->lease.kind == 0 || lease_find(t, number) != NULL) {
         return STATUS_CORRUPT;
     }
-    if (p[AT_KIND] > LEASE_SESSION || p[AT_FLAGS] > ROW_FLAGS_ALL) {
+    if (c->lease.kind > LEASE_SESSION || r.flags > ROW_FLAGS_ALL) {
         return STATUS_UNSUPPORTED;
     }
-    size_t name_bytes = get_u32_le(p + AT_NAME_BYTES);
-    size_t owner_bytes = get_u16_le(p + AT_OWNER_BYTES);
-    size_t data_at = HEADER_BYTES + name_bytes + owner_bytes;
-    struct lease lease = {
-        .kind = (enum lease_kind)p[AT_KIND],
-        .ttl_ms = get_u32_le(p + AT_TTL),
-        .number = number,
-        .version = get_u64_le(p + AT_VERSION),
-    };
-    if (data_at > value.size || lease.ttl_ms > LIMIT_LEASE_MS ||
-        owner_bytes > LIMIT_LOCK_OWNER_BYTES || value.size - data_at > LIMIT_LOCK_DATA_BYTES) {
+    r.name = decode_bytes(&d, name_bytes);
+    c->owner = decode_bytes(&d, owner_bytes);
+    r.data = decode_rest(&d);
+    if (d.has_failed || c->lease.ttl_ms > LIMIT_LEASE_MS || owner_bytes > LIMIT_LOCK_OWNER_BYTES ||
+        r.data.size > LIMIT_LOCK_DATA_BYTES) {
         return STATUS_CORRUPT;
     }
-    struct texts texts = {
-        .name = bytes_of(p + HEADER_BYTES, name_bytes),
-        .owner = bytes_of(p + HEADER_BYTES + name_bytes, owner_bytes),
-        .data = bytes_of(p + data_at, value.size - data_at),
-    };
-    bool is_good = lease.kind == LEASE_SESSION ? load_session(t, &lease, p[AT_FLAGS], &texts)
-                                               : load_claim(t, &lease, p, &texts);
+    bool is_good = c->lease.kind == LEASE_SESSION ? load_session(t, &r) : load_claim(t, &r);
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
