@@ -155,6 +155,7 @@ static void enlist(struct claim *c, enum lease_kind kind)
 
 static void unlist(struct claim *c)
 {
+    ensure(*count_of(c) > 0);
     list_remove(&c->link);
     (*count_of(c))--;
 }
@@ -245,6 +246,7 @@ void claim_keep(struct lock_table *t, struct claim *c, uint32_t final_ms, unsign
 
 void claim_grant(struct lock_table *t, struct claim *c, uint64_t time_ms)
 {
+    ensure(c->lease.kind == LEASE_WAITER && fits(c->lock, c->is_shared));
     unlist(c);
     enlist(c, LEASE_HOLDER);
     c->token = table_next_number(t);
@@ -260,7 +262,9 @@ void lock_settle(struct lock_table *t, struct lock *l, uint64_t time_ms)
         lease_store(t, &c->lease);
         tell(t, c, LOCK_EVENT_GRANTED, true);
     }
+    lock_check(l);
     if (l->holder_count + l->waiter_count + l->delay_count == 0) {
+        ensure(l->near == NULL);
         omap_remove(&t->locks, table_key(t, l->name));
         lock_free(l);
     }
@@ -314,6 +318,7 @@ void claim_end(struct lock_table *t, struct claim *c, bool is_lost)
         begin_delay(t, c);
         return;
     }
+    ensure(c->session == NULL && t->bytes >= claim_bytes(c));
     t->bytes -= claim_bytes(c);
     lease_remove(t, &c->lease);
     claim_free(c);

@@ -185,6 +185,7 @@ bool lock_table_take_due(struct lock_table *t, uint64_t clock_us, struct lock_st
     struct deadline *first = deadlines_first(&t->due);
     ensure(first != NULL && first->due_us <= clock_us);
     struct lease *l = container_of(first, struct lease, filed);
+    lease_check(l);
     deadlines_remove(&t->due, &l->filed);
     if (l->deadline_us <= clock_us) {
         l->is_ending = true;

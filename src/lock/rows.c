@@ -79,6 +79,7 @@ static struct bytes encode(const struct lease *l, struct buf *row)
 
 void lease_store(struct lock_table *t, const struct lease *l)
 {
+    lease_check(l);
     struct bytes value = encode(l, &t->row);
     t->options.put_row(t->options.owner, l->number, &value);
 }

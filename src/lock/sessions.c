@@ -49,6 +49,7 @@ void lock_session_end(struct lock_table *t, struct lock_session *s, bool is_lost
     while (!list_is_empty(&s->claims)) {
         claim_end_and_settle(t, claim_of_session(s->claims.next), is_lost, time_ms);
     }
+    ensure(s->claim_count == 0 && t->bytes >= session_bytes(s));
     t->bytes -= session_bytes(s);
     omap_remove(&t->sessions, table_key(t, s->id));
     lease_remove(t, &s->lease);

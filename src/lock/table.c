@@ -237,6 +237,7 @@ void lock_table_apply(struct lock_table *t,
     ensure(verbs[r->verb] != NULL);
     t->clock_us = call->clock_us;
     verbs[r->verb](t, r, call);
+    table_check(t);
 }
 
 /* ---- the names that a verb takes from holders ------------------------------------------------ */

@@ -19,26 +19,28 @@ enum lease_kind {
 /* A lease is the part of a claim or a session that can run out. */
 struct lease {
     enum lease_kind kind;
-    uint32_t ttl_ms;  /* what a new leader gives; 0 for a claim of a session */
+    uint32_t ttl_ms;  /* what a new leader gives; 0 if and only if it is a claim of a session */
     uint64_t number;  /* the operation counter when it was made */
     uint64_t version; /* that counter when its owner last asked for it through the log */
     /* Only the leader has the rest. */
     uint64_t deadline_us;  /* 0 for a holder that lives by its session alone */
-    uint64_t danger_us;    /* when to warn the holders; 0 for never */
+    uint64_t danger_us;    /* when to warn the holders; 0 for never, as for waiters and delays */
     struct deadline filed; /* its place in table.due, which renewals leave behind */
     bool is_provisional;   /* Its client has not been told of a grant. */
     bool is_inherited;     /* This leader has promised nothing about it yet. */
-    bool is_ending;        /* Its END is under way. */
+    bool is_ending;        /* Its END is under way. It is then not filed. */
 };
 
+/* Invariant: between requests a lock has a claim, and its first waiter does not fit. */
 struct lock {
     struct list holders; /* struct claim, in the order of their tokens */
     struct list waiters;
     struct list delays;
+    /* Invariant: these are the lengths of the lists. Only readers exceed the permits. */
     uint32_t holder_count;
     uint32_t waiter_count;
     uint32_t delay_count;
-    uint32_t permits;
+    uint32_t permits;    /* at least 1, and fixed while the lock exists */
     struct claim *near;  /* local; one waiter or holder that is not in table.owners, or NULL */
     uint64_t serial;     /* local; stands for the lock in table.owners */
     uint64_t version;    /* the highest stamp of its holders */
@@ -48,8 +50,8 @@ struct lock {
 
 struct lock_session {
     struct lease lease;
-    struct list claims;
-    uint32_t claim_count;
+    struct list claims;   /* all waiters and holders whose owner is the id */
+    uint32_t claim_count; /* the length of that list */
     bool is_home;
     bool is_joined;    /* The home knows this lease, so it may have claims. */
     struct buf parts;  /* at the home: a stub for the session's lease in each other group */
@@ -62,9 +64,10 @@ struct claim {
     struct lease lease;
     struct lock *lock;
     struct list link; /* in the list of its lock that fits its kind */
+    /* Invariant: a claim is linked to a session if and only if it has one. A delay has none. */
     struct lock_session *session;
     struct list session_link;
-    uint64_t token;    /* 0 for a waiter */
+    uint64_t token;    /* 0 if and only if it is a waiter */
     uint64_t stamp;    /* the operation counter when the holders last changed, as far as it knows */
     uint64_t since_ms; /* group time */
     uint32_t delay_ms;
@@ -81,14 +84,14 @@ struct lock_table {
     struct omap locks;    /* by the place of the name, and the name */
     struct omap sessions; /* likewise by id */
     struct omap owners;   /* waiters and holders, by the serial of the lock, and the owner */
-    struct deadlines due; /* of struct lease */
-    uint64_t bytes;       /* as LIMIT_GROUP_LOCK_BYTES counts them */
+    struct deadlines due; /* of struct lease; empty while term is 0 */
+    uint64_t bytes;       /* as LIMIT_GROUP_LOCK_BYTES counts them; 0 without leases */
     uint64_t serial_last;
-    uint64_t term;
+    uint64_t term;     /* 0 unless this replica leads */
     uint64_t clock_us; /* of the running call */
     struct buf key;    /* scratch */
     struct buf row;    /* scratch */
-    struct buf stubs;  /* scratch for an answer */
+    struct buf stubs;  /* scratch for an answer; empty between requests */
 };
 
 static inline struct claim *claim_of(const struct list *link)
@@ -208,6 +211,13 @@ void lock_session_open(struct lock_table *t,
 void lock_session_join(struct lock_table *t,
                        const struct lock_request *r,
                        const struct lock_call *call);
+
+/* ---- invariants.c ---------------------------------------------------------------------------- */
+
+/* These abort if an invariant is broken. The first also checks the lock and session of a claim. */
+void lease_check(const struct lease *l);
+void lock_check(const struct lock *l);
+void table_check(const struct lock_table *t);
 
 /* ---- rows.c ---------------------------------------------------------------------------------- */
 
