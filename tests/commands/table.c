@@ -27,24 +27,11 @@ static size_t cut_words(char *line, struct bytes *words)
     return count;
 }
 
-/* "replicaof", "cluster|info" */
-static const struct command *find(struct bytes name)
-{
-    const uint8_t *bar = memchr(name.data, '|', name.size);
-    size_t size = bar != NULL ? (size_t)(bar - name.data) : name.size;
-    struct bytes words[2] = {bytes_of(name.data, size)};
-    if (bar != NULL) {
-        words[1] = bytes_of(bar + 1, name.size - size - 1);
-    }
-    const struct command *c = command_find(words, bar != NULL ? 2 : 1);
-    return c != NULL && (c->container != NULL) == (bar != NULL) ? c : NULL;
-}
-
 static void write_hints(const struct bytes *names, size_t count, struct buf *reply)
 {
     resp_write_array(reply, count);
     for (size_t i = 0; i < count; i++) {
-        const struct command *c = find(names[i]);
+        const struct command *c = command_by_name(names[i]);
         if (c != NULL && c->hint != NULL) {
             resp_write_bulk_text(reply, c->hint);
         } else {
