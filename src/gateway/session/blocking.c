@@ -32,7 +32,6 @@ struct session_block {
     bool is_held;      /* It has a notice, but its user may have lost the rights (ACL-4). */
     bool is_over;      /* No further pop starts. */
     const char *error; /* It is answered then, if not NULL, in the place of nil. */
-    size_t size;       /* with the arguments */
 };
 
 static struct waits *waits_of(const struct session *session)
@@ -47,11 +46,6 @@ void session_block_deinit(struct session *session)
         mem_free(session->block);
         session->block = NULL;
     }
-}
-
-uint64_t session_block_memory(const struct session *session)
-{
-    return session->block != NULL ? session->block->size : 0;
 }
 
 /* ---- answering ------------------------------------------------------------------------------- */
@@ -303,7 +297,7 @@ void session_block(struct session_request *r, const struct txn_command *c)
     struct session_block *b = mem_alloc_zero(sizeof *b);
     const char *error = blocking_pop_read(r->command, c->args, c->arg_count, &b->pop);
     b->request = r;
-    b->size = sizeof *b + session_wait_block(r, AWAIT_KEY, c);
+    session->wait.memory = sizeof *b + session_wait_block(r, AWAIT_KEY, c);
     if (error != NULL) {
         resp_write_error(&r->reply, error);
     } else if (begin_waiting(session, b)) {

@@ -71,12 +71,6 @@ void server_count_clients(const struct server *s, struct server_client_counts *o
 
 /* ---- CLIENT PAUSE ---------------------------------------------------------------------------- */
 
-static void start_pause_timer(struct server *s, uint64_t now_us)
-{
-    uint64_t left_us = s->pause_until_us > now_us ? s->pause_until_us - now_us : 0;
-    env_timer_start(s->env, &s->pause_timer, (left_us + MS_US - 1) / MS_US);
-}
-
 static void pause_clients(void *owner, uint64_t timeout_ms, bool is_all)
 {
     struct server *s = owner;
@@ -88,7 +82,7 @@ static void pause_clients(void *owner, uint64_t timeout_ms, bool is_all)
     s->pause_until_us =
         s->is_pausing && s->pause_until_us > until_us ? s->pause_until_us : until_us;
     s->is_pausing = true;
-    start_pause_timer(s, now_us);
+    env_timer_start(s->env, &s->pause_timer, (s->pause_until_us - now_us + MS_US - 1) / MS_US);
 }
 
 static void unpause_clients(void *owner)

@@ -28,19 +28,14 @@ static void on_routed(struct router_request *route)
     session_destroy_if_unused(session);
 }
 
-/* Applies the MONITOR and CLIENT REPLY state that the handler left in the client. */
-static void mind_client(struct session_request *r, bool was_monitor)
+/* Applies the state of CLIENT REPLY and of tracking to a command that has started. */
+static void mind_client(struct session_request *r)
 {
-    struct session *session = r->session;
-    if (session->client.is_monitor && !was_monitor) {
-        r->starts_monitor = true;
-    } else if (!session->client.is_monitor && was_monitor) {
-        session_monitor_stop(session);
-    }
-    r->is_silent = session->client.is_silent || session->client.is_skipping;
-    session->client.is_skipping = session->client.will_skip;
-    session->client.will_skip = false;
-    if (session->client.tracker != NULL) {
+    struct client *client = &r->session->client;
+    r->is_silent = client->is_silent || client->is_skipping;
+    client->is_skipping = client->will_skip;
+    client->will_skip = false;
+    if (client->tracker != NULL) {
         session_tracking_mind(r);
     }
 }
@@ -91,7 +86,11 @@ static bool run_local(struct session_request *r, const struct txn_command *c)
     if (next == SESSION_MULTI_WAITS) {
         return false;
     }
-    mind_client(r, was_monitor);
+    r->starts_monitor = session->client.is_monitor && !was_monitor;
+    if (was_monitor && !session->client.is_monitor) {
+        list_remove(&session->monitor_link);
+    }
+    mind_client(r);
     if (next == SESSION_MULTI_ANSWERED) {
         session_finish_local(r);
     }
@@ -107,7 +106,7 @@ static bool run_locker(struct session_request *r, const struct txn_command *c)
     if (is_good && order.wait_ms > 0 && session_pubsub_awaits_place(session)) {
         return false;
     }
-    mind_client(r, session->client.is_monitor);
+    mind_client(r);
     if (is_good) {
         session_lock(r, &order, c);
     } else {
@@ -147,7 +146,7 @@ void session_route(struct session_request *r,
 static void submit(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    mind_client(r, session->client.is_monitor);
+    mind_client(r);
     if ((c->command->flags & COMMAND_BLOCKING) != 0) {
         session_block(r, c);
         return;
@@ -199,7 +198,7 @@ static bool reject(struct session_request *r, const struct txn_command *c)
     struct session *session = r->session;
     command_stats_reject(&session->server->command_stats, command_find(c->args, c->arg_count));
     session_multi_rejected(session, c, &r->reply);
-    mind_client(r, session->client.is_monitor);
+    mind_client(r);
     session_finish(r, session->taken_us);
     return true;
 }
@@ -210,7 +209,7 @@ static bool gather(struct session_request *r, const struct txn_command *c)
     struct session *session = r->session;
     session_multi_add(session, c, &r->reply);
     r->is_of_multi = true;
-    mind_client(r, session->client.is_monitor);
+    mind_client(r);
     session_finish(r, session->taken_us);
     return true;
 }
@@ -287,7 +286,7 @@ static bool prepare_and_start(struct session_request *r, const struct txn_comman
     } else if (sets_password || (script_is_refusal(result) && !is_queued(session, c->command))) {
         r->command = c->command;
         buf_append_bytes(&r->reply, result);
-        mind_client(r, session->client.is_monitor);
+        mind_client(r);
         session_finish(r, env_now_us(session->server->env));
     } else {
         (void)start(r, &prepared);

@@ -102,7 +102,6 @@ bool session_is_popping(const struct session *session);
 void session_stop_pop(struct session *session);
 /* Returns true if the last request is a wait that has been ended, and will get no reply. */
 bool session_block_ends_silently(const struct session *session);
-uint64_t session_block_memory(const struct session *session);
 void session_block_deinit(struct session *session);
 
 /* level.c */
@@ -178,7 +177,6 @@ void session_finish(struct session_request *r, uint64_t now_us);
 
 /* monitor.c */
 void session_monitor_start(struct session *session);
-void session_monitor_stop(struct session *session);
 /* Shows a call of a script to the monitors. It closes none before the end of the turn. */
 void session_monitor_feed_line(struct server *s, struct bytes text);
 /* Shows a command of `from` to the monitors. May close any monitor, including `from`. */

@@ -16,11 +16,6 @@ void session_monitor_start(struct session *session)
     }
 }
 
-void session_monitor_stop(struct session *session)
-{
-    list_remove(&session->monitor_link);
-}
-
 static void begin_line(struct server *s)
 {
     uint64_t ms = env_wall_ms(s->env);

@@ -28,8 +28,6 @@ struct session_request *session_request_create(struct session *session)
     r->is_silent = false;
     r->starts_monitor = false;
     r->is_of_multi = false;
-    r->exec = NULL;
-    r->watch = NULL;
     r->held_bytes = 0;
     r->tracked_read = 0;
     r->marks_late = false;

@@ -48,7 +48,7 @@ void session_count_memory(struct session *session, uint64_t front_bytes)
 {
     uint64_t now = front_bytes + session->reply_bytes + session->note_bytes +
                    session->pubsub.held_bytes + session->request_count * REQUEST_BYTES +
-                   session_multi_memory(&session->multi) + session_block_memory(session) +
+                   session_multi_memory(&session->multi) + session->wait.memory +
                    tracker_held_bytes(session->client.tracker);
     session->server->memory += now - session->memory;
     session->memory = now;
@@ -74,7 +74,7 @@ void session_end_input(struct session *session)
 static void drop_work(struct session *session)
 {
     session->is_gone = true;
-    session_monitor_stop(session);
+    list_remove(&session->monitor_link);
     session_multi_forget(session);
     session_wake(session);
 }

@@ -113,6 +113,7 @@ void session_wait_end(struct session *session, enum await cause)
     list_remove(&w->link);
     mem_free(w->args);
     w->args = NULL;
+    w->memory = 0;
     w->request = NULL;
     w->cause = AWAIT_NOTHING;
 }

@@ -38,6 +38,7 @@ struct session_wait {
     /* An owned copy of that request's arguments; NULL unless the session is blocked. */
     struct bytes *args;
     size_t arg_count;
+    size_t memory;    /* what the wait is charged for, in bytes; 0 without a wait */
     struct list link; /* in server.deferred (TURN) or server.ticketed (BACKLOG), else in none */
     struct env_timer timer; /* It is never active after the wait that has started it. */
 };
