@@ -1,7 +1,7 @@
 #include "keyspace/view_recorded.h"
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/list.h"
 #include "data/slot.h"
 
@@ -95,8 +95,7 @@ static struct bytes page_key(struct view_recorded *v, const struct page_name *na
 {
     buf_clear(&v->name, SIZE_MAX);
     buf_append_bytes(&v->name, extent_id_bytes(&name->extent));
-    put_u32_le(buf_reserve(&v->name, sizeof name->number), name->number);
-    buf_extend(&v->name, sizeof name->number);
+    buf_append_u32(&v->name, name->number);
     return buf_bytes(&v->name);
 }
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "base/prng.h"
 
@@ -15,13 +15,6 @@
 
 /* The group row's format version also covers these row values (docs/disk-format.md). */
 #define GATEWAY_ROW_BYTES 24u
-
-enum gateway_field {
-    GATEWAY_START_NUMBER = 0,
-    GATEWAY_ZEROS = 4,
-    GATEWAY_WATERMARK = 8,
-    GATEWAY_NEWEST = 16,
-};
 
 /* This is the first byte of a record's row. The numbers are on disk: only append to the list. */
 enum record_state {
@@ -376,10 +369,12 @@ static void save_gateway(const struct saving *s, struct gateway *g)
         if (g->is_saved) {
             delete_rows(s, g);
         }
-        uint8_t bytes[GATEWAY_ROW_BYTES] = {0};
-        put_u32_le(bytes + GATEWAY_START_NUMBER, g->start_number);
-        put_u64_le(bytes + GATEWAY_WATERMARK, g->watermark);
-        put_u64_le(bytes + GATEWAY_NEWEST, g->newest);
+        uint8_t bytes[GATEWAY_ROW_BYTES];
+        struct encoder e = encoder_of(bytes, sizeof bytes);
+        encode_u32(&e, g->start_number);
+        encode_zeros(&e, 4);
+        encode_u64(&e, g->watermark);
+        encode_u64(&e, g->newest);
         struct bytes value = bytes_of(bytes, sizeof bytes);
         s->row(s->ctx, g->node, 0, &value);
         g->is_saved = true;
@@ -405,19 +400,22 @@ void client_sessions_save(
 
 static enum status load_gateway(struct client_sessions *d, uint32_t node, struct bytes value)
 {
-    if (value.size != GATEWAY_ROW_BYTES) {
+    struct decoder row = decoder_of(value);
+    uint32_t start_number = decode_u32(&row);
+    bool is_known = decode_zeros(&row, 4);
+    uint64_t watermark = decode_u64(&row);
+    uint64_t newest = decode_u64(&row);
+    if (!decoder_is_done(&row)) {
         return STATUS_CORRUPT;
     }
-    if (get_u32_le(value.data + GATEWAY_ZEROS) != 0) {
+    if (!is_known) {
         return STATUS_UNSUPPORTED;
     }
-    uint64_t watermark = get_u64_le(value.data + GATEWAY_WATERMARK);
-    uint64_t newest = get_u64_le(value.data + GATEWAY_NEWEST);
     if (newest < watermark || newest - watermark > CLIENT_SESSION_WINDOW ||
         gateway_find(d, node) != NULL) {
         return STATUS_CORRUPT;
     }
-    struct gateway *g = gateway_add(d, node, get_u32_le(value.data + GATEWAY_START_NUMBER));
+    struct gateway *g = gateway_add(d, node, start_number);
     g->watermark = watermark;
     g->newest = watermark; /* Loading the records raises it. */
     g->is_saved = true;

@@ -9,11 +9,6 @@
 #include "shard/txn/internal.h"
 #include "snapshot/snapshots.h"
 
-static struct shard_request *request_of(struct list *link)
-{
-    return container_of(link, struct shard_request, link);
-}
-
 static struct proposal *proposal_of(struct list *link)
 {
     return container_of(link, struct proposal, link);
@@ -313,10 +308,10 @@ uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t 
 
 /* ---- proposing ------------------------------------------------------------------------------- */
 
-static void fail_writes(struct proposal *p, enum shard_verdict verdict)
+void shard_fail_writes(struct list *writes, enum shard_verdict verdict)
 {
     struct list *link = NULL;
-    while ((link = list_take_first(&p->writes)) != NULL) {
+    while ((link = list_take_first(writes)) != NULL) {
         struct shard_request *r = request_of(link);
         r->done(r, verdict);
     }
@@ -331,7 +326,7 @@ static void fail_proposals(struct shard *s, struct list *proposals, enum shard_v
     while ((link = list_take_first(&failed)) != NULL) {
         struct proposal *p = proposal_of(link);
         s->proposal_applied = p->number; /* No read may keep waiting for this proposal. */
-        fail_writes(p, verdict);
+        shard_fail_writes(&p->writes, verdict);
         lock_queue_settle(s, p);
         forget_bytes(p);
         mem_free(p);
@@ -411,10 +406,7 @@ static void submit_write(struct shard *s,
                          struct entry_command *c)
 {
     if (s->lock_queue.is_needed || command->handler == NULL) {
-        struct entry_reader reader;
-        entry_reader_of(r->bytes, &reader);
-        enum status status = shard_read_command(s, &reader, c, &command);
-        ensure(status == STATUS_OK); /* Our router encoded or validated it. */
+        (void)shard_decode(s, r->bytes, c);
     }
     if (!s->lock_queue.is_needed || !lock_queue_write(s, r, command, c)) {
         shard_gather_write(s, r, command, c);
@@ -431,7 +423,7 @@ static bool is_transact_good(struct shard *s, struct shard_request *r)
     struct entry_command c;
     const struct command *command = NULL;
     entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &command);
+    enum status status = shard_read_command(s, &s->args, &reader, &c, &command);
     if (status == STATUS_OK) {
         status = shard_txn_check(s, command, s->args.list[1]);
     }

@@ -110,16 +110,8 @@ static bool read_ahead(void *ctx, uint8_t database, struct bytes key, bool is_wr
 
 static void rehearse_body(struct shard *s, const struct txn_work *work)
 {
-    struct entry_reader reader;
-    entry_reader_of(work->body, &reader);
-    for (uint32_t i = 0; i < work->command_count; i++) {
-        struct entry_command c;
-        const struct command *command = NULL;
-        const uint8_t *at = reader.at;
-        if (shard_read_body(s, &reader, &c, &command) != STATUS_OK) {
-            return;
-        }
-        shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), command, &c, s->body_args.list);
+    for (struct body b = body_of(work); body_try_next(s, &b);) {
+        shard_rehearse(s, b.encoded, b.command, &b.c, s->body_args.list);
     }
 }
 
@@ -150,7 +142,7 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
         const struct command *command = NULL;
         const uint8_t *at = reader.at;
         if (s->ahead_count >= SHARD_AHEAD_MAX ||
-            shard_read_command(s, &reader, &c, &command) != STATUS_OK) {
+            shard_read_command(s, &s->args, &reader, &c, &command) != STATUS_OK) {
             return; /* An invalid command is reported when the entry is applied. */
         }
         s->ahead_commands--;

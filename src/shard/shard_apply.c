@@ -10,63 +10,7 @@
 
 #define SCRATCH_BYTES_KEPT 4096u
 
-/* ---- decoding -------------------------------------------------------------------------------- */
-
-/* Repeats the gateway's checks, because the command now comes from a disk or a peer. */
-static enum status check_command(const struct command *command,
-                                 const struct entry_command *c,
-                                 const struct bytes *args)
-{
-    size_t arg_count = (size_t)c->arg_count + 1;
-    bool is_good = c->database < LIMIT_DATABASES && (c->resp == 2 || c->resp == 3) &&
-                   command_arity_fits(command, arg_count) &&
-                   command_judge_keys(command, args, arg_count) == COMMAND_KEYS_FIT;
-    return is_good ? STATUS_OK : STATUS_CORRUPT;
-}
-
-enum status shard_read_args(struct shard_args *args,
-                            struct entry_reader *reader,
-                            const struct command *command,
-                            const struct entry_command *c)
-{
-    size_t needed = (size_t)c->arg_count + 1;
-    if (needed > args->capacity) {
-        args->list = mem_realloc(args->list, needed * sizeof args->list[0]);
-        args->capacity = needed;
-    }
-    args->list[0] = bytes_of_text(command->name);
-    for (size_t i = 1; i < needed; i++) {
-        enum status status = entry_next_arg(reader, &args->list[i]);
-        if (status != STATUS_OK) {
-            return status;
-        }
-    }
-    return check_command(command, c, args->list);
-}
-
-enum status shard_read_command(struct shard *s,
-                               struct entry_reader *reader,
-                               struct entry_command *out_decoded,
-                               const struct command **out_command)
-{
-    enum status status = entry_next(reader, out_decoded);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    const struct command *command = shard_command(s, out_decoded);
-    if (command == NULL) {
-        return STATUS_UNSUPPORTED;
-    }
-    *out_command = command;
-    return shard_read_args(&s->args, reader, command, out_decoded);
-}
-
 /* ---- one command ----------------------------------------------------------------------------- */
-
-static bool is_same_request(const struct request_id *a, const struct request_id *b)
-{
-    return a->node == b->node && a->start_number == b->start_number && a->sequence == b->sequence;
-}
 
 /* Finds the local request that waits for this command. Returns NULL if there is none. */
 static struct shard_request *find_waiting(struct proposal *p, const struct request_id *id)
@@ -96,10 +40,9 @@ static enum status run(struct shard *s,
                        struct buf *reply)
 {
     struct view_local *v = &s->apply_view;
-    struct keyspace space = shard_keyspace(s, c->database);
     /* The commands of an entry share its seed, and each takes a range of its own from there. */
     uint64_t own = (uint64_t)s->progress.commands << 32;
-    view_local_begin(v, &space, s->time_ms, 0);
+    shard_view_begin(s, v, c->database);
     v->execution.extent_next.serial = own;
     s->write_set.says_created = s->level >= LEVEL_LOCKS;
     shard_changes_begin(s, command);
@@ -233,8 +176,7 @@ static enum status conclude(struct shard *s,
 static void run_task(struct task *t, const struct command *command, const struct entry_command *c)
 {
     struct shard *s = t->shard;
-    struct keyspace space = shard_keyspace(s, c->database);
-    view_local_begin(&s->apply_view, &space, s->time_ms, 0);
+    shard_view_begin(s, &s->apply_view, c->database);
     s->progress.status = task_keep_keys(t, command, c)
                              ? execute(s, command, c, &t->reply, &s->progress.is_blocked)
                              : shard_apply_stopped(s);
@@ -326,7 +268,7 @@ static enum status apply_command(struct shard *s,
     struct entry_command c;
     const struct command *command = NULL;
     const uint8_t *start = reader->at;
-    enum status status = shard_read_command(s, reader, &c, &command);
+    enum status status = shard_read_command(s, &s->args, reader, &c, &command);
     status = status == STATUS_OK ? check_logged(s, command, &c) : status;
     if (status != STATUS_OK) {
         return status;
@@ -406,7 +348,7 @@ static enum status open_entry(struct shard *s, struct bytes entry, struct entry_
         struct entry_command c;
         const struct command *command = NULL;
         reached("shard: a restored state contains part of an entry");
-        status = shard_read_command(s, out_reader, &c, &command);
+        status = shard_read_command(s, &s->args, out_reader, &c, &command);
     }
     return status;
 }

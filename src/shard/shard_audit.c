@@ -1,4 +1,6 @@
-/* This file compares a shard's pages, counters and expiry index with its objects, for tests. */
+/* This file serves tests. It checks pages and bands against the objects, and hashes the state. */
+#include "base/crc.h"
+#include "base/level.h"
 #include "keyspace/bands.h"
 #include "shard/shard_internal.h"
 
@@ -8,6 +10,8 @@ struct audit {
     uint64_t found;    /* how many of those exist */
     struct band bands[DATABASES_STORED][BAND_END];
     uint64_t before_next[DATABASES_STORED][BAND_END]; /* index rows before front.next */
+    uint64_t hash;
+    enum status status; /* of the last seek */
 };
 
 /* Returns true if `check` accepts all rows but the head rows, and no claimed row is missing. */
@@ -21,9 +25,10 @@ static bool each_row(struct audit *a, bool (*check)(struct audit *a, const struc
     omap_init(&a->owned);
     buf_init(&from, SIZE_MAX / 2);
     row_key_append_head_end(&from, s->options.group, s->generation);
-    s->store->is_starting = true; /* In this mode the store may block. */
+    s->store->is_starting = true; /* In this mode the store may block, and returns damage. */
     while (is_sound &&
-           store_seek(s->store, buf_bytes(&from), ROW_GENERATION_BYTES, &row) == STATUS_OK) {
+           (a->status = store_seek(s->store, buf_bytes(&from), ROW_GENERATION_BYTES, &row)) ==
+               STATUS_OK) {
         is_sound = check(a, &row);
         buf_clear(&from, SIZE_MAX);
         buf_append_bytes(&from, row.key);
@@ -133,4 +138,56 @@ bool shard_audit_bands(const struct shard *s)
         is_sound = is_sound && memcmp(a.bands[i], s->databases[i].bands, sizeof a.bands[i]) == 0;
     }
     return is_sound;
+}
+
+/* ---- the digest ------------------------------------------------------------------------------ */
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+    /* This is the finalizer of SplitMix64. */
+    hash ^= value + 0x9e3779b97f4a7c15u;
+    hash = (hash ^ (hash >> 30)) * 0xbf58476d1ce4e5b9u;
+    hash = (hash ^ (hash >> 27)) * 0x94d049bb133111ebu;
+    return hash ^ (hash >> 31);
+}
+
+static uint64_t mix_bytes(uint64_t hash, struct bytes bytes)
+{
+    return mix(hash, ((uint64_t)bytes.size << 32) | crc32c(0, bytes.data, bytes.size));
+}
+
+/* The result is the same whether the row is stored in one piece or two. */
+static uint64_t mix_row(uint64_t hash, const struct blob *row)
+{
+    struct bytes head = blob_head(row);
+    struct bytes rest = blob_rest(row);
+    uint32_t crc = crc32c(crc32c(0, head.data, head.size), rest.data, rest.size);
+    return mix(hash, ((uint64_t)row->size << 32) | crc);
+}
+
+static bool hash_row(struct audit *a, const struct omap_item *row)
+{
+    struct bytes rest =
+        bytes_of(row->key.data + ROW_GENERATION_BYTES, row->key.size - ROW_GENERATION_BYTES);
+    a->hash = mix_row(mix_bytes(a->hash, rest), row->value);
+    return true;
+}
+
+uint64_t shard_hash(const struct shard *s)
+{
+    uint64_t hash = mix(mix(mix(s->level, s->time_ms), s->operations),
+                        client_sessions_hash(s->client_sessions));
+    hash = mix(hash, participant_hash(s->participant));
+    hash = mix(hash, lock_table_hash(s->locks));
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        const struct database *d = &s->databases[i];
+        hash = mix(mix(mix(hash, d->epoch), d->keys), d->expiring);
+        hash = s->level >= LEVEL_DELETIONS ? mix(hash, d->flushed_at) : hash;
+        hash = mix(mix(mix(mix(hash, d->pages), d->garbage), d->chore_first), d->chore_end);
+        hash = mix(hash, d->sorted_to);
+        hash = d->keys > 0 ? mix_bytes(hash, bytes_of(d->bands, sizeof d->bands)) : hash;
+    }
+    hash = s->level >= LEVEL_DELETIONS ? mix(hash, deletions_hash(s->deletions)) : hash;
+    struct audit a = {.shard = s, .hash = hash};
+    return each_row(&a, hash_row) && a.status == STATUS_NOT_FOUND ? a.hash : 0;
 }

@@ -30,7 +30,6 @@ static void on_copied(struct store_copy *copy)
     mem_free(c);
     if (r != NULL) {
         shard_resume_read(s, r);
-        shard_follow_run(s);
     }
 }
 

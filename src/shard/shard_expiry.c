@@ -34,16 +34,11 @@ struct scan {
 
 #ifdef DOUGONG_SLOW_CHECKS
 /* Returns true if the object exists with this expiry, or if its row is not cached. */
-static bool fits_object(struct shard *s,
-                        const struct keyspace *space,
-                        struct bytes key,
-                        uint64_t expires_ms)
+static bool fits_object(struct shard *s, uint8_t database, struct bytes key, uint64_t expires_ms)
 {
     struct blob *row = NULL;
     struct object object;
-    buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append(&s->row_key, space, key);
-    enum status status = store_get(s->store, buf_bytes(&s->row_key), &row);
+    enum status status = store_get(s->store, shard_row_key(s, database, key), &row);
     return status == STATUS_NOT_CACHED ||
            (status == STATUS_OK && object_of_row(row, &object) == STATUS_OK &&
             object.expires_ms == expires_ms);
@@ -106,7 +101,7 @@ static enum status scan_band(struct shard *s, struct scan *scan, unsigned band, 
             return status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status;
         }
         struct bytes key = bytes_of(scan->keys.data + before, scan->keys.size - before);
-        ensure_slow(fits_object(s, &scan->space, key, ms));
+        ensure_slow(fits_object(s, scan->space.database, key, ms));
         front_note(front, (struct expiry_point){.ms = ms, .place = place_of_key(key)}, passed);
         if (ms > scan->now_ms) {
             scan->keys.size = before;

@@ -26,10 +26,8 @@ static bool is_lacking_row(struct shard *s, struct bytes row_key, enum status *o
 
 bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum status *out_damage)
 {
-    struct keyspace space = shard_keyspace(s, database);
-    buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append(&s->row_key, &space, key);
-    return database < DATABASES_STORED && is_lacking_row(s, buf_bytes(&s->row_key), out_damage);
+    struct bytes row_key = shard_row_key(s, database, key);
+    return database < DATABASES_STORED && is_lacking_row(s, row_key, out_damage);
 }
 
 /* Collects row keys for one call of store_warm_cpu_cache. */
@@ -136,7 +134,7 @@ static enum status prefetch_commands(struct shard *s,
     for (uint32_t i = 0; status == STATUS_OK && i < reader.header.count; i++) {
         struct entry_command c;
         const struct command *command = NULL;
-        if (shard_read_command(s, &reader, &c, &command) != STATUS_OK) {
+        if (shard_read_command(s, &s->args, &reader, &c, &command) != STATUS_OK) {
             break; /* shard_apply reports the error when it reaches this command. */
         }
         (void)shard_each_key(s, command, &c, prefetch_one, &p);
@@ -229,6 +227,13 @@ enum status shard_prefetch_entry(struct shard *s, uint64_t index, struct bytes e
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
+static void fetch_destroy(struct read_fetch *f)
+{
+    list_remove(&f->link);
+    store_fetch_deinit(&f->fetch);
+    mem_free(f);
+}
+
 static void on_read_fetched(struct store_fetch *fetch)
 {
     struct read_fetch *f = container_of(fetch, struct read_fetch, fetch);
@@ -239,12 +244,9 @@ static void on_read_fetched(struct store_fetch *fetch)
     if (r != NULL) {
         r->fetch = NULL;
     }
-    list_remove(&f->link);
-    store_fetch_deinit(fetch);
-    mem_free(f);
+    fetch_destroy(f);
     if (r != NULL) {
         shard_resume_read(s, r);
-        shard_follow_run(s);
     }
     if (is_expiry) {
         shard_expiry_fetched(s);
@@ -261,24 +263,13 @@ static struct read_fetch *fetch_create(struct shard *s, struct shard_request *r)
     return f;
 }
 
-static void fetch_destroy(struct read_fetch *f)
-{
-    list_remove(&f->link);
-    store_fetch_deinit(&f->fetch);
-    mem_free(f);
-}
-
 static enum status add_keys(struct shard *s,
                             const struct shard_request *r,
                             enum prefetch_mode mode,
                             struct store_fetch *fetch)
 {
-    struct entry_reader reader;
     struct entry_command c;
-    const struct command *command = NULL;
-    entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* Our router encoded or validated it. */
+    const struct command *command = shard_decode(s, r->bytes, &c);
     struct prefetch p;
     prefetch_start(&p, s, mode, fetch);
     (void)shard_each_key(s, command, &c, prefetch_one, &p);
@@ -296,17 +287,13 @@ unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_
     gather_start(&g, s);
     list_each(link, reads) {
         const struct shard_request *r = container_of(link, struct shard_request, link);
-        struct entry_reader reader;
         struct entry_command c;
-        const struct command *command = NULL;
         if (r->round > round || r->index > replica_applied(s->replica)) {
             break;
         }
-        entry_reader_of(r->bytes, &reader);
-        bool is_read = shard_read_command(s, &reader, &c, &command) == STATUS_OK;
+        const struct command *command = shard_decode(s, r->bytes, &c);
         count++;
-        if (!is_read || !shard_each_key(s, command, &c, gather_key, &g) ||
-            count == STORE_PREFETCH_MAX) {
+        if (!shard_each_key(s, command, &c, gather_key, &g) || count == STORE_PREFETCH_MAX) {
             break;
         }
     }

@@ -21,31 +21,11 @@
 /* After any of these timeouts, all reads go to the leader for this long. */
 #define FOLLOW_PAUSE_MS 500u
 
-static struct shard_request *request_of(struct list *link)
-{
-    return container_of(link, struct shard_request, link);
-}
-
-static void refuse_all(struct list *reads)
-{
-    struct list refused;
-    struct list *link = NULL;
-    list_init(&refused);
-    list_move_all(&refused, reads);
-    while ((link = list_take_first(&refused)) != NULL) {
-        struct shard_request *r = request_of(link);
-        shard_forget_fetch(r);
-        shard_forget_copy(r);
-        shard_forget_reader(r);
-        r->done(r, SHARD_REFUSED);
-    }
-}
-
 void shard_follow_refuse(struct shard *s)
 {
-    refuse_all(&s->follow.blocked);
-    refuse_all(&s->follow.waiting);
-    refuse_all(&s->follow.asking);
+    shard_refuse_each(&s->follow.blocked);
+    shard_refuse_each(&s->follow.waiting);
+    shard_refuse_each(&s->follow.asking);
 }
 
 /* ---- time ------------------------------------------------------------------------------------ */
@@ -105,14 +85,6 @@ bool shard_follow(struct shard *s, struct shard_request *r)
     if (r->round == 0) {
         return false;
     }
-    r->line = NULL;
-    r->fetch = NULL;
-    r->has_missed = false;
-    r->copy = NULL;
-    r->reader = NULL;
-    r->is_copied = false;
-    r->is_turned_away = false;
-    r->was_outdated = false;
     r->copied_bytes = 0;
     r->since_us = env_now_us(s->env);
     list_append(&s->follow.asking, &r->link);
@@ -120,52 +92,20 @@ bool shard_follow(struct shard *s, struct shard_request *r)
     return true;
 }
 
-enum follow_step {
-    FOLLOW_ANSWERED,
-    FOLLOW_REFUSED, /* The leader has to answer. */
-    FOLLOW_BLOCKED, /* A worker must first fetch a row or copy a value. */
-};
-
 /* Locks and values are checked at the same instant (READ-4). */
-static enum follow_step run(struct shard *s, struct shard_request *r)
+static enum read_step run(struct shard *s, struct shard_request *r)
 {
-    struct entry_reader reader;
     struct entry_command c;
-    const struct command *command = NULL;
-    entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* Our router encoded it. */
+    const struct command *command = shard_decode(s, r->bytes, &c);
     if (!lock_queue_permits(s, command, &c)) {
         reached("shard: a follower's read meets a lock");
-        return FOLLOW_REFUSED;
+        return READ_NEEDS_LEADER;
     }
-    size_t reply_before = r->reply->size;
-    const struct view_local *v = &s->read_view;
-    if (shard_run_read(s, command, &c, r->clock_ms, r->reply) != COMMAND_NOT_CACHED) {
-        if (s->gaps.count == 0) {
-            shard_count_read(s, r->reply->size - reply_before);
-            return FOLLOW_ANSWERED;
-        }
-        if (shard_copy_read(s, r)) {
-            shard_count_lookups(s);
-            return FOLLOW_BLOCKED;
-        }
-        r->reply->size = reply_before;
-        return FOLLOW_REFUSED;
+    enum read_step step = shard_try_read(s, r, command, &c, r->clock_ms);
+    if (r->fetch != NULL) {
+        reached("shard: a follower's read waits for rows");
     }
-    if (v->is_due || v->is_locked) {
-        return FOLLOW_REFUSED;
-    }
-    if (v->damage != STATUS_OK) {
-        shard_halt_damaged(s, v->damage);
-        return FOLLOW_REFUSED;
-    }
-    if (v->execution.must_pause) {
-        return shard_start_reader(s, r) ? FOLLOW_BLOCKED : FOLLOW_REFUSED;
-    }
-    reached("shard: a follower's read waits for rows");
-    shard_fetch_read(s, r, v);
-    return FOLLOW_BLOCKED;
+    return step;
 }
 
 /* Returns the first link after r with another order token. Reads with one token are adjacent. */
@@ -197,7 +137,7 @@ static void refuse_reads_with_token(struct list *reads, struct shard_request *r)
     struct list order_token;
     list_init(&order_token);
     take_reads_with_token(reads, r, &order_token);
-    refuse_all(&order_token);
+    shard_refuse_each(&order_token);
 }
 
 /*
@@ -220,9 +160,8 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
     struct follow *f = &s->follow;
     bool is_full = !r->is_copied && (r->is_turned_away || shard_is_turn_full(s) ||
                                      r->copied_bytes > SHARD_TURN_REPLY_BYTES);
-    enum follow_step step = is_full || r->is_copied ? FOLLOW_ANSWERED : run(s, r);
-    switch (step) {
-    case FOLLOW_ANSWERED:
+    enum read_step step = is_full || r->is_copied ? READ_IS_ANSWERED : run(s, r);
+    if (step == READ_IS_ANSWERED) {
         if (!is_full) {
             s->stats->reads_followed++;
             shard_count_load(s, r, false, 1);
@@ -230,15 +169,12 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
         pass_on(reads, r);
         list_remove(&r->link);
         r->done(r, is_full ? SHARD_FULL : SHARD_DONE);
-        return;
-    case FOLLOW_REFUSED:
-        refuse_reads_with_token(reads, r);
-        return;
-    case FOLLOW_BLOCKED:
+    } else if (step == READ_WAITS_FOR_WORKER && s->read_view.damage == STATUS_OK) {
         r->since_us = env_now_us(s->env);
         take_reads_with_token(reads, r, &f->blocked);
         watch_time(s);
-        return;
+    } else {
+        refuse_reads_with_token(reads, r); /* The leader has to answer. */
     }
 }
 

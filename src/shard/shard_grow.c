@@ -13,12 +13,11 @@
 /* An empty page, by which a string grows, takes about this much memory as a row. */
 #define EMPTY_PAGE_BYTES 128u
 
-/* Returns the current size of the row at s->row_key, and of its pages if the command copies them.
- */
-static uint64_t row_bytes(struct shard *s, const struct command *command)
+/* Returns the current size of a row, and of its pages if the command copies them. */
+static uint64_t row_bytes(struct shard *s, const struct command *command, struct bytes row_key)
 {
     struct blob *row = NULL;
-    enum status status = store_get(s->store, buf_bytes(&s->row_key), &row);
+    enum status status = store_get(s->store, row_key, &row);
     if (status == STATUS_NOT_CACHED) {
         return LIMIT_ENTRY_ROWS_BYTES / ENTRY_COLD_ROWS_MAX; /* The real size is unknown. */
     }
@@ -56,11 +55,9 @@ static uint64_t command_rows_bytes(struct shard *s,
 {
     size_t arg_count = (size_t)c->arg_count + 1;
     uint64_t total = growth_bytes(s, command, args, arg_count);
-    struct keyspace space = shard_keyspace(s, c->database);
     for (size_t i = 0; i < command_key_count(command, args, arg_count); i++) {
-        buf_clear(&s->row_key, SIZE_MAX);
-        row_key_append(&s->row_key, &space, args[command_key_at(command, args, arg_count, i)]);
-        total += row_bytes(s, command);
+        struct bytes key = args[command_key_at(command, args, arg_count, i)];
+        total += row_bytes(s, command, shard_row_key(s, c->database, key));
     }
     return total;
 }
@@ -71,20 +68,12 @@ static uint64_t command_rows_bytes(struct shard *s,
  */
 static uint64_t work_rows_bytes(struct shard *s, const struct txn_work *work)
 {
-    struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
     uint64_t largest = 0;
     uint64_t count = 0;
-    entry_reader_of(work->body, &reader);
-    for (uint32_t i = 0; i < work->command_count; i++) {
-        const uint8_t *start = reader.at;
-        enum status status = shard_read_body(s, &reader, &c, &command);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        uint64_t own = (uint64_t)(reader.at - start);
-        largest = own > largest ? own : largest;
-        if (is_growing(command)) {
-            uint64_t bytes = command_rows_bytes(s, command, &c, s->body_args.list);
+    for (struct body b = body_of(work); body_next(s, &b);) {
+        largest = b.encoded.size > largest ? b.encoded.size : largest;
+        if (is_growing(b.command)) {
+            uint64_t bytes = command_rows_bytes(s, b.command, &b.c, s->body_args.list);
             largest = bytes > largest ? bytes : largest;
             count++;
         }
@@ -94,17 +83,10 @@ static uint64_t work_rows_bytes(struct shard *s, const struct txn_work *work)
 
 bool shard_work_grows(struct shard *s, const struct txn_work *work)
 {
-    struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
-    entry_reader_of(work->body, &reader);
-    for (uint32_t i = 0; i < work->command_count; i++) {
-        enum status status = shard_read_body(s, &reader, &c, &command);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        /* Only without a write set can OBJECT VERSION tell of a key that its transaction creates.
-         */
-        bool is_light = command->level < LEVEL_PAGES || command->id == COMMAND_ID_OBJECT_VERSION;
-        if (is_growing(command) || !is_light) {
+    for (struct body b = body_of(work); body_next(s, &b);) {
+        /* Only without a write set can OBJECT VERSION see a key that its transaction creates. */
+        bool is_light = b.command->level < LEVEL_PAGES || b.c.id == COMMAND_ID_OBJECT_VERSION;
+        if (is_growing(b.command) || !is_light) {
             return true;
         }
     }

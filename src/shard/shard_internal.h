@@ -2,6 +2,7 @@
 #ifndef SHARD_SHARD_INTERNAL_H
 #define SHARD_SHARD_INTERNAL_H
 
+#include "base/assert.h"
 #include "command/events.h"
 #include "keyspace/write_set.h"
 #include "shard/shard.h"
@@ -67,6 +68,7 @@ enum read_step {
     READ_IS_QUEUED,                      /* The lock queue has taken the read over. */
     /* The reply budget is used up. Only the caller knows whether its client can take more. */
     READ_IS_FULL,
+    READ_NEEDS_LEADER, /* A key is due or locked. */
 };
 
 /*
@@ -329,8 +331,9 @@ struct shard {
     bool is_expiry_behind; /* The last expiry scan did not reach all due keys. */
 };
 
-/* Decodes one command into s->args and *out_command, repeating the gateway's checks. */
-MUST_CHECK enum status shard_read_command(struct shard *s,
+/* Decodes one command into `args` and *out_command, repeating the gateway's checks. */
+MUST_CHECK enum status shard_read_command(const struct shard *s,
+                                          struct shard_args *args,
                                           struct entry_reader *reader,
                                           struct entry_command *out_decoded,
                                           const struct command **out_command);
@@ -386,6 +389,8 @@ void shard_gather_write(struct shard *s,
                         struct shard_request *r,
                         const struct command *command,
                         const struct entry_command *c);
+/* Ends all writes of a list without a reply. */
+void shard_fail_writes(struct list *writes, enum shard_verdict verdict);
 /* Sets up a view for reads. */
 void shard_view_init(struct shard *s, struct view_local *v, struct database *databases);
 /* Halts the node because a row is unreadable, invalid, or written by a newer build. */
@@ -401,6 +406,54 @@ static inline struct keyspace shard_keyspace(const struct shard *s, uint8_t data
         .database = database,
         .epoch = s->databases[database].epoch,
     };
+}
+
+static inline struct shard_request *request_of(struct list *link)
+{
+    return container_of(link, struct shard_request, link);
+}
+
+static inline bool is_same_request(const struct request_id *a, const struct request_id *b)
+{
+    return a->node == b->node && a->start_number == b->start_number && a->sequence == b->sequence;
+}
+
+/* Replaces the contents of out with the name of a key, as the lock queue has it. */
+static inline struct bytes shard_key_name(struct buf *out, uint8_t database, struct bytes key)
+{
+    buf_clear(out, SIZE_MAX);
+    buf_append(out, &database, 1);
+    buf_append_bytes(out, key);
+    return buf_bytes(out);
+}
+
+/* Builds the key of an object's row in s->row_key. */
+static inline struct bytes shard_row_key(struct shard *s, uint8_t database, struct bytes key)
+{
+    struct keyspace space = shard_keyspace(s, database);
+    buf_clear(&s->row_key, SIZE_MAX);
+    row_key_append(&s->row_key, &space, key);
+    return buf_bytes(&s->row_key);
+}
+
+/* Readies a view for one command at group time. No key is due in it. */
+static inline void shard_view_begin(const struct shard *s, struct view_local *v, uint8_t database)
+{
+    struct keyspace space = shard_keyspace(s, database);
+    view_local_begin(v, &space, s->time_ms, 0);
+}
+
+/* Decodes into s->args a command that our router has encoded or validated. */
+static inline const struct command *shard_decode(struct shard *s,
+                                                 struct bytes encoded,
+                                                 struct entry_command *out_decoded)
+{
+    struct entry_reader reader;
+    const struct command *command = NULL;
+    entry_reader_of(encoded, &reader);
+    enum status status = shard_read_command(s, &s->args, &reader, out_decoded, &command);
+    ensure(status == STATUS_OK);
+    return command;
 }
 
 /* Describes the command in s->args to its handler, at group time. */
@@ -474,6 +527,18 @@ void shard_run_reads(struct shard *s);
 void shard_end_turn(struct shard *s);
 /* Continues a read whose fetch or copy has finished. */
 void shard_resume_read(struct shard *s, struct shard_request *r);
+/*
+ * Runs the read in s->args, at a leader or a follower, and starts the worker or task that it needs.
+ * wall_ms is the leader's clock. For a due or locked key it returns READ_NEEDS_LEADER, and
+ * s->read_view says which of the two it is.
+ */
+enum read_step shard_try_read(struct shard *s,
+                              struct shard_request *r,
+                              const struct command *command,
+                              const struct entry_command *c,
+                              uint64_t wall_ms);
+/* Refuses all reads of a list, and detaches them from their workers. */
+void shard_refuse_each(struct list *reads);
 /* Refuses the reads in s->reads and in the lines, because leadership has changed. */
 void shard_refuse_reads(struct shard *s);
 
@@ -600,8 +665,6 @@ void shard_watch_expiry(struct shard *s);
 void shard_expiry_fetched(struct shard *s);
 
 /* ---- shard_level.c --------------------------------------------------------------------------- */
-/* Looks the command up in the command table. Returns NULL if a newer build wrote it. */
-const struct command *shard_command(const struct shard *s, const struct entry_command *c);
 /*
  * Returns true if the group's level allows the command and every command in its body. Otherwise the
  * request is finished: with an error reply, or as refused if the level is not yet certain.
@@ -661,15 +724,6 @@ enum command_result shard_read_on(struct shard *s,
                                   const struct entry_command *c,
                                   uint64_t wall_ms,
                                   struct buf *reply);
-/*
- * Runs it on s->read_view, which explains a NOT_CACHED. If that has execution.must_pause set, all
- * the read's keys are cached, and none is due.
- */
-enum command_result shard_run_read(struct shard *s,
-                                   const struct command *command,
-                                   const struct entry_command *c,
-                                   uint64_t wall_ms,
-                                   struct buf *reply);
 
 /* ---- txn/votes.c ----------------------------------------------------------------------------- */
 /*

@@ -4,28 +4,79 @@
  */
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/mem.h"
 #include "command/keys/scan.h"
 #include "keyspace/effects.h"
 #include "shard/script/internal.h"
 
-/* ---- commands of a body ---------------------------------------------------------------------- */
+/* ---- decoding -------------------------------------------------------------------------------- */
 
-enum status shard_read_body(struct shard *s,
+/* Repeats the gateway's checks, because the command now comes from a disk or a peer. */
+static enum status check_command(const struct command *command,
+                                 const struct entry_command *c,
+                                 const struct bytes *args)
+{
+    size_t arg_count = (size_t)c->arg_count + 1;
+    bool is_good = c->database < LIMIT_DATABASES && (c->resp == 2 || c->resp == 3) &&
+                   command_arity_fits(command, arg_count) &&
+                   command_judge_keys(command, args, arg_count) == COMMAND_KEYS_FIT;
+    return is_good ? STATUS_OK : STATUS_CORRUPT;
+}
+
+enum status shard_read_args(struct shard_args *args,
                             struct entry_reader *reader,
-                            struct entry_command *out_decoded,
-                            const struct command **out_command)
+                            const struct command *command,
+                            const struct entry_command *c)
+{
+    size_t needed = (size_t)c->arg_count + 1;
+    if (needed > args->capacity) {
+        args->list = mem_realloc(args->list, needed * sizeof args->list[0]);
+        args->capacity = needed;
+    }
+    args->list[0] = bytes_of_text(command->name);
+    for (size_t i = 1; i < needed; i++) {
+        enum status status = entry_next_arg(reader, &args->list[i]);
+        if (status != STATUS_OK) {
+            return status;
+        }
+    }
+    return check_command(command, c, args->list);
+}
+
+enum status shard_read_command(const struct shard *s,
+                               struct shard_args *args,
+                               struct entry_reader *reader,
+                               struct entry_command *out_decoded,
+                               const struct command **out_command)
 {
     enum status status = entry_next(reader, out_decoded);
     if (status != STATUS_OK) {
         return status;
     }
-    const struct command *command = shard_command(s, out_decoded);
-    if (command == NULL) {
-        return STATUS_UNSUPPORTED;
+    const struct command *command = command_by_id(out_decoded->id);
+    if (command == NULL || out_decoded->semantics > command->semantics ||
+        command->level > s->options.level_newest) {
+        return STATUS_UNSUPPORTED; /* A newer build wrote it. */
     }
     *out_command = command;
-    status = shard_read_args(&s->body_args, reader, command, out_decoded);
-    return status == STATUS_OK && !command_is_of_body(command) ? STATUS_CORRUPT : status;
+    return shard_read_args(args, reader, command, out_decoded);
+}
+
+/* ---- commands of a body ---------------------------------------------------------------------- */
+
+bool body_try_next(struct shard *s, struct body *b)
+{
+    const uint8_t *start = b->reader.at;
+    if (b->left == 0) {
+        return false;
+    }
+    b->left--;
+    b->status = shard_read_command(s, &s->body_args, &b->reader, &b->c, &b->command);
+    if (b->status == STATUS_OK && !command_is_of_body(b->command)) {
+        b->status = STATUS_CORRUPT;
+    }
+    b->encoded = bytes_of(start, (size_t)(b->reader.at - start));
+    return b->status == STATUS_OK;
 }
 
 /* WALK needs an entry like a write, because its rows are collected just before apply. */
@@ -36,18 +87,13 @@ static bool needs_entry(const struct command *command)
 
 static enum status check_body(struct shard *s, const struct txn_work *work, bool has_entry)
 {
-    struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
-    enum status status = STATUS_OK;
-    entry_reader_of(work->body, &reader);
-    for (uint32_t i = 0; i < work->command_count && status == STATUS_OK; i++) {
-        status = shard_read_body(s, &reader, &c, &command);
-        if (status == STATUS_OK && !has_entry && needs_entry(command)) {
-            status = STATUS_CORRUPT;
+    struct body b = body_of(work);
+    while (body_try_next(s, &b)) {
+        if (!has_entry && needs_entry(b.command)) {
+            return STATUS_CORRUPT;
         }
     }
-    return status;
+    return b.status;
 }
 
 /* Returns the bit mask of the databases that effects flush. */
@@ -247,15 +293,8 @@ bool shard_each_work_key(struct shard *s, const struct txn_work *work, command_k
     if ((work->flags & TXN_IS_EFFECTS) != 0) {
         return each_effect(work->body, fn, ctx);
     }
-    struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
-    entry_reader_of(work->body, &reader);
-    for (uint32_t i = 0; i < work->command_count; i++) {
-        if (shard_read_body(s, &reader, &c, &command) != STATUS_OK) {
-            return true; /* shard_txn_check reports the error. */
-        }
-        if (!each_argument(command, &c, s->body_args.list, fn, ctx)) {
+    for (struct body b = body_of(work); body_try_next(s, &b);) {
+        if (!each_argument(b.command, &b.c, s->body_args.list, fn, ctx)) {
             return false;
         }
     }
@@ -356,18 +395,11 @@ static void add_databases(const struct command *command,
 struct shard_databases shard_work_databases(struct shard *s, const struct txn_work *work)
 {
     struct shard_databases databases = {0};
-    struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
     if ((work->flags & TXN_IS_EFFECTS) != 0 && (work->flags & TXN_IS_LARGE) != 0) {
         databases.written = flushed_by(work->body);
     }
-    entry_reader_of(work->body, &reader);
-    for (uint32_t i = 0; i < work->command_count; i++) {
-        if (shard_read_body(s, &reader, &c, &command) != STATUS_OK) {
-            break; /* shard_txn_check reports the error. */
-        }
-        add_databases(command, c.database, &databases);
+    for (struct body b = body_of(work); body_try_next(s, &b);) {
+        add_databases(b.command, b.c.database, &databases);
     }
     return databases;
 }

@@ -123,14 +123,6 @@ void shard_level_apply(struct shard *s, struct buf *reply)
 
 /* ---- commands that need a level -------------------------------------------------------------- */
 
-const struct command *shard_command(const struct shard *s, const struct entry_command *c)
-{
-    const struct command *command = command_by_id(c->id);
-    bool is_known = command != NULL && c->semantics <= command->semantics &&
-                    command->level <= s->options.level_newest;
-    return is_known ? command : NULL;
-}
-
 /* Names a command and the level that it requires. */
 struct need {
     const struct command *command;

@@ -36,13 +36,10 @@ static bool add_row(void *ctx, uint8_t database, struct bytes key, bool is_writt
 {
     struct sum *sum = ctx;
     struct shard *s = sum->shard;
-    struct keyspace space = shard_keyspace(s, database);
     struct blob *row = NULL;
     struct object object;
     (void)is_written;
-    buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append(&s->row_key, &space, key);
-    enum status status = store_get(s->store, buf_bytes(&s->row_key), &row);
+    enum status status = store_get(s->store, shard_row_key(s, database, key), &row);
     sum->bytes += status == STATUS_OK ? row->size : ROW_KEY_PREFIX_BYTES;
     bool is_whole = status == STATUS_OK && object_of_row(row, &object) == STATUS_OK &&
                     !object_has_pages(&object);
@@ -51,15 +48,11 @@ static bool add_row(void *ctx, uint8_t database, struct bytes key, bool is_writt
 
 bool shard_gives_place(struct shard *s, struct bytes encoded)
 {
-    struct entry_reader reader;
     struct entry_command c;
-    const struct command *command = NULL;
     if (s->level < LEVEL_READS) {
         return false;
     }
-    entry_reader_of(encoded, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* Our router encoded it. */
+    const struct command *command = shard_decode(s, encoded, &c);
     struct sum sum = {.shard = s};
     return shard_can_have_place(command) && shard_each_key(s, command, &c, add_row, &sum);
 }

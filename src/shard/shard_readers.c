@@ -35,11 +35,10 @@ static void on_wake(struct task *t);
 static struct reader *reader_create(struct shard *s, struct task_options options)
 {
     struct reader *reader = mem_alloc_zero(sizeof *reader);
-    struct keyspace space = shard_keyspace(s, 0);
     memcpy(reader->databases, s->databases, sizeof reader->databases);
     shard_view_init(s, &reader->view, reader->databases);
     reader->view.has_lock = NULL; /* Locks that are taken later do not concern this read. */
-    view_local_begin(&reader->view, &space, s->time_ms, 0);
+    shard_view_begin(s, &reader->view, 0);
     options.view = &reader->view;
     options.wake = on_wake;
     options.owner = reader;
@@ -150,7 +149,6 @@ static void finish(struct shard *s, struct reader *reader, bool is_answered)
     r->is_copied = is_answered;
     r->was_outdated = !is_answered;
     shard_resume_read(s, r);
-    shard_follow_run(s);
 }
 
 static void on_wake(struct task *t)
@@ -182,7 +180,7 @@ static void run_read(struct task *t, const struct command *command, const struct
 {
     struct reader *reader = t->options.owner;
     bool is_kept = task_keep_keys(t, command, c);
-    ensure(is_kept && reader->work == 0); /* shard_run_read has just found all these rows. */
+    ensure(is_kept && reader->work == 0); /* shard_try_read has just found all these rows. */
     reader->result = shard_read_on(t->shard, &reader->view, command, c, reader->wall_ms, &t->reply);
 }
 
@@ -247,14 +245,13 @@ void shard_rehearse(struct shard *s,
                     const struct entry_command *c,
                     const struct bytes *args)
 {
-    struct keyspace space = shard_keyspace(s, c->database);
     bool edits = (command->flags & COMMAND_WRITE) != 0 && command->keys.first != 0 &&
                  (command->level >= LEVEL_PAGES || (command->flags & COMMAND_REWRITES) != 0);
     if (!edits || s->databases[c->database].pages == 0 || encoded.size > SHORT_WORK ||
         s->rehearsal_count >= SHARD_REHEARSALS_MAX || s->read_work > SHARD_TURN_WORK) {
         return;
     }
-    view_local_begin(&s->read_view, &space, s->time_ms, 0);
+    shard_view_begin(s, &s->read_view, c->database);
     s->read_view.execution = (struct execution){.work_max = SHORT_WORK};
     bool is_cached = rehearse_on(s, &s->read_view, command, c, args);
     s->read_work += s->read_view.execution.work;

@@ -11,11 +11,6 @@
 #include "protocol/resp_writer.h"
 #include "shard/shard_internal.h"
 
-static struct shard_request *request_of(struct list *link)
-{
-    return container_of(link, struct shard_request, link);
-}
-
 static struct read_line *line_of(struct list *link)
 {
     return container_of(link, struct read_line, link);
@@ -48,30 +43,37 @@ static void refuse_due(struct shard_request *r)
         status_prefix(STATUS_NO_SPACE));
 }
 
-/* Handles the reason why the handler stopped: a due key, a pause, damage, or a row that is not
- * cached. */
-static enum read_step wait_for_view(struct shard *s, struct shard_request *r)
+static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct object object;
+    (void)is_written;
+    view_select(ctx, database);
+    return view_get(ctx, key, &object) != STATUS_NOT_CACHED;
+}
+
+/*
+ * Runs the read on s->read_view, which explains a NOT_CACHED. If that has execution.must_pause set,
+ * all the read's keys are cached, and none is due.
+ */
+static enum command_result run_on_view(struct shard *s,
+                                       const struct command *command,
+                                       const struct entry_command *c,
+                                       uint64_t wall_ms,
+                                       struct buf *reply)
 {
     struct view_local *v = &s->read_view;
-    if (v->is_due && shard_is_out_of_space(s)) {
-        refuse_due(r);
-        return READ_IS_ANSWERED;
-    }
-    if (v->is_due) {
-        reached("shard: reader proposes an expiry");
-        struct bytes key = buf_bytes(&v->due_key);
-        r->proposal = shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, v->space.database, &key, 1);
-        return READ_WAITS_FOR_EXPIRY;
-    }
+    v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
+    v->has_lock = command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
+    s->gaps.count = 0;
+    enum command_result result = shard_read_on(s, v, command, c, wall_ms, reply);
+    s->read_work += v->execution.work;
     if (v->execution.must_pause) {
-        return shard_start_reader(s, r) ? READ_WAITS_FOR_WORKER : READ_IS_FULL;
+        ensure(result == COMMAND_NOT_CACHED);
+        v->execution.must_pause =
+            v->damage == STATUS_OK && shard_each_key(s, command, c, is_readable, &v->base);
     }
-    if (v->damage != STATUS_OK) {
-        shard_halt_damaged(s, v->damage);
-    } else {
-        shard_fetch_read(s, r, v);
-    }
-    return READ_WAITS_FOR_WORKER;
+    v->has_lock = shard_has_lock;
+    return result;
 }
 
 /* Completes a read whose handler has finished. Large values may still have to be copied. */
@@ -87,6 +89,46 @@ static enum read_step finish(struct shard *s, struct shard_request *r, size_t re
     }
     r->reply->size = reply_before;
     return READ_IS_FULL;
+}
+
+enum read_step shard_try_read(struct shard *s,
+                              struct shard_request *r,
+                              const struct command *command,
+                              const struct entry_command *c,
+                              uint64_t wall_ms)
+{
+    const struct view_local *v = &s->read_view;
+    size_t reply_before = r->reply->size;
+    ensure_slow(!shard_read_is_busy(r));
+    if (run_on_view(s, command, c, wall_ms, r->reply) != COMMAND_NOT_CACHED) {
+        return finish(s, r, reply_before);
+    }
+    if (v->is_due || v->is_locked) {
+        return READ_NEEDS_LEADER;
+    }
+    if (v->execution.must_pause) {
+        return shard_start_reader(s, r) ? READ_WAITS_FOR_WORKER : READ_IS_FULL;
+    }
+    if (v->damage != STATUS_OK) {
+        shard_halt_damaged(s, v->damage);
+    } else {
+        shard_fetch_read(s, r, v);
+    }
+    return READ_WAITS_FOR_WORKER;
+}
+
+/* The log decides about the due key that the read has met (ORD-5). */
+static enum read_step wait_for_expiry(struct shard *s, struct shard_request *r)
+{
+    const struct view_local *v = &s->read_view;
+    if (shard_is_out_of_space(s)) {
+        refuse_due(r);
+        return READ_IS_ANSWERED;
+    }
+    reached("shard: reader proposes an expiry");
+    struct bytes key = buf_bytes(&v->due_key);
+    r->proposal = shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, v->space.database, &key, 1);
+    return READ_WAITS_FOR_EXPIRY;
 }
 
 /* A keepalive waits for the END of its lease in the way that a read waits for an expiry. */
@@ -107,26 +149,22 @@ static enum read_step read_named_locks(struct shard *s,
 /* Locks and values are checked at the same instant, at or after the read index (READ-4). */
 static enum read_step run_read(struct shard *s, struct shard_request *r)
 {
-    struct entry_reader reader;
     struct entry_command c;
-    const struct command *command = NULL;
-    entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* Our router encoded or validated it. */
+    const struct command *command = shard_decode(s, r->bytes, &c);
     if (lock_queue_read(s, r, command, &c, false)) {
         return READ_IS_QUEUED;
     }
     if (command->id == COMMAND_ID_LOCKREAD) {
         return read_named_locks(s, r, &c);
     }
-    size_t reply_before = r->reply->size;
-    if (shard_run_read(s, command, &c, env_wall_ms(s->env), r->reply) != COMMAND_NOT_CACHED) {
-        return finish(s, r, reply_before);
+    enum read_step step = shard_try_read(s, r, command, &c, env_wall_ms(s->env));
+    if (step != READ_NEEDS_LEADER) {
+        return step;
     }
     if (s->read_view.is_locked && lock_queue_read(s, r, command, &c, true)) {
         return READ_IS_QUEUED;
     }
-    return wait_for_view(s, r);
+    return wait_for_expiry(s, r);
 }
 
 /* Advances a read that has reached its read index and is not behind another read in a line. */
@@ -263,6 +301,7 @@ void shard_resume_read(struct shard *s, struct shard_request *r)
     if (r->line != NULL && r->line->reads.next == &r->link) {
         run_line(s, r->line);
     }
+    shard_follow_run(s);
 }
 
 /* Proposal numbers only grow, so the line that waits for the oldest proposal comes first. */
@@ -323,12 +362,6 @@ void shard_run_reads(struct shard *s)
 
 void shard_submit_read(struct shard *s, struct shard_request *r)
 {
-    if (!replica_read_begin(s->replica, &r->index, &r->round)) {
-        if (!shard_follow(s, r)) {
-            r->done(r, SHARD_REFUSED);
-        }
-        return;
-    }
     r->proposal = 0;
     r->fetch = NULL;
     r->has_missed = false;
@@ -339,6 +372,12 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
     r->was_outdated = false;
     r->line = NULL;
     r->vote = 0;
+    if (!replica_read_begin(s->replica, &r->index, &r->round)) {
+        if (!shard_follow(s, r)) {
+            r->done(r, SHARD_REFUSED);
+        }
+        return;
+    }
     bool is_next = list_is_empty(&s->reads) && is_at_read_point(s, r);
     struct read_line *line = is_next ? find_line(s, r->order_token) : NULL;
     if (is_next && line == NULL) {
@@ -366,10 +405,13 @@ void shard_end_turn(struct shard *s)
     run_expired(s); /* If space has run out, reads would wait for an expiry in vain. */
 }
 
-static void refuse(struct list *reads)
+void shard_refuse_each(struct list *reads)
 {
+    struct list refused;
     struct list *link = NULL;
-    while ((link = list_take_first(reads)) != NULL) {
+    list_init(&refused);
+    list_move_all(&refused, reads);
+    while ((link = list_take_first(&refused)) != NULL) {
         struct shard_request *r = request_of(link);
         shard_forget_fetch(r);
         shard_forget_copy(r);
@@ -383,11 +425,11 @@ void shard_refuse_reads(struct shard *s)
     for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
         while (!list_is_empty(&s->lines[i])) {
             struct read_line *line = line_of(s->lines[i].next);
-            refuse(&line->reads);
+            shard_refuse_each(&line->reads);
             line_end(s, line);
         }
     }
-    refuse(&s->reads);
+    shard_refuse_each(&s->reads);
 }
 
 void shard_reads_deinit(struct shard *s)

@@ -58,17 +58,11 @@ static bool effects_only_free(struct bytes effects)
  */
 static bool work_only_frees(struct shard *s, const struct txn_work *work)
 {
-    struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
     if ((work->flags & TXN_IS_EFFECTS) != 0) {
         return (work->flags & TXN_IS_LARGE) != 0 && effects_only_free(work->body);
     }
-    entry_reader_of(work->body, &reader);
-    for (uint32_t i = 0; i < work->command_count; i++) {
-        enum status status = shard_read_body(s, &reader, &c, &command);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        if (!only_frees(s, command, &c, s->body_args.list)) {
+    for (struct body b = body_of(work); body_next(s, &b);) {
+        if (!only_frees(s, b.command, &b.c, s->body_args.list)) {
             return false;
         }
     }
@@ -88,12 +82,8 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r)
     if (space == SHARD_SPACE_ENOUGH) {
         return true; /* This is the fast path, as every write comes through here. */
     }
-    struct entry_reader reader;
     struct entry_command c;
-    const struct command *command = NULL;
-    entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* Our router encoded or validated it. */
+    const struct command *command = shard_decode(s, r->bytes, &c);
     bool is_work = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE;
     if (command->id == COMMAND_ID_TXNRESERVE) {
         return false; /* The PREPARE that follows would be refused. */
@@ -106,9 +96,7 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r)
         return true;
     }
     if (is_work) {
-        struct txn_work work;
-        status = txn_work_read(s->args.list[1], &work);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+        struct txn_work work = shard_work_in(s->args.list[1]);
         return shard_has_space_for_work(s, &work);
     }
     return space == SHARD_SPACE_TO_FREE && only_frees(s, command, &c, s->args.list);

@@ -3,8 +3,6 @@
  * startup or after a snapshot is installed.
  */
 #include "base/assert.h"
-#include "base/crc.h"
-#include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "format/state_row.h"
@@ -424,7 +422,6 @@ enum status shard_restore(void *owner,
     lock_table_destroy(s->locks);
     s->locks = to.locks;
     omap_deinit(&s->prepared_since);
-    omap_init(&s->prepared_since);
     lock_queue_update(s);
     s->level = to.row.level;
     s->time_ms = to.row.time_ms;
@@ -481,75 +478,6 @@ void shard_drop_groups(struct store *store, uint32_t first, uint32_t end)
 
 /* ---- inspection ------------------------------------------------------------------------------ */
 
-static uint64_t mix(uint64_t hash, uint64_t value)
-{
-    /* This is the finalizer of SplitMix64. */
-    hash ^= value + 0x9e3779b97f4a7c15u;
-    hash = (hash ^ (hash >> 30)) * 0xbf58476d1ce4e5b9u;
-    hash = (hash ^ (hash >> 27)) * 0x94d049bb133111ebu;
-    return hash ^ (hash >> 31);
-}
-
-static uint64_t mix_bytes(uint64_t hash, struct bytes bytes)
-{
-    return mix(hash, ((uint64_t)bytes.size << 32) | crc32c(0, bytes.data, bytes.size));
-}
-
-/* The result is the same whether the row is stored in one piece or two. */
-static uint64_t mix_row(uint64_t hash, const struct blob *row)
-{
-    struct bytes head = blob_head(row);
-    struct bytes rest = blob_rest(row);
-    uint32_t crc = crc32c(crc32c(0, head.data, head.size), rest.data, rest.size);
-    return mix(hash, ((uint64_t)row->size << 32) | crc);
-}
-
-static uint64_t hash_rows(const struct shard *s, uint64_t hash, enum status *out_status)
-{
-    struct buf name; /* group and generation */
-    struct buf from;
-    buf_init(&name, HEAD_KEY_BYTES_MAX);
-    buf_init(&from, SIZE_MAX / 2);
-    row_key_append_generation(&name, s->options.group, s->generation);
-    row_key_append_head_end(&from, s->options.group, s->generation);
-    struct omap_item row;
-    while ((*out_status = store_seek(s->store, buf_bytes(&from), ROW_GENERATION_BYTES, &row)) ==
-           STATUS_OK) {
-        struct bytes rest = bytes_of(row.key.data + name.size, row.key.size - name.size);
-        hash = mix_row(mix_bytes(hash, rest), row.value);
-        buf_clear(&from, SIZE_MAX);
-        buf_append_bytes(&from, row.key);
-        buf_append(&from, "", 1); /* the next possible key */
-    }
-    buf_deinit(&name);
-    buf_deinit(&from);
-    return hash;
-}
-
-uint64_t shard_hash(const struct shard *s)
-{
-    enum status status = STATUS_OK;
-    bool was_starting = s->store->is_starting;
-    /* In this mode the store may block, and returns damage as an error. */
-    s->store->is_starting = true;
-    uint64_t hash = mix(mix(mix(s->level, s->time_ms), s->operations),
-                        client_sessions_hash(s->client_sessions));
-    hash = mix(hash, participant_hash(s->participant));
-    hash = mix(hash, lock_table_hash(s->locks));
-    for (unsigned i = 0; i < DATABASES_STORED; i++) {
-        const struct database *d = &s->databases[i];
-        hash = mix(mix(mix(hash, d->epoch), d->keys), d->expiring);
-        hash = s->level >= LEVEL_DELETIONS ? mix(hash, d->flushed_at) : hash;
-        hash = mix(mix(mix(mix(hash, d->pages), d->garbage), d->chore_first), d->chore_end);
-        hash = mix(hash, d->sorted_to);
-        hash = d->keys > 0 ? mix_bytes(hash, bytes_of(d->bands, sizeof d->bands)) : hash;
-    }
-    hash = s->level >= LEVEL_DELETIONS ? mix(hash, deletions_hash(s->deletions)) : hash;
-    hash = hash_rows(s, hash, &status);
-    s->store->is_starting = was_starting;
-    return status == STATUS_OK || status == STATUS_NOT_FOUND ? hash : 0;
-}
-
 struct view_counts shard_counts(const struct shard *s, uint8_t database)
 {
     ensure(database < LIMIT_DATABASES);
@@ -560,8 +488,7 @@ struct view_counts shard_counts(const struct shard *s, uint8_t database)
 bool shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value)
 {
     struct view_local *v = &s->read_view;
-    struct keyspace space = shard_keyspace(s, database);
-    view_local_begin(v, &space, s->time_ms, 0);
+    shard_view_begin(s, v, database);
     struct object object;
     enum status status = view_get(&v->base, key, &object);
     if (status == STATUS_NOT_CACHED && v->damage != STATUS_OK) {

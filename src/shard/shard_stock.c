@@ -49,10 +49,7 @@ static void fetch_missed(struct shard *s)
     }
     f->fetch = (struct store_fetch){.done = on_fetched};
     while (f->fetching.count < FETCH_KEYS_MAX && omap_seek(&f->missed, bytes_of_text(""), &item)) {
-        struct keyspace space = shard_keyspace(s, item.key.data[0]);
-        buf_clear(&s->row_key, SIZE_MAX);
-        row_key_append(&s->row_key, &space, key_of(item.key));
-        store_fetch_add(&f->fetch, buf_bytes(&s->row_key));
+        store_fetch_add(&f->fetch, shard_row_key(s, item.key.data[0], key_of(item.key)));
         omap_put(&f->fetching, item.key, NULL);
         omap_remove(&f->missed, item.key);
     }
@@ -62,10 +59,7 @@ static void fetch_missed(struct shard *s)
 static void note_missed(struct shard *s, uint8_t database, struct bytes key)
 {
     reached("shard: the row of an awaited key is not cached");
-    buf_clear(&s->row_key, SIZE_MAX);
-    buf_append(&s->row_key, &database, 1);
-    buf_append_bytes(&s->row_key, key);
-    omap_put(&s->stock.missed, buf_bytes(&s->row_key), NULL);
+    omap_put(&s->stock.missed, shard_key_name(&s->row_key, database, key), NULL);
     fetch_missed(s);
 }
 
@@ -93,10 +87,9 @@ static uint64_t count_elements(struct view *view, struct bytes key, const struct
 struct shard_stock shard_stock(struct shard *s, uint8_t database, struct bytes key)
 {
     struct view_local *v = &s->read_view;
-    struct keyspace space = shard_keyspace(s, database);
     struct shard_stock stock = {.is_locked = shard_has_lock(s, database, key)};
     struct object object;
-    view_local_begin(v, &space, s->time_ms, 0);
+    shard_view_begin(s, v, database);
     enum status status = view_get(&v->base, key, &object);
     if (status == STATUS_OK) {
         stock.type = object.type;

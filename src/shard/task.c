@@ -46,12 +46,8 @@ static bool on_pause(struct execution *e)
 static void run(void *ctx)
 {
     struct task *t = ctx;
-    struct entry_reader reader;
     struct entry_command c;
-    const struct command *command = NULL;
-    entry_reader_of(t->options.command, &reader);
-    enum status status = shard_read_command(t->shard, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* The command was decoded before it became a task. */
+    const struct command *command = shard_decode(t->shard, t->options.command, &c);
     t->options.run(t, command, &c);
 }
 

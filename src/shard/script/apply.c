@@ -55,7 +55,7 @@ static bool settle(struct applying *a)
         shard_advance_time(s, a->items[i].outcome.work.time_ms);
         (void)judge(s, &a->items[i].outcome, &reply);
     }
-    shard_txn_begin_view(s);
+    shard_view_begin(s, &s->apply_view, 0);
     for (size_t i = 0; i < a->count; i++) {
         struct txn_work reads = {.compares = a->items[i].outcome.work.compares};
         if (!shard_txn_settle_keys(s, &reads, &is_heavy)) {
@@ -73,7 +73,7 @@ static bool has_name(const struct applying *a, struct bytes name)
 
 static struct bytes request_name(struct applying *a, const struct request_id *id)
 {
-    return script_key_name(&a->name, NAME_REQUEST, bytes_of(id, sizeof *id));
+    return shard_key_name(&a->name, NAME_REQUEST, bytes_of(id, sizeof *id));
 }
 
 static bool is_sound(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -81,14 +81,14 @@ static bool is_sound(void *ctx, uint8_t database, struct bytes key, bool is_writ
     struct applying *a = ctx;
     (void)is_written;
     return !shard_has_lock(a->shard, database, key) &&
-           !has_name(a, script_key_name(&a->name, database, key));
+           !has_name(a, shard_key_name(&a->name, database, key));
 }
 
 static bool spoil(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct applying *a = ctx;
     if (is_written) {
-        omap_put(&a->names, script_key_name(&a->name, database, key), NULL);
+        omap_put(&a->names, shard_key_name(&a->name, database, key), NULL);
     }
     return true;
 }

@@ -63,15 +63,6 @@ enum script_verdict {
     SCRIPT_HAS_NO_SPACE,
 };
 
-/* Replaces the contents of out with the name of a key, as the lock queue has it. */
-static inline struct bytes script_key_name(struct buf *out, uint8_t database, struct bytes key)
-{
-    buf_clear(out, SIZE_MAX);
-    buf_append(out, &database, 1);
-    buf_append_bytes(out, key);
-    return buf_bytes(out);
-}
-
 /* ---- run.c ----------------------------------------------------------------------------------- */
 
 void script_batch_init(struct script_batch *b, struct shard *s);

@@ -46,17 +46,13 @@ static bool note_key(void *ctx, uint8_t database, struct bytes key, bool is_writ
 void script_keys_note_write(struct shard *s, struct bytes write, uint64_t proposal)
 {
     struct script_queue *q = &s->script_queue;
-    struct entry_reader reader;
     struct entry_command c;
-    const struct command *command = NULL;
     if (proposal > q->followed_until) {
         mem_free(q->flights);
         q->flights = NULL;
         return;
     }
-    entry_reader_of(write, &reader);
-    enum status status = shard_read_command(s, &reader, &c, &command);
-    ensure(status == STATUS_OK); /* Our router encoded or validated it. */
+    const struct command *command = shard_decode(s, write, &c);
     (void)shard_each_key(s, command, &c, note_key, &(struct noting){q->flights, proposal});
 }
 
@@ -85,7 +81,7 @@ bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uin
     struct script_queue *q = &s->script_queue;
     struct omap_item item;
     return q->held.count > 0 &&
-           omap_get(&q->held, script_key_name(&q->name, database, key), &item) &&
+           omap_get(&q->held, shard_key_name(&q->name, database, key), &item) &&
            get_u64_le(item.value->data) <= ticket;
 }
 
@@ -113,7 +109,7 @@ void script_keys_hold(struct shard *s, const struct script_job *job)
         if (!script_key_is_held(s, k.database, k.key, ticket)) {
             struct blob *holder = blob_create(sizeof ticket);
             put_u64_le(holder->data, ticket);
-            omap_put(&q->held, script_key_name(&q->name, k.database, k.key), holder);
+            omap_put(&q->held, shard_key_name(&q->name, k.database, k.key), holder);
         }
     }
     lock_queue_update(s);

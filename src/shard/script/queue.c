@@ -20,11 +20,6 @@ static struct script_job *job_of(struct list *link)
     return container_of(link, struct script_job, link);
 }
 
-static bool is_same_request(const struct request_id *a, const struct request_id *b)
-{
-    return a->node == b->node && a->start_number == b->start_number && a->sequence == b->sequence;
-}
-
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
 static void on_timer(struct env_timer *timer)

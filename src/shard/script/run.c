@@ -121,7 +121,7 @@ static bool stop(struct run *r, enum stop why)
 static struct script_key_use *find_use(struct script_batch *b, uint8_t database, struct bytes key)
 {
     struct omap_item item;
-    bool is_there = omap_get(&b->keys, script_key_name(&b->name, database, key), &item);
+    bool is_there = omap_get(&b->keys, shard_key_name(&b->name, database, key), &item);
     return is_there ? (struct script_key_use *)(void *)item.value->data : NULL;
 }
 
@@ -131,7 +131,7 @@ static struct script_key_use *add_use(struct script_batch *b,
                                       struct script_key_use use)
 {
     struct blob *blob = blob_copy(bytes_of(&use, sizeof use));
-    omap_put(&b->keys, script_key_name(&b->name, database, key), blob);
+    omap_put(&b->keys, shard_key_name(&b->name, database, key), blob);
     return (struct script_key_use *)(void *)blob->data;
 }
 
@@ -316,19 +316,14 @@ enum status script_read_command(struct shard *s,
                                 struct entry_command *out_decoded,
                                 const struct command **out_command)
 {
-    enum status status = entry_next(reader, out_decoded);
+    enum status status = shard_read_command(s, &s->body_args, reader, out_decoded, out_command);
     if (status != STATUS_OK) {
         return status;
     }
-    const struct command *command = shard_command(s, out_decoded);
-    if (command == NULL) {
-        return STATUS_UNSUPPORTED;
-    }
-    *out_command = command;
+    const struct command *command = *out_command;
     bool is_allowed = (command->flags & COMMAND_SCRIPT) != 0 ||
                       (command_is_of_body(command) && command->keys.first != 0);
-    return is_allowed ? shard_read_args(&s->body_args, reader, command, out_decoded)
-                      : STATUS_CORRUPT;
+    return is_allowed ? STATUS_OK : STATUS_CORRUPT;
 }
 
 static bool can_log(const struct run *r, const struct command_call *call)

@@ -1,13 +1,11 @@
 /* This file runs the commands in a transaction's body, and the reads that coordinators ask for. */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/level.h"
 #include "command/keys/scan.h"
 #include "keyspace/pages.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
-
-#define VERSION_BYTES 8u
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
@@ -61,20 +59,14 @@ static enum command_result run_one(struct shard *s,
 
 bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
 {
-    struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
-    entry_reader_of(work->body, &reader);
-    for (uint32_t i = 0; i < work->command_count && !e->is_fenced; i++) {
-        enum status status = shard_read_body(s, &reader, &c, &command);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    for (struct body b = body_of(work); !e->is_fenced && body_next(s, &b);) {
         size_t before = e->replies.size;
-        enum command_result result = run_one(s, e, command, &c);
+        enum command_result result = run_one(s, e, b.command, &b.c);
         if (result == COMMAND_NOT_CACHED) {
             return false;
         }
         ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
-        e->is_fenced = result == COMMAND_ERROR && (command->flags & COMMAND_GUARDS) != 0;
+        e->is_fenced = result == COMMAND_ERROR && (b.command->flags & COMMAND_GUARDS) != 0;
         take_reply(e, before, result == COMMAND_ERROR);
         if (e->write_set != NULL && e->write_set->written_bytes > LIMIT_TRANSACTION_ROWS_BYTES) {
             reached("shard: a transaction writes too much");
@@ -162,6 +154,16 @@ void exec_answer(struct buf *reply, const struct txn_answer *answer)
     ensure(is_done);
 }
 
+struct txn_answer exec_outcome(const struct exec *e, const struct txn_work *work)
+{
+    bool is_undone = exec_is_undone(e, work);
+    return (struct txn_answer){
+        .state = is_undone ? TXN_STATE_NO_ERROR : TXN_STATE_COMMITTED,
+        .reply_count = is_undone ? 1 : e->reply_count,
+        .replies = is_undone ? exec_error(e) : buf_bytes(&e->replies),
+    };
+}
+
 /* ---- reads ----------------------------------------------------------------------------------- */
 
 /* The seed of a read only has to differ from those of other reads. */
@@ -187,8 +189,7 @@ static bool add_version(void *ctx, uint8_t database, struct bytes key, bool is_w
         v->is_missing = true;
         return false;
     }
-    put_u64_le(buf_reserve(&v->out, VERSION_BYTES), version);
-    buf_extend(&v->out, VERSION_BYTES);
+    buf_append_u64(&v->out, version);
     return true;
 }
 
@@ -198,19 +199,12 @@ static bool answer_exec(const struct exec *e,
                         struct bytes versions,
                         struct buf *reply)
 {
-    struct txn_answer answer = {.state = TXN_STATE_COMMITTED, .versions = versions};
     if (e->is_too_large) {
         resp_write_error(reply, "ERR the replies of the transaction are too large");
         return true;
     }
-    if (exec_is_undone(e, work)) {
-        answer.state = TXN_STATE_NO_ERROR;
-        answer.reply_count = 1;
-        answer.replies = exec_error(e);
-    } else {
-        answer.reply_count = e->reply_count;
-        answer.replies = buf_bytes(&e->replies);
-    }
+    struct txn_answer answer = exec_outcome(e, work);
+    answer.versions = versions;
     return txn_answer_reply(e->view, reply, &answer);
 }
 
@@ -229,12 +223,10 @@ static bool read_exec(struct shard *s,
                       struct versions *versions,
                       struct buf *reply)
 {
-    struct txn_work work;
     struct exec e;
     bool differs = false;
     bool is_watched = false;
-    enum status status = txn_work_read(s->args.list[1], &work);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    struct txn_work work = shard_work_in(s->args.list[1]);
     if (!exec_compare(s, versions->view, &work, &differs, &is_watched)) {
         return false;
     }
@@ -452,34 +444,5 @@ enum command_result shard_read_on(struct shard *s,
     if (result == COMMAND_NOT_CACHED) {
         reply->size = reply_before;
     }
-    return result;
-}
-
-static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_written)
-{
-    struct object object;
-    (void)is_written;
-    view_select(ctx, database);
-    return view_get(ctx, key, &object) != STATUS_NOT_CACHED;
-}
-
-enum command_result shard_run_read(struct shard *s,
-                                   const struct command *command,
-                                   const struct entry_command *c,
-                                   uint64_t wall_ms,
-                                   struct buf *reply)
-{
-    struct view_local *v = &s->read_view;
-    v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
-    v->has_lock = command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
-    s->gaps.count = 0;
-    enum command_result result = shard_read_on(s, v, command, c, wall_ms, reply);
-    s->read_work += v->execution.work;
-    if (v->execution.must_pause) {
-        ensure(result == COMMAND_NOT_CACHED);
-        v->execution.must_pause =
-            v->damage == STATUS_OK && shard_each_key(s, command, c, is_readable, &v->base);
-    }
-    v->has_lock = shard_has_lock;
     return result;
 }

@@ -35,11 +35,44 @@
 MUST_CHECK enum status shard_txn_check(struct shard *s,
                                        const struct command *command,
                                        struct bytes argument);
-/* Decodes the next command of a transaction's body, with its arguments into s->body_args. */
-MUST_CHECK enum status shard_read_body(struct shard *s,
-                                       struct entry_reader *reader,
-                                       struct entry_command *out_decoded,
-                                       const struct command **out_command);
+
+/* Decodes an argument that shard_txn_check has validated. */
+static inline struct txn_work shard_work_in(struct bytes argument)
+{
+    struct txn_work work;
+    enum status status = txn_work_read(argument, &work);
+    ensure(status == STATUS_OK);
+    return work;
+}
+
+/* Iterates over the commands of a transaction. The current one's arguments are in s->body_args. */
+struct body {
+    struct entry_reader reader;
+    struct entry_command c;
+    const struct command *command;
+    struct bytes encoded;
+    uint32_t left;
+    enum status status; /* says why the iteration has ended early */
+};
+
+static inline struct body body_of(const struct txn_work *work)
+{
+    struct body b = {.left = work->command_count};
+    entry_reader_of(work->body, &b.reader);
+    return b;
+}
+
+/* Returns false at the end of the body, or at an invalid command. */
+bool body_try_next(struct shard *s, struct body *b);
+
+/* Does the same for a body that shard_txn_check has validated. */
+static inline bool body_next(struct shard *s, struct body *b)
+{
+    bool has_next = body_try_next(s, b);
+    ensure(b->status == STATUS_OK);
+    return has_next;
+}
+
 bool shard_each_work_key(struct shard *s,
                          const struct txn_work *work,
                          command_key_fn fn,
@@ -63,8 +96,6 @@ void shard_prepared_remove(struct shard *s, const struct txn_id *id);
 bool shard_txn_next_record(const struct shard *s,
                            const struct txn_id *id,
                            struct txn_record *out_record);
-/* Readies the apply view for a transaction, at group time. */
-void shard_txn_begin_view(struct shard *s);
 /*
  * Deletes the transaction's expired keys before anything is compared or counted. A replica that
  * starts the transaction again would otherwise find fewer of them than one that does not (STEP-4).
@@ -132,6 +163,8 @@ static inline struct bytes exec_error(const struct exec *e)
 {
     return bytes_of(e->replies.data + e->error_at, e->error_bytes);
 }
+/* Returns the replies of a finished run, or the error that undoes it. Both are borrowed. */
+struct txn_answer exec_outcome(const struct exec *e, const struct txn_work *work);
 /* Writes the answer as one RESP bulk. */
 void exec_answer(struct buf *reply, const struct txn_answer *answer);
 

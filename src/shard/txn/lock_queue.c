@@ -9,7 +9,7 @@
  * script that waits for its keys delays later writes to them too (script/keys.c).
  */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "command/locks.h"
 #include "shard/txn/internal.h"
@@ -21,7 +21,6 @@
 /* A name is a database number followed by a key, or one of these tags followed by its value. */
 #define NAME_ORDER_TOKEN 0xffu
 #define NAME_DATABASE 0xfeu /* a whole database */
-#define NAME_SIZE_BYTES 4u
 /*
  * A PREPARE may claim to be at most this much older than its arrival, so that a gateway with a slow
  * clock cannot jump the queue.
@@ -30,47 +29,22 @@
 /* Reservations are checked for their age at this interval. */
 #define LAPSE_TICK_MS (RESERVATION_MS / 4u)
 
-static struct shard_request *request_of(struct list *link)
-{
-    return container_of(link, struct shard_request, link);
-}
-
 /* ---- names ----------------------------------------------------------------------------------- */
-
-static struct bytes key_name(struct lock_queue *h, uint8_t database, struct bytes key)
-{
-    buf_clear(&h->name, SIZE_MAX);
-    buf_append(&h->name, &database, 1);
-    buf_append_bytes(&h->name, key);
-    return buf_bytes(&h->name);
-}
 
 static struct bytes order_token_name(struct lock_queue *h, uint64_t order_token)
 {
-    uint8_t tag = NAME_ORDER_TOKEN;
-    buf_clear(&h->name, SIZE_MAX);
-    buf_append(&h->name, &tag, 1);
-    put_u64_le(buf_reserve(&h->name, sizeof order_token), order_token);
-    buf_extend(&h->name, sizeof order_token);
-    return buf_bytes(&h->name);
+    return shard_key_name(&h->name, NAME_ORDER_TOKEN, bytes_of(&order_token, sizeof order_token));
 }
 
 static struct bytes database_name(struct lock_queue *h, uint8_t database)
 {
-    uint8_t tag = NAME_DATABASE;
-    return key_name(h, tag, bytes_of(&database, 1));
+    return shard_key_name(&h->name, NAME_DATABASE, bytes_of(&database, 1));
 }
 
 static bool has(const struct omap *names, struct bytes name)
 {
     struct omap_item item;
     return omap_get(names, name, &item);
-}
-
-static void forget_names(struct omap *names)
-{
-    omap_deinit(names);
-    omap_init(names);
 }
 
 void lock_queue_init(struct shard *s)
@@ -147,7 +121,10 @@ static bool reserve_key(void *ctx, uint8_t database, struct bytes key, bool is_w
     const struct reserving *r = ctx;
     struct lock_queue *h = &r->shard->lock_queue;
     (void)is_written;
-    reservations_add(&h->reserved, key_name(h, database, key), r->node, env_now_us(r->shard->env));
+    reservations_add(&h->reserved,
+                     shard_key_name(&h->name, database, key),
+                     r->node,
+                     env_now_us(r->shard->env));
     return true;
 }
 
@@ -167,7 +144,8 @@ static bool release_key(void *ctx, uint8_t database, struct bytes key, bool is_w
     struct lock_queue *h = &r->shard->lock_queue;
     (void)is_written;
     r->had_any =
-        reservations_release(&h->reserved, key_name(h, database, key), r->node) || r->had_any;
+        reservations_release(&h->reserved, shard_key_name(&h->name, database, key), r->node) ||
+        r->had_any;
     return true;
 }
 
@@ -198,16 +176,14 @@ static void expect_name(const struct expecting *e, struct bytes name)
     struct blob *number = blob_create(sizeof(uint64_t));
     put_u64_le(number->data, p->number);
     omap_put(&e->shard->lock_queue.tail, name, number);
-    put_u32_le(buf_reserve(&p->lock_names, NAME_SIZE_BYTES), (uint32_t)name.size);
-    buf_extend(&p->lock_names, NAME_SIZE_BYTES);
-    buf_append_bytes(&p->lock_names, name);
+    buf_append_sized(&p->lock_names, name);
 }
 
 static bool expect_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     const struct expecting *e = ctx;
     (void)is_written;
-    expect_name(e, key_name(&e->shard->lock_queue, database, key));
+    expect_name(e, shard_key_name(&e->shard->lock_queue.name, database, key));
     return true;
 }
 
@@ -225,8 +201,8 @@ static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_w
     struct lock_queue *h = &((struct shard *)ctx)->lock_queue;
     (void)is_written;
     return !has(&h->names, database_name(h, database)) &&
-           !has(&h->names, key_name(h, database, key)) &&
-           !has(&h->reserved.names, key_name(h, database, key)) &&
+           !has(&h->names, shard_key_name(&h->name, database, key)) &&
+           !has(&h->reserved.names, shard_key_name(&h->name, database, key)) &&
            !script_key_is_held(ctx, database, key, h->ticket);
 }
 
@@ -286,18 +262,16 @@ bool lock_queue_expect(struct shard *s,
 void lock_queue_settle(struct shard *s, struct proposal *p)
 {
     struct lock_queue *h = &s->lock_queue;
-    struct bytes names = buf_bytes(&p->lock_names);
+    struct decoder names = decoder_of(buf_bytes(&p->lock_names));
     if (p->prepare_count == 0) {
         return;
     }
-    while (names.size > 0) {
-        size_t size = get_u32_le(names.data);
-        struct bytes name = bytes_of(names.data + NAME_SIZE_BYTES, size);
+    while (names.rest.size > 0) {
+        struct bytes name = decode_sized(&names);
         struct omap_item item;
         if (omap_get(&h->tail, name, &item) && get_u64_le(item.value->data) == p->number) {
             omap_remove(&h->tail, name);
         }
-        names = bytes_of(name.data + size, names.size - NAME_SIZE_BYTES - size);
     }
     buf_deinit(&p->lock_names);
     ensure(h->tail_count >= p->prepare_count);
@@ -314,7 +288,6 @@ void lock_queue_settle(struct shard *s, struct proposal *p)
  */
 static bool may_wait(struct shard *s, const struct command *command)
 {
-    struct txn_work work;
     if (command->handler != NULL || command->id == COMMAND_ID_EXEC ||
         command->id == COMMAND_ID_TXNRESERVE || command_is_lock_carrier(command)) {
         return true;
@@ -322,8 +295,7 @@ static bool may_wait(struct shard *s, const struct command *command)
     if (command->id != COMMAND_ID_TXNPREPARE) {
         return false;
     }
-    enum status status = txn_work_read(s->args.list[1], &work);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    struct txn_work work = shard_work_in(s->args.list[1]);
     /* A repeated PREPARE must not wait for its own locks. */
     return (work.flags & TXN_WAITS_FOR_LOCKS) != 0 &&
            participant_state(s->participant, &work.id) == TXN_STATE_NONE;
@@ -336,8 +308,9 @@ bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key)
         return true;
     }
     return (h->tail_count > 0 && (has(&h->tail, database_name(h, database)) ||
-                                  has(&h->tail, key_name(h, database, key)))) ||
-           (h->reserved.names.count > 0 && has(&h->reserved.names, key_name(h, database, key)));
+                                  has(&h->tail, shard_key_name(&h->name, database, key)))) ||
+           (h->reserved.names.count > 0 &&
+            has(&h->reserved.names, shard_key_name(&h->name, database, key)));
 }
 
 static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -349,7 +322,7 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
         return false;
     }
     return h->write_count == 0 || (!has(&h->names, database_name(h, database)) &&
-                                   !has(&h->names, key_name(h, database, key)));
+                                   !has(&h->names, shard_key_name(&h->name, database, key)));
 }
 
 /*
@@ -407,7 +380,7 @@ static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_writ
 {
     struct shard *s = ctx;
     (void)is_written;
-    omap_put(&s->lock_queue.names, key_name(&s->lock_queue, database, key), NULL);
+    omap_put(&s->lock_queue.names, shard_key_name(&s->lock_queue.name, database, key), NULL);
     return true;
 }
 
@@ -417,12 +390,10 @@ static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_writ
  */
 static uint64_t age_of(struct shard *s, const struct command *command)
 {
-    struct txn_work work;
     if (command->id != COMMAND_ID_TXNPREPARE) {
         return 0;
     }
-    enum status status = txn_work_read(s->args.list[1], &work);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    struct txn_work work = shard_work_in(s->args.list[1]);
     uint64_t wall_ms = env_wall_ms(s->env);
     uint64_t oldest_ms = wall_ms > LINE_MS ? wall_ms - LINE_MS : 1;
     return work.time_ms > oldest_ms ? work.time_ms : oldest_ms;
@@ -487,19 +458,6 @@ bool lock_queue_write(struct shard *s,
     return true;
 }
 
-/* Decodes a queued request into s->args again. */
-static const struct command *read_request(struct shard *s,
-                                          const struct shard_request *r,
-                                          struct entry_command *out_command)
-{
-    struct entry_reader reader;
-    const struct command *command = NULL;
-    entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &reader, out_command, &command);
-    ensure(status == STATUS_OK); /* It was decoded when it arrived. */
-    return command;
-}
-
 /* Rechecks the writes in order. Each is queued again if a lock or an earlier write blocks it. */
 static void release_writes(struct shard *s)
 {
@@ -508,14 +466,14 @@ static void release_writes(struct shard *s)
     struct list *link = NULL;
     list_init(&waiting);
     list_move_all(&waiting, &h->writes);
-    forget_names(&h->names);
+    omap_deinit(&h->names);
     h->write_count = 0;
     h->write_bytes = 0;
     bool is_refusing = false;
     while ((link = list_take_first(&waiting)) != NULL) {
         struct shard_request *r = request_of(link);
         struct entry_command c;
-        const struct command *command = read_request(s, r, &c);
+        const struct command *command = shard_decode(s, r->bytes, &c);
         h->is_needed = true; /* This is conservative; lock_queue_update corrects it later. */
         bool has_room = shard_has_space_for(s, r);
         is_refusing = is_refusing || !has_room;
@@ -625,7 +583,7 @@ static void release_reads(struct shard *s)
     list_move_all(&rest, &s->reads);
     list_move_all(&s->reads, &h->reads);
     list_move_all(&s->reads, &rest);
-    forget_names(&h->order_tokens);
+    omap_deinit(&h->order_tokens);
     h->read_count = 0;
 }
 
@@ -651,29 +609,17 @@ void lock_queue_release(struct shard *s)
     lock_queue_update(s);
 }
 
-static void refuse(struct list *requests)
-{
-    struct list refused;
-    struct list *link = NULL;
-    list_init(&refused);
-    list_move_all(&refused, requests);
-    while ((link = list_take_first(&refused)) != NULL) {
-        struct shard_request *r = request_of(link);
-        r->done(r, SHARD_REFUSED);
-    }
-}
-
 void lock_queue_refuse(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
-    forget_names(&h->names);
-    forget_names(&h->order_tokens);
+    omap_deinit(&h->names);
+    omap_deinit(&h->order_tokens);
     h->write_count = 0;
     h->write_bytes = 0;
     h->read_count = 0;
     reservations_clear(&h->reserved);
-    refuse(&h->writes);
-    refuse(&h->reads);
+    shard_fail_writes(&h->writes, SHARD_REFUSED);
+    shard_refuse_each(&h->reads);
     lock_queue_update(s);
 }
 

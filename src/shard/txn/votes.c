@@ -141,12 +141,6 @@ bool shard_txn_settle_keys(struct shard *s, const struct txn_work *work, bool *o
     return is_done;
 }
 
-void shard_txn_begin_view(struct shard *s)
-{
-    struct keyspace space = shard_keyspace(s, 0);
-    view_local_begin(&s->apply_view, &space, s->time_ms, 0);
-}
-
 enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
 {
     s->apply_view.notes_absent = s->level >= LEVEL_DELETIONS;
@@ -188,25 +182,6 @@ static enum status run_on_write_set(struct shard *s, struct exec *e, const struc
     return status;
 }
 
-static void answer_exec(const struct exec *e, const struct txn_work *work, struct buf *reply)
-{
-    struct txn_answer answer = {
-        .state = TXN_STATE_COMMITTED,
-        .reply_count = e->reply_count,
-        .replies = buf_bytes(&e->replies),
-    };
-    if (e->writes_too_much) {
-        refuse_size(reply);
-        return;
-    }
-    if (exec_is_undone(e, work)) {
-        answer.state = TXN_STATE_NO_ERROR;
-        answer.reply_count = 1;
-        answer.replies = exec_error(e);
-    }
-    exec_answer(reply, &answer);
-}
-
 static enum status run_exec(struct shard *s,
                             const struct txn_work *work,
                             bool is_heavy,
@@ -224,8 +199,11 @@ static enum status run_exec(struct shard *s,
         status = exec_run(s, &e, work) ? STATUS_OK : shard_apply_stopped(s);
         ensure(status != STATUS_NOT_CACHED); /* Its keys are cached and have no pages. */
     }
-    if (status == STATUS_OK) {
-        answer_exec(&e, work, reply);
+    if (status == STATUS_OK && e.writes_too_much) {
+        refuse_size(reply);
+    } else if (status == STATUS_OK) {
+        struct txn_answer answer = exec_outcome(&e, work);
+        exec_answer(reply, &answer);
     }
     exec_deinit(&e);
     return status;
@@ -242,7 +220,7 @@ static enum status apply_exec(struct shard *s,
     if (!take_time(s, work->time_ms, reply)) {
         return STATUS_OK;
     }
-    shard_txn_begin_view(s);
+    shard_view_begin(s, &s->apply_view, 0);
     if (!shard_txn_settle_keys(s, work, &is_heavy) ||
         !exec_compare(s, &s->apply_view, work, &differs, &is_watched)) {
         return shard_apply_stopped(s);
@@ -273,12 +251,10 @@ static bool add_lock(void *ctx, uint8_t database, struct bytes key, bool is_writ
         l->exclusive |= is_written ? 1u << database : 0;
         return true;
     }
-    buf_clear(&l->name, SIZE_MAX);
-    buf_append(&l->name, &database, 1);
-    buf_append_bytes(&l->name, key);
-    bool is_there = omap_get(&l->map, buf_bytes(&l->name), &item);
+    struct bytes name = shard_key_name(&l->name, database, key);
+    bool is_there = omap_get(&l->map, name, &item);
     if (!is_there || (is_written && item.value == NULL)) {
-        omap_put(&l->map, buf_bytes(&l->name), is_written ? blob_create(0) : NULL);
+        omap_put(&l->map, name, is_written ? blob_create(0) : NULL);
     }
     return true;
 }
@@ -489,7 +465,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         v->is_too_large = true;
         return STATUS_OK;
     }
-    shard_txn_begin_view(s);
+    shard_view_begin(s, &s->apply_view, 0);
     enum status status = meets_locked_expiry(s, buf_bytes(&v->locks), own, &meets);
     if (status != STATUS_OK) {
         return status;
@@ -571,7 +547,7 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
     struct txn_record record;
     bool is_there = participant_find(s->participant, id, &record);
     ensure(is_there && record.state == TXN_STATE_YES);
-    shard_txn_begin_view(s);
+    shard_view_begin(s, &s->apply_view, 0);
     s->apply_view.has_lock = NULL; /* The transaction holds these locks itself. */
     enum status status = shard_txn_do_effects(s, &record.effects);
     s->apply_view.has_lock = shard_has_lock;
@@ -715,7 +691,6 @@ enum status shard_txn_apply(struct shard *s,
                             uint64_t seed,
                             struct buf *reply)
 {
-    struct txn_work work;
     if (command->id == COMMAND_ID_TXNRESERVE) {
         /* The answer only says that the earlier writes to the keys are applied. */
         answer_state(TXN_STATE_COMMITTED, reply);
@@ -724,8 +699,7 @@ enum status shard_txn_apply(struct shard *s,
     if (command->id != COMMAND_ID_EXEC && command->id != COMMAND_ID_TXNPREPARE) {
         return apply_order(s, command, reply);
     }
-    enum status status = txn_work_read(s->args.list[1], &work);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    struct txn_work work = shard_work_in(s->args.list[1]);
     return command->id == COMMAND_ID_EXEC ? apply_exec(s, &work, seed, reply)
                                           : apply_prepare(s, &work, seed, reply);
 }

@@ -33,7 +33,7 @@ static struct named count_named(struct shard *s, struct bytes entry)
     for (uint32_t i = 0; status == STATUS_OK && i < reader.header.count; i++) {
         struct entry_command c;
         const struct command *command = NULL;
-        status = shard_read_command(s, &reader, &c, &command);
+        status = shard_read_command(s, &s->args, &reader, &c, &command);
         if (status == STATUS_OK) {
             (void)shard_each_key(s, command, &c, add_named, &named);
         }
