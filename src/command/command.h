@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "command/client.h"
+#include "command/internal_traits.h"
 #include "keyspace/view.h"
 
 /*
@@ -456,6 +457,8 @@ struct command {
     enum command_id id;
     uint8_t semantics; /* version of the handler's behavior, logged and sent with the id */
     uint8_t level;     /* minimum group level; older builds do not know the command */
+    uint8_t argument;  /* enum internal_argument */
+    uint8_t traits;    /* enum internal_trait; see command_has_trait */
     /* As in Redis, this is the number of arguments, or their negated minimum. Names count too. */
     int arity;
     int arity_max;         /* limits a negative arity, unless it is 0 */
@@ -499,6 +502,12 @@ struct command {
 /* Most commands on keys share these facts. */
 #define ONE_SHARD_COMMAND(section_)                                                                \
     .semantics = 1, .policy = COMMAND_ONE_SHARD, .section = (section_)
+
+static inline bool command_has_trait(const struct command *command, enum internal_trait trait)
+{
+    unsigned traits = command->handler != NULL ? TRAITS_ORDINARY : command->traits;
+    return (traits & (unsigned)trait) != 0;
+}
 
 /* Returns true if the command works on whole databases, and therefore on all groups. */
 static inline bool command_is_of_databases(const struct command *command)

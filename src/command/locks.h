@@ -19,11 +19,6 @@ struct lock_order {
 
 /* Returns the internal command that carries a verb to its group. */
 const struct command *lock_carrier(enum lock_verb verb);
-static inline bool command_is_lock_carrier(const struct command *command)
-{
-    return command->id == COMMAND_ID_LOCKTAKE || command->id == COMMAND_ID_LOCKFREE ||
-           command->id == COMMAND_ID_LOCKREAD;
-}
 
 /* Implements DOUGONG LOCKS. */
 enum command_result locks_summary_run(struct command_call *call);

@@ -670,6 +670,7 @@ static void check_shards_own(const struct command *c)
     ensure(reads != writes && c->policy == COMMAND_ONE_SHARD && c->keys.first == 0);
     ensure(c->id != COMMAND_ID_NONE && c->id < COMMAND_ID_COUNT && c->semantics > 0);
     ensure(c->arity == 2 && c->summary != NULL);
+    ensure(c->argument != ARGUMENT_NONE);
 }
 
 static void check_row(const struct command *c)

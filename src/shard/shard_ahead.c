@@ -122,7 +122,7 @@ static void rehearse_inside(struct shard *s, const struct command *command, stru
     if (argument.size > LIMIT_ENTRY_BYTES) {
         return;
     }
-    if (command->id == COMMAND_ID_SCRIPTED) {
+    if (command->argument == ARGUMENT_OUTCOMES) {
         while (script_outcome_take(&argument, &o) == STATUS_OK) {
             rehearse_body(s, &o.work);
         }
@@ -147,8 +147,7 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
         }
         s->ahead_commands--;
         (void)shard_each_key(s, command, &c, read_ahead, s);
-        if (command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE ||
-            command->id == COMMAND_ID_SCRIPTED) {
+        if (command->argument == ARGUMENT_WORK || command->argument == ARGUMENT_OUTCOMES) {
             rehearse_inside(s, command, s->args.list[1]);
         } else {
             shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), command, &c, s->args.list);

@@ -2,7 +2,6 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "command/locks.h"
 #include "protocol/resp_writer.h"
 #include "shard/shard_turn.h"
 #include "shard/task.h"
@@ -46,28 +45,11 @@ static enum status run(struct shard *s,
     v->execution.extent_next.serial = own;
     s->write_set.says_created = s->level >= LEVEL_LOCKS;
     shard_changes_begin(s, command);
-    if (command_is_lock_carrier(command)) {
-        shard_locks_apply(s, c, reply);
-        return STATUS_OK;
-    }
-    if (command->id == COMMAND_ID_LEVEL) {
-        shard_level_apply(s, reply);
-        return STATUS_OK;
-    }
-    if (command->id == COMMAND_ID_CHORE) {
-        return shard_chore_apply(s);
-    }
-    if (command->id == COMMAND_ID_BAND) {
-        return shard_band_apply(s);
-    }
-    if (command->id == COMMAND_ID_SCRIPTED) {
-        return script_apply(s);
-    }
-    if (command->handler == NULL) {
-        return shard_txn_apply(s, command, s->progress.seed + own, reply);
-    }
     struct command_call call = shard_call(s, command, c, &v->base, reply);
     call.seed = s->progress.seed + own;
+    if (command->handler == NULL) {
+        return shard_handlers[command->id].run(s, &call);
+    }
     enum command_result result = command_run_named(&call);
     return result == COMMAND_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
@@ -247,14 +229,13 @@ static bool is_cached(void *ctx, uint8_t database, struct bytes key, bool is_wri
 /* A transaction counts as the commands in its body, and the rest of its protocol as none. */
 static uint32_t load_of(const struct shard *s, const struct command *command)
 {
-    struct txn_work work;
-    if (command->handler != NULL || command_is_lock_carrier(command)) {
+    if (command->handler != NULL || command->argument == ARGUMENT_LOCKS) {
         return 1;
     }
-    bool has_body = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE;
-    if (!has_body || txn_work_read(s->args.list[1], &work) != STATUS_OK) {
+    if (command->argument != ARGUMENT_WORK) {
         return 0;
     }
+    struct txn_work work = shard_work_in(s->args.list[1]);
     return (work.flags & TXN_IS_EFFECTS) != 0 ? 1 : work.command_count;
 }
 

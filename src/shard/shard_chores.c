@@ -158,9 +158,9 @@ enum status shard_chore_check(struct bytes argument)
     return argument.size == 1 && argument.data[0] <= 1 ? STATUS_OK : STATUS_CORRUPT;
 }
 
-enum status shard_chore_apply(struct shard *s)
+enum status shard_chore_apply(struct shard *s, const struct command_call *call)
 {
-    enum status status = chores_run(&s->apply_view, s->args.list[1].data[0] == 1);
+    enum status status = chores_run(&s->apply_view, call->args[1].data[0] == 1);
     s->chores.has_advanced = s->chores.has_advanced || status == STATUS_OK;
     return status == STATUS_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
@@ -172,9 +172,9 @@ enum status shard_band_check(const struct shard *s, struct bytes argument)
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
-enum status shard_band_apply(struct shard *s)
+enum status shard_band_apply(struct shard *s, const struct command_call *call)
 {
-    if (bands_sort(&s->apply_view, get_u32_le(s->args.list[1].data)) != STATUS_OK) {
+    if (bands_sort(&s->apply_view, get_u32_le(call->args[1].data)) != STATUS_OK) {
         return shard_apply_stopped(s);
     }
     s->chores.has_advanced = true;

@@ -96,23 +96,11 @@ bool shard_work_grows(struct shard *s, const struct txn_work *work)
 /* Estimates the bytes written by the internal command in s->args. */
 static uint64_t transact_rows_bytes(struct shard *s, const struct command *command)
 {
-    struct txn_work work;
-    struct txn_order order;
-    struct txn_record record;
-    enum status status = STATUS_OK;
-    switch ((int)command->id) {
-    case COMMAND_ID_EXEC:
-    case COMMAND_ID_TXNPREPARE:
-        status = txn_work_read(s->args.list[1], &work);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    if (command->argument == ARGUMENT_WORK) {
+        struct txn_work work = shard_work_in(s->args.list[1]);
         return work_rows_bytes(s, &work);
-    case COMMAND_ID_TXNCOMMIT:
-        status = txn_order_read(s->args.list[1], &order);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        return shard_txn_next_record(s, &order.id, &record) ? record.effects.size : 0;
-    default:
-        return 0;
     }
+    return command->id == COMMAND_ID_TXNCOMMIT ? shard_commit_effects(s, s->args.list[1]).size : 0;
 }
 
 uint64_t shard_rows_bytes(struct shard *s, struct bytes write)

@@ -597,11 +597,10 @@ void shard_readers_deinit(struct shard *s);
 void shard_watch_chores(struct shard *s);
 /* Validates the argument of CHORE. */
 MUST_CHECK enum status shard_chore_check(struct bytes argument);
-/* Applies the CHORE in s->args to the database that the apply view has selected. */
-MUST_CHECK enum status shard_chore_apply(struct shard *s);
+MUST_CHECK enum status shard_chore_apply(struct shard *s, const struct command_call *call);
 /* These do the same for BAND. */
 MUST_CHECK enum status shard_band_check(const struct shard *s, struct bytes argument);
-MUST_CHECK enum status shard_band_apply(struct shard *s);
+MUST_CHECK enum status shard_band_apply(struct shard *s, const struct command_call *call);
 
 /* ---- shard_stock.c --------------------------------------------------------------------------- */
 /* Implements view_local.object_put. */
@@ -680,10 +679,23 @@ void shard_count_from_stamp(struct shard *s);
 MUST_CHECK enum status shard_level_check(const struct shard *s, struct bytes argument);
 /* Replaces the shard's deletions table and takes ownership of the new one. */
 void shard_take_deletions(struct shard *s, struct deletions *deletions);
-/* Applies the validated LEVEL command in s->args. */
-void shard_level_apply(struct shard *s, struct buf *reply);
+MUST_CHECK enum status shard_level_apply(struct shard *s, const struct command_call *call);
 
 /* ---- shard_keys.c ---------------------------------------------------------------------------- */
+/*
+ * Runs a validated internal command on call->view, which is a local view. A write returns the
+ * errors of shard_apply_stopped, and a read NOT_CACHED.
+ */
+typedef enum status shard_run_fn(struct shard *s, const struct command_call *call);
+
+/* Holds the code for a row of command/internal.c, which cannot name the functions of this room. */
+struct shard_handler {
+    shard_run_fn *run;
+    /* This is NULL if the command has no keys. The argument may still be invalid. */
+    bool (*each_key)(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx);
+};
+extern const struct shard_handler shard_handlers[COMMAND_ID_COUNT];
+
 /*
  * Calls fn for each key that the command in s->args names. Returns false if fn stopped the
  * iteration. A key may come several times. The keys of TXNCOMMIT are those of the prepared effects.
@@ -726,14 +738,6 @@ enum command_result shard_read_on(struct shard *s,
                                   struct buf *reply);
 
 /* ---- txn/votes.c ----------------------------------------------------------------------------- */
-/*
- * Applies the validated transaction command in s->args and appends its reply. Errors are those of
- * shard_apply_stopped.
- */
-MUST_CHECK enum status shard_txn_apply(struct shard *s,
-                                       const struct command *command,
-                                       uint64_t seed,
-                                       struct buf *reply);
 /* Returns true if a prepared transaction has locked the key. It then does not expire. */
 bool shard_has_lock(const void *shard, uint8_t database, struct bytes key);
 /* Returns true if an ordinary command or EXEC meets a lock and so must have no effect (TXN-3). */
@@ -829,8 +833,7 @@ bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uin
 bool script_database_is_awaited(const struct shard *s, uint8_t database, uint64_t ticket);
 /* Hands the old version of a page to the scripts that run alone. */
 void script_page_changes(struct shard *s, const struct page_name *name, struct bytes row_key);
-/* Applies the validated SCRIPTED in s->args. Errors are those of shard_apply_stopped. */
-MUST_CHECK enum status script_apply(struct shard *s);
+MUST_CHECK enum status script_apply(struct shard *s, const struct command_call *call);
 
 /* ---- shard_place.c --------------------------------------------------------------------------- */
 

@@ -221,42 +221,33 @@ static enum status check_order(struct bytes argument, bool is_of_one)
 
 enum status shard_txn_check(struct shard *s, const struct command *command, struct bytes argument)
 {
-    switch ((int)command->id) {
-    case COMMAND_ID_EXEC:
-    case COMMAND_ID_EXECREAD:
-    case COMMAND_ID_TXNPREPARE:
+    switch ((enum internal_argument)command->argument) {
+    case ARGUMENT_WORK:
         return check_work(s, command, argument);
-    case COMMAND_ID_VERSIONS:
-    case COMMAND_ID_ROWS:
-    case COMMAND_ID_TXNRESERVE:
+    case ARGUMENT_KEYS:
         return check_keys(argument);
-    case COMMAND_ID_TXNREAD:
+    case ARGUMENT_LOOK:
         return check_look(s, argument);
-    case COMMAND_ID_TXNCHECK:
-    case COMMAND_ID_TXNCOMMIT:
-    case COMMAND_ID_TXNABORT:
-        return check_order(argument, true);
-    case COMMAND_ID_TXNMARK:
-    case COMMAND_ID_TXNCLOSE:
-    case COMMAND_ID_TXNEND:
-        return check_order(argument, false);
-    case COMMAND_ID_SCRIPTRUN:
+    case ARGUMENT_TXN:
+    case ARGUMENT_WATERMARK:
+    case ARGUMENT_DEAD_START:
+        return check_order(argument, command->argument == ARGUMENT_TXN);
+    case ARGUMENT_SCRIPTS:
         return check_script_request(s, argument);
-    case COMMAND_ID_SCRIPTED:
-        return check_outcomes(s, argument);
-    case COMMAND_ID_LEVEL:
-        return shard_level_check(s, argument);
-    case COMMAND_ID_CHORE:
-        return shard_chore_check(argument);
-    case COMMAND_ID_BAND:
-        return shard_band_check(s, argument);
-    case COMMAND_ID_LOCKTAKE:
-    case COMMAND_ID_LOCKFREE:
-    case COMMAND_ID_LOCKREAD:
+    case ARGUMENT_LOCKS:
         return shard_locks_check(command, argument);
-    default:
-        unreachable("no other command is the shard's own");
+    case ARGUMENT_OUTCOMES:
+        return check_outcomes(s, argument);
+    case ARGUMENT_LEVEL:
+        return shard_level_check(s, argument);
+    case ARGUMENT_CHORE:
+        return shard_chore_check(argument);
+    case ARGUMENT_BAND:
+        return shard_band_check(s, argument);
+    case ARGUMENT_NONE:
+        break;
     }
+    unreachable("a command with a handler has no such argument");
 }
 
 /* ---- keys ------------------------------------------------------------------------------------ */
@@ -301,9 +292,10 @@ bool shard_each_work_key(struct shard *s, const struct txn_work *work, command_k
     return true;
 }
 
-static bool each_asked(struct bytes keys, command_key_fn fn, void *ctx)
+bool shard_each_listed_key(struct shard *s, struct bytes keys, command_key_fn fn, void *ctx)
 {
     struct txn_key key;
+    (void)s;
     while (keys.size > 0 && txn_key_take(&keys, &key) == STATUS_OK) {
         if (!fn(ctx, key.database, key.key, false)) {
             return false;
@@ -315,13 +307,7 @@ static bool each_asked(struct bytes keys, command_key_fn fn, void *ctx)
 /* Visits the keys that a COMMIT is going to change. */
 static bool each_prepared(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
 {
-    struct txn_order order;
-    struct txn_record record;
-    if (txn_order_read(argument, &order) != STATUS_OK || order.id.sequence == 0 ||
-        !shard_txn_next_record(s, &order.id, &record)) {
-        return true;
-    }
-    return each_effect(record.effects, fn, ctx);
+    return each_effect(shard_commit_effects(s, argument), fn, ctx);
 }
 
 /* An outcome has a compare for each key that it writes, so none is reported as written. */
@@ -336,6 +322,42 @@ static bool each_used(struct shard *s, struct bytes outcomes, command_key_fn fn,
     return true;
 }
 
+static bool each_in_work(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
+{
+    struct txn_work work;
+    return txn_work_read(argument, &work) != STATUS_OK || shard_each_work_key(s, &work, fn, ctx);
+}
+
+static bool each_looked_at(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
+{
+    struct txn_look look;
+    return txn_look_read(argument, &look) != STATUS_OK || look.is_scan ||
+           shard_each_listed_key(s, look.body, fn, ctx);
+}
+
+/* SCRIPTRUN and LOCKREAD have no handler, because the leader's queues take them. */
+const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
+    [COMMAND_ID_EXEC] = {shard_exec_apply, each_in_work},
+    [COMMAND_ID_EXECREAD] = {shard_read_exec, each_in_work},
+    [COMMAND_ID_VERSIONS] = {shard_read_versions, shard_each_listed_key},
+    [COMMAND_ID_ROWS] = {shard_read_rows, shard_each_listed_key},
+    [COMMAND_ID_TXNREAD] = {shard_read_locked, each_looked_at},
+    [COMMAND_ID_TXNRESERVE] = {shard_reserve_apply, shard_each_listed_key},
+    [COMMAND_ID_TXNPREPARE] = {shard_prepare_apply, each_in_work},
+    [COMMAND_ID_TXNCHECK] = {shard_check_apply, NULL},
+    [COMMAND_ID_TXNCOMMIT] = {shard_commit_apply, each_prepared},
+    [COMMAND_ID_TXNABORT] = {shard_abort_apply, NULL},
+    [COMMAND_ID_TXNMARK] = {shard_mark_apply, NULL},
+    [COMMAND_ID_TXNCLOSE] = {shard_close_apply, NULL},
+    [COMMAND_ID_TXNEND] = {shard_end_apply, NULL},
+    [COMMAND_ID_LEVEL] = {shard_level_apply, NULL},
+    [COMMAND_ID_CHORE] = {shard_chore_apply, NULL},
+    [COMMAND_ID_BAND] = {shard_band_apply, NULL},
+    [COMMAND_ID_SCRIPTED] = {script_apply, each_used},
+    [COMMAND_ID_LOCKTAKE] = {shard_locks_apply, shard_locks_each_key},
+    [COMMAND_ID_LOCKFREE] = {shard_locks_apply, shard_locks_each_key},
+};
+
 bool shard_each_key(struct shard *s,
                     const struct command *command,
                     const struct entry_command *c,
@@ -345,32 +367,8 @@ bool shard_each_key(struct shard *s,
     if (command->handler != NULL) {
         return each_argument(command, c, s->args.list, fn, ctx);
     }
-    struct bytes argument = s->args.list[1];
-    struct txn_work work;
-    struct txn_look look;
-    switch ((int)command->id) {
-    case COMMAND_ID_EXEC:
-    case COMMAND_ID_EXECREAD:
-    case COMMAND_ID_TXNPREPARE:
-        return txn_work_read(argument, &work) != STATUS_OK ||
-               shard_each_work_key(s, &work, fn, ctx);
-    case COMMAND_ID_VERSIONS:
-    case COMMAND_ID_ROWS:
-    case COMMAND_ID_TXNRESERVE:
-        return each_asked(argument, fn, ctx);
-    case COMMAND_ID_TXNREAD:
-        return txn_look_read(argument, &look) != STATUS_OK || look.is_scan ||
-               each_asked(look.body, fn, ctx);
-    case COMMAND_ID_TXNCOMMIT:
-        return each_prepared(s, argument, fn, ctx);
-    case COMMAND_ID_SCRIPTED:
-        return each_used(s, argument, fn, ctx);
-    case COMMAND_ID_LOCKTAKE:
-    case COMMAND_ID_LOCKFREE:
-        return shard_locks_each_key(s, fn, ctx);
-    default:
-        return true;
-    }
+    const struct shard_handler *h = &shard_handlers[command->id];
+    return h->each_key == NULL || h->each_key(s, s->args.list[1], fn, ctx);
 }
 
 /* ---- databases ------------------------------------------------------------------------------- */
@@ -410,9 +408,7 @@ struct shard_databases shard_databases(struct shard *s,
 {
     struct shard_databases databases = {0};
     struct txn_work work;
-    bool has_body = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_EXECREAD ||
-                    command->id == COMMAND_ID_TXNPREPARE;
-    if (!has_body) {
+    if (command->argument != ARGUMENT_WORK) {
         add_databases(command, c->database, &databases);
     } else if (txn_work_read(s->args.list[1], &work) == STATUS_OK) {
         databases = shard_work_databases(s, &work);

@@ -101,13 +101,13 @@ void shard_count_from_stamp(struct shard *s)
     }
 }
 
-void shard_level_apply(struct shard *s, struct buf *reply)
+enum status shard_level_apply(struct shard *s, const struct command_call *call)
 {
-    unsigned level = get_u32_le(s->args.list[1].data);
-    resp_write_simple(reply, "OK");
+    unsigned level = get_u32_le(call->args[1].data);
+    resp_write_simple(call->reply, "OK");
     if (level <= s->level) {
         reached("shard: a level that was reached before");
-        return;
+        return STATUS_OK;
     }
     reached("shard: the level rises");
     if (s->level < LEVEL_DELETIONS) {
@@ -117,8 +117,9 @@ void shard_level_apply(struct shard *s, struct buf *reply)
         count_from(s, s->time_ms);
     }
     s->level = level;
-    shard_count_from_stamp(
-        s); /* A replica that resumes the entry after this command does so too. */
+    /* A replica that resumes the entry after this command does so too. */
+    shard_count_from_stamp(s);
+    return STATUS_OK;
 }
 
 /* ---- commands that need a level -------------------------------------------------------------- */
@@ -176,19 +177,13 @@ static void find_highest_inside(struct bytes command, struct need *highest)
     }
 }
 
-static bool has_body(const struct command *command)
-{
-    return command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_EXECREAD ||
-           command->id == COMMAND_ID_TXNPREPARE;
-}
-
 bool shard_level_permits(struct shard *s, struct shard_request *r, const struct command *command)
 {
     if (s->level >= s->options.level_newest) {
         return true; /* The group allows everything that this build knows. */
     }
     struct need highest = {.command = command, .level = command->level};
-    if (has_body(command)) {
+    if (command->argument == ARGUMENT_WORK) {
         find_highest_inside(r->bytes, &highest);
     }
     if (highest.level <= s->level) {

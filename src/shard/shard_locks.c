@@ -90,10 +90,10 @@ static bool name_as_key(void *ctx, struct bytes name)
     return to->fn(to->ctx, DATABASE_HOLDERS, name, true);
 }
 
-bool shard_locks_each_key(struct shard *s, command_key_fn fn, void *ctx)
+bool shard_locks_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
 {
     struct lock_request request;
-    return lock_request_read(s->args.list[1], &request) != STATUS_OK ||
+    return lock_request_read(argument, &request) != STATUS_OK ||
            lock_table_each_name(s->locks, &request, name_as_key, &(struct naming){fn, ctx});
 }
 
@@ -106,26 +106,28 @@ static struct lock_request request_in(const struct shard *s)
 }
 
 static struct lock_call call_of(const struct shard *s,
-                                const struct entry_command *c,
+                                const struct request_id *id,
+                                uint8_t resp,
                                 struct buf *reply)
 {
     return (struct lock_call){
         .time_ms = s->time_ms,
         .clock_us = shard_lease_clock_us(s),
         .term = s->progress.term,
-        .node = c->request.node,
-        .start_number = c->request.start_number,
+        .node = id->node,
+        .start_number = id->start_number,
         .slot_end = s->options.slot_end,
-        .resp = c->resp,
+        .resp = resp,
         .reply = reply,
     };
 }
 
-void shard_locks_apply(struct shard *s, const struct entry_command *c, struct buf *reply)
+enum status shard_locks_apply(struct shard *s, const struct command_call *call)
 {
     struct lock_request request = request_in(s);
-    struct lock_call call = call_of(s, c, reply);
-    lock_table_apply(s->locks, &request, &call);
+    struct lock_call lock_call = call_of(s, &s->progress.request, call->resp, call->reply);
+    lock_table_apply(s->locks, &request, &lock_call);
+    return STATUS_OK;
 }
 
 static uint64_t lengthen(struct shard *s, const struct lock_stub *stub, uint32_t ttl_ms)
@@ -144,7 +146,7 @@ uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct
     struct lock_stub stub;
     struct lock_request request = request_in(s);
     shard_watch_leases(s);
-    struct lock_call call = call_of(s, c, reply);
+    struct lock_call call = call_of(s, &c->request, c->resp, reply);
     uint64_t wall_ms = env_wall_ms(s->env);
     call.time_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
     switch (lock_table_read(s->locks, &request, &call, &stub)) {

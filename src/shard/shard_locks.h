@@ -25,9 +25,9 @@ struct lock_table *shard_locks_create(struct shard *s);
 struct blob *shard_holders(void *shard, struct bytes name);
 /* These work like shard_txn_check and shard_each_key for a command that carries a lock request. */
 MUST_CHECK enum status shard_locks_check(const struct command *command, struct bytes argument);
-bool shard_locks_each_key(struct shard *s, command_key_fn fn, void *ctx);
+bool shard_locks_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx);
 /* Applies the validated request in s->args. */
-void shard_locks_apply(struct shard *s, const struct entry_command *c, struct buf *reply);
+MUST_CHECK enum status shard_locks_apply(struct shard *s, const struct command_call *call);
 /*
  * Runs the LOCKREAD in s->args. Returns 0 if it is answered, or else the number of the proposal
  * after which it must run again.

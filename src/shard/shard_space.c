@@ -4,7 +4,6 @@
  * free space.
  */
 #include "base/assert.h"
-#include "command/locks.h"
 #include "shard/txn/internal.h"
 
 /* ---- space for writes ------------------------------------------------------------------------ */
@@ -84,18 +83,10 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r)
     }
     struct entry_command c;
     const struct command *command = shard_decode(s, r->bytes, &c);
-    bool is_work = command->id == COMMAND_ID_EXEC || command->id == COMMAND_ID_TXNPREPARE;
-    if (command->id == COMMAND_ID_TXNRESERVE) {
-        return false; /* The PREPARE that follows would be refused. */
-    }
-    if (command->handler == NULL && !is_work && !command_is_lock_carrier(command)) {
-        /*
-         * Outcomes and finished watermarks free locks and rows, so they wait for space instead of
-         * being refused.
-         */
+    if (!command_has_trait(command, TRAIT_NEEDS_SPACE)) {
         return true;
     }
-    if (is_work) {
+    if (command->argument == ARGUMENT_WORK) {
         struct txn_work work = shard_work_in(s->args.list[1]);
         return shard_has_space_for_work(s, &work);
     }

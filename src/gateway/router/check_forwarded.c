@@ -224,7 +224,7 @@ static bool is_look_good(const struct router *r, uint32_t group, struct bytes ar
  */
 static bool is_order_good(const struct router *r,
                           const struct router_peer *peer,
-                          enum command_id command,
+                          enum internal_argument kind,
                           struct bytes argument)
 {
     struct txn_order order;
@@ -237,15 +237,10 @@ static bool is_order_good(const struct router *r,
     bool is_removed =
         r->options.start_closed != NULL && order.id.start_number > 0 &&
         order.id.start_number <= r->options.start_closed(r->options.owner, order.id.node);
-    switch ((int)command) {
-    case COMMAND_ID_TXNMARK:
-        return is_own && order.id.sequence == 0;
-    case COMMAND_ID_TXNCLOSE:
-    case COMMAND_ID_TXNEND:
-        return (is_dead || is_removed) && order.id.sequence == 0;
-    default:
+    if (kind == ARGUMENT_TXN) {
         return is_of_one && order.watermark < order.id.sequence;
     }
+    return order.id.sequence == 0 && (kind == ARGUMENT_WATERMARK ? is_own : is_dead || is_removed);
 }
 
 static bool is_lock_request_good(const struct router *r, uint32_t group, struct bytes argument)
@@ -271,33 +266,23 @@ static bool is_transact_good(struct router *r,
                              const struct command *command,
                              struct bytes argument)
 {
-    switch ((int)command->id) {
-    case COMMAND_ID_EXEC:
-    case COMMAND_ID_EXECREAD:
-        return is_work_good(r, peer, group, false, argument);
-    case COMMAND_ID_TXNPREPARE:
-        return is_work_good(r, peer, group, true, argument);
-    case COMMAND_ID_SCRIPTRUN:
+    switch (command->argument) {
+    case ARGUMENT_WORK:
+        return is_work_good(r, peer, group, command->id == COMMAND_ID_TXNPREPARE, argument);
+    case ARGUMENT_SCRIPTS:
         return is_script_request_good(r, group, argument);
-    case COMMAND_ID_VERSIONS:
-    case COMMAND_ID_ROWS:
-    case COMMAND_ID_TXNRESERVE:
+    case ARGUMENT_KEYS:
         return are_keys_good(r, group, argument);
-    case COMMAND_ID_TXNREAD:
+    case ARGUMENT_LOOK:
         return is_look_good(r, group, argument);
-    case COMMAND_ID_TXNCHECK:
-    case COMMAND_ID_TXNCOMMIT:
-    case COMMAND_ID_TXNABORT:
-    case COMMAND_ID_TXNMARK:
-    case COMMAND_ID_TXNCLOSE:
-    case COMMAND_ID_TXNEND:
-        return is_order_good(r, peer, command->id, argument);
-    case COMMAND_ID_LOCKTAKE:
-    case COMMAND_ID_LOCKFREE:
-    case COMMAND_ID_LOCKREAD:
+    case ARGUMENT_TXN:
+    case ARGUMENT_WATERMARK:
+    case ARGUMENT_DEAD_START:
+        return is_order_good(r, peer, command->argument, argument);
+    case ARGUMENT_LOCKS:
         return is_lock_request_good(r, group, argument);
     default:
-        return false; /* EXPIREDUE is for leaders, not for gateways */
+        return false; /* The rest, and EXPIREDUE, are for leaders and not for gateways. */
     }
 }
 
@@ -323,8 +308,7 @@ bool router_is_good(struct router *r,
                entry_is_read(&reader);
     }
     if ((command->flags & COMMAND_INTERNAL) != 0) {
-        /* The metadata group has no transactions, but it has client sessions to close. */
-        bool is_for_group = group > 0 || command->id == COMMAND_ID_TXNCLOSE;
+        bool is_for_group = group > 0 || command_has_trait(command, TRAIT_IN_GROUP_0);
         struct bytes argument;
         return entry_next_arg(&reader, &argument) == STATUS_OK && entry_is_read(&reader) &&
                is_for_group && is_transact_good(r, peer, group, command, argument);

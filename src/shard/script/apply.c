@@ -143,12 +143,12 @@ static void conclude(struct shard *s, const struct applied *item)
     }
 }
 
-enum status script_apply(struct shard *s)
+enum status script_apply(struct shard *s, const struct command_call *call)
 {
     struct applying a = {.shard = s};
     omap_init(&a.names);
     buf_init(&a.name, 1 + LIMIT_KEY_BYTES);
-    read_outcomes(&a, s->args.list[1]);
+    read_outcomes(&a, call->args[1]);
     bool is_done = settle(&a);
     for (size_t i = 0; i < a.count && is_done; i++) {
         is_done = try_outcome(&a, &a.items[i]);

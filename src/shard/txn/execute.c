@@ -177,8 +177,20 @@ struct versions {
     struct shard *shard;
     struct view_local *view;
     struct buf out;
-    bool is_missing;
 };
+
+static struct view_local *view_of(const struct command_call *call)
+{
+    return container_of(call->view, struct view_local, base);
+}
+
+/* The caller frees `out`. */
+static struct versions versions_of(struct shard *s, const struct command_call *call)
+{
+    struct versions versions = {.shard = s, .view = view_of(call)};
+    buf_init(&versions.out, SIZE_MAX / 2);
+    return versions;
+}
 
 static bool add_version(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
@@ -186,7 +198,6 @@ static bool add_version(void *ctx, uint8_t database, struct bytes key, bool is_w
     uint64_t version = 0;
     (void)is_written;
     if (!version_of(v->shard, v->view, database, key, &version)) {
-        v->is_missing = true;
         return false;
     }
     buf_append_u64(&v->out, version);
@@ -208,59 +219,43 @@ static bool answer_exec(const struct exec *e,
     return txn_answer_reply(e->view, reply, &answer);
 }
 
-/* Adds the versions of the commands' keys only; compares already carry theirs. */
-static bool add_versions(struct shard *s, const struct txn_work *work, struct versions *versions)
+enum status shard_read_exec(struct shard *s, const struct command_call *call)
 {
-    struct txn_work commands = *work;
-    commands.compare_count = 0;
-    commands.compares = (struct bytes){0};
-    (void)shard_each_work_key(s, &commands, add_version, versions);
-    return !versions->is_missing;
-}
-
-static bool read_exec(struct shard *s,
-                      uint64_t now_ms,
-                      struct versions *versions,
-                      struct buf *reply)
-{
+    struct txn_work work = shard_work_in(call->args[1]);
     struct exec e;
     bool differs = false;
     bool is_watched = false;
-    struct txn_work work = shard_work_in(s->args.list[1]);
-    if (!exec_compare(s, versions->view, &work, &differs, &is_watched)) {
-        return false;
+    if (!exec_compare(s, view_of(call), &work, &differs, &is_watched)) {
+        return STATUS_NOT_CACHED;
     }
     if (differs) {
         struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
-        exec_answer(reply, &answer);
-        return true;
+        exec_answer(call->reply, &answer);
+        return STATUS_OK;
     }
-    exec_init(&e, &versions->view->base, now_ms, next_seed(s));
-    bool is_done = add_versions(s, &work, versions) && exec_run(s, &e, &work) &&
-                   answer_exec(&e, &work, buf_bytes(&versions->out), reply);
+    struct versions versions = versions_of(s, call);
+    work.compares = (struct bytes){0}; /* They already carry their versions. */
+    exec_init(&e, call->view, call->now_ms, next_seed(s));
+    bool is_done = shard_each_work_key(s, &work, add_version, &versions) &&
+                   exec_run(s, &e, &work) &&
+                   answer_exec(&e, &work, buf_bytes(&versions.out), call->reply);
     /* The request itself counts as one read when it is answered. */
     s->load.reads += is_done && work.command_count > 0 ? work.command_count - 1 : 0;
     exec_deinit(&e);
-    return is_done;
+    buf_deinit(&versions.out);
+    return is_done ? STATUS_OK : STATUS_NOT_CACHED;
 }
 
-static bool read_versions(struct shard *s, struct versions *versions, struct buf *reply)
+enum status shard_read_versions(struct shard *s, const struct command_call *call)
 {
-    struct bytes keys = s->args.list[1];
-    struct txn_key key;
-    while (keys.size > 0) {
-        enum status status = txn_key_take(&keys, &key);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        if (!add_version(versions, key.database, key.key, false)) {
-            return false;
-        }
+    struct versions versions = versions_of(s, call);
+    bool is_done = shard_each_listed_key(s, call->args[1], add_version, &versions);
+    struct txn_answer answer = {.state = TXN_STATE_COMMITTED, .versions = buf_bytes(&versions.out)};
+    if (is_done) {
+        exec_answer(call->reply, &answer);
     }
-    struct txn_answer answer = {
-        .state = TXN_STATE_COMMITTED,
-        .versions = buf_bytes(&versions->out),
-    };
-    exec_answer(reply, &answer);
-    return true;
+    buf_deinit(&versions.out);
+    return is_done ? STATUS_OK : STATUS_NOT_CACHED;
 }
 
 /* Appends the key's object, or an empty one if absent. Returns false on NOT_CACHED. */
@@ -309,18 +304,15 @@ static bool add_pages(struct view *view,
 }
 
 /* Versions come first, because they are only right before the read has paused. */
-static bool read_rows(struct bytes asked, struct versions *versions, struct buf *reply)
+static enum status read_rows(struct shard *s, const struct command_call *call, struct bytes asked)
 {
-    struct view *view = &versions->view->base;
+    struct versions versions = versions_of(s, call);
+    struct view *view = call->view;
     struct bytes keys = asked;
     struct buf rows;
     struct txn_key key;
-    bool is_done = true;
+    bool is_done = shard_each_listed_key(s, asked, add_version, &versions);
     buf_init(&rows, SIZE_MAX / 2);
-    while (is_done && txn_key_take(&keys, &key) == STATUS_OK) {
-        is_done = add_version(versions, key.database, key.key, false);
-    }
-    keys = asked;
     while (is_done && rows.size <= SHARD_TXN_ROWS_BYTES && txn_key_take(&keys, &key) == STATUS_OK) {
         is_done = add_row(view, &key, &rows);
     }
@@ -331,29 +323,35 @@ static bool read_rows(struct bytes asked, struct versions *versions, struct buf 
     }
     if (is_done && rows.size > SHARD_TXN_ROWS_BYTES) {
         resp_write_errorf(
-            reply,
+            call->reply,
             "ERR the values that the transaction reads are too large: over several groups, "
             "at most %u bytes from each",
             SHARD_TXN_ROWS_BYTES);
     } else if (is_done) {
         struct txn_answer answer = {
             .state = TXN_STATE_COMMITTED,
-            .versions = buf_bytes(&versions->out),
+            .versions = buf_bytes(&versions.out),
             .rows = bytes_of(rows.data, objects_bytes),
         };
         if (rows.size > objects_bytes) {
             answer.pages = bytes_of(rows.data + objects_bytes, rows.size - objects_bytes);
         }
-        is_done = txn_answer_reply(view, reply, &answer);
+        is_done = txn_answer_reply(view, call->reply, &answer);
     }
     buf_deinit(&rows);
-    return is_done;
+    buf_deinit(&versions.out);
+    return is_done ? STATUS_OK : STATUS_NOT_CACHED;
 }
 
-static bool read_scan(struct shard *s,
-                      const struct txn_look *look,
-                      struct view *view,
-                      struct buf *reply)
+enum status shard_read_rows(struct shard *s, const struct command_call *call)
+{
+    return read_rows(s, call, call->args[1]);
+}
+
+static enum status read_scan(struct shard *s,
+                             const struct txn_look *look,
+                             struct view *view,
+                             struct buf *reply)
 {
     struct entry_command c;
     struct buf keys;
@@ -371,56 +369,27 @@ static bool read_scan(struct shard *s,
                                          .replies = buf_bytes(&keys)});
     }
     buf_deinit(&keys);
-    return is_done;
+    return is_done ? STATUS_OK : STATUS_NOT_CACHED;
 }
 
 /* No key of a locked database expires, so the read can go back to the time of the lock (PIECE-4).
  */
-static bool read_locked(struct shard *s, struct versions *versions, struct buf *reply)
+enum status shard_read_locked(struct shard *s, const struct command_call *call)
 {
-    struct view_local *v = versions->view;
+    struct view_local *v = view_of(call);
     struct txn_look look;
     struct txn_record lock;
-    enum status status = txn_look_read(s->args.list[1], &look);
+    enum status status = txn_look_read(call->args[1], &look);
     ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     if (!participant_find(s->participant, &look.lock, &lock) || lock.state != TXN_STATE_YES) {
         reached("shard: a transaction has lost the lock on its database");
-        exec_answer(reply, &(struct txn_answer){.state = TXN_STATE_NO_VOTE});
-        return true;
+        exec_answer(call->reply, &(struct txn_answer){.state = TXN_STATE_NO_VOTE});
+        return STATUS_OK;
     }
     v->now_ms = lock.time_ms > look.time_ms ? lock.time_ms : look.time_ms;
     v->wall_ms = 0;
-    return look.is_scan ? read_scan(s, &look, &v->base, reply)
-                        : read_rows(look.body, versions, reply);
-}
-
-static enum command_result read_internal(struct shard *s,
-                                         struct view_local *view,
-                                         const struct command *command,
-                                         uint64_t now_ms,
-                                         struct buf *reply)
-{
-    struct versions versions = {.shard = s, .view = view};
-    bool is_done = false;
-    buf_init(&versions.out, SIZE_MAX / 2);
-    switch ((int)command->id) {
-    case COMMAND_ID_EXECREAD:
-        is_done = read_exec(s, now_ms, &versions, reply);
-        break;
-    case COMMAND_ID_VERSIONS:
-        is_done = read_versions(s, &versions, reply);
-        break;
-    case COMMAND_ID_ROWS:
-        is_done = read_rows(s->args.list[1], &versions, reply);
-        break;
-    case COMMAND_ID_TXNREAD:
-        is_done = read_locked(s, &versions, reply);
-        break;
-    default:
-        unreachable("no other read is the shard's own");
-    }
-    buf_deinit(&versions.out);
-    return is_done ? COMMAND_DONE : COMMAND_NOT_CACHED;
+    return look.is_scan ? read_scan(s, &look, &v->base, call->reply)
+                        : read_rows(s, call, look.body);
 }
 
 enum command_result shard_read_on(struct shard *s,
@@ -438,9 +407,12 @@ enum command_result shard_read_on(struct shard *s,
     call.seed = next_seed(s);
     s->lookups = (struct command_lookups){0};
     size_t reply_before = reply->size;
-    enum command_result result = command->handler != NULL
-                                     ? command->handler(&call)
-                                     : read_internal(s, v, command, call.now_ms, reply);
+    enum command_result result = COMMAND_DONE;
+    if (command->handler != NULL) {
+        result = command->handler(&call);
+    } else if (shard_handlers[command->id].run(s, &call) != STATUS_OK) {
+        result = COMMAND_NOT_CACHED;
+    }
     if (result == COMMAND_NOT_CACHED) {
         reply->size = reply_before;
     }

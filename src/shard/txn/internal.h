@@ -77,6 +77,8 @@ bool shard_each_work_key(struct shard *s,
                          const struct txn_work *work,
                          command_key_fn fn,
                          void *ctx);
+/* Visits keys that txn_key_append has written. */
+bool shard_each_listed_key(struct shard *s, struct bytes keys, command_key_fn fn, void *ctx);
 struct shard_databases shard_work_databases(struct shard *s, const struct txn_work *work);
 
 /* Decodes the SCAN in a TXNREAD, with its arguments into s->body_args. */
@@ -92,10 +94,18 @@ void shard_prepared_remove(struct shard *s, const struct txn_id *id);
 
 /* ---- votes.c --------------------------------------------------------------------------------- */
 
-/* Finds the record whose effects the next COMMIT of this id writes: its own, or that of a piece. */
-bool shard_txn_next_record(const struct shard *s,
-                           const struct txn_id *id,
-                           struct txn_record *out_record);
+/* These apply EXEC and the writes whose names begin with TXN. */
+shard_run_fn shard_exec_apply;
+shard_run_fn shard_reserve_apply;
+shard_run_fn shard_prepare_apply;
+shard_run_fn shard_check_apply;
+shard_run_fn shard_commit_apply;
+shard_run_fn shard_abort_apply;
+shard_run_fn shard_mark_apply;
+shard_run_fn shard_close_apply;
+shard_run_fn shard_end_apply;
+/* Returns the effects that this COMMIT would write next: its record's, or those of a piece. */
+struct bytes shard_commit_effects(const struct shard *s, struct bytes argument);
 /*
  * Deletes the transaction's expired keys before anything is compared or counted. A replica that
  * starts the transaction again would otherwise find fewer of them than one that does not (STEP-4).
@@ -121,6 +131,12 @@ bool shard_has_space_for_work(struct shard *s, const struct txn_work *work);
 bool shard_work_grows(struct shard *s, const struct txn_work *work);
 
 /* ---- execute.c ------------------------------------------------------------------------------- */
+
+/* These answer EXECREAD, VERSIONS, ROWS and TXNREAD. */
+shard_run_fn shard_read_exec;
+shard_run_fn shard_read_versions;
+shard_run_fn shard_read_rows;
+shard_run_fn shard_read_locked;
 
 /* Holds the state for running the commands of one body in order. exec_init initializes it. */
 struct exec {

@@ -11,7 +11,6 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
-#include "command/locks.h"
 #include "shard/txn/internal.h"
 
 /* Requests beyond these limits are refused, except that a single write may have any size. */
@@ -281,19 +280,11 @@ void lock_queue_settle(struct shard *s, struct proposal *p)
 
 /* ---- writes ---------------------------------------------------------------------------------- */
 
-/*
- * Only ordinary commands, requests for named locks, EXEC, TXNRESERVE and pessimistic PREPAREs wait
- * for locks. Other PREPAREs risk a no vote, and the remaining internal commands need no free keys
- * (TXN-16).
- */
+/* A PREPARE waits for locks only if it is pessimistic. Otherwise it risks a no vote (TXN-16). */
 static bool may_wait(struct shard *s, const struct command *command)
 {
-    if (command->handler != NULL || command->id == COMMAND_ID_EXEC ||
-        command->id == COMMAND_ID_TXNRESERVE || command_is_lock_carrier(command)) {
-        return true;
-    }
     if (command->id != COMMAND_ID_TXNPREPARE) {
-        return false;
+        return command_has_trait(command, TRAIT_QUEUES);
     }
     struct txn_work work = shard_work_in(s->args.list[1]);
     /* A repeated PREPARE must not wait for its own locks. */

@@ -6,7 +6,6 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "command/locks.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
@@ -209,28 +208,26 @@ static enum status run_exec(struct shard *s,
     return status;
 }
 
-static enum status apply_exec(struct shard *s,
-                              const struct txn_work *work,
-                              uint64_t seed,
-                              struct buf *reply)
+enum status shard_exec_apply(struct shard *s, const struct command_call *call)
 {
+    struct txn_work work = shard_work_in(call->args[1]);
     bool differs = false;
     bool is_watched = false;
     bool is_heavy = false;
-    if (!take_time(s, work->time_ms, reply)) {
+    if (!take_time(s, work.time_ms, call->reply)) {
         return STATUS_OK;
     }
     shard_view_begin(s, &s->apply_view, 0);
-    if (!shard_txn_settle_keys(s, work, &is_heavy) ||
-        !exec_compare(s, &s->apply_view, work, &differs, &is_watched)) {
+    if (!shard_txn_settle_keys(s, &work, &is_heavy) ||
+        !exec_compare(s, &s->apply_view, &work, &differs, &is_watched)) {
         return shard_apply_stopped(s);
     }
     if (differs) {
         struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
-        exec_answer(reply, &answer);
+        exec_answer(call->reply, &answer);
         return STATUS_OK;
     }
-    return run_exec(s, work, is_heavy, seed, reply);
+    return run_exec(s, &work, is_heavy, call->seed, call->reply);
 }
 
 /* ---- locks of a vote ------------------------------------------------------------------------- */
@@ -516,27 +513,25 @@ static enum status vote(struct shard *s,
     return status;
 }
 
-static enum status apply_prepare(struct shard *s,
-                                 const struct txn_work *work,
-                                 uint64_t seed,
-                                 struct buf *reply)
+enum status shard_prepare_apply(struct shard *s, const struct command_call *call)
 {
+    struct txn_work work = shard_work_in(call->args[1]);
     struct txn_record record;
-    enum status status = raise_watermark(s, &work->id, work->watermark);
+    enum status status = raise_watermark(s, &work.id, work.watermark);
     if (status != STATUS_OK) {
         return status;
     }
-    if (participant_state(s->participant, &work->id) == TXN_STATE_NONE) {
-        return vote(s, work, seed, reply);
+    if (participant_state(s->participant, &work.id) == TXN_STATE_NONE) {
+        return vote(s, &work, call->seed, call->reply);
     }
-    bool is_other = participant_find(s->participant, &work->id, &record) &&
-                    record.content_hash != 0 && record.content_hash != txn_work_hash(work);
+    bool is_other = participant_find(s->participant, &work.id, &record) &&
+                    record.content_hash != 0 && record.content_hash != txn_work_hash(&work);
     if (is_other) {
         reached("shard: an id is used for two transactions");
-        resp_write_error(reply, "ERR the transaction's id has been used for another one");
+        resp_write_error(call->reply, "ERR the transaction's id has been used for another one");
         return STATUS_OK;
     }
-    answer_recorded(s, &work->id, reply); /* The first vote is final (TXN-2). */
+    answer_recorded(s, &work.id, call->reply); /* The first vote is final (TXN-2). */
     return STATUS_OK;
 }
 
@@ -565,14 +560,18 @@ static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
     s->lock_queue.has_changed = true;
 }
 
-bool shard_txn_next_record(const struct shard *s,
-                           const struct txn_id *id,
-                           struct txn_record *out_record)
+struct bytes shard_commit_effects(const struct shard *s, struct bytes argument)
 {
+    struct txn_order order;
     struct txn_id piece;
-    bool is_of_piece = participant_state(s->participant, id) != TXN_STATE_YES &&
-                       participant_next_piece(s->participant, id, 0, &piece);
-    return participant_find(s->participant, is_of_piece ? &piece : id, out_record);
+    struct txn_record record;
+    if (txn_order_read(argument, &order) != STATUS_OK || order.id.sequence == 0) {
+        return (struct bytes){0};
+    }
+    bool is_of_piece = participant_state(s->participant, &order.id) != TXN_STATE_YES &&
+                       participant_next_piece(s->participant, &order.id, 0, &piece);
+    bool is_there = participant_find(s->participant, is_of_piece ? &piece : &order.id, &record);
+    return is_there ? record.effects : (struct bytes){0};
 }
 
 /*
@@ -637,72 +636,95 @@ static enum status apply_outcome(struct shard *s,
     return status;
 }
 
-static enum status apply_end(struct shard *s, const struct txn_id *id, struct buf *reply)
+/* Decodes an order, and raises the finished watermark that comes with it. */
+static enum status take_order(struct shard *s,
+                              const struct command_call *call,
+                              struct txn_order *out_order)
 {
-    if (!participant_end(s->participant, id->node, id->start_number)) {
-        return violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
-    }
-    answer_count(0, reply);
-    return STATUS_OK;
+    enum status status = txn_order_read(call->args[1], out_order);
+    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    return raise_watermark(s, &out_order->id, out_order->watermark);
 }
 
-static enum status apply_order(struct shard *s, const struct command *command, struct buf *reply)
+enum status shard_check_apply(struct shard *s, const struct command_call *call)
 {
     struct txn_order order;
-    enum status status = txn_order_read(s->args.list[1], &order);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-    const struct txn_id *id = &order.id;
-    status = raise_watermark(s, id, order.watermark);
-    if (status != STATUS_OK) {
-        return status;
+    enum status status = take_order(s, call, &order);
+    if (status == STATUS_OK) {
+        (void)participant_check_or_abort(s->participant, &order.id);
+        answer_recorded(s, &order.id, call->reply);
     }
-    switch ((int)command->id) {
-    case COMMAND_ID_TXNCHECK:
-        (void)participant_check_or_abort(s->participant, id);
-        answer_recorded(s, id, reply);
-        return STATUS_OK;
-    case COMMAND_ID_TXNCOMMIT:
-    case COMMAND_ID_TXNABORT:
-        status = apply_outcome(s, id, command->id == COMMAND_ID_TXNCOMMIT, reply);
-        if (status == STATUS_OK && command->id == COMMAND_ID_TXNCOMMIT && order.watermark > 0) {
-            /* Only the coordinator sends a watermark, and it already has the replies. */
-            participant_drop_reply(s->participant, id);
-        }
-        return status;
-    case COMMAND_ID_TXNMARK:
-        answer_count(0, reply);
-        return STATUS_OK;
-    case COMMAND_ID_TXNCLOSE:
+    return status;
+}
+
+enum status shard_commit_apply(struct shard *s, const struct command_call *call)
+{
+    struct txn_order order;
+    enum status status = take_order(s, call, &order);
+    status = status == STATUS_OK ? apply_outcome(s, &order.id, true, call->reply) : status;
+    if (status == STATUS_OK && order.watermark > 0) {
+        /* Only the coordinator sends a watermark, and it already has the replies. */
+        participant_drop_reply(s->participant, &order.id);
+    }
+    return status;
+}
+
+enum status shard_abort_apply(struct shard *s, const struct command_call *call)
+{
+    struct txn_order order;
+    enum status status = take_order(s, call, &order);
+    return status == STATUS_OK ? apply_outcome(s, &order.id, false, call->reply) : status;
+}
+
+enum status shard_mark_apply(struct shard *s, const struct command_call *call)
+{
+    struct txn_order order;
+    enum status status = take_order(s, call, &order);
+    if (status == STATUS_OK) {
+        answer_count(0, call->reply);
+    }
+    return status;
+}
+
+enum status shard_close_apply(struct shard *s, const struct command_call *call)
+{
+    struct txn_order order;
+    enum status status = take_order(s, call, &order);
+    const struct txn_id *id = &order.id;
+    if (status == STATUS_OK) {
         /* A node that closes its own earlier starts has done this with the request's id. */
         if (id->node != s->progress.request.node) {
             client_sessions_close(s->client_sessions, id->node, id->start_number);
         }
-        answer_count(participant_close(s->participant, id->node, id->start_number), reply);
-        return STATUS_OK;
-    default:
-        return apply_end(s, id, reply);
+        answer_count(participant_close(s->participant, id->node, id->start_number), call->reply);
     }
+    return status;
 }
 
-/* ---- dispatch -------------------------------------------------------------------------------- */
-
-enum status shard_txn_apply(struct shard *s,
-                            const struct command *command,
-                            uint64_t seed,
-                            struct buf *reply)
+enum status shard_end_apply(struct shard *s, const struct command_call *call)
 {
-    if (command->id == COMMAND_ID_TXNRESERVE) {
-        /* The answer only says that the earlier writes to the keys are applied. */
-        answer_state(TXN_STATE_COMMITTED, reply);
-        return STATUS_OK;
+    struct txn_order order;
+    enum status status = take_order(s, call, &order);
+    const struct txn_id *id = &order.id;
+    if (status != STATUS_OK) {
+        return status;
     }
-    if (command->id != COMMAND_ID_EXEC && command->id != COMMAND_ID_TXNPREPARE) {
-        return apply_order(s, command, reply);
+    if (!participant_end(s->participant, id->node, id->start_number)) {
+        return violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
     }
-    struct txn_work work = shard_work_in(s->args.list[1]);
-    return command->id == COMMAND_ID_EXEC ? apply_exec(s, &work, seed, reply)
-                                          : apply_prepare(s, &work, seed, reply);
+    answer_count(0, call->reply);
+    return STATUS_OK;
 }
+
+/* The answer only says that the earlier writes to the keys are applied. */
+enum status shard_reserve_apply(struct shard *s, const struct command_call *call)
+{
+    (void)s;
+    answer_state(TXN_STATE_COMMITTED, call->reply);
+    return STATUS_OK;
+}
+
+/* ---- other commands -------------------------------------------------------------------------- */
 
 static bool key_is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
@@ -712,9 +734,8 @@ static bool key_is_free(void *ctx, uint8_t database, struct bytes key, bool is_w
 
 bool shard_txn_blocks(struct shard *s, const struct command *command, const struct entry_command *c)
 {
-    bool has_keys = command->handler != NULL || command->id == COMMAND_ID_EXEC ||
-                    command_is_lock_carrier(command);
-    if (!has_keys || command->id == COMMAND_ID_EXPIRE_DUE) {
+    if (!command_has_trait(command, TRAIT_NEEDS_FREE_KEYS) ||
+        command->id == COMMAND_ID_EXPIRE_DUE) {
         return false;
     }
     uint32_t databases = shard_any_database(shard_databases(s, command, c));

@@ -321,3 +321,17 @@ TEST(broken_entry_answers_nobody_behind_it)
     world_stop(&w);
     forget(&a[1]);
 }
+
+TEST(rows_of_internal_commands_and_their_handlers_match)
+{
+    for (uint16_t id = 1; id < COMMAND_ID_COUNT; id++) {
+        const struct command *command = command_by_id(id);
+        bool is_internal = command->handler == NULL;
+        bool is_queued = id == COMMAND_ID_SCRIPTRUN || id == COMMAND_ID_LOCKREAD;
+        CHECK((command->argument != ARGUMENT_NONE) == is_internal);
+        CHECK((shard_handlers[id].run != NULL) == (is_internal && !is_queued));
+        if (is_internal && command_has_trait(command, TRAIT_QUEUES | TRAIT_NEEDS_FREE_KEYS)) {
+            CHECK(shard_handlers[id].each_key != NULL);
+        }
+    }
+}
