@@ -130,12 +130,17 @@ static bool pops_at(const struct command_call *call, const char *end)
     return bytes_equal_nocase(call->args[last + 1], end);
 }
 
+static bool has_expiry(const struct touch *t)
+{
+    return t->object != NULL && t->object->expires_ms != 0;
+}
+
 static enum event event_of(const struct command_call *call, const struct touch *t)
 {
     enum event usual = rules[call->command->id].event;
     switch ((int)call->command->id) {
     case COMMAND_ID_GETEX:
-        return t->has_expiry ? usual : EVENT_PERSIST;
+        return has_expiry(t) ? usual : EVENT_PERSIST;
     case COMMAND_ID_LMPOP:
         return pops_at(call, "right") ? EVENT_RPOP : usual;
     case COMMAND_ID_LMOVE:
@@ -179,7 +184,7 @@ static void name_put(struct event_namer *n, const struct touch *t, enum way way)
         add(n, from, call->database, call->args[1]);
     }
     add(n, event, t->database, t->key);
-    if (way == SETS && t->has_expiry && !keeps_expiry(call)) {
+    if (way == SETS && has_expiry(t) && !keeps_expiry(call)) {
         add(n, EVENT_EXPIRE, t->database, t->key);
     }
     if (way == MOVES) {
@@ -206,7 +211,7 @@ static void name_write(struct event_namer *n, const struct touch *t)
     }
 }
 
-static void on_touched(struct view_observer *observer, const struct touch *t)
+void event_namer_touched(struct view_observer *observer, const struct touch *t)
 {
     struct event_namer *n = container_of(observer, struct event_namer, observer);
     if (t->kind == TOUCH_EXPIRED) {
@@ -220,7 +225,7 @@ static void on_touched(struct view_observer *observer, const struct touch *t)
 
 void event_namer_init(struct event_namer *n, struct changes *out)
 {
-    *n = (struct event_namer){.observer.touched = on_touched, .out = out};
+    *n = (struct event_namer){.observer.touched = event_namer_touched, .out = out};
 }
 
 enum command_result command_run_named(struct command_call *call)

@@ -19,6 +19,8 @@ struct event_namer {
 };
 
 void event_namer_init(struct event_namer *n, struct changes *out);
+/* This is observer.touched. An owner that puts its own function there passes touches on to it. */
+void event_namer_touched(struct view_observer *observer, const struct touch *t);
 /* Runs the handler of a call whose view may have a namer as its observer. */
 enum command_result command_run_named(struct command_call *call);
 /* Returns false for a write whose changes would invalidate, but reach no subscriber. */

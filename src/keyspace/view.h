@@ -68,15 +68,15 @@ enum touch_kind {
     TOUCH_FLUSHED, /* has no key */
 };
 
-/* A touch is one change of a key. The key is borrowed for the call. */
+/* A touch is one change of a key. The key and the object are borrowed for the call. */
 struct touch {
     enum touch_kind kind;
     uint8_t database;
     struct bytes key;
-    bool has_expiry; /* The object that was put has one. */
+    const struct object *object; /* what was put, or NULL; its value may be freed already */
 };
 
-/* An observer must not call the view, because only some replicas have one. */
+/* An observer must not call the view, because it does not do the same on all replicas. */
 struct view_observer {
     void (*touched)(struct view_observer *observer, const struct touch *touch);
 };

@@ -243,7 +243,7 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
             (*v->operations)++;
             v->stats->keys_expired++;
             delete_row(v, key, &object);
-            view_tell(view, (struct touch){TOUCH_EXPIRED, v->space.database, key, false});
+            view_tell(view, (struct touch){TOUCH_EXPIRED, v->space.database, key, NULL});
         }
         return STATUS_NOT_FOUND;
     }
@@ -269,11 +269,8 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     row.version = ++*v->operations;
     row.created_version = is_there ? old.created_version : row.version;
     put_row(v, key, s == STATUS_OK ? &old : NULL, &row);
-    if (v->object_put != NULL) {
-        v->object_put(v->owner, v->space.database, key, row.type);
-    }
     enum touch_kind kind = is_there ? TOUCH_CHANGED : TOUCH_CREATED;
-    view_tell(view, (struct touch){kind, v->space.database, key, row.expires_ms != 0});
+    view_tell(view, (struct touch){kind, v->space.database, key, &row});
     return STATUS_OK;
 }
 
@@ -286,7 +283,7 @@ static enum status local_delete(struct view *view, struct bytes key)
     if (s == STATUS_OK) {
         (*v->operations)++;
         delete_row(v, key, &old);
-        view_tell(view, (struct touch){TOUCH_DELETED, v->space.database, key, false});
+        view_tell(view, (struct touch){TOUCH_DELETED, v->space.database, key, NULL});
     } else if (s == STATUS_NOT_FOUND && v->notes_absent) {
         reached("shard: a key was there only within a transaction");
         deletions_note(v->deletions, hash_of(v, key), ++*v->operations);

@@ -40,8 +40,6 @@ struct view_local {
     uint64_t *operations; /* the group's operation counter; NULL in a view for reads */
     /* This optional callback runs right before a page is written or deleted. */
     void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);
-    /* This optional callback runs right after a command has written an object. */
-    void (*object_put)(void *owner, uint8_t database, struct bytes key, enum object_type type);
     uint64_t pages_put; /* by the current command */
     uint64_t page_bytes_put;
     struct omap spared; /* ids of the extents that the command has passed to view_spare */

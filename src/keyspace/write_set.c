@@ -82,7 +82,7 @@ static enum status remove_key(struct write_set *v, struct bytes key)
     return status;
 }
 
-static enum status put_due(struct write_set *v, struct bytes key)
+static enum status put_due(struct write_set *v, struct bytes key, const struct object *object)
 {
     reached("data: a transaction puts what is due");
     enum status deleted = remove_key(v, key);
@@ -94,8 +94,8 @@ static enum status put_due(struct write_set *v, struct bytes key)
         omap_put(&v->rows, row_key(v, key), NULL);
     }
     enum touch_kind kind = deleted == STATUS_OK ? TOUCH_CHANGED : TOUCH_CREATED;
-    view_tell(&v->base, (struct touch){kind, v->database, key, true});
-    view_tell(&v->base, (struct touch){TOUCH_EXPIRED, v->database, key, false});
+    view_tell(&v->base, (struct touch){kind, v->database, key, object});
+    view_tell(&v->base, (struct touch){TOUCH_EXPIRED, v->database, key, NULL});
     return STATUS_OK;
 }
 
@@ -104,7 +104,7 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     struct write_set *v = write_set_of(view);
     struct object before;
     if (object_is_expired(object, v->now_ms)) {
-        return put_due(v, key);
+        return put_due(v, key, object);
     }
     enum status status = write_set_get(view, key, &before);
     if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
@@ -123,7 +123,7 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     object_encode(&row, blob->data);
     replace_row(v, key, blob);
     enum touch_kind kind = status == STATUS_OK ? TOUCH_CHANGED : TOUCH_CREATED;
-    view_tell(view, (struct touch){kind, v->database, key, row.expires_ms != 0});
+    view_tell(view, (struct touch){kind, v->database, key, &row});
     return STATUS_OK;
 }
 
@@ -132,7 +132,7 @@ static enum status write_set_delete(struct view *view, struct bytes key)
     struct write_set *v = write_set_of(view);
     enum status status = remove_key(v, key);
     if (status == STATUS_OK) {
-        view_tell(view, (struct touch){TOUCH_DELETED, v->database, key, false});
+        view_tell(view, (struct touch){TOUCH_DELETED, v->database, key, NULL});
     }
     return status;
 }

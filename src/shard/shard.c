@@ -75,7 +75,6 @@ struct shard *shard_create(struct env *env,
     shard_view_init(s, &s->apply_view, s->databases);
     s->apply_view.operations = &s->operations;
     s->apply_view.page_changes = shard_page_changes;
-    s->apply_view.object_put = shard_object_put;
     omap_init(&s->stock.missed);
     omap_init(&s->stock.fetching);
     write_set_init(&s->write_set, &s->apply_view.base);

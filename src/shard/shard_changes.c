@@ -3,7 +3,30 @@
  * write set wait for its commit, and those of a vote for COMMIT. Nothing here is part of the
  * group's state, and no reply depends on it.
  */
+#include "keyspace/type.h"
 #include "shard/txn/internal.h"
+
+void shard_stock_grows(const struct shard *s,
+                       uint8_t database,
+                       struct bytes key,
+                       enum object_type type)
+{
+    if (s->options.key_filled != NULL && type_ops(type)->is_awaited) {
+        s->options.key_filled(s->options.owner, database, key, type);
+    }
+}
+
+/* Waiters hear of every put. Events are named only while somebody listens. */
+static void on_applied(struct view_observer *observer, const struct touch *t)
+{
+    struct shard *s = container_of(observer, struct shard, changes.direct.observer);
+    if (t->object != NULL) {
+        shard_stock_grows(s, t->database, t->key, t->object->type);
+    }
+    if (s->changes.direct.out != NULL) {
+        event_namer_touched(observer, t);
+    }
+}
 
 void shard_changes_init(struct shard *s)
 {
@@ -12,6 +35,8 @@ void shard_changes_init(struct shard *s)
     omap_init(&c->prepared);
     event_namer_init(&c->direct, NULL);
     event_namer_init(&c->deferred, &c->pending);
+    c->direct.observer.touched = on_applied;
+    s->apply_view.base.observer = &c->direct.observer;
 }
 
 void shard_changes_deinit(struct shard *s)
@@ -46,13 +71,17 @@ void shard_changes_begin(struct shard *s, const struct command *command)
 {
     struct shard_changes *c = &s->changes;
     bool is_observed = c->out != NULL || command->id == COMMAND_ID_TXNPREPARE;
-    s->apply_view.base.observer = c->out != NULL ? &c->direct.observer : NULL;
+    c->direct.out = c->out;
     s->write_set.base.observer = is_observed ? &c->deferred.observer : NULL;
     if (is_observed) {
-        c->direct.out = c->out;
         changes_clear(&c->pending);
         shard_changes_origin(s, &s->progress.request);
     }
+}
+
+void shard_changes_mute(struct shard *s)
+{
+    s->changes.direct.out = NULL;
 }
 
 static void report(struct shard_changes *c, struct bytes records)

@@ -362,6 +362,11 @@ void shard_changes_init(struct shard *s);
 void shard_changes_deinit(struct shard *s);
 /* Says that the state has been replaced. */
 void shard_changes_lose(struct shard *s);
+/* Tells those who wait for the key that it may have more elements. */
+void shard_stock_grows(const struct shard *s,
+                       uint8_t database,
+                       struct bytes key,
+                       enum object_type type);
 
 /* ---- shard_space.c --------------------------------------------------------------------------- */
 
@@ -603,8 +608,6 @@ MUST_CHECK enum status shard_band_check(const struct shard *s, struct bytes argu
 MUST_CHECK enum status shard_band_apply(struct shard *s, const struct command_call *call);
 
 /* ---- shard_stock.c --------------------------------------------------------------------------- */
-/* Implements view_local.object_put. */
-void shard_object_put(void *shard, uint8_t database, struct bytes key, enum object_type type);
 void shard_stock_deinit(struct shard *s);
 
 /* ---- shard_follow.c -------------------------------------------------------------------------- */

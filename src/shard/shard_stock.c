@@ -8,14 +8,6 @@
 /* A fetch reads the rows of at most this many keys. */
 #define FETCH_KEYS_MAX 256u
 
-void shard_object_put(void *shard, uint8_t database, struct bytes key, enum object_type type)
-{
-    const struct shard *s = shard;
-    if (s->options.key_filled != NULL && type_ops(type)->is_awaited) {
-        s->options.key_filled(s->options.owner, database, key, type);
-    }
-}
-
 /* ---- rows that are not cached ---------------------------------------------------------------- */
 
 static struct bytes key_of(struct bytes name)
@@ -33,7 +25,7 @@ static void on_fetched(struct store_fetch *fetch)
     store_fetch_deinit(fetch);
     while (omap_next(&s->stock.fetching, &at, &item)) {
         for (enum object_type type = OBJECT_TYPE_STRING; type < OBJECT_TYPE_END; type++) {
-            shard_object_put(s, item.key.data[0], key_of(item.key), type);
+            shard_stock_grows(s, item.key.data[0], key_of(item.key), type);
         }
     }
     omap_deinit(&s->stock.fetching);

@@ -190,6 +190,8 @@ void exec_answer(struct buf *reply, const struct txn_answer *answer);
 void shard_changes_begin(struct shard *s, const struct command *command);
 /* Says which request makes the following changes, if not that of the command. */
 void shard_changes_origin(struct shard *s, const struct request_id *id);
+/* Names no more changes of the apply view until the next command. */
+void shard_changes_mute(struct shard *s);
 /* Reports the changes of the write set, which has been committed. */
 void shard_changes_commit(struct shard *s);
 /* These keep the changes of a yes vote, report them at COMMIT, and free them at either outcome. */

@@ -143,7 +143,7 @@ bool shard_txn_settle_keys(struct shard *s, const struct txn_work *work, bool *o
 enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
 {
     s->apply_view.notes_absent = s->level >= LEVEL_DELETIONS;
-    s->apply_view.base.observer = NULL; /* The commands have named these changes already. */
+    shard_changes_mute(s); /* The commands have named these changes already. */
     enum status status = effects != NULL ? effects_apply(*effects, &s->apply_view.base)
                                          : write_set_commit(&s->write_set);
     s->apply_view.notes_absent = false;
